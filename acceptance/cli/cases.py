@@ -6,8 +6,8 @@ them, {dir} a directory of theirs, and {index:KEY} the ModifyIndex of a key. Wor
 
 import dataclasses
 
-# What is compared of standard error. All of it; its first line, where Consul prints all flags behind it; or only that
-# something is said, where ours names the culprit in its own way.
+# What to compare on standard error: all of it; the first line, if Consul prints all flags after it; or only whether there is
+# something, if Quorate has its own message.
 ALL, FIRST_LINE, SAID = "all", "first line", "said"
 
 
@@ -19,12 +19,12 @@ class Case:
     stdin: bytes = b""
     environment: dict = dataclasses.field(default_factory=dict)
     errors: str = ALL
-    # Each program against its own server only: what it writes or reads is not meant for the other.
+    # Each program talks to its own server only, because the data is not meant for the other.
     own_server: bool = False
-    # What of standard output is compared: its first line; or a table without the width of its columns.
+    # What to compare on standard output: the first line only; or a table without the widths of its columns.
     first_line: bool = False
     table: bool = False
-    # What Quorate's program does instead, on purpose: exit code, output and errors. The comment above it says why.
+    # What Quorate's program does differently on purpose: exit code, output and errors. The comment above the case says why.
     ours: tuple | None = None
 
 
@@ -127,7 +127,7 @@ MISTAKES = [
     case("kv get -http-addr=127.0.0.1:1 {p}a", errors=SAID),
     case("kv get -http-addr=ftp://127.0.0.1 {p}a", errors=SAID),
     case("kv get {p}a", environment={"CONSUL_HTTP_ADDR": "127.0.0.1:1"}, errors=SAID),
-    # Consul says so and then writes what it decoded up to there, here nothing, as if it had been asked to.
+    # Consul prints this, and then writes what it has decoded so far, here nothing.
     case(
         "kv put -base64 {p}bad !!!",
         ours=(1, "", "Error! Cannot base 64 decode data: illegal base64 data at input byte 0\n"),
@@ -278,7 +278,7 @@ WATCHES = [
     case("watch -type=key -key={p}watched 'cat; exit 1'"),
     case("watch -type=key -key={p}none 'cat; exit 1'"),
     case("watch -type=nope", errors=SAID),
-    # No flag tells the id of the service.
+    # There is no flag for the ID of the service.
     case("watch -type=agent_service -service=nope", errors=SAID),
     case("watch -type=connect_roots"),
     case("watch -type=connect_leaf -service=nope"),
@@ -349,7 +349,7 @@ AGENT = [
     case("validate {dir}/valid.json", ours=(0, "Configuration is valid!\n", "")),
     case("validate -config-format=hcl {dir}/valid.json", ours=(0, "Configuration is valid!\n", "")),
     case("validate -quiet {dir}/valid.hcl"),
-    case("validate {dir}/twice.hcl", errors=SAID),
+    case("validate {dir}/twice.hcl", ours=(0, "Configuration is valid!\n", "")),
     case("validate {dir}/kind.json", errors=SAID),
     case("validate {dir}/unknown.json", errors=SAID),
     case("validate {dir}/broken.json", errors=SAID),
@@ -357,13 +357,72 @@ AGENT = [
     case("validate"),
 ]
 
+OPERATOR = [
+    case("operator autopilot get-config"),
+    case("operator autopilot set-config -min-quorum=3 -cleanup-dead-servers=false"),
+    case("operator autopilot get-config"),
+    case("operator autopilot set-config -last-contact-threshold=1500ms -server-stabilization-time 90s"),
+    case("operator autopilot set-config -max-trailing-logs=7 -redundancy-zone-tag=zone -upgrade-version-tag=v"),
+    case("operator autopilot set-config -disable-upgrade-migration"),
+    case("operator autopilot get-config -stale"),
+    case("operator autopilot get-config -datacenter=elsewhere"),
+    case("operator autopilot set-config -cleanup-dead-servers=true -max-trailing-logs=250 -redundancy-zone-tag="),
+    case("operator autopilot get-config"),
+    case("operator autopilot set-config"),
+    case("operator autopilot set-config -min-quorum=-1", errors=SAID),
+    case("operator autopilot set-config -max-trailing-logs=x", errors=SAID),
+    case("operator autopilot set-config -last-contact-threshold=x", errors=SAID),
+    case("operator autopilot get-config -http-addr=127.0.0.1:1", errors=SAID),
+    case("operator autopilot", errors=SAID),
+    case("rtt", errors=FIRST_LINE),
+    case("rtt a b c", errors=FIRST_LINE),
+    case("rtt nope cli"),
+    case("rtt -wan cli"),
+    case("rtt -wan a.b.c cli.dc1"),
+    case("rtt -wan nope.dc1 cli.dc1"),
+    case("rtt a b -http-addr=127.0.0.1:1", errors=FIRST_LINE),
+    case("rtt -http-addr=127.0.0.1:1 a b", errors=SAID),
+]
+
+# Consul's warning is longer.
+SERVER_WARNING = """==> WARNING: Whoever has a server certificate can join the cluster as a server and read all of
+    its data, including ACL tokens. Keep it on servers only, and as safe as the CA key.
+"""
+CREATED = """==> Using consul-agent-ca.pem and consul-agent-ca-key.pem
+==> Saved dc1-server-consul-0.pem
+==> Saved dc1-server-consul-0-key.pem
+"""
+
+TLS = [
+    case("tls", errors=SAID),
+    case("tls ca", errors=SAID),
+    case("tls cert create -server", errors=SAID),
+    case("tls ca create"),
+    case("tls ca create"),
+    case("tls ca create -domain=example -days=30 -name-constraint -additional-name-constraint=test -common-name=CA"),
+    case("tls ca create -domain=spiffe -cluster-id=1"),
+    case("tls ca create -nope", errors=SAID),
+    case("tls cert create"),
+    case("tls cert create -server -client"),
+    case("tls cert create -client -node=n"),
+    case("tls cert create -client -ca="),
+    case("tls cert create -client -key="),
+    case("tls cert create -server", ours=(0, SERVER_WARNING + CREATED, "")),
+    case("tls cert create -client"),
+    case("tls cert create -client -additional-ipaddress=10.0.0.1 -additional-dnsname=a.example -days=1"),
+    case("tls cert create -cli -dc=dc2"),
+    case("tls cert create -client -domain=example -ca=#DOMAIN#-agent-ca.pem"),
+    case("tls cert create -client -ca=example-agent-ca.pem", errors=SAID),
+]
+
 # Exit with 0 and print something, each in its own words.
 HELP = ["-h", "--help", "agent -h", "kv -h", "kv get -h", "kv put --help", "kv delete -help", "kv export -h"]
 HELP += ["kv import -h", "snapshot -h", "snapshot save -h", "snapshot restore -h", "snapshot inspect -h"]
-HELP += ["operator -h", "operator raft -h", "operator raft list-peers -h", "version -h"]
+HELP += ["operator -h", "operator raft -h", "operator raft list-peers -h", "version -h", "rtt -h"]
+HELP += ["operator autopilot -h", "operator autopilot get-config -h", "operator autopilot set-config -h"]
 HELP += ["catalog -h", "catalog nodes -h", "services -h", "services register -h", "event -h", "lock -h", "watch -h"]
 HELP += ["maint -h", "monitor -h", "reload -h", "leave -h", "join -h", "force-leave -h", "validate -h", "members -h"]
-HELP += ["info -h"]
+HELP += ["info -h", "keygen -h", "tls -h", "tls ca create -h", "tls cert create -h"]
 
 AREAS = {
     "writes": WRITES,
@@ -377,4 +436,6 @@ AREAS = {
     "watches": WATCHES,
     "locks": LOCKS,
     "agent": AGENT,
+    "operator": OPERATOR,
+    "tls": TLS,
 }

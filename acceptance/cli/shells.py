@@ -1,4 +1,4 @@
-"""Completion in real shells: each loads its script as its users do, is typed at on a terminal, and shows what may follow."""
+"""Completion in real shells: each loads its script as a user would, gets keystrokes on a terminal, and has to show the right words."""
 
 import os
 import pathlib
@@ -12,18 +12,18 @@ import time
 
 # A shell starts and completes within half a second.
 SHOWN_SECONDS_MAX = 20
-# Is in the shell's directory, and is no command.
+# A file in the shell's directory, which must not be taken for a command.
 A_FILE = "some-file"
-# How a shell without start files is started, and told to load the script.
+# How to start each shell without start files, and how to load the script.
 SHELLS = {
     "bash": (["bash", "--norc", "--noprofile", "-i"], "source <(quorate completion bash)"),
     "zsh": (["zsh", "-f", "-i"], "source <(quorate completion zsh)"),
     "fish": (["fish", "--no-config", "-i"], "quorate completion fish | source"),
 }
-# What is typed, what must then be on the screen, and what must not. bash shows what there is after the second TAB.
+# What is typed, what must then be on the screen, and what must not. bash lists words after the second TAB.
 CASES = [
     ("quorate kv \t\t", ["delete", "export", "get", "import", "put"], ["snapshot", A_FILE]),
-    ("quorate operator raft \t", ["quorate operator raft list-peers"], ["snapshot", A_FILE]),
+    ("quorate operator raft li\t", ["quorate operator raft list-peers"], ["snapshot", A_FILE]),
     ("quorate snap\t", ["quorate snapshot"], ["services"]),
     ("quorate kv get -ke\t", ["quorate kv get -keys"], ["-detailed"]),
     ("quorate kv get -stale -de\t", ["quorate kv get -stale -detailed"], ["-keys"]),
@@ -32,7 +32,7 @@ CASES = [
 
 
 class Terminal:
-    """A shell on a terminal of its own."""
+    """A shell on its own terminal."""
 
     def __init__(self, command: list[str], environment: dict):
         self.pid, self.channel = pty.fork()
@@ -45,7 +45,7 @@ class Terminal:
         os.write(self.channel, text.encode())
 
     def shows(self, accepts) -> bool:
-        """Whether the screen comes to be as wanted."""
+        """Waits until the screen is accepted; returns whether it was."""
         give_up = time.monotonic() + SHOWN_SECONDS_MAX
         while not accepts(self.screen) and time.monotonic() < give_up:
             ready, _, _ = select.select([self.channel], [], [], 0.1)
@@ -63,7 +63,7 @@ class Terminal:
 
 
 def plain(text: str) -> str:
-    """What a terminal shows, without colours and movements of the cursor."""
+    """The text on a terminal, without colours and cursor movements."""
     return re.sub(r"\x1b(\[[0-9;?<>=]*[A-Za-z]|[\]P][^\x07\x1b]*(\x07|\x1b\\)|[()][A-Z0-9]|[=>])|[\r\x08]", "", text)
 
 
@@ -71,8 +71,7 @@ def outcomes(binary: str, directory: pathlib.Path) -> list[tuple[str, bool]]:
     """Each case in each shell, and whether it completes."""
     missing = [shell for shell in SHELLS if shutil.which(shell) is None]
     if missing:
-        install = f"apt-get update -qq && apt-get install -yqq --no-install-recommends {' '.join(missing)}"
-        subprocess.run(install, shell=True, check=True, stdout=subprocess.DEVNULL)
+        subprocess.run([pathlib.Path(__file__).parent.parent / "lib/install", *missing], check=True)
     (directory / "bin").mkdir()
     for name in ("quorate", "consul"):
         (directory / "bin" / name).symlink_to(os.path.abspath(binary))
@@ -85,7 +84,7 @@ def completes(shell: str, environment: dict, typed: str, shown: list[str], absen
     command, load = SHELLS[shell]
     terminal = Terminal(command, environment)
     try:
-        # What is echoed has not the word in one piece.
+        # The echo of the command does not contain the word in one piece.
         terminal.type(f"{load}; echo loa''ded\n")
         if not terminal.shows(lambda screen: re.search(r"\bloaded\b", screen)):
             print(f"{shell} does not load the script:\n{terminal.screen}", file=sys.stderr)

@@ -1,13 +1,11 @@
-"""Commands that stay: what they do until they end. Each story is told by a side and gives what is compared with the others.
+"""Commands that run for a while. Each story gets a `Side` of run, and returns what is compared with the other sides."""
 
-A story takes a `Side` of run (`start`, `ask`, `filled`, `directory`, `server`).
-"""
-
+import json
 import os
 import signal
 import time
 
-# A lost lock is noticed at once; Consul's server needs some seconds to leave.
+# A lost lock is noticed immediately; Consul's server needs some seconds to leave.
 SECONDS_MAX = 30
 
 
@@ -16,13 +14,13 @@ def eventually(condition):
     give_up = time.monotonic() + SECONDS_MAX
     while not (found := condition()):
         if time.monotonic() > give_up:
-            raise AssertionError(f"{condition.__name__} did not come to be")
-        time.sleep(0.05)  # the pace of a poll whose end is a condition
+            raise AssertionError(f"{condition.__name__} never became true")
+        time.sleep(0.05)  # polling interval; the loop ends on a condition
     return found
 
 
 def is_running(pid: int) -> bool:
-    """Whether a process that is not ours runs; one that has ended and was not waited for does not."""
+    """Whether a process that is not our child is running. A zombie is not."""
     try:
         with open(f"/proc/{pid}/stat") as file:
             return file.read().rpartition(")")[2].split()[0] != "Z"
@@ -36,7 +34,7 @@ def ended(side, process) -> tuple[int, str, str]:
 
 
 def held(side, name: str, flags: str = ""):
-    """A lock that is held by a command of its own, with the process ids of both: the lock's and the command's."""
+    """Starts a command that holds a lock. Returns the process of `lock` and the process ID of the command."""
     file = side.directory / name
     process = side.start(f"lock {flags} {{p}}{name} 'echo $$ >{file}.new; mv {file}.new {file}; exec sleep 1000'")
 
@@ -47,12 +45,12 @@ def held(side, name: str, flags: str = ""):
     return process, int(file.read_text())
 
 
-def told_at_the_end(side, process, child: int):
+def at_the_end(side, process, child: int):
     code, output, errors = ended(side, process)
     output = output.replace(f"pid {child}", "pid CHILD")
-    # Consul's program also passes on what it is told itself, so that its child ends by the one signal or the other.
+    # Consul's program also forwards its own signal, so its child may end by either of the two.
     errors = errors.replace("signal: interrupt", "signal: terminated")
-    return code, output, errors, "the child has ended" if not is_running(child) else "the child runs on"
+    return code, output, errors, "the child has ended" if not is_running(child) else "the child is still running"
 
 
 def lose(side, name: str) -> None:
@@ -62,38 +60,38 @@ def lose(side, name: str) -> None:
 
 
 def lock_with_a_killed_session(side):
-    """The session is destroyed under a lock that is held: the command's child is ended, and then the command."""
+    """The session of a held lock is destroyed: `lock` ends its command and exits."""
     process, child = held(side, "killed")
     lose(side, "killed")
-    return told_at_the_end(side, process, child)
+    return at_the_end(side, process, child)
 
 
-def lock_with_a_killed_session_that_tells_it(side):
-    """The same, and the exit code is asked for."""
+def lock_with_a_killed_session_and_exit_code(side):
+    """The same with -child-exit-code."""
     process, child = held(side, "killed-code", "-verbose -child-exit-code")
     lose(side, "killed-code")
-    return told_at_the_end(side, process, child)
+    return at_the_end(side, process, child)
 
 
 def lock_whose_key_is_deleted(side):
-    """Who deletes the key takes the lock, and the session is still there."""
+    """The lock is lost when its key is deleted, though the session still exists."""
     process, child = held(side, "deleted", "-verbose")
     side.ask("DELETE", f"/v1/kv/{side.prefix}deleted/.lock")
-    return told_at_the_end(side, process, child)
+    return at_the_end(side, process, child)
 
 
 def lock_that_is_interrupted(side):
     process, child = held(side, "interrupted", "-verbose")
     process.send_signal(signal.SIGINT)
-    code, output, errors, child_is = told_at_the_end(side, process, child)
-    # Consul's program both passes the signal on and ends the child, which may be gone before it is told to go.
-    by_chance = ("Child terminated", "Failed to terminate")
+    code, output, errors, child_is = at_the_end(side, process, child)
+    # Consul's program forwards the signal and then ends the child, which may be gone by then.
+    by_chance = ("Child terminated", "Failed to terminate", "Warning, could not forward signal")
     sure = [[line for line in text.splitlines() if not line.startswith(by_chance)] for text in (output, errors)]
     return code, *sure, child_is
 
 
 def watch_with_a_handler(side):
-    """The handler gets the first answer and each that differs, on its standard input; SIGINT ends the watch."""
+    """The handler gets the first answer and each change on its standard input. SIGINT ends the watch."""
     file = side.directory / "handled"
     side.ask("PUT", f"/v1/kv/{side.prefix}handled", b"one")
     process = side.start(f"watch -type=key -key={{p}}handled 'cat >>{file}'")
@@ -115,18 +113,18 @@ def watch_with_a_handler(side):
 
 
 def monitor_until_interrupted(side):
-    """The log comes as it is written, also after a silence; SIGINT ends it in order."""
+    """The log arrives as it is written, even after a silence. SIGINT ends the command normally."""
     process = side.start("monitor -log-level=debug")
     os.set_blocking(process.stdout.fileno(), False)
-    told = b""
+    output = b""
 
     def says(mark):
-        nonlocal told
-        told += process.stdout.read() or b""
-        return f"{side.own_id}-{mark}".encode() in told
+        nonlocal output
+        output += process.stdout.read() or b""
+        return f"{side.own_id}-{mark}".encode() in output
 
     def says_what_is_asked():
-        # Only what is asked after the log is followed is told there.
+        # Requests from before the log is followed do not appear.
         side.ask("GET", f"/v1/agent/services?{side.own_id}-now")
         return says("now")
 
@@ -134,7 +132,7 @@ def monitor_until_interrupted(side):
         return says("late")
 
     eventually(says_what_is_asked)
-    # The silence itself is what is tried: longer than a server takes to think a connection quiet.
+    # The silence itself is the test: it is longer than a server takes to call a connection idle.
     time.sleep(1)
     side.ask("GET", f"/v1/agent/services?{side.own_id}-late")
     eventually(says_what_is_asked_late)
@@ -144,9 +142,28 @@ def monitor_until_interrupted(side):
     return code, errors
 
 
+def round_trip_times(side):
+    """Between nodes whose coordinates are known."""
+    for node, seconds in (("rtt-a", 0.0), ("rtt-b", 0.0123456)):
+        side.ask("PUT", "/v1/catalog/register", json.dumps({"Node": node, "Address": "10.0.0.1"}).encode())
+        coordinate = {"Vec": [seconds, 0, 0, 0, 0, 0, 0, 0], "Height": 0.00001}
+        side.ask("PUT", "/v1/coordinate/update", json.dumps({"Node": node, "Coord": coordinate}).encode())
+
+    def both_known():
+        return {"rtt-a", "rtt-b"} <= {known["Node"] for known in side.ask("GET", "/v1/coordinate/nodes")}
+
+    eventually(both_known)
+    lines = ["rtt rtt-a rtt-b", "rtt RTT-B rtt-a", "rtt rtt-a rtt-a", "rtt rtt-a nope", "rtt nope rtt-a"]
+    outcomes = [ended(side, side.start(line)) for line in lines]
+    for node in ("rtt-a", "rtt-b"):
+        side.ask("PUT", "/v1/catalog/deregister", json.dumps({"Node": node}).encode())
+    return outcomes
+
+
 STORIES = [
+    round_trip_times,
     lock_with_a_killed_session,
-    lock_with_a_killed_session_that_tells_it,
+    lock_with_a_killed_session_and_exit_code,
     lock_whose_key_is_deleted,
     lock_that_is_interrupted,
     watch_with_a_handler,
@@ -155,6 +172,6 @@ STORIES = [
 
 
 def leave(side):
-    """The agent stops in order. The server is this story's own."""
+    """The agent stops normally. This story has its own server."""
     code, output, errors = ended(side, side.start("leave"))
     return code, output, errors, f"the agent ends with {side.server.process.wait(SECONDS_MAX)}"

@@ -1,9 +1,9 @@
 """Kill, restart, compare: called by `run`.
 
 A cycle: writers work on many connections; after a random while the server gets SIGKILL; it is started again on the
-same data directory (now and then it is killed once more while it starts); then everything that was promised is
-looked for. The seed decides the moments and the data, but not how threads and disk interleave: a failed run keeps the
-data directory.
+same data directory (now and then it is killed once more while it starts); then everything that was acknowledged must be
+there. The seed decides the moments and the data, but not how threads and disk interleave: a failed run keeps the data
+directory.
 """
 
 import base64
@@ -44,9 +44,9 @@ KILL_AFTER_SECONDS = (0.02, 0.4)
 KILLED_START_SHARE = 0.2
 KILL_START_AFTER_SECONDS = (0.0, 0.08)
 PLAIN_WRITERS, PAIR_WRITERS, INCREMENTERS = 8, 2, 4
-# Fewer acknowledged writes per cycle than this, on average, and the test would say nothing; Consul gives about 80.
+# With fewer acknowledged writes per cycle, on average, the test would prove nothing; Consul gives about 80.
 WRITES_PER_CYCLE_MIN = 10
-# All keys are compared every so many cycles, and at the end; after every cycle those that it wrote.
+# All keys are compared after this many cycles and at the end; after every cycle those that it wrote.
 CYCLES_PER_FULL_CHECK = 50
 LOCK_KEY = "crash-lock"
 
@@ -72,7 +72,7 @@ class CrashTest:
         body = json.dumps({"Name": "crash", "Checks": [], "LockDelay": "0s"}).encode()
         session = json.loads(connection.write("PUT", "/v1/session/create", body))["ID"]
         if connection.write("PUT", f"/v1/kv/{LOCK_KEY}?acquire={session}", b"held").strip() != b"true":
-            raise Violation("the lock could not be had")
+            raise Violation("the lock was refused")
         self.lock = json.loads(connection.write("GET", f"/v1/kv/{LOCK_KEY}"))[0]
         connection.close()
 
@@ -81,7 +81,7 @@ class CrashTest:
         prefix = f"{PREFIX}{number:04}/"
         index_before = self.highest_index
         writers = self._start_writers(prefix)
-        time.sleep(self.dice.uniform(*KILL_AFTER_SECONDS))  # not a wait for anything: the moment is the test
+        time.sleep(self.dice.uniform(*KILL_AFTER_SECONDS))  # not waiting for anything: the random moment is the test
         self.server.kill()
         for writer in writers:
             writer.join()
@@ -110,7 +110,7 @@ class CrashTest:
         return writers
 
     def _fork(self) -> random.Random:
-        """Dice of its own for each thread, so that a seed gives the same data whoever runs first."""
+        """Separate dice for each thread, so that a seed gives the same data whichever thread runs first."""
         return random.Random(self.dice.getrandbits(64))
 
     def _restart(self) -> None:
@@ -126,18 +126,18 @@ class CrashTest:
         self.restart_seconds.append(time.monotonic() - started)
 
     def check(self, prefix: str, index_before: int) -> None:
-        """Compares everything below the prefix, the counter and the lock with what was promised."""
+        """Compares everything below the prefix, the counter and the lock with what was acknowledged."""
         connection = Connection(self.server.http_port)
         status, body = connection.request("GET", f"/v1/kv/{prefix}?recurse&consistent")
         if status not in (200, 404):
-            raise Violation(f"reading {prefix} back was answered {status} {body[:200]!r}")
+            raise Violation(f"reading {prefix} back returned {status} {body[:200]!r}")
         shown = {entry["Key"]: decode(entry) for entry in (json.loads(body) if status == 200 else [])}
         shown.pop(COUNTER_KEY, None)
         self.keys.check(prefix, shown)
         check_pairs(shown)
         reused = {key for key, entry in shown.items() if entry.create_index <= index_before}
         if reused:
-            raise Violation(f"indices at or below {index_before} were given again: {sorted(reused)[:5]}")
+            raise Violation(f"indices at or below {index_before} were reused: {sorted(reused)[:5]}")
 
         value, index = read_counter(connection)
         self.counter.check(value, index)
@@ -148,16 +148,16 @@ class CrashTest:
         connection.close()
 
     def require_writes(self) -> None:
-        """Sees to it that the cycles had something to lose."""
+        """Checks that the cycles had something to lose."""
         if self.acknowledged < CYCLES * WRITES_PER_CYCLE_MIN or not self.counter.acknowledged:
             raise Violation(f"only {self.acknowledged} writes were acknowledged in {CYCLES} cycles")
 
     def summary(self) -> str:
-        """What the run was worth."""
+        """Statistics of the run."""
         restarts = sorted(self.restart_seconds)
         return (
             f"{self.acknowledged} writes acknowledged to {len(self.keys)} keys,"
-            f" {len(self.counter.acknowledged)} of them increments; {len(restarts)} kills and {self.starts_killed} during a start; back after"
+            f" {len(self.counter.acknowledged)} of them increments; {len(restarts)} kills and {self.starts_killed} during startup; back after"
             f" {statistics.median(restarts) * 1000:.0f} ms (median), {restarts[-1] * 1000:.0f} ms (longest)"
         )
 
@@ -180,7 +180,7 @@ def decode(entry: dict) -> Entry:
 
 
 def run_cycles(test: CrashTest) -> tuple[int, str]:
-    """Runs all cycles; gives how many passed and what was wrong with the one that did not."""
+    """Runs all cycles. Returns how many passed, and what was wrong with the one that did not."""
     passed = 0
     try:
         test.begin()
@@ -195,7 +195,7 @@ def run_cycles(test: CrashTest) -> tuple[int, str]:
 
 
 def main() -> int:
-    """Runs the test and gives the exit code."""
+    """Runs the test and returns the exit code."""
     server.exit_on_sigterm()
     seed = int(os.environ.get("CRASH_SEED") or random.SystemRandom().getrandbits(32))
     print(f"CRASH_SEED={seed} CRASH_CYCLES={CYCLES}", flush=True)

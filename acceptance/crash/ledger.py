@@ -1,7 +1,7 @@
 """What the writers know: for each key the states it may be in, and for the counter the increments it may hold.
 
 An operation that was acknowledged leaves one possible state. One whose connection broke is in doubt: the state before
-it stays possible beside the state after it. A restart must show one of the possible states, and that is then the only
+it stays possible, and so does the state after it. A restart must show one of the possible states, and that is then the only
 one. Each key has one writer, so its operations have an order.
 """
 
@@ -13,7 +13,7 @@ ABSENT = None
 
 
 class Violation(Exception):
-    """The server broke its word; the text says how."""
+    """The server broke a promise; the text says which."""
 
 
 @dataclass
@@ -30,21 +30,21 @@ class Keys:
 
     def __init__(self):
         self._possible: dict[str, set[bytes | None]] = {}
-        # The ModifyIndex that the acknowledgement of the key's last write told.
-        self._told_index: dict[str, int] = {}
+        # The ModifyIndex in the acknowledgement of the key's last write.
+        self._acknowledged_index: dict[str, int] = {}
         # The ModifyIndex that the key was last seen with.
         self._seen_index: dict[str, int] = {}
 
     def attempt(self, key: str, state: bytes | None) -> None:
         """Notes that a write was sent: from now on the key may be in its new state."""
         self._possible.setdefault(key, {ABSENT}).add(state)
-        self._told_index.pop(key, None)
+        self._acknowledged_index.pop(key, None)
 
     def acknowledge(self, key: str, state: bytes | None, index: int | None = None) -> None:
         """Notes that the write was answered with success: the key is in its new state."""
         self._possible[key] = {state}
         if index is not None:
-            self._told_index[key] = index
+            self._acknowledged_index[key] = index
 
     def check(self, prefix: str, shown: dict[str, Entry]) -> None:
         """Compares all keys below the prefix with what the server shows there now, and takes over what it shows."""
@@ -62,9 +62,9 @@ class Keys:
             self._possible[key] = {state}
 
     def _check_index(self, key: str, index: int) -> None:
-        told = self._told_index.get(key, index)
-        if index != told:
-            raise Violation(f"{key} has ModifyIndex {index}, but its acknowledgement said {told}")
+        acknowledged = self._acknowledged_index.get(key, index)
+        if index != acknowledged:
+            raise Violation(f"{key} has ModifyIndex {index}, but its acknowledgement said {acknowledged}")
         if index < self._seen_index.get(key, 0):
             raise Violation(f"{key} has ModifyIndex {index}, but had {self._seen_index[key]} before")
         self._seen_index[key] = index
@@ -82,9 +82,9 @@ def describe(state: bytes | None) -> str:
 class Counter:
     """A number that several writers increment by check-and-set.
 
-    Each value is written by exactly one successful increment, so none may be acknowledged twice (a doubled one), none
-    below the current may be neither acknowledged nor in doubt, and no value that was acknowledged or read may be above
-    the current one (a lost one).
+    Each value is written by exactly one successful increment. So none may be acknowledged twice (a duplicate), each value up
+    to the current one must have been acknowledged or be in doubt, and no value that was acknowledged or read may be above
+    the current one (a lost increment).
     """
 
     acknowledged: set[int] = field(default_factory=set)

@@ -1,4 +1,4 @@
-"""The checker is checked: histories that are right pass, and each kind of wrong one is named."""
+"""Tests the checker: correct histories pass, and each kind of error is reported."""
 
 import unittest
 
@@ -29,7 +29,7 @@ class KeysTest(unittest.TestCase):
         with self.assertRaisesRegex(Violation, "nobody wrote.*a/2"):
             self.keys.check("a/", {"a/1": Entry(b"one", 7, 7), "a/2": Entry(b"", 8, 8)})
 
-    def test_another_index_than_was_told_is_named(self):
+    def test_an_index_other_than_the_acknowledged_one_is_named(self):
         with self.assertRaisesRegex(Violation, "its acknowledgement said 7"):
             self.keys.check("a/", {"a/1": Entry(b"one", 6, 6)})
 
@@ -54,7 +54,7 @@ class KeysTest(unittest.TestCase):
 
 
 class CounterTest(unittest.TestCase):
-    """Increments that are lost, doubled, or nobody's."""
+    """Increments that are lost, duplicated, or that nobody sent."""
 
     def setUp(self):
         self.counter = Counter()

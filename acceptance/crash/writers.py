@@ -1,4 +1,4 @@
-"""The writers: threads that each drive one connection until it breaks, and note what was promised to them."""
+"""The writers: threads that each drive one connection until it breaks, and record what was acknowledged."""
 
 import base64
 import http.client
@@ -13,7 +13,7 @@ COUNTER_KEY = PREFIX + "counter"
 BLOB_PREFIX = PREFIX + "blob/"
 TIMEOUT_SECONDS = 20
 VALUE_BYTES = (8, 600)
-# Such values fill the log fast enough for snapshots and purges to fall into the run, and a kill is likely to find one
+# Such values fill the log fast enough for snapshots and purges to happen during the run, and a kill is likely to hit one
 # half written. The largest is well below the limit for a value, 512 KiB.
 BLOB_BYTES = (10_000, 400_000)
 DELETE_SHARE = 0.2
@@ -45,7 +45,7 @@ class Connection:
         """A write that the server has no reason to refuse."""
         status, answer = self.request(method, path, body)
         if status != 200:
-            raise Violation(f"{method} {path} was answered {status} {answer[:200]!r}")
+            raise Violation(f"{method} {path} returned {status} {answer[:200]!r}")
         return answer
 
     def close(self) -> None:
@@ -64,7 +64,7 @@ class Writer(threading.Thread):
         self.violation: Violation | None = None
 
     def run(self) -> None:
-        """The thread's life, which the death of the server ends."""
+        """Runs until the server dies."""
         try:
             while True:
                 self.write_once()
@@ -81,7 +81,7 @@ class Writer(threading.Thread):
         raise NotImplementedError
 
     def value(self, size: tuple[int, int] = VALUE_BYTES) -> bytes:
-        """A value that no other write has."""
+        """A value that no other write uses."""
         return self.dice.randbytes(self.dice.randint(*size))
 
 
@@ -97,7 +97,7 @@ class KeyWriter(Writer):
         self.keys.attempt(key, state)
         answer = self.connection.write(method, f"/v1/kv/{key}", state)
         if answer.strip() != b"true":
-            raise Violation(f"{method} {key} was answered {answer!r}")
+            raise Violation(f"{method} {key} returned {answer!r}")
         self.keys.acknowledge(key, state)
 
 
@@ -125,7 +125,7 @@ class BlobWriter(KeyWriter):
 
 
 class PairWriter(KeyWriter):
-    """Sets two keys in one transaction, whose answer tells the index; a restart must show both or neither."""
+    """Sets two keys in one transaction, whose answer has the index; a restart must show both or neither."""
 
     def write_once(self) -> None:
         """One transaction."""
@@ -149,7 +149,7 @@ class Incrementer(Writer):
         self.counter = counter
 
     def write_once(self) -> None:
-        """Reads and tries until one of its tries wins."""
+        """Reads the counter and tries again until an increment succeeds."""
         answer = b"false"
         while answer == b"false":
             value, index = read_counter(self.connection)
@@ -158,7 +158,7 @@ class Incrementer(Writer):
             body = str(value + 1).encode()
             answer = self.connection.write("PUT", f"/v1/kv/{COUNTER_KEY}?cas={index}", body).strip()
         if answer != b"true":
-            raise Violation(f"a cas was answered {answer!r}")
+            raise Violation(f"a cas returned {answer!r}")
         self.counter.acknowledge(value + 1)
 
 
@@ -168,6 +168,6 @@ def read_counter(connection: Connection) -> tuple[int, int]:
     if status == 404:
         return 0, 0
     if status != 200:
-        raise Violation(f"reading the counter was answered {status} {body[:200]!r}")
+        raise Violation(f"reading the counter returned {status} {body[:200]!r}")
     entry = json.loads(body)[0]
     return int(base64.b64decode(entry["Value"])), entry["ModifyIndex"]

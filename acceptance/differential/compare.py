@@ -1,11 +1,11 @@
-"""Compares two answers up to what two servers cannot share: ids, times, ports, their version and index numbers.
+"""Compares two answers, except for what two servers cannot share: ids, times, ports, their version and index numbers.
 
-Each server has a `Plainer` that turns its own values into names: the third UUID that appeared in a case becomes
+Each server has a `Normalizer` that turns its own values into names: the third UUID that appeared in a case becomes
 `<id 3>`, its port `<port>`. Two answers agree if they are equal after that. Create- and ModifyIndex are not replaced
 but collected in pairs: over a whole case the pairs must have the same order on both sides (equal where the reference
 has equal ones, greater where it has greater ones), which is all that a client may rely on.
 
-Disagreements come as a list, one entry per place, so that a single one can be declared as on purpose.
+Disagreements come as a list, one entry per place, so that each can be declared as intended.
 """
 
 import gzip
@@ -14,17 +14,25 @@ import re
 from dataclasses import dataclass, field
 
 from lib.wire import Answer
+from server import PLACE
 
 UUID = re.compile(r"[0-9a-fA-F]{8}-[0-9a-fA-F]{4}-[0-9a-fA-F]{4}-[0-9a-fA-F]{4}-[0-9a-fA-F]{12}")
 # Error texts that carry an index number.
 INDEX_IN_TEXT = re.compile(r"(current modify index )\d+( != \d+)?")
+# Consul says how often a request was passed on inside the cluster.
+PASSED_ON = re.compile(r"(rpc error making call: )+")
 INDEX_KEYS = {"CreateIndex", "ModifyIndex"}
-# The logical clock of events: it also ticks for what is not told, so only its order counts.
+# What differs between two servers, and so must not decide about an order.
+OWN_KEYS = INDEX_KEYS | {"Port", "port"}
+PORT = re.compile(r"(?<=:)\d+$")
+# The logical clock of events: it also ticks for events that are not shown, so only its order counts.
 CLOCK_KEYS = {"LTime"}
-# Framing and clock: they say how an answer travelled and when, not what it says.
+# Framing and clock: how and when an answer was sent, not what it says.
 HEADERS_LEFT_OUT = {"date", "content-length", "transfer-encoding", "connection", "keep-alive"}
 # Headers whose number depends on the moment or on the server's own history; laws.py looks at the index.
 HEADERS_NUMBERED = {"x-consul-index", "x-consul-lastcontact", "age"}
+# How old a stale answer is, in nanoseconds.
+AGE_KEYS = {"LastContact"}
 ABSENT = "(absent)"
 
 
@@ -47,8 +55,8 @@ class IndexPair:
 
 
 @dataclass
-class Plainer:
-    """Gives names to the values that are one server's own."""
+class Normalizer:
+    """Replaces the values that differ between servers by names."""
 
     # Where other servers find this one: for the log and for gossip.
     ports: set[int]
@@ -63,7 +71,7 @@ class Plainer:
     def text(self, raw: str) -> str:
         """The text with ids, index numbers, port and version replaced by names."""
         named = UUID.sub(lambda found: self._id(found.group().lower()), raw)
-        named = INDEX_IN_TEXT.sub(r"\1<index>", named)
+        named = INDEX_IN_TEXT.sub(r"\1<index>", PASSED_ON.sub("", named))
         for port in map(str, self.ports):
             named = "<port>" if named == port else re.sub(rf"(?<=:){port}\b", "<port>", named)
         return re.sub(rf"(?<![\d.]){re.escape(self.version)}(?![\d.])", "<version>", named)
@@ -74,7 +82,7 @@ class Plainer:
             return self.text(value)
         if key in ("Port", "ServicePort") and value in self.ports:
             return "<port>"
-        return value
+        return 0 if key in AGE_KEYS and PLACE and type(value) is int else value
 
     def index(self, value: int) -> int:
         """An index; all that were written before the first case count as one moment."""
@@ -86,7 +94,7 @@ class Plainer:
 
 @dataclass(frozen=True)
 class View:
-    """How a step wants its bodies looked at."""
+    """How a step's bodies are compared."""
 
     # Picks the part of a JSON body, or of a text, that is compared.
     select: object = None
@@ -98,21 +106,21 @@ class View:
     opaque: bool = False
 
 
-def compare(reference: Answer, subject: Answer, plainers: tuple[Plainer, Plainer], view: View):
+def compare(reference: Answer, subject: Answer, normalizers: tuple[Normalizer, Normalizer], view: View):
     """All disagreements of two answers, and the index fields they have in common."""
     found: list[Disagreement] = []
     pairs: list[IndexPair] = []
     if reference.status != subject.status:
         found.append(Disagreement("status", str(reference.status), str(subject.status)))
-    found += compare_headers(reference, subject, plainers)
+    found += compare_headers(reference, subject, normalizers)
     if not view.opaque:
-        compare_bodies(reference, subject, plainers, view, found, pairs)
+        compare_bodies(reference, subject, normalizers, view, found, pairs)
     return found, pairs
 
 
-def compare_headers(reference: Answer, subject: Answer, plainers) -> list[Disagreement]:
+def compare_headers(reference: Answer, subject: Answer, normalizers) -> list[Disagreement]:
     """Names without regard to case or order; values with the servers' own parts replaced."""
-    left, right = (plain_headers(answer, plainer) for answer, plainer in zip((reference, subject), plainers))
+    left, right = (plain_headers(answer, normalizer) for answer, normalizer in zip((reference, subject), normalizers))
     return [
         Disagreement(f"header {name}", left.get(name, ABSENT), right.get(name, ABSENT))
         for name in sorted(left.keys() | right.keys())
@@ -120,7 +128,7 @@ def compare_headers(reference: Answer, subject: Answer, plainers) -> list[Disagr
     ]
 
 
-def plain_headers(answer: Answer, plainer: Plainer) -> dict[str, str]:
+def plain_headers(answer: Answer, normalizer: Normalizer) -> dict[str, str]:
     """The compared headers by lower-case name; a repeated one shows all of its values."""
     plain: dict[str, str] = {}
     for name, value in answer.headers:
@@ -129,17 +137,17 @@ def plain_headers(answer: Answer, plainer: Plainer) -> dict[str, str]:
             continue
         if name in HEADERS_NUMBERED and value.isdigit():
             value = "<number>"
-        value = plainer.text(value)
+        value = normalizer.text(value)
         plain[name] = f"{plain[name]} + {value}" if name in plain else value
     return plain
 
 
-def compare_bodies(reference, subject, plainers, view: View, found: list, pairs: list) -> None:
+def compare_bodies(reference, subject, normalizers, view: View, found: list, pairs: list) -> None:
     left, right = decoded(reference), decoded(subject)
     if left is None and right is None and view.select:
         left, right = (Json(body_text(answer)) for answer in (reference, subject))
     elif left is None or right is None:
-        texts = [plainer.text(body_text(answer)) for answer, plainer in zip((reference, subject), plainers)]
+        texts = [normalizer.text(body_text(answer)) for answer, normalizer in zip((reference, subject), normalizers)]
         if texts[0] != texts[1]:
             found.append(Disagreement("body", texts[0], texts[1]))
         return
@@ -150,7 +158,7 @@ def compare_bodies(reference, subject, plainers, view: View, found: list, pairs:
         values = [view.select(value) for value in values]
     if view.unordered:
         values = [in_order(value) for value in values]
-    Walk(plainers, view.shape, found, pairs).value("body", "", *values)
+    Walk(normalizers, view.shape, found, pairs).value("body", "", *values)
 
 
 def plain_body(answer: Answer) -> bytes:
@@ -181,7 +189,7 @@ def decoded(answer: Answer) -> Json | None:
 
 
 def unrepeated(items: list) -> dict:
-    """An object from its fields; a repeated key is no JSON that a client could rely on."""
+    """An object from its fields; a repeated key is not JSON that a client could rely on."""
     value = dict(items)
     if len(value) != len(items):
         raise ValueError("a key appears twice in one object")
@@ -214,19 +222,19 @@ def masked(value) -> str:
 
     def mask(part):
         if isinstance(part, dict):
-            return {key: 0 if key in INDEX_KEYS else mask(item) for key, item in part.items()}
+            return {key: 0 if key in OWN_KEYS else mask(item) for key, item in part.items()}
         if isinstance(part, list):
             return [mask(item) for item in part]
-        return UUID.sub("<id>", part) if isinstance(part, str) else part
+        return PORT.sub("<port>", UUID.sub("<id>", part)) if isinstance(part, str) else part
 
     return json.dumps(mask(value), sort_keys=True)
 
 
 @dataclass
 class Walk:
-    """A walk down two JSON values at once."""
+    """A walk down two JSON values in parallel."""
 
-    plainers: tuple[Plainer, Plainer]
+    normalizers: tuple[Normalizer, Normalizer]
     shape: bool
     found: list[Disagreement]
     pairs: list[IndexPair]
@@ -260,14 +268,14 @@ class Walk:
             self.pairs.append(IndexPair(place, left, right))
             return
         if key in INDEX_KEYS and type(left) is int and type(right) is int:
-            pair = (self.plainers[0].index(left), self.plainers[1].index(right))
+            pair = (self.normalizers[0].index(left), self.normalizers[1].index(right))
             self.pairs.append(IndexPair(place, *pair))
             return
         if self.shape:
             if kind(left) != kind(right):
                 self.differ(place, kind(left), kind(right))
             return
-        plain = [plainer.leaf(key, side) for plainer, side in zip(self.plainers, (left, right))]
+        plain = [normalizer.leaf(key, side) for normalizer, side in zip(self.normalizers, (left, right))]
         if type(plain[0]) is not type(plain[1]) or plain[0] != plain[1]:
             self.differ(place, brief(plain[0]), brief(plain[1]))
 

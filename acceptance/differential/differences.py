@@ -1,8 +1,8 @@
-"""The list of differences that are on purpose: reads differences.toml and matches disagreements against it.
+"""The list of intended differences: reads differences.toml and matches disagreements against it.
 
 An entry names where (`case`, `request`, `place`) and what (`reference`, `subject`), each a pattern in which `*`
 stands for any text, and why (`reason`). Fields left out match anything. An entry that matches nothing in a full run
-is an error: what it tells is no longer true.
+is an error: it is no longer true. Entries with `in_a_cluster` matter only there.
 """
 
 import re
@@ -15,7 +15,7 @@ FIELDS = ("case", "request", "place", "reference", "subject")
 
 
 class BadList(Exception):
-    """The list cannot be understood."""
+    """The list is invalid."""
 
 
 @dataclass
@@ -25,6 +25,7 @@ class Difference:
     patterns: dict[str, re.Pattern]
     reason: str
     title: str
+    in_a_cluster: bool
     uses: int = 0
 
     def covers(self, case: str, request: str, found: Disagreement) -> bool:
@@ -41,23 +42,24 @@ class OnPurpose:
         self.entries = [read_entry(entry) for entry in entries]
 
     def covers(self, case: str, request: str, found: Disagreement) -> bool:
-        """Whether a disagreement is on the list; every entry that says so counts as used."""
+        """Whether a disagreement is on the list; every matching entry counts as used."""
         matching = [entry for entry in self.entries if entry.covers(case, request, found)]
         for entry in matching:
             entry.uses += 1
         return bool(matching)
 
     def unused(self) -> list[str]:
-        return [entry.title for entry in self.entries if entry.uses == 0]
+        """The entries that matched nothing, although they should on a server that is alone."""
+        return [entry.title for entry in self.entries if entry.uses == 0 and not entry.in_a_cluster]
 
 
 def read_entry(entry: dict) -> Difference:
-    unknown = set(entry) - {*FIELDS, "reason"}
+    unknown = set(entry) - {*FIELDS, "reason", "in_a_cluster"}
     if unknown or not entry.get("reason") or not {"case", "place"} & set(entry):
-        raise BadList(f"an entry needs a reason and a case or a place, and knows no {sorted(unknown)}: {entry}")
+        raise BadList(f"an entry needs a reason, and a case or a place; unknown fields: {sorted(unknown)}; entry: {entry}")
     patterns = {name: pattern(entry[name]) for name in FIELDS if name in entry}
     title = ", ".join(f"{name} {entry[name]!r}" for name in FIELDS if name in entry)
-    return Difference(patterns, entry["reason"], title)
+    return Difference(patterns, entry["reason"], title, entry.get("in_a_cluster", False))
 
 
 def pattern(text: str) -> re.Pattern:

@@ -9,7 +9,7 @@ from collections import Counter
 
 from compare import Disagreement
 from lib.dns import DnsError, Message, Record, ask_tcp, ask_udp, question, read
-from story import Outcome
+from story import Outcome, once_up_to_date
 
 SECTIONS = ("answer", "authority", "additional")
 
@@ -17,7 +17,9 @@ SECTIONS = ("answer", "authority", "additional")
 def asked(sides, name: str, kind="A", *, tcp: bool = False, counted: bool = False, raw: bytes | None = None, **options):
     """Asks both servers and compares; `raw` is sent in place of a question, the rest are options of `lib.dns.question`."""
     query = raw if raw is not None else question(name, kind, **options)
-    answers = [answer_of(side, query, tcp) for side in sides]
+    # Consul answers these from whatever state the agent has.
+    ask = lambda: [answer_of(side, query, tcp) for side in sides]  # noqa: E731
+    answers = once_up_to_date(ask, lambda answers: differing(*answers, counted))
     what = f"DNS {'tcp ' if tcp else ''}{name} {kind}" + "".join(f" {key}={value}" for key, value in options.items())
     return Outcome(what, differing(*answers, counted), *(str(answer) for answer in answers))
 

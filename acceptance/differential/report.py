@@ -1,10 +1,10 @@
-"""Counts outcomes, sorts out what is on purpose and prints what is left."""
+"""Counts outcomes, removes intended differences and prints the rest."""
 
 from collections import Counter
 
 from differences import OnPurpose
 
-# Disagreements shown in full; a server that does not work at all would fill a disk otherwise.
+# Disagreements shown in full; otherwise a server that does not work at all would fill the disk.
 SHOWN_MAX = 100
 
 
@@ -31,13 +31,13 @@ class Report:
             open_ones = [found for found in outcome.disagreements if found not in listed]
             counts["failed" if open_ones else "on purpose" if listed else "agree"] += 1
             if open_ones or (listed and self.verbose):
-                self.shown.append(told(name, outcome, open_ones, listed))
+                self.shown.append(described(name, outcome, open_ones, listed))
 
     def _is_listed(self, name, outcome, found) -> bool:
         return self.on_purpose is not None and self.on_purpose.covers(name, outcome.what, found)
 
     def finish(self) -> int:
-        """Prints the report and gives the exit code."""
+        """Prints the report and returns the exit code."""
         for area, counts in self.areas.items():
             print(
                 f"{area}: {counts['cases']} cases, {counts['agree']} agree, {counts['on purpose']} differ on purpose, "
@@ -56,7 +56,7 @@ class Report:
         return 1 if failed else 0
 
 
-def told(name: str, outcome, open_ones: list, listed: list) -> str:
+def described(name: str, outcome, open_ones: list, listed: list) -> str:
     """One disagreeing step with both answers."""
     lines = [f"\n=== {name}: {outcome.what}"]
     for found in open_ones:

@@ -1,33 +1,35 @@
-"""The two servers around the cases: what is learned of each before the first, and clearing up after each."""
+"""The two servers around the cases: what is learned about each before the first, and the cleanup after each."""
 
 import json
 from urllib.parse import quote
 
-from compare import Disagreement, Plainer
+from compare import Disagreement, Normalizer
 from laws import IndexLaws
 from lib.wire import Connection, WireError
 from story import Outcome, Side
 
 
 def side_of(name: str, server, laws: IndexLaws | None) -> Side:
-    """A connection to a started server and what is its own: ports, version and how far its index has come."""
+    """A connection to a started server, and its particulars: ports, version and current index."""
     connection = Connection("127.0.0.1", server.http_port)
 
-    def told(path: str):
+    def body_of(path: str):
         return json.loads(connection.request("GET", path).body)
 
-    ports = {int(told("/v1/status/leader").rpartition(":")[2]), told("/v1/agent/members")[0]["Port"]}
+    members = body_of("/v1/agent/members")
+    ports = {int(peer.rpartition(":")[2]) for peer in body_of("/v1/status/peers")} | {member["Port"] for member in members}
     connection.request("PUT", "/v1/kv/first", b"")
-    plainer = Plainer(ports, told("/v1/agent/self")["Config"]["Version"], told("/v1/kv/first")[0]["ModifyIndex"])
-    side = Side(name, connection, plainer, server.node, laws, server.dns_port)
+    normalizer = Normalizer(ports, body_of("/v1/agent/self")["Config"]["Version"], body_of("/v1/kv/first")[0]["ModifyIndex"])
+    agents = {member["Name"] for member in members}
+    side = Side(name, connection, normalizer, server.node, agents, laws, server.dns_port)
     clear(side)
     return side
 
 
 def clear(side: Side) -> list[Outcome]:
-    """Removes all keys and sessions and every node but the server's own, with what else was put on that one.
+    """Removes all keys and sessions, every node but the agents' own, and whatever a case registered on that one.
 
-    Gives a failed outcome if the server does not let itself be cleared: the cases that follow cannot be trusted then.
+    Returns a failed outcome if that fails, because the cases that follow could not be trusted.
     """
     try:
         clear_agent(side)
@@ -40,7 +42,7 @@ def clear(side: Side) -> list[Outcome]:
 
 
 class Refused(Exception):
-    """The server answered other than 200 to what it must do."""
+    """The server refused a request that must succeed."""
 
 
 def done(side: Side, method: str, target: str, body=None) -> bytes:
@@ -57,7 +59,7 @@ def clear_keys_and_sessions(side: Side) -> None:
 
 
 def clear_agent(side: Side) -> None:
-    """Removes what is registered with the agent, which would else come back into the catalog."""
+    """Removes what is registered with the agent; otherwise it would return to the catalog."""
     done(side, "PUT", "/v1/agent/maintenance?enable=false")
     for service in json.loads(done(side, "GET", "/v1/agent/services")):
         done(side, "PUT", f"/v1/agent/service/deregister/{quote(service, safe='')}")
@@ -67,7 +69,7 @@ def clear_agent(side: Side) -> None:
 
 def clear_catalog(side: Side) -> None:
     for node in json.loads(done(side, "GET", "/v1/catalog/nodes")):
-        if node["Node"] != side.own_node:
+        if node["Node"] not in side.agents:
             deregister(side, {"Node": node["Node"]})
     own = json.loads(done(side, "GET", f"/v1/catalog/node/{side.own_node}"))
     for service in own["Services"]:

@@ -6,31 +6,37 @@
         index = both.get("/v1/kv/cas").take("0.ModifyIndex")
         both.put(f"/v1/kv/cas?cas={index}", "two")
 
-What `take` gives stands for a value that each server has its own of. It can be put into a path by an f-string and
-into a JSON body as it is; each server is sent its own.
+`take` returns a placeholder for a value that differs between the servers. Put it into a path with an f-string, or into a
+JSON body as it is; each server is sent its own value.
 
 A case starts on servers without keys, sessions and nodes but their own: the runner clears up after each case.
 """
 
 import json
+import re
 import threading
 import time
 from concurrent.futures import ThreadPoolExecutor
 from contextlib import contextmanager
 from dataclasses import dataclass, field
 
-from compare import Disagreement, IndexPair, Plainer, View, compare, decoded, in_order, misordered
+from compare import Disagreement, IndexPair, Normalizer, View, compare, decoded, in_order, misordered
 from laws import IndexLaws
 from lib.wire import Answer, Connection, WireError
+from server import PLACE
 
 CASES: list["Case"] = []
 # Consul answers these in the order of random ids or of a hash table.
-UNORDERED = ("/v1/session/list", "/v1/session/node/", "/v1/catalog/services")
-# How long a parked question waits. A wake-up comes within some ten milliseconds; a question that nothing wakes
-# costs this much, and a machine must be very busy to take a wake-up for none.
+UNORDERED = ("/v1/session/list", "/v1/session/node/", "/v1/catalog/services", "/v1/coordinate/node/")
+UNORDERED += ("/v1/agent/members", "/v1/operator/raft/configuration")
+# How long a parked question waits. A wake-up takes about ten milliseconds; a question that nothing wakes costs this
+# much, and only on a very busy machine would a wake-up be missed.
 WATCH_SECONDS = 1.5
 # Consul adds up to a sixteenth to a wait; the rest is for a busy machine to send and receive.
 LATE_SECONDS_MAX = WATCH_SECONDS / 16 + 1.0
+# What need not be up to date. In a cluster it may be late for a moment, with either program.
+MAY_BE_LATE = re.compile(r"[?&](stale|cached)|^/v1/health/service/")
+LATE_SECONDS = 1.0
 # A step that waits for a condition (`until`) gives up after this.
 UNTIL_SECONDS_MAX = 30.0
 
@@ -57,27 +63,30 @@ class Side:
 
     name: str
     connection: Connection
-    plainer: Plainer
+    normalizer: Normalizer
     own_node: str
-    # Consul itself breaks them at times, so they are laws for Quorate alone.
+    # The names of all agents that are in the catalog.
+    agents: set[str]
+    # Consul itself sometimes breaks them, so they are laws for Quorate alone.
     laws: IndexLaws | None = None
     dns_port: int = 0
     taken: dict[str, object] = field(default_factory=dict)
 
     def fill(self, template):
-        """Puts this server's own values where the marks of `Taken` are."""
+        """Replaces the placeholders of `Taken` with this server's own values."""
         if isinstance(template, bytes) or template is None:
             return template
         text = template
         for mark, value in self.taken.items():
-            # A mark that is a whole JSON string gives way to the value as JSON, so that a number stays a number.
+            # A placeholder that is a whole JSON string is replaced by the value as JSON, so that a number stays a
+            # number.
             text = text.replace(f'"{mark}"', json.dumps(value)).replace(mark, str(value))
         return text
 
 
 @dataclass(frozen=True)
 class Taken:
-    """A value of which each server has its own. Its text is a mark that is filled in when a request is sent."""
+    """A value that differs between the servers. Its text is a placeholder, filled in when a request is sent."""
 
     mark: str
 
@@ -87,7 +96,7 @@ class Taken:
 
 @dataclass
 class Outcome:
-    """What came of one comparison: a step, a parked question or a law about indices."""
+    """The result of one comparison: a step, a parked question or a law about indices."""
 
     what: str
     disagreements: list[Disagreement]
@@ -104,11 +113,11 @@ class Both:
         self.outcomes: list[Outcome] = []
         self._pairs: list[IndexPair] = []
         for side in self.sides:
-            side.plainer.forget_ids()
+            side.normalizer.forget_ids()
             side.taken.clear()
 
     def dns(self, name: str, kind="A", **options) -> None:
-        """Asks both the same question, over UDP unless told otherwise, and compares the messages; see dns_story.py."""
+        """Asks both the same question, over UDP by default, and compares the messages; see dns_story.py."""
         from dns_story import asked
 
         self.outcomes.append(asked(self.sides, name, kind, **options))
@@ -130,7 +139,9 @@ class Both:
         """
         payload = encoded(body)
         if until is None:
-            answers = [exchange(side, method, target, payload, headers, chunked) for side in self.sides]
+            ask = lambda: [exchange(side, method, target, payload, headers, chunked) for side in self.sides]  # noqa: E731
+            differ = lambda answers: self._compared(answers, view_of(target, **view))[0]  # noqa: E731
+            answers = once_up_to_date(ask, differ) if MAY_BE_LATE.search(str(target)) else ask()
         else:
             # At the same time, so that each is measured from the step before.
             with ThreadPoolExecutor(2) as pool:
@@ -144,7 +155,7 @@ class Both:
         return Step(self, answers)
 
     def peek(self, target: str, accepts) -> bool:
-        """Whether the JSON that each server answers with is as wanted; nothing is compared."""
+        """Whether each server answers with the wanted JSON; nothing is compared."""
         return all(reached(exchange(side, "GET", target, None, None, False), accepts) for side in self.sides)
 
     def own_node(self) -> str:
@@ -152,18 +163,18 @@ class Both:
         return self.reference.own_node
 
     def put_each(self, target: str, bodies: list[bytes]) -> "Step":
-        """Sends each server a body of its own, such as an archive that it made itself."""
+        """Sends each server its own body, such as an archive that it made itself."""
         answers = [exchange(side, "PUT", target, body, None, False) for side, body in zip(self.sides, bodies)]
         self._record(None, "PUT", target, answers, View())
         return Step(self, answers)
 
     def watch(self, questions: list[str], method: str, target: str, body=None) -> None:
-        """Parks all questions on both servers, does one write and compares whom it woke and with what."""
+        """Parks all questions on both servers, does one write, and compares which questions it woke and with what answers."""
         with self._parked(questions, f"{method} {target}"):
             self.request(method, target, body)
 
     def watch_restore(self, questions: list[str], target: str, archives: list[bytes]) -> None:
-        """As `watch` with a restore for the write, which must wake every question whether its answer changed or not."""
+        """Like `watch`, but with a restore as the write, which must wake every question whether its answer changed or not."""
         with self._parked(questions, f"PUT {target}", must_wake=True):
             self.put_each(target, archives)
             self.forget_indices()
@@ -185,7 +196,7 @@ class Both:
         """The rules of waking: never miss a change, never wake where the reference does not, never answer late."""
         what = f"{subject.question} parked over {write}"
         found = []
-        # Consul's streaming backend sleeps through a restore, so that much is asked of Quorate alone.
+        # Consul's streaming backend sleeps through a restore, so only Quorate is held to this.
         answers_all = must_wake
         must_wake = must_wake and (reference.woke or self.subject.laws is not None)
         if (must_wake or subject.changed()) and not subject.woke:
@@ -194,12 +205,12 @@ class Both:
             found.append(Disagreement("wake-up", "not woken", "woken without a change"))
         if subject.seconds > WATCH_SECONDS + LATE_SECONDS_MAX:
             found.append(Disagreement("wake-up", f"{reference.seconds:.2f} s", f"{subject.seconds:.2f} s, too late"))
-        plainers = (self.reference.plainer, self.subject.plainer)
+        normalizers = (self.reference.normalizer, self.subject.normalizer)
         view = view_of(subject.question)
-        # Consul at times wakes a question for nothing, and then answers what was before the write.
+        # Consul sometimes wakes a question for nothing, and then returns the answer from before the write.
         for_nothing = reference.woke and not reference.changed() and subject.changed()
         if reference.answer and subject.answer and not for_nothing:
-            differences, pairs = compare(reference.answer, subject.answer, plainers, view)
+            differences, pairs = compare(reference.answer, subject.answer, normalizers, view)
             found += differences
             self._pairs += [IndexPair(f"{what}: {pair.place}", pair.reference, pair.subject) for pair in pairs]
             found += law_breaks(self.subject, "GET", subject.question, subject.answer)
@@ -207,20 +218,22 @@ class Both:
 
     def _record(self, payload, method, target, answers, view) -> None:
         what = f"{method} {target}"
-        plainers = (self.reference.plainer, self.subject.plainer)
-        if isinstance(answers[0], WireError) or isinstance(answers[1], WireError):
-            texts = [str(answer) if isinstance(answer, WireError) else "answered" for answer in answers]
-            found = [Disagreement("connection", *texts)] if texts[0] != texts[1] else []
-        else:
-            found, pairs = compare(*answers, plainers, view)
-            self._pairs += [IndexPair(f"{what}: {pair.place}", pair.reference, pair.subject) for pair in pairs]
+        found, pairs = self._compared(answers, view)
+        self._pairs += [IndexPair(f"{what}: {pair.place}", pair.reference, pair.subject) for pair in pairs]
+        if isinstance(answers[1], Answer):
             found += law_breaks(self.subject, method, self.subject.fill(target), answers[1])
         if payload:
             what += f"  {payload if len(payload) < 300 else payload[:300]!r}"
         self.outcomes.append(Outcome(what, found, *(shown(answer) for answer in answers)))
 
+    def _compared(self, answers, view) -> tuple[list[Disagreement], list[IndexPair]]:
+        if isinstance(answers[0], WireError) or isinstance(answers[1], WireError):
+            texts = [str(answer) if isinstance(answer, WireError) else "answered" for answer in answers]
+            return ([Disagreement("connection", *texts)] if texts[0] != texts[1] else []), []
+        return compare(*answers, (self.reference.normalizer, self.subject.normalizer), view)
+
     def agree(self, what: str, look) -> None:
-        """Compares what `look(side)` gives: for what no single answer tells."""
+        """Compares what `look(side)` returns, for things that no single answer shows."""
         reference, subject = (look(side) for side in self.sides)
         found = [] if reference == subject else [Disagreement(what, str(reference), str(subject))]
         self.outcomes.append(Outcome(what, found, str(reference), str(subject)))
@@ -232,7 +245,7 @@ class Both:
             self.outcomes.append(Outcome("order of all index fields", [wrong] if wrong else []))
 
     def forget_indices(self) -> None:
-        """A snapshot was restored: indices start anew."""
+        """A snapshot was restored: indices start again."""
         for side in self.sides:
             if side.laws:
                 side.laws.forget()
@@ -296,7 +309,7 @@ class Watcher:
     def _wait(self) -> None:
         joint = "&" if "?" in self.question else "?"
         header = self.before.header if isinstance(self.before, Answer) else lambda _: None
-        # The agent's own services are waited for by a hash of what they are.
+        # For the agent's own services, the wait is on a hash of their content.
         content = header("X-Consul-ContentHash")
         since = f"hash={content}" if content else f"index={header('X-Consul-Index')}"
         target = f"{self.question}{joint}{since}&wait={int(WATCH_SECONDS * 1000)}ms"
@@ -311,7 +324,7 @@ class Watcher:
             connection.close()
 
     def changed(self) -> bool:
-        """Whether the answer at the end is another than the one before the write."""
+        """Whether the answer at the end differs from the one before the write."""
         if self.answer is None or isinstance(self.before, WireError):
             return True
         before, after = (plain_answer(self.question, answer) for answer in (self.before, self.answer))
@@ -324,6 +337,16 @@ class Watcher:
         return f"{woke} after {self.seconds:.3f} s\n{shown(self.answer)}"
 
 
+def once_up_to_date(ask, differ):
+    """Both answers. In a cluster, asks again for a moment while they differ."""
+    give_up = time.monotonic() + LATE_SECONDS
+    answers = ask()
+    while PLACE and differ(answers) and time.monotonic() < give_up:
+        time.sleep(0.02)  # polling interval; the loop ends on a condition
+        answers = ask()
+    return answers
+
+
 def view_of(target, **options) -> View:
     """How the answers of a route are compared, before what a step asks for."""
     unordered = isinstance(target, str) and target.startswith(UNORDERED)
@@ -331,7 +354,7 @@ def view_of(target, **options) -> View:
 
 
 def plain_answer(question: str, answer: Answer):
-    """What of an answer a client would call a change."""
+    """The part of an answer whose change a client would notice."""
     body = decoded(answer)
     if body is None or not view_of(question).unordered:
         return answer.status, answer.body
@@ -351,7 +374,7 @@ def exchange(side: Side, method, target, payload, headers, chunked) -> Answer | 
 
 
 def poll(side: Side, method, target, payload, until) -> Answer | WireError:
-    """Repeats a request until its JSON body is as wanted; the answer's seconds are those of all of it."""
+    """Repeats a request until its JSON body is as wanted. The answer's seconds cover all attempts."""
     started = time.monotonic()
     while True:
         answer = exchange(side, method, target, payload, None, False)
@@ -360,7 +383,7 @@ def poll(side: Side, method, target, payload, until) -> Answer | WireError:
         answer.seconds = time.monotonic() - started
         if answer.seconds > UNTIL_SECONDS_MAX or reached(answer, until):
             return answer
-        time.sleep(0.02)  # the pace of a poll whose end is a condition
+        time.sleep(0.02)  # polling interval; the loop ends on a condition
 
 
 def reached(answer: Answer | WireError, until) -> bool:
@@ -369,7 +392,7 @@ def reached(answer: Answer | WireError, until) -> bool:
 
 
 def encoded(body):
-    """A body as text or bytes: text as it is, other values as JSON, taken values as they stand."""
+    """A body as text or bytes: text unchanged, other values as JSON, taken values as they are."""
     if body is None or isinstance(body, (str, bytes)):
         return body
     return json.dumps(body, default=str, ensure_ascii=False)

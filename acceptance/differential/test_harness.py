@@ -1,5 +1,5 @@
 #!/usr/bin/env python3
-"""Shows that the harness sees what it must see: each test gives it a difference that a sloppy one would let pass.
+"""Shows that the harness notices what it should: each test has a difference that a sloppy harness would miss.
 
 python3 acceptance/differential/test_harness.py
 """
@@ -15,7 +15,7 @@ import unittest
 HERE = pathlib.Path(__file__).resolve().parent
 sys.path[:0] = [str(HERE), str(HERE.parent)]
 
-from compare import Disagreement, IndexPair, Plainer, View, compare, misordered  # noqa: E402
+from compare import Disagreement, IndexPair, Normalizer, View, compare, misordered  # noqa: E402
 from differences import BadList, OnPurpose  # noqa: E402
 from laws import IndexLaws  # noqa: E402
 from lib.wire import Answer  # noqa: E402
@@ -34,17 +34,17 @@ def answer(body, status=200, **headers) -> Answer:
 
 
 def quiet(report):
-    """What a report gives, without what it prints."""
+    """What a report returns, without what it prints."""
     with contextlib.redirect_stdout(io.StringIO()):
         return report()
 
 
-def plainers():
-    return Plainer({1001}, "1.13.9", 10), Plainer({2002}, "1.20.0", 50)
+def normalizers():
+    return Normalizer({1001}, "1.13.9", 10), Normalizer({2002}, "1.20.0", 50)
 
 
 def places(reference: Answer, subject: Answer, **view) -> list[str]:
-    found, _ = compare(reference, subject, plainers(), View(**view))
+    found, _ = compare(reference, subject, normalizers(), View(**view))
     return [disagreement.place for disagreement in found]
 
 
@@ -117,11 +117,11 @@ class Indices(unittest.TestCase):
         self.assertIsNotNone(misordered(pairs((1, 10), (2, 9))))
 
     def test_indices_from_before_the_run_are_one(self):
-        self.assertEqual(Plainer(set(), "1", 10).index(7), Plainer(set(), "1", 50).index(31))
+        self.assertEqual(Normalizer(set(), "1", 10).index(7), Normalizer(set(), "1", 50).index(31))
 
     def test_laws(self):
-        def index(told, body=1):
-            return answer(body, X_Consul_Index=str(told))
+        def index(given, body=1):
+            return answer(body, X_Consul_Index=str(given))
 
         laws = IndexLaws()
         self.assertEqual(laws.check("GET", "/v1/kv/a?index=3&wait=1s", index(5)), [])
@@ -134,7 +134,7 @@ class Indices(unittest.TestCase):
 
 
 class FakeWatcher:
-    """A watcher whose end is given."""
+    """A watcher with a fixed outcome."""
 
     question = "/v1/kv/a"
     seconds = 0.1
@@ -152,7 +152,7 @@ class FakeWatcher:
 
 class WakeUps(unittest.TestCase):
     def judged(self, reference, subject, must_wake=False, seconds=0.1):
-        sides = [Side(name, None, plainer, "own") for name, plainer in zip("rs", plainers())]
+        sides = [Side(name, None, normalizer, "own", {"own"}) for name, normalizer in zip("rs", normalizers())]
         sides[1].laws = IndexLaws()
         both = Both(*sides)
         watcher = FakeWatcher(*subject)
@@ -211,7 +211,7 @@ class Lists(unittest.TestCase):
 
 class Filling(unittest.TestCase):
     def test_each_server_is_sent_its_own_values(self):
-        side = Side("s", None, plainers()[0], "own", taken={"⟦0⟧": 17, "⟦1⟧": ONE})
+        side = Side("s", None, normalizers()[0], "own", {"own"}, taken={"⟦0⟧": 17, "⟦1⟧": ONE})
         taken = type("Taken", (), {"__str__": lambda self: "⟦0⟧"})()
         self.assertEqual(side.fill("/v1/kv/a?cas=⟦0⟧&acquire=⟦1⟧"), f"/v1/kv/a?cas=17&acquire={ONE}")
         self.assertEqual(side.fill(encoded({"Index": taken})), '{"Index": 17}')

@@ -1,4 +1,4 @@
-// What the agent keeps of its own host (api/agent): services, checks, maintenance, and a watch on one service of it.
+// The agent's own services, checks and maintenance (api/agent), and a watch on one of those services.
 
 package main
 
@@ -20,8 +20,8 @@ var agentStories = []story{
 	{"watch-agent-service", watchAgentService},
 }
 
-// keep has the agent keep a service until the story ends.
-func (t *teller) keep(service *api.AgentServiceRegistration) {
+// keep registers a service with the agent until the story ends.
+func (t *tester) keep(service *api.AgentServiceRegistration) {
 	t.must(t.client.Agent().ServiceRegister(service))
 	id := service.ID
 	if id == "" {
@@ -30,7 +30,7 @@ func (t *teller) keep(service *api.AgentServiceRegistration) {
 	t.later(func() { _ = t.client.Agent().ServiceDeregister(id) })
 }
 
-func agentService(t *teller) {
+func agentService(t *tester) {
 	t.keep(&api.AgentServiceRegistration{
 		ID: t.name + "/1", Name: t.name, Tags: []string{"a"}, Port: 80, Address: "127.0.0.9",
 		Meta:            map[string]string{"rack": "7"},
@@ -52,7 +52,7 @@ func agentService(t *teller) {
 }
 
 // The fields that this client has and Consul 1.13.9 does not know.
-func agentServiceOfNewerClients(t *teller) {
+func agentServiceOfNewerClients(t *tester) {
 	ports := api.ServicePorts{{Name: "http", Port: 80, Default: true}, {Name: "admin", Port: 81}}
 	locality := &api.Locality{Region: "eu", Zone: "eu-1"}
 	ai := &api.AgentServiceAI{Role: "mcp-server", MCPServer: &api.AgentAIMCPServer{Transport: "http", Path: "/mcp"}}
@@ -80,7 +80,7 @@ func agentServiceOfNewerClients(t *teller) {
 	compare(instances[0].Service)
 }
 
-func agentServiceReplacesItsChecks(t *teller) {
+func agentServiceReplacesItsChecks(t *tester) {
 	service := &api.AgentServiceRegistration{Name: t.name, Checks: api.AgentServiceChecks{
 		{CheckID: t.name + "-a", TTL: "1h"}, {CheckID: t.name + "-b", TTL: "1h", Status: "passing"},
 	}}
@@ -92,7 +92,7 @@ func agentServiceReplacesItsChecks(t *teller) {
 	t.holds(len(checks) == 1 && checks[t.name+"-b"] != nil, "the second check alone, not %v", checks)
 }
 
-func agentHealthByIDAndName(t *teller) {
+func agentHealthByIDAndName(t *tester) {
 	t.keep(&api.AgentServiceRegistration{Name: t.name, Check: &api.AgentServiceCheck{TTL: "1h"}})
 	for _, status := range []string{api.HealthPassing, api.HealthWarning, api.HealthCritical} {
 		t.must(t.client.Agent().UpdateTTL("service:"+t.name, "it is "+status, status))
@@ -108,7 +108,7 @@ func agentHealthByIDAndName(t *teller) {
 	t.holds(absent == api.HealthCritical && info == nil, "critical and nothing, not %v %v", absent, info)
 }
 
-func agentCheckOfTheNode(t *teller) {
+func agentCheckOfTheNode(t *tester) {
 	t.must(t.client.Agent().CheckRegister(&api.AgentCheckRegistration{
 		ID: t.name, Name: "by hand", AgentServiceCheck: api.AgentServiceCheck{TTL: "1h"},
 	}))
@@ -119,7 +119,7 @@ func agentCheckOfTheNode(t *teller) {
 	t.equal([]string{checks[t.name].Status, checks[t.name].Output, checks[t.name].Type}, []string{"passing", "fine", "ttl"})
 }
 
-func agentMaintenance(t *teller) {
+func agentMaintenance(t *tester) {
 	t.keep(&api.AgentServiceRegistration{Name: t.name})
 	t.must(t.client.Agent().EnableServiceMaintenance(t.name, "moving house"))
 	checks, err := t.client.Agent().Checks()
@@ -132,7 +132,7 @@ func agentMaintenance(t *teller) {
 	t.holds(checks["_service_maintenance:"+t.name] == nil, "no maintenance")
 }
 
-func agentMonitor(t *teller) {
+func agentMonitor(t *tester) {
 	stop := make(chan struct{})
 	t.later(func() { close(stop) })
 	lines, err := t.client.Agent().Monitor("info", stop, nil)
@@ -147,7 +147,7 @@ func agentMonitor(t *teller) {
 	t.fail("the log ended without a line about the service")
 }
 
-func watchAgentService(t *teller) {
+func watchAgentService(t *tester) {
 	t.keep(&api.AgentServiceRegistration{Name: t.name, Port: 1})
 	parameters := map[string]any{"type": "agent_service", "service_id": t.name}
 	fired := watching(t, parameters, func(service *api.AgentService) string { return fmt.Sprint(service.Port) })

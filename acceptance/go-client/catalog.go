@@ -21,7 +21,7 @@ var healthStories = []story{
 }
 
 // registerWeb makes a node with one instance of the story's service and a check of it.
-func (t *teller) registerWeb(node, status string, tags ...string) {
+func (t *tester) registerWeb(node, status string, tags ...string) {
 	t.register(api.CatalogRegistration{
 		Node: node, Address: "127.0.3.1", NodeMeta: map[string]string{"story": t.name, "node": node},
 		TaggedAddresses: map[string]string{"wan": "127.0.3.9"},
@@ -35,7 +35,7 @@ func (t *teller) registerWeb(node, status string, tags ...string) {
 	})
 }
 
-func catalogRegisterAndRead(t *teller) {
+func catalogRegisterAndRead(t *tester) {
 	catalog := t.client.Catalog()
 	t.registerWeb(t.name+"-1", api.HealthPassing, "v1", "main")
 	t.registerWeb(t.name+"-2", api.HealthPassing, "v2")
@@ -82,7 +82,7 @@ func catalogRegisterAndRead(t *teller) {
 	t.equal(list.Node.Address, "127.0.3.1")
 }
 
-func catalogDeregister(t *teller) {
+func catalogDeregister(t *tester) {
 	catalog := t.client.Catalog()
 	node := t.name + "-1"
 	t.registerWeb(node, api.HealthPassing)
@@ -104,7 +104,7 @@ func catalogDeregister(t *teller) {
 	t.holds(left == nil, "no node to be left")
 }
 
-// nodesOf gives the last part of each entry's node name.
+// nodesOf returns the last part of each entry's node name.
 func nodesOf(entries []*api.ServiceEntry) string {
 	names := []string{}
 	for _, entry := range entries {
@@ -114,7 +114,7 @@ func nodesOf(entries []*api.ServiceEntry) string {
 	return strings.Join(names, " ")
 }
 
-func healthReads(t *teller) {
+func healthReads(t *tester) {
 	health, service := t.client.Health(), t.name+"-web"
 	for _, status := range []string{api.HealthPassing, api.HealthWarning, api.HealthCritical} {
 		t.registerWeb(t.name+"-"+status, status, "all", status)
@@ -157,7 +157,7 @@ func healthReads(t *teller) {
 	}
 }
 
-func healthServiceBlocking(t *teller) {
+func healthServiceBlocking(t *tester) {
 	service := t.name + "-web"
 	answers := make(chan string)
 	stop := make(chan struct{})

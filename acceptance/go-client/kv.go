@@ -15,7 +15,7 @@ var kvStories = []story{
 	{"kv-consistency", kvConsistency},
 }
 
-func kvPutGetListDelete(t *teller) {
+func kvPutGetListDelete(t *tester) {
 	kv := t.client.KV()
 	every := make([]byte, 256)
 	for value := range every {
@@ -51,7 +51,7 @@ func kvPutGetListDelete(t *teller) {
 	t.holds(pair == nil && meta.LastIndex > 0, "no pair, but an index to wait on")
 }
 
-func kvCAS(t *teller) {
+func kvCAS(t *tester) {
 	kv := t.client.KV()
 	pair := &api.KVPair{Key: t.name, Value: []byte("one")}
 	for _, expected := range []bool{true, false} {
@@ -77,7 +77,7 @@ func kvCAS(t *teller) {
 	t.equal(done, true)
 }
 
-func kvBlocking(t *teller) {
+func kvBlocking(t *tester) {
 	kv := t.client.KV()
 	_, meta, err := kv.Get(t.name, nil)
 	t.must(err)
@@ -111,7 +111,7 @@ func kvBlocking(t *teller) {
 	t.holds(waited >= time.Second && waited < 2*time.Second, "a wait of 1 s and its jitter, not %v", waited)
 }
 
-func kvConsistency(t *teller) {
+func kvConsistency(t *tester) {
 	kv := t.client.KV()
 	_, err := kv.Put(&api.KVPair{Key: t.name, Value: []byte("x")}, nil)
 	t.must(err)

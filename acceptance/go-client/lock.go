@@ -13,7 +13,7 @@ const (
 	// contenders is how many goroutines fight for one lock, and rounds how often each takes it.
 	contenders = 5
 	rounds     = 3
-	// fightTimeMax bounds that fight: whoever finds the lock free and still loses it waits api.DefaultLockRetryTime.
+	// fightTimeMax bounds that fight: a client that finds the lock free and still loses it waits api.DefaultLockRetryTime.
 	fightTimeMax = rounds*api.DefaultLockRetryTime + answerTimeMax
 	// noLockDelay is the shortest delay that the client sends; it leaves out 0, which the server takes as 15 s.
 	noLockDelay = time.Millisecond
@@ -36,20 +36,20 @@ var semaphoreStories = []story{
 }
 
 // lockHandle makes a handle with the client's defaults.
-func (t *teller) lockHandle(options api.LockOptions) *api.Lock {
+func (t *tester) lockHandle(options api.LockOptions) *api.Lock {
 	options.Key = t.name
 	handle, err := t.client.LockOpts(&options)
 	t.must(err)
 	return handle
 }
 
-// taken is what became of a try to take a lock in the background.
+// taken is the result of an attempt to take a lock in the background.
 type taken struct {
 	lost <-chan struct{}
 	err  error
 }
 
-// inBackground runs a call that blocks until a lock is had.
+// inBackground runs a call that blocks until it has the lock.
 func inBackground(take func(<-chan struct{}) (<-chan struct{}, error)) <-chan taken {
 	result := make(chan taken, 1)
 	go func() {
@@ -59,7 +59,7 @@ func inBackground(take func(<-chan struct{}) (<-chan struct{}, error)) <-chan ta
 	return result
 }
 
-func lockTwoContenders(t *teller) {
+func lockTwoContenders(t *tester) {
 	first, second := t.lockHandle(api.LockOptions{Value: []byte("first")}), t.lockHandle(api.LockOptions{})
 	lost, err := first.Lock(nil)
 	t.must(err)
@@ -87,7 +87,7 @@ func lockTwoContenders(t *teller) {
 	t.must(second.Unlock())
 }
 
-func lockExcludes(t *teller) {
+func lockExcludes(t *tester) {
 	var inside, entered atomic.Int32
 	problems := make(chan error, contenders)
 	together := atomic.Bool{}
@@ -119,7 +119,7 @@ func lockExcludes(t *teller) {
 	t.equal(entered.Load(), int32(rounds*contenders))
 }
 
-func lockIsLostWithItsSession(t *teller) {
+func lockIsLostWithItsSession(t *tester) {
 	session := t.session(api.SessionEntry{TTL: "60s", LockDelay: noLockDelay})
 	lost, err := t.lockHandle(api.LockOptions{Session: session}).Lock(nil)
 	t.must(err)
@@ -132,7 +132,7 @@ func lockIsLostWithItsSession(t *teller) {
 	t.equal(pair.Session, "")
 }
 
-func lockIsLostWithItsKey(t *teller) {
+func lockIsLostWithItsKey(t *tester) {
 	handle := t.lockHandle(api.LockOptions{})
 	lost, err := handle.Lock(nil)
 	t.must(err)
@@ -142,7 +142,7 @@ func lockIsLostWithItsKey(t *teller) {
 	t.must(handle.Unlock()) // also ends the session that the client made
 }
 
-func lockDelay(t *teller) {
+func lockDelay(t *tester) {
 	const delay = time.Second
 	session := t.session(api.SessionEntry{LockDelay: delay})
 	_, err := t.lockHandle(api.LockOptions{Session: session}).Lock(nil)
@@ -151,7 +151,7 @@ func lockDelay(t *teller) {
 	_, err = t.client.Session().Destroy(session, nil)
 	t.must(err)
 	next := t.lockHandle(api.LockOptions{})
-	// The client tries at once, is refused, and tries again after its fixed api.DefaultLockRetryTime of 5 s.
+	// The client tries immediately, is refused, and tries again after its fixed api.DefaultLockRetryTime of 5 s.
 	got := within(t, inBackground(next.Lock), "the lock after the delay")
 	t.must(got.err)
 	waited := time.Since(started)
@@ -159,14 +159,14 @@ func lockDelay(t *teller) {
 	t.must(next.Unlock())
 }
 
-func lockTryOnce(t *teller) {
+func lockTryOnce(t *tester) {
 	holder := t.lockHandle(api.LockOptions{})
 	_, err := holder.Lock(nil)
 	t.must(err)
 	impatient := t.lockHandle(api.LockOptions{LockTryOnce: true, LockWaitTime: 500 * time.Millisecond})
 	lost, err := impatient.Lock(nil)
 	t.must(err)
-	t.holds(lost == nil, "no lock for who tries once while it is held")
+	t.holds(lost == nil, "no lock for a client that tries once while it is held")
 	t.must(holder.Unlock())
 	lost, err = impatient.Lock(nil)
 	t.must(err)
@@ -174,7 +174,7 @@ func lockTryOnce(t *teller) {
 	t.must(impatient.Unlock())
 }
 
-func lockDestroyAndConflict(t *teller) {
+func lockDestroyAndConflict(t *tester) {
 	holder, other := t.lockHandle(api.LockOptions{}), t.lockHandle(api.LockOptions{})
 	_, err := holder.Lock(nil)
 	t.must(err)
@@ -191,7 +191,7 @@ func lockDestroyAndConflict(t *teller) {
 	t.equal(err, api.ErrLockConflict)
 }
 
-func lockIndexFences(t *teller) {
+func lockIndexFences(t *tester) {
 	for round := range rounds {
 		handle := t.lockHandle(api.LockOptions{})
 		_, err := handle.Lock(nil)
@@ -207,13 +207,13 @@ func lockIndexFences(t *teller) {
 }
 
 // semaphoreHandle makes a handle on the story's semaphore of two places.
-func (t *teller) semaphoreHandle(session string) *api.Semaphore {
+func (t *tester) semaphoreHandle(session string) *api.Semaphore {
 	handle, err := t.client.SemaphoreOpts(&api.SemaphoreOptions{Prefix: t.name, Limit: 2, Session: session})
 	t.must(err)
 	return handle
 }
 
-func semaphoreLimit(t *teller) {
+func semaphoreLimit(t *tester) {
 	first, second, third := t.semaphoreHandle(""), t.semaphoreHandle(""), t.semaphoreHandle("")
 	for _, handle := range []*api.Semaphore{first, second} {
 		lost, err := handle.Acquire(nil)
@@ -237,7 +237,7 @@ func semaphoreLimit(t *teller) {
 	t.must(first.Destroy())
 }
 
-func semaphoreIsLostWithItsSession(t *teller) {
+func semaphoreIsLostWithItsSession(t *tester) {
 	session := t.session(api.SessionEntry{TTL: "60s", LockDelay: noLockDelay})
 	lost, err := t.semaphoreHandle(session).Acquire(nil)
 	t.must(err)
@@ -247,6 +247,6 @@ func semaphoreIsLostWithItsSession(t *teller) {
 	_, err = t.client.Session().Destroy(session, nil)
 	t.must(err)
 	within(t, lost, "the holder to learn that its place is lost")
-	// The dead holder's place goes to the one who waits, although nobody released it.
+	// The dead holder's place goes to the next in line, although nobody released it.
 	t.must(within(t, waiting, "the next contender to take the dead one's place").err)
 }

@@ -1,6 +1,6 @@
-// The official Go client of Consul against the server: what it offers must work as its users know it.
+// The official Go client of Consul against the server: everything it offers must work the way its users expect.
 //
-// Each story is a function that makes its own names, so stories do not meet. A story fails by t.fail or one of the
+// Each story is a function that makes its own names, so stories don't interfere. A story fails by t.fail or one of the
 // checks built on it, or by not ending within storyTimeMax. The server is found by CONSUL_HTTP_ADDR.
 package main
 
@@ -17,23 +17,24 @@ import (
 const (
 	// storyTimeMax bounds a story; the longest waits 20 s for a session's TTL to pass twice.
 	storyTimeMax = 60 * time.Second
-	// answerTimeMax is how long a change may take to reach whoever waits for it. The server needs milliseconds,
+	// answerTimeMax is how long a change may take to reach a client that waits for it. The server needs milliseconds,
 	// a busy CI machine may need seconds.
 	answerTimeMax = 10 * time.Second
 )
 
 type story struct {
-	name string
-	tell func(*teller)
+	name  string
+	steps func(*tester)
 }
 
 // stories in the order in which they run. Restore replaces the whole state, so it is the last.
 var stories = slices.Concat(kvStories, txnStories, lockStories, semaphoreStories, sessionStories, catalogStories,
-	healthStories, watchStories, agentStories, serverStories)
+	healthStories, watchStories, agentStories, clusterStories, serverStories)
 
-// beyondConsul113 names the stories of what this client asks for and Consul 1.13.9 does not have.
+// beyondConsul113 names the stories that need more than Consul 1.13.9 has.
 var beyondConsul113 = []string{
 	"txn-get-or-empty", "agent-version", "lock-index-fences", "agent-service-of-newer-clients",
+	"cluster-leader-transfer",
 }
 
 func main() {
@@ -42,7 +43,8 @@ func main() {
 		if len(os.Args) > 1 && !slices.Contains(os.Args[1:], story.name) {
 			continue
 		}
-		if os.Getenv("SERVER") == "consul" && slices.Contains(beyondConsul113, story.name) {
+		isBeyond := os.Getenv("SERVER") == "consul" && slices.Contains(beyondConsul113, story.name)
+		if isBeyond || slices.Contains(elsewhere, story.name) {
 			skipped++
 			continue
 		}
@@ -61,7 +63,7 @@ func main() {
 	}
 }
 
-// run tells one story and gives what was wrong, or "".
+// run performs one story and returns what was wrong, or "".
 func run(story story) string {
 	client, err := api.NewClient(api.DefaultConfig())
 	if err != nil {
@@ -69,8 +71,8 @@ func run(story story) string {
 	}
 	done := make(chan string, 1)
 	go func() {
-		t := &teller{client: client, name: story.name}
-		problem := tell(t, story)
+		t := &tester{client: client, name: story.name}
+		problem := perform(t, story)
 		t.cleanUp()
 		done <- problem
 	}()
@@ -82,8 +84,8 @@ func run(story story) string {
 	}
 }
 
-// tell runs the story's function and turns the panic of a failed check into its text.
-func tell(t *teller, story story) (problem string) {
+// perform calls the story's function and turns the panic of a failed check into its text.
+func perform(t *tester, story story) (problem string) {
 	defer func() {
 		switch panicked := recover().(type) {
 		case nil:
@@ -94,6 +96,6 @@ func tell(t *teller, story story) (problem string) {
 			problem = fmt.Sprintf("panic: %v\n%s", panicked, stack[:runtime.Stack(stack, false)])
 		}
 	}()
-	story.tell(t)
+	story.steps(t)
 	return ""
 }

@@ -1,4 +1,4 @@
-// The server as such: who it is, who leads, its events, and snapshots of all it holds.
+// The server itself: its identity, the leader, events, and snapshots of its whole state.
 
 package main
 
@@ -18,7 +18,7 @@ var serverStories = []story{
 	{"snapshot-save-and-restore", snapshotSaveAndRestore},
 }
 
-func serverIdentity(t *teller) {
+func serverIdentity(t *tester) {
 	agent := t.client.Agent()
 	about, err := agent.Self()
 	t.must(err)
@@ -44,7 +44,7 @@ func serverIdentity(t *teller) {
 	t.equal(server.ID, about["Config"]["NodeID"])
 }
 
-func agentVersion(t *teller) {
+func agentVersion(t *tester) {
 	version, err := t.client.Agent().Version()
 	t.must(err)
 	about, err := t.client.Agent().Self()
@@ -52,7 +52,7 @@ func agentVersion(t *teller) {
 	t.equal(version["HumanVersion"], about["Config"]["Version"])
 }
 
-func serverErrors(t *teller) {
+func serverErrors(t *tester) {
 	_, _, err := t.client.KV().Get(t.name, &api.QueryOptions{Datacenter: "elsewhere"})
 	t.holds(err != nil && strings.Contains(err.Error(), "No path to datacenter"), "no path to a datacenter, not %v", err)
 	_, _, err = t.client.KV().Acquire(&api.KVPair{Key: t.name, Session: "5f2b6a54-0000-4000-8000-000000000000"}, nil)
@@ -64,7 +64,7 @@ func serverErrors(t *teller) {
 		"ACLs to be off, not %v", err)
 }
 
-func eventFireAndList(t *teller) {
+func eventFireAndList(t *tester) {
 	event := t.client.Event()
 	id, _, err := event.Fire(&api.UserEvent{Name: t.name, Payload: []byte{0, 1, 255}, NodeFilter: ".*"}, nil)
 	t.must(err)
@@ -83,7 +83,7 @@ func eventFireAndList(t *teller) {
 	}
 }
 
-func snapshotSaveAndRestore(t *teller) {
+func snapshotSaveAndRestore(t *tester) {
 	kv := t.client.KV()
 	t.put(t.name, "before")
 	t.registerWeb(t.name+"-1", api.HealthPassing, "v1")

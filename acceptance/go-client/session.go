@@ -17,7 +17,7 @@ var sessionStories = []story{
 	{"session-renewal", sessionRenewal},
 }
 
-func sessionFields(t *teller) {
+func sessionFields(t *tester) {
 	sessions := t.client.Session()
 	node, err := t.client.Agent().NodeName()
 	t.must(err)
@@ -72,7 +72,7 @@ func sessionFields(t *teller) {
 	t.holds(entry == nil, "no renewal of a destroyed session")
 }
 
-func sessionOfACheck(t *teller) {
+func sessionOfACheck(t *tester) {
 	t.register(api.CatalogRegistration{
 		Node: t.name, Address: "127.0.3.1",
 		Service: &api.AgentService{ID: "web1", Service: t.name + "-web"},
@@ -103,7 +103,7 @@ func sessionOfACheck(t *teller) {
 	}
 }
 
-func sessionRenewal(t *teller) {
+func sessionRenewal(t *tester) {
 	renewed := t.session(api.SessionEntry{Name: t.name, TTL: ttlMin.String(), LockDelay: noLockDelay})
 	forgotten := t.session(api.SessionEntry{Name: t.name, TTL: ttlMin.String(), LockDelay: noLockDelay})
 	started := time.Now()
@@ -123,7 +123,7 @@ func sessionRenewal(t *teller) {
 	t.holds(entry != nil, "the renewed session to live")
 
 	close(done)
-	t.must(within(t, ended, "the renewal to end when told"))
+	t.must(within(t, ended, "the renewal to end on request"))
 	entry, _, err = t.client.Session().Info(renewed, nil)
 	t.must(err)
 	t.holds(entry == nil, "the end of the renewal to destroy the session")

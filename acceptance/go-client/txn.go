@@ -18,7 +18,7 @@ func kvOp(operation api.KVTxnOp) *api.TxnOp {
 	return &api.TxnOp{KV: &operation}
 }
 
-func txnKV(t *teller) {
+func txnKV(t *tester) {
 	session := t.session(api.SessionEntry{Name: t.name})
 	ok, response, _, err := t.client.Txn().Txn(api.TxnOps{
 		kvOp(api.KVTxnOp{Verb: api.KVCheckNotExists, Key: t.name + "/a"}),
@@ -29,7 +29,7 @@ func txnKV(t *teller) {
 	}, nil)
 	t.must(err)
 	t.holds(ok && len(response.Errors) == 0, "success, not %v", response.Errors)
-	// The checks give nothing back, writes come without their value and reads with it.
+	// Checks return nothing, writes return their key without its value, and reads return it with the value.
 	t.equal(len(response.Results), 4)
 	t.equal(string(response.Results[0].KV.Value), "")
 	t.equal(string(response.Results[3].KV.Value), "1")
@@ -57,7 +57,7 @@ func txnKV(t *teller) {
 	t.equal(string(pairs[0].Value), "2")
 }
 
-func txnGetOrEmpty(t *teller) {
+func txnGetOrEmpty(t *tester) {
 	t.put(t.name+"/there", "1")
 	ok, response, _, err := t.client.Txn().Txn(api.TxnOps{
 		kvOp(api.KVTxnOp{Verb: api.KVGetOrEmpty, Key: t.name + "/there"}),
@@ -70,7 +70,7 @@ func txnGetOrEmpty(t *teller) {
 	t.holds(response.Results[1].KV.Value == nil, "no value for the absent key")
 }
 
-func txnRollback(t *teller) {
+func txnRollback(t *tester) {
 	ok, response, _, err := t.client.Txn().Txn(api.TxnOps{
 		kvOp(api.KVTxnOp{Verb: api.KVSet, Key: t.name, Value: []byte("1")}),
 		kvOp(api.KVTxnOp{Verb: api.KVCAS, Key: t.name + "/other", Value: []byte("1"), Index: 1}),
@@ -85,7 +85,7 @@ func txnRollback(t *teller) {
 	t.holds(pair == nil, "nothing written by a refused transaction")
 }
 
-func txnCatalog(t *teller) {
+func txnCatalog(t *tester) {
 	node := api.Node{Node: t.name, Address: "127.0.3.2", Meta: map[string]string{"rack": "r1"}}
 	service := api.AgentService{ID: "web1", Service: t.name + "-web", Tags: []string{"v1"}, Port: 80}
 	check := api.HealthCheck{Node: t.name, CheckID: "web1-ok", Name: "ok", Status: api.HealthPassing, ServiceID: "web1"}

@@ -25,8 +25,8 @@ var watchStories = []story{
 	{"watch-event", watchEvent},
 }
 
-// watching runs a plan and gives, as text, each result that it fires with and that differs from the one before.
-func watching[T any](t *teller, parameters map[string]any, describe func(T) string) <-chan string {
+// watching runs a plan and returns, as text, each result that it fires with, if that differs from the one before.
+func watching[T any](t *tester, parameters map[string]any, describe func(T) string) <-chan string {
 	plan, err := watch.Parse(parameters)
 	t.must(err)
 	// Far more than any story makes it fire.
@@ -49,13 +49,13 @@ func watching[T any](t *teller, parameters map[string]any, describe func(T) stri
 }
 
 // put writes a key.
-func (t *teller) put(key, value string) {
+func (t *tester) put(key, value string) {
 	_, err := t.client.KV().Put(&api.KVPair{Key: key, Value: []byte(value)}, nil)
 	t.must(err)
 }
 
 // checkNames describes checks by name and status, those of the story alone.
-func (t *teller) checkNames(checks []*api.HealthCheck) string {
+func (t *tester) checkNames(checks []*api.HealthCheck) string {
 	names := []string{}
 	for _, check := range checks {
 		if strings.HasPrefix(check.Node, t.name) {
@@ -66,7 +66,7 @@ func (t *teller) checkNames(checks []*api.HealthCheck) string {
 	return strings.Join(names, " ")
 }
 
-func watchKey(t *teller) {
+func watchKey(t *tester) {
 	fired := watching(t, map[string]any{"type": "key", "key": t.name}, func(pair *api.KVPair) string {
 		return string(pair.Value)
 	})
@@ -81,7 +81,7 @@ func watchKey(t *teller) {
 	t.equal(within(t, fired, "the key to go"), "absent")
 }
 
-func watchKeyPrefix(t *teller) {
+func watchKeyPrefix(t *tester) {
 	fired := watching(t, map[string]any{"type": "keyprefix", "prefix": t.name + "/"}, func(pairs api.KVPairs) string {
 		texts := []string{}
 		for _, pair := range pairs {
@@ -105,7 +105,7 @@ func watchKeyPrefix(t *teller) {
 	t.equal(within(t, fired, "the last key to go"), "")
 }
 
-func watchServices(t *teller) {
+func watchServices(t *tester) {
 	fired := watching(t, map[string]any{"type": "services"}, func(services map[string][]string) string {
 		tags, there := services[t.name+"-web"]
 		slices.Sort(tags)
@@ -125,7 +125,7 @@ func watchServices(t *teller) {
 	}
 }
 
-func watchNodes(t *teller) {
+func watchNodes(t *tester) {
 	fired := watching(t, map[string]any{"type": "nodes"}, func(nodes []*api.Node) string {
 		addresses := []string{}
 		for _, node := range nodes {
@@ -158,7 +158,7 @@ func instances(entries []*api.ServiceEntry) string {
 	return strings.Join(texts, " ")
 }
 
-func watchService(t *teller) {
+func watchService(t *tester) {
 	fired := watching(t, map[string]any{"type": "service", "service": t.name + "-web"}, instances)
 	t.equal(within(t, fired, "the first look"), "")
 	t.registerWeb(t.name+"-a", api.HealthPassing)
@@ -172,7 +172,7 @@ func watchService(t *teller) {
 	t.equal(within(t, fired, "an instance to go"), "a=critical")
 }
 
-func watchServicePassingAndTag(t *teller) {
+func watchServicePassingAndTag(t *tester) {
 	parameters := map[string]any{
 		"type": "service", "service": t.name + "-web", "passingonly": true, "tag": []any{"v1", "main"},
 	}
@@ -186,7 +186,7 @@ func watchServicePassingAndTag(t *teller) {
 	t.equal(within(t, fired, "the other instance to pass"), "b=passing c=passing")
 }
 
-func watchChecksOfAService(t *teller) {
+func watchChecksOfAService(t *tester) {
 	fired := watching(t, map[string]any{"type": "checks", "service": t.name + "-web"}, t.checkNames)
 	t.equal(within(t, fired, "the first look"), "")
 	t.registerWeb(t.name+"-a", api.HealthPassing)
@@ -199,7 +199,7 @@ func watchChecksOfAService(t *teller) {
 	t.equal(within(t, fired, "the check to go"), "")
 }
 
-func watchChecksOfAState(t *teller) {
+func watchChecksOfAState(t *tester) {
 	fired := watching(t, map[string]any{"type": "checks", "state": "critical"}, t.checkNames)
 	t.equal(within(t, fired, "the first look"), "")
 	t.register(api.CatalogRegistration{Node: t.name + "-a", Address: "127.0.6.1"})
@@ -207,12 +207,12 @@ func watchChecksOfAState(t *teller) {
 	t.setCheck(t.name+"-a", "disk", "", api.HealthCritical)
 	t.equal(within(t, fired, "a critical check"), "disk=critical")
 	t.setCheck(t.name+"-a", "fine", "", api.HealthCritical)
-	t.equal(within(t, fired, "another to turn critical"), "disk=critical fine=critical")
+	t.equal(within(t, fired, "a second one to turn critical"), "disk=critical fine=critical")
 	t.setCheck(t.name+"-a", "disk", "", api.HealthPassing)
 	t.equal(within(t, fired, "the first to recover"), "fine=critical")
 }
 
-func watchEvent(t *teller) {
+func watchEvent(t *tester) {
 	fired := watching(t, map[string]any{"type": "event", "name": t.name}, func(events []*api.UserEvent) string {
 		payloads := []string{}
 		for _, event := range events {
@@ -226,7 +226,7 @@ func watchEvent(t *teller) {
 	for _, payload := range []string{"one", "two"} {
 		_, _, err := t.client.Event().Fire(&api.UserEvent{Name: t.name, Payload: []byte(payload)}, nil)
 		t.must(err)
-		// The plan gives only what is newer than what it gave before.
+		// The plan returns only what is newer than what it returned before.
 		t.equal(within(t, fired, "the event "+payload), payload)
 	}
 }

@@ -1,4 +1,4 @@
-// Package gosdk starts the server as Go projects do that test themselves against Consul: by the official SDK's test
+// Package gosdk starts the server the way Go projects do when they test against Consul: with the official SDK's test
 // server, which runs whatever is called `consul` in PATH with a configuration file that it writes itself.
 package gosdk
 
@@ -11,14 +11,15 @@ import (
 	"reflect"
 	"sort"
 	"testing"
+	"time"
 
 	"github.com/hashicorp/consul/sdk/testutil"
 )
 
-// Consul 1.13 ends with 1 when it is interrupted and, as the SDK has it, must not leave.
+// Consul 1.13 exits with 1 when it is interrupted and, as the SDK configures it, must not leave.
 var isConsul = os.Getenv("SERVER") == "consul"
 
-// started gives a server that leads; it is stopped with the test, and must then end as it does when all is well.
+// started returns a server that leads. It is stopped at the end of the test, and must then end cleanly.
 func started(t *testing.T, configure testutil.ServerConfigCallback) *testutil.TestServer {
 	t.Helper()
 	server, err := testutil.NewTestServerConfigT(t, configure)
@@ -27,11 +28,11 @@ func started(t *testing.T, configure testutil.ServerConfigCallback) *testutil.Te
 	}
 	t.Cleanup(func() {
 		if err := server.Stop(); err != nil && !isConsul {
-			t.Errorf("the server did not stop in order: %v", err)
+			t.Errorf("the server did not stop cleanly: %v", err)
 		}
 		if connection, err := net.Dial("tcp", server.HTTPAddr); err == nil {
 			connection.Close()
-			t.Error("somebody still answers after the stop")
+			t.Error("something still answers after the server stopped")
 		}
 		if _, err := os.Stat(server.Config.DataDir); !os.IsNotExist(err) {
 			t.Errorf("the data directory is still there: %v", err)
@@ -64,11 +65,11 @@ func expect(t *testing.T, found, wanted any) {
 	}
 }
 
-// TestDefault uses the configuration that the SDK writes when it is told nothing.
+// TestDefault uses the configuration that the SDK writes by default.
 func TestDefault(t *testing.T) {
 	server := started(t, nil)
 
-	t.Run("the node is called as the file says", func(t *testing.T) {
+	t.Run("the node has the name from the file", func(t *testing.T) {
 		var self struct {
 			Config struct{ NodeName, NodeID string }
 		}
@@ -114,7 +115,13 @@ func services(t *testing.T, server *testutil.TestServer) {
 	var health []struct {
 		Checks []struct{ CheckID, Status string }
 	}
-	get(t, server, "/v1/health/service/up", &health)
+	// The agent syncs what is registered a moment after it has answered, as Consul's does.
+	for deadline := time.Now().Add(10 * time.Second); time.Now().Before(deadline); time.Sleep(time.Millisecond) {
+		get(t, server, "/v1/health/service/up", &health)
+		if len(health) == 1 && len(health[0].Checks) == 3 {
+			break
+		}
+	}
 	expect(t, len(health), 1)
 	var found []string
 	for _, check := range health[0].Checks {
@@ -142,7 +149,7 @@ func TestCallback(t *testing.T) {
 		config.Args = []string{"-domain=test."}
 	})
 
-	t.Run("settings hold", func(t *testing.T) {
+	t.Run("settings take effect", func(t *testing.T) {
 		var self struct {
 			Config struct{ Datacenter, NodeName string }
 			Meta   map[string]string
@@ -160,7 +167,7 @@ func TestCallback(t *testing.T) {
 	})
 }
 
-// TestTwoAtOnce starts two servers side by side, as parallel tests do: nothing but their ports and directories is theirs.
+// TestTwoAtOnce starts two servers side by side, as parallel tests do: they differ only in their ports and directories.
 func TestTwoAtOnce(t *testing.T) {
 	one, two := started(t, nil), started(t, nil)
 	t.Run("each has its own keys", func(t *testing.T) {

@@ -1,4 +1,4 @@
-"""DNS messages, made and read by hand: what is compared is what stands in the bytes, not what a library makes of it.
+"""DNS messages, made and read by hand: comparisons see the bytes themselves, not a library's view of them.
 
 `question` makes a query, `ask_udp` and `ask_tcp` send one, and `read` takes an answer apart.
 """
@@ -13,12 +13,12 @@ TYPES = {
 }  # fmt: skip
 TYPE_NAMES = {number: name for name, number in TYPES.items()}
 RCODES = {0: "NOERROR", 1: "FORMERR", 2: "SERVFAIL", 3: "NXDOMAIN", 4: "NOTIMP", 5: "REFUSED", 16: "BADVERS"}
-# A pointer leads to an earlier place, so that a name can have no more of them than labels.
+# A pointer leads to an earlier place, so a name can't have more pointers than labels.
 POINTERS_MAX = 127
 
 
 class DnsError(Exception):
-    """No answer came, or one that is no DNS message."""
+    """No answer came, or something that is not a DNS message."""
 
 
 @dataclass(frozen=True, order=True)
@@ -38,7 +38,7 @@ class Record:
 
 @dataclass
 class Message:
-    """An answer, taken apart."""
+    """A parsed answer."""
 
     id: int
     flags: list[str]
@@ -88,7 +88,7 @@ def question(
     name: str, kind: str | int = "A", *, id: int = 4711, klass: int = 1, rd: bool = True, opcode: int = 0,
     edns: int | None = None, subnet: tuple[int, int, bytes] | None = None, version: int = 0, options: bytes = b"",
 ) -> bytes:  # fmt: skip
-    """A query. `edns` is the size of answers that are taken; `subnet` is family, prefix length and address bytes."""
+    """A query. `edns` is the largest answer accepted; `subnet` is family, prefix length and address bytes."""
     number = TYPES[kind] if isinstance(kind, str) else kind
     flags = (opcode << 11) | (0x0100 if rd else 0)
     has_opt = edns is not None or subnet is not None
@@ -103,7 +103,7 @@ def question(
 
 
 def ask_udp(port: int, query: bytes, seconds: float = 3.0, host: str = "127.0.0.1") -> bytes:
-    """Sends a query in a datagram and gives the answer's bytes."""
+    """Sends a query in a datagram and returns the answer's bytes."""
     with socket.socket(socket.AF_INET, socket.SOCK_DGRAM) as channel:
         channel.settimeout(seconds)
         channel.connect((host, port))
@@ -115,7 +115,7 @@ def ask_udp(port: int, query: bytes, seconds: float = 3.0, host: str = "127.0.0.
 
 
 def ask_tcp(port: int, query: bytes, seconds: float = 3.0, host: str = "127.0.0.1") -> bytes:
-    """Sends a query over a connection of its own and gives the answer's bytes."""
+    """Sends a query over a new connection and returns the answer's bytes."""
     try:
         with socket.create_connection((host, port), seconds) as channel:
             channel.sendall(struct.pack(">H", len(query)) + query)
@@ -141,11 +141,11 @@ def exactly(channel: socket.socket, length: int) -> bytes:
 
 
 def read(raw: bytes) -> Message:
-    """Takes a message apart; one that is broken anywhere is an error."""
+    """Parses a message; any defect is an error."""
     try:
         return _read(raw)
     except (struct.error, IndexError) as error:
-        raise DnsError(f"no DNS message: {error}: {raw.hex()}") from error
+        raise DnsError(f"not a DNS message: {error}: {raw.hex()}") from error
 
 
 def _read(raw: bytes) -> Message:
@@ -170,7 +170,7 @@ def _read(raw: bytes) -> Message:
                 edns, high = option
         sections.append(records)
     if position != len(raw):
-        raise DnsError(f"{len(raw) - position} bytes behind the message")
+        raise DnsError(f"{len(raw) - position} bytes after the message")
     rcode = bits & 15 | high << 4
     return Message(
         id, flags, bits >> 11 & 15, RCODES.get(rcode, str(rcode)), questions, *sections, edns, len(raw), raw
@@ -222,7 +222,7 @@ def read_data(raw: bytes, position: int, end: int, number: int) -> str:
 
 
 def read_name(raw: bytes, position: int) -> tuple[str, int]:
-    """A name with its pointers followed, and the place behind it."""
+    """A name with its pointers followed, and the position after it."""
     labels, end, pointers = [], None, 0
     while True:
         length = raw[position]
@@ -231,7 +231,7 @@ def read_name(raw: bytes, position: int) -> tuple[str, int]:
             position = (length & 0x3F) << 8 | raw[position + 1]
             pointers += 1
             if pointers > POINTERS_MAX:
-                raise DnsError("pointers in a circle")
+                raise DnsError("pointers form a loop")
             continue
         position += 1
         if length == 0:

@@ -1,4 +1,4 @@
-"""A DNS server for the rest of the world, as recursors are: it knows a few names of example.org.
+"""Stands in for a recursor: a DNS server that knows a few names in example.org.
 
     www.example.org    192.0.2.1, 2001:db8::1
     example.org        192.0.2.2
@@ -22,7 +22,7 @@ RECORDS = {
 
 
 class Recursor:
-    """Serves UDP and TCP on a free port of 127.0.0.1 while it is entered; `code` is answered to everything if given."""
+    """Serves UDP and TCP on a free port of 127.0.0.1 inside a `with` block; if `code` is given, every answer has it."""
 
     def __init__(self, code: int | None = None, answers: bool = True):
         self.code, self.answers = code, answers
@@ -38,7 +38,7 @@ class Recursor:
         return self
 
     def __exit__(self, *_) -> None:
-        # A thread that waits in a socket does not see that it was closed; it goes with the process.
+        # A thread that waits on a socket does not notice that it was closed; it ends with the process.
         self.answers = False
 
     def _serve_udp(self) -> None:

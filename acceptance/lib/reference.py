@@ -1,10 +1,10 @@
 #!/usr/bin/env python3
-"""The reference: a Consul 1.13.9 binary, built from its Go module when none is given.
+"""The reference: a Consul 1.13.9 binary, built from its Go module unless one is given.
 
-1.13.9 is the last release whose server is under the MPL. Its binary is not fetched but built by name from the Go
-module proxy, which takes a few minutes and some 2 GB of Go cache; the result is kept, so a machine pays once.
+It comes from the Go module proxy as source, under the MPL. Building takes a few minutes and about 2 GB of Go cache. The
+result is kept, so each machine does it only once.
 
-As a library: `reference.binary()` gives the path. As a command it prints the path, for shell programs:
+As a library: `reference.binary()` returns the path. As a command it prints the path, for shell programs:
 
     CONSUL_BIN=$(acceptance/lib/reference.py)
 
@@ -15,6 +15,7 @@ Environment:
 
 import fcntl
 import functools
+import json
 import os
 import pathlib
 import subprocess
@@ -47,6 +48,13 @@ def binary() -> pathlib.Path:
     return _checked(kept)
 
 
+@functools.cache
+def source() -> pathlib.Path:
+    """The directory with Consul's source, from the Go module proxy or Go's cache."""
+    with tempfile.TemporaryDirectory(prefix="reference-") as directory:
+        return pathlib.Path(json.loads(_go(directory, "mod", "download", "-json", f"{MODULE}@v{VERSION}"))["Dir"])
+
+
 def cache_directory() -> pathlib.Path:
     """Where the built binary is kept between runs."""
     checkout = pathlib.Path(__file__).resolve().parent.parent.parent
@@ -54,7 +62,7 @@ def cache_directory() -> pathlib.Path:
 
 
 def _build(target: pathlib.Path) -> None:
-    print(f"building {MODULE}@v{VERSION} into {target}; this takes minutes once", file=sys.stderr)
+    print(f"building {MODULE}@v{VERSION} into {target}; this takes a few minutes, but only once", file=sys.stderr)
     with tempfile.TemporaryDirectory(prefix="reference-") as directory:
         fresh = pathlib.Path(f"{target}.new")
         # `go build PACKAGE` needs a module that requires it; an empty one does.
@@ -64,7 +72,7 @@ def _build(target: pathlib.Path) -> None:
         fresh.rename(target)
 
 
-def _go(directory: str, *arguments: str) -> None:
+def _go(directory: str, *arguments: str) -> str:
     try:
         done = subprocess.run(
             ["go", *arguments], cwd=directory, capture_output=True, text=True, timeout=BUILD_SECONDS_MAX
@@ -73,14 +81,15 @@ def _go(directory: str, *arguments: str) -> None:
         raise NoReference("go is not installed; install it or name a Consul 1.13.9 in CONSUL_BIN") from error
     if done.returncode != 0:
         raise NoReference(f"go {' '.join(arguments)}: {done.stderr.strip()[-2000:]}")
+    return done.stdout
 
 
 def _checked(path: pathlib.Path) -> pathlib.Path:
     try:
-        told = subprocess.run([path, "version"], capture_output=True, text=True, timeout=60).stdout
+        printed = subprocess.run([path, "version"], capture_output=True, text=True, timeout=60).stdout
     except OSError as error:
         raise NoReference(f"{path}: {error}") from error
-    first = told.splitlines()[0] if told else ""
+    first = printed.splitlines()[0] if printed else ""
     if first != f"Consul v{VERSION}":
         raise NoReference(f"{path} is {first or 'not Consul'}; the reference is Consul v{VERSION}")
     return path

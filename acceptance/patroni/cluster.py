@@ -1,4 +1,4 @@
-"""Three PostgreSQL nodes under Patroni on loopback ports: their configuration, start, death, and what they say."""
+"""Three PostgreSQL nodes under Patroni on ports of one address: their configuration, start, end and status."""
 
 import contextlib
 import json
@@ -17,39 +17,39 @@ import server
 SCOPE = "acceptance"
 DATABASE_USER = "postgres"
 CONNECTION_OPTIONS = f"user={DATABASE_USER} dbname=postgres connect_timeout=2"
-# Patroni's minimum; the session in the server gets half of it, which is the shortest that Consul takes.
+# Patroni's minimum; the session in the server gets half of it, the shortest that Consul accepts.
 TTL_SECONDS = 20
 LOOP_WAIT_SECONDS = 1
 # As long as the ttl allows (loop_wait + 2 * retry_timeout <= ttl): a primary that cannot reach the server for longer
-# steps down. Consul needs 3 s to come back, so its restart must not be that.
+# steps down. Consul needs 3 s to come back, and a restart must not cause that.
 RETRY_TIMEOUT_SECONDS = 9
 POLL_SECONDS = 0.2
 LOG_LINES_SHOWN = 60
 
 
 class Node:
-    """One PostgreSQL server and the Patroni that runs it."""
+    """One PostgreSQL server and the Patroni that runs it, which asks `agent`, an ip:port."""
 
-    def __init__(self, name: str, directory: pathlib.Path, consul_port: int):
-        self.name = name
+    def __init__(self, name: str, directory: pathlib.Path, agent: str, host: str):
+        self.name, self.host = name, host
         self.directory = directory / name
         self.rest_port, self.database_port = server.free_port(), server.free_port()
         self.patroni: subprocess.Popen | None = None
         self.directory.mkdir()
-        (self.directory / "patroni.yml").write_text(json.dumps(self._configuration(consul_port)))
+        (self.directory / "patroni.yml").write_text(json.dumps(self._configuration(agent)))
         for path in [self.directory, self.directory / "patroni.yml"]:
             os.chown(path, *_postgres_ids())
 
-    def _configuration(self, consul_port: int) -> dict:
+    def _configuration(self, agent: str) -> dict:
         """What patroni.yml says; JSON is YAML."""
-        rest, database = f"127.0.0.1:{self.rest_port}", f"127.0.0.1:{self.database_port}"
+        rest, database = f"{self.host}:{self.rest_port}", f"{self.host}:{self.database_port}"
         return {
             "scope": SCOPE,
             "name": self.name,
             "restapi": {"listen": rest, "connect_address": rest},
             "consul": {
-                "host": "127.0.0.1",
-                "port": consul_port,
+                "host": agent.rpartition(":")[0],
+                "port": int(agent.rpartition(":")[2]),
                 "register_service": True,
                 "service_check_interval": "1s",
             },
@@ -58,7 +58,7 @@ class Node:
                     "ttl": TTL_SECONDS,
                     "loop_wait": LOOP_WAIT_SECONDS,
                     "retry_timeout": RETRY_TIMEOUT_SECONDS,
-                    # Without it PostgreSQL itself may lose the last commits in a failover, whatever holds the lock.
+                    # Without it PostgreSQL may lose the last commits in a failover, whoever holds the lock.
                     "synchronous_mode": True,
                     "postgresql": {"use_pg_rewind": True},
                 },
@@ -75,7 +75,7 @@ class Node:
                     "replication": {"username": "replicator"},
                     "rewind": {"username": "rewinder"},
                 },
-                "pg_hba": ["local all all trust", "host all,replication all 127.0.0.1/32 trust"],
+                "pg_hba": ["local all all trust", f"host all,replication all {self.host}/32 trust"],
                 "parameters": {
                     "unix_socket_directories": str(self.directory),
                     "max_connections": 30,
@@ -88,7 +88,7 @@ class Node:
 
     def connection_string(self) -> str:
         """This node alone, primary or not."""
-        return f"host=127.0.0.1 port={self.database_port} {CONNECTION_OPTIONS}"
+        return f"host={self.host} port={self.database_port} {CONNECTION_OPTIONS}"
 
     def start(self) -> None:
         """Starts Patroni, which makes or continues this node's PostgreSQL."""
@@ -124,7 +124,7 @@ class Node:
     def rest(self, path: str, body: dict | None = None) -> tuple[int, str]:
         """One request to Patroni's REST API: GET, or POST when there is a body."""
         request = urllib.request.Request(
-            f"http://127.0.0.1:{self.rest_port}{path}", data=json.dumps(body).encode() if body else None
+            f"http://{self.host}:{self.rest_port}{path}", data=json.dumps(body).encode() if body else None
         )
         try:
             with urllib.request.urlopen(request, timeout=60) as answer:
@@ -146,10 +146,10 @@ def _postgres_ids() -> tuple[int, int]:
 
 
 class Cluster:
-    """The three nodes together."""
+    """Three nodes, each with its agent."""
 
-    def __init__(self, directory: pathlib.Path, consul_port: int):
-        self.nodes = {name: Node(name, directory, consul_port) for name in ["pg1", "pg2", "pg3"]}
+    def __init__(self, directory: pathlib.Path, agents: list[str], host: str = "127.0.0.1"):
+        self.nodes = {f"pg{number}": Node(f"pg{number}", directory, agent, host) for number, agent in enumerate(agents, 1)}
 
     def start(self) -> None:
         """Starts every node."""
@@ -164,7 +164,7 @@ class Cluster:
     def connection_string(self) -> str:
         """Finds the current primary, as libpq does for any application."""
         nodes = self.nodes.values()
-        hosts = ",".join("127.0.0.1" for _ in nodes)
+        hosts = ",".join(node.host for node in nodes)
         ports = ",".join(str(node.database_port) for node in nodes)
         return f"host={hosts} port={ports} {CONNECTION_OPTIONS} target_session_attrs=read-write"
 
@@ -203,11 +203,11 @@ class Cluster:
 
 
 def wait_until(condition, seconds: float, what: str):
-    """Polls until `condition()` is true and gives its value."""
+    """Polls until `condition()` is true and returns its value."""
     give_up = time.monotonic() + seconds
     while time.monotonic() < give_up:
         value = condition()
         if value:
             return value
         time.sleep(POLL_SECONDS)
-    raise AssertionError(f"waited {seconds} s in vain until {what}")
+    raise AssertionError(f"after {seconds} s, still waiting until {what}")

@@ -1,7 +1,7 @@
-"""The story: Patroni's cluster forms, loses its primary, gets it back, and outlives the death of the server.
+"""The story: Patroni's cluster forms, loses its primary, gets it back, and survives the death of the server.
 
 Called by `run` with a directory that the user postgres owns. Steps build on one another, so the first that fails ends
-the story; the logs of all involved are then printed.
+the story; the logs of all involved are then printed. quorum.py has a story with three servers.
 """
 
 import pathlib
@@ -11,7 +11,7 @@ import traceback
 
 sys.path.insert(0, str(pathlib.Path(__file__).resolve().parent.parent))
 
-import server  # noqa: E402  the module beside this directory
+import server  # noqa: E402  the module next to this directory
 from cluster import SCOPE, TTL_SECONDS, Cluster, wait_until  # noqa: E402
 from lib import dns  # noqa: E402
 from traffic import Observer, Writer, rows_of  # noqa: E402
@@ -29,34 +29,24 @@ ROWS_MORE = 25
 class Story:
     """The steps in their order; each is a method whose docstring is its name in the output."""
 
-    def __init__(self, directory: pathlib.Path):
-        self.server = server.Server(str(directory), node="patroni-server")
-        self.server.start()
-        self.cluster = Cluster(directory, self.server.http_port)
-        self.writer, self.observer = Writer(self.cluster), Observer(self.cluster)
+    def __init__(self, cluster: Cluster):
+        self.cluster = cluster
+        self.writer, self.observer = Writer(cluster), Observer(cluster)
         self.killed = ""
 
-    def steps(self):
+    def steps(self) -> list:
         """What happens, one after the other."""
-        return [
-            self.forms,
-            self.is_told_by_dns,
-            self.takes_writes,
-            self.fails_over,
-            self.dead_node_returns,
-            self.server_dies_and_returns,
-            self.stays_calm,
-            self.switches_over,
-            self.is_told_by_dns,
-            self.loses_nothing,
-        ]
+        raise NotImplementedError
+
+    def server_logs(self) -> str:
+        """The ends of the servers' logs."""
+        raise NotImplementedError
 
     def end(self) -> None:
         """Stops all that was started."""
         self.writer.stop()
         self.observer.stop()
         self.cluster.kill()
-        self.server.stop()
 
     def more_rows(self) -> None:
         """Waits for rows that are written from now on."""
@@ -81,25 +71,6 @@ class Story:
         )
         self.observer.start()
 
-    def is_told_by_dns(self) -> None:
-        """primary.SCOPE.service.consul is the primary, and replica. are the others"""
-        leader = self.cluster.leader()
-        expected = {
-            "primary": {self.cluster.nodes[leader].database_port},
-            "replica": {node.database_port for name, node in self.cluster.nodes.items() if name != leader},
-        }
-        wait_until(
-            lambda: {tag: self.ports_in_dns(tag) for tag in expected} == expected,
-            REJOIN_SECONDS_MAX,
-            f"DNS told {expected}",
-        )
-
-    def ports_in_dns(self, tag: str) -> set[int]:
-        """The ports of the instances with this tag, by their SRV records."""
-        query = dns.question(f"{tag}.{SCOPE}.service.consul", "SRV", edns=4096)
-        answer = dns.read(dns.ask_udp(self.server.dns_port, query)).answer
-        return {int(record.data.split()[2]) for record in answer if record.kind == "SRV"}
-
     def takes_writes(self) -> None:
         """the primary takes writes, and a replica confirms them"""
         wait_until(
@@ -119,13 +90,13 @@ class Story:
         successor = wait_until(
             lambda: self.cluster.leader() not in (None, self.killed) and self.cluster.leader(),
             FAILOVER_SECONDS_MAX,
-            "another node led",
+            "a different node led",
         )
         print(f"       {self.killed} killed, {successor} leads after {time.monotonic() - killed_at:.1f} s")
         self.more_rows()
         assert self.observer.sequence() == [self.killed, successor]
-        # A member tells its timeline in its next round only; one failover raises it by one, and a second one by two.
-        wait_until(lambda: self.cluster.timeline() != timeline, FAILOVER_SECONDS_MAX, "a new timeline was told")
+        # A member reports its timeline in its next round; each failover raises it by one.
+        wait_until(lambda: self.cluster.timeline() != timeline, FAILOVER_SECONDS_MAX, "a new timeline was reported")
         assert self.cluster.timeline() == timeline + 1
         self.require_acknowledged_rows()
 
@@ -139,17 +110,8 @@ class Story:
             f"{self.killed} streamed from {leader}",
         )
 
-    def server_dies_and_returns(self) -> None:
-        """kill -9 of the server: writes go on while it is down, and it comes back on the same data"""
-        self.server.kill()
-        self.more_rows()
-        started = time.monotonic()
-        self.server.start()
-        print(f"       the server was back after {time.monotonic() - started:.2f} s")
-        self.more_rows()
-
     def stays_calm(self) -> None:
-        """no failover follows: the same primary on the same timeline for longer than any session lives unrenewed"""
+        """no failover follows: the same primary on the same timeline, for longer than a session lives without renewal"""
         leader, timeline, before = self.cluster.leader(), self.cluster.timeline(), self.observer.sequence()
         calm_until = time.monotonic() + TTL_SECONDS + 5
         while time.monotonic() < calm_until:
@@ -158,6 +120,78 @@ class Story:
         assert self.cluster.timeline() == timeline
         assert self.observer.sequence() == before
         assert self.cluster.streaming() == self.cluster.nodes.keys() - {leader}
+
+    def loses_nothing(self) -> None:
+        """at the end every acknowledged row is on every node, and at no time were there two primaries"""
+        self.writer.stop()
+        self.require_acknowledged_rows()
+        expected = rows_of(self.cluster.connection_string())
+        for node in self.cluster.nodes.values():
+            address = node.connection_string()
+            wait_until(lambda a=address: rows_of(a) == expected, REJOIN_SECONDS_MAX, f"{node.name} had every row")
+        primaries = " ".join(self.observer.sequence())
+        print(f"       {len(self.writer.acknowledged)} rows acknowledged; primaries in turn: {primaries}")
+
+
+class OneServer(Story):
+    """With one server, which dies and returns."""
+
+    def __init__(self, directory: pathlib.Path):
+        self.server = server.Server(str(directory), node="patroni-server")
+        self.server.start()
+        super().__init__(Cluster(directory, [self.server.address] * 3))
+
+    def steps(self) -> list:
+        """What happens, one after the other."""
+        return [
+            self.forms,
+            self.is_named_by_dns,
+            self.takes_writes,
+            self.fails_over,
+            self.dead_node_returns,
+            self.server_dies_and_returns,
+            self.stays_calm,
+            self.switches_over,
+            self.is_named_by_dns,
+            self.loses_nothing,
+        ]
+
+    def end(self) -> None:
+        """Stops all that was started."""
+        super().end()
+        self.server.stop()
+
+    def server_logs(self) -> str:
+        """The end of the server's log."""
+        return self.server.log_tail()
+
+    def is_named_by_dns(self) -> None:
+        """primary.SCOPE.service.consul is the primary, and replica. are the others"""
+        leader = self.cluster.leader()
+        expected = {
+            "primary": {self.cluster.nodes[leader].database_port},
+            "replica": {node.database_port for name, node in self.cluster.nodes.items() if name != leader},
+        }
+        wait_until(
+            lambda: {tag: self.ports_in_dns(tag) for tag in expected} == expected,
+            REJOIN_SECONDS_MAX,
+            f"DNS named {expected}",
+        )
+
+    def ports_in_dns(self, tag: str) -> set[int]:
+        """The ports of the instances with this tag, by their SRV records."""
+        query = dns.question(f"{tag}.{SCOPE}.service.consul", "SRV", edns=4096)
+        answer = dns.read(dns.ask_udp(self.server.dns_port, query)).answer
+        return {int(record.data.split()[2]) for record in answer if record.kind == "SRV"}
+
+    def server_dies_and_returns(self) -> None:
+        """kill -9 of the server: writes go on while it is down, and it comes back on the same data"""
+        self.server.kill()
+        self.more_rows()
+        started = time.monotonic()
+        self.server.start()
+        print(f"       the server was back after {time.monotonic() - started:.2f} s")
+        self.more_rows()
 
     def switches_over(self) -> None:
         """a planned switchover works through the restarted server"""
@@ -174,20 +208,9 @@ class Story:
         self.more_rows()
         assert self.observer.sequence()[-2:] == [leader, candidate]
 
-    def loses_nothing(self) -> None:
-        """at the end every acknowledged row is on every node, and at no time were there two primaries"""
-        self.writer.stop()
-        self.require_acknowledged_rows()
-        expected = rows_of(self.cluster.connection_string())
-        for node in self.cluster.nodes.values():
-            address = node.connection_string()
-            wait_until(lambda a=address: rows_of(a) == expected, REJOIN_SECONDS_MAX, f"{node.name} had every row")
-        primaries = " ".join(self.observer.sequence())
-        print(f"       {len(self.writer.acknowledged)} rows acknowledged; primaries in turn: {primaries}")
 
-
-def tell(story: Story) -> tuple[int, int]:
-    """Runs the steps; gives how many passed and failed."""
+def run_steps(story: Story) -> tuple[int, int]:
+    """Runs the steps. Returns how many passed and how many failed."""
     passed = 0
     for step in story.steps():
         started = time.monotonic()
@@ -196,19 +219,17 @@ def tell(story: Story) -> tuple[int, int]:
         except Exception:
             print(f"FAILED {step.__doc__}\n{traceback.format_exc()}", flush=True)
             print(f"members: {story.cluster.members()}\nprimaries: {story.observer.history}", file=sys.stderr)
-            print(f"{story.cluster.log_tails()}\n{story.server.log_tail()}", file=sys.stderr)
+            print(f"{story.cluster.log_tails()}\n{story.server_logs()}", file=sys.stderr)
             return passed, 1
         passed += 1
         print(f"ok     {step.__doc__} ({time.monotonic() - started:.1f} s)", flush=True)
     return passed, 0
 
 
-def main() -> int:
-    """Tells the story and gives the exit code."""
-    server.exit_on_sigterm()
-    story = Story(pathlib.Path(sys.argv[1]))
+def tell(story: Story) -> int:
+    """Runs all steps and returns the exit code."""
     try:
-        passed, failed = tell(story)
+        passed, failed = run_steps(story)
     finally:
         story.end()
     print(f"{passed} passed, {failed} failed")
@@ -216,4 +237,5 @@ def main() -> int:
 
 
 if __name__ == "__main__":
-    sys.exit(main())
+    server.exit_on_sigterm()
+    sys.exit(tell(OneServer(pathlib.Path(sys.argv[1]))))

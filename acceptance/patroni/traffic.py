@@ -1,4 +1,4 @@
-"""What uses the database while the cluster is being hurt: a writer, and an observer of who is primary."""
+"""What uses the database during the failures: a writer, and an observer of who is primary."""
 
 import contextlib
 import threading
@@ -40,7 +40,7 @@ class Background:
 
 
 class Writer(Background):
-    """Commits rows with growing numbers on whatever is the primary, each number once.
+    """Commits rows with growing numbers on the current primary, each number once.
 
     A number is acknowledged when its INSERT came back without an error. One whose connection broke is in doubt: it
     may be there or not, and is never tried again.
@@ -70,7 +70,7 @@ class Writer(Background):
 
 
 class Observer(Background):
-    """Asks every node, over and over, whether it is a primary that takes writes."""
+    """Keeps asking every node whether it is a primary that takes writes."""
 
     def __init__(self, cluster: Cluster):
         super().__init__(LOOK_PAUSE_SECONDS)
@@ -99,11 +99,11 @@ class Observer(Background):
             return False
 
     def sequence(self) -> list[str]:
-        """The primaries one after the other; fails when two were seen together."""
+        """The primaries in their order; fails if two were seen at the same time."""
         together = [sorted(primaries) for _, primaries in self.history if len(primaries) > 1]
         assert not together, f"more than one primary at a time: {together}"
         # A primary that was out of sight for a look (a slow connection) and is seen again is the same one; that it
-        # was not promoted anew is told by its timeline.
+        # was not promoted again shows in its timeline.
         seen = [next(iter(primaries)) for _, primaries in self.history if primaries]
         return [name for name, before in zip(seen, [None, *seen]) if name != before]
 

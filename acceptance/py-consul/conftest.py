@@ -1,4 +1,4 @@
-"""What every story shares: a client, names of its own, and a way to wait that cannot wait for ever.
+"""What every story shares: a client, unique names, and a way to wait that ends.
 
 No test sleeps and hopes. Where a server may take its time, the test parks a blocking query, as users do.
 """
@@ -15,7 +15,7 @@ import pytest
 ANSWER_SECONDS_MAX = 10
 IS_CONSUL = os.environ.get("SERVER") == "consul"
 
-# Marks a story about something that Quorate gives and Consul 1.13.9 does not.
+# Marks a story about something that Quorate has and Consul 1.13.9 does not.
 beyond_consul_1_13 = pytest.mark.skipif(IS_CONSUL, reason="Consul 1.13.9 does not have this")
 
 
@@ -48,11 +48,11 @@ def background():
 
 
 def eventually(read, accepts):
-    """Repeats the blocking query `read(index)`, which gives (index, data), until `accepts(data)`; gives that data."""
+    """Repeats the blocking query `read(index)`, which returns (index, data), until `accepts(data)`; returns that data."""
     give_up = time.monotonic() + ANSWER_SECONDS_MAX
     index, data = read(None)
     while not accepts(data):
-        assert time.monotonic() < give_up, f"in {ANSWER_SECONDS_MAX} s the answer became only {data!r}"
+        assert time.monotonic() < give_up, f"after {ANSWER_SECONDS_MAX} s the answer was still {data!r}"
         earlier = int(index)
         index, data = read(index)
         assert int(index) >= earlier, "X-Consul-Index went backwards"

@@ -1,4 +1,4 @@
-"""What the agent keeps of its own host: services, checks and maintenance, each until the catalog tells the same."""
+"""The agent's own services, checks and maintenance, each until the catalog agrees."""
 
 import http.server
 import threading
@@ -43,15 +43,15 @@ def test_service_is_registered_found_and_deregistered(client, name, server_node)
 def test_ttl_check_goes_through_its_states(client, name):
     assert client.agent.service.register(name, check=consul.Check.ttl("60s"))
     check = f"service:{name}"
-    for tell, status in [
+    for update, status in [
         (client.agent.check.ttl_pass, "passing"),
         (client.agent.check.ttl_warn, "warning"),
         (client.agent.check.ttl_fail, "critical"),
     ]:
-        assert tell(check, notes=f"it is {status}")
+        assert update(check, notes=f"it is {status}")
         nodes = eventually(checks_of(client, name), lambda nodes, status=status: statuses(nodes) == [status])
-        (told,) = [c for c in nodes[0]["Checks"] if c["CheckID"] == check]
-        assert told["Output"] == f"it is {status}"
+        (shown,) = [c for c in nodes[0]["Checks"] if c["CheckID"] == check]
+        assert shown["Output"] == f"it is {status}"
         assert client.agent.checks()[check]["Status"] == status
     assert client.agent.service.deregister(name)
 
@@ -109,8 +109,8 @@ def test_maintenance_hides_a_service(client, name):
     assert client.agent.service.deregister(name)
 
 
-def test_what_is_not_there_is_told(client):
-    # Its calls without an answer of their own are true or false.
+def test_what_does_not_exist_is_an_error(client):
+    # Calls that have nothing else to return are true or false.
     assert not client.agent.check.ttl_pass("no-such-check")
     assert not client.agent.service.deregister("no-such-service")
 

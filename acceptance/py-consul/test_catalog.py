@@ -7,7 +7,7 @@ from conftest import ANSWER_SECONDS_MAX, beyond_consul_1_13
 
 @pytest.fixture
 def web(client, name):
-    """Two nodes with one instance of a service each; gives the service's name, which also begins the nodes' names."""
+    """Two nodes with one instance of a service each; returns the service's name, with which the nodes' names begin, too."""
     for number, tags in [(1, ["v1", "main"]), (2, ["v2"])]:
         service = {
             "Service": name,

@@ -86,14 +86,14 @@ def test_lock_has_one_holder(client, name):
     assert client.kv.put(name, "released", release=mine) is True
     _, entry = client.kv.get(name)
     assert "Session" not in entry
-    # No lock-delay follows a release: the next holder comes at once, and the fencing number grows.
+    # No lock-delay follows a release: the next holder follows immediately, and the fencing number grows.
     assert client.kv.put(name, "theirs", acquire=theirs) is True
     assert client.kv.get(name)[1]["LockIndex"] == 2
     client.session.destroy(mine)
     client.session.destroy(theirs)
 
 
-@beyond_consul_1_13  # which sets it back to 0, so that it cannot fence
+@beyond_consul_1_13  # which resets it to 0, so that it is no use as a fencing token
 def test_lock_index_outlives_plain_and_cas_writes(client, name):
     session = client.session.create()
     client.kv.put(name, "x", acquire=session)
@@ -159,7 +159,7 @@ def test_lock_delay_holds_the_next_one_off(client, name, behavior):
     client.session.destroy(second)
 
 
-def test_lock_delay_of_zero_lets_the_next_one_in_at_once(client, name):
+def test_lock_delay_of_zero_lets_the_next_one_in_immediately(client, name):
     first, second = client.session.create(lock_delay=0), client.session.create()
     client.kv.put(name, "x", acquire=first)
     client.session.destroy(first)
@@ -217,7 +217,7 @@ def test_no_session_on_a_critical_check(client, name):
     register(client, name, "critical")
     with pytest.raises(consul.ConsulException, match="500 .*Check 'alive' is in critical state"):
         client.session.create(node=name, checks=["alive"])
-    # With no checks at all the session stands on the node alone.
+    # Without any checks the session depends on the node alone.
     session = client.session.create(node=name, checks=[])
     assert client.session.info(session)[1]["NodeChecks"] in ([], None)
     client.session.destroy(session)

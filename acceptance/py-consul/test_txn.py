@@ -21,7 +21,7 @@ def kv(verb, key, **fields):
 
 
 def refused(client, *operations):
-    """Runs a transaction that must be refused with 409; gives its errors."""
+    """Runs a transaction that must be refused with 409; returns its errors."""
     with pytest.raises(consul.ConsulException) as refusal:
         client.txn.put(list(operations))
     status, body = str(refusal.value).split(" ", 1)

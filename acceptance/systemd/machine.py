@@ -1,7 +1,6 @@
-"""The machine that systemd runs: commands inside of it, and its units."""
+"""The machine that systemd runs: commands inside it, and its units."""
 
 import pathlib
-import shutil
 import subprocess
 import time
 
@@ -20,7 +19,7 @@ class Machine:
         while not self._has_booted(holder):
             if time.monotonic() > give_up:
                 raise AssertionError("systemd has not booted")
-            time.sleep(0.05)  # the pace of a poll whose end is a condition
+            time.sleep(0.05)  # polling interval; the loop ends on a condition
 
     def _has_booted(self, holder: int) -> bool:
         children = pathlib.Path(f"/proc/{holder}/task/{holder}/children").read_text().split()
@@ -48,7 +47,3 @@ class Machine:
         """Writes a file, with the directories above it."""
         (self.outside / "file").write_text(text)
         self.must("install", "-D", "--mode=644", "/shared/file", path)
-
-    def put_program(self, source: str, path: str) -> None:
-        shutil.copy(source, self.outside / "file")
-        self.must("install", "-D", "--mode=755", "/shared/file", path)

@@ -1,4 +1,4 @@
-"""Quorate and Consul, each with two agents: one takes scripts from requests, one from its configuration files alone."""
+"""Quorate and Consul, each with two agents: one accepts scripts from requests, one only from its configuration files."""
 
 import http.client
 import json
@@ -21,7 +21,7 @@ class Agent(server.Server):
         services = checks.registered(targets) if kind == API else [checks.from_file(targets)]
         left_out = checks.NOT_FOR_CONSUL if program == "Consul" else set()
         self.services = [service for service in services if service.name not in left_out]
-        # Outputs are told to the catalog at once, so that they can be compared there.
+        # New outputs go to the catalog immediately, so that they can be compared there.
         arguments = ['-hcl=check_update_interval = "0s"']
         if kind == API:
             arguments.append("-enable-script-checks")
@@ -39,11 +39,11 @@ class Agent(server.Server):
         try:
             connection.request("PUT", path, json.dumps(body))
             answer = connection.getresponse()
-            told = answer.status, answer.read().decode()
+            answered = answer.status, answer.read().decode()
         except (OSError, http.client.HTTPException) as error:
             raise server.ServerError(f"{self}: {path} with {body}: {error!r}\n{self.log_tail()}") from error
         connection.close()
-        return told
+        return answered
 
     def read_json(self, path: str):
         status, body = self.get(path)
@@ -52,7 +52,7 @@ class Agent(server.Server):
         return json.loads(body)
 
     def look(self) -> "dict[str, Seen]":
-        """Each service as it is told in every place."""
+        """Each service as every place shows it."""
         local = self.read_json("/v1/agent/checks")
         catalog = {check["CheckID"]: check for check in self.read_json("/v1/health/state/any")}
         names = [service.name for service in self.services]
@@ -77,7 +77,7 @@ class Agent(server.Server):
 
 
 class Seen(typing.NamedTuple):
-    """What is told of one service: by the agent, by the catalog, as an instance that passes, and in DNS."""
+    """How one service appears: to the agent, in the catalog, as a passing instance, and in DNS."""
 
     statuses: tuple[str, str | None]
     outputs: tuple[str, str | None]
@@ -85,7 +85,7 @@ class Seen(typing.NamedTuple):
     dns_ports: list[int]
 
     def follows(self, service: checks.Service, status: str) -> bool:
-        """Whether every place tells that status: who warns is still found by name, who is critical is not."""
+        """Whether every place shows that status: a service that warns is still found by name, a critical one is not."""
         return (
             set(self.statuses) == {status}
             and len(set(self.outputs)) == 1

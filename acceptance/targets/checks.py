@@ -5,10 +5,10 @@ import pathlib
 
 from targets import Grpc, Nginx, PostgreSql, Udp
 
-# The shortest interval that Consul takes; a run that gets no answer is cut after as long again.
+# The shortest interval that Consul takes; a run without an answer is cut off after the same time again.
 INTERVAL_SECONDS = TIMEOUT_SECONDS = 1
 PASSING, WARNING, CRITICAL = "passing", "warning", "critical"
-# Consul waits for ever for a UDP port that says nothing, and its check keeps the status it had.
+# Consul waits forever for a silent UDP port, and its check keeps its old status.
 NOT_FOR_CONSUL = {"udp-silent"}
 
 
@@ -81,5 +81,5 @@ def registered(targets: Targets) -> list[Service]:
 
 
 def from_file(targets: Targets) -> Service:
-    """What a configuration file tells an agent that takes scripts from nowhere else."""
+    """A configuration file for an agent that accepts scripts only from files."""
     return Service("postgresql-file", targets.postgresql.port, {"Args": targets.postgresql.is_ready()})

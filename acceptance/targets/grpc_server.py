@@ -1,4 +1,4 @@
-"""A real gRPC server with the health service v1: `grpc_server.py PORT`. Each line of its input is a status to tell from
+"""A real gRPC server with the health service v1: `grpc_server.py PORT`. Each line of its input is the status to report from
 then on (SERVING, NOT_SERVING); it ends with its input.
 """
 

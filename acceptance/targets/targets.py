@@ -1,6 +1,6 @@
 """What is checked: real servers on ports of 127.0.0.1 that can be started, stopped, frozen and made to fail.
 
-None waits until it serves: that the checks pass is what the story waits for.
+None of them waits until it is ready: the story waits for the checks to pass.
 """
 
 import os
@@ -17,7 +17,7 @@ STOP_SECONDS_MAX = 15
 
 
 class Process:
-    """A server that is a process of its own."""
+    """A server in its own process."""
 
     stop_signal = signal.SIGTERM
 
@@ -37,7 +37,7 @@ class Process:
         self.process.wait(STOP_SECONDS_MAX)
 
     def freeze(self) -> None:
-        """It neither answers nor ends; its kernel still takes connections."""
+        """It neither answers nor ends; the kernel still accepts connections."""
         for pid in self.pids():
             os.kill(pid, signal.SIGSTOP)
 
@@ -58,7 +58,7 @@ class Process:
 class PostgreSql(Process):
     """A PostgreSQL, run by the user postgres."""
 
-    # To a postmaster SIGINT means: end all sessions and shut down.
+    # On SIGINT a postmaster ends all sessions and shuts down.
     stop_signal = signal.SIGINT
     as_postgres = ["setpriv", "--reuid=postgres", "--regid=postgres", "--init-groups", "--pdeathsig=KILL", "--"]
 
@@ -120,8 +120,8 @@ http {{
 
 
 class Nginx(Process):
-    """An nginx with one answer for all: HTTP, HTTPS and HTTP/2 with a signed certificate and with one that nobody
-    signed, and HTTP/2 without TLS.
+    """An nginx that gives the same answer everywhere: over HTTP, over HTTPS and HTTP/2 with a signed and with a self-signed
+    certificate, and over HTTP/2 without TLS.
     """
 
     stop_signal = signal.SIGQUIT
@@ -136,7 +136,7 @@ class Nginx(Process):
         self.launch(["nginx", "-c", f"{self.directory}/nginx.conf", "-p", str(self.directory), "-e", "log"])
 
     def answer(self, what: str) -> None:
-        """Answers so from now on, told as operators do: a new configuration and a reload."""
+        """Changes its answers as operators do: with a new configuration and a reload."""
         self._write(what)
         self.process.send_signal(signal.SIGHUP)
 
@@ -146,8 +146,8 @@ class Nginx(Process):
 
 
 def make_certificates(directory: pathlib.Path) -> pathlib.Path:
-    """A certificate for 127.0.0.1 and `web.example`, the authority that signed it, whose file is given, and one for the
-    same names that signed itself.
+    """Makes a certificate for 127.0.0.1 and `web.example`, the authority that signed it, and a self-signed one for the same
+    names. Returns the authority's file.
     """
 
     def openssl(*arguments: str) -> None:
@@ -156,7 +156,7 @@ def make_certificates(directory: pathlib.Path) -> pathlib.Path:
     new_key = ["-newkey", "ec", "-pkeyopt", "ec_paramgen_curve:prime256v1", "-nodes", "-days", "2"]
     names = "subjectAltName=IP:127.0.0.1,DNS:web.example"
     openssl("req", "-x509", *new_key, "-subj", "/CN=Targets CA", "-keyout", "ca.key", "-out", "ca.pem")
-    # Without the first, openssl makes it an authority, which no server may be.
+    # Without the first, openssl makes it an authority, which a server must not be.
     leaf = ["-addext", "basicConstraints=critical,CA:FALSE", "-addext", names]
     by = ["-CA", "ca.pem", "-CAkey", "ca.key"]
     for name, signed in (("server", by), ("unknown", [])):
@@ -166,7 +166,7 @@ def make_certificates(directory: pathlib.Path) -> pathlib.Path:
 
 
 class Grpc(Process):
-    """A gRPC server; what its health service says is told through its input."""
+    """A gRPC server; its input says what its health service reports."""
 
     def __init__(self, directory: pathlib.Path):
         super().__init__(directory)
@@ -182,7 +182,7 @@ class Grpc(Process):
 
 
 class Udp(Process):
-    """A port that sends back what it gets, or, silent, takes it and says nothing."""
+    """A port that sends back what it gets or, if silent, nothing."""
 
     def __init__(self, directory: pathlib.Path, is_silent: bool):
         super().__init__(directory)

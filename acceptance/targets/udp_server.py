@@ -1,4 +1,4 @@
-"""A UDP server: `udp_server.py PORT [--silent]` sends back what it gets, or, silent, takes it and says nothing."""
+"""A UDP server: `udp_server.py PORT [--silent]` sends back what it gets or, with --silent, nothing."""
 
 import socket
 import sys

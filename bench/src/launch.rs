@@ -1,8 +1,8 @@
-//! Starts the servers to be measured, each in a directory of its own, and ends them.
+//! Starts and ends the servers to be measured, each with its own directory.
 //!
-//! A server is given as a command line of the shell in which `{data}` stands for its data directory. The directory is
-//! made empty here and removed with the last user of it. Servers are ended by SIGKILL: what they hold is thrown away, and
-//! the restart figure is about exactly that end.
+//! A server is given as a shell command in which `{data}` stands for its data directory. The directory is created
+//! empty, and removed with its last user. Servers are ended with SIGKILL: their data is thrown away anyway, and the
+//! restart is meant to be measured after a crash.
 
 use anyhow::{Context, Result, bail, ensure};
 use std::fs::{self, File};
@@ -12,30 +12,30 @@ use std::sync::atomic::{AtomicU32, Ordering};
 
 use crate::process::Process;
 
-/// What a command line says in place of its data directory.
+/// Stands for the data directory in a command.
 const DATA_PLACEHOLDER: &str = "{data}";
-/// How much of a dead server's output an error shows.
+/// How much of a dead server's output is shown in an error.
 const SHOWN_OUTPUT_BYTES: usize = 2000;
 
 /// How to start a server.
 #[derive(Clone, Debug)]
 pub(crate) struct StartCommand {
     text: String,
-    /// Where data directories are made.
+    /// Where data directories are created.
     root: PathBuf,
 }
 
 impl StartCommand {
-    /// Takes a command line that names its data directory as `{data}`.
+    /// Accepts a command that contains `{data}` for its data directory.
     pub(crate) fn new(text: &str, root: &Path) -> Result<Self> {
         ensure!(
             text.contains(DATA_PLACEHOLDER),
-            "the command {text:?} must say {DATA_PLACEHOLDER} for its data directory"
+            "the command {text:?} must contain {DATA_PLACEHOLDER} in place of its data directory"
         );
         Ok(Self { text: text.to_owned(), root: root.to_owned() })
     }
 
-    /// Starts a server on an empty directory.
+    /// Starts a server with an empty directory.
     pub(crate) fn launch(&self) -> Result<Launched> {
         let directory = DataDirectory::new(&self.root)?;
         let child = spawn(&self.text, &directory)?;
@@ -43,7 +43,7 @@ impl StartCommand {
     }
 }
 
-/// A server started here; dropping it ends the server and removes its data.
+/// A running server. Dropping this ends it and removes its data.
 #[derive(Debug)]
 pub(crate) struct Launched {
     text: String,
@@ -64,15 +64,15 @@ impl Launched {
         Ok(())
     }
 
-    /// Starts the server again on the data that it left.
+    /// Starts the server again with the data that it left.
     pub(crate) fn start_again(&mut self) -> Result<()> {
         self.child = spawn(&self.text, &self.directory)?;
         Ok(())
     }
 
-    /// Fails, with the end of its output, when the server is no more.
+    /// Fails if the server has ended, and shows the end of its output.
     pub(crate) fn expect_running(&mut self) -> Result<()> {
-        if let Some(status) = self.child.try_wait().context("looking for a server")? {
+        if let Some(status) = self.child.try_wait().context("checking on a server")? {
             let output = fs::read(self.directory.output()).unwrap_or_default();
             let shown = &output[output.len().saturating_sub(SHOWN_OUTPUT_BYTES)..];
             bail!("`{}` ended ({status}); its output:\n{}", self.text, String::from_utf8_lossy(shown));
@@ -83,7 +83,7 @@ impl Launched {
 
 impl Drop for Launched {
     fn drop(&mut self) {
-        // The server may be gone already, and then there is nothing left to end.
+        // The server may have ended already. Then there is nothing left to do.
         let _ = self.kill();
     }
 }
@@ -92,8 +92,8 @@ fn spawn(text: &str, directory: &DataDirectory) -> Result<Child> {
     let data = directory.data();
     let data = data.to_str().context("the data directory's name is not text")?;
     let output = File::options().create(true).append(true).open(directory.output())?;
-    // `exec`, so that the process that is measured and killed is the server and not its shell.
-    let line = format!("exec {}", text.replace(DATA_PLACEHOLDER, data));
+    // `exec` makes the server itself, not its shell, the process that is measured and killed. A long command may be wrapped.
+    let line = format!("exec {}", text.replace(DATA_PLACEHOLDER, data).replace('\n', " "));
     Command::new("/bin/sh")
         .args(["-c", &line])
         .stdin(Stdio::null())
@@ -103,7 +103,7 @@ fn spawn(text: &str, directory: &DataDirectory) -> Result<Child> {
         .with_context(|| format!("starting `{line}`"))
 }
 
-/// A directory that is removed at the end.
+/// A directory that is removed when this is dropped.
 #[derive(Debug)]
 struct DataDirectory {
     path: PathBuf,
@@ -133,7 +133,7 @@ impl DataDirectory {
 impl Drop for DataDirectory {
     fn drop(&mut self) {
         if let Err(error) = fs::remove_dir_all(&self.path) {
-            eprintln!("{} is left behind: {error}", self.path.display());
+            eprintln!("could not remove {}: {error}", self.path.display());
         }
     }
 }
@@ -152,8 +152,8 @@ mod tests {
     }
 
     #[test]
-    fn data_outlives_a_kill_and_goes_with_the_server() {
-        let command = StartCommand::new("sh -c 'echo x >> {data}/lives; exec sleep 1000'", &root()).unwrap();
+    fn data_survives_a_kill_and_is_removed_with_the_server() {
+        let command = StartCommand::new("sh -c\n 'echo x >> {data}/lives; exec sleep 1000'", &root()).unwrap();
         let mut launched = command.launch().unwrap();
         let data = launched.directory.data();
         let lives = || fs::read_to_string(data.join("lives")).unwrap_or_default();

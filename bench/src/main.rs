@@ -1,7 +1,7 @@
-//! The load generator: drives servers that programs could use in each other's place and prints what they cost.
+//! The load generator: runs servers that programs could use interchangeably, and prints what they cost.
 //!
-//! Each subcommand is one kind of server and one directory here. What they share: the HTTP client, the look into
-//! processes, the start of servers, statistics and the report.
+//! Each subcommand measures one kind of server and has its own directory here. They share the HTTP client, the
+//! measurement of processes, the launching of servers, statistics and the report.
 
 mod client;
 mod launch;
@@ -16,7 +16,10 @@ use std::process::ExitCode;
 use tokio::signal::unix::{SignalKind, signal};
 
 #[derive(Debug, Parser)]
-#[command(name = "quorate-bench", about = "Drives a server, and a peer beside it, and prints what each costs.")]
+#[command(
+    name = "quorate-bench",
+    about = "Puts load on a server, and optionally on a peer, and prints what each of them costs."
+)]
 struct CommandLine {
     #[command(subcommand)]
     bench: Bench,
@@ -27,6 +30,7 @@ enum Bench {
     Server(server::Arguments),
     Stalls(server::stalls::Arguments),
     Hostile(server::hostile::Arguments),
+    Load(server::single::Arguments),
 }
 
 fn main() -> ExitCode {
@@ -40,7 +44,7 @@ fn main() -> ExitCode {
 }
 
 fn run(command_line: CommandLine) -> Result<()> {
-    // One thread: on a small machine the rest belongs to the server.
+    // One thread: on a small machine, the rest belongs to the server.
     let runtime = tokio::runtime::Builder::new_current_thread().enable_all().build()?;
     runtime.block_on(async {
         let mut interrupt = signal(SignalKind::interrupt()).context("listening for SIGINT")?;
@@ -50,9 +54,10 @@ fn run(command_line: CommandLine) -> Result<()> {
                 Bench::Server(arguments) => server::run(arguments).await,
                 Bench::Stalls(arguments) => server::stalls::run(arguments).await,
                 Bench::Hostile(arguments) => server::hostile::run(arguments).await,
+                Bench::Load(arguments) => server::single::run(arguments).await,
             }
         };
-        // Leaving by these ways ends the servers that the bench started.
+        // All of these ways out end the servers that the bench started.
         tokio::select! {
             result = bench => result,
             _ = interrupt.recv() => bail!("interrupted"),

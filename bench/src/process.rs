@@ -1,7 +1,7 @@
-//! What Linux tells about a process: the processor time it used, the memory it holds, who listens on a port.
+//! What Linux knows about a process: how much processor time it used, how much memory it holds, who listens on a port.
 //!
-//! Read from /proc, so that any server can be measured without its help, as long as it runs on this machine and this user
-//! may look into it.
+//! All of it comes from /proc. So any server can be measured without its cooperation, as long as it runs on this
+//! machine and this user may inspect it.
 
 use anyhow::{Context, Result, bail, ensure};
 use std::fs;
@@ -11,7 +11,8 @@ use std::time::Duration;
 /// The state of a listening socket in /proc/net/tcp.
 const TCP_LISTEN: &str = "0A";
 
-/// Where user and system time stand in /proc/PID/stat behind the name: the process's own, and its ended children's.
+/// The positions of user and system time after the name in /proc/PID/stat: the process's own, and those of its ended
+/// children.
 const OWN_FIELD: usize = 11;
 const CHILDREN_FIELD: usize = 13;
 
@@ -24,11 +25,11 @@ pub(crate) struct Process {
 /// The memory of a process, in bytes.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
 pub(crate) struct Memory {
-    /// All pages in memory, with those of files (the program itself).
+    /// All pages in memory, including those of files such as the program itself.
     pub(crate) resident: u64,
-    /// As `resident`, with each page divided among the processes that share it.
+    /// Like `resident`, but shared pages are divided among the processes that share them.
     pub(crate) proportional: u64,
-    /// Pages that belong to no file: heap and stacks.
+    /// Pages that don't belong to a file: heap and stacks.
     pub(crate) anonymous: u64,
 }
 
@@ -49,27 +50,29 @@ impl Process {
         }
         match pids[..] {
             [pid] => Ok(Self { pid }),
-            [] => bail!("the process that listens on {address} belongs to somebody else; run as its user or as root"),
-            _ => bail!("several processes listen on {address} ({pids:?}); name one with --target-pid or --peer-pid"),
+            [] => bail!(
+                "the process that listens on {address} belongs to a different user; run this as that user or as root"
+            ),
+            _ => bail!("several processes listen on {address} ({pids:?}); choose one with --target-pid or --peer-pid"),
         }
     }
 
-    /// The processor time used so far, in the process and in the kernel for it, by all its threads.
+    /// The processor time used so far by all threads of the process, including time spent in the kernel.
     pub(crate) fn cpu(self) -> Result<Duration> {
         Ok(ticks(parse_cpu_ticks(&self.read("stat")?, OWN_FIELD)?))
     }
 
-    /// The processor time that its children used which it has waited for.
+    /// The processor time used by its children that have ended and been waited for.
     pub(crate) fn children_cpu(self) -> Result<Duration> {
         Ok(ticks(parse_cpu_ticks(&self.read("stat")?, CHILDREN_FIELD)?))
     }
 
-    /// The memory held now.
+    /// The memory it holds now.
     pub(crate) fn memory(self) -> Result<Memory> {
         parse_memory(&self.read("smaps_rollup")?)
     }
 
-    /// The most memory that was ever held, pages of files included.
+    /// The most memory it ever held, including pages of files.
     pub(crate) fn peak_memory(self) -> Result<u64> {
         let status = self.read("status")?;
         let line = status.lines().find_map(|line| line.strip_prefix("VmHWM:"));
@@ -77,7 +80,7 @@ impl Process {
         Ok(kibibytes.context("no VmHWM in /proc/PID/status")? * 1024)
     }
 
-    /// The program's name, as the kernel knows it.
+    /// The program's name, according to the kernel.
     pub(crate) fn name(self) -> Result<String> {
         Ok(self.read("comm")?.trim_end().to_owned())
     }
@@ -88,11 +91,11 @@ impl Process {
     }
 }
 
-/// Makes sure that this process, and the servers that it starts, may open `needed` files.
+/// Makes sure that this process and the servers it starts may open `needed` files.
 pub(crate) fn raise_open_files(needed: u64) -> Result<()> {
     use rustix::process::{Resource, Rlimit, getrlimit, setrlimit};
     let limit = getrlimit(Resource::Nofile);
-    // None stands for no limit.
+    // `None` means no limit.
     if limit.current.is_none_or(|current| current >= needed) {
         return Ok(());
     }
@@ -112,7 +115,7 @@ fn listening_inodes(address: SocketAddr) -> Result<Vec<u64>> {
     sockets.extend(parse_listeners(&fs::read_to_string("/proc/net/tcp6").unwrap_or_default()));
     sockets.retain(|(local, _)| local.port() == address.port());
     let named = |ip: IpAddr| ip.to_canonical() == address.ip().to_canonical();
-    // A socket bound to the very address gets the connection before one bound to all addresses.
+    // A socket bound to exactly this address gets the connection before one bound to all addresses.
     if sockets.iter().any(|(local, _)| named(local.ip())) {
         sockets.retain(|(local, _)| named(local.ip()));
     } else {
@@ -122,7 +125,7 @@ fn listening_inodes(address: SocketAddr) -> Result<Vec<u64>> {
 }
 
 fn holds_socket(pid: u32, inodes: &[u64]) -> bool {
-    // Processes come and go, and those of other users cannot be read: neither is what is looked for.
+    // Processes come and go, and those of other users can't be read. Neither is the one we want.
     let Ok(files) = fs::read_dir(format!("/proc/{pid}/fd")) else { return false };
     files.flatten().filter_map(|file| fs::read_link(file.path()).ok()).any(|link| {
         let inode = link.to_str().and_then(|text| text.strip_prefix("socket:[")?.strip_suffix(']')?.parse().ok());
@@ -130,7 +133,7 @@ fn holds_socket(pid: u32, inodes: &[u64]) -> bool {
     })
 }
 
-/// Local address and inode of each listening socket in a table like /proc/net/tcp or tcp6.
+/// The local address and inode of each listening socket in a table such as /proc/net/tcp or tcp6.
 fn parse_listeners(table: &str) -> Vec<(SocketAddr, u64)> {
     table.lines().skip(1).filter_map(parse_listener).collect()
 }
@@ -145,7 +148,8 @@ fn parse_listener(line: &str) -> Option<(SocketAddr, u64)> {
     Some((SocketAddr::new(ip, u16::from_str_radix(port, 16).ok()?), fields.get(9)?.parse().ok()?))
 }
 
-/// An address as the kernel prints it: 32-bit words in network order, each shown as a number of this machine.
+/// Parses an address as the kernel prints it: 32-bit words in network order, each shown as a number in this machine's
+/// byte order.
 fn parse_kernel_ip(hex: &str) -> Option<IpAddr> {
     let word = |index: usize| Some(u32::from_str_radix(hex.get(index * 8..index * 8 + 8)?, 16).ok()?.to_ne_bytes());
     match hex.len() {
@@ -159,17 +163,17 @@ fn parse_kernel_ip(hex: &str) -> Option<IpAddr> {
     }
 }
 
-/// A number of the kernel's clock ticks as time.
+/// Converts a number of clock ticks to a duration.
 fn ticks(count: u64) -> Duration {
     Duration::from_secs_f64(count as f64 / rustix::param::clock_ticks_per_second() as f64)
 }
 
-/// User and system time in clock ticks, from /proc/PID/stat, where `field` says whose.
+/// User and system time in clock ticks, from /proc/PID/stat. `field` selects whose.
 fn parse_cpu_ticks(stat: &str, field: usize) -> Result<u64> {
-    // The name in parentheses may itself hold spaces and parentheses.
-    let (_, rest) = stat.rsplit_once(')').context("/proc/PID/stat holds no name")?;
+    // The name in parentheses may itself contain spaces and parentheses.
+    let (_, rest) = stat.rsplit_once(')').context("/proc/PID/stat has no name")?;
     let mut fields = rest.split_ascii_whitespace().skip(field).map(str::parse::<u64>);
-    let mut next = || fields.next().context("/proc/PID/stat is short")?.context("/proc/PID/stat: not a number");
+    let mut next = || fields.next().context("/proc/PID/stat is too short")?.context("/proc/PID/stat: not a number");
     Ok(next()? + next()?)
 }
 
@@ -239,7 +243,7 @@ mod tests {
     }
 
     #[test]
-    fn a_limit_above_the_hard_one_is_named() {
+    fn a_limit_above_the_hard_limit_is_reported() {
         if rustix::process::getrlimit(rustix::process::Resource::Nofile).maximum.is_some() {
             let error = raise_open_files(u64::MAX - 1).unwrap_err().to_string();
             assert!(error.contains("RLIMIT_NOFILE") && error.contains("--watchers"), "{error}");

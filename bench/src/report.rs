@@ -1,4 +1,4 @@
-//! What a bench prints: a line as each section is measured, a table of all figures at the end, the same as JSON.
+//! What a bench prints: a line after each section, a table of all figures at the end, and the same as JSON.
 
 use anyhow::{Context, Result};
 use serde::Serialize;
@@ -8,7 +8,7 @@ use std::path::Path;
 
 use crate::statistics::ratio;
 
-/// One measured figure: for the target and, in a comparison, for the peer.
+/// One measurement: of the target and, in a comparison, of the peer.
 #[derive(Clone, Debug, PartialEq, Serialize)]
 pub(crate) struct Figure {
     pub(crate) name: &'static str,
@@ -17,20 +17,20 @@ pub(crate) struct Figure {
     pub(crate) peer: Option<f64>,
     /// Target divided by peer.
     pub(crate) ratio: Option<f64>,
-    /// Whether the section's line shows it; the table shows all.
+    /// Whether it appears in the section's line. The table has all figures.
     #[serde(skip)]
     headline: bool,
 }
 
 impl Figure {
-    /// A figure from the value of the target and, if there is one, of the peer.
+    /// A figure with the value of the target and, if there is one, of the peer.
     pub(crate) fn new(name: &'static str, unit: &'static str, values: &[f64]) -> Self {
         let peer = values.get(1).copied();
         let ratio = peer.and_then(|peer| ratio(values[0], peer));
         Self { name, unit, target: values[0], peer, ratio, headline: false }
     }
 
-    /// Shows the figure in its section's line too.
+    /// Also shows the figure in its section's line.
     pub(crate) fn headline(mut self) -> Self {
         self.headline = true;
         self
@@ -49,17 +49,17 @@ impl Figure {
     }
 }
 
-/// The figures of one thing measured.
+/// The figures of one measurement.
 #[derive(Clone, Debug, PartialEq, Serialize)]
 struct Section {
     name: String,
     figures: Vec<Figure>,
 }
 
-/// All that a run found out.
+/// The results of a run.
 #[derive(Debug, Serialize)]
 pub(crate) struct Report {
-    /// The machine and the servers, one sentence each.
+    /// The machine and the servers, in one sentence each.
     conditions: Vec<String>,
     sections: Vec<Section>,
     /// What was not measured, and why.
@@ -67,7 +67,7 @@ pub(crate) struct Report {
 }
 
 impl Report {
-    /// An empty report; prints the conditions.
+    /// An empty report. Prints the conditions.
     pub(crate) fn new(conditions: Vec<String>) -> Result<Self> {
         say(&conditions.join("\n"))?;
         Ok(Self { conditions, sections: Vec::new(), skipped: Vec::new() })
@@ -82,7 +82,7 @@ impl Report {
         Ok(())
     }
 
-    /// Says what is not measured.
+    /// Reports that something was not measured.
     pub(crate) fn skip(&mut self, sentence: impl Into<String>) -> Result<()> {
         let sentence = sentence.into();
         say(&sentence)?;
@@ -90,7 +90,7 @@ impl Report {
         Ok(())
     }
 
-    /// All figures, in columns.
+    /// All figures as a table.
     pub(crate) fn table(&self) -> String {
         let mut rows = vec![["", "target", "peer", "target/peer", "unit"].map(str::to_owned)];
         for section in &self.sections {
@@ -114,12 +114,12 @@ impl Report {
                 "{name:<0$}  {target:>1$}  {peer:>2$}  {ratio:>3$}  {unit}",
                 widths[0], widths[1], widths[2], widths[3]
             );
-            writeln!(table, "{}", line.trim_end()).expect("a String takes any text");
+            writeln!(table, "{}", line.trim_end()).expect("writing to a String never fails");
         }
         table
     }
 
-    /// Prints the table and writes the JSON file, if one is wanted.
+    /// Prints the table and, if requested, writes the JSON file.
     pub(crate) fn finish(&self, json: Option<&Path>) -> Result<()> {
         say(&format!("\n{}\n{}", self.table(), self.skipped.join("\n")))?;
         if let Some(path) = json {
@@ -130,12 +130,14 @@ impl Report {
     }
 }
 
-/// Prints a line. A closed pipe is an error and no panic, so that the servers of the run are ended.
+/// Prints a line. If the pipe is closed this returns an error instead of panicking, so that the servers are still
+/// ended.
 fn say(line: &str) -> Result<()> {
     writeln!(std::io::stdout(), "{line}").context("printing")
 }
 
-/// A number with three significant digits or, from a hundred up, none behind the point; thousands are set apart.
+/// Formats a number with three significant digits or, from a hundred up, without decimals, and with separated
+/// thousands.
 pub(crate) fn number(value: f64) -> String {
     let decimals = match value.abs() {
         0.0 => 0,

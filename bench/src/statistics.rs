@@ -1,11 +1,11 @@
-//! The few statistics that the benches quote.
+//! The few statistics that the benches report.
 //!
-//! Machines that run benches are shared and noisy: a rate is quoted as the median of its rounds, a cost also as the
-//! minimum, since noise only ever adds to it.
+//! Machines that run benches are shared and noisy. So a rate is reported as the median of its rounds, and a cost also as the
+//! minimum, because noise only ever adds to it.
 
 use std::time::Duration;
 
-/// The value below which `fraction` of the samples lie, by nearest rank; zero without samples. Sorts the samples.
+/// The percentile of the samples at `fraction`, by nearest rank; zero without samples. Sorts the samples.
 pub(crate) fn percentile(samples: &mut [Duration], fraction: f64) -> Duration {
     assert!((0.0..=1.0).contains(&fraction), "a percentile is a fraction of 1");
     samples.sort_unstable();
@@ -13,7 +13,7 @@ pub(crate) fn percentile(samples: &mut [Duration], fraction: f64) -> Duration {
     samples.get(rank.saturating_sub(1)).copied().unwrap_or_default()
 }
 
-/// The middle value, or the mean of the two in the middle; not a number without values.
+/// The middle value, or the mean of the two in the middle; NaN without values.
 pub(crate) fn median(values: &[f64]) -> f64 {
     let mut sorted = values.to_vec();
     sorted.sort_unstable_by(f64::total_cmp);
@@ -24,12 +24,12 @@ pub(crate) fn median(values: &[f64]) -> f64 {
     }
 }
 
-/// The smallest value; not a number without values.
+/// The smallest value; NaN without values.
 pub(crate) fn minimum(values: &[f64]) -> f64 {
     values.iter().copied().fold(f64::NAN, f64::min)
 }
 
-/// `target / peer`, where that is a number.
+/// `target / peer`, if that is a finite number.
 pub(crate) fn ratio(target: f64, peer: f64) -> Option<f64> {
     let ratio = target / peer;
     ratio.is_finite().then_some(ratio)

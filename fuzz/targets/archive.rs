@@ -1,50 +1,52 @@
-//! Archives for `snapshot restore`, as they are and with the checksums made right; whole and byte by byte.
+//! Archives for `snapshot restore`, as they are and packed so that the fuzzer reaches their entries; as a whole and byte
+//! by byte.
 
 #![no_main]
 
-use libfuzzer_sys::fuzz_target;
-use quorate_base::framing::stream::StreamWriter;
-use quorate_node::archive::{ArchiveError, ArchiveItem, ArchiveReader, KIND};
+use std::io::Write as _;
 
-type Read = (Vec<ArchiveItem>, Result<u64, ArchiveError>);
+use libfuzzer_sys::fuzz_target;
+use quorate_node::archive::{ArchiveError, ArchiveReader, Next};
+use quorate_state::Record;
+
+type Read = (Vec<Next>, Vec<Record>, Option<ArchiveError>);
 
 fuzz_target!(|bytes: &[u8]| {
     assert_eq!(read(bytes, bytes.len().max(1)), read(bytes, 1));
-    let sealed = sealed(bytes);
-    assert_eq!(read(&sealed, sealed.len()), read(&sealed, 7));
+    let packed = packed(bytes);
+    assert_eq!(read(&packed, packed.len()), read(&packed, 7));
 });
 
-/// Reads an archive that arrives in pieces.
+/// Reads an archive that arrives in chunks.
 fn read(bytes: &[u8], piece: usize) -> Read {
     let mut reader = ArchiveReader::default();
-    let mut items = Vec::new();
-    for piece in bytes.chunks(piece) {
-        reader.feed(piece);
-        loop {
-            match reader.next_item() {
-                Ok(Some(item)) => items.push(item),
-                Ok(None) => break,
-                Err(error) => return (items, Err(error)),
-            }
+    let (mut seen, mut records) = (Vec::new(), Vec::new());
+    let mut pieces = bytes.chunks(piece);
+    loop {
+        match reader.next(&mut records) {
+            Ok(Next::Starved) => match pieces.next() {
+                Some(piece) => reader.feed(piece),
+                None => reader.end_input(),
+            },
+            Ok(Next::End) => return (seen, records, None),
+            Ok(next) => seen.push(next),
+            Err(error) => return (seen, records, Some(error)),
         }
     }
-    (items, reader.finish())
 }
 
-/// An archive whose records hold the bytes: each is as long as the byte before it says.
-fn sealed(bytes: &[u8]) -> Vec<u8> {
-    let mut archive = Vec::new();
-    // Index, time, and who wrote it.
-    let mut writer = StreamWriter::begin(&KIND, 1, b"8 bytes.8 bytes.fuzz", &mut archive);
-    let mut rest = bytes;
-    while let Some((length, after)) = rest.split_first() {
-        let (record, behind) = after.split_at(after.len().min(usize::from(*length)));
-        let Ok(()) = writer.record::<std::convert::Infallible>(&mut archive, |out| {
-            out.extend_from_slice(record);
-            Ok(())
-        });
-        rest = behind;
+/// An archive whose `state.bin` is the bytes. Its checksums are not right, so its end is never reached.
+fn packed(state: &[u8]) -> Vec<u8> {
+    let mut gzip = flate2::write::GzEncoder::new(Vec::new(), flate2::Compression::none());
+    for (name, content) in [("meta.json", &b"{}"[..]), ("state.bin", state)] {
+        let mut head = tar::Header::new_ustar();
+        head.set_path(name).expect("the name is short");
+        head.set_size(content.len() as u64);
+        head.set_cksum();
+        gzip.write_all(head.as_bytes()).expect("writing to memory never fails");
+        gzip.write_all(content).expect("writing to memory never fails");
+        gzip.write_all(&vec![0; content.len().next_multiple_of(512) - content.len()])
+            .expect("writing to memory never fails");
     }
-    writer.finish(&mut archive);
-    archive
+    gzip.finish().expect("writing to memory never fails")
 }

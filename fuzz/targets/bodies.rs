@@ -1,4 +1,4 @@
-//! JSON bodies, read as Go reads them: each type of body that a route takes.
+//! JSON bodies, parsed as Go does: each type of body that a route accepts.
 
 #![no_main]
 
@@ -19,7 +19,7 @@ fuzz_target!(|body: &[u8]| {
             drop(operation.service.map(|service| service.service.into_node_service()));
         }
     }
-    // What strict JSON accepts, Go accepts: without regard to depth and to the size of numbers, which both bound.
+    // Go accepts whatever strict JSON accepts, apart from depth and the size of numbers, which both limit.
     let text = std::str::from_utf8(body).unwrap_or_default();
     if text.len() < 64 && serde_json::from_str::<Value>(text).is_ok() && !text.contains(['e', 'E']) {
         assert!(from_slice::<Value>(body).is_ok(), "{text} is refused");

@@ -1,4 +1,5 @@
-//! Commands and records, the content of log entries and snapshots: what was read is written and read as the same.
+//! Commands and records, the content of log entries and snapshots. Whatever can be read is written and read again
+//! unchanged. What was written is compared, because coordinates may contain NaN, which equals nothing.
 
 #![no_main]
 
@@ -7,16 +8,21 @@ use quorate_node::codec::{FORMAT_FIRST, FORMAT_NEWEST, decode_command, decode_re
 
 fuzz_target!(|bytes: &[u8]| {
     if let Ok(command) = decode_command(bytes) {
-        // An activation of a format that nobody knows yet can be read and not written.
+        // The activation of an unknown format can be read but not written.
         if let Ok(again) = encode_command(&command, bytes[0]) {
-            assert_eq!(decode_command(&again).as_ref(), Ok(&command));
+            let read = decode_command(&again).expect("what was written can be read");
+            assert_eq!(encode_command(&read, bytes[0]), Ok(again));
         }
     }
     for format in FORMAT_FIRST..=FORMAT_NEWEST {
         if let Ok(record) = decode_record(bytes, format) {
-            let mut again = Vec::new();
-            encode_record(&record, format, &mut again).expect("what was read in a format can be written in it");
-            assert_eq!(decode_record(&again, format).as_ref(), Ok(&record));
+            let written = |record| {
+                let mut bytes = Vec::new();
+                encode_record(record, format, &mut bytes).expect("what was read in a format can be written in it");
+                bytes
+            };
+            let again = written(&record);
+            assert_eq!(written(&decode_record(&again, format).expect("what was written can be read")), again);
         }
     }
 });

@@ -1,5 +1,5 @@
-//! Services and checks, as requests give them and as configuration files do. What is taken is written for a file of the
-//! agent and read again as the same.
+//! Services and checks, as they appear in requests and in configuration files. Whatever is accepted is written as for a
+//! file of the agent and read again unchanged.
 
 #![no_main]
 
@@ -11,7 +11,7 @@ use quorate_api::{AgentCheckDefinition, definition};
 fuzz_target!(|body: &[u8]| {
     if let Ok(service) = from_slice::<quorate_api::ServiceDefinition>(body) {
         let again: quorate_api::ServiceDefinition = from_slice(&serde_json::to_vec(&service).unwrap()).unwrap();
-        // A token is not kept, nor the service that a check inside of one names.
+        // A token is not kept, and neither is the service named by a check inside one.
         assert_eq!(ServiceDefinition::try_from(service), ServiceDefinition::try_from(again));
     }
     if let Ok(check) = from_slice::<AgentCheckDefinition>(body) {

@@ -1,5 +1,5 @@
-//! Packets of DNS clients, as datagrams and over a connection, with and without recursors; and the same bytes as the
-//! answer of a recursor. What is answered is a whole message that fits, with the id and the question as they came.
+//! Packets from DNS clients, as datagrams and over a connection, with and without recursors; and the same bytes as a
+//! recursor's answer. Every answer must be a complete message that fits, with the same id and question.
 
 #![no_main]
 
@@ -51,22 +51,23 @@ fuzz_target!(|bytes: &[u8]| {
         for transport in [Transport::Udp, Transport::Tcp] {
             let mut out = Vec::new();
             let mut responder = Responder::new(zone.clone(), Shuffle::new(bytes.len() as u64));
-            match responder.respond(&STATE, bytes, transport, &foreign, &mut out) {
+            match responder.respond(&*STATE, bytes, transport, &foreign, &mut out) {
                 Outcome::Ignored | Outcome::Forward => {}
+                Outcome::Learn(subjects) => panic!("a whole state lacks {subjects:?}"),
                 Outcome::Answered(_) | Outcome::Resolve(_) => check(bytes, &out, transport),
             }
         }
     }
-    // An answer that leads outside, and to what these bytes say.
+    // An answer that points outside the zone, with these bytes as the recursor's reply.
     let question = b"\0\x01\x01\0\0\x01\0\0\0\0\0\0\x02n2\x04node\x06consul\0\0\x01\0\x01";
     let mut out = Vec::new();
     let mut responder = Responder::new(ZONES[0].clone(), Shuffle::new(1));
-    responder.respond(&STATE, question, Transport::Tcp, &foreign, &mut out);
+    responder.respond(&*STATE, question, Transport::Tcp, &foreign, &mut out);
     check(question, &out, Transport::Tcp);
 });
 
 fn check(query: &[u8], answer: &[u8], transport: Transport) {
-    assert_eq!(answer[..2], query[..2], "another id");
+    assert_eq!(answer[..2], query[..2], "a different id");
     let message = Message::from_slice(answer).expect("a message");
     let header = message.header();
     assert!(header.qr());
@@ -84,5 +85,5 @@ fn check(query: &[u8], answer: &[u8], transport: Transport) {
     }
     let taken = Message::from_slice(query).ok().and_then(|query| query.opt()).map_or(0, |opt| opt.udp_payload_size());
     let bytes_max = if transport == Transport::Udp { usize::from(taken).max(512) } else { 65_535 };
-    assert!(answer.len() <= bytes_max, "{} bytes to a client that takes {bytes_max}", answer.len());
+    assert!(answer.len() <= bytes_max, "{} bytes to a client that accepts {bytes_max}", answer.len());
 }

@@ -1,4 +1,4 @@
-//! Go's durations: what is written is read as the same.
+//! Go's durations: what is written is read back unchanged.
 
 #![no_main]
 

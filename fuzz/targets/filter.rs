@@ -1,5 +1,5 @@
-//! Filter expressions: reading one never fails but with an error that points into it, and a filter that was read can be
-//! run over any result.
+//! Filter expressions: parsing can only fail with an error that points into the text, and a parsed filter can run over
+//! any result.
 
 #![no_main]
 
@@ -9,7 +9,7 @@ use libfuzzer_sys::fuzz_target;
 use quorate_filter::{Budget, CATALOG_NODE, CATALOG_NODES, CATALOG_SERVICE, Filter, HEALTH_CHECKS, HEALTH_SERVICE};
 use serde_json::Value;
 
-/// What a real Consul answered to eight routes; a filter must bear with results of other routes, too.
+/// What a real Consul answered on eight routes. A filter must cope with results of other routes, too.
 static RESULTS: LazyLock<Vec<Value>> = LazyLock::new(|| {
     let recorded = include_str!("../../crates/filter/src/testdata/results.json");
     let routes: Value = serde_json::from_str(recorded).expect("the recording is JSON");

@@ -1,5 +1,5 @@
-//! Configuration files: HCL and JSON give values whose lines lie in the text, or an error that does; and JSON that was
-//! read is what serde's reader makes of it.
+//! Configuration files. HCL and JSON yield values whose line numbers lie within the text, or an error that does. Parsed
+//! JSON matches what serde makes of it.
 
 #![no_main]
 
@@ -14,7 +14,7 @@ fuzz_target!(|text: &str| {
             Err(error) => assert!((1..=lines).contains(&error.line) && error.column >= 1),
         }
     }
-    // Serde has other limits on depth and numbers, so only what both read is compared.
+    // Serde has different limits on depth and numbers, so only texts that both accept are compared.
     if let (Ok(values), Ok(serde)) = (parse_json(text), serde_json::from_str::<serde_json::Value>(text)) {
         assert_eq!(values.members.len(), serde.as_object().map_or(0, serde_json::Map::len));
     }

@@ -1,4 +1,4 @@
-//! Answers of gRPC health services, framed as they come over the wire.
+//! Answers of gRPC health services, framed as on the wire.
 
 #![no_main]
 
@@ -7,7 +7,7 @@ use quorate_agent::run::read_health_reply;
 
 fuzz_target!(|body: &[u8]| {
     let _ = read_health_reply(body);
-    // The frame made right, since its length is seldom found.
+    // The same bytes in a valid frame, since a fuzzer seldom finds the length.
     let mut framed = vec![0];
     framed.extend_from_slice(&(body.len() as u32).to_be_bytes());
     framed.extend_from_slice(body);

@@ -1,4 +1,4 @@
-//! Records and headers of log files, as they are and with the checksum made right, since no fuzzer guesses that.
+//! Records and headers of log files, as they are and with a valid checksum, which no fuzzer can guess.
 
 #![no_main]
 
@@ -20,7 +20,7 @@ fuzz_target!(|bytes: &[u8]| {
                 let reread = decode(&again, PLACE).expect("what was encoded can be decoded");
                 assert_eq!((reread.record, reread.batch_start), (decoded.record, decoded.batch_start));
             }
-            Err(invalid) => assert_eq!(invalid, Invalid::Content, "the seal of this target is out of date"),
+            Err(invalid) => assert_eq!(invalid, Invalid::Content, "this target no longer builds valid records"),
         }
     }
     if let Some(fields) = bytes.get(..FIELDS_BYTES) {
@@ -30,11 +30,11 @@ fuzz_target!(|bytes: &[u8]| {
     }
 });
 
-/// What a log file's header is sealed with: 64 bytes in all.
+/// The fields of a log file's header, which has 64 bytes in total.
 const FIELDS_BYTES: usize = 64 - FileKind::head_bytes(0);
 const FILE: FileKind = FileKind { magic: *b"QRLOG\r\n\0", newest_version: 1, fields_bytes_max: FIELDS_BYTES };
 
-/// The bytes as a record's payload in a frame, with the right mark.
+/// The bytes as the payload of a record, with a valid mark and checksum.
 fn sealed_record(bytes: &[u8]) -> Option<Vec<u8>> {
     const MARK: u16 = 0x9a57;
     let mut payload = bytes.to_vec();
@@ -42,6 +42,6 @@ fn sealed_record(bytes: &[u8]) -> Option<Vec<u8>> {
     let context = [PLACE.salt.to_le_bytes(), PLACE.offset.to_le_bytes()].concat();
     let mut record = Vec::new();
     Framing::new(bytes.len()).aligned(8).in_context(&context).put(&payload, &mut record);
-    // Fewer bytes than a record's fields are no record, whatever their checksum.
+    // Fewer bytes than a record's fields are not a record, whatever their checksum.
     (bytes.len() >= 24).then_some(record)
 }

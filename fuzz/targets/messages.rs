@@ -1,4 +1,5 @@
-//! Requests and replies as servers send them to each other: what was read is written and read as the same.
+//! Requests and replies between servers. Whatever can be read is written and read again unchanged.
+//! What was written is compared, because coordinates may contain NaN, which equals nothing.
 
 #![no_main]
 
@@ -9,12 +10,13 @@ use quorate_node::message::{decode_reply, decode_request, encode_reply, encode_r
 fuzz_target!(|bytes: &[u8]| {
     if let Ok((request, format)) = decode_request(bytes) {
         let again = encode_request(&request, format).expect("what was read can be sent");
-        assert_eq!(decode_request(&again), Ok((request, format)));
+        let (read, its_format) = decode_request(&again).expect("what was sent can be read");
+        assert_eq!((encode_request(&read, its_format), its_format), (Ok(again), format));
     }
     if let Ok(reply) = decode_reply(bytes) {
         for format in FORMAT_FIRST..=FORMAT_NEWEST {
             let once = encode_reply(&reply, format);
-            let twice = encode_reply(&decode_reply(&once).expect("what was written is read"), format);
+            let twice = encode_reply(&decode_reply(&once).expect("what was written can be read"), format);
             assert_eq!(once, twice);
         }
     }

@@ -1,4 +1,4 @@
-//! Snapshot files: what they say they cover, and streams of frames, as they are and with the checksums made right; whole
+//! Snapshot files: what they say they cover, and streams of frames, as they are and with valid checksums; as a whole
 //! and byte by byte.
 
 #![no_main]
@@ -16,7 +16,7 @@ fuzz_target!(|bytes: &[u8]| {
     assert_eq!(read(&sealed, 7), (records, Ok(())));
 });
 
-/// Reads a file that arrives in pieces; gives its records.
+/// Reads a file that arrives in chunks, and returns its records.
 fn read(bytes: &[u8], piece: usize) -> (Vec<Vec<u8>>, Result<(), Unreadable>) {
     let mut reader = StreamReader::new(KIND);
     let mut records = Vec::new();
@@ -34,7 +34,7 @@ fn read(bytes: &[u8], piece: usize) -> (Vec<Vec<u8>>, Result<(), Unreadable>) {
     (records, reader.finish())
 }
 
-/// A file whose records are pieces of the bytes.
+/// A file whose records are chunks of these bytes.
 fn sealed(bytes: &[u8]) -> Vec<u8> {
     let mut file = Vec::new();
     let mut writer = StreamWriter::begin(&KIND, 1, bytes, &mut file);

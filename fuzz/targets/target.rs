@@ -1,4 +1,4 @@
-//! A request's target: the query's parameters and the path.
+//! The target of a request: its path and query parameters.
 
 #![no_main]
 
@@ -12,7 +12,7 @@ fuzz_target!(|target: &str| {
         assert_eq!(cleaned(&clean), None, "{clean} is not clean");
     }
     let Ok(parameters) = Parameters::parse(query) else { return };
-    // A name that is no text is none that anybody asks for.
+    // Nobody asks for a name that is not valid text.
     for (name, value) in parameters.iter().filter(|(name, _)| !name.contains('\u{fffd}')) {
         assert!(parameters.has(&name) && parameters.all(&name).any(|other| other == value));
         let _ = parameters.first_bytes(&name);

@@ -1,254 +1,214 @@
-//! The servers of a simulated cluster: starting, crashing and restarting the real node code on simulated machines.
+//! The machines of a simulated cluster: starts, breaks and repairs them, and runs the real node on each.
 
-use std::collections::BTreeMap;
-use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
+use std::net::IpAddr;
+use std::sync::Arc;
+use std::sync::atomic::{AtomicBool, Ordering};
+use std::time::Duration;
 
-use quorate_base::metrics::Registry;
-use quorate_base::{Account, MemoryDisk};
-use quorate_node::{Config, ConsensusConfig, Handle, LogWriter, Member, NodeId, Peers, Sabotage};
-use quorate_state::{Check, CheckStatus, FORMAT_FIRST, FORMAT_NEWEST, Format, Node, Registration, Service};
-use tokio::time::Instant;
+use quorate_base::MemoryNetwork;
+use quorate_base::memory_network::Weather;
+use quorate_node::{NodeId, start_cluster};
+use quorate_state::FORMAT_NEWEST;
+use tokio::sync::oneshot;
+use tokio::time::{Instant, sleep};
 
 use crate::host::Life;
-use crate::network::{SimNetwork, address_of};
+use crate::machine::{KeptCluster, Machine, Running, empty_disk};
+use crate::settings;
 
-/// What fits on a disk: several snapshots and segments of what the clients write.
-pub const DISK_BYTES: u64 = 64 << 20;
-/// Segments of the log, small enough that a run fills several.
-const SEGMENT_BYTES: u64 = 256 << 10;
-/// Log between snapshots, small enough that a run takes several.
-const SNAPSHOT_AFTER_BYTES: u64 = 128 << 10;
+/// The most servers that a cluster grows to.
+const SERVERS_MAX: usize = 5;
+/// How long a node that stops in order waits for others.
+const GRACE: Duration = Duration::from_secs(5);
 
 /// A cluster.
 pub struct Cluster {
     seed: u64,
     started: Instant,
-    sabotage: Sabotage,
-    first_members: BTreeMap<NodeId, Member>,
-    /// Its network.
-    pub network: SimNetwork,
-    /// Its servers.
-    pub servers: Vec<Server>,
-}
-
-/// A server, running or not.
-pub struct Server {
-    /// Its identity.
-    pub id: NodeId,
-    /// Its disk.
-    pub disk: MemoryDisk,
-    starts: u64,
-    /// The newest format that its program reads.
-    format_newest: Format,
-    running: Option<(Life, Handle)>,
-}
-
-impl Server {
-    /// The node, if it runs.
-    pub fn handle(&self) -> Option<&Handle> {
-        self.running.as_ref().map(|(_, handle)| handle)
-    }
-}
-
-fn empty_disk(seed: u64) -> MemoryDisk {
-    let disk = MemoryDisk::simulated(seed);
-    disk.set_capacity(DISK_BYTES);
-    disk
+    /// How many servers form it. More may join them later.
+    pub(crate) founders: usize,
+    /// When a fault last began or ended, except for frozen machines.
+    pub(crate) disturbed: Instant,
+    pub(crate) weather: Weather,
+    /// Whether any direction is cut.
+    pub(crate) is_divided: bool,
+    pub(crate) network: MemoryNetwork,
+    /// Its machines: the founders, then the servers that join them, then the client agents.
+    pub machines: Vec<Machine>,
 }
 
 impl Cluster {
-    /// A cluster of servers that do not run yet.
-    pub fn new(seed: u64, servers: usize, sabotage: Sabotage) -> Self {
-        let ids: Vec<_> = (1..=servers as u128).map(NodeId::from_u128).collect();
-        let member = |id: &NodeId| Member { name: format!("server-{}", id.as_u128()), address: id.to_string() };
+    /// A cluster of machines that are not running yet: so many founders and client agents, and perhaps some servers for
+    /// later.
+    pub fn new(seed: u64, founders: usize, clients: usize) -> Self {
+        let later = fastrand::Rng::with_seed(seed).usize(..=SERVERS_MAX.saturating_sub(founders) / 2) * 2;
+        let servers = founders + later;
         Self {
             seed,
             started: Instant::now(),
-            sabotage,
-            first_members: ids.iter().map(|id| (*id, member(id))).collect(),
-            network: SimNetwork::new(seed),
-            servers: ids
-                .iter()
-                .map(|id| Server {
-                    id: *id,
-                    disk: empty_disk(seed ^ id.as_u128() as u64),
-                    starts: 0,
-                    format_newest: FORMAT_FIRST,
-                    running: None,
-                })
-                .collect(),
+            founders,
+            disturbed: Instant::now(),
+            weather: Weather::FAIR,
+            is_divided: false,
+            network: MemoryNetwork::new(seed),
+            machines: (0..servers + clients).map(|position| Machine::new(seed, position, position < servers)).collect(),
         }
     }
 
-    /// Starts a server that does not run. An error means that it refuses to start; it gives up silently if its power is
-    /// cut meanwhile.
-    pub async fn start(&mut self, place: usize) -> Result<(), String> {
-        let server = &mut self.servers[place];
-        server.starts += 1;
-        let seed = self.seed.wrapping_mul(31) ^ (place as u64) << 32 ^ server.starts;
-        let life = Life::new(seed, &server.disk, &self.network.sockets, address_of(server.id), self.started);
-        // Some start with the newer program, at first or when they come back.
-        if life.host.random.number().is_multiple_of(2) {
-            server.format_newest = FORMAT_NEWEST;
-        }
-        let peers = self.network.peers(server.id);
-        let config = config(server.id, server.format_newest, self.first_members.clone(), peers);
-        let (host, transport) = (life.host.clone(), self.network.port(server.id));
-        // In a task of the host, so that what the start itself starts belongs to the host too.
-        let (sender, receiver) = tokio::sync::oneshot::channel();
-        let sabotage = self.sabotage;
-        life.host.spawn(async move {
-            let _ = sender.send(Handle::start_broken(config, host, transport, sabotage).await);
-        });
-        match receiver.await {
-            Ok(Ok(handle)) => {
-                self.network.connect(server.id, handle.clone(), life.host.clone());
-                server.running = Some((life, handle));
-                Ok(())
-            }
-            Ok(Err(error)) if life.is_alive() => Err(format!("server {} refuses to start: {error}", server.id)),
-            _ => {
-                life.end();
-                server.disk.crash();
-                Ok(())
-            }
-        }
+    /// The machines with servers.
+    pub fn servers(&self) -> impl Iterator<Item = &Machine> {
+        self.machines.iter().filter(|machine| machine.is_server)
     }
 
-    /// Ends a server at once, wherever it is, and what it did not sync with it.
-    pub async fn crash(&mut self, place: usize) {
-        let server = &mut self.servers[place];
-        if let Some((life, _)) = server.running.take() {
-            self.network.disconnect(server.id);
-            life.end();
-            // The runtime drops ended tasks when their turn comes.
-            tokio::task::yield_now().await;
-            server.disk.crash();
-        }
-    }
-
-    /// Starts those that still have the older program with the newer one, one after the other.
-    pub async fn upgrade(&mut self) -> Result<(), String> {
-        for place in 0..self.servers.len() {
-            if self.servers[place].format_newest < FORMAT_NEWEST {
-                self.crash(place).await;
-                self.servers[place].format_newest = FORMAT_NEWEST;
-                self.start(place).await?;
+    /// Starts all machines that are there from the beginning.
+    pub async fn begin(&mut self) -> Result<(), String> {
+        for position in 0..self.machines.len() {
+            if position < self.founders || !self.machines[position].is_server {
+                self.start(position).await?;
             }
         }
         Ok(())
     }
 
-    /// Steps the wall clock of a server that runs.
-    pub fn step_clock(&self, place: usize, by_ms: i64) {
-        if let Some((life, _)) = &self.servers[place].running {
-            life.step_clock(by_ms);
+    /// Starts the node of a machine that is not running. An error means that it refuses to start. If the power is cut
+    /// while it starts, it gives up silently.
+    pub async fn start(&mut self, position: usize) -> Result<(), String> {
+        self.disturb();
+        self.repair_disk(position);
+        let servers: Vec<IpAddr> = self.servers().map(|machine| machine.address).collect();
+        let founders = self.founders;
+        let machine = &mut self.machines[position];
+        // A server that needs nobody else must not found a second cluster just because it can't reach the first one.
+        let is_founder = position < founders && !(founders == 1 && machine.is_replacement);
+        let expected = if is_founder { founders } else { 0 };
+        machine.starts += 1;
+        let seed = self.seed.wrapping_mul(31) ^ (position as u64) << 32 ^ machine.starts;
+        let life = Life::new(seed, &machine.disk, &self.network, machine.address, self.started);
+        // Some get the newer program, either at first or at a restart.
+        if life.host.random.number().is_multiple_of(2) {
+            machine.format_newest = FORMAT_NEWEST;
+        }
+        let config = settings::node(machine, &life);
+        let others = settings::others(machine, &life, &servers, expected);
+        // Runs in a task of the host, so that everything the start itself spawns belongs to the host, too.
+        let (sender, receiver) = oneshot::channel();
+        let host = life.host.clone();
+        life.host.spawn(async move {
+            let _ = sender.send(start_cluster(config, others, Vec::new(), &host).await);
+        });
+        match receiver.await {
+            Ok(Ok((node, others))) => {
+                machine.running = Some(Running { life, node, others: Some(others) });
+                Ok(())
+            }
+            Ok(Err(error)) if life.is_alive() => Err(format!("{} refuses to start: {error}", machine.name)),
+            _ => {
+                life.end();
+                machine.disk.crash();
+                Ok(())
+            }
         }
     }
 
-    /// Crashes the servers whose power was cut or whose node stopped for good. Gives the places of those that ended.
-    pub async fn bury(&mut self) -> Vec<usize> {
-        let ended = |server: &Server| {
-            server.running.as_ref().is_some_and(|(life, handle)| !life.is_alive() || handle.status().fatal.is_some())
+    /// Ends a machine immediately, whatever it is doing. Anything unsynced may be lost.
+    pub async fn lose_power(&mut self, position: usize) {
+        self.disturb();
+        let machine = &mut self.machines[position];
+        if let Some(running) = machine.running.take() {
+            running.life.end();
+            // The runtime drops aborted tasks when their turn comes.
+            tokio::task::yield_now().await;
+            machine.disk.crash();
+        }
+    }
+
+    /// The same for the node only. Its machine still answers, and refuses connections.
+    pub async fn kill(&mut self, position: usize) {
+        self.lose_power(position).await;
+        self.network.switch_on(self.machines[position].address, Arc::new(AtomicBool::new(true)));
+    }
+
+    /// Has a node stop in order, or even leave its cluster. Its machine is off afterwards.
+    pub fn stop(&mut self, position: usize, leaves: bool) {
+        self.disturb();
+        let Some(Running { life, node, others }) = &mut self.machines[position].running else { return };
+        let Some(mut others) = others.take() else { return };
+        let (node, power) = (node.clone(), life.power());
+        life.host.spawn(async move {
+            node.hand_over().await;
+            if leaves {
+                others.leave(&node, GRACE).await;
+            }
+            others.stop(GRACE).await;
+            node.shutdown().await;
+            power.store(false, Ordering::Release);
+        });
+    }
+
+    /// Replaces a machine by an empty one, unless too many others would have to make up for it.
+    pub async fn replace(&mut self, position: usize) {
+        if !self.can_lose(position) {
+            return;
+        }
+        self.lose_power(position).await;
+        let machine = &mut self.machines[position];
+        let id = machine.id.as_u128() + (1 << 8);
+        machine.id = NodeId::from_u128(id);
+        machine.disk = empty_disk(self.seed ^ id as u64);
+        machine.cluster = KeptCluster::default();
+        machine.is_replacement = true;
+    }
+
+    /// Whether all servers know a membership in which the others that are running are a majority, even if the leader gives
+    /// this server a vote right now. One that is lost in that moment has a vote that it can never use.
+    fn can_lose(&self, position: usize) -> bool {
+        let lost = &self.machines[position];
+        let is_there =
+            |id: NodeId| id != lost.id && self.servers().any(|other| other.id == id && other.node().is_some());
+        let mut statuses = self.servers().filter_map(|server| Some(server.node()?.status())).peekable();
+        !lost.is_server
+            || statuses.peek().is_some()
+                && statuses.all(|status| {
+                    let voters = || status.servers.iter().filter(|server| server.voter || server.id == lost.id);
+                    voters().filter(|voter| is_there(voter.id)).count() > voters().count() / 2
+                })
+    }
+
+    /// Crashes the machines whose power was cut or whose node stopped for good.
+    pub async fn crash_dead(&mut self) {
+        let ended = |machine: &Machine| {
+            let running = machine.running.as_ref();
+            running.is_some_and(|running| !running.life.is_alive() || running.node.status().fatal.is_some())
         };
-        let places: Vec<_> = (0..self.servers.len()).filter(|place| ended(&self.servers[*place])).collect();
-        for place in &places {
-            self.crash(*place).await;
+        let positions: Vec<_> = (0..self.machines.len()).filter(|position| ended(&self.machines[*position])).collect();
+        for position in positions {
+            self.lose_power(position).await;
         }
-        places
     }
 
-    /// The places of the servers that do not run.
+    /// Restarts the nodes that still have the older program with the newer one, one after the other.
+    pub async fn upgrade(&mut self) -> Result<(), String> {
+        for position in 0..self.machines.len() {
+            if self.machines[position].format_newest < FORMAT_NEWEST {
+                self.lose_power(position).await;
+                self.machines[position].format_newest = FORMAT_NEWEST;
+                self.start(position).await?;
+            }
+        }
+        Ok(())
+    }
+
+    /// Waits until no node is stopping any more.
+    pub async fn finish_stops(&mut self) {
+        let is_stopping = |machine: &Machine| machine.running.as_ref().is_some_and(|running| running.others.is_none());
+        while self.machines.iter().any(is_stopping) {
+            sleep(Duration::from_millis(100)).await;
+            self.crash_dead().await;
+        }
+    }
+
+    /// The positions of the machines that are not running.
     pub fn down(&self) -> Vec<usize> {
-        (0..self.servers.len()).filter(|place| self.servers[*place].running.is_none()).collect()
-    }
-}
-
-fn config(id: NodeId, format_newest: Format, first_members: BTreeMap<NodeId, Member>, peers: Arc<dyn Peers>) -> Config {
-    Config {
-        consensus: ConsensusConfig {
-            segment_bytes: SEGMENT_BYTES,
-            snapshot_after_log_bytes: SNAPSHOT_AFTER_BYTES,
-            log_kept_entries: 20,
-            log_writer: LogWriter::Inline,
-            proposals_bytes_max: (SEGMENT_BYTES / 4) as usize,
-            proposal_bytes_max: (SEGMENT_BYTES / 8) as usize,
-            snapshot_chunk_bytes: 16 << 10,
-            tail_bytes_max: 16 << 10,
-            replication_bytes_max: 32 << 10,
-            rpc_timeout_ms: 400,
-            ..ConsensusConfig::new(id, "/data")
-        },
-        name: format!("server-{}", id.as_u128()),
-        datacenter: "dc1".into(),
-        version: "0.1.0".into(),
-        peers: Some(peers),
-        first_members,
-        registration: registration(),
-        format_newest,
-        tombstone_ttl_ms: 5_000,
-        watches_max: 1_000,
-        account: Account::new(16 << 20, &Registry::default()),
-        parked_max: 1_000,
-        kept_answer_bytes_max: 16 << 20,
-        leader_wait_ms: 2_000,
-        metrics: Registry::default(),
-    }
-}
-
-/// What every leader registers: one node, on which the clients' sessions live.
-fn registration() -> Registration {
-    Registration {
-        node: Node { name: HOME.into(), address: "127.0.0.1".into(), ..Node::default() },
-        service: Some(Service { node: HOME.into(), id: "consul".into(), name: "consul".into(), ..Service::default() }),
-        checks: vec![Check {
-            node: HOME.into(),
-            id: "serfHealth".into(),
-            name: "Serf Health Status".into(),
-            status: CheckStatus::Passing,
-            ..Check::default()
-        }],
-        ..Registration::default()
-    }
-}
-
-/// The node in the catalog on which sessions live.
-pub const HOME: &str = "home";
-
-/// The nodes that run, as clients find them: it changes under them.
-#[derive(Clone, Default)]
-pub struct Directory(Arc<Mutex<Vec<Running>>>);
-
-/// A node that runs, in one of its lives.
-#[derive(Clone)]
-pub struct Running {
-    /// Its identity.
-    pub id: NodeId,
-    /// How often it was started.
-    pub life: u64,
-    /// The node.
-    pub handle: Handle,
-}
-
-impl Directory {
-    fn lock(&self) -> MutexGuard<'_, Vec<Running>> {
-        self.0.lock().unwrap_or_else(PoisonError::into_inner)
-    }
-
-    /// The nodes of this cluster that run now.
-    pub fn update(&self, cluster: &Cluster) {
-        let running =
-            |server: &Server| Some(Running { id: server.id, life: server.starts, handle: server.handle()?.clone() });
-        *self.lock() = cluster.servers.iter().filter_map(running).collect();
-    }
-
-    /// The nodes that run now.
-    pub fn get(&self) -> Vec<Running> {
-        self.lock().clone()
-    }
-
-    /// Whether this life goes on.
-    pub fn has(&self, running: &Running) -> bool {
-        self.lock().iter().any(|other| (other.id, other.life) == (running.id, running.life))
+        (0..self.machines.len()).filter(|position| self.machines[*position].running.is_none()).collect()
     }
 }

@@ -1,67 +1,117 @@
-//! A simulated machine: its disk, its skewed clock, its randomness, and its sockets and tasks, which all end at a
-//! crash.
+//! One life of a simulated machine: its disk, clocks, randomness, sockets and tasks. All of them end in a crash.
+//!
+//! The machine decides when its tasks run. Their order is drawn from its seed, they wait while the machine is frozen,
+//! and what they do on a slow disk takes longer.
 
 use std::future::Future;
 use std::net::IpAddr;
+use std::ops::RangeInclusive;
 use std::pin::Pin;
-use std::sync::atomic::{AtomicBool, AtomicI64, Ordering};
-use std::sync::{Arc, Mutex, PoisonError};
-use std::task::{Context, Poll};
+use std::sync::atomic::{AtomicBool, AtomicI64, AtomicU64, Ordering};
+use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
+use std::task::{Context, Poll, Waker};
+use std::time::Duration;
 
 use quorate_base::host::{Host, Random, Spawn, Task, WallClock};
 use quorate_base::{MemoryDisk, MemoryNetwork};
 use tokio::task::AbortHandle;
-use tokio::time::Instant;
+use tokio::time::{Instant, sleep};
 
 /// One life of a machine, from a start to a crash.
 pub struct Life {
-    alive: Arc<AtomicBool>,
-    tasks: Arc<Tasks>,
+    scheduler: Arc<Scheduler>,
     wall: Arc<SkewedClock>,
+    /// How fast its clocks run, in per cent.
+    clock_rate: u64,
     network: MemoryNetwork,
     address: IpAddr,
-    /// What a node is given.
+    /// The machine, as the node gets it.
     pub host: Host,
 }
 
 /// How far a wall clock may be off, in milliseconds.
 const SKEW_MS_MAX: i64 = 60_000;
-/// The simulated day begins here, in milliseconds since the Unix epoch.
+/// How fast clocks may run, in per cent.
+const CLOCK_RATES: RangeInclusive<u64> = 90..=110;
+/// When the simulation begins, in milliseconds since the Unix epoch.
 const EPOCH_MS: u64 = 1_700_000_000_000;
 
 impl Life {
-    /// Starts a life on a disk and at an address. `started` is the moment at which the simulation began.
+    /// Starts a life on a disk and at an address. `started` is when the simulation began.
     pub fn new(seed: u64, disk: &MemoryDisk, network: &MemoryNetwork, address: IpAddr, started: Instant) -> Self {
         let mut random = fastrand::Rng::with_seed(seed);
         let alive = disk.switch_on();
-        let tasks = Arc::new(Tasks { alive: alive.clone(), handles: Mutex::default() });
         let skew_ms = AtomicI64::new(random.i64(-SKEW_MS_MAX..=SKEW_MS_MAX));
+        let clock_rate = random.u64(CLOCK_RATES);
         let wall = Arc::new(SkewedClock { started, skew_ms });
+        let scheduler = Arc::new(Scheduler {
+            alive: alive.clone(),
+            frozen: Mutex::default(),
+            disk_delay_ms_max: AtomicU64::new(0),
+            random: Mutex::new(random.fork()),
+            handles: Mutex::default(),
+        });
         let host = Host {
             disk: Arc::new(disk.clone()),
-            network: network.switch_on(address, alive.clone()),
+            network: network.switch_on(address, alive),
             wall: wall.clone(),
             random: Arc::new(SeededRandom(Mutex::new(random))),
-            tasks: tasks.clone(),
+            tasks: Arc::new(Tasks(scheduler.clone())),
         };
-        Self { alive, tasks, wall, network: network.clone(), address, host }
+        Self { scheduler, wall, clock_rate, network: network.clone(), address, host }
     }
 
-    /// Steps its wall clock, forwards or backwards.
+    /// Steps the wall clock forwards or backwards.
     pub fn step_clock(&self, by_ms: i64) {
         self.wall.skew_ms.fetch_add(by_ms, Ordering::Relaxed);
     }
 
-    /// Whether its power is still on.
-    pub fn is_alive(&self) -> bool {
-        self.alive.load(Ordering::Acquire)
+    /// How long something takes that lasts this long by the machine's own clock.
+    pub fn by_its_clock(&self, ms: u64) -> u64 {
+        ms * 100 / self.clock_rate
     }
 
-    /// Ends all its sockets, and all its tasks, wherever they are.
+    /// What turns the machine off.
+    pub fn power(&self) -> Arc<AtomicBool> {
+        self.scheduler.alive.clone()
+    }
+
+    /// Whether its power is still on.
+    pub fn is_alive(&self) -> bool {
+        self.scheduler.alive.load(Ordering::Acquire)
+    }
+
+    /// Whether all its tasks are waiting.
+    pub fn is_frozen(&self) -> bool {
+        lock(&self.scheduler.frozen).is_some()
+    }
+
+    /// Has all tasks wait for a while, as if the processes were stopped. Their sockets stay open.
+    #[allow(clippy::disallowed_methods, reason = "the machine's own tasks are frozen")]
+    pub fn freeze(&self, time: Duration) {
+        lock(&self.scheduler.frozen).get_or_insert_default();
+        let scheduler = self.scheduler.clone();
+        tokio::spawn(async move {
+            sleep(time).await;
+            scheduler.thaw();
+        });
+    }
+
+    /// Lets the tasks run again.
+    pub fn thaw(&self) {
+        self.scheduler.thaw();
+    }
+
+    /// Makes each piece of work on the disk take up to this long; 0 for no time at all.
+    pub fn slow_disk(&self, ms_max: u64) {
+        self.scheduler.disk_delay_ms_max.store(ms_max, Ordering::Relaxed);
+    }
+
+    /// Ends all its sockets and tasks, whatever they are doing.
     pub fn end(&self) {
-        self.alive.store(false, Ordering::Release);
+        self.scheduler.alive.store(false, Ordering::Release);
         self.network.crash(self.address);
-        for handle in self.tasks.handles.lock().unwrap_or_else(PoisonError::into_inner).drain(..) {
+        for handle in lock(&self.scheduler.handles).drain(..) {
             handle.abort();
         }
     }
@@ -83,45 +133,95 @@ struct SeededRandom(Mutex<fastrand::Rng>);
 
 impl Random for SeededRandom {
     fn fill(&self, bytes: &mut [u8]) {
-        self.0.lock().unwrap_or_else(PoisonError::into_inner).fill(bytes);
+        lock(&self.0).fill(bytes);
     }
 }
 
-struct Tasks {
+/// Decides when the tasks of a machine run.
+struct Scheduler {
     alive: Arc<AtomicBool>,
+    /// While the machine is frozen: whom to wake when it continues.
+    frozen: Mutex<Option<Vec<Waker>>>,
+    disk_delay_ms_max: AtomicU64,
+    random: Mutex<fastrand::Rng>,
     handles: Mutex<Vec<AbortHandle>>,
 }
 
-/// How many handles gather before those of finished tasks are let go.
-const HANDLES_SWEPT_AT: usize = 256;
+/// One in this many times, a task that could run lets all others go first.
+const OVERTAKEN_EVERY: u32 = 8;
+
+impl Scheduler {
+    /// Whether a task has to wait. It will be woken.
+    fn holds(&self, task: &Waker) -> bool {
+        if let Some(waiting) = &mut *lock(&self.frozen) {
+            waiting.push(task.clone());
+            return true;
+        }
+        let is_overtaken = lock(&self.random).u32(..OVERTAKEN_EVERY) == 0;
+        if is_overtaken {
+            task.wake_by_ref();
+        }
+        is_overtaken
+    }
+
+    fn thaw(&self) {
+        let waiting = lock(&self.frozen).take();
+        waiting.into_iter().flatten().for_each(Waker::wake);
+    }
+
+    /// How long the next piece of work on the disk takes.
+    fn disk_delay(&self) -> Duration {
+        match self.disk_delay_ms_max.load(Ordering::Relaxed) {
+            0 => Duration::ZERO,
+            max => Duration::from_millis(lock(&self.random).u64(..=max)),
+        }
+    }
+}
+
+struct Tasks(Arc<Scheduler>);
 
 impl Spawn for Tasks {
     #[allow(clippy::disallowed_methods, reason = "this is the simulator's side of the seam")]
     fn spawn(&self, task: Task) {
-        let task = tokio::spawn(Mortal { alive: self.alive.clone(), task });
-        let mut handles = self.handles.lock().unwrap_or_else(PoisonError::into_inner);
-        if handles.len() >= HANDLES_SWEPT_AT {
+        let task = tokio::spawn(Scheduled { scheduler: self.0.clone(), task });
+        let mut handles = lock(&self.0.handles);
+        if handles.len() == handles.capacity() {
+            // Those of finished tasks make room.
             handles.retain(|handle| !handle.is_finished());
         }
         handles.push(task.abort_handle());
     }
 
     fn spawn_blocking(&self, work: Box<dyn FnOnce() + Send + 'static>) {
-        // In a task of its own, so that the caller goes on first, as it would.
-        self.spawn(Box::pin(async move { work() }));
+        let delay = self.0.disk_delay();
+        // Runs in a separate task, so that the caller continues first, as on a real machine.
+        self.spawn(Box::pin(async move {
+            if !delay.is_zero() {
+                sleep(delay).await;
+            }
+            work();
+        }));
     }
 }
 
-/// A task that makes no step once its machine's power is gone.
-struct Mortal {
-    alive: Arc<AtomicBool>,
+/// A task that runs when its machine lets it, and never again once that has no power.
+struct Scheduled {
+    scheduler: Arc<Scheduler>,
     task: Task,
 }
 
-impl Future for Mortal {
+impl Future for Scheduled {
     type Output = ();
 
     fn poll(mut self: Pin<&mut Self>, context: &mut Context<'_>) -> Poll<()> {
-        if self.alive.load(Ordering::Acquire) { self.task.as_mut().poll(context) } else { Poll::Ready(()) }
+        if !self.scheduler.alive.load(Ordering::Acquire) {
+            return Poll::Ready(());
+        }
+        if self.scheduler.holds(context.waker()) { Poll::Pending } else { self.task.as_mut().poll(context) }
     }
+}
+
+fn lock<T>(mutex: &Mutex<T>) -> MutexGuard<'_, T> {
+    // Nothing panics while holding one of these.
+    mutex.lock().unwrap_or_else(PoisonError::into_inner)
 }

@@ -1,16 +1,20 @@
-//! A whole cluster in one thread from one seed: network, disk, clock and checkers.
+//! A whole cluster in one thread, driven by one seed: network, disk, clock and checkers.
 //!
-//! The servers run the real `node` code. What differs from a real server is only what is behind the seams of `base`, the
-//! transport, and the clock of tokio, which is paused and moves on when nobody has anything to do.
+//! The machines run the real nodes, with their gossip and their connections. Only the implementations of `base`'s traits
+//! and tokio's clock differ from a real cluster. That clock is paused, and jumps ahead whenever everything is idle.
 
 pub mod clients;
 pub mod cluster;
+pub mod directory;
+pub mod faults;
 pub mod history;
 pub mod host;
 pub mod linearizability;
+pub mod machine;
 pub mod nemesis;
-pub mod network;
 pub mod properties;
 pub mod randomness;
 pub mod run;
 pub mod sabotage;
+pub mod settings;
+pub mod topology;

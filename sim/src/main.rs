@@ -1,14 +1,26 @@
 //! Runs simulated clusters from seeds.
 //!
-//! Each seed gets a process of its own: libraries draw their hash seeds once per process, and a run must be the same
-//! whether it is the first or the hundredth.
+//! Each seed gets its own process. Libraries draw their hash seeds once per process, and a run must be the same whether
+//! it is the first or the hundredth.
 
-use std::process::{Command, ExitCode};
-use std::sync::atomic::{AtomicBool, Ordering};
+use std::num::NonZero;
+use std::process::{Command, ExitCode, Stdio};
+use std::sync::{Mutex, PoisonError};
+use std::time::Duration;
 
 use clap::Parser;
 use quorate_sim::run::{Plan, Summary, Violation, run};
 use quorate_sim::sabotage::Sabotage;
+use tokio::time::Instant;
+use tracing_subscriber::filter::{LevelFilter, Targets};
+use tracing_subscriber::fmt::format::Writer;
+use tracing_subscriber::fmt::time::FormatTime;
+use tracing_subscriber::layer::SubscriberExt as _;
+use tracing_subscriber::util::SubscriberInitExt as _;
+
+/// The same allocator as in the server. It also makes runs faster.
+#[global_allocator]
+static ALLOCATOR: mimalloc::MiMalloc = mimalloc::MiMalloc;
 
 /// Runs simulated clusters from seeds. Example: `quorate-sim --seed 7 --servers 3`
 #[derive(Parser)]
@@ -16,22 +28,22 @@ struct Arguments {
     /// The first seed.
     #[arg(long, default_value_t = 1)]
     seed: u64,
-    /// How many seeds from there on.
+    /// How many consecutive seeds to run.
     #[arg(long, default_value_t = 1)]
     runs: u64,
-    /// How many servers the cluster has.
+    /// The number of servers in the cluster.
     #[arg(long, default_value_t = 3, value_parser = clap::value_parser!(u64).range(1..=9))]
     servers: u64,
-    /// For how many simulated seconds things go wrong.
+    /// How many simulated seconds to inject faults for.
     #[arg(long, default_value_t = 10)]
     seconds: u64,
-    /// Breaks the cluster on purpose.
+    /// Breaks the cluster in this way, to prove that the checkers notice.
     #[arg(long)]
     sabotage: Option<Sabotage>,
     /// Checks only this property.
     #[arg(long)]
     only: Option<String>,
-    /// Prints the node's log.
+    /// Prints the nodes' logs.
     #[arg(long)]
     verbose: bool,
 }
@@ -42,7 +54,7 @@ fn main() -> ExitCode {
 }
 
 impl Arguments {
-    /// The arguments that replay one seed of these.
+    /// The arguments that replay one of the seeds.
     fn replay(&self, seed: u64) -> Vec<String> {
         let mut words = vec![
             format!("--seed={seed}"),
@@ -58,24 +70,63 @@ impl Arguments {
     }
 }
 
-/// Runs each seed in a process of its own; fails if any fails.
+/// Runs each seed in its own process, as many at a time as there are processors; fails if any of them does.
 fn run_children(arguments: &Arguments) -> ExitCode {
     let Ok(program) = std::env::current_exe() else {
-        eprintln!("this program can't find itself to run a seed in a process of its own");
+        eprintln!("can't find this program's own file, which is needed to run each seed in its own process");
         return ExitCode::FAILURE;
     };
-    let mut failed = 0;
-    for seed in arguments.seed..arguments.seed + arguments.runs {
-        let child = Command::new(&program).args(arguments.replay(seed)).status();
-        failed += u64::from(!child.is_ok_and(|status| status.success()));
+    let seeds = Mutex::new(arguments.seed..arguments.seed + arguments.runs);
+    let next = || seeds.lock().unwrap_or_else(PoisonError::into_inner).next();
+    // The longest write gap of each run that passed, in milliseconds.
+    let gaps = Mutex::new(Vec::new());
+    let run_some = || {
+        while let Some(seed) = next() {
+            let output = Command::new(&program).args(arguments.replay(seed)).stderr(Stdio::inherit()).output();
+            let Ok(output) = output else { continue };
+            let text = String::from_utf8_lossy(&output.stdout);
+            print!("{text}");
+            if output.status.success() {
+                gaps.lock().unwrap_or_else(PoisonError::into_inner).extend(gap_ms(&text));
+            }
+        }
+    };
+    std::thread::scope(|scope| {
+        for _ in 0..std::thread::available_parallelism().map_or(1, NonZero::get) {
+            scope.spawn(run_some);
+        }
+    });
+    let mut gaps = gaps.into_inner().unwrap_or_else(PoisonError::into_inner);
+    gaps.sort_unstable();
+    let failed = arguments.runs - gaps.len() as u64;
+    println!("{} passed, {failed} failed", gaps.len());
+    if let Some(longest) = gaps.last() {
+        let below = |percent: usize| gaps[(gaps.len() - 1) * percent / 100];
+        println!(
+            "longest time without a write while a majority was connected: {} ms in half of the runs, {} ms in 90 %, \
+             {} ms in 99 %, {longest} ms in all",
+            below(50),
+            below(90),
+            below(99)
+        );
     }
-    println!("{} passed, {failed} failed", arguments.runs - failed);
     if failed == 0 { ExitCode::SUCCESS } else { ExitCode::FAILURE }
+}
+
+/// The end of the line that a run prints.
+const GAP: &str = " ms without a write";
+
+/// The longest write gap in what a run has printed.
+fn gap_ms(text: &str) -> Option<u64> {
+    text.trim_end().strip_suffix(GAP)?.rsplit(' ').next()?.parse().ok()
 }
 
 fn run_here(arguments: &Arguments) -> ExitCode {
     if arguments.verbose {
-        tracing_subscriber::fmt().with_max_level(tracing::Level::DEBUG).without_time().init();
+        // openraft's own log is for those who work on it.
+        let nodes = Targets::new().with_default(LevelFilter::DEBUG).with_target("openraft", LevelFilter::ERROR);
+        let output = tracing_subscriber::fmt::layer().with_timer(SimulatedTime(Instant::now()));
+        tracing_subscriber::registry().with(nodes).with(output).init();
     }
     quorate_sim::randomness::seed_this_process(arguments.seed);
     let plan = Plan {
@@ -85,36 +136,60 @@ fn run_here(arguments: &Arguments) -> ExitCode {
         sabotage: arguments.sabotage,
         only: arguments.only.clone(),
     };
-    note_panics();
-    // A thread of its own draws its hash seeds after the process was seeded.
-    let outcome = std::thread::spawn(move || simulate(plan)).join();
-    let panicked = || Violation { property: "panic".into(), what: "a task or the run panicked; see above".into() };
-    let outcome = outcome.unwrap_or_else(|_| Err(panicked()));
-    match outcome.and_then(|summary| if PANICKED.load(Ordering::Relaxed) { Err(panicked()) } else { Ok(summary) }) {
-        Ok(Summary { steps, writes, calls, holds, trace }) => {
+    let replay =
+        format!("replay: cargo run -p quorate-sim --release -- {}", arguments.replay(arguments.seed).join(" "));
+    end_with_panics(arguments.seed, replay.clone());
+    end_if_stuck(arguments, replay.clone());
+    // A new thread draws its hash seeds after the process was seeded.
+    match std::thread::spawn(move || simulate(plan)).join() {
+        Ok(Ok(Summary { steps, writes, calls, holds, trace, longest_gap })) => {
             println!(
-                "seed {}: {steps} steps, {writes} writes kept, {calls} calls linearizable, {holds} locks held, trace {trace:016x}",
-                arguments.seed
+                "seed {}: {steps} steps, {writes} writes kept, {calls} calls linearizable, {holds} locks held, \
+                 trace {trace:016x}, at most {}{GAP}",
+                arguments.seed,
+                longest_gap.as_millis()
             );
             ExitCode::SUCCESS
         }
-        Err(violation) => {
-            println!("seed {}: {} violated: {}", arguments.seed, violation.property, violation.what);
-            println!("replay: cargo run -p quorate-sim --release -- {}", arguments.replay(arguments.seed).join(" "));
+        Ok(Err(violation)) => {
+            println!("seed {}: {} violated: {}\n{replay}", arguments.seed, violation.property, violation.what);
             ExitCode::FAILURE
         }
+        Err(_) => ExitCode::FAILURE,
     }
 }
 
-/// Whether anything panicked. A task that does only ends, and a run without one of its clients proves less than it says.
-static PANICKED: AtomicBool = AtomicBool::new(false);
-
-fn note_panics() {
+/// Fails as soon as anything panics. A task that panics would otherwise just end, and a run without one of its clients
+/// proves less than it claims.
+fn end_with_panics(seed: u64, replay: String) {
     let print = std::panic::take_hook();
     std::panic::set_hook(Box::new(move |panic| {
-        PANICKED.store(true, Ordering::Relaxed);
         print(panic);
+        println!("seed {seed}: panic violated: something panicked; see above\n{replay}");
+        std::process::exit(1);
     }));
+}
+
+/// Fails when a run takes far too long. Simulated time stands still while any task is busy, so a task that never waits
+/// stops everything, the checks of progress included.
+fn end_if_stuck(arguments: &Arguments, replay: String) {
+    let seed = arguments.seed;
+    // Each simulated second takes a fraction of this, even without optimisation.
+    let limit = Duration::from_secs(10) * (10 + arguments.seconds as u32);
+    std::thread::spawn(move || {
+        std::thread::sleep(limit);
+        println!("seed {seed}: end violated: the run has not ended after {limit:?}\n{replay}");
+        std::process::exit(1);
+    });
+}
+
+/// The simulated time since the start.
+struct SimulatedTime(Instant);
+
+impl FormatTime for SimulatedTime {
+    fn format_time(&self, writer: &mut Writer<'_>) -> std::fmt::Result {
+        write!(writer, "{:>7.3}", self.0.elapsed().as_secs_f64())
+    }
 }
 
 fn simulate(plan: Plan) -> Result<Summary, Violation> {

@@ -1,71 +1,142 @@
-//! What goes wrong, drawn from the seed: crashes, power cuts, partitions, bad weather, failing and full disks, stepped
-//! clocks; and its end.
+//! Injects faults, chosen by the seed: crashes, power failures, partitions, bad weather, failing, full and slow disks,
+//! frozen processes, stepped clocks, and operators who replace machines. At the end it repairs everything.
+//!
+//! Each run has only some kinds of faults, so that rare ones meet in all combinations. Now and then the nemesis stands
+//! back and lets the present faults last, because a cluster must make progress with them, too.
+
+use std::time::Duration;
 
 use quorate_base::memory_network::Weather;
+use tokio::time::Instant;
 
-use crate::cluster::{Cluster, DISK_BYTES};
+use crate::cluster::Cluster;
+use crate::faults::DiskFault;
+use crate::topology::Topology;
 
-/// Draws misfortunes.
+/// Chooses the faults.
 pub struct Nemesis {
     random: fastrand::Rng,
-    /// For clocks alone, so that what else goes wrong does not depend on them.
-    clock_random: fastrand::Rng,
+    /// What it may do in this run, each as often as its weight says.
+    acts: Vec<Act>,
+    /// Until when it lets the present faults last.
+    rests_until: Instant,
 }
 
-/// How many more changes a disk makes before its power goes, at most.
+/// What the nemesis does.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+enum Act {
+    LosePower,
+    BreakDisk,
+    Kill,
+    Freeze,
+    Divide,
+    WorsenWeather,
+    StepClock,
+    Stop,
+    Leave,
+    Replace,
+    Rest,
+    RepairDisk,
+    Mend,
+    ImproveWeather,
+    Start,
+}
+
+/// How often it does what harms, in comparison.
+const HARM: [(Act, usize); 10] = [
+    (Act::LosePower, 2),
+    (Act::BreakDisk, 7),
+    (Act::Kill, 2),
+    (Act::Freeze, 3),
+    (Act::Divide, 4),
+    (Act::WorsenWeather, 3),
+    (Act::StepClock, 5),
+    (Act::Stop, 1),
+    (Act::Leave, 1),
+    (Act::Replace, 1),
+];
+
+/// How often it does what helps.
+const HELP: [(Act, usize); 5] =
+    [(Act::Rest, 2), (Act::RepairDisk, 4), (Act::Mend, 5), (Act::ImproveWeather, 1), (Act::Start, 16)];
+
+/// One in this many steps does something.
+const ACTS_EVERY: u32 = 5;
+/// After at most this many more changes, a disk loses power.
 const CHANGES_BEFORE_POWER_CUT: u64 = 40;
-/// How much room a filling disk has left, at most.
+/// A disk that fills up has at most this much space left.
 const ROOM_ON_FULL_DISK_BYTES: u64 = 256 << 10;
-/// Every so many steps a wall clock is stepped.
-const CLOCK_STEPPED_EVERY: u32 = 40;
-/// How far, in milliseconds, at most: more than any time zone or dead battery of a mainboard is mistaken by at once.
+/// The longest time that work on a slow disk takes, in milliseconds.
+const DISK_DELAY_MS_MAX: u64 = 300;
+/// How long a machine may be frozen, in milliseconds.
+const FROZEN_MS: std::ops::Range<u64> = 100..5_000;
+/// How long the nemesis may stand back, in milliseconds.
+const REST_MS: std::ops::Range<u64> = 1_000..4_000;
+/// The largest step of a clock, in milliseconds. No time zone or dead mainboard battery causes a larger one.
 const CLOCK_STEP_MS_MAX: i64 = 5 * 3_600_000;
 
 impl Nemesis {
-    /// A nemesis that draws from `seed`.
+    /// A nemesis whose choices follow from `seed`.
     pub fn new(seed: u64) -> Self {
-        Self { random: fastrand::Rng::with_seed(seed), clock_random: fastrand::Rng::with_seed(seed ^ 0xc10c) }
+        let mut random = fastrand::Rng::with_seed(seed);
+        let harm = HARM.into_iter().filter(|_| random.bool()).collect::<Vec<_>>();
+        let acts = harm.into_iter().chain(HELP).flat_map(|(act, weight)| std::iter::repeat_n(act, weight)).collect();
+        Self { random, acts, rests_until: Instant::now() }
     }
 
-    /// How long until the next step, in milliseconds.
-    pub fn pause_ms(&mut self) -> u64 {
-        self.random.u64(2..60)
+    /// The time until the next step.
+    pub fn pause(&mut self) -> Duration {
+        Duration::from_millis(self.random.u64(2..60))
     }
 
-    /// Perhaps does something bad, or mends something. An error is a server that refuses to start.
+    /// May inject a fault or repair one. An error means that a server refuses to start.
     pub async fn act(&mut self, cluster: &mut Cluster) -> Result<(), String> {
-        self.step_a_clock(cluster);
-        let place = self.random.usize(..cluster.servers.len());
-        let disk = &cluster.servers[place].disk;
-        match self.random.u32(..200) {
-            0..2 => cluster.crash(place).await,
-            2..5 => disk.cut_power_after(self.random.u64(..CHANGES_BEFORE_POWER_CUT)),
-            5 => disk.fail_next_sync(),
-            6 => disk.set_capacity(disk.used_bytes() + self.random.u64(..ROOM_ON_FULL_DISK_BYTES)),
-            7..11 => disk.set_capacity(DISK_BYTES),
-            11..13 => self.isolate(cluster, place),
-            13..15 => self.cut_one_way(cluster),
-            15..20 => cluster.network.mend(),
-            20..23 => cluster.network.set_weather(self.weather()),
-            23 => cluster.network.set_weather(Weather::FAIR),
-            24..40 => {
-                if let Some(place) = self.random.choice(cluster.down()) {
-                    cluster.start(place).await?;
+        if Instant::now() < self.rests_until || self.random.u32(..ACTS_EVERY) > 0 {
+            return Ok(());
+        }
+        let Some(act) = self.random.choice(self.acts.iter().copied()) else { return Ok(()) };
+        let position = self.random.usize(..cluster.machines.len());
+        tracing::debug!(machine = cluster.machines[position].name, "nemesis: {act:?}");
+        match act {
+            Act::LosePower => cluster.lose_power(position).await,
+            Act::BreakDisk => cluster.break_disk(position, self.disk_fault()),
+            Act::Kill => cluster.kill(position).await,
+            Act::Freeze => cluster.freeze(position, Duration::from_millis(self.random.u64(FROZEN_MS))),
+            Act::Divide => self.divide(cluster),
+            Act::WorsenWeather => cluster.set_weather(self.weather()),
+            Act::StepClock => self.step_clock(cluster, position),
+            Act::Stop => cluster.stop(position, false),
+            Act::Leave => cluster.stop(position, true),
+            Act::Replace => cluster.replace(position).await,
+            Act::Rest => self.rests_until = Instant::now() + Duration::from_millis(self.random.u64(REST_MS)),
+            Act::RepairDisk => cluster.repair_disk(position),
+            Act::Mend => cluster.mend(),
+            Act::ImproveWeather => cluster.set_weather(Weather::FAIR),
+            Act::Start => {
+                if let Some(position) = self.random.choice(cluster.down()) {
+                    cluster.start(position).await?;
                 }
             }
-            _ => {}
         }
         Ok(())
     }
 
-    /// Perhaps steps a clock: mostly by seconds, so that it matters to delays, now and then by hours.
-    fn step_a_clock(&mut self, cluster: &Cluster) {
-        if self.clock_random.u32(..CLOCK_STEPPED_EVERY) != 0 {
-            return;
+    /// Steps a clock. Mostly by seconds, which matters to lock delays; sometimes by hours.
+    fn step_clock(&mut self, cluster: &Cluster, position: usize) {
+        let farthest_ms = if self.random.bool() { CLOCK_STEP_MS_MAX } else { 5_000 };
+        let step_ms = self.random.i64(-farthest_ms..=farthest_ms);
+        if let Some(life) = cluster.machines[position].life() {
+            life.step_clock(step_ms);
         }
-        let place = self.clock_random.usize(..cluster.servers.len());
-        let farthest_ms = if self.clock_random.bool() { CLOCK_STEP_MS_MAX } else { 5_000 };
-        cluster.step_clock(place, self.clock_random.i64(-farthest_ms..=farthest_ms));
+    }
+
+    fn disk_fault(&mut self) -> DiskFault {
+        match self.random.u32(..7) {
+            0..3 => DiskFault::LosesPower(self.random.u64(..CHANGES_BEFORE_POWER_CUT)),
+            3 => DiskFault::FailsToSync,
+            4 => DiskFault::IsFull(self.random.u64(..ROOM_ON_FULL_DISK_BYTES)),
+            _ => DiskFault::IsSlow(self.random.u64(1..DISK_DELAY_MS_MAX)),
+        }
     }
 
     fn weather(&mut self) -> Weather {
@@ -77,29 +148,25 @@ impl Nemesis {
         }
     }
 
-    fn isolate(&mut self, cluster: &Cluster, place: usize) {
-        let alone = cluster.servers[place].id;
-        for other in cluster.servers.iter().map(|server| server.id).filter(|id| *id != alone) {
-            cluster.network.cut(alone, other);
-            cluster.network.cut(other, alone);
+    fn divide(&mut self, cluster: &mut Cluster) {
+        let mut machines: Vec<usize> = (0..cluster.machines.len()).collect();
+        self.random.shuffle(&mut machines);
+        if let Some(topology) = self.random.choice(Topology::ALL) {
+            cluster.cut(&topology.cuts(&machines));
         }
     }
 
-    fn cut_one_way(&mut self, cluster: &Cluster) {
-        let mut pick = || cluster.servers[self.random.usize(..cluster.servers.len())].id;
-        cluster.network.cut(pick(), pick());
-    }
-
-    /// Mends everything and starts whoever is down.
-    pub async fn relent(cluster: &mut Cluster) -> Result<(), String> {
-        cluster.network.mend();
-        cluster.network.set_weather(Weather::FAIR);
-        for server in &cluster.servers {
-            server.disk.set_capacity(DISK_BYTES);
-            server.disk.mend();
+    /// Repairs everything and starts all machines that are down.
+    pub async fn repair(cluster: &mut Cluster) -> Result<(), String> {
+        cluster.mend();
+        cluster.set_weather(Weather::FAIR);
+        for position in 0..cluster.machines.len() {
+            cluster.repair_disk(position);
+            cluster.thaw(position);
         }
-        for place in cluster.down() {
-            cluster.start(place).await?;
+        cluster.finish_stops().await;
+        for position in cluster.down() {
+            cluster.start(position).await?;
         }
         Ok(())
     }

@@ -1,8 +1,8 @@
-//! The process's own randomness, made repeatable.
+//! Makes the process's own randomness repeatable.
 //!
-//! Hash maps and tokio's fair choices draw their seeds from the operating system. A run that is to be replayed from a
-//! number must not, so this program brings its own `getrandom`, which the standard library and the `getrandom` crate
-//! prefer over the system call. Until [`seed_this_process`] is called it gives the system's randomness.
+//! Hash maps and tokio's fair choices draw their seeds from the operating system. A run that can be replayed from a
+//! number must not. So this program has its own `getrandom` function, which the standard library and the `getrandom`
+//! crate prefer to the system call. Until [`seed_this_process`] is called, it returns the system's randomness.
 
 use std::io::Read;
 use std::sync::atomic::{AtomicBool, AtomicU64, Ordering};
@@ -10,7 +10,7 @@ use std::sync::atomic::{AtomicBool, AtomicU64, Ordering};
 static SEEDED: AtomicBool = AtomicBool::new(false);
 static STATE: AtomicU64 = AtomicU64::new(0);
 
-/// From now on all randomness of this process follows from `seed`. Call it before any thread that matters starts.
+/// From now on all randomness of this process follows from `seed`. Call this before any thread that matters starts.
 pub fn seed_this_process(seed: u64) {
     STATE.store(seed, Ordering::SeqCst);
     SEEDED.store(true, Ordering::SeqCst);
@@ -35,17 +35,17 @@ fn fill(buffer: &mut [u8]) -> bool {
     std::fs::File::open("/dev/urandom").and_then(|mut file| file.read_exact(buffer)).is_ok()
 }
 
-/// Stands in for the C library's function of this name: same arguments, same results.
+/// Replaces the C library's function of this name, with the same arguments and results.
 ///
 /// # Safety
-/// `buffer` must point to `length` writable bytes, as the C library asks.
-#[allow(unsafe_code, reason = "taking the place of a C function is the only way to reach what the libraries draw")]
+/// `buffer` must point to `length` writable bytes, as for the C library's function.
+#[allow(unsafe_code, reason = "only a replacement for the C function can control the libraries' randomness")]
 #[unsafe(no_mangle)]
 unsafe extern "C" fn getrandom(buffer: *mut u8, length: usize, _flags: u32) -> isize {
     if buffer.is_null() || length == 0 {
         return 0;
     }
-    // SAFETY: the caller promises that these bytes are writable and its own.
+    // SAFETY: the caller guarantees that these bytes are writable and not shared.
     let bytes = unsafe { std::slice::from_raw_parts_mut(buffer, length) };
     if fill(bytes) { length as isize } else { -1 }
 }

@@ -1,17 +1,20 @@
-//! One run: a cluster, its clients and its nemesis from one seed, with all properties checked after each step.
+//! One run: a cluster, its clients and its nemesis, all driven by one seed, with all properties checked after each
+//! step.
 
+use std::collections::BTreeMap;
 use std::hash::{DefaultHasher, Hash, Hasher};
-use std::sync::{Arc, Mutex, PoisonError};
 use std::time::Duration;
 
-use quorate_node::codec::FORMAT_NEWEST;
-use quorate_node::{Caller, Consistency, Handle, NodeId, Role, Rpc};
+use quorate_node::Role;
+use quorate_state::{CheckStatus, FORMAT_NEWEST, MEMBERSHIP_CHECK, State};
 use tokio::task::JoinSet;
 use tokio::time::{Instant, sleep, timeout};
 
 use crate::clients::{self, Accounts, Router};
-use crate::cluster::{Cluster, Directory};
+use crate::cluster::Cluster;
+use crate::directory::Directory;
 use crate::history;
+use crate::machine::Machine;
 use crate::nemesis::Nemesis;
 use crate::properties::{self, Property, ServerView, View};
 use crate::sabotage::Sabotage;
@@ -19,76 +22,82 @@ use crate::sabotage::Sabotage;
 /// What to run.
 #[derive(Clone, Debug)]
 pub struct Plan {
-    /// Where everything random comes from.
+    /// The source of all randomness.
     pub seed: u64,
-    /// How many servers.
+    /// The number of servers.
     pub servers: usize,
-    /// How long the nemesis acts, in simulated seconds.
+    /// How long the nemesis is active, in simulated seconds.
     pub seconds: u64,
-    /// How the cluster is broken on purpose.
+    /// A way in which to break the cluster on purpose.
     pub sabotage: Option<Sabotage>,
-    /// The one property to check; all if none is named.
+    /// The only property to check; `None` for all.
     pub only: Option<String>,
 }
 
-/// What a run that went well did.
+/// Statistics of a successful run.
 #[derive(Clone, Copy, Debug)]
 pub struct Summary {
     /// How often the properties were checked.
     pub steps: u64,
     /// How many writes were acknowledged.
     pub writes: usize,
-    /// How many calls the linearizability checker judged.
+    /// How many calls the linearizability checker examined.
     pub calls: usize,
-    /// How many locks were held.
+    /// How many locks were granted.
     pub holds: usize,
-    /// A number for everything that happened: equal for equal runs.
+    /// The longest time without a successful write although a majority was connected.
+    pub longest_gap: Duration,
+    /// A hash of everything that happened: equal for equal runs.
     pub trace: u64,
 }
 
 /// What went wrong.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct Violation {
-    /// The property, or what else.
+    /// The property that was violated, or what else failed.
     pub property: String,
     /// What was seen.
     pub what: String,
 }
 
-/// How long a cluster whose faults are mended may take to agree on everything.
+/// How long the cluster may take to agree on everything once all faults are repaired.
 const RECOVERY: Duration = Duration::from_secs(60);
-/// How long its leader may take to end restores whose driver died, and to go over to the newest format.
+/// How long leaders may take to do their duties. Abandoned restores have to wait longest.
 const TIDYING: Duration = Duration::from_secs(150);
-/// How long a server may take to notice a fault that was there before everything was mended.
+/// How long a server may take to notice a fault from before the repair.
 const FAULTS_NOTICED: Duration = Duration::from_millis(100);
-/// How many clients of each kind there are.
+/// The number of clients of each kind.
 const CLIENTS: u64 = 3;
-
-type Delivered = Arc<Mutex<Vec<(NodeId, NodeId, Rpc)>>>;
+/// The number of clients that only read, where stale reads are to be found.
+const READERS: u64 = 8;
+/// The number of client agents.
+const CLIENT_AGENTS: usize = 1;
 
 struct Run {
+    /// For the clients.
+    random: fastrand::Rng,
     plan: Plan,
     cluster: Cluster,
     directory: Directory,
     accounts: Accounts,
-    delivered: Delivered,
     properties: Vec<(&'static str, Box<dyn Property>)>,
+    /// By machine: its life, and the last entry that was committed there at the last step.
+    committed: BTreeMap<String, (u64, u64)>,
     trace: DefaultHasher,
     steps: u64,
 }
 
-/// Runs a plan. Call it on a runtime with one thread and a paused clock, in a process of its own.
+/// Runs a plan. Call this on a runtime with one thread and a paused clock, in its own process.
 pub async fn run(plan: Plan) -> Result<Summary, Violation> {
     let mut run = Run::new(plan);
-    for place in 0..run.cluster.servers.len() {
-        run.start(place).await?;
-    }
+    run.cluster.begin().await.map_err(|what| violation("start", what))?;
+    run.directory.update(&run.cluster);
     let writers = run.spawn_clients();
     let mut nemesis = Nemesis::new(run.plan.seed ^ 0x5eed);
     let end = Instant::now() + Duration::from_secs(run.plan.seconds);
     while Instant::now() < end {
-        sleep(Duration::from_millis(nemesis.pause_ms())).await;
-        run.cluster.bury().await;
+        sleep(nemesis.pause()).await;
+        run.cluster.crash_dead().await;
         nemesis.act(&mut run.cluster).await.map_err(|what| violation("start", what))?;
         run.directory.update(&run.cluster);
         run.check(false)?;
@@ -97,144 +106,176 @@ pub async fn run(plan: Plan) -> Result<Summary, Violation> {
     run.judge()
 }
 
-/// The state as a server has it, whatever it knows of the others.
-fn state_of(handle: &Handle) -> Option<quorate_node::View> {
-    handle.view_now(&Caller::anonymous(), Consistency::STALE)
-}
-
 fn violation(property: &str, what: impl ToString) -> Violation {
     Violation { property: property.to_owned(), what: what.to_string() }
 }
 
 impl Run {
     fn new(plan: Plan) -> Self {
-        let of_nodes = plan.sabotage.map_or_else(Default::default, Sabotage::of_nodes);
-        let cluster = Cluster::new(plan.seed, plan.servers, of_nodes);
+        let mut cluster = Cluster::new(plan.seed, plan.servers, CLIENT_AGENTS);
         if let Some(sabotage) = plan.sabotage {
-            sabotage.of_surroundings(&cluster);
+            sabotage.begin(&mut cluster);
         }
-        let delivered = Delivered::default();
-        let messages = delivered.clone();
-        cluster.network.observe(move |from, to, rpc| {
-            messages.lock().unwrap_or_else(PoisonError::into_inner).push((from, to, rpc.clone()));
-        });
         let mut properties = properties::all();
         properties.retain(|(name, _)| plan.only.as_deref().is_none_or(|only| only == *name));
         Self {
+            random: fastrand::Rng::with_seed(plan.seed),
             plan,
             cluster,
             directory: Directory::default(),
             accounts: Accounts::default(),
-            delivered,
             properties,
+            committed: BTreeMap::new(),
             trace: DefaultHasher::new(),
             steps: 0,
         }
     }
 
-    async fn start(&mut self, place: usize) -> Result<(), Violation> {
-        self.cluster.start(place).await.map_err(|what| violation("start", what))?;
-        self.directory.update(&self.cluster);
-        Ok(())
-    }
-
-    /// Starts all clients; gives those that end when they are asked to.
+    /// Starts all clients, and returns the ones that end when asked to.
     #[allow(clippy::disallowed_methods, reason = "clients live outside the simulated machines")]
-    fn spawn_clients(&self) -> JoinSet<()> {
+    fn spawn_clients(&mut self) -> JoinSet<()> {
+        let divisor = if self.plan.sabotage == Some(Sabotage::ShortSessions) { 4 } else { 1 };
         let mut writers = JoinSet::new();
-        for client in 0..CLIENTS {
-            writers.spawn(clients::write_journal(client, self.router(client), self.accounts.clone()));
-            writers.spawn(clients::take_locks(client, self.router(100 + client), self.accounts.clone()));
-            writers.spawn(clients::measure_delays(client, self.router(500 + client), self.accounts.clone()));
-            writers.spawn(clients::use_registers(client, self.router(200 + client), self.accounts.clone()));
+        if self.plan.sabotage == Some(Sabotage::HastyFormat) {
+            writers.spawn(clients::activate_format(self.router()));
         }
-        writers.spawn(clients::interrupt_restores(self.router(600), self.accounts.clone()));
+        if self.plan.sabotage == Some(Sabotage::LongLease) {
+            for client in 0..READERS {
+                writers.spawn(clients::read_registers(CLIENTS + 1 + client, self.router()));
+            }
+        }
+        for client in 0..CLIENTS {
+            writers.spawn(clients::write_journal(client, self.router()));
+            writers.spawn(clients::take_locks(client, self.router()));
+            writers.spawn(clients::measure_delays(client, self.router()));
+            writers.spawn(clients::use_registers(client, self.router()));
+            writers.spawn(clients::renew_sessions(client, divisor, self.router()));
+        }
+        writers.spawn(clients::register_home(self.router()));
+        writers.spawn(clients::interrupt_restores(self.router()));
+        writers.spawn(clients::read_stale(self.router()));
+        writers.spawn(clients::interfere(self.router()));
+        writers.spawn(clients::probe(self.router()));
         for (client, prefix) in ["register/", "register/1", "lock/", "journal/0/1", "nothing/"].iter().enumerate() {
-            let (client, prefix) = (client as u64, (*prefix).to_owned());
-            let router = self.router(300 + client);
-            tokio::spawn(clients::watch(client, prefix, self.directory.clone(), router, self.accounts.clone()));
+            tokio::spawn(clients::watch(client as u64, (*prefix).to_owned(), self.router()));
         }
         writers
     }
 
-    fn router(&self, number: u64) -> Router {
-        Router::new(self.directory.clone(), self.plan.seed.wrapping_mul(1_000_003).wrapping_add(number))
+    /// The way to the cluster for one more client.
+    fn router(&mut self) -> Router {
+        Router::new(self.directory.clone(), self.accounts.clone(), self.random.u64(..))
     }
 
-    /// Checks all properties against what is now.
+    /// What there is to see of a server; `None` if it is not running.
+    fn look(&mut self, position: usize) -> Option<ServerView> {
+        let machine = &self.cluster.machines[position];
+        let node = machine.node()?;
+        let (life, committed) = self.committed.entry(machine.name.clone()).or_default();
+        if *life != machine.starts() {
+            (*life, *committed) = (machine.starts(), 0);
+        }
+        let (status, inside) = (node.status(), node.inside(*committed)?);
+        *committed = status.progress.committed.map_or(0, |id| id.index);
+        Some(ServerView { life: machine.starts(), status, inside })
+    }
+
+    /// Checks all properties against the current situation.
     fn check(&mut self, settled: bool) -> Result<(), Violation> {
         self.steps += 1;
-        let handles = self.cluster.servers.iter().filter_map(|server| server.handle());
-        let servers: Vec<_> = handles
-            .filter_map(|handle| Some(ServerView { status: handle.status(), state: state_of(handle)? }))
-            .collect();
-        let delivered = std::mem::take(&mut *self.delivered.lock().unwrap_or_else(PoisonError::into_inner));
-        for (from, to, rpc) in &delivered {
-            (from, to, format!("{rpc:?}")).hash(&mut self.trace);
-        }
+        let servers: Vec<_> = (0..self.cluster.machines.len()).filter_map(|position| self.look(position)).collect();
         for server in &servers {
-            (server.status.role as u8, server.status.term, server.state.index()).hash(&mut self.trace);
+            (server.status.role as u8, server.status.term, server.inside.applied).hash(&mut self.trace);
+            format!("{:?}", server.inside.entries).hash(&mut self.trace);
         }
-        let view = View { servers: &servers, delivered: &delivered, accounts: &self.accounts, settled };
+        self.accounts.expect_writes(!self.accounts.stopped() && self.cluster.has_majority());
+        let view = View {
+            servers: &servers,
+            cluster_size: self.cluster.servers().count(),
+            disturbed: self.cluster.last_disturbed(),
+            accounts: &self.accounts,
+            settled,
+        };
         for (name, property) in &mut self.properties {
             property.check(&view).map_err(|what| violation(name, what))?;
         }
         Ok(())
     }
 
-    /// Mends everything, lets the clients finish, and waits until all servers agree.
+    /// Repairs everything, lets the clients finish, and waits until all servers agree.
     async fn settle(&mut self, mut writers: JoinSet<()>) -> Result<(), Violation> {
-        self.cluster.bury().await;
-        Nemesis::relent(&mut self.cluster).await.map_err(|what| violation("start", what))?;
-        // A fault from before may be noticed only now; a server that stops later stopped for no reason.
+        self.cluster.crash_dead().await;
+        Nemesis::repair(&mut self.cluster).await.map_err(|what| violation("start", what))?;
+        // A fault from before the repair may only be noticed now. A server that stops later has no excuse.
         sleep(FAULTS_NOTICED).await;
-        self.cluster.bury().await;
-        Nemesis::relent(&mut self.cluster).await.map_err(|what| violation("start", what))?;
+        self.cluster.crash_dead().await;
+        Nemesis::repair(&mut self.cluster).await.map_err(|what| violation("start", what))?;
         self.cluster.upgrade().await.map_err(|what| violation("start", what))?;
         self.directory.update(&self.cluster);
         self.accounts.stop();
         let ended = timeout(RECOVERY, async { while writers.join_next().await.is_some() {} }).await;
-        ended.map_err(|_| violation("recovery", "a client got no answer from a mended cluster"))?;
-        let reader = clients::read_at_the_end(CLIENTS, self.router(400), self.accounts.clone());
+        ended.map_err(|_| violation("recovery", "a client got no answer although all faults were repaired"))?;
+        self.wait_until(RECOVERY, Self::agrees, "the servers don't agree").await?;
+        // Watchers look for a server from time to time, and need an answer from it. A restore would tell them what they have missed.
+        sleep(Duration::from_secs(2)).await;
+        self.check(true)?;
+        let restored = timeout(TIDYING, clients::restore_everything(self.router())).await;
+        restored.map_err(|_| violation("recovery", "nothing can be restored although all faults were repaired"))?;
+        let reader = clients::read_at_the_end(CLIENTS, self.router());
         let read = timeout(RECOVERY, reader).await;
-        read.map_err(|_| violation("recovery", "a mended cluster does not answer reads"))?;
-        let deadline = Instant::now() + RECOVERY;
-        while !self.agrees() {
-            if Instant::now() > deadline {
-                let statuses: Vec<_> = self.directory.get().iter().map(|running| running.handle.status()).collect();
-                return Err(violation("recovery", format!("a mended cluster does not agree: {statuses:#?}")));
-            }
-            sleep(Duration::from_millis(100)).await;
-            self.check(false)?;
-        }
-        let deadline = Instant::now() + TIDYING;
-        while !self.is_tidy() {
-            if Instant::now() > deadline {
-                return Err(violation("recovery", "a restore or an older format stays in a mended cluster"));
-            }
-            sleep(Duration::from_secs(1)).await;
-            self.check(false)?;
-        }
-        // Watchers look for a server now and then, and are told by it.
+        read.map_err(|_| violation("recovery", "reads are not answered although all faults were repaired"))?;
+        self.wait_until(RECOVERY, Self::agrees, "the servers don't agree").await?;
+        self.wait_until(TIDYING, Self::is_tidy, "leaders don't do their duties").await?;
         sleep(Duration::from_secs(2)).await;
         self.check(true)
     }
 
-    /// Whether all servers run, one leads, and all have applied all there is.
+    /// Waits until something is so, and keeps checking.
+    async fn wait_until(
+        &mut self,
+        limit: Duration,
+        is_so: impl Fn(&Self) -> bool,
+        otherwise: &str,
+    ) -> Result<(), Violation> {
+        let deadline = Instant::now() + limit;
+        while !is_so(self) {
+            if Instant::now() > deadline {
+                return Err(violation("recovery", format!("{otherwise} although all faults were repaired")));
+            }
+            sleep(Duration::from_millis(200)).await;
+            self.check(false)?;
+        }
+        Ok(())
+    }
+
+    /// Whether all servers are running, vote, and have applied the whole log, and one of them leads.
     fn agrees(&self) -> bool {
-        let statuses: Vec<_> = self.directory.get().iter().map(|running| running.handle.status()).collect();
+        let servers: Vec<&Machine> = self.cluster.servers().collect();
+        let statuses: Vec<_> = servers.iter().filter_map(|server| Some(server.node()?.status())).collect();
         let Some(leader) = statuses.iter().find(|status| status.role == Role::Leader) else { return false };
-        statuses.len() == self.cluster.servers.len()
+        let votes = |server: &&Machine| leader.servers.iter().any(|known| known.id == server.id && known.voter);
+        statuses.len() == servers.len()
+            && leader.servers.len() == servers.len()
+            && servers.iter().all(votes)
             && statuses.iter().all(|status| {
                 status.progress.applied == leader.progress.last_log
                     && status.progress.committed == status.progress.applied
             })
     }
 
-    /// Whether no server has anything of a restore that nobody goes on with, and all write the newest format.
+    /// Whether leaders have done their duties: no server has an unfinished restore or a session that nobody renews, all
+    /// use the newest format, and the catalog says that all nodes are alive.
     fn is_tidy(&self) -> bool {
-        let states = self.cluster.servers.iter().filter_map(|server| state_of(server.handle()?));
-        states.into_iter().all(|state| state.restore_under_way().is_none() && state.format() == FORMAT_NEWEST)
+        let mut states = self.cluster.servers().filter_map(|server| Some(server.node()?.inside(u64::MAX)?.state));
+        let is_alive = |state: &State, machine: &Machine| {
+            state.check(&machine.name, MEMBERSHIP_CHECK).is_some_and(|check| check.status == CheckStatus::Passing)
+        };
+        states.all(|state| {
+            state.restore_under_way().is_none()
+                && state.sessions().all(|session| session.ttl_ms == 0)
+                && state.format() == FORMAT_NEWEST
+                && self.cluster.machines.iter().all(|machine| is_alive(&state, machine))
+        })
     }
 
     /// Judges what the clients saw.
@@ -242,12 +283,14 @@ impl Run {
         let calls = self.accounts.calls();
         if self.plan.only.as_deref().is_none_or(|only| only == "linearizability") {
             history::check_calls(&calls).map_err(|what| violation("linearizability", what))?;
+            history::check_locks(self.accounts.lock_calls()).map_err(|what| violation("linearizability", what))?;
         }
         Ok(Summary {
             steps: self.steps,
             writes: self.accounts.journal().len(),
             calls: calls.len(),
             holds: self.accounts.holds().len(),
+            longest_gap: self.accounts.longest_gap(),
             trace: self.trace.finish(),
         })
     }

@@ -1,84 +1,52 @@
-//! Ways in which a cluster can be broken on purpose: each must be noticed by the property that it violates.
-
-use quorate_consensus::{Payload, VoteReply};
-use quorate_node::{NodeId, Rpc, RpcReply, codec};
-use quorate_state::{KeyVerb, Operation};
+//! Ways to break a cluster on purpose. The property that each one violates must notice it.
 
 use crate::cluster::Cluster;
-use crate::network::{ReplyResult, Tamper};
 
 /// How a cluster is broken.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, clap::ValueEnum)]
 pub enum Sabotage {
-    /// The disks say that they synced and did not.
+    /// Disks claim to have synced but didn't.
     LyingDisks,
     /// Every server grants every vote.
     GenerousVoters,
-    /// One server gets other values than were written.
+    /// Servers wait long before they replace a leader.
+    PatientVoters,
+    /// Leaders trust in a lease that never ends, and one of them steps down late.
+    LongLease,
+    /// One server receives different values from those that were written.
     AlteredEntries,
-    /// Watchers are told only of some changes.
+    /// Somebody activates a format that not all servers can read.
+    HastyFormat,
+    /// Watchers are notified of only some changes.
     ForgottenWatchers,
-    /// A lock is given to whoever asks.
+    /// Anyone who asks for a lock gets it.
     SharedLocks,
+    /// The state's clock jumps ahead, so that lock delays end too early.
+    HurriedClock,
+    /// Sessions get only a part of the time that their clients count on.
+    ShortSessions,
 }
+
+/// How many times longer an election takes when servers are too patient.
+const PATIENCE: u64 = 14;
 
 impl Sabotage {
-    /// What of it is in the nodes.
-    pub fn of_nodes(self) -> quorate_node::Sabotage {
-        quorate_node::Sabotage {
-            forgets_watchers: self == Self::ForgottenWatchers,
-            shares_locks: self == Self::SharedLocks,
-        }
-    }
-
-    /// Breaks what of it is in the disks and the network.
-    pub fn of_surroundings(self, cluster: &Cluster) {
+    /// Breaks a cluster that has not started yet. Two of the ways are up to the clients.
+    pub fn begin(self, cluster: &mut Cluster) {
         match self {
-            Self::LyingDisks => cluster.servers.iter().for_each(|server| server.disk.lie()),
-            Self::GenerousVoters => cluster.network.tamper(GenerousVoters),
-            Self::AlteredEntries => cluster.network.tamper(AlteredEntries { at: cluster.servers[0].id, seen: 0 }),
-            Self::ForgottenWatchers | Self::SharedLocks => {}
-        }
-    }
-}
-
-struct GenerousVoters;
-
-impl Tamper for GenerousVoters {
-    fn reply(&mut self, rpc: &Rpc, reply: &mut ReplyResult) {
-        let granted = |vote| VoteReply { vote, granted: true, last_log: None };
-        match rpc {
-            Rpc::Vote(request) => *reply = Ok(RpcReply::Vote(granted(request.vote))),
-            Rpc::PreVote(request) => *reply = Ok(RpcReply::PreVote(granted(request.vote))),
+            Self::LyingDisks => cluster.servers().for_each(|server| server.disk.ignore_syncs()),
+            Self::PatientVoters => cluster.machines.iter_mut().for_each(|machine| machine.patience = PATIENCE),
+            Self::LongLease => cluster.machines[0].patience = PATIENCE,
             _ => {}
         }
-    }
-}
-
-struct AlteredEntries {
-    at: NodeId,
-    seen: u64,
-}
-
-/// Every so many entries one is altered.
-const ALTERED_EVERY: u64 = 20;
-
-impl Tamper for AlteredEntries {
-    fn request(&mut self, to: NodeId, rpc: &mut Rpc) {
-        let Rpc::AppendEntries(append) = rpc else { return };
-        for entry in append.entries.iter_mut().filter(|_| to == self.at) {
-            let Payload::Command(carried) = &mut entry.payload else { continue };
-            let Ok(mut command) = codec::decode_command(carried.bytes()) else { continue };
-            let format = carried.bytes()[0];
-            if let Operation::Key(key) = &mut command.operation
-                && let KeyVerb::Set(value) = &mut key.verb
-            {
-                self.seen += 1;
-                if self.seen.is_multiple_of(ALTERED_EVERY) {
-                    value.flags += 1;
-                    *carried = codec::encode_command(&command, format).expect("only a number changed").into();
-                }
-            }
-        }
+        let of_nodes = quorate_node::Sabotage {
+            forgets_watchers: self == Self::ForgottenWatchers,
+            shares_locks: self == Self::SharedLocks,
+            hurries: self == Self::HurriedClock,
+            grants_votes: self == Self::GenerousVoters,
+            trusts_leaders: self == Self::LongLease,
+            alters_entries_at: (self == Self::AlteredEntries).then_some(cluster.machines[0].id),
+        };
+        of_nodes.begin();
     }
 }

@@ -10,29 +10,29 @@ fn text(output: &Output) -> String {
     String::from_utf8_lossy(&output.stdout).into_owned() + &String::from_utf8_lossy(&output.stderr)
 }
 
-/// Runs seeds that must go well.
-fn goes_well(servers: &str, runs: &str) {
+/// Runs seeds that must pass.
+fn pass(servers: &str, runs: &str) {
     let output = simulate(&["--seed=1", "--runs", runs, "--servers", servers]);
     assert!(output.status.success(), "{}", text(&output));
 }
 
 #[test]
 fn one_server_keeps_all_properties() {
-    goes_well("1", "8");
+    pass("1", "8");
 }
 
 #[test]
 fn three_servers_keep_all_properties() {
-    goes_well("3", "8");
+    pass("3", "8");
 }
 
 #[test]
 fn five_servers_keep_all_properties() {
-    goes_well("5", "4");
+    pass("5", "4");
 }
 
 #[test]
-fn the_same_seed_is_the_same_run() {
+fn the_same_seed_gives_the_same_run() {
     let run = || text(&simulate(&["--seed=77", "--servers=3", "--seconds=10"]));
     let first = run();
     assert!(first.contains("trace"), "{first}");
@@ -40,9 +40,9 @@ fn the_same_seed_is_the_same_run() {
     assert_ne!(first, text(&simulate(&["--seed=78", "--servers=3", "--seconds=10"])));
 }
 
-/// Breaks clusters in one way until the property, checked alone, notices; fails if it never does.
+/// Breaks clusters in one way until the property, checked on its own, notices. Fails if it never does.
 fn notices(property: &str, sabotage: &str, servers: &str) {
-    // Some breaches are mostly noticed by Raft's own assertions first.
+    // Raft's own assertions often notice a fault first.
     const SEEDS: u64 = 60;
     for seed in 1..=SEEDS {
         let seed = format!("--seed={seed}");
@@ -63,13 +63,18 @@ fn two_leaders_of_a_term_are_noticed() {
 }
 
 #[test]
+fn servers_that_go_back_are_noticed() {
+    notices("only-forwards", "lying-disks", "3");
+}
+
+#[test]
 fn entries_that_differ_are_noticed() {
     notices("log-matching", "altered-entries", "3");
 }
 
 #[test]
 fn a_leader_without_committed_entries_is_noticed() {
-    notices("leader-completeness", "generous-voters", "3");
+    notices("committed-entries", "generous-voters", "3");
 }
 
 #[test]
@@ -78,8 +83,23 @@ fn states_that_differ_are_noticed() {
 }
 
 #[test]
+fn elections_that_take_too_long_are_noticed() {
+    notices("progress", "patient-voters", "3");
+}
+
+#[test]
+fn a_format_that_a_server_cannot_read_is_noticed() {
+    notices("formats", "hasty-format", "3");
+}
+
+#[test]
 fn lost_writes_are_noticed() {
     notices("acknowledged-writes", "lying-disks", "1");
+}
+
+#[test]
+fn lock_delays_that_end_early_are_noticed() {
+    notices("lock-delays", "hurried-clock", "3");
 }
 
 #[test]
@@ -88,11 +108,21 @@ fn shared_locks_are_noticed() {
 }
 
 #[test]
+fn sessions_that_end_early_are_noticed() {
+    notices("sessions", "short-sessions", "3");
+}
+
+#[test]
+fn indexes_that_go_back_are_noticed() {
+    notices("indexes", "lying-disks", "1");
+}
+
+#[test]
 fn missed_changes_are_noticed() {
     notices("watches", "forgotten-watchers", "3");
 }
 
 #[test]
-fn stale_histories_are_noticed() {
-    notices("linearizability", "lying-disks", "1");
+fn stale_reads_are_noticed() {
+    notices("linearizability", "long-lease", "3");
 }

@@ -1,4 +1,4 @@
-"""/v1/agent: who the agent is, whom it knows and what it measures. Its numbers are its own; their form is compared."""
+"""/v1/agent: the agent's identity, members and metrics. Only the form of metrics is compared."""
 
 import time
 
@@ -8,7 +8,7 @@ from story import case
 CONFIG = ["Datacenter", "PrimaryDatacenter", "NodeName", "NodeID", "Server", "Version", "Revision"]
 # Three intervals of Consul's metrics and its first half minute.
 METRICS_SECONDS_MAX = 60
-# What both measure, under the names and kinds that Consul's documentation gives.
+# What both measure, by the names and kinds in Consul's documentation.
 METRICS = {
     "Gauges": ["consul.raft.applied_index", "consul.raft.last_index", "consul.session_ttl.active"]
     + ["consul.consul.state.nodes", "consul.consul.state.services", "consul.consul.state.service_instances"]
@@ -16,7 +16,8 @@ METRICS = {
     "Counters": ["consul.raft.apply", "consul.rpc.query", "consul.rpc.request"],
     "Samples": ["consul.api.http", "consul.kvs.apply", "consul.txn.apply", "consul.txn.read", "consul.session.apply"]
     + ["consul.catalog.register", "consul.catalog.deregister", "consul.raft.commitTime", "consul.raft.fsm.apply"]
-    + ["consul.fsm.kvs", "consul.fsm.register", "consul.fsm.deregister", "consul.fsm.session", "consul.fsm.txn"],
+    + ["consul.fsm.kvs", "consul.fsm.register", "consul.fsm.deregister", "consul.fsm.session", "consul.fsm.txn"]
+    + ["consul.rpc.consistentRead"],
 }
 
 
@@ -49,7 +50,7 @@ def statistics_for_clients(both):
     for group, names in stats.items():
         both.get("/v1/agent/self", select=lambda body: {name: name in body["Stats"].get(group, {}) for name in names})
     both.get("/v1/agent/self", select=lambda body: body["Stats"]["consul"].get("leader"))
-    both.get("/v1/agent/self", select=lambda body: body["Stats"]["raft"].get("state"))
+    both.get("/v1/agent/self", select=lambda body: body["Stats"].get("raft", {}).get("state"))
 
 
 @case
@@ -60,7 +61,9 @@ def members(both):
     tags = ["role", "dc", "id", "build", "vsn", "bootstrap", "segment", "raft_vsn", "acls"]
     both.get(
         "/v1/agent/members",
-        select=lambda members: [{tag: member["Tags"].get(tag) for tag in tags} for member in members],
+        select=lambda members: [
+            {"name": member["Name"]} | {tag: member["Tags"].get(tag) for tag in tags} for member in members
+        ],
     )
     both.get("/v1/agent/members?segment=")
     both.get("/v1/agent/members?segment=_all", shape=True)
@@ -72,13 +75,13 @@ def members(both):
     both.get("/v1/agent/members?pretty", shape=True)
 
 
-def told(body):
+def measured(body):
     """Which of the METRICS an answer has, by kind."""
     return {kind: sorted({part["Name"] for part in body[kind]} & set(names)) for kind, names in METRICS.items()}
 
 
-def all_told(body):
-    return told(body) == {kind: sorted(names) for kind, names in METRICS.items()}
+def all_measured(body):
+    return measured(body) == {kind: sorted(names) for kind, names in METRICS.items()}
 
 
 def families(text):
@@ -101,6 +104,7 @@ def measured_work(both):
     both.put("/v1/txn", [{"KV": {"Verb": "get", "Key": "m"}}])
     both.put("/v1/kv/m", "x")
     both.get("/v1/kv/m")
+    both.get("/v1/kv/m?consistent")
     both.put("/v1/catalog/register", {"Node": "host", "Address": "10.0.0.1"})
     both.put("/v1/catalog/deregister", {"Node": "host"})
 
@@ -112,13 +116,13 @@ def version(both):
 
 @case
 def metrics(both):
-    # Consul tells of the last whole interval of ten seconds, and nothing at all in its first half minute (it has NaN
-    # among its numbers then). So the work goes on until both tell of an interval that had it.
+    # Consul reports the last whole interval of ten seconds, and nothing at all in its first half minute (it has NaN
+    # among its numbers then). So the work is repeated until both report an interval that includes it.
     give_up = time.monotonic() + METRICS_SECONDS_MAX
-    while not both.peek("/v1/agent/metrics", all_told) and time.monotonic() < give_up:
+    while not both.peek("/v1/agent/metrics", all_measured) and time.monotonic() < give_up:
         measured_work(both)
         time.sleep(1)
-    both.get("/v1/agent/metrics", select=told)
+    both.get("/v1/agent/metrics", select=measured)
     both.get("/v1/agent/metrics", select=sorted)
     for kind in METRICS:
         both.get("/v1/agent/metrics", select=lambda body: [sorted(part) for part in body[kind][:1]])

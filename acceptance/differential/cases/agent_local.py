@@ -15,7 +15,7 @@ REGISTER = "/v1/agent/service/register"
 CHECK = "/v1/agent/check/register"
 # Nobody listens there.
 NOBODY = "127.0.0.1:1"
-# Bodies that name what is wrong with them.
+# Invalid bodies, each named after its mistake.
 WRONG_SERVICES = [
     "",
     "{",
@@ -142,13 +142,13 @@ def register(both, **fields):
     return both.put(REGISTER, fields)
 
 
-def told(body, *fields):
+def fields_of(body, *fields):
     """Some fields of each of the agent's checks."""
     return {name: [check[field] for field in fields] for name, check in body.items()}
 
 
 def by_name(health):
-    """Checks in Consul's answer come in the order of a hash table. A text has none."""
+    """Consul lists checks in random order. A text has none."""
     if isinstance(health, str):
         return health
     for instance in health if isinstance(health, list) else [health]:
@@ -160,7 +160,7 @@ def by_name(health):
 
 
 def by_id(body):
-    """Without what is each server's own."""
+    """Without each server's particulars."""
     return {name: value for name, value in body.items() if name != "ContentHash"} if isinstance(body, dict) else body
 
 
@@ -201,7 +201,7 @@ def services_of_every_generation(both):
 
 
 @case
-def services_that_are_wrong(both):
+def services_that_are_invalid(both):
     for body in WRONG_SERVICES:
         both.put(REGISTER, body)
     both.put(REGISTER + "?ns=x", '{"Name":"x"')
@@ -211,7 +211,7 @@ def services_that_are_wrong(both):
 
 @case
 def proxies(both):
-    """What they are told with, in the agent's and the catalog's words, and what they can't be."""
+    """How they appear in the agent and in the catalog, and what they can't be."""
     upstreams = [{"DestinationName": "db", "LocalBindPort": 1}, {"DestinationName": "ca", "Datacenter": "d", "LocalBindSocketPath": "/s"}]
     expose = {"Paths": [{"Path": "/a", "ListenerPort": 1, "LocalPathPort": 2}]}
     proxy = {"DestinationServiceName": "a", "Upstreams": upstreams, "Expose": expose}
@@ -231,7 +231,7 @@ def proxies(both):
 
 @case
 def spellings_side_by_side(both):
-    """The newer spelling counts if it says something, wherever it stands."""
+    """The newer spelling counts if it has a value, in any order."""
     for flags in [{"EnableTagOverride": a, "enable_tag_override": b} for a in (True, False) for b in (True, False)]:
         register(both, Name="flags", **flags)
         both.get("/v1/agent/service/flags")
@@ -264,7 +264,7 @@ def services_are_filtered(both):
 
 
 @case
-def services_go(both):
+def services_are_deregistered(both):
     register(both, Name="web", Checks=[{"TTL": "1m"}, {"TTL": "1m"}])
     both.get("/v1/health/service/web", until=lambda found: len(found) == 1 and len(found[0]["Checks"]) == 3)
     for service in ["none", "", "we%2Fird", "consul", "quo%22te", "web?ns=x"]:
@@ -308,7 +308,7 @@ def kinds_of_checks(both):
     register(both, Name="kinds", Checks=[{"Interval": "10m", **kind} for kind in kinds])
     both.put(CHECK, {"Name": "h", "HTTP": f"http://{NOBODY}/", "Interval": "10m", "Timeout": "3s"})
     both.put(CHECK, {"Name": "n", "HTTP": f"http://{NOBODY}/", "Interval": 600000000000})
-    both.get("/v1/agent/checks", select=lambda body: told(body, "Type", "Interval", "Timeout", "Status"))
+    both.get("/v1/agent/checks", select=lambda body: fields_of(body, "Type", "Interval", "Timeout", "Status"))
     register(both, Name="timed", Check={"TCP": NOBODY, "Interval": "10m", "Timeout": "3s"})
     both.get("/v1/agent/checks", select=lambda body: body["service:timed"]["Timeout"])
     both.put("/v1/agent/service/deregister/timed")
@@ -316,7 +316,7 @@ def kinds_of_checks(both):
 
 
 @case
-def checks_that_are_wrong(both):
+def checks_that_are_invalid(both):
     for body in WRONG_CHECKS:
         both.put(CHECK, body)
     both.put(CHECK + "?ns=x", "{")
@@ -324,7 +324,7 @@ def checks_that_are_wrong(both):
 
 
 @case
-def checks_go(both):
+def checks_are_deregistered(both):
     both.put(CHECK, {"Name": "a", "TTL": "1m"})
     for check in ["none", "", "serfHealth", "a?ns=x", "quo%22te"]:
         both.put(f"/v1/agent/check/deregister/{check}")
@@ -345,23 +345,23 @@ def checks_are_filtered(both):
 
 
 @case
-def a_ttl_check_is_told(both):
+def a_ttl_check_is_updated(both):
     both.put(CHECK, {"ID": "t", "Name": "t", "TTL": "10m", "OutputMaxSize": 10})
     both.put(CHECK, {"Name": "h", "HTTP": f"http://{NOBODY}/", "Interval": "10m"})
     for word in ["pass", "warn", "fail"]:
         both.put(f"/v1/agent/check/{word}/t?note={word}%20it")
-        both.get("/v1/agent/checks", select=lambda body: told(body, "Status", "Output")["t"])
+        both.get("/v1/agent/checks", select=lambda body: fields_of(body, "Status", "Output")["t"])
         both.put(f"/v1/agent/check/{word}/t")
-        both.get("/v1/agent/checks", select=lambda body: told(body, "Status", "Output")["t"])
+        both.get("/v1/agent/checks", select=lambda body: fields_of(body, "Status", "Output")["t"])
         for check in ["none", "", "h", "t?ns=x", "quo%22te"]:
             both.put(f"/v1/agent/check/{word}/{check}")
     both.put("/v1/agent/check/pass/t?note=0123456789abcdef")
-    both.get("/v1/agent/checks", select=lambda body: told(body, "Status", "Output")["t"])
+    both.get("/v1/agent/checks", select=lambda body: fields_of(body, "Status", "Output")["t"])
     for body in ["", "{", "[]", "{}", "5", '{"Status":"bogus"}', '{"Status":5}', '{"Status":"passing","Bogus":1}', '{"Status":"PASSING"}']:
         both.put("/v1/agent/check/update/t", body)
     for status in ["passing", "warning", "critical"]:
         both.put("/v1/agent/check/update/t", {"status": status, "output": status})
-        both.get("/v1/agent/checks", select=lambda body: told(body, "Status", "Output")["t"])
+        both.get("/v1/agent/checks", select=lambda body: fields_of(body, "Status", "Output")["t"])
         both.get(
             f"/v1/health/node/{both.own_node()}",
             until=lambda body: any(check["CheckID"] == "t" and check["Status"] == status for check in body),
@@ -374,14 +374,14 @@ def a_ttl_check_is_told(both):
 
 @case
 def a_ttl_check_expires(both):
-    both.put(CHECK, {"Name": "told", "TTL": "1s"})
+    both.put(CHECK, {"Name": "heartbeat", "TTL": "1s"})
     both.put(CHECK, {"Name": "silent", "TTL": "1s", "Status": "passing"})
-    both.put("/v1/agent/check/pass/told?note=fine")
-    both.get("/v1/agent/checks", select=lambda body: told(body, "Status", "Output"))
+    both.put("/v1/agent/check/pass/heartbeat?note=fine")
+    both.get("/v1/agent/checks", select=lambda body: fields_of(body, "Status", "Output"))
     expired = lambda body: all(check["Status"] == "critical" for check in body.values())  # noqa: E731
-    both.get("/v1/agent/checks", until=expired, select=lambda body: told(body, "Status", "Output"))
-    both.put("/v1/agent/check/pass/told?note=again")
-    both.get("/v1/agent/checks", select=lambda body: told(body, "Status", "Output"))
+    both.get("/v1/agent/checks", until=expired, select=lambda body: fields_of(body, "Status", "Output"))
+    both.put("/v1/agent/check/pass/heartbeat?note=again")
+    both.get("/v1/agent/checks", select=lambda body: fields_of(body, "Status", "Output"))
 
 
 @case
@@ -390,11 +390,11 @@ def registered_again(both):
     register(both, Name="b")
     both.put("/v1/agent/check/pass/t?note=out")
     register(both, Name="a", Tags=["new"], Check={"CheckID": "t", "TTL": "11m"})
-    both.get("/v1/agent/checks", select=lambda body: told(body, "Status", "Output", "ServiceID", "ServiceTags"))
+    both.get("/v1/agent/checks", select=lambda body: fields_of(body, "Status", "Output", "ServiceID", "ServiceTags"))
     both.put(CHECK, {"ID": "t", "Name": "moved", "TTL": "12m", "ServiceID": "b"})
-    both.get("/v1/agent/checks", select=lambda body: told(body, "Status", "Output", "ServiceID", "Name"))
+    both.get("/v1/agent/checks", select=lambda body: fields_of(body, "Status", "Output", "ServiceID", "Name"))
     both.put(CHECK, {"ID": "t", "Name": "moved", "TTL": "12m", "Status": "warning"})
-    both.get("/v1/agent/checks", select=lambda body: told(body, "Status", "ServiceID", "Name"))
+    both.get("/v1/agent/checks", select=lambda body: fields_of(body, "Status", "ServiceID", "Name"))
     both.get("/v1/health/service/a", until=lambda body: body and body[0]["Service"]["Tags"] == ["new"], select=lambda body: len(body))
 
 
@@ -442,7 +442,7 @@ def maintenance_of_a_service(both):
     both.put(f"{route}/web?enable=true&reason=why%20not")
     both.get("/v1/agent/checks")
     both.put(f"{route}/web?enable=true&reason=other")
-    both.get("/v1/agent/checks", select=lambda body: told(body, "Notes"))
+    both.get("/v1/agent/checks", select=lambda body: fields_of(body, "Notes"))
     for what in ["id/web", "name/web", "id/web?format=text"]:
         both.get(f"/v1/agent/health/service/{what}", select=by_name)
     both.get("/v1/health/service/web", until=lambda body: body and len(body[0]["Checks"]) == 2)
@@ -450,7 +450,7 @@ def maintenance_of_a_service(both):
     both.put(f"{route}/web?enable=false")
     both.get("/v1/agent/checks")
     both.put(f"{route}/web?enable=t")
-    both.get("/v1/agent/checks", select=lambda body: told(body, "Notes"))
+    both.get("/v1/agent/checks", select=lambda body: fields_of(body, "Notes"))
     both.put("/v1/agent/service/deregister/web")
     both.get("/v1/agent/checks")
 
@@ -463,12 +463,12 @@ def maintenance_of_the_node(both):
     both.put("/v1/agent/maintenance?enable=true&ns=x")
     both.get("/v1/agent/checks")
     both.put("/v1/agent/maintenance?enable=true&reason=late")
-    both.get("/v1/agent/checks", select=lambda body: told(body, "Notes", "Type", "Status"))
+    both.get("/v1/agent/checks", select=lambda body: fields_of(body, "Notes", "Type", "Status"))
     both.get("/v1/agent/health/service/id/web?format=text")
     both.get("/v1/health/service/web?passing", until=lambda body: body == [])
     both.put("/v1/agent/maintenance?enable=false")
     both.put("/v1/agent/maintenance?enable=true&reason=why")
-    both.get("/v1/agent/checks", select=lambda body: told(body, "Notes"))
+    both.get("/v1/agent/checks", select=lambda body: fields_of(body, "Notes"))
 
 
 @case
@@ -519,7 +519,7 @@ def checks_in_every_spelling(both):
     for wrong in ["success_before_passing", "disable_redirects", "output_max_size", "failures_before_critical"]:
         both.put(CHECK, {"name": "wrong", "tcp": NOBODY, "interval": "10m", wrong: 1})
     kept = ["CheckID", "Name", "Notes", "Type", "Interval", "Timeout", "Definition"]
-    both.get("/v1/agent/checks", select=lambda body: told(body, *kept))
+    both.get("/v1/agent/checks", select=lambda body: fields_of(body, *kept))
     count = 2 * len(fields) + 4
     both.get(f"/v1/health/node/{both.own_node()}", until=lambda body: len(body) == count, select=lambda body: sorted(check["CheckID"] for check in body))
 
@@ -528,7 +528,7 @@ def checks_in_every_spelling(both):
 def outputs_that_are_long(both):
     long = "0123456789" * 500
     register(both, Name="web", Checks=[{"CheckID": "all", "TTL": "10m"}, {"CheckID": "short", "TTL": "10m", "OutputMaxSize": 12}])
-    output = lambda body: told(body, "Status", "Output")  # noqa: E731
+    output = lambda body: fields_of(body, "Status", "Output")  # noqa: E731
     for check in ["all", "short"]:
         both.put(f"/v1/agent/check/update/{check}", {"Status": "passing", "Output": long})
     both.get("/v1/agent/checks", select=output)
@@ -543,7 +543,7 @@ def outputs_that_are_long(both):
 
 @case
 def tokens_that_nobody_needs(both):
-    # Without ACLs any token is as good as none, wherever it stands.
+    # Without ACLs any token is as good as none, wherever it is given.
     register(both, Name="web", Token="a", Check={"TTL": "10m", "Token": "b"})
     header = [("X-Consul-Token", "t")]
     both.put(CHECK + "?token=t", {"ID": "c", "Name": "c", "TTL": "10m", "Token": "c"})
@@ -575,7 +575,7 @@ def http_checks_run(both):
     ]
     register(both, Name="run", Checks=[{"Interval": "1s", "Status": "passing", **check} for check in checks])
     failed = lambda body: all(check["Status"] == "critical" for check in body.values())  # noqa: E731
-    both.get("/v1/agent/checks", until=failed, select=lambda body: told(body, "Status", "Output", "Type"))
+    both.get("/v1/agent/checks", until=failed, select=lambda body: fields_of(body, "Status", "Output", "Type"))
     both.get("/v1/health/checks/run", until=lambda body: all(check["Status"] == "critical" for check in body), select=len)
 
 
@@ -585,7 +585,7 @@ def an_alias_follows(both):
     register(both, Name="side", Check={"CheckID": "s", "AliasService": "main"})
     register(both, Name="bare")
     register(both, Name="other", Check={"CheckID": "o", "AliasService": "bare"})
-    state = lambda body: told(body, "Status", "Output")  # noqa: E731
+    state = lambda body: fields_of(body, "Status", "Output")  # noqa: E731
 
     def until(check, status):
         return lambda body: body[check]["Status"] == status
@@ -627,18 +627,18 @@ def host(both):
 
 
 @case
-def logs_at_a_level_there_is_not(both):
+def logs_at_an_unknown_level(both):
     for query in ["loglevel=bogus", "loglevel=bogus&logjson", "loglevel=infos"]:
         both.get(f"/v1/agent/monitor?{query}")
 
 
 def followed(side, query, wanted):
-    """Content type of the log, and something of a line of it that tells of a request."""
+    """Content type of the log, and part of a line about a request."""
     host, port = side.connection.host, side.connection.port
     is_over = threading.Event()
 
     def ask():
-        # Only what is asked after the log is followed is told there, so it is asked again and again.
+        # The log has only what happens after someone follows it, so the request is repeated.
         while not is_over.wait(0.05):
             connection = http.client.HTTPConnection(host, port, timeout=10)
             connection.request("GET", "/v1/agent/services?followed")
@@ -668,7 +668,7 @@ def the_log_is_followed(both):
 
 
 @case
-def members_that_there_are_not(both):
+def members_that_do_not_exist(both):
     both.put("/v1/agent/join/127.0.0.1:1")
     both.put("/v1/agent/force-leave/nobody")
     both.put("/v1/agent/reload")

@@ -297,7 +297,7 @@ def an_index_from_the_future_waits(both):
 
 
 @case
-def an_index_from_the_past_answers_at_once(both):
+def an_index_from_the_past_answers_immediately(both):
     both.put("/v1/kv/past", "x")
     both.put("/v1/catalog/register", {**HOST, "Service": WEB})
     for question in [

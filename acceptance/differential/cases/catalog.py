@@ -152,7 +152,7 @@ def registrations_that_are_refused(both):
 
 
 @case
-def a_refused_check_takes_the_whole_registration_back(both):
+def a_refused_check_undoes_the_whole_registration(both):
     bad = {"CheckID": "c", "Name": "c", "ServiceID": "missing"}
     register(both, Node="host", Address="10.0.0.1")
     register(both, Node="host", Address="10.0.0.2", Service={"Service": "web"}, Check=bad)
@@ -163,7 +163,7 @@ def a_refused_check_takes_the_whole_registration_back(both):
 
 
 @case
-def bodies_that_are_no_registration(both):
+def bodies_that_are_not_registrations(both):
     for body in [
         "",
         "{",

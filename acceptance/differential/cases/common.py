@@ -47,6 +47,11 @@ WRONG_VERBS = [
     ("/v1/status/leader", ["PUT", "HEAD"]),
     ("/v1/status/peers", ["POST"]),
     ("/v1/operator/raft/configuration", ["PUT", "DELETE"]),
+    ("/v1/operator/autopilot/configuration", ["POST", "DELETE", "HEAD"]),
+    ("/v1/coordinate/datacenters", ["PUT"]),
+    ("/v1/coordinate/nodes", ["PUT", "HEAD"]),
+    ("/v1/coordinate/node/x", ["PUT"]),
+    ("/v1/coordinate/update", ["GET", "POST"]),
     ("/v1/snapshot", ["POST", "DELETE", "HEAD"]),
     ("/v1/agent/self", ["PUT", "HEAD"]),
     ("/v1/agent/members", ["POST"]),
@@ -76,15 +81,15 @@ WRONG_VERBS = [
 ]
 
 
-# Routes of Consul 1.13 that are none of Quorate's yet. Those that stream, leave the cluster or reload are left out.
+# Routes of Consul 1.13 that Quorate does not serve yet. Those that stream, leave the cluster or reload are left out.
 LATER_READS = [
     "agent/connect/ca/roots",
     "catalog/connect/x",
     "catalog/gateway-services/x",
 ]
 LATER_READS += ["config/service-defaults", "connect/ca/roots", "connect/ca/configuration", "connect/intentions"]
-LATER_READS += ["connect/intentions/match", "coordinate/datacenters", "coordinate/nodes", "coordinate/node/x"]
-LATER_READS += ["discovery-chain/x", "health/connect/x", "health/ingress/x", "internal/federation-states"]
+LATER_READS += ["connect/intentions/match", "discovery-chain/x", "health/connect/x", "health/ingress/x"]
+LATER_READS += ["internal/federation-states"]
 LATER_READS += [
     "internal/ui/nodes",
     "internal/ui/node/x",
@@ -93,9 +98,9 @@ LATER_READS += [
     "query",
     "query/x",
 ]
-LATER_READS += ["operator/autopilot/configuration", "operator/autopilot/health", "operator/autopilot/state"]
+LATER_READS += ["operator/autopilot/health", "operator/autopilot/state"]
 LATER_READS += ["peerings", "peering/x"]
-LATER_WRITES = ["coordinate/update", "config"]
+LATER_WRITES = ["config"]
 
 
 @case
@@ -180,7 +185,7 @@ def options_of_routes_below_acl(both):
 
 
 @case
-def wait_and_index_that_are_no_numbers(both):
+def wait_and_index_that_are_not_numbers(both):
     for query in ["index=x", "index=-1", "index=1.5", "index=99999999999999999999999", "index=0x1", "index=%201"]:
         both.get(f"/v1/kv/common?{query}")
     for query in ["wait=x", "wait=10", "wait=1s1", "wait=1h1x", "wait=.s", "wait=1e3s", "wait=99999999999h"]:
@@ -188,7 +193,7 @@ def wait_and_index_that_are_no_numbers(both):
     for query in ["wait=", "index=", "index=0", "wait=0", "wait=1.5s", "wait=-1s", "wait=1h1m1s", "wait=%2B1s"]:
         both.get(f"/v1/kv/common?{query}")
     both.get("/v1/kv/common?index=x&wait=x")
-    # The first of several counts. For what was never there both tell an index of their own, so a wait is short there.
+    # The first of several counts. For what never existed each server has its own index, so a wait is short there.
     both.get("/v1/kv/common?index=1&index=x&wait=10ms")
     both.put("/v1/kv/there", "x")
     both.get("/v1/kv/there?index=1&index=x").took(0, 5)
@@ -401,7 +406,7 @@ def bodies_that_a_read_ignores(both):
 
 
 @case
-def near_keeps_the_order_of_a_single_coordinate(both):
+def near_keeps_the_order_without_coordinates(both):
     both.put("/v1/catalog/register", {"Node": "n-b", "Address": "10.0.0.2", "Service": {"Service": "web"}})
     both.put("/v1/catalog/register", {"Node": "n-a", "Address": "10.0.0.1", "Service": {"Service": "web"}})
     for node in ["n-b", "nobody", ""]:
@@ -458,7 +463,7 @@ def queries_written_in_odd_ways(both):
 
 
 @case
-def expectations_and_methods_that_nobody_serves(both):
+def expectations_and_methods_that_are_not_supported(both):
     for value in ["more", "100-continue", "100-Continue", ""]:
         both.request("GET", "/v1/kv/expected", headers=[("Expect", value)])
     both.request("CONNECT", "localhost:80")

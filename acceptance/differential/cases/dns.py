@@ -1,4 +1,4 @@
-"""DNS with the settings that both have when nothing is said."""
+"""DNS with the default settings."""
 
 from story import case
 
@@ -13,7 +13,7 @@ def register(both, node, address, service=None, checks=None, **more):
 
 
 def three_webs(both):
-    """`web` on three nodes: one passes, one warns at an address of its own, one's node is critical."""
+    """`web` on three nodes: one passes, one warns and has its own address, one is on a critical node."""
     meta = {"env": "prod", "rfc1035-txt": "plain text"}
     tags = ["Primary", "v1"]
     register(both, "n1", "10.0.0.1", {"ID": "web1", "Service": "web", "Port": 80, "Tags": tags}, NodeMeta=meta)
@@ -41,7 +41,7 @@ def six(both):
 
 
 def named(both):
-    """Names in the place of addresses."""
+    """Names in place of addresses."""
     register(both, "host", "example.org", {"ID": "named", "Service": "named", "Port": 90})
     register(both, "host2", "10.0.0.8", {"ID": "named2", "Service": "named2", "Port": 90, "Address": "www.example.org"})
     register(both, "host3", "10.0.0.9", {"ID": "inside", "Service": "inside", "Port": 90, "Address": "web.service.consul"})
@@ -101,7 +101,7 @@ def services(both):
 
 
 @case
-def checks_hide(both):
+def failing_checks_hide_instances(both):
     three_webs(both)
     both.put("/v1/catalog/register", {"Node": "n1", "SkipNodeUpdate": True, "Check": {"Name": "x", "Status": "critical"}})
     both.dns("web.service.consul")
@@ -181,7 +181,7 @@ def the_zone_itself(both):
         both.dns(name)
         both.dns(name, "SOA")
     both.dns("consul.service.consul")
-    # The port of a server is its own.
+    # Each server has its own port.
     both.dns("consul.service.consul", "SRV", counted=True)
     both.dns("consul", "SOA", tcp=True)
 

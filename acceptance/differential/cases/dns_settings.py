@@ -1,4 +1,4 @@
-"""DNS with each of its settings: servers of their own, started with the same file of configuration."""
+"""DNS with each of its settings: separate servers, started with the same configuration file."""
 
 import json
 import pathlib
@@ -14,7 +14,7 @@ NODE = "settings"
 
 @contextmanager
 def servers_with(both, **configuration):
-    """Both servers anew with these keys in a file, as another `both` whose outcomes count for this case."""
+    """New servers of both kinds with these keys in a file, as a second `both` whose outcomes count for this case."""
     from server import Server
     from sides import side_of
     from story import Both
@@ -42,7 +42,7 @@ def servers_with(both, **configuration):
 
 
 @case
-def times_to_keep_and_limits(both):
+def ttls_and_limits(both):
     settings = {
         "node_ttl": "10s", "service_ttl": {"*": "5s", "web": "30s", "we*": "20s", "na*": "7s", "n*": "8s"},
         "only_passing": True, "enable_truncate": True, "udp_answer_limit": 2, "a_record_limit": 4,

@@ -98,6 +98,6 @@ def only_the_last_256_are_kept(both):
 
 @case
 def a_payload_that_is_too_large(both):
-    # Gossip carries no more than some 512 bytes of an event.
+    # Gossip carries no more than about 512 bytes of an event.
     both.put("/v1/event/fire/large", b"x" * 300)
     both.put("/v1/event/fire/large", b"x" * 10_000)

@@ -231,7 +231,7 @@ def nested_objects_of_a_health_answer(both):
 
 
 @case
-def an_expression_for_each_route_that_is_wrong(both):
+def a_wrong_expression_for_each_route(both):
     for route in ROUTES:
         ask(both, route, "Bogus == 1")
         ask(both, route, "Node ==")
@@ -249,7 +249,7 @@ def routes_without_a_filter(both):
 
 
 @case
-def filters_beside_other_options(both):
+def filters_with_other_options(both):
     catalogue(both)
     both.get("/v1/health/service/web?passing&filter=Service.Port==80")
     both.get("/v1/health/service/web?tag=a&filter=Service.Port==81")

@@ -2,7 +2,7 @@
 
 from story import case
 
-# Consul's limit of one value; kv_max_value_size changes it.
+# Consul's limit for a value; kv_max_value_size changes it.
 VALUE_BYTES_MAX = 512 * 1024
 
 

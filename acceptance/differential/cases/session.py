@@ -28,7 +28,7 @@ def create_and_look(both, body):
 
 
 @case
-def the_plain_one(both):
+def a_plain_session(both):
     create_and_look(both, None)
     for body in ["", "{}", "null", "{} trailing", '{"Unknown":1}', '{"ID":"mine"}', '{"CreateIndex":77}', " {} "]:
         create_and_look(both, body)
@@ -154,13 +154,13 @@ def a_critical_check_is_refused(both):
 
 
 @case
-def a_check_in_no_known_state(both):
+def a_check_in_an_unknown_state(both):
     register(both, Node="host", Address="10.0.0.1", Check={"CheckID": "c", "Name": "c", "Status": "maintenance"})
     both.put("/v1/session/create", {"Node": "host", "NodeChecks": ["c"]})
 
 
 @case
-def bodies_that_are_no_session(both):
+def bodies_that_are_not_sessions(both):
     for body in ["{bad", "[]", '"x"', "5", "true", "{", '{"Name":}', "{'Name':'x'}", '{"Name":"x",}', '{"Name":"x"']:
         both.put("/v1/session/create", body)
     for body in [
@@ -321,7 +321,7 @@ def the_lock_delay_after_the_holder_deleted_the_key(both):
 
 
 def session_on_a_host(both, key, **fields):
-    """A node with a service and a check each, and a session that hangs on all of it and holds `key`.
+    """A node and its service, each with a check, and a session that depends on all of them and holds `key`.
 
     Each case has a key of its own, since its lock delay outlives the case.
     """

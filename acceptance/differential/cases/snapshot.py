@@ -1,10 +1,10 @@
-"""/v1/snapshot: saving, restoring, and archives that are none. Runs last: a restore replaces all state."""
+"""/v1/snapshot: saving, restoring, and files that are not archives. `acceptance/archives` exchanges archives between the two."""
 
 from story import case
 
 
 @case
-def what_is_no_archive(both):
+def what_is_not_an_archive(both):
     both.put("/v1/kv/kept", "x")
     both.put("/v1/snapshot", "garbage")
     both.put("/v1/snapshot", "")
@@ -31,7 +31,7 @@ def an_archive_cut_short(both):
 
 
 @case
-def restoring_brings_all_back(both):
+def restoring_brings_everything_back(both):
     session = both.put("/v1/session/create", {"Name": "saved", "TTL": "60s"}).take("ID")
     both.put("/v1/kv/saved", "x")
     both.put(f"/v1/kv/lock?acquire={session}", "x")
@@ -69,11 +69,3 @@ def a_restore_answers_every_parked_question(both):
     both.put("/v1/kv/parked", "after")
     questions = ["/v1/kv/parked", "/v1/kv/?keys", "/v1/catalog/nodes", "/v1/health/service/web", "/v1/session/list"]
     both.watch_restore([*questions, "/v1/kv/absent", "/v1/health/service/absent"], "/v1/snapshot", archives)
-
-
-@case
-def an_archive_of_the_other_server(both):
-    # The last case of all: with Consul on both sides each now holds the other's state.
-    archives = both.get("/v1/snapshot", opaque=True).bodies()
-    both.put_each("/v1/snapshot", archives[::-1])
-    both.forget_indices()

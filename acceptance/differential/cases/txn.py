@@ -35,7 +35,7 @@ def txn(both, *operations, query=""):
 
 
 @case
-def bodies_that_are_no_transaction(both):
+def bodies_that_are_not_transactions(both):
     for body in ["", "{", "{}", "x", "5", '"text"', "[", "[{]", "[5]", '["x"]', "[[]]", "true", "[{}}", "nul"]:
         both.put("/v1/txn", body)
     for body in ['[{"KV":5}]', '[{"KV":[]}]', '[{"KV":{"Key":5}}]', '[{"KV":{"Verb":5}}]', '[{"KV":{"Flags":"x"}}]']:

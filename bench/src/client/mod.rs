@@ -1,8 +1,9 @@
-//! A minimal HTTP/1.1 client over one kept connection, made to cost little next to the server that it measures.
+//! A minimal HTTP/1.1 client with one persistent connection, designed to cost little compared to the server that it
+//! measures.
 //!
-//! One write and one read per request: the answer is looked for in place and its body is lent, not copied (a chunked one
-//! is put together in a reused buffer). No pipelining, no redirects, no retries: anything unexpected is an error, and an
-//! error ends the run.
+//! There is one write and one read per request. The answer is parsed in place and its body is borrowed, not copied; a
+//! chunked body is assembled in a reused buffer. There is no pipelining, no redirects and no retries: anything
+//! unexpected is an error, and an error ends the run.
 
 mod parse;
 
@@ -14,11 +15,11 @@ use tokio::net::TcpStream;
 
 use parse::{Chunks, Framing, Head, parse_head};
 
-/// Room for most answers; a connection whose answers are larger grows it. Kept small for 10,000 watchers.
+/// Enough for most answers; larger ones grow the buffer. Kept small because there are 10,000 watchers.
 const READ_BUFFER_BYTES: usize = 2 * 1024;
-/// Up to here a connection makes room ahead of what it has seen.
+/// Up to this size, a connection grows its buffer before it needs to.
 const READ_BUFFER_BYTES_MAX: usize = 256 * 1024;
-/// How much of a wrong answer an error shows.
+/// How much of a wrong answer is shown in an error.
 const SHOWN_BYTES_MAX: usize = 300;
 
 /// The verbs that the benches use.
@@ -40,7 +41,7 @@ impl Method {
     }
 }
 
-/// A request to be sent; its buffers are reused from one request to the next.
+/// A request to be sent. Its buffers are reused for the next one.
 #[derive(Debug, Default)]
 pub(crate) struct Draft {
     pub(crate) method: Method,
@@ -60,16 +61,16 @@ impl Draft {
 
     /// Appends to the path.
     pub(crate) fn path(&mut self, part: std::fmt::Arguments<'_>) -> &mut Self {
-        self.path.write_fmt(part).expect("a String takes any text");
+        self.path.write_fmt(part).expect("writing to a String never fails");
         self
     }
 }
 
-/// An answer; the body lives in the connection's buffers until the next request.
+/// An answer. The body stays in the connection's buffers until the next request.
 #[derive(Clone, Copy, Debug)]
 pub(crate) struct Answer<'a> {
     pub(crate) status: u16,
-    /// `X-Consul-Index`, where the server gave one.
+    /// `X-Consul-Index`, if the server sent one.
     pub(crate) index: Option<u64>,
     pub(crate) body: &'a [u8],
 }
@@ -81,30 +82,30 @@ impl Answer<'_> {
         Ok(())
     }
 
-    /// Fails unless this is what a server answers to a write that happened.
+    /// Fails unless this is the answer to a successful write.
     pub(crate) fn expect_true(&self) -> Result<()> {
         self.expect_ok()?;
-        ensure!(self.body.trim_ascii() == b"true", "a write was answered with {}", self.shown());
+        ensure!(self.body.trim_ascii() == b"true", "the answer to a write was {}", self.shown());
         Ok(())
     }
 
-    /// The beginning of the body, for an error.
+    /// The beginning of the body, for error messages.
     pub(crate) fn shown(&self) -> String {
         let shown = &self.body[..self.body.len().min(SHOWN_BYTES_MAX)];
         format!("{:?}", String::from_utf8_lossy(shown))
     }
 }
 
-/// One kept connection to a server.
+/// A persistent connection to a server.
 #[derive(Debug)]
 pub(crate) struct Connection {
     stream: TcpStream,
     host: String,
     outgoing: Vec<u8>,
     incoming: Vec<u8>,
-    /// The bytes of `incoming` that hold something.
+    /// How many bytes of `incoming` are in use.
     filled: usize,
-    /// A chunked body, put together.
+    /// An assembled chunked body.
     unchunked: Vec<u8>,
 }
 
@@ -113,7 +114,7 @@ impl Connection {
     pub(crate) async fn open(address: SocketAddr) -> Result<Self> {
         let stream = TcpStream::connect(address).await.with_context(|| format!("connecting to {address}"))?;
         stream.set_nodelay(true)?;
-        // A reset at the end leaves no port waiting: a run opens tens of thousands of connections.
+        // Closing with a reset leaves no port in TIME_WAIT: a run opens tens of thousands of connections.
         stream.set_zero_linger()?;
         Ok(Self {
             stream,
@@ -132,7 +133,7 @@ impl Connection {
     }
 
     async fn send(&mut self, draft: &Draft) -> Result<()> {
-        ensure!(self.filled == 0, "the server sent {} bytes that nobody asked for", self.filled);
+        ensure!(self.filled == 0, "the server sent {} unexpected bytes", self.filled);
         self.outgoing.clear();
         for part in [draft.method.name(), " ", &draft.path, " HTTP/1.1\r\nHost: ", &self.host] {
             self.outgoing.extend_from_slice(part.as_bytes());
@@ -158,7 +159,7 @@ impl Connection {
             Framing::Chunked => self.receive_chunks(&head).await?,
         };
         let answer = Answer { status, index, body };
-        // An answer of 200 that closes would make the next request fail with less to go by.
+        // If the server closes after a 200, the next request would fail with a less helpful error.
         if !head.keep_alive {
             bail!("the server closes the connection after status {status}: {}", answer.shown());
         }
@@ -173,7 +174,7 @@ impl Connection {
         while self.filled < end {
             self.read_more().await?;
         }
-        ensure!(self.filled == end, "{} bytes behind the answer's body", self.filled - end);
+        ensure!(self.filled == end, "{} bytes after the answer's body", self.filled - end);
         self.filled = 0;
         Ok(&self.incoming[head.bytes..end])
     }
@@ -184,7 +185,7 @@ impl Connection {
         let mut start = head.bytes;
         loop {
             let used = chunks.feed(&self.incoming[start..self.filled], &mut self.unchunked)?;
-            ensure!(start + used == self.filled, "{} bytes behind the last chunk", self.filled - start - used);
+            ensure!(start + used == self.filled, "{} bytes after the last chunk", self.filled - start - used);
             self.filled = 0;
             if chunks.is_done() {
                 return Ok(&self.unchunked);
@@ -200,9 +201,10 @@ impl Connection {
         }
         let room = self.incoming.len() - self.filled;
         let count = self.stream.read(&mut self.incoming[self.filled..]).await.context("reading an answer")?;
-        ensure!(count > 0, "the server closed the connection in place of an answer");
+        ensure!(count > 0, "the server closed the connection instead of answering");
         self.filled += count;
-        // A read that leaves room tells tokio that the socket is empty, which saves a system call; so make room.
+        // A read that doesn't fill the buffer tells tokio that the socket is empty, which saves a system call. So leave
+        // some space.
         if count == room && self.incoming.len() < READ_BUFFER_BYTES_MAX {
             self.incoming.resize(self.incoming.len() * 2, 0);
         }
@@ -215,7 +217,7 @@ mod tests {
     use super::*;
     use tokio::net::TcpListener;
 
-    /// Runs `ask` against a server that reads one request and answers with `pieces`, each sent on its own.
+    /// Runs `ask` against a server that reads one request and answers with `pieces`, each sent separately.
     async fn answered<T>(pieces: Vec<Vec<u8>>, ask: impl AsyncFnOnce(Connection) -> T) -> T {
         let listener = TcpListener::bind("127.0.0.1:0").await.unwrap();
         let address = listener.local_addr().unwrap();
@@ -242,7 +244,7 @@ mod tests {
     }
 
     #[tokio::test]
-    async fn an_answer_in_pieces_is_put_together() {
+    async fn an_answer_in_pieces_is_assembled() {
         let body = vec![b'v'; 10_000];
         let head = format!("HTTP/1.1 200 OK\r\nX-Consul-Index: 7\r\nContent-Length: {}\r\n\r\n", body.len());
         let whole = [head.into_bytes(), body.clone()].concat();
@@ -256,7 +258,7 @@ mod tests {
     }
 
     #[tokio::test]
-    async fn a_chunked_answer_is_put_together() {
+    async fn a_chunked_answer_is_assembled() {
         let wire = "HTTP/1.1 200 OK\r\nTransfer-Encoding: chunked\r\n\r\n2\r\ntr\r\n3\r\nue\n\r\n0\r\n\r\n";
         let pieces = wire.as_bytes().chunks(7).map(<[u8]>::to_vec).collect();
         answered(pieces, async |mut connection| {
@@ -268,11 +270,11 @@ mod tests {
     #[tokio::test]
     async fn wrong_answers_are_errors() {
         let cases = [
-            ("HTTP/1.1 200 OK\r\nContent-Length: 4\r\n\r\ntrueextra", "behind the answer's body"),
-            ("HTTP/1.1 200 OK\r\nTransfer-Encoding: chunked\r\n\r\n0\r\n\r\nextra", "behind the last chunk"),
+            ("HTTP/1.1 200 OK\r\nContent-Length: 4\r\n\r\ntrueextra", "after the answer's body"),
+            ("HTTP/1.1 200 OK\r\nTransfer-Encoding: chunked\r\n\r\n0\r\n\r\nextra", "after the last chunk"),
             ("HTTP/1.1 429 No\r\nConnection: close\r\nContent-Length: 4\r\n\r\nfull", "after status 429: \"full\""),
             ("HTTP/1.1 500 No\r\nContent-Length: 3\r\n\r\nbad", "status 500: \"bad\""),
-            ("HTTP/1.1 200 OK\r\nContent-Length: 5\r\n\r\nfalse", "a write was answered with \"false\""),
+            ("HTTP/1.1 200 OK\r\nContent-Length: 5\r\n\r\nfalse", "the answer to a write was \"false\""),
         ];
         for (wire, expected) in cases {
             let error = answered(vec![wire.into()], async |mut connection| {

@@ -1,40 +1,40 @@
-//! The bytes of an HTTP/1.1 answer: where its head ends, what the load generator needs to know of it, and its body.
+//! Parses HTTP/1.1 answers: where the head ends, what the load generator needs to know from it, and the body.
 //!
-//! Only what a server may send to a client that keeps its connection is understood: a body has a `Content-Length` or is
-//! chunked. A body that ends with the connection is refused, because such a server would be measured by its handshakes.
+//! It only understands what a server may send on a persistent connection: a body with a `Content-Length`, or a chunked
+//! one. A body that ends with the connection is refused, because then the bench would measure handshakes.
 
 use anyhow::{Context, Result, bail, ensure};
 
-/// A head longer than this is not an answer of the API measured here.
+/// The APIs measured here never answer with a longer head.
 const HEAD_BYTES_MAX: usize = 16 * 1024;
-/// The largest body that is read: a recursive read of a million keys is a third of it.
+/// The largest body that is read. A recursive read of a million keys takes a third of it.
 const BODY_BYTES_MAX: usize = 1 << 30;
-/// The longest line between two chunks: a length in hexadecimal digits and an extension that nobody sends.
+/// The longest line between two chunks: a length in hexadecimal digits, and an extension that nobody sends.
 const CHUNK_LINE_BYTES_MAX: usize = 256;
 
-/// How the end of a body is found.
+/// How to find the end of a body.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(crate) enum Framing {
-    /// This many bytes.
+    /// The body has this many bytes.
     Length(usize),
-    /// Chunks, the last of them empty.
+    /// The body consists of chunks, the last one empty.
     Chunked,
 }
 
-/// What is kept of the status line and the header fields.
+/// The parts of the status line and header fields that matter.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(crate) struct Head {
-    /// Bytes up to and with the empty line.
+    /// The length in bytes, including the empty line.
     pub(crate) bytes: usize,
     pub(crate) status: u16,
     pub(crate) framing: Framing,
     /// `X-Consul-Index`.
     pub(crate) index: Option<u64>,
-    /// False when the server announced that it closes the connection.
+    /// False if the server announced that it will close the connection.
     pub(crate) keep_alive: bool,
 }
 
-/// The head at the start of `bytes`, or nothing while it is incomplete.
+/// The head at the start of `bytes`; `None` while it is incomplete.
 pub(crate) fn parse_head(bytes: &[u8]) -> Result<Option<Head>> {
     let Some(end) = find_head_end(bytes) else {
         ensure!(bytes.len() <= HEAD_BYTES_MAX, "the answer's head is longer than {HEAD_BYTES_MAX} bytes");
@@ -50,11 +50,11 @@ pub(crate) fn parse_head(bytes: &[u8]) -> Result<Option<Head>> {
         let value = value.trim();
         if name.eq_ignore_ascii_case("content-length") {
             let length = value.parse().with_context(|| format!("Content-Length {value:?}"))?;
-            ensure!(length <= BODY_BYTES_MAX, "a body of {length} bytes is above {BODY_BYTES_MAX}");
-            // Chunks win over a length, as RFC 9112 section 6.3 has it.
+            ensure!(length <= BODY_BYTES_MAX, "a body of {length} bytes is over the limit of {BODY_BYTES_MAX}");
+            // Chunks take precedence over a length: RFC 9112, section 6.3.
             framing = framing.or(Some(Framing::Length(length)));
         } else if name.eq_ignore_ascii_case("transfer-encoding") {
-            ensure!(value.eq_ignore_ascii_case("chunked"), "Transfer-Encoding {value:?} is not understood");
+            ensure!(value.eq_ignore_ascii_case("chunked"), "Transfer-Encoding {value:?} is not supported");
             framing = Some(Framing::Chunked);
         } else if name.eq_ignore_ascii_case("x-consul-index") {
             head.index = Some(value.parse().with_context(|| format!("X-Consul-Index {value:?}"))?);
@@ -81,7 +81,7 @@ fn parse_status(line: &str) -> Result<u16> {
     digits.parse().with_context(|| format!("not a status line: {line:?}"))
 }
 
-/// Takes a chunked body apart as its bytes arrive.
+/// Decodes a chunked body as its bytes arrive.
 #[derive(Debug, Default)]
 pub(crate) struct Chunks {
     state: ChunkState,
@@ -90,26 +90,29 @@ pub(crate) struct Chunks {
 
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
 enum ChunkState {
-    /// In the line that gives the next chunk's length.
+    /// In the line with the length of the next chunk.
     #[default]
     Length,
-    /// In a chunk, with this many bytes to come.
+    /// In a chunk, with this many bytes left.
     Data(usize),
-    /// In the line break behind a chunk.
+    /// In the line break after a chunk.
     Break,
-    /// In the fields behind the last chunk, up to an empty line.
+    /// In the fields after the last chunk, up to an empty line.
     Trailer,
     Done,
 }
 
 impl Chunks {
-    /// Appends the body bytes found in `input` to `body`; returns how many bytes of `input` were used.
+    /// Appends the body bytes found in `input` to `body`. Returns how many bytes of `input` were used.
     pub(crate) fn feed(&mut self, input: &[u8], body: &mut Vec<u8>) -> Result<usize> {
         let mut used = 0;
         while used < input.len() && self.state != ChunkState::Done {
             if let ChunkState::Data(remaining) = self.state {
                 let taken = remaining.min(input.len() - used);
-                ensure!(body.len() + taken <= BODY_BYTES_MAX, "a chunked body is above {BODY_BYTES_MAX} bytes");
+                ensure!(
+                    body.len() + taken <= BODY_BYTES_MAX,
+                    "a chunked body is over the limit of {BODY_BYTES_MAX} bytes"
+                );
                 body.extend_from_slice(&input[used..used + taken]);
                 used += taken;
                 self.state = if taken == remaining { ChunkState::Break } else { ChunkState::Data(remaining - taken) };
@@ -126,7 +129,7 @@ impl Chunks {
         Ok(used)
     }
 
-    /// Whether the last chunk and what follows it were read.
+    /// Whether the last chunk and everything after it were read.
     pub(crate) fn is_done(&self) -> bool {
         self.state == ChunkState::Done
     }
@@ -142,7 +145,7 @@ impl Chunks {
                 }
             }
             ChunkState::Break => {
-                ensure!(line.is_empty(), "{line:?} behind a chunk");
+                ensure!(line.is_empty(), "{line:?} after a chunk");
                 ChunkState::Length
             }
             ChunkState::Trailer if line.is_empty() => ChunkState::Done,
@@ -212,7 +215,7 @@ mod tests {
     }
 
     #[test]
-    fn a_chunked_body_is_the_same_however_it_is_cut() {
+    fn a_chunked_body_is_the_same_however_it_arrives() {
         let wire = b"4\r\nabcd\r\nA;name=value\r\n0123456789\r\n0\r\nTrailer: x\r\n\r\nNEXT";
         for cut in 0..wire.len() {
             let mut chunks = Chunks::default();

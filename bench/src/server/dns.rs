@@ -1,8 +1,9 @@
-//! Questions over UDP: the addresses and the SRV records of the service with ten instances that `health` registered, the
-//! questions that resolvers and proxies ask over and over.
+//! Questions over UDP: the addresses and SRV records of the service with ten instances that `health` registered. These
+//! are the questions that resolvers and proxies ask over and over.
 //!
-//! As with HTTP, each client sends its next question when the last one is answered. A datagram may be lost, so a client
-//! waits for an answer only so long; a question without one is counted and not part of the times.
+//! As with HTTP, each client asks its next question as soon as the last one is answered. Datagrams may be lost, so a
+//! client only waits for a limited time. Questions without an answer are counted separately and don't affect the
+//! latencies.
 
 use anyhow::{Context, Result, ensure};
 use std::net::{Ipv4Addr, SocketAddr};
@@ -14,29 +15,31 @@ use tokio::time::Instant;
 use super::Bench;
 use super::load::{Series, Slice, figures, join_all};
 use super::put::MANY_CLIENTS;
-use super::subject::Subject;
 use crate::process::Process;
 use crate::report::Figure;
 
-/// The service asked for, registered by `health`.
+/// The service to ask for, registered by `health`.
 const NAME: &[u8] = b"\x11quorate-bench-web\x07service\x06consul\0";
-/// What both servers answer with when nothing else is configured: `udp_answer_limit`.
+/// The number of records in an answer from either server with its default configuration: `udp_answer_limit`.
 const ANSWERS: u16 = 3;
-/// How long an answer is waited for. A resolver's own time-out is longer.
+/// How long to wait for an answer. Resolvers wait longer.
 const ANSWER_WAIT: Duration = Duration::from_secs(2);
 
-/// A question of this bench: what it is called, and its type.
+/// A question: its name in the report, and its type.
 struct Question {
     name: &'static str,
     kind: u16,
 }
 
+/// The type of address records.
+pub(super) const A: u16 = 1;
+
 const QUESTIONS: [Question; 2] = [
-    Question { name: "DNS A of a service with 10 instances, 64 clients", kind: 1 },
+    Question { name: "DNS A of a service with 10 instances, 64 clients", kind: A },
     Question { name: "DNS SRV of a service with 10 instances, 64 clients", kind: 33 },
 ];
 
-/// Measures both questions on all servers whose DNS address is known.
+/// Measures both questions on all servers, if their DNS addresses are known.
 pub(crate) async fn measure(bench: &mut Bench, addresses: &[Option<SocketAddr>]) -> Result<()> {
     let Some(addresses) = addresses.iter().copied().collect::<Option<Vec<_>>>() else {
         return bench.report.skip("DNS is not measured: --target-dns or --peer-dns is not given");
@@ -44,7 +47,7 @@ pub(crate) async fn measure(bench: &mut Bench, addresses: &[Option<SocketAddr>])
     for question in &QUESTIONS {
         let mut sides = Vec::new();
         for (subject, address) in bench.subjects.iter().zip(&addresses) {
-            sides.push(Side::open(subject, *address, question.kind).await?);
+            sides.push(Side::open(subject.process, *address, question.kind).await?);
         }
         for _ in 0..bench.plan.rounds {
             for side in &mut sides {
@@ -61,23 +64,25 @@ pub(crate) async fn measure(bench: &mut Bench, addresses: &[Option<SocketAddr>])
 }
 
 /// The clients of one server.
-struct Side {
+pub(super) struct Side {
     process: Process,
     clients: Vec<Client>,
-    series: Series,
-    lost: u64,
+    pub(super) series: Series,
+    pub(super) lost: u64,
 }
 
 impl Side {
-    async fn open(subject: &Subject, address: SocketAddr, kind: u16) -> Result<Self> {
+    /// Clients that ask for records of this type.
+    pub(super) async fn open(process: Process, address: SocketAddr, kind: u16) -> Result<Self> {
         let mut clients = Vec::new();
         for number in 0..MANY_CLIENTS {
             clients.push(Client::open(address, kind, number as u16).await?);
         }
-        Ok(Self { process: subject.process, clients, series: Series::default(), lost: 0 })
+        Ok(Self { process, clients, series: Series::default(), lost: 0 })
     }
 
-    async fn run_slice(&mut self, length: Duration) -> Result<()> {
+    /// Runs all clients for this long.
+    pub(super) async fn run_slice(&mut self, length: Duration) -> Result<()> {
         let before = (self.process.cpu()?, Process::own().cpu()?);
         let start = Instant::now();
         let mut tasks = JoinSet::new();
@@ -101,7 +106,7 @@ impl Side {
     }
 }
 
-/// One client with a socket of its own.
+/// A client with its own socket.
 struct Client {
     socket: UdpSocket,
     query: Vec<u8>,
@@ -111,7 +116,7 @@ struct Client {
 
 impl Client {
     async fn open(address: SocketAddr, kind: u16, id: u16) -> Result<Self> {
-        let socket = UdpSocket::bind((Ipv4Addr::LOCALHOST, 0)).await?;
+        let socket = UdpSocket::bind((Ipv4Addr::UNSPECIFIED, 0)).await?;
         socket.connect(address).await?;
         let mut query = id.to_be_bytes().to_vec();
         query.extend([1, 0, 0, 1, 0, 0, 0, 0, 0, 0]);
@@ -125,7 +130,8 @@ impl Client {
         let mut buffer = [0; 512];
         let mut sent = Instant::now();
         while sent < until {
-            // A number of its own for each, so that an answer that comes too late is not taken for the next one's.
+            // Each question has a different number, so that a late answer is not mistaken for the answer to the next
+            // one.
             let id = u16::from_be_bytes([self.query[0], self.query[1]]).wrapping_add(MANY_CLIENTS as u16);
             self.query[..2].copy_from_slice(&id.to_be_bytes());
             self.socket.send(&self.query).await?;
@@ -141,7 +147,7 @@ impl Client {
         Ok(self)
     }
 
-    /// The length of the answer to the question that was sent last.
+    /// The length of the answer to the last question.
     async fn answer(&self, buffer: &mut [u8]) -> Result<usize> {
         loop {
             let length = self.socket.recv(buffer).await?;
@@ -152,7 +158,7 @@ impl Client {
     }
 }
 
-/// Fails on an answer without an error code of 0 and as many records as there must be.
+/// Fails unless the answer has error code 0 and the right number of records.
 fn check(answer: &[u8]) -> Result<()> {
     let number = |place: usize| answer.get(place..place + 2).map(|bytes| u16::from_be_bytes([bytes[0], bytes[1]]));
     let (flags, answers) = (number(2).unwrap_or_default(), number(6).unwrap_or_default());

@@ -1,4 +1,4 @@
-//! Fills a server: with keys by transactions, with anything else by a series of requests.
+//! Fills a server: with keys through transactions, with anything else through a series of requests.
 
 use anyhow::Result;
 
@@ -8,25 +8,25 @@ use super::subject::Subject;
 use super::txn::write_set_operations;
 use crate::client::{Answer, Draft};
 
-/// Clients that fill: enough to keep a server busy, few enough that each transaction is answered soon.
+/// The number of clients that fill: enough to keep a server busy, but few enough that transactions are answered soon.
 const FILL_CLIENTS: u32 = 8;
-/// Clients of a series: each request waits for a sync of its own.
+/// The number of clients for a series, in which each request waits for its own sync.
 const NUMBERED_CLIENTS: u32 = 32;
-/// Operations in a transaction that fills.
+/// The number of operations in each of these transactions.
 const FILL_OPERATIONS: u32 = 64;
 
-/// Writes the value that each of the server's keys should have.
+/// Writes the expected value of each of the server's keys.
 pub(crate) async fn fill(subject: &Subject) -> Result<()> {
     fill_keys(subject, &subject.keys).await
 }
 
-/// Writes the value that each of these keys should have.
+/// Writes the expected value of each of these keys.
 pub(crate) async fn fill_keys(subject: &Subject, keys: &KeySpace) -> Result<()> {
     let workload = |client| Fill { keys: keys.clone(), share: Share { client, clients: FILL_CLIENTS }, position: 0 };
     run_to_end(subject, FILL_CLIENTS, workload).await
 }
 
-/// Writes a client's share of the keys, 64 in a transaction.
+/// Writes a client's share of the keys, 64 per transaction.
 struct Fill {
     keys: KeySpace,
     share: Share,
@@ -51,12 +51,12 @@ impl Workload for Fill {
     }
 }
 
-/// Sends `count` requests of a series from several clients.
+/// Sends `count` numbered requests from several clients.
 pub(crate) async fn send_numbered(subject: &Subject, count: u32, request: fn(&mut Draft, u32)) -> Result<()> {
     run_to_end(subject, NUMBERED_CLIENTS, |client| Numbered { next: client, count, request }).await
 }
 
-/// Every so many-th request of a series.
+/// One client's part of the series: every [`NUMBERED_CLIENTS`]-th request.
 struct Numbered {
     next: u32,
     count: u32,

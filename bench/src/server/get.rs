@@ -1,4 +1,4 @@
-//! `GET /v1/kv/KEY` of a random key from 64 clients: as it is asked by default, and with `?stale`.
+//! `GET /v1/kv/KEY` of a random key from 64 clients, both with the default consistency and with `?stale`.
 
 use anyhow::Result;
 
@@ -27,7 +27,7 @@ struct Get {
     keys: KeySpace,
     random: Random,
     query: &'static str,
-    /// The key asked for last.
+    /// The key that was last asked for.
     number: u32,
 }
 

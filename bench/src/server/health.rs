@@ -1,5 +1,5 @@
-//! `GET /v1/health/service/NAME?passing` of a service with ten instances, each on a node of its own with one check of the
-//! node and one of the service: what a proxy or a scraper asks again and again.
+//! `GET /v1/health/service/NAME?passing` of a service with ten instances. Each is on a different node and has one check
+//! of the node and one of the service. Proxies and scrapers send this query again and again.
 
 use anyhow::{Result, ensure};
 use serde_json::{Value, json};
@@ -53,7 +53,7 @@ async fn register(subject: &Subject) -> Result<()> {
 
 /// One client's queries.
 struct PassingInstances {
-    /// The last answer that was checked in full; the next one is usually the same.
+    /// The last answer that was checked in full. The next one is usually the same.
     checked: Vec<u8>,
 }
 
@@ -73,7 +73,7 @@ impl Workload for PassingInstances {
     }
 }
 
-/// Fails unless the answer lists every instance once, with both its checks.
+/// Fails unless the answer lists every instance once, with both of its checks.
 fn check_instances(answer: &Answer<'_>) -> Result<()> {
     let entries: Vec<Value> = serde_json::from_slice(answer.body)?;
     let mut ids: Vec<_> = entries.iter().filter_map(|entry| entry["Service"]["ID"].as_str()).collect();

@@ -1,13 +1,16 @@
-//! `quorate-bench hostile`: how much memory one client can make a server hold, and whether it goes on answering others.
+//! `quorate-bench hostile`: how much memory one client can make a server hold, and whether the server still answers
+//! others.
 //!
-//! Each shape meets a new server. What the client holds itself is small, since answers are read and thrown away, and every shape
-//! ends by itself. The server's peak is watched; one that goes past `--memory-max` has its client taken away, for the machine's
-//! sake. To see what a server does at a limit, start it under one: `prlimit --as=4294967296 quorate agent ...`.
+//! Each attack runs against a new server. The client itself needs little memory, because it throws answers away, and
+//! every attack ends by itself. The server's peak memory is recorded; if it exceeds `--memory-max`, the client is
+//! stopped to protect the machine. To see what a server does at a memory limit, start it with one: `prlimit
+//! --as=4294967296 quorate agent ...`.
 
+mod attacks;
 mod connections;
-mod shapes;
 
 use anyhow::Result;
+use bytes::Bytes;
 use clap::Args;
 use std::path::PathBuf;
 use std::time::Duration;
@@ -20,13 +23,13 @@ use super::subject::{Subject, Target};
 use crate::process::raise_open_files;
 use crate::report::{Figure, Report};
 
-/// How often the server's memory is looked at.
+/// How often the server's memory is read.
 const LOOK_PACE: Duration = Duration::from_millis(20);
-/// How long a shape may take.
-const SHAPE_MAX: Duration = Duration::from_secs(60);
-/// How long after a shape the server's memory is read again: the time to give back what nobody holds any more.
+/// How long an attack may take.
+const ATTACK_MAX: Duration = Duration::from_secs(60);
+/// How long after an attack the server's memory is read again, to give it time to free what is no longer needed.
 const AFTER: Duration = Duration::from_secs(2);
-/// Open files that all shapes need.
+/// The number of open files that the attacks need.
 const OPEN_FILES: u64 = 1_000;
 
 /// Print how much memory one client can make a server hold
@@ -34,13 +37,13 @@ const OPEN_FILES: u64 = 1_000;
 pub(crate) struct Arguments {
     #[command(flatten)]
     target: Target,
-    /// Past so many MB the server's client is taken away
+    /// Stop the client when the server takes more than this
     #[arg(long, default_value_t = 6_000, value_name = "MB")]
     memory_max: u32,
-    /// The MB that an unfinished PUT /v1/snapshot sends, and that a script writes
+    /// How much an unfinished PUT /v1/snapshot sends, and how much a script writes
     #[arg(long, default_value_t = 1_000, value_name = "MB", value_parser = clap::value_parser!(u32).range(1..=4_000))]
     megabytes: u32,
-    /// Only these: parked, txn, bodies, streams, snapshot, script
+    /// Run only these: parked, txn, bodies, streams, snapshot, script
     #[arg(long, value_delimiter = ',', value_name = "NAME")]
     only: Vec<String>,
     /// Write all figures to this file
@@ -48,25 +51,30 @@ pub(crate) struct Arguments {
     json: Option<PathBuf>,
 }
 
-/// Runs all shapes.
+/// Runs all attacks.
 pub(crate) async fn run(arguments: Arguments) -> Result<()> {
     raise_open_files(OPEN_FILES)?;
     let mut subject = arguments.target.open().await?;
     let mut report = Report::new(vec![describe_machine(), subject.describe().await?])?;
-    for shape in shapes::ALL {
-        if !arguments.only.is_empty() && !arguments.only.iter().any(|name| name == shape.name()) {
+    for attack in attacks::ALL {
+        if !arguments.only.is_empty() && !arguments.only.iter().any(|name| name == attack.name()) {
             continue;
         }
         subject.renew().await?;
-        shape.prepare(&subject).await?;
-        let figures = meet(&subject, *shape, &arguments).await?;
-        report.section(shape.sentence(arguments.megabytes), figures)?;
+        let prepared = attack.prepare(&mut subject, arguments.megabytes).await?;
+        let figures = run_attack(&subject, *attack, prepared, &arguments).await?;
+        report.section(attack.sentence(arguments.megabytes), figures)?;
     }
     report.finish(arguments.json.as_deref())
 }
 
-/// Has a server meet a shape.
-async fn meet(subject: &Subject, shape: shapes::Shape, arguments: &Arguments) -> Result<Vec<Figure>> {
+/// Runs one attack against a server.
+async fn run_attack(
+    subject: &Subject,
+    attack: attacks::Attack,
+    prepared: Bytes,
+    arguments: &Arguments,
+) -> Result<Vec<Figure>> {
     let before = subject.process.memory()?.resident;
     let prober = Prober::start(subject.address)?;
     let begun = Instant::now();
@@ -77,12 +85,12 @@ async fn meet(subject: &Subject, shape: shapes::Shape, arguments: &Arguments) ->
         }
     };
     let (was_cut_short, outcome) = tokio::select! {
-        outcome = timeout(SHAPE_MAX, shape.act(subject.address, arguments.megabytes)) => (false, outcome.unwrap_or(Ok(()))),
+        outcome = timeout(ATTACK_MAX, attack.act(subject.address, prepared, arguments.megabytes)) => (false, outcome.unwrap_or(Ok(()))),
         () = past_limit => (true, Ok(())),
     };
-    // To be refused is a good end, but only where it is meant.
+    // Being refused is a good result, but only if the refusal is intentional.
     if let Err(refusal) = outcome {
-        eprintln!("{}: a client was refused: {refusal:#}", shape.name());
+        eprintln!("{}: a client was refused: {refusal:#}", attack.name());
     }
     let took = begun.elapsed();
     let peak = subject.process.peak_memory();

@@ -1,6 +1,6 @@
-//! The instances of the service that health and DNS are asked for.
+//! The instances of the service that the health and DNS benches query.
 
-/// Instances of the service.
+/// The number of instances.
 pub(crate) const INSTANCES: usize = 10;
 
 /// The node of an instance.

@@ -1,7 +1,7 @@
-//! The keys of the loads, and what was last written to each, so that every read can be checked.
+//! The keys used by the loads, and what was last written to each, so that every read can be checked.
 //!
-//! A value is made from its key's number and a version. Clients that write at the same time own disjoint keys; the last
-//! version is therefore known without asking.
+//! A value is derived from its key's number and a version. Clients that write at the same time own disjoint keys, so
+//! the latest version is always known.
 
 use anyhow::{Result, ensure};
 use base64::Engine as _;
@@ -13,15 +13,15 @@ use std::sync::atomic::{AtomicU32, Ordering};
 
 use crate::client::Answer;
 
-/// What every key of the bench begins with.
+/// All keys of the bench have this prefix.
 pub(crate) const KEY_PREFIX: &str = "quorate-bench/";
-/// The keys of the loads. As long as [`PARK_KEYS`], so that every key has 35 bytes.
+/// The folder of the keys used by the loads. It is as long as [`PARK_KEYS`], so that every key has 35 bytes.
 pub(crate) const LOAD_KEYS: &str = "keys/";
-/// The keys that watchers park on.
+/// The folder of the keys that parked watchers wait for.
 pub(crate) const PARK_KEYS: &str = "park/";
 /// The length of a value.
 const VALUE_BYTES: usize = 128;
-/// A set of keys; clones share what is known of them.
+/// A set of keys. Clones share their versions.
 #[derive(Clone, Debug)]
 pub(crate) struct KeySpace {
     folder: &'static str,
@@ -34,29 +34,29 @@ impl KeySpace {
         Self { folder, versions: (0..count).map(|_| AtomicU32::new(0)).collect() }
     }
 
-    /// How many keys there are.
+    /// The number of keys.
     pub(crate) fn count(&self) -> u32 {
         self.versions.len() as u32
     }
 
-    /// The key with a number.
+    /// The key with this number.
     pub(crate) fn key(&self, number: u32) -> Key {
         Key { folder: self.folder, number }
     }
 
     /// Moves a key to its next version and appends that value to `out`.
     pub(crate) fn write_next_value(&self, number: u32, out: &mut Vec<u8>) {
-        // One thread runs all clients: the counter needs to be shared, not ordered.
+        // All clients run on one thread, so the counter needs no ordering.
         let version = self.versions[number as usize].fetch_add(1, Ordering::Relaxed) + 1;
         write_value(number, version, out);
     }
 
-    /// Appends the value that a key has now.
+    /// Appends a key's current value.
     pub(crate) fn write_value(&self, number: u32, out: &mut Vec<u8>) {
         write_value(number, self.versions[number as usize].load(Ordering::Relaxed), out);
     }
 
-    /// Whether the answer to a read of a key shows the value that it has now.
+    /// Whether the answer to a read has the key's current value.
     pub(crate) fn is_current(&self, number: u32, answer: &Answer<'_>) -> bool {
         let mut value = Vec::with_capacity(VALUE_BYTES);
         self.write_value(number, &mut value);
@@ -65,7 +65,7 @@ impl KeySpace {
         contains(answer.body, encoded.as_bytes()) && contains(answer.body, key.as_bytes())
     }
 
-    /// Fails unless the answer to a read of a key shows the value that it has now.
+    /// Fails unless the answer to a read has the key's current value.
     pub(crate) fn expect_current(&self, number: u32, answer: &Answer<'_>) -> Result<()> {
         answer.expect_ok()?;
         ensure!(self.is_current(number, answer), "a wrong value for {}: {}", self.key(number), answer.shown());
@@ -73,7 +73,7 @@ impl KeySpace {
     }
 }
 
-/// A key; shown as its text.
+/// A key, which displays as its text.
 #[derive(Clone, Copy, Debug)]
 pub(crate) struct Key {
     folder: &'static str,
@@ -88,7 +88,7 @@ impl fmt::Display for Key {
 
 fn write_value(number: u32, version: u32, out: &mut Vec<u8>) {
     let start = out.len();
-    write!(out, "{number:08x}-{version:08x}-").expect("a Vec takes any bytes");
+    write!(out, "{number:08x}-{version:08x}-").expect("writing to a Vec never fails");
     while out.len() < start + VALUE_BYTES {
         let copied = (out.len() - start).min(start + VALUE_BYTES - out.len());
         out.extend_from_within(start..start + copied);
@@ -96,7 +96,7 @@ fn write_value(number: u32, version: u32, out: &mut Vec<u8>) {
 }
 
 fn contains(text: &[u8], part: &[u8]) -> bool {
-    // The first byte is looked for alone, which is much faster than comparing at each place.
+    // Searching for just the first byte is much faster than comparing at each position.
     let mut rest = text;
     while let Some(start) = rest.iter().position(|&byte| byte == part[0]) {
         rest = &rest[start..];
@@ -108,12 +108,12 @@ fn contains(text: &[u8], part: &[u8]) -> bool {
     false
 }
 
-/// The random numbers of one client (SplitMix64): the same in every run, so that runs compare.
+/// The random numbers of one client (SplitMix64). They are the same in every run, so that runs can be compared.
 #[derive(Clone, Debug)]
 pub(crate) struct Random(u64);
 
 impl Random {
-    /// The sequence of a client.
+    /// The sequence for this client.
     pub(crate) fn of_client(client: u32) -> Self {
         Self(u64::from(client).wrapping_mul(0xD129_0D35_DA2F_7A41))
     }
@@ -128,7 +128,7 @@ impl Random {
     }
 }
 
-/// The keys that one of several clients owns: every `clients`-th, from `client` on.
+/// The keys that one of several clients owns: every `clients`-th, starting at `client`.
 #[derive(Clone, Copy, Debug)]
 pub(crate) struct Share {
     pub(crate) client: u32,
@@ -151,11 +151,11 @@ impl Share {
 mod tests {
     use super::*;
 
-    /// The length of keys that figures are quoted for.
+    /// The length of keys in published figures.
     const KEY_BYTES: usize = 35;
 
     #[test]
-    fn keys_and_values_have_the_lengths_that_figures_are_quoted_for() {
+    fn keys_and_values_have_the_lengths_of_published_figures() {
         let keys = KeySpace::new(LOAD_KEYS, 3);
         assert_eq!(keys.key(2).to_string(), "quorate-bench/keys/0000000000000002");
         assert_eq!(keys.key(u32::MAX).to_string().len(), KEY_BYTES);
@@ -192,7 +192,7 @@ mod tests {
     }
 
     #[test]
-    fn random_numbers_stay_below_their_bound_and_reach_all() {
+    fn random_numbers_cover_the_whole_range_below_their_bound() {
         let mut random = Random::of_client(3);
         let mut seen = [false; 7];
         (0..1000).for_each(|_| seen[random.below(7) as usize] = true);

@@ -1,4 +1,4 @@
-//! Large answers that are asked for again and again: all instances of a large service, all names of services, all nodes.
+//! Large answers that are requested again and again: all instances of a large service, all service names, all nodes.
 
 use anyhow::{Result, ensure};
 use serde_json::json;
@@ -8,11 +8,11 @@ use super::fill::send_numbered;
 use super::load::{Workload, compare};
 use crate::client::{Answer, Draft, Method};
 
-/// Nodes, each with a service of a name of its own.
+/// The number of nodes, each with a service of a different name.
 const NODES: u32 = 2_000;
-/// Instances of one service, on the first of the nodes.
+/// The number of instances of one service, on the first of these nodes.
 const INSTANCES: u32 = 1_000;
-/// Clients: few, since each answer takes long to read.
+/// The number of clients: few, because each answer takes a long time to read.
 const CLIENTS: u32 = 8;
 
 const SERVICE: &str = "quorate-bench-large";
@@ -22,7 +22,7 @@ pub(crate) async fn measure(bench: &mut Bench) -> Result<()> {
     if bench.subjects.iter().any(|subject| !subject.can_start()) {
         return bench
             .report
-            .skip("Large answers are not measured: a server was found running, and would keep the entries.");
+            .skip("Large answers are not measured: a server was already running and would keep the entries.");
     }
     for subject in &mut bench.subjects {
         subject.renew().await?;
@@ -58,14 +58,14 @@ fn register(draft: &mut Draft, node: u32, service: &str) {
     draft.body = body.to_string().into_bytes();
 }
 
-/// One client that asks for the same list.
+/// One client that requests the same list again and again.
 #[derive(Clone)]
 struct List {
     path: String,
-    /// What each entry of the list has once.
+    /// A text that occurs once in each entry of the list.
     entry: &'static str,
     entries: usize,
-    /// The last answer whose entries were counted; the next one is usually the same.
+    /// The last answer whose entries were counted. The next one is usually the same.
     checked: Vec<u8>,
 }
 

@@ -1,6 +1,7 @@
-//! Closed-loop load: clients that each send their next request when the last one is answered.
+//! Closed-loop load: each client sends its next request as soon as the last one is answered.
 
 use anyhow::{Context, Result};
+use std::net::SocketAddr;
 use std::time::Duration;
 use tokio::task::JoinSet;
 use tokio::time::Instant;
@@ -12,30 +13,30 @@ use crate::process::Process;
 use crate::report::Figure;
 use crate::statistics::{median, minimum, percentile};
 
-/// How long requests may stay unanswered after the end of their slice.
+/// How long requests may remain unanswered after the end of their slice.
 const ANSWER_WAIT_MAX: Duration = Duration::from_secs(60);
-/// How long a run over a given number of requests may take.
+/// How long a run with a fixed number of requests may take.
 const RUN_TO_END_MAX: Duration = Duration::from_secs(1800);
 
-/// How long every load lasts.
+/// How long each load lasts.
 #[derive(Clone, Copy, Debug)]
 pub(crate) struct Plan {
-    /// Slices that each server gets, in turn.
+    /// How many slices each server gets. The servers take turns.
     pub(crate) rounds: u32,
-    /// The length of one.
+    /// The length of a slice.
     pub(crate) slice: Duration,
 }
 
-/// What one client asks, and what it expects.
+/// What one client requests, and which answers it expects.
 pub(crate) trait Workload: Send + 'static {
-    /// Writes the next request; false when none is left.
+    /// Writes the next request. Returns false when there are no more.
     fn prepare(&mut self, draft: &mut Draft) -> bool;
 
-    /// Fails on an answer to that request that is not right.
+    /// Fails if the answer to that request is wrong.
     fn verify(&mut self, answer: &Answer<'_>) -> Result<()>;
 }
 
-/// A connection and what is done over it.
+/// A connection, and what is done with it.
 struct Client<W> {
     connection: Connection,
     workload: W,
@@ -43,13 +44,13 @@ struct Client<W> {
     latencies: Vec<Duration>,
 }
 
-/// Clients of one server; they keep their connections from slice to slice.
+/// The clients of one server. They keep their connections between slices.
 pub(crate) struct Clients<W> {
     process: Process,
     clients: Vec<Client<W>>,
 }
 
-/// What one slice took.
+/// The measurements of one slice.
 #[derive(Clone, Debug)]
 pub(crate) struct Slice {
     pub(crate) requests: usize,
@@ -66,11 +67,21 @@ pub(crate) struct Series {
 }
 
 impl<W: Workload> Clients<W> {
-    /// Connects `count` clients; `workload` makes what each does from its number.
+    /// Connects `count` clients. `workload` returns what the client with a given number does.
     pub(crate) async fn open(subject: &Subject, count: u32, workload: impl Fn(u32) -> W) -> Result<Self> {
+        Self::open_at(subject.address, subject.process, count, workload).await
+    }
+
+    /// The same for an address and the process whose time is measured.
+    pub(crate) async fn open_at(
+        address: SocketAddr,
+        process: Process,
+        count: u32,
+        workload: impl Fn(u32) -> W,
+    ) -> Result<Self> {
         let mut clients = Vec::new();
         for number in 0..count {
-            let connection = Connection::open(subject.address).await?;
+            let connection = Connection::open(address).await?;
             clients.push(Client {
                 connection,
                 workload: workload(number),
@@ -78,10 +89,10 @@ impl<W: Workload> Clients<W> {
                 latencies: Vec::new(),
             });
         }
-        Ok(Self { process: subject.process, clients })
+        Ok(Self { process, clients })
     }
 
-    /// Runs all clients for a while and adds what it took to `series`.
+    /// Runs all clients for this long and adds the measurements to `series`.
     pub(crate) async fn run_slice(&mut self, length: Duration, series: &mut Series) -> Result<()> {
         let before = (self.process.cpu()?, Process::own().cpu()?);
         let start = Instant::now();
@@ -118,7 +129,7 @@ impl<W: Workload> Client<W> {
     }
 }
 
-/// Waits for all tasks; the first failure ends the wait.
+/// Waits for all tasks. The first failure ends the wait.
 pub(crate) async fn join_all<T: 'static>(tasks: &mut JoinSet<Result<T>>) -> Result<Vec<T>> {
     let mut results = Vec::with_capacity(tasks.len());
     while let Some(result) = tasks.join_next().await {
@@ -127,13 +138,13 @@ pub(crate) async fn join_all<T: 'static>(tasks: &mut JoinSet<Result<T>>) -> Resu
     Ok(results)
 }
 
-/// Runs clients until none has anything left to ask.
+/// Runs clients until none has any requests left.
 pub(crate) async fn run_to_end<W: Workload>(subject: &Subject, count: u32, workload: impl Fn(u32) -> W) -> Result<()> {
     let mut clients = Clients::open(subject, count, workload).await?;
     clients.run_slice(RUN_TO_END_MAX, &mut Series::default()).await
 }
 
-/// Runs a load on every server in turn, round by round, and reports it.
+/// Runs a load on all servers, taking turns in each round, and reports it.
 pub(crate) async fn compare<W: Workload>(
     bench: &mut Bench,
     name: &str,
@@ -167,14 +178,14 @@ pub(crate) fn figures(series: &mut [Series]) -> Vec<Figure> {
         Figure::new("latency p50", "ms", &p50).headline(),
         Figure::new("latency p99", "ms", &p99),
         Figure::new("CPU per request", "µs", &each(|series| median(&series.cpu_micros()))).headline(),
-        Figure::new("CPU per request, least round", "µs", &each(|series| minimum(&series.cpu_micros()))),
+        Figure::new("CPU per request, best round", "µs", &each(|series| minimum(&series.cpu_micros()))),
         Figure::new("generator's CPU per request", "µs", &each(Series::generator_cpu_micros)),
         Figure::new("requests measured", "", &each(|series| series.requests() as f64)),
     ]
 }
 
 impl Series {
-    fn requests(&self) -> usize {
+    pub(crate) fn requests(&self) -> usize {
         self.slices.iter().map(|slice| slice.requests).sum()
     }
 
@@ -191,7 +202,7 @@ impl Series {
     }
 }
 
-/// Microseconds of `total` for each of `count`.
+/// `total` divided by `count`, in microseconds.
 pub(crate) fn micros_each(total: Duration, count: usize) -> f64 {
     total.as_secs_f64() * 1e6 / count as f64
 }

@@ -1,4 +1,4 @@
-//! The memory of a server: at rest before the bench wrote anything, and after the loads.
+//! The memory of a server: idle, before the bench has written anything, and after the loads.
 
 use anyhow::Result;
 
@@ -8,9 +8,9 @@ use crate::report::Figure;
 
 pub(super) const MEGABYTE: f64 = 1e6;
 
-/// Measures memory before any load. A server found running has whatever its past left it with.
+/// Measures memory before any load. A server that was already running still holds whatever it used before.
 pub(crate) async fn measure_idle(bench: &mut Bench) -> Result<()> {
-    // Both were started before; one wait is enough for both.
+    // Both were started before this, so one wait is enough.
     bench.subjects[0].settle().await;
     report(bench, "memory, idle")
 }

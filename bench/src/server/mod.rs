@@ -1,11 +1,12 @@
-//! `quorate-bench server`: one server of Consul's HTTP API, and a second one beside it, under the same load.
+//! `quorate-bench server`: puts the same load on a server with Consul's HTTP API and, optionally, on a second one.
 //!
-//! Every load runs in rounds that alternate between target and peer, so that what else the machine does falls on both.
-//! The order is: memory at rest, fill, loads, memory after them, parked watchers, local checks, restart. A server that the bench may
-//! start gets a new process and an empty directory for the watchers, for each kind of check and for the restart; one that was found running
-//! keeps its process, is left without the bench's keys, and is not restarted.
+//! Every load runs in rounds that alternate between target and peer, so that any other load on the machine affects
+//! both. The order is: idle memory, filling, the loads, memory after them, parked watchers, local checks, restart. A
+//! server that the bench may start gets a new process with an empty directory for the watchers, for each kind of check
+//! and for the restart. A server that was already running keeps its process, is not restarted, and has the bench's keys
+//! removed at the end.
 //!
-//! Every answer is checked against what was written last; a wrong one ends the run.
+//! Every answer is checked against what was last written. A wrong one ends the run.
 
 mod checks;
 mod dns;
@@ -21,6 +22,7 @@ mod memory;
 mod prober;
 mod put;
 mod restart;
+pub(crate) mod single;
 pub(crate) mod stalls;
 mod subject;
 mod txn;
@@ -38,10 +40,11 @@ use crate::report::Report;
 use load::Plan;
 use subject::Subject;
 
-/// Keys that every load but the restart runs over.
+/// The number of keys used by every load except the restart.
 const KEYS: u32 = 20_000;
-/// Open files that the bench needs besides its watchers' connections: clients, tables of /proc, output.
-const OPEN_FILES_BESIDE_WATCHERS: u64 = 500;
+/// The open files that the bench needs in addition to its watchers' connections: for clients, tables in /proc, and
+/// output.
+const OTHER_OPEN_FILES: u64 = 500;
 
 const EXAMPLE: &str = "\
 Examples:
@@ -53,72 +56,72 @@ Examples:
     --peer 127.0.0.1:9500 --peer-start 'consul agent -server -bootstrap-expect=1 -data-dir={data} -bind=127.0.0.1 \\
       -http-port=9500 -hcl \"limits { http_max_conns_per_client = 12000 }\"'
 
-bench/README.md has the whole commands and says what each figure means.";
+bench/README.md has the complete commands and explains each figure.";
 
-/// Drive a server that speaks Consul's HTTP API, on this machine
+/// Put load on a server that speaks Consul's HTTP API, on this machine
 #[derive(Debug, Args)]
 #[command(after_help = EXAMPLE)]
 pub(crate) struct Arguments {
-    /// Where the server to be measured serves HTTP
+    /// HTTP address of the server to measure
     #[arg(long, value_name = "ADDR")]
     target: String,
-    /// Where the server serves HTTP that the target is compared with
+    /// HTTP address of a second server to compare it with
     #[arg(long, value_name = "ADDR")]
     peer: Option<String>,
-    /// The target's process, where its listening socket does not tell
+    /// Process id of the target, if it can't be found through its listening socket
     #[arg(long, value_name = "PID", conflicts_with = "target_start")]
     target_pid: Option<u32>,
-    /// The peer's process, where its listening socket does not tell
+    /// Process id of the peer, if it can't be found through its listening socket
     #[arg(long, value_name = "PID", conflicts_with = "peer_start", requires = "peer")]
     peer_pid: Option<u32>,
-    /// The command line that starts the target, with {data} for its data directory; the restart is measured only with it
+    /// Command that starts the target, with {data} for its data directory. Needed to measure the restart
     #[arg(long, value_name = "COMMAND")]
     target_start: Option<String>,
-    /// The command line that starts the peer, likewise
+    /// Command that starts the peer, in the same way
     #[arg(long, value_name = "COMMAND", requires = "peer")]
     peer_start: Option<String>,
-    /// Where data directories are made, on a disk, since a file system in memory syncs for nothing; if not given, the
-    /// system's temporary directory
+    /// Where to create data directories. Use a real disk: in memory, syncing costs nothing. Default: the system's
+    /// temporary directory
     #[arg(long, value_name = "DIR")]
     data_root: Option<PathBuf>,
-    /// The target's address of DNS, ip:port; DNS is measured only if every server has one
+    /// DNS address of the target, as ip:port. DNS is measured only if it is given for every server
     #[arg(long, value_name = "ADDRESS")]
     target_dns: Option<SocketAddr>,
-    /// The peer's, likewise
+    /// DNS address of the peer
     #[arg(long, value_name = "ADDRESS", requires = "peer")]
     peer_dns: Option<SocketAddr>,
-    /// Seconds of load of each kind on each server
+    /// Seconds of each load on each server
     #[arg(long, default_value_t = 5, value_parser = clap::value_parser!(u32).range(1..=3600))]
     seconds: u32,
-    /// Rounds into which those seconds are divided
+    /// Number of rounds into which those seconds are divided
     #[arg(long, default_value_t = 5, value_parser = clap::value_parser!(u32).range(1..=100))]
     rounds: u32,
-    /// Measure large answers as well, on servers that the bench starts
+    /// Also measure large answers, on servers that the bench starts
     #[arg(long)]
     large: bool,
-    /// Parked watchers; 0 skips them
+    /// Number of parked watchers; 0 to skip them
     #[arg(long, default_value_t = 10_000, value_parser = clap::value_parser!(u32).range(0..=50_000))]
     watchers: u32,
-    /// Keys that the server holds when it is restarted
+    /// Number of keys on the server when it is restarted
     #[arg(long, default_value_t = 1_000_000, value_parser = clap::value_parser!(u32).range(1_000..=10_000_000))]
     restart_keys: u32,
-    /// How often it is restarted; 0 skips it
+    /// Number of restarts; 0 to skip them
     #[arg(long, default_value_t = 3, value_parser = clap::value_parser!(u32).range(0..=100))]
     restarts: u32,
-    /// Local checks on each server; 0 skips them
+    /// Number of local checks on each server; 0 to skip them
     #[arg(long, default_value_t = 10_000, value_parser = clap::value_parser!(u32).range(0..=50_000))]
     checks: u32,
-    /// Seconds for which they are watched while nothing changes; their interval is 10 s
+    /// Seconds for which checks are watched while nothing changes. Their interval is 10 s
     #[arg(long, default_value_t = 30, value_parser = clap::value_parser!(u32).range(1..=3600))]
     check_seconds: u32,
-    /// Write all figures to this file
+    /// Write all figures to this file, as JSON
     #[arg(long, value_name = "FILE")]
     json: Option<PathBuf>,
 }
 
-/// What every part of the run works with.
+/// What every part of the run needs.
 struct Bench {
-    /// The target and, in a comparison, the peer behind it.
+    /// The target and, in a comparison, the peer after it.
     subjects: Vec<Subject>,
     plan: Plan,
     report: Report,
@@ -133,7 +136,7 @@ impl Bench {
 
 /// Runs the whole bench.
 pub(crate) async fn run(arguments: Arguments) -> Result<()> {
-    raise_open_files(u64::from(arguments.watchers) + OPEN_FILES_BESIDE_WATCHERS)?;
+    raise_open_files(u64::from(arguments.watchers) + OTHER_OPEN_FILES)?;
     let subjects = open_subjects(&arguments).await?;
     let mut conditions = vec![describe_machine()];
     for subject in &subjects {
@@ -146,7 +149,7 @@ pub(crate) async fn run(arguments: Arguments) -> Result<()> {
     let outcome = measure(&mut bench, &arguments).await;
     for subject in &bench.subjects {
         let cleaned = subject.clean_up().await;
-        // What went wrong in the measurement is the better explanation.
+        // An error from the measurement explains more than one from the clean-up.
         if outcome.is_ok() {
             cleaned?;
         }
@@ -189,7 +192,7 @@ async fn open_subjects(arguments: &Arguments) -> Result<Vec<Subject>> {
     Ok(subjects)
 }
 
-/// One sentence about the machine; what the kernel does not tell is left out.
+/// Describes the machine in one sentence, leaving out what the kernel doesn't say.
 fn describe_machine() -> String {
     let read = |path: &str| fs::read_to_string(path).unwrap_or_default();
     let field = |text: &str, name: &str| {

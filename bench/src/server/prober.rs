@@ -1,7 +1,7 @@
-//! Asks a server the same small things over and over while it does something large, and keeps the longest wait.
+//! Sends the same small requests again and again while a server does heavy work, and records the longest wait.
 //!
-//! Each kind of request has a thread and a connection of its own, so that neither the bench's other work nor the other kind
-//! counts as the server's.
+//! Each kind of request has its own thread and connection, so that neither the bench's other work nor the other kind is
+//! blamed on the server.
 
 use anyhow::{Context, Result};
 use std::net::SocketAddr;
@@ -14,31 +14,31 @@ use tokio::time::Instant;
 use crate::client::{Connection, Draft, Method};
 use crate::report::Figure;
 
-/// From one question to the next: short against any wait worth knowing of, and little work for the server.
+/// The time between requests: short compared to any wait that matters, and little work for the server.
 const PACE: Duration = Duration::from_millis(4);
-/// How long an answer is waited for. Beyond, the server counts as one that does not answer.
+/// How long to wait for an answer. After that, the server counts as not answering.
 const WAIT_MAX: Duration = Duration::from_secs(120);
-/// The key that is asked for and written, which nothing else touches.
+/// The key to read and write. Nothing else uses it.
 const KEY: &str = "/v1/kv/quorate-probe";
 
-/// What one kind of request met with.
+/// The measurements for one kind of request.
 #[derive(Clone, Copy, Debug, Default)]
 pub(crate) struct Waits {
     worst: Duration,
     /// Requests that waited longer than 50 ms.
     long: u32,
     answered: u32,
-    /// Requests that were refused, or not answered at all.
+    /// Requests that were refused or not answered at all.
     failed: u32,
 }
 
-/// Questions that are being asked.
+/// A prober that is running.
 pub(crate) struct Prober {
     is_over: Arc<AtomicBool>,
     threads: [JoinHandle<Waits>; 2],
 }
 
-/// What the questions met with.
+/// The measurements of a prober.
 #[derive(Clone, Copy, Debug)]
 pub(crate) struct Probed {
     get: Waits,
@@ -46,7 +46,7 @@ pub(crate) struct Probed {
 }
 
 impl Prober {
-    /// Begins to ask.
+    /// Starts sending requests.
     pub(crate) fn start(address: SocketAddr) -> Result<Self> {
         let is_over = Arc::new(AtomicBool::new(false));
         let start = |method| {
@@ -60,10 +60,10 @@ impl Prober {
         Ok(Self { is_over: is_over.clone(), threads: [get?, put?] })
     }
 
-    /// Ends, once the last questions are answered.
+    /// Stops once the last requests are answered.
     pub(crate) async fn stop(self) -> Result<Probed> {
         self.is_over.store(true, Ordering::Relaxed);
-        // Whatever the bench has left to do goes on meanwhile.
+        // Meanwhile, the bench's other work continues.
         while !self.threads.iter().all(JoinHandle::is_finished) {
             tokio::time::sleep(PACE).await;
         }
@@ -88,7 +88,7 @@ impl Probed {
     }
 }
 
-/// Asks until it is over.
+/// Sends requests until told to stop.
 async fn ask_on(address: SocketAddr, method: Method, is_over: &AtomicBool) -> Waits {
     let mut waits = Waits::default();
     let mut connection = None;
@@ -118,6 +118,6 @@ async fn ask(connection: &mut Option<Connection>, address: SocketAddr, method: M
     let mut draft = Draft::default();
     draft.start(method).path(format_args!("{KEY}"));
     let answer = connection.exchange(&draft).await?;
-    // Until the first write there is nothing to read.
+    // Before the first write, there is nothing to read.
     if method == Method::Get && answer.status == 404 { Ok(()) } else { answer.expect_ok() }
 }

@@ -1,6 +1,7 @@
 //! `PUT /v1/kv/KEY`: a new value for a random key, from one client and from 64.
 //!
-//! The value differs from the last one in every request: a write that changes nothing is cheaper where a server notices.
+//! Each request writes a different value, because servers may notice that a write changes nothing, which makes it
+//! cheaper.
 
 use anyhow::Result;
 
@@ -9,7 +10,7 @@ use super::keys::{KeySpace, Random, Share};
 use super::load::{Workload, compare};
 use crate::client::{Answer, Draft, Method};
 
-/// Clients of the loads that ask for throughput.
+/// The number of clients in loads that measure throughput.
 pub(crate) const MANY_CLIENTS: u32 = 64;
 
 /// Measures writes.
@@ -28,7 +29,7 @@ pub(crate) struct Put {
 }
 
 impl Put {
-    /// Writes to the client's share of the keys.
+    /// Writes to this client's share of the keys.
     pub(crate) fn new(keys: &KeySpace, share: Share) -> Self {
         Self { keys: keys.clone(), share, random: Random::of_client(share.client) }
     }

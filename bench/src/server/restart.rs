@@ -1,7 +1,8 @@
-//! The restart of a server that holds many keys: SIGKILL, start, and the time until it answers a consistent read.
+//! Restarts a server with many keys: SIGKILL, start, and the time until it answers a consistent read.
 //!
-//! A new server is filled first, by transactions. After every restart a sample of the keys is read back: a server that
-//! is fast because it forgot something fails here. The page cache is warm for all, as after a crash of the process.
+//! A new server is filled first, through transactions. After every restart a sample of the keys is read back, so a
+//! server that is fast because it forgot something fails here. The page cache is warm for all of them, as after a crash
+//! of just the process.
 
 use anyhow::{Context, Result};
 use std::time::Duration;
@@ -18,17 +19,17 @@ use crate::process::Memory;
 use crate::report::{Figure, number};
 use crate::statistics::{median, minimum};
 
-/// Keys that are read back after a restart.
+/// The number of keys that are read back after a restart.
 const SAMPLE: u32 = 1000;
 
-/// Measures `restarts` restarts of each server with `count` keys, in turn.
+/// Measures `restarts` restarts of each server with `count` keys. The servers take turns.
 pub(crate) async fn measure(bench: &mut Bench, count: u32, restarts: u32) -> Result<()> {
     if restarts == 0 {
         return bench.report.skip("The restart is not measured: --restarts 0.");
     }
     if let Some(missing) = bench.subjects.iter().find(|subject| !subject.can_start()) {
         let role = missing.role();
-        let sentence = format!("The restart is not measured: --{role}-start does not say how to start the {role}.");
+        let sentence = format!("The restart is not measured: --{role}-start is needed to start the {role}.");
         return bench.report.skip(sentence);
     }
     let keys = KeySpace::new(LOAD_KEYS, count);
@@ -55,7 +56,7 @@ pub(crate) async fn measure(bench: &mut Bench, count: u32, restarts: u32) -> Res
 #[derive(Clone, Debug, Default)]
 struct Restarts {
     times: Vec<Duration>,
-    /// The processor time used in each of them; what else the machine does shows less in it.
+    /// The processor time used in each of them, which depends less on other load on the machine.
     cpu: Vec<Duration>,
     memory: Memory,
 }
@@ -67,7 +68,7 @@ async fn restart(subject: &mut Subject, keys: &KeySpace, side: &mut Restarts) ->
     let accept = |answer: &Answer<'_>| match answer.status {
         // Not ready: no leader yet, or too busy.
         500 | 429 => Ok(false),
-        // Anything else must be the value, a 404 in particular.
+        // Any other status must come with the value. In particular, a 404 is wrong.
         _ => keys.expect_current(last, answer).map(|()| true),
     };
     side.times.push(subject.time_restart(&draft, accept).await?);
@@ -112,9 +113,9 @@ fn report(bench: &mut Bench, count: u32, fills: &[f64], filled: &[Memory], sides
     };
     let times = vec![
         Figure::new("start to consistent read", "s", &each(|side| &side.times, median)).headline(),
-        Figure::new("start to consistent read, least", "s", &each(|side| &side.times, minimum)),
+        Figure::new("start to consistent read, best", "s", &each(|side| &side.times, minimum)),
         Figure::new("CPU until then", "s", &each(|side| &side.cpu, median)).headline(),
-        Figure::new("CPU until then, least", "s", &each(|side| &side.cpu, minimum)),
+        Figure::new("CPU until then, best", "s", &each(|side| &side.cpu, minimum)),
         Figure::new("fill by txn of 64, 8 clients", "keys/s", fills),
     ];
     let restarted: Vec<_> = sides.iter().map(|side| side.memory).collect();

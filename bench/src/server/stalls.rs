@@ -1,8 +1,8 @@
-//! `quorate-bench stalls`: how long unrelated requests wait while a server does something large.
+//! `quorate-bench stalls`: how long unrelated requests wait while a server does heavy work.
 //!
-//! A server is filled, then does one large thing after the other. Meanwhile a GET and a PUT of a key that has to do with none of
-//! it are asked every few milliseconds, and the longest wait of each is printed. Nothing waits long on a server whose work is
-//! bounded.
+//! A server is filled and then given one heavy task after another. Meanwhile an unrelated key is read and written every
+//! few milliseconds, and the longest wait of each kind is printed. On a server that limits its work, nothing waits
+//! long.
 
 mod steps;
 
@@ -17,35 +17,35 @@ use super::prober::Prober;
 use super::subject::{Subject, Target};
 use crate::report::{Figure, Report};
 
-/// What a quick run's sizes are divided by.
+/// Sizes are divided by this in a quick run.
 const QUICK_DIVISOR: u32 = 50;
-/// How long questions are asked before and after the large thing.
+/// How long requests are sent before and after each task.
 const MARGIN: Duration = Duration::from_millis(300);
 
-/// Print how long unrelated requests wait while a server does something large
+/// Print how long unrelated requests wait while a server does heavy work
 #[derive(Debug, Args)]
 pub(crate) struct Arguments {
     #[command(flatten)]
     target: Target,
-    /// Keys under one prefix
+    /// Number of keys under one prefix
     #[arg(long, default_value_t = 1_000_000, value_parser = clap::value_parser!(u32).range(1_000..=10_000_000))]
     keys: u32,
-    /// Services of the local agent, and of the catalog
+    /// Number of services, first of the local agent and then of the catalog
     #[arg(long, default_value_t = 100_000, value_parser = clap::value_parser!(u32).range(100..=1_000_000))]
     services: u32,
-    /// Services of the node whose check flips
+    /// Number of services on the node whose check changes status
     #[arg(long, default_value_t = 4_000, value_parser = clap::value_parser!(u32).range(10..=100_000))]
     node_services: u32,
-    /// Sessions of one node
+    /// Number of sessions on one node
     #[arg(long, default_value_t = 1_000_000, value_parser = clap::value_parser!(u32).range(100..=10_000_000))]
     sessions: u32,
-    /// Seconds to wait for the reaping of tombstones after the delete; the server is to be started with a short tombstone_ttl
+    /// Seconds to wait for tombstones to be reaped after the delete. Start the server with a short tombstone_ttl
     #[arg(long, default_value_t = 25, value_parser = clap::value_parser!(u32).range(0..=3600))]
     reap_seconds: u32,
-    /// A fiftieth of these sizes: a minute, for CI
+    /// Use a fiftieth of these sizes, which takes a minute, for CI
     #[arg(long)]
     quick: bool,
-    /// Only these: keys, local, flip, sessions, catalog
+    /// Run only these: keys, local, flip, sessions, catalog
     #[arg(long, value_delimiter = ',', value_name = "NAME")]
     only: Vec<String>,
     /// Write all figures to this file
@@ -53,7 +53,7 @@ pub(crate) struct Arguments {
     json: Option<PathBuf>,
 }
 
-/// How much there is of everything.
+/// How many there are of each kind.
 #[derive(Clone, Copy, Debug)]
 struct Sizes {
     keys: u32,
@@ -63,14 +63,14 @@ struct Sizes {
     reap: Duration,
 }
 
-/// The server, and what was found out.
+/// The server and the report.
 struct Stalls {
     subject: Subject,
     report: Report,
     sizes: Sizes,
 }
 
-/// Runs all of it.
+/// Runs all parts.
 pub(crate) async fn run(arguments: Arguments) -> Result<()> {
     let divisor = if arguments.quick { QUICK_DIVISOR } else { 1 };
     let sizes = Sizes {
@@ -103,7 +103,7 @@ pub(crate) async fn run(arguments: Arguments) -> Result<()> {
 }
 
 impl Stalls {
-    /// Has the server do something while questions are asked, and reports their waits.
+    /// Makes the server do something while requests are sent, and reports how long those wait.
     async fn while_asking<T>(&mut self, name: String, work: impl AsyncFnOnce(&Subject) -> Result<T>) -> Result<T> {
         let prober = Prober::start(self.subject.address)?;
         tokio::time::sleep(MARGIN).await;

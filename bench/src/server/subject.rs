@@ -1,4 +1,4 @@
-//! A server under measurement: where it listens, which process it is, and how it is started if that is known.
+//! A server being measured: its address, its process, and the command that starts it, if known.
 
 use anyhow::{Context, Result, bail, ensure};
 use clap::Args;
@@ -14,35 +14,35 @@ use crate::client::{Answer, Connection, Draft, Method};
 use crate::launch::{Launched, StartCommand};
 use crate::process::Process;
 
-/// How long a server may take until it first answers as wanted; a million keys take a slow one half a minute.
+/// How long a server may take until its first acceptable answer. With a million keys, a slow one takes half a minute.
 const START_WAIT_MAX: Duration = Duration::from_secs(300);
-/// The pause between two attempts to reach a starting server: small against its start, cheap for the machine.
+/// The pause between attempts to reach a starting server: short compared to the start, and cheap for the machine.
 const ATTEMPT_PAUSE: Duration = Duration::from_millis(5);
-/// How long a server is left alone before its memory at rest is read.
+/// How long a server is left alone before its idle memory is read.
 const SETTLE_TIME: Duration = Duration::from_secs(3);
-/// The interval over which a server must have been idle to count as quiet.
+/// A server must have been idle for this long to count as quiet.
 const QUIET_INTERVAL: Duration = Duration::from_millis(200);
-/// Processor time in that interval that still counts as idle: one tick of the kernel's clock.
+/// The processor time in that interval that still counts as idle: one tick of the kernel's clock.
 const QUIET_CPU_MAX: Duration = Duration::from_millis(10);
-/// A server that is never quiet is measured as it is.
+/// If a server is never quiet, it is measured as it is.
 const QUIET_WAIT_MAX: Duration = Duration::from_secs(15);
 
-/// The server of a bench that measures one alone, and starts it anew as often as it likes.
+/// The server of a bench that measures only one and can restart it at any time.
 #[derive(Debug, Args)]
 pub(crate) struct Target {
-    /// Where the server serves HTTP
+    /// HTTP address of the server
     #[arg(long, value_name = "ADDR")]
     target: String,
-    /// The command line that starts it, with {data} for its data directory; scripts run only with -enable-script-checks
+    /// Command that starts it, with {data} for its data directory. Scripts only run with -enable-script-checks
     #[arg(long, value_name = "COMMAND")]
     target_start: String,
-    /// Where data directories are made, on a disk; if not given, the system's temporary directory
+    /// Where to create data directories, on a real disk. Default: the system's temporary directory
     #[arg(long, value_name = "DIR")]
     data_root: Option<PathBuf>,
 }
 
 impl Target {
-    /// Starts it.
+    /// Starts the server.
     pub(crate) async fn open(&self) -> Result<Subject> {
         let root = self.data_root.clone().unwrap_or_else(std::env::temp_dir);
         Subject::open("target", &self.target, None, Some(&self.target_start), &root).await
@@ -56,14 +56,14 @@ pub(crate) struct Subject {
     role: &'static str,
     pub(crate) address: SocketAddr,
     pub(crate) process: Process,
-    /// The keys of the loads and what was last written to each.
+    /// The keys used by the loads, and what was last written to each.
     pub(crate) keys: KeySpace,
     start: Option<StartCommand>,
     launched: Option<Launched>,
 }
 
 impl Subject {
-    /// Finds a running server or starts one, and waits until it takes writes.
+    /// Finds a running server or starts one, and waits until it accepts writes.
     pub(crate) async fn open(
         role: &'static str,
         address: &str,
@@ -77,7 +77,7 @@ impl Subject {
         let (process, launched) = match (&start, pid) {
             (Some(start), _) => {
                 let taken = Connection::open(address).await.is_ok();
-                ensure!(!taken, "--{role}-start is given, but a server listens on {address} already");
+                ensure!(!taken, "--{role}-start is given, but a server is already listening on {address}");
                 let launched = start.launch()?;
                 (launched.process(), Some(launched))
             }
@@ -102,10 +102,10 @@ impl Subject {
         self.role
     }
 
-    /// One sentence about the server.
+    /// Describes the server in one sentence.
     pub(crate) async fn describe(&self) -> Result<String> {
-        let version = self.version().await.unwrap_or_else(|| "of a version that it does not tell".to_owned());
-        let origin = if self.can_start() { "started by the bench" } else { "found running" };
+        let version = self.version().await.unwrap_or_else(|| "of unknown version".to_owned());
+        let origin = if self.can_start() { "started by the bench" } else { "already running" };
         let (role, name, address, pid) = (self.role, self.process.name()?, self.address, self.process.pid);
         Ok(format!("{role}: {name} {version} on {address}, process {pid}, {origin}"))
     }
@@ -119,17 +119,17 @@ impl Subject {
         Some(json["Config"]["Version"].as_str()?.to_owned())
     }
 
-    /// Sends one request on a connection of its own; it must be answered with 200.
+    /// Sends one request on a separate connection. The answer must be 200.
     pub(crate) async fn ask_once(&self, draft: &Draft) -> Result<()> {
         let mut connection = Connection::open(self.address).await?;
         let answer = connection.exchange(draft).await?;
         answer.expect_ok().with_context(|| draft.path.clone())
     }
 
-    /// Replaces a server that the bench started by a new process without data. Any other stays as it is.
+    /// Replaces a server that the bench started with a new process without data. Any other server stays as it is.
     pub(crate) async fn renew(&mut self) -> Result<()> {
         let Some(start) = &self.start else { return Ok(()) };
-        // The old one goes first: it holds the port.
+        // The old one has to end first, because it uses the port.
         self.launched = None;
         let launched = start.launch()?;
         self.process = launched.process();
@@ -140,14 +140,14 @@ impl Subject {
         Ok(())
     }
 
-    /// Kills the server, starts it on the same data, and returns the time from its start until `accept` took an answer
-    /// to `draft`.
+    /// Kills the server and starts it again with the same data. Returns the time from the start until `accept` accepts
+    /// an answer to `draft`.
     pub(crate) async fn time_restart(
         &mut self,
         draft: &Draft,
         accept: impl Fn(&Answer<'_>) -> Result<bool>,
     ) -> Result<Duration> {
-        let launched = self.launched.as_mut().context("only a server started by the bench is restarted")?;
+        let launched = self.launched.as_mut().context("only a server started by the bench can be restarted")?;
         launched.kill()?;
         let started = Instant::now();
         launched.start_again()?;
@@ -162,7 +162,7 @@ impl Subject {
         self.await_answer(&draft, |answer| Ok(answer.expect_true().is_ok())).await
     }
 
-    /// Repeats a request until `accept` says that this is the answer; what `accept` fails on ends the wait.
+    /// Repeats a request until `accept` returns true. If `accept` fails, that ends the wait.
     async fn await_answer(&mut self, draft: &Draft, accept: impl Fn(&Answer<'_>) -> Result<bool>) -> Result<()> {
         let deadline = Instant::now() + START_WAIT_MAX;
         let mut last_failure = String::new();
@@ -191,12 +191,12 @@ impl Subject {
         bail!("the {} on {} is not ready after {START_WAIT_MAX:?}: {last_failure}", self.role, self.address)
     }
 
-    /// Leaves a server alone for as long as its work after a start may take.
+    /// Leaves a server alone, to let it finish its work after a start.
     pub(crate) async fn settle(&self) {
         tokio::time::sleep(SETTLE_TIME).await;
     }
 
-    /// Waits until neither the server nor the bench has anything to do.
+    /// Waits until neither the server nor the bench is busy.
     pub(crate) async fn quiet(&self) -> Result<()> {
         let deadline = Instant::now() + QUIET_WAIT_MAX;
         let mut before = (self.process.cpu()?, Process::own().cpu()?);
@@ -211,7 +211,7 @@ impl Subject {
         Ok(())
     }
 
-    /// Removes what the bench wrote from a server that goes on without it.
+    /// Removes what the bench wrote from a server that keeps running.
     pub(crate) async fn clean_up(&self) -> Result<()> {
         if self.can_start() {
             return Ok(());
@@ -228,12 +228,12 @@ impl Subject {
     }
 }
 
-/// The address behind `host:port`, with or without `http://` before it.
+/// The address for `host:port`, with or without `http://` in front.
 async fn resolve(address: &str) -> Result<SocketAddr> {
     let name = address.strip_prefix("http://").unwrap_or(address).trim_end_matches('/');
     let mut found: Vec<_> =
         tokio::net::lookup_host(name).await.with_context(|| format!("{address:?} is not host:port"))?.collect();
-    // `localhost` may stand for both families; servers listen on the older one.
+    // `localhost` may stand for both families. Servers listen on IPv4.
     found.sort_by_key(SocketAddr::is_ipv6);
     let first = *found.first().with_context(|| format!("{address:?} has no address"))?;
     ensure!(

@@ -1,4 +1,4 @@
-//! `PUT /v1/txn` with 64 `set` operations on keys of the client's own, from eight clients.
+//! `PUT /v1/txn` with 64 `set` operations on keys that belong to the client, from eight clients.
 
 use anyhow::{Context, Result, ensure};
 use base64::Engine as _;
@@ -11,9 +11,9 @@ use super::keys::{KeySpace, Random, Share};
 use super::load::{Workload, compare};
 use crate::client::{Answer, Draft, Method};
 
-/// Operations in a transaction: the limit of Consul before 1.14.
+/// The number of operations in a transaction: the limit of Consul before 1.14.
 const OPERATIONS: u32 = 64;
-/// Clients that send them.
+/// The number of clients.
 const CLIENTS: u32 = 8;
 
 /// Measures transactions.
@@ -46,7 +46,7 @@ impl Workload for Transactions {
     }
 }
 
-/// Drafts a transaction that sets the keys with these numbers to what `write_value` writes.
+/// Drafts a transaction that sets the keys with these numbers to the values that `write_value` writes.
 pub(crate) fn write_set_operations(
     draft: &mut Draft,
     keys: &KeySpace,
@@ -66,12 +66,12 @@ pub(crate) fn write_set_operations(
             "{opening}{{\"KV\":{{\"Verb\":\"set\",\"Key\":\"{}\",\"Value\":\"{encoded}\"}}}}",
             keys.key(number)
         );
-        std::io::Write::write_fmt(&mut draft.body, operation).expect("a Vec takes any bytes");
+        std::io::Write::write_fmt(&mut draft.body, operation).expect("writing to a Vec never fails");
     }
     draft.body.push(b']');
 }
 
-/// Fails unless the transaction happened and every operation has its result.
+/// Fails unless the transaction succeeded and every operation has a result.
 fn expect_results(answer: &Answer<'_>, operations: usize) -> Result<()> {
     #[derive(Deserialize)]
     #[serde(rename_all = "PascalCase")]

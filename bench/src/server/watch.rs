@@ -1,11 +1,12 @@
-//! Parked watchers: blocking queries that wait for a change, each on a connection of its own.
+//! Parked watchers: blocking queries that wait for a change, each on its own connection.
 //!
-//! First every watcher waits on its own key: what one costs in memory, what other writes cost meanwhile, and how long it
-//! takes until all have heard when every key changes. Then all wait on one key that changes once a round: the time from
-//! the write to the last answer. A watcher that is answered without a change asks again and is counted.
+//! First every watcher waits on its own key. This measures the memory of each, the cost of other writes meanwhile, and how
+//! long it takes until all of them have an answer when every key changes. Then all wait on one key that changes once per
+//! round, which measures the time from the write to the last answer. A watcher that gets an answer without a change asks
+//! again, and this is counted.
 //!
-//! Memory is taken in a new process where the bench can start one. In a process that worked before, watchers may move into
-//! memory that it holds already and look cheaper than they are.
+//! Memory is measured in a new process if the bench can start one. In a process that was busy before, watchers may use
+//! memory that it already holds, and look cheaper than they are.
 
 use anyhow::{Context, Result, bail, ensure};
 use std::time::Duration;
@@ -23,30 +24,30 @@ use crate::process::Process;
 use crate::report::{Figure, number};
 use crate::statistics::{median, percentile};
 
-/// How long watchers may stay unanswered after the change that they wait for.
+/// How long it may take until all watchers have an answer after the change that they wait for.
 const ANSWER_WAIT_MAX: Duration = Duration::from_secs(60);
-/// A watcher answered this often without a change is not waiting but polling.
+/// A watcher that gets more answers than this without a change is polling, not waiting.
 const UNCHANGED_ANSWERS_MAX: u32 = 100;
 /// The number of the key that all watchers share.
 const SHARED_KEY: u32 = 0;
 const KILOBYTE: f64 = 1e3;
 
-/// What the watchers of one server took.
+/// The measurements of one server's watchers.
 #[derive(Debug, Default)]
 struct Measured {
-    /// Resident bytes of one connection that was used and has nothing to do.
+    /// Resident bytes per idle connection that was used before.
     connection_bytes: f64,
-    /// Resident bytes of one parked watcher, with its connection.
+    /// Resident bytes per parked watcher, including its connection.
     parked_bytes: f64,
     /// Writes to other keys while all were parked.
     writes: Series,
-    /// From the first write to the last answer, when each watcher's own key changed.
+    /// From the first write to the last answer, when the key of every watcher changed.
     own_keys_last: Duration,
     rounds: Vec<SharedKeyRound>,
     unchanged_answers: u32,
 }
 
-/// One change of the key that all watch.
+/// One change of the shared key.
 #[derive(Debug)]
 struct SharedKeyRound {
     half: Duration,
@@ -65,7 +66,7 @@ pub(crate) async fn measure(bench: &mut Bench, count: u32) -> Result<()> {
         subject.renew().await?;
         let watchers = measure_subject(subject, count, bench.plan).await;
         measured.push(watchers.with_context(|| format!("parked watchers, {}", subject.role()))?);
-        // The connections and the heap that they leave behind are nothing that the next server should share a core with.
+        // The next server should not have to share a core with the clean-up of these connections.
         subject.quiet().await?;
     }
     report(bench, count, measured)
@@ -90,7 +91,7 @@ async fn measure_subject(subject: &Subject, count: u32, plan: Plan) -> Result<Me
     }
     if let Some(ended) = tasks.try_join_next() {
         let number = ended.context("a watcher's task")??.watcher.number;
-        bail!("watcher {number} was answered, but its key did not change");
+        bail!("watcher {number} got an answer, but its key did not change");
     }
 
     let start = Instant::now();
@@ -113,7 +114,7 @@ async fn resident_when_quiet(subject: &Subject) -> Result<f64> {
 
 /// One watcher.
 struct Watcher {
-    /// The key that is its own.
+    /// The number of its own key.
     number: u32,
     connection: Connection,
     draft: Draft,
@@ -121,7 +122,7 @@ struct Watcher {
     index: u64,
 }
 
-/// A watcher that heard of its change.
+/// A watcher that was notified of its change.
 struct Woken {
     watcher: Watcher,
     at: Instant,
@@ -129,7 +130,7 @@ struct Woken {
 }
 
 impl Watcher {
-    /// Asks for a key without waiting; after that the watcher knows its index.
+    /// Reads a key without waiting, to learn its index.
     async fn look(&mut self, parked: &KeySpace, number: u32) -> Result<()> {
         self.draft.start(Method::Get).path(format_args!("/v1/kv/{}", parked.key(number)));
         let answer = self.connection.exchange(&self.draft).await?;
@@ -138,7 +139,7 @@ impl Watcher {
         Ok(())
     }
 
-    /// Waits until a key has the value that `parked` knows by the time of the answer, and another index than before.
+    /// Waits until a key has the value that `parked` expects when the answer arrives, and a newer index than before.
     async fn watch(mut self, parked: KeySpace, number: u32) -> Result<Woken> {
         for unchanged_answers in 0..=UNCHANGED_ANSWERS_MAX {
             let path = self.draft.start(Method::Get);
@@ -158,7 +159,7 @@ impl Watcher {
     }
 }
 
-/// Opens a connection for each key and asks once over it.
+/// Opens a connection for each key and reads the key once.
 async fn connect(subject: &Subject, parked: &KeySpace) -> Result<Vec<Watcher>> {
     let mut watchers = Vec::new();
     for number in 0..parked.count() {
@@ -172,7 +173,7 @@ async fn connect(subject: &Subject, parked: &KeySpace) -> Result<Vec<Watcher>> {
     Ok(watchers)
 }
 
-/// Sends every watcher to wait on the key that `key_of` gives for its number.
+/// Makes every watcher wait for the key that `key_of` returns for its number.
 fn park(watchers: Vec<Watcher>, parked: &KeySpace, key_of: impl Fn(u32) -> u32) -> JoinSet<Result<Woken>> {
     let mut tasks = JoinSet::new();
     for watcher in watchers {
@@ -225,7 +226,7 @@ async fn collect(tasks: &mut JoinSet<Result<Woken>>) -> Result<Vec<Woken>> {
     let result = tokio::time::timeout(ANSWER_WAIT_MAX, join_all(tasks)).await;
     match result {
         Ok(woken) => woken,
-        Err(_) => bail!("{} watchers heard nothing for {ANSWER_WAIT_MAX:?} after their change", tasks.len()),
+        Err(_) => bail!("{} watchers had no answer {ANSWER_WAIT_MAX:?} after their change", tasks.len()),
     }
 }
 
@@ -245,7 +246,7 @@ fn report(bench: &mut Bench, count: u32, mut measured: Vec<Measured>) -> Result<
     let mut writes: Vec<_> = measured.iter_mut().map(|measured| std::mem::take(&mut measured.writes)).collect();
     let each = |value: fn(&Measured) -> f64| -> Vec<f64> { measured.iter().map(value).collect() };
     let memory = vec![
-        Figure::new("memory of each, parked", "kB", &each(|measured| measured.parked_bytes / KILOBYTE)).headline(),
+        Figure::new("memory per parked watcher", "kB", &each(|measured| measured.parked_bytes / KILOBYTE)).headline(),
         Figure::new("of that, its idle connection", "kB", &each(|measured| measured.connection_bytes / KILOBYTE)),
     ];
     let own = vec![
@@ -270,9 +271,7 @@ fn report(bench: &mut Bench, count: u32, mut measured: Vec<Measured>) -> Result<
     ];
     let count = number(count.into());
     bench.report.section(format!("{count} watchers, each on its own key"), memory)?;
-    bench
-        .report
-        .section(format!("PUT to other keys, 1 client, beside {count} watchers"), load::figures(&mut writes))?;
+    bench.report.section(format!("PUT to other keys, 1 client, with {count} watchers"), load::figures(&mut writes))?;
     bench.report.section(format!("{count} watchers, every key changed"), own)?;
     bench.report.section(format!("{count} watchers, all on one key"), shared)
 }

@@ -1,71 +1,87 @@
-//! The agent: the machine behind one lock, and the tasks that do what it says.
+//! The agent: the machine behind one lock, and the tasks that carry out its effects.
 
 mod restore;
 mod tasks;
 
 use std::collections::HashMap;
 use std::io;
+use std::net::IpAddr;
 use std::sync::atomic::{AtomicBool, AtomicU64, Ordering};
 use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
 
 use quorate_api as api;
 use quorate_base::Host;
-use quorate_state::CheckStatus;
+use quorate_state::{CheckStatus, Index};
 use tokio::sync::{Notify, oneshot, watch};
 use tokio::time::Instant;
+use tracing::field::display;
 
 use crate::catalog::Catalog;
 use crate::convert;
 use crate::definition::{CheckDefinition, ServiceDefinition, Source};
 use crate::error::{AgentError, DefinitionError};
-use crate::machine::{Effect, Machine, StoreKey, TtlState};
-use crate::run::Runner;
+use crate::machine::{Changed, Effect, Entries, Machine, StoreKey, TtlState};
+use crate::run::{Guard, Runner};
 use crate::settings::Settings;
 use crate::store::{Receipt, Record, Store};
 
-/// A running agent. Clones speak of the same one.
+/// A running agent. Clones are handles to the same one.
 #[derive(Clone)]
-pub struct Agent(Arc<Inner>);
+pub struct Agent {
+    inner: Arc<Inner>,
+    /// The client on whose behalf this handle is used, for the log.
+    client: Option<IpAddr>,
+}
 
 struct Inner {
     host: Host,
-    /// The own node's.
+    /// The name of this node.
     node_name: String,
     /// Where checks run. See [`Agent::start`].
     runs_host: Host,
-    /// Whether a check ever ran.
+    /// Whether any check has ever run.
     has_run: AtomicBool,
     started: Instant,
     machine: Mutex<Machine>,
     catalog: Arc<dyn Catalog>,
     runner: Runner,
     store: Option<Store>,
-    /// Ends each run that is under way. There are at most [`Settings::commands_max`] and [`Settings::connections_max`], one
-    /// for each alias of another node, and those that are being ended.
+    /// Cancels each run that is under way. At most [`Settings::commands_max`] and [`Settings::connections_max`], plus one for
+    /// each alias of a different node and those that are being cancelled.
     cancels: Mutex<HashMap<u64, oneshot::Sender<()>>>,
-    /// Wakes whoever sleeps until the next deadline, for an earlier one.
+    /// Wakes the task that sleeps until the next deadline when there is an earlier one.
     wake_driver: Notify,
-    /// What the driver sleeps for, in the machine's milliseconds.
+    /// The deadline that it sleeps until, in the machine's milliseconds.
     driver_sleeps_until: AtomicU64,
     wake_sync: Notify,
-    /// How often a service changed.
+    seen: watch::Sender<Seen>,
+    /// Counts the changes of services.
     changes: watch::Sender<u64>,
 }
 
-/// How many checks a request may register with a service: each is a file that is synced before the answer, some seconds for
-/// so many. Others are registered by themselves.
+/// What the agent has seen of its node in the catalog.
+#[derive(Clone, Copy, Debug, Default)]
+struct Seen {
+    /// It knows all changes up to this index: they are its own, or it has compared all entries since.
+    index: Index,
+    /// Whether it is changing the node now.
+    is_writing: bool,
+}
+
+/// The most checks that a request may register with a service. Each is a file that is synced before the answer, which takes
+/// some seconds for this many. More can be registered one by one.
 const CHECKS_OF_SERVICE_MAX: usize = 1_024;
 
-/// What could not be taken of the configuration files: name and reason.
-pub type Removed = Vec<(String, AgentError)>;
+/// The names of definitions that were refused, and why.
+pub type Refused = Vec<(String, AgentError)>;
 
 impl Agent {
-    /// Starts an agent: reads what is kept, takes what files define (which wins over what requests registered), and
-    /// brings the catalog in line from then on.
+    /// Starts an agent: restores what clients had registered, registers what files define (which takes precedence), and
+    /// keeps the catalog up to date from then on.
     ///
-    /// Checks run on `runs_host`, which differs from `host` in its tasks alone: on a thread of their own they hold up
-    /// nothing else. From the first run on, the agent's deadlines and its comparisons with the catalog are looked after
-    /// there, too; until then nothing is started there.
+    /// Checks run on `runs_host`, which differs from `host` only in its tasks: they have a thread of their own, so they delay
+    /// nothing else. From the first run on, the agent's deadlines and comparisons with the catalog are handled there as well;
+    /// until then, nothing is started there.
     pub fn start(
         settings: Settings,
         host: Host,
@@ -83,7 +99,7 @@ impl Agent {
             }
         };
         let machine = Machine::new(settings.clone(), host.random.number());
-        let agent = Self(Arc::new(Inner {
+        let inner = Inner {
             started: Instant::now(),
             machine: Mutex::new(machine),
             runner: Runner::new(settings.clone(), runs_host.clone(), catalog.clone()),
@@ -95,18 +111,20 @@ impl Agent {
             wake_driver: Notify::new(),
             driver_sleeps_until: AtomicU64::new(0),
             wake_sync: Notify::new(),
+            seen: watch::Sender::default(),
             changes: watch::Sender::new(0),
             node_name: settings.node.name.clone(),
             host: host.clone(),
-        }));
+        };
+        let agent = Self { inner: Arc::new(inner), client: None };
         agent.restore(records, services, checks);
         agent.repeat(Self::drive);
         agent.repeat(Self::keep_catalog);
         host.spawn(agent.clone().watch_catalog());
-        if agent.0.store.is_some() {
+        if agent.inner.store.is_some() {
             let writer = agent.clone();
             host.spawn(async move {
-                if let Some(store) = &writer.0.store {
+                if let Some(store) = &writer.inner.store {
                     store.run().await;
                 }
             });
@@ -114,24 +132,34 @@ impl Agent {
         Ok(agent)
     }
 
-    /// Goes by other settings from now on; only where things are kept, and the node's name, stay as they were.
-    pub fn set_settings(&self, settings: Settings) {
-        let settings = Arc::new(settings);
-        self.0.runner.set_settings(settings.clone());
-        self.machine().set_settings(settings);
+    /// The same agent, used on behalf of a client whose address belongs in the log.
+    pub fn for_client(&self, client: Option<IpAddr>) -> Self {
+        Self { client, ..self.clone() }
     }
 
-    /// Looks at the local state. Don't hold it up.
+    /// Applies new settings, except for the directory and the node's name.
+    pub fn set_settings(&self, settings: Settings) {
+        let settings = Arc::new(settings);
+        self.inner.runner.set_settings(settings.clone());
+        self.act(|machine, _| machine.set_settings(settings));
+    }
+
+    /// What ends scripts if this program is killed; none without [`Settings::is_guarded`].
+    pub fn guard(&self) -> Option<Arc<Guard>> {
+        self.inner.runner.guard()
+    }
+
+    /// Reads the local state. This blocks the agent, so be quick.
     pub fn look<T>(&self, look: impl FnOnce(&Machine) -> T) -> T {
         look(&self.machine())
     }
 
-    /// Tells of each change of a service.
+    /// Changes whenever a service does.
     pub fn changes(&self) -> watch::Receiver<u64> {
-        self.0.changes.subscribe()
+        self.inner.changes.subscribe()
     }
 
-    /// Registers a service, as [`Machine::register_service`]; when it returns, it is kept on disk.
+    /// Registers a service, as [`Machine::register_service`] does. When this returns, it is on disk.
     pub async fn register_service(&self, body: api::ServiceDefinition, replace_checks: bool) -> Result<(), AgentError> {
         let count = body.checks.len();
         if count > CHECKS_OF_SERVICE_MAX {
@@ -142,7 +170,9 @@ impl Agent {
         let definition = ServiceDefinition::try_from(body.clone())?;
         let id = definition.service.id.clone();
         let (registered, written) = self.act(|machine, now| {
+            let before = machine.entries();
             machine.register_service(now, definition, Source::Api, replace_checks)?;
+            self.log_service(&id, &before, &machine.entries());
             Ok::<_, AgentError>(self.keep_service(&id, body))
         });
         self.kept(registered?.into_iter().chain(written)).await
@@ -150,56 +180,82 @@ impl Agent {
 
     /// Removes a service with its checks.
     pub async fn deregister_service(&self, id: &str) -> Result<(), AgentError> {
-        let (removed, kept) = self.act(|machine, now| machine.deregister_service(now, id));
+        let (removed, written) = self.act(|machine, now| machine.deregister_service(now, id));
         removed?;
-        self.kept(kept).await
+        tracing::info!(service = id, client = self.client(), "Deregistering service");
+        self.kept(written).await
     }
 
-    /// Registers a check of the node, or of a service that is there.
+    /// Registers a check of the node or of an existing service.
     pub async fn register_check(&self, body: api::AgentCheckDefinition) -> Result<(), AgentError> {
         let record = Record::Check { definition: Box::new(body.clone()), is_of_service: false };
         let definition = CheckDefinition::try_from(body)?;
-        let key = StoreKey::Check(definition.id.as_str().into());
+        let id = definition.id.clone();
         let registered = self.act(|machine, now| {
+            let before = machine.checks().get(&*id).map(|entry| entry.definition.clone());
+            let is_same = before.as_deref() == Some(&definition);
             machine.register_check(now, definition, Source::Api)?;
-            Ok::<_, AgentError>(self.keep(&key, record))
+            let client = self.client();
+            match before {
+                None => tracing::info!(check = id, client, "Registered check"),
+                Some(_) if is_same => {
+                    tracing::debug!(check = id, client, "Check registered again unchanged")
+                }
+                Some(_) => tracing::info!(check = id, client, "Changed check"),
+            }
+            Ok::<_, AgentError>(self.keep(&StoreKey::Check(id.as_str().into()), record))
         });
         self.kept(registered.0?).await
     }
 
     /// Removes a check.
     pub async fn deregister_check(&self, id: &str) -> Result<(), AgentError> {
-        let (removed, kept) = self.act(|machine, now| machine.deregister_check(now, id));
+        let (removed, written) = self.act(|machine, now| machine.deregister_check(now, id));
         removed?;
-        self.kept(kept).await
+        tracing::info!(check = id, client = self.client(), "Deregistering check");
+        self.kept(written).await
     }
 
-    /// A TTL check is told its status; when it returns, that is written, and survives the process.
+    /// Takes a report for a TTL check. When this returns, the report is written and survives a kill of the process.
     pub async fn update_ttl(&self, id: &str, status: CheckStatus, output: String) -> Result<(), AgentError> {
-        let (updated, kept) = self.act(|machine, now| machine.update_ttl(now, id, status, output));
+        let (updated, written) = self.act(|machine, now| machine.update_ttl(now, id, status, output));
         updated?;
-        self.kept(kept).await
+        self.kept(written).await
     }
 
-    /// Puts a service in maintenance with a reason, or takes it out with none.
+    /// Turns maintenance mode of a service on, with a reason, or off, with none.
     pub async fn service_maintenance(&self, id: &str, reason: Option<&str>) -> Result<(), AgentError> {
         let (kept, forgotten) = self.act(|machine, now| {
             let changed = machine.service_maintenance(now, id, reason)?;
+            let client = self.client();
+            match &changed {
+                Changed::Added(_) => {
+                    tracing::info!(service = id, reason, client, "Service entered maintenance mode");
+                }
+                Changed::Removed => tracing::info!(service = id, client, "Service left maintenance mode"),
+                Changed::Nothing => {}
+            }
             Ok::<_, AgentError>(self.keep_maintenance(changed))
         });
         self.kept(kept?.into_iter().chain(forgotten)).await
     }
 
-    /// Puts the node in maintenance with a reason, or takes it out with none.
+    /// Turns maintenance mode of the node on, with a reason, or off, with none.
     pub async fn node_maintenance(&self, reason: Option<&str>) -> Result<(), AgentError> {
         let (kept, forgotten) = self.act(|machine, now| {
             let changed = machine.node_maintenance(now, reason);
+            let client = self.client();
+            match &changed {
+                Changed::Added(_) => tracing::info!(reason, client, "Node entered maintenance mode"),
+                Changed::Removed => tracing::info!(client, "Node left maintenance mode"),
+                Changed::Nothing => {}
+            }
             self.keep_maintenance(changed)
         });
         self.kept(kept.into_iter().chain(forgotten)).await
     }
 
-    /// Keeps a service and, each in a file of its own, the checks that came with it: they may be removed or replaced alone.
+    /// Stores a service and its checks. Each check has a file of its own, since it may be removed or replaced alone.
     fn keep_service(&self, id: &str, body: api::ServiceDefinition) -> Vec<Receipt> {
         let checks = convert::checks_of(&body).into_iter().filter_map(|check| {
             let key = StoreKey::Check(check.id.as_str().into());
@@ -211,19 +267,19 @@ impl Agent {
         receipts
     }
 
-    fn keep_maintenance(&self, changed: crate::machine::Changed) -> Option<Receipt> {
-        let crate::machine::Changed::Added(check) = changed else { return None };
+    fn keep_maintenance(&self, changed: Changed) -> Option<Receipt> {
+        let Changed::Added(check) = changed else { return None };
         let record = Record::Maintenance { service_id: check.service_id, notes: check.notes };
         self.keep(&StoreKey::Check(check.id.as_str().into()), record)
     }
 
-    /// Brings what configuration files define in line with these, at start and when they are read again. What did not
-    /// change goes on undisturbed. Gives what could not be taken.
-    pub fn replace_files(&self, services: Vec<ServiceDefinition>, checks: Vec<CheckDefinition>) -> Removed {
+    /// Makes these the only definitions from configuration files, at the start and at a reload. What is the same goes on
+    /// undisturbed.
+    pub fn replace_files(&self, services: Vec<ServiceDefinition>, checks: Vec<CheckDefinition>) -> Refused {
         self.act(|machine, now| machine.replace_files(now, services, checks)).0
     }
 
-    /// Why [`Self::replace_files`] would not take one of these, with its name; the first one found. Changes nothing.
+    /// The name of the first definition that [`Self::replace_files`] would refuse, and why. Changes nothing.
     pub fn refusal_of_files(
         &self,
         services: &[ServiceDefinition],
@@ -232,65 +288,101 @@ impl Agent {
         self.machine().refusal_of_files(services, checks)
     }
 
-    /// Waits until all that was to be kept so far is on disk, or could not be.
+    /// Waits until every write to disk requested so far was attempted.
     pub async fn settle(&self) {
-        if let Some(store) = &self.0.store {
+        if let Some(store) = &self.inner.store {
             store.settle().await;
         }
     }
 
+    /// Logs a registration, unless it changed nothing: some clients register every few seconds.
+    fn log_service(&self, id: &str, before: &Entries, after: &Entries) {
+        let registered = |entries: &Entries| {
+            let service = entries.services.get(id)?.service.clone();
+            let checks: Vec<_> = entries.checks_of(id).map(|entry| entry.definition.clone()).collect();
+            Some((service, checks))
+        };
+        let (before, after) = (registered(before), registered(after));
+        let checks = after.as_ref().map(|(_, checks)| checks.len());
+        let client = self.client();
+        if before.is_none() {
+            tracing::info!(service = id, checks, client, "Registered service");
+        } else if before != after {
+            tracing::info!(service = id, checks, client, "Changed service");
+        } else {
+            tracing::debug!(service = id, client, "Service registered again unchanged");
+        }
+    }
+
+    /// Logs a new status, in Consul's words where it has a line for it.
+    fn log_status(&self, check: &str, before: CheckStatus, status: CheckStatus) {
+        let (was, client) = (before.as_str(), self.client());
+        match status {
+            CheckStatus::Passing => tracing::info!(check, was, client, "Check is now passing"),
+            CheckStatus::Warning => tracing::warn!(check, was, client, "Check is now warning"),
+            CheckStatus::Critical => tracing::warn!(check, was, client, "Check is now critical"),
+        }
+    }
+
+    /// The client, as a field of the log.
+    fn client(&self) -> Option<tracing::field::DisplayValue<IpAddr>> {
+        self.client.map(display)
+    }
+
     fn machine(&self) -> MutexGuard<'_, Machine> {
-        // The machine is whole between its methods; a panic elsewhere does not spoil it.
-        self.0.machine.lock().unwrap_or_else(PoisonError::into_inner)
+        // It is consistent between its methods, so a panic elsewhere does no harm.
+        self.inner.machine.lock().unwrap_or_else(PoisonError::into_inner)
     }
 
     fn now(&self) -> u64 {
-        u64::try_from(self.0.started.elapsed().as_millis()).unwrap_or(u64::MAX)
+        u64::try_from(self.inner.started.elapsed().as_millis()).unwrap_or(u64::MAX)
     }
 
-    /// Feeds the machine and does what it says. Gives the writes to disk that came of it.
-    fn act<T>(&self, feed: impl FnOnce(&mut Machine, u64) -> T) -> (T, Vec<Receipt>) {
+    /// Calls the machine and carries out its effects. Also returns the writes to disk among them.
+    fn act<T>(&self, call: impl FnOnce(&mut Machine, u64) -> T) -> (T, Vec<Receipt>) {
         let mut machine = self.machine();
-        let fed = feed(&mut machine, self.now());
-        machine.start_runs();
+        let now = self.now();
+        let returned = call(&mut machine, now);
+        machine.start_runs(now);
         let mut written = Vec::new();
         while let Some(effect) = machine.take_effect() {
             written.extend(self.perform(effect));
         }
         let next = machine.next_deadline().unwrap_or(u64::MAX);
-        // Read and written under the machine's lock, so that no earlier deadline is missed.
-        if next < self.0.driver_sleeps_until.load(Ordering::Relaxed) {
-            self.0.wake_driver.notify_one();
+        // Read and written under the machine's lock, so an earlier deadline can't be missed.
+        if next < self.inner.driver_sleeps_until.load(Ordering::Relaxed) {
+            self.inner.wake_driver.notify_one();
         }
-        (fed, written)
+        (returned, written)
     }
 
-    /// Does what the machine says, without waiting for it.
+    /// Carries out an effect, without waiting for the result.
     fn perform(&self, effect: Effect) -> Option<Receipt> {
         match effect {
             Effect::Run { run, check } => self.start_run(run, check),
             Effect::Follow { run, check, interval_ms } => self.start_following(run, check, interval_ms),
             Effect::Cancel { run } => {
-                // Its end is told by the run itself; one that is ending already hears nothing.
+                // The run's task reports its end. If it is ending already, this does nothing.
                 drop(self.cancels().remove(&run));
             }
             Effect::KeepState(id, TtlState { status, output, left_ms }) => {
-                let expires_ms = self.0.host.wall.now_ms().saturating_add(left_ms);
+                let expires_ms = self.inner.host.wall.now_ms().saturating_add(left_ms);
                 let record = Record::State { id: id.to_string(), status, output, expires_ms };
                 return self.keep(&StoreKey::State(id), record);
             }
-            Effect::Forget(key) => return self.0.store.as_ref().map(|store| store.put(&key, None)),
-            Effect::Sync => self.0.wake_sync.notify_one(),
-            Effect::ServicesChanged => self.0.changes.send_modify(|changes| *changes += 1),
+            Effect::Forget(key) => return self.inner.store.as_ref().map(|store| store.put(&key, None)),
+            Effect::Sync => self.inner.wake_sync.notify_one(),
+            Effect::ServicesChanged => self.inner.changes.send_modify(|changes| *changes += 1),
+            Effect::StatusChanged { check, before, status } => self.log_status(&check, before, status),
         }
         None
     }
 
     fn keep(&self, key: &StoreKey, record: Record) -> Option<Receipt> {
-        Some(self.0.store.as_ref()?.put(key, Some(record.encode())))
+        Some(self.inner.store.as_ref()?.put(key, Some(record.encode())))
     }
 
-    /// Waits until all of these writes were tried; an error if one could not be made.
+    /// Waits until all of these writes were attempted. Fails if one of them did.
     async fn kept(&self, receipts: impl IntoIterator<Item = Receipt>) -> Result<(), AgentError> {
         let mut kept = Ok(());
         for receipt in receipts {
@@ -300,6 +392,6 @@ impl Agent {
     }
 
     fn cancels(&self) -> MutexGuard<'_, HashMap<u64, oneshot::Sender<()>>> {
-        self.0.cancels.lock().unwrap_or_else(PoisonError::into_inner)
+        self.inner.cancels.lock().unwrap_or_else(PoisonError::into_inner)
     }
 }

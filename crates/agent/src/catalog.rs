@@ -1,71 +1,68 @@
-//! The catalog as an agent sees it: what it has of the own node, a write, and word of changes.
+//! The catalog as an agent sees it: reading the entries of a node, writing them, and waiting for changes.
 //!
-//! On a server it is the node's own state and proposals ([`NodeCatalog`]); an agent that is no server will speak to
-//! servers through the same trait.
+//! The node answers ([`NodeCatalog`]): a server from its own state, a client agent through a server.
 
 use std::future::Future;
 use std::pin::Pin;
 use std::time::Duration;
 
 use quorate_node::{
-    Answer, Ask, Body, Consistency, Handle, NodeEntries, Proposal, ProposeError, Question, Refusal, Reply, Request,
-    Wait,
+    Answer, Answered, Ask, Body, Consistency, Handle, NodeEntries, Proposal, ProposeError, Question, Refusal, Reply,
+    Request, Wait,
 };
 use quorate_state::{CheckStatus, Index, Operation, Response};
 
 use crate::definition::Alias;
-use crate::machine::{NodeView, Step, Told};
+use crate::machine::{NodeView, Outcome, Step};
 
-/// A future in a box.
+/// A boxed future.
 pub type BoxFuture<T> = Pin<Box<dyn Future<Output = T> + Send>>;
 
-/// What a catalog knows of whom an alias stands for.
+/// What the catalog has of an alias's target.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub struct AliasView {
-    /// Whether the service is there; `true` if none is named.
+    /// Whether the service exists, or the node if no service is named.
     pub exists: bool,
-    /// The checks that count: names, statuses and outputs.
+    /// The name, status and output of each check that counts.
     pub checks: Vec<(String, CheckStatus, String)>,
 }
 
-/// A catalog. Errors are texts for the log: whatever they say, it is tried again.
+/// A catalog. Errors are texts for the log; the agent retries in any case.
 pub trait Catalog: Send + Sync + 'static {
-    /// What it has of a node.
+    /// The entries of a node.
     fn view(&self, node: &str) -> BoxFuture<Result<NodeView, String>>;
-    /// Makes a write, and waits until it is taken.
-    fn tell(&self, step: &Step) -> BoxFuture<Told>;
-    /// Resolves when what it has of a node may have changed since this was called.
-    fn changed(&self, node: &str) -> BoxFuture<()>;
+    /// Makes a write, and waits for its outcome.
+    fn write(&self, step: &Step) -> BoxFuture<Outcome>;
+    /// The index of the last change to the entries of a node, once it is larger than `seen`.
+    fn changed(&self, node: &str, seen: Index) -> BoxFuture<Result<Index, String>>;
     /// The health of a service of a node, or of the node itself.
     fn health(&self, alias: &Alias) -> BoxFuture<Result<AliasView, String>>;
 }
 
-/// The catalog of the server that the agent runs in.
+/// The catalog as the node of the agent knows it.
 #[derive(Clone)]
 pub struct NodeCatalog(pub Handle);
 
-/// How long to wait before asking for word of changes again when it can't be had.
-const WATCH_RETRY: Duration = Duration::from_secs(10);
-/// How long one wait for a change lasts at most; then the next begins.
+/// The longest wait for a change before the next one begins.
 const WATCH_WAIT: Duration = Duration::from_secs(600);
 
 impl NodeCatalog {
-    /// All that the catalog has of a node, with its index; if an index was seen, once there is something newer.
-    async fn entries(
-        &self,
-        node: &str,
-        consistency: Consistency,
-        seen: Option<Index>,
-    ) -> Result<(Index, NodeEntries), String> {
-        let wait = seen.map(|seen| Wait { seen, at_most: WATCH_WAIT });
-        let ask = Ask { question: Question::NodeEntries(node.into()), consistency, wait };
+    /// Asks the leader, or a server that knows as much.
+    async fn ask(&self, question: Question, wait: Option<Wait>) -> Result<Answered, String> {
+        let ask = Ask { question, consistency: Consistency::Default, wait, near: None };
         match self.0.serve(Request::local(Body::Ask(ask))).await.reply().await {
-            Ok(Reply::Answered(answered)) => match &answered.answer.answer {
-                Answer::NodeEntries(entries) => Ok((answered.answer.index, entries.clone())),
-                other => Err(format!("the node answered {other:?}")),
-            },
-            Ok(other) => Err(format!("the node answered {other:?}")),
+            Ok(Reply::Answered(answered)) => Ok(answered),
+            Ok(other) => Err(format!("unexpected reply: {other:?}")),
             Err(refusal) => Err(refusal.to_string()),
+        }
+    }
+
+    /// The entries of a node, with their index.
+    async fn entries(&self, node: &str) -> Result<(Index, NodeEntries), String> {
+        let answered = self.ask(Question::NodeEntries(node.into()), None).await?;
+        match &answered.answer.answer {
+            Answer::NodeEntries(entries) => Ok((answered.answer.index, entries.clone())),
+            other => Err(format!("unexpected answer: {other:?}")),
         }
     }
 }
@@ -74,12 +71,12 @@ impl Catalog for NodeCatalog {
     fn view(&self, node: &str) -> BoxFuture<Result<NodeView, String>> {
         let (catalog, node) = (self.clone(), node.to_owned());
         Box::pin(async move {
-            let (_, entries) = catalog.entries(&node, Consistency::Default, None).await?;
-            Ok(NodeView { services: entries.services, checks: entries.checks })
+            let (index, NodeEntries { node, services, checks }) = catalog.entries(&node).await?;
+            Ok(NodeView { index, members: catalog.0.members_alive(), node, services, checks })
         })
     }
 
-    fn tell(&self, step: &Step) -> BoxFuture<Told> {
+    fn write(&self, step: &Step) -> BoxFuture<Outcome> {
         let handle = self.0.clone();
         let operation = match step {
             Step::Register(registration) => Operation::Register(registration.clone()),
@@ -88,25 +85,24 @@ impl Catalog for NodeCatalog {
         let body = Body::Propose(Proposal { operation, term: None });
         Box::pin(async move {
             match handle.serve(Request::local(body)).await.reply().await {
-                Ok(Reply::Written(Response::Refused(refusal))) => Told::Refused(refusal.to_string()),
-                Ok(_) => Told::Taken,
-                // It would be as large again.
-                Err(error @ Refusal::NotWritten(ProposeError::TooLarge { .. })) => Told::Refused(error.to_string()),
-                Err(error) => Told::Failed(error.to_string()),
+                Ok(Reply::Written(Response::Refused(refusal))) => Outcome::Refused(refusal.to_string()),
+                Ok(_) => Outcome::Applied,
+                // It would be as large next time.
+                Err(error @ Refusal::NotWritten(ProposeError::TooLarge { .. })) => Outcome::Refused(error.to_string()),
+                Err(error) => Outcome::Failed(error.to_string()),
             }
         })
     }
 
-    fn changed(&self, node: &str) -> BoxFuture<()> {
-        let (catalog, node) = (self.clone(), node.to_owned());
+    fn changed(&self, node: &str, seen: Index) -> BoxFuture<Result<Index, String>> {
+        let (catalog, question) = (self.clone(), Question::NodeChange(node.into()));
+        let wait = (seen > 0).then_some(Wait { seen, at_most: WATCH_WAIT });
         Box::pin(async move {
-            // What this server has is enough to know of a change, whether it leads or not.
-            let news = async {
-                let (index, _) = catalog.entries(&node, Consistency::STALE, None).await?;
-                catalog.entries(&node, Consistency::STALE, Some(index)).await
-            };
-            if news.await.is_err() {
-                tokio::time::sleep(WATCH_RETRY).await;
+            loop {
+                let index = catalog.ask(question.clone(), wait).await?.answer.index;
+                if index > seen {
+                    return Ok(index);
+                }
             }
         })
     }
@@ -114,7 +110,7 @@ impl Catalog for NodeCatalog {
     fn health(&self, alias: &Alias) -> BoxFuture<Result<AliasView, String>> {
         let (catalog, alias) = (self.clone(), alias.clone());
         Box::pin(async move {
-            let (_, entries) = catalog.entries(&alias.node, Consistency::Default, None).await?;
+            let (_, entries) = catalog.entries(&alias.node).await?;
             let of_service = entries.checks.iter().filter(|check| {
                 check.service_id.is_empty() || !alias.service_id.is_empty() && check.service_id == alias.service_id
             });

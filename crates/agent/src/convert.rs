@@ -1,4 +1,4 @@
-//! From the wire's definitions to the agent's, with the checks that Consul 1.13.9 makes and in its words.
+//! Converts definitions from the API's types to the agent's, validated as Consul 1.13.9 does and with its messages.
 
 mod mesh;
 
@@ -53,8 +53,7 @@ fn id_of(body: &api::ServiceDefinition) -> &str {
     if body.id.is_empty() { &body.name } else { &body.id }
 }
 
-/// The checks of a service as checks of their own, with the ids and names that they get. One that says nothing is none,
-/// where only one can be given.
+/// The checks of a service as separate checks, with the ids and names that Consul gives them. An empty `Check` is ignored.
 pub(crate) fn checks_of(body: &api::ServiceDefinition) -> Vec<api::AgentCheckDefinition> {
     let id = id_of(body);
     let first = body.check.iter().filter(|check| **check != Default::default());
@@ -74,7 +73,7 @@ pub(crate) fn checks_of(body: &api::ServiceDefinition) -> Vec<api::AgentCheckDef
     given.into_iter().enumerate().map(named).collect()
 }
 
-/// A check that came with its service does not show what its definition leaves out; one of its own shows `0s`.
+/// As part of a service, a check without an interval or time-out shows none; a separate one shows `0s`. So does Consul.
 pub(crate) fn show_as_of_service(check: &mut CheckDefinition) {
     for text in [&mut check.interval_text, &mut check.timeout_text] {
         if text == "0s" {
@@ -145,13 +144,13 @@ fn service(id: String, body: api::ServiceDefinition) -> Result<Service, Definiti
     })
 }
 
-/// The family of an address; an IPv4 address that is written as one of IPv6 is of IPv4, as in Go.
+/// The family of an address. An IPv4 address mapped to IPv6 counts as IPv4, as in Go.
 fn family(address: &str) -> Option<&'static str> {
     let address: IpAddr = address.parse().ok()?;
     Some(if address.to_canonical().is_ipv4() { "ipv4" } else { "ipv6" })
 }
 
-/// Addresses whose purpose names a family are of it. Consul does not look at `wan_ipv6`.
+/// Refuses addresses of a different family than their tag names. Consul doesn't validate `wan_ipv6`.
 fn check_families(addresses: &BTreeMap<String, ServiceAddress>) -> Result<(), DefinitionError> {
     for (purpose, wanted) in [("lan_ipv4", "ipv4"), ("wan_ipv4", "ipv4"), ("lan_ipv6", "ipv6")] {
         if addresses.get(purpose).is_some_and(|at| family(&at.address) != Some(wanted)) {
@@ -164,7 +163,7 @@ fn check_families(addresses: &BTreeMap<String, ServiceAddress>) -> Result<(), De
 /// The largest weight that a DNS answer can carry.
 const WEIGHT_MAX: i64 = 65_535;
 
-/// The most pairs of meta data, and the longest keys and values; Consul's bounds.
+/// Consul's bounds on metadata.
 const META_PAIRS_MAX: usize = 64;
 const META_KEY_BYTES_MAX: usize = 128;
 const META_VALUE_BYTES_MAX: usize = 512;
@@ -196,7 +195,7 @@ fn check_meta(meta: &api::catalog::TextMap) -> Result<(), DefinitionError> {
     Ok(())
 }
 
-/// Whether a check can be run at all.
+/// Refuses a check that can't run or contradicts itself.
 fn validate(check: &api::AgentCheckDefinition) -> Result<(), String> {
     let is_alias = !check.alias_node.is_empty() || !check.alias_service.is_empty();
     let runs = [&check.http, &check.h2ping, &check.tcp, &check.udp, &check.grpc, &check.os_service];
@@ -219,14 +218,14 @@ fn validate(check: &api::AgentCheckDefinition) -> Result<(), String> {
     if check.output_max_size < 0 {
         return Err("MaxOutputMaxSize must be positive".into());
     }
-    // A warning that would come after the critical state never comes; unset, both are 0.
+    // Such a check would never warn. Unset, both are 0.
     if check.failures_before_warning > check.failures_before_critical {
         return Err("FailuresBeforeWarning can't be higher than FailuresBeforeCritical".into());
     }
     Ok(())
 }
 
-/// A valid check as the agent takes it. Of several things that it could do, the first in Consul's order counts.
+/// Converts a valid check. If it names several things to do, the first in Consul's order counts.
 fn converted(body: api::AgentCheckDefinition) -> CheckDefinition {
     let count = |given: i64| u32::try_from(given.max(0)).unwrap_or(u32::MAX);
     let critical = count(body.failures_before_critical);
@@ -306,15 +305,15 @@ mod tests {
 
     use super::*;
 
-    /// What is said of a service.
+    /// The error for a service.
     pub(super) fn service_error(json: &str) -> String {
         let body: api::ServiceDefinition = go_json::from_slice(json.as_bytes()).unwrap();
-        ServiceDefinition::try_from(body).map_or_else(|error| error.to_string(), |_| "taken".to_owned())
+        ServiceDefinition::try_from(body).map_or_else(|error| error.to_string(), |_| "accepted".to_owned())
     }
 
     fn check_error(json: &str) -> String {
         let body: api::AgentCheckDefinition = go_json::from_slice(json.as_bytes()).unwrap();
-        CheckDefinition::try_from(body).map_or_else(|error| error.to_string(), |_| "taken".to_owned())
+        CheckDefinition::try_from(body).map_or_else(|error| error.to_string(), |_| "accepted".to_owned())
     }
 
     #[test]
@@ -323,23 +322,23 @@ mod tests {
         let order = "Invalid check: FailuresBeforeWarning can't be higher than FailuresBeforeCritical";
         for (more, words) in [
             (r#""HTTP":"x","Interval":"1s","AliasService":"y""#, alias),
-            (r#""Interval":"1s","AliasService":"y""#, "taken"),
+            (r#""Interval":"1s","AliasService":"y""#, "accepted"),
             (r#""TTL":"1s","FailuresBeforeWarning":3"#, order),
             (r#""TTL":"1s","FailuresBeforeCritical":-2"#, order),
-            (r#""TTL":"1s","FailuresBeforeWarning":-1"#, "taken"),
-            (r#""TTL":"1s","FailuresBeforeWarning":3,"FailuresBeforeCritical":3"#, "taken"),
+            (r#""TTL":"1s","FailuresBeforeWarning":-1"#, "accepted"),
+            (r#""TTL":"1s","FailuresBeforeWarning":3,"FailuresBeforeCritical":3"#, "accepted"),
         ] {
             assert_eq!(check_error(&format!(r#"{{"Name":"c",{more}}}"#)), words, "{more}");
         }
     }
 
     #[test]
-    fn addresses_are_of_the_family_that_they_are_told_for() {
+    fn addresses_have_the_family_that_their_tag_names() {
         for (purpose, address, words) in [
             ("lan_ipv4", "::1", "Service tagged address \"lan_ipv4\" must be a valid ipv4 address"),
             ("lan_ipv6", "::ffff:1.2.3.4", "Service tagged address \"lan_ipv6\" must be a valid ipv6 address"),
-            ("lan_ipv4", "::ffff:1.2.3.4", "taken"),
-            ("lan", "x", "taken"),
+            ("lan_ipv4", "::ffff:1.2.3.4", "accepted"),
+            ("lan", "x", "accepted"),
         ] {
             let json = format!(r#"{{"Name":"a","TaggedAddresses":{{"{purpose}":{{"Address":"{address}"}}}}}}"#);
             assert_eq!(service_error(&json), words);

@@ -1,4 +1,4 @@
-//! Services and checks as the agent understands them: everything checked, every default that belongs to them filled in.
+//! Services and checks as the agent uses them: valid, with their defaults filled in.
 
 use std::time::Duration;
 
@@ -9,11 +9,11 @@ use quorate_state::{CheckStatus, Service};
 pub struct ServiceDefinition {
     /// The service; its node and stamp are empty.
     pub service: Service,
-    /// Its checks, in their order.
+    /// Its checks, in order.
     pub checks: Vec<CheckDefinition>,
 }
 
-/// A check: what is known of it and how it is run.
+/// A check: its description, and how it runs.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct CheckDefinition {
     /// Unique on the agent.
@@ -22,39 +22,38 @@ pub struct CheckDefinition {
     pub name: String,
     /// A description for people.
     pub notes: String,
-    /// The service that it checks; empty for the node.
+    /// The service that it is about; empty for the node.
     pub service_id: String,
-    /// Its first status, if it is given one.
+    /// Its initial status, if given.
     pub status: Option<CheckStatus>,
     /// What it does.
     pub check: Check,
-    /// How often it runs; zero if it does not run by itself.
+    /// How often it runs; zero if it doesn't.
     pub interval: Duration,
-    /// How long a run may take; zero for the default of its kind.
+    /// How long a run may take; zero for the default.
     pub timeout: Duration,
-    /// The interval as it is shown.
+    /// The interval as clients see it.
     pub interval_text: String,
-    /// The time-out as it is shown.
+    /// The time-out as clients see it.
     pub timeout_text: String,
-    /// How many results in a row change its status.
+    /// How many results in a row it takes to change the status.
     pub thresholds: Thresholds,
-    /// After how long in the critical state its service is deregistered.
+    /// How long it may be critical before its service is deregistered.
     pub deregister_after: Option<Duration>,
-    /// The bytes of output that are kept; `None` for the agent's setting.
+    /// How many bytes of output are kept; `None` for the agent's setting.
     pub output_bytes_max: Option<usize>,
 }
 
-/// The most bytes of output that are kept of any check, whatever is configured, from the first byte that it says on: a
-/// status must fit into one write to the catalog.
+/// The most bytes of output that are kept, whatever is configured: the check must fit into one write to the catalog.
 pub(crate) const OUTPUT_BYTES_MAX: usize = 1 << 20;
 
 impl CheckDefinition {
-    /// How many bytes of output are kept; `usual` if the definition does not say.
+    /// How many bytes of output are kept; `usual` if the definition doesn't say.
     pub fn output_bytes_max(&self, usual: usize) -> usize {
         self.output_bytes_max.unwrap_or(usual).min(OUTPUT_BYTES_MAX)
     }
 
-    /// How long a run may take: 30 s for commands and 10 s for what goes over a network, unless the definition says.
+    /// How long a run may take. The default is 30 s for commands and 10 s for connections.
     pub fn run_timeout(&self) -> Duration {
         const COMMAND: Duration = Duration::from_secs(30);
         const NETWORK: Duration = Duration::from_secs(10);
@@ -69,32 +68,32 @@ impl CheckDefinition {
 /// What a check does.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub enum Check {
-    /// Waits to be told; critical once nothing is said for this long.
+    /// Waits for reports; critical if there is none for this long.
     Ttl(Duration),
     /// Runs a command.
     Script(Script),
-    /// Asks a URL.
+    /// Requests a URL.
     Http(Http),
     /// Connects.
     Tcp(Target),
-    /// Sends a datagram and waits for an objection.
+    /// Sends a datagram, and fails if the port is closed.
     Udp(String),
-    /// Asks a gRPC health service.
+    /// Calls a gRPC health service.
     Grpc(Grpc),
     /// Pings by HTTP/2.
     H2Ping(H2Ping),
     /// Runs a command in a container.
     Docker(Docker),
-    /// Takes over the health of a service or node.
+    /// Takes over the health of a service or a node.
     Alias(Alias),
-    /// Asks the operating system for one of its services.
+    /// Looks up a service of the operating system.
     OsService(String),
-    /// Stands for maintenance: critical for as long as it is there.
+    /// Stands for maintenance mode: critical for as long as it exists.
     Maintenance,
 }
 
 impl Check {
-    /// The word for it that checks are listed with.
+    /// The value of `Type` in lists of checks.
     pub fn kind(&self) -> &'static str {
         match self {
             Self::Ttl(_) => "ttl",
@@ -111,7 +110,7 @@ impl Check {
         }
     }
 
-    /// Whether it runs a command that its definition chose.
+    /// Whether it runs a command from its definition.
     pub fn is_script(&self) -> bool {
         matches!(self, Self::Script(_) | Self::Docker(_))
     }
@@ -127,13 +126,13 @@ pub struct Script {
 /// How certificates are verified.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub struct Tls {
-    /// The name to expect; empty for the host's.
+    /// The name to expect in the certificate; empty for that of the address.
     pub server_name: String,
-    /// Whether any certificate will do.
+    /// Whether to accept any certificate.
     pub skip_verify: bool,
 }
 
-/// A URL to ask.
+/// A URL to request.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub struct Http {
     /// The URL.
@@ -142,9 +141,9 @@ pub struct Http {
     pub method: String,
     /// Headers to send, in order.
     pub headers: Vec<(String, String)>,
-    /// The body to send.
+    /// The body; may be empty.
     pub body: String,
-    /// Whether redirects are followed.
+    /// Whether to follow redirects.
     pub follow_redirects: bool,
     /// For `https`.
     pub tls: Tls,
@@ -155,16 +154,16 @@ pub struct Http {
 pub struct Target {
     /// Host and port.
     pub address: String,
-    /// Whether a TLS handshake belongs to it.
+    /// Set if the check includes a TLS handshake.
     pub tls: Option<Tls>,
 }
 
 /// A gRPC health service.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub struct Grpc {
-    /// Host and port, as typed, with the service behind a slash.
+    /// Host and port, followed by a slash and the service if one is named; as in the definition.
     pub endpoint: String,
-    /// Whether it speaks TLS.
+    /// Set if it speaks TLS.
     pub tls: Option<Tls>,
 }
 
@@ -174,7 +173,7 @@ impl Grpc {
         self.endpoint.split_once('/').map_or(&self.endpoint, |(address, _)| address)
     }
 
-    /// The service that is asked for; empty for the whole server.
+    /// The service to ask about; empty for the whole server.
     pub fn service(&self) -> &str {
         self.endpoint.split_once('/').map_or("", |(_, service)| service)
     }
@@ -185,7 +184,7 @@ impl Grpc {
 pub struct H2Ping {
     /// Host and port.
     pub address: String,
-    /// Whether it speaks TLS.
+    /// Set if it speaks TLS.
     pub tls: Option<Tls>,
 }
 
@@ -198,7 +197,7 @@ pub struct Docker {
     pub arguments: Vec<String>,
 }
 
-/// Whose health is taken over.
+/// The target whose health is taken over.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub struct Alias {
     /// The node; empty for this one.
@@ -207,22 +206,22 @@ pub struct Alias {
     pub service_id: String,
 }
 
-/// How many results in a row change the status.
+/// How many results in a row it takes to change the status.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
 pub struct Thresholds {
-    /// How many must not fail before it passes or warns.
+    /// Results that are not critical, to become passing or warning.
     pub success_before_passing: u32,
-    /// How many must fail before it warns.
+    /// Critical results, to become warning.
     pub failures_before_warning: u32,
-    /// How many must fail before it is critical.
+    /// Critical results, to become critical.
     pub failures_before_critical: u32,
 }
 
-/// Where a definition came from.
+/// Where a definition comes from.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum Source {
-    /// A request; it is kept on disk.
+    /// A request. The agent stores it on disk.
     Api,
-    /// A configuration file, which is read anew by itself.
+    /// A configuration file.
     File,
 }

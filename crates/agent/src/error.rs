@@ -1,4 +1,4 @@
-//! Why an agent did not do what it was asked. The texts are those that Consul's clients know.
+//! Why an agent refused a request. Where Consul has a message, so that clients may match it, the text is the same.
 
 /// Why a definition is not acceptable. Nothing changed.
 #[derive(Clone, Debug, PartialEq, Eq, thiserror::Error)]
@@ -11,36 +11,36 @@ pub enum AgentError {
     /// The definition is not acceptable.
     #[error(transparent)]
     Definition(#[from] DefinitionError),
-    /// There is no such service.
+    /// No service has this id.
     #[error("Unknown service ID {0:?}. Ensure that the service ID is passed, not the service name.")]
     UnknownService(String),
-    /// There is no such check.
+    /// No check has this id.
     #[error("Unknown check ID {0:?}. Ensure that the check ID is passed, not the check name.")]
     UnknownCheck(String),
-    /// A check was to be added to a service that there is none of.
+    /// A check names a service that does not exist.
     #[error("ServiceID {0:?} does not exist")]
     NoService(String),
-    /// Only a TTL check is told its status.
+    /// Only TTL checks take reports.
     #[error("CheckID {0:?} does not have associated TTL")]
     NotTtl(String),
-    /// Scripts are off for requests.
+    /// Scripts are disabled for requests.
     #[error(
         "Scripts are disabled on this agent from remote calls; to enable, configure 'enable_script_checks' to true"
     )]
     RemoteScripts,
-    /// Scripts are off.
+    /// Scripts are disabled.
     #[error(
         "Scripts are disabled on this agent; to enable, configure 'enable_script_checks' or \
          'enable_local_script_checks' to true"
     )]
     Scripts,
-    /// The entry belongs to the server itself.
-    #[error("{0:?} is kept by the server itself and can't be registered")]
+    /// The entry belongs to the server.
+    #[error("{0:?} belongs to the server itself and can't be registered")]
     Protected(String),
-    /// There are as many as there may be.
+    /// The limit is reached.
     #[error("there are {0} already, which is the limit")]
     TooMany(usize),
-    /// What was registered could not be written to disk. It is in effect until the agent stops.
-    #[error("it is in effect but could not be kept on disk: {0}")]
+    /// The registration could not be written to disk. It is in effect, but lost if the agent stops before a retry succeeds.
+    #[error("it is in effect but could not be written to disk: {0}")]
     NotKept(String),
 }

@@ -1,18 +1,17 @@
-//! What this host says about itself: its services, their checks, and the work of keeping the catalog in line with both.
+//! Registers the services of this host, runs their checks, and keeps the catalog up to date.
 //!
-//! The core is the [`machine`]: the local state, fed with events and the time, drained of effects. It has no task, socket,
-//! file, clock or randomness. Around it, [`Agent`] holds it behind one lock, one task sleeps until the next deadline in
-//! its table, one brings the catalog in line ([`catalog`]), one writes files ([`store`]), and each *run* of a check is a
-//! task of its own ([`run`]), of which there are never more than [`Settings::commands_max`] and
-//! [`Settings::connections_max`]; an alias of another node has a task that waits for changes there. A check that waits
-//! costs an entry in the table and nothing else.
+//! The core is the [`machine`]: the local state, which takes events and returns effects. It has no task, socket,
+//! file, clock or randomness. [`Agent`] holds it behind one lock. One task sleeps until the machine's next deadline, one
+//! writes changes to the catalog ([`catalog`]), one writes files ([`store`]), and each *run* of a check is a task of its own
+//! ([`run`]). The number of runs is bounded by [`Settings::commands_max`] and [`Settings::connections_max`]. An alias of a
+//! different node has a task that waits for changes there. A check that is not running costs one entry in a table.
 //!
 //! **Invariants**
-//! - A check has at most one run at a time, and the next is due only when an interval has passed since it ended.
-//! - A run ends at its time-out, whatever it does; a script takes its children with it.
-//! - Entries of other nodes are never written; of the own node those of [`Settings::protected`] are left alone.
-//! - What a request registered is on disk before the request is answered, and what it told a TTL check survives a kill from
-//!   then on, unless nothing is kept.
+//! - A check has at most one run at a time, and the next one is due an interval after it ended.
+//! - A run ends at its time-out, whatever it does. A script that is cut off ends with all its descendants.
+//! - The agent never writes entries of other nodes, nor those of this node that are listed in [`Settings::protected`].
+//! - A registration is on disk before its request is answered, and a report to a TTL check survives a kill. This does not
+//!   apply to an agent without a directory.
 
 mod agent;
 pub mod catalog;
@@ -24,7 +23,7 @@ pub mod run;
 mod settings;
 pub mod store;
 
-pub use agent::{Agent, Removed};
+pub use agent::{Agent, Refused};
 pub use definition::{
     Alias, Check, CheckDefinition, Docker, Grpc, H2Ping, Http, Script, ServiceDefinition, Source, Target, Thresholds,
     Tls,

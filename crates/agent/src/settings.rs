@@ -1,4 +1,4 @@
-//! What an agent is told when it starts. Parsing flags and files is the binary's affair.
+//! The settings of an agent. The binary makes them from its flags and files.
 
 use std::path::PathBuf;
 use std::time::Duration;
@@ -8,41 +8,47 @@ use quorate_state::Node;
 /// The settings of one agent.
 #[derive(Clone, Debug)]
 pub struct Settings {
-    /// The node as it is registered; only if the catalog does not have it, for it is the server's or client's own affair.
+    /// This node, as it should be in the catalog.
     pub node: Node,
-    /// Services and checks of the own node that somebody else keeps: never written and never removed. On a server these
-    /// are `consul` and `serfHealth`.
+    /// Services and checks of this node that the agent never writes or removes. On a server these are `consul` and
+    /// `serfHealth`, which the leader maintains.
     pub protected: Vec<String>,
-    /// Where definitions and the state of TTL checks are kept; `None` keeps nothing.
+    /// Where registrations and the reports of TTL checks are stored; with `None` they don't survive a restart.
     pub directory: Option<PathBuf>,
-    /// Whether scripts may be checks at all, also those that anybody who reaches the API registers. With an API that is
-    /// reachable from other machines this lets them run commands here.
+    /// Whether scripts may be registered through the API as well. If other machines can reach the API, this lets them run
+    /// commands here.
     pub enable_script_checks: bool,
-    /// Whether scripts from configuration files may be checks.
+    /// Whether scripts from configuration files are allowed.
     pub enable_local_script_checks: bool,
-    /// How long a change of a check's output alone may stay untold; 5 min by default, and 0 tells each at once. Each is a
-    /// write to the log of the servers: with many checks that print the time, short ones are most of all writes.
+    /// Whether scripts end if the agent is killed: those of checks, and others that are started with
+    /// [`Agent::guard`](crate::Agent::guard). This takes a small process, for which the program must call
+    /// [`guard_scripts`](crate::run::guard_scripts) when its first argument is [`GUARD_COMMAND`](crate::run::GUARD_COMMAND).
+    pub is_guarded: bool,
+    /// How long the catalog may lag behind if only the output of a check changes; 5 min by default, 0 for no delay. Each
+    /// update is a write to the servers' log, so short delays cost a lot if many checks print the time.
     pub check_update_interval: Duration,
-    /// Whether the output of checks is thrown away.
+    /// Whether to discard the output of checks.
     pub discard_check_output: bool,
-    /// The bytes of output that are kept of a run; 4 KiB by default. A check's own definition may say less or more.
+    /// How many bytes of a run's output are kept; 4 KiB by default. The definition of a check may override this.
     pub check_output_bytes_max: usize,
-    /// How often all entries are compared with the catalog, and unknown ones removed; a minute by default. A random part
-    /// of it is added each time, so that agents do not come all at once.
+    /// How often all entries are compared with the catalog, and unknown ones removed there; a minute by default. In a pool of more than
+    /// 128 members it is less often. A random part of it is added each time, so that agents don't all do this together.
     pub full_sync_interval: Duration,
-    /// How many runs that start commands (scripts, containers, services of the system) may be under way at once. Others wait
-    /// for their turn: too few delay checks behind slow ones, too many exhaust processes, files (about three each) and memory.
+    /// How many runs that start commands (scripts, containers, systemd units) may be under way together; a quarter of them are
+    /// for runs that take less than a second. The others wait for their turn. Too few delay checks, too many exhaust
+    /// processes, files (about three each) and memory.
     pub commands_max: usize,
-    /// How many runs that open connections may be under way at once. With too few, targets that hang delay the others: a
-    /// hundred in a second take a thousand places at a time-out of 10 s; too many exhaust files (one or two each).
+    /// The same for runs that open connections. A hundred targets a second that hang take a thousand places at a time-out of
+    /// 10 s; too many exhaust files (one or two each).
     pub connections_max: usize,
-    /// The shortest interval of a check; shorter ones count as this. 1 s, as in Consul.
+    /// The shortest interval of a check; shorter ones are raised to this. 1 s, as in Consul.
     pub interval_min: Duration,
-    /// The shortest time after which a critical service is deregistered; 1 min, as in Consul.
+    /// The shortest time after which a critical service is deregistered; shorter ones are raised to this. 1 min, as in
+    /// Consul.
     pub deregister_after_min: Duration,
-    /// How many services and checks there may be, each; beyond, registrations are refused. Consul has no such bound.
+    /// The most services, and the most checks; further registrations are refused. Consul has no such bound.
     pub entries_max: usize,
-    /// The Unix socket of Docker's API.
+    /// The Unix socket of the Docker API.
     pub docker_socket: PathBuf,
 }
 
@@ -54,11 +60,12 @@ impl Default for Settings {
             directory: None,
             enable_script_checks: false,
             enable_local_script_checks: false,
+            is_guarded: false,
             check_update_interval: Duration::from_secs(300),
             discard_check_output: false,
             check_output_bytes_max: 4096,
             full_sync_interval: Duration::from_secs(60),
-            commands_max: 256,
+            commands_max: 1_024,
             connections_max: 4_096,
             interval_min: Duration::from_secs(1),
             deregister_after_min: Duration::from_secs(60),

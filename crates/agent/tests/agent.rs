@@ -1,4 +1,4 @@
-//! The whole agent: catalog, files and runs together.
+//! The whole agent: catalog, files and runs.
 
 mod support;
 
@@ -56,9 +56,9 @@ async fn the_catalog_follows_the_agent() {
 async fn an_alias_of_another_node_follows_it() {
     let catalog = Memory::default();
     let agent = start(&disk(), &catalog, Vec::new(), Vec::new());
-    // The catalog in memory has one node for all; the agent leaves these two alone there.
+    // The catalog in memory has only one node. The agent leaves these two entries alone.
     catalog.with(|held| held.services.insert("consul".into(), Service { id: "consul".into(), ..Service::default() }));
-    // It would not look again by itself while the test waits.
+    // With this interval, only a change makes it look again during the test.
     let alias = r#"{"Name":"far","AliasNode":"elsewhere","AliasService":"consul","Interval":"1h"}"#;
     agent.register_check(check(alias)).await.unwrap();
     catalog.until("passing", |held| Memory::status(held, "far") == Some(Passing)).await;
@@ -67,14 +67,14 @@ async fn an_alias_of_another_node_follows_it() {
             let check = Check { id: "serfHealth".into(), service_id: "consul".into(), status, ..Check::default() };
             held.checks.insert("serfHealth".into(), check);
         });
-        catalog.until("what it stands for", |held| Memory::status(held, "far") == Some(status)).await;
+        catalog.until("the status of its target", |held| Memory::status(held, "far") == Some(status)).await;
     }
     agent.deregister_check("far").await.unwrap();
     catalog.until("gone", |held| !held.checks.contains_key("far")).await;
 }
 
 #[tokio::test]
-async fn a_wiped_catalog_is_filled_and_strangers_are_removed() {
+async fn a_wiped_catalog_is_filled_and_unknown_entries_are_removed() {
     let catalog = Memory::default();
     let agent = start(&disk(), &catalog, Vec::new(), Vec::new());
     agent.register_service(service(r#"{"Name":"web"}"#), false).await.unwrap();
@@ -90,25 +90,45 @@ async fn a_wiped_catalog_is_filled_and_strangers_are_removed() {
         }
     });
     catalog
-        .until("strangers removed", |held| {
+        .until("unknown entries removed", |held| {
             held.services.keys().eq(["consul", "web"]) && held.checks.keys().eq(["serfHealth"])
         })
         .await;
 }
 
+#[tokio::test(start_paused = true)]
+async fn all_entries_are_read_only_after_changes_by_others() {
+    let catalog = Memory::default();
+    let node = Node { name: "here".into(), address: "10.0.0.1".into(), ..Node::default() };
+    let settings = Settings { node: node.clone(), full_sync_interval: Duration::from_hours(1), ..Settings::default() };
+    let (host, there) = (Host::real(), Arc::new(catalog.clone()));
+    let agent = Agent::start(settings, host.clone(), host, there, Vec::new(), Vec::new()).unwrap();
+    catalog.until("the node is registered", |held| held.node.as_ref() == Some(&node)).await;
+    for port in 1..=3 {
+        agent.register_service(service(&format!(r#"{{"Name":"web","Port":{port}}}"#)), false).await.unwrap();
+        catalog.until("written", |held| held.services.get("web").is_some_and(|web| web.port == port)).await;
+        tokio::time::sleep(Duration::from_secs(10)).await;
+    }
+    let views = || catalog.look(|held| held.views);
+    assert_eq!(views(), 1, "at the start");
+    catalog.with(|held| held.services.clear());
+    catalog.until("filled again", |held| held.services.contains_key("web")).await;
+    assert_eq!(views(), 2);
+}
+
 #[tokio::test]
-async fn a_catalog_that_was_away_is_told_later() {
+async fn an_unreachable_catalog_is_updated_later() {
     let catalog = Memory::default();
     catalog.with(|held| held.is_away = true);
     let agent = start(&disk(), &catalog, Vec::new(), Vec::new());
     agent.register_service(service(r#"{"Name":"web"}"#), false).await.unwrap();
     agent.register_check(check(r#"{"Name":"disk","TTL":"1h"}"#)).await.unwrap();
     catalog.with(|held| held.is_away = false);
-    catalog.until("told", |held| held.services.contains_key("web") && held.checks.contains_key("disk")).await;
+    catalog.until("updated", |held| held.services.contains_key("web") && held.checks.contains_key("disk")).await;
 }
 
 #[tokio::test]
-async fn what_was_registered_survives_a_restart() {
+async fn registrations_survive_a_restart() {
     let disk = disk();
     let agent = start(&disk, &Memory::default(), Vec::new(), Vec::new());
     let web = r#"{"Name":"web","Tags":["a"],"Checks":[{"CheckID":"w1","TTL":"1h"},{"CheckID":"w2","TTL":"1h"}]}"#;
@@ -130,7 +150,7 @@ async fn what_was_registered_survives_a_restart() {
     let checks = agent.look(|machine| machine.checks().keys().map(ToString::to_string).collect::<Vec<_>>());
     assert_eq!(checks, ["_node_maintenance", "_service_maintenance:web", "disk", "w1"]);
     assert_eq!(state_of(&agent, "w1"), Some((Warning, "hm".into())));
-    assert_eq!(state_of(&agent, "disk"), Some((Critical, String::new())), "whatever its first status was");
+    assert_eq!(state_of(&agent, "disk"), Some((Critical, String::new())), "whatever its initial status was");
     let notes = |id: &str| agent.look(|machine| machine.checks()[id].definition.notes.clone());
     assert_eq!((notes("_service_maintenance:web"), notes("_node_maintenance")), ("why".into(), "all of it".into()));
     agent.service_maintenance("web", None).await.unwrap();
@@ -143,29 +163,30 @@ async fn what_was_registered_survives_a_restart() {
 }
 
 #[tokio::test]
-async fn files_win_over_what_was_registered_and_spoiled_ones_are_left() {
+async fn files_win_over_what_was_registered_and_damaged_ones_are_kept() {
     let disk = disk();
     let agent = start(&disk, &Memory::default(), Vec::new(), Vec::new());
     agent.register_service(service(r#"{"Name":"web","Port":1,"Check":{"TTL":"1h"}}"#), false).await.unwrap();
     drop(agent);
-    let spoiled = Path::new("/data/agent/check-spoiled.json");
-    disk.open(spoiled, OpenMode::Replace).unwrap().write_at(b"nonsense", 0).unwrap();
+    let damaged = Path::new("/data/agent/check-damaged.json");
+    disk.open(damaged, OpenMode::Replace).unwrap().write_at(b"nonsense", 0).unwrap();
     let unfinished = Path::new("/data/agent/check-half.json.new");
     disk.open(unfinished, OpenMode::Replace).unwrap();
 
     let by_file = ServiceDefinition::try_from(service(r#"{"Name":"web","Port":2}"#)).unwrap();
     let agent = start(&disk, &Memory::default(), vec![by_file], Vec::new());
     assert_eq!(agent.look(|machine| machine.services()["web"].service.port), 2);
-    assert!(disk.open(spoiled, OpenMode::Read).is_ok() && disk.open(unfinished, OpenMode::Read).is_err());
+    let kept = Path::new("/data/agent/check-damaged.json.damaged");
+    assert!(disk.open(kept, OpenMode::Read).is_ok() && disk.open(unfinished, OpenMode::Read).is_err());
 }
 
 #[tokio::test]
-async fn what_a_file_took_over_does_not_come_back_when_the_file_goes() {
+async fn registrations_replaced_by_a_file_do_not_return_without_it() {
     let disk = disk();
     let web = r#"{"Name":"web","Port":1,"Checks":[{"TTL":"1h"},{"TTL":"2h"}]}"#;
     let agent = start(&disk, &Memory::default(), Vec::new(), Vec::new());
     agent.register_service(service(web), false).await.unwrap();
-    // Without an ID, which is its name then.
+    // Without an ID, so that the name becomes the ID.
     agent.register_check(check(r#"{"Name":"disk","TTL":"1h"}"#)).await.unwrap();
     agent.service_maintenance("web", Some("why")).await.unwrap();
     drop(agent);
@@ -187,7 +208,7 @@ async fn what_a_file_took_over_does_not_come_back_when_the_file_goes() {
 }
 
 #[tokio::test]
-async fn one_file_that_can_not_be_written_does_not_keep_another() {
+async fn a_file_that_can_not_be_written_does_not_delay_others() {
     let disk = Arc::new(MemoryDisk::new(4096));
     let agent = start(&disk, &Memory::default(), Vec::new(), Vec::new());
     let large = serde_json::json!({"Name": "large", "Tags": ["x".repeat(8000)]}).to_string();
@@ -198,7 +219,7 @@ async fn one_file_that_can_not_be_written_does_not_keep_another() {
     );
     assert_eq!((before, after), (Ok(()), Ok(())));
     assert!(matches!(failed, Err(AgentError::NotKept(_))), "{failed:?}");
-    // It is tried again by itself.
+    // The agent retries it.
     disk.set_capacity(1 << 20);
     let all_there = async {
         while disk.list(Path::new("/data/agent")).unwrap().len() < 3 {
@@ -212,13 +233,13 @@ async fn one_file_that_can_not_be_written_does_not_keep_another() {
 }
 
 #[tokio::test]
-async fn a_full_disk_is_told() {
+async fn a_full_disk_is_reported() {
     let disk = Arc::new(MemoryDisk::new(64));
     let agent = start(&disk, &Memory::default(), Vec::new(), Vec::new());
     let refused = agent
         .register_service(service(r#"{"Name":"web","Meta":{"k":"a value that is too long for it"}}"#), false)
         .await;
-    assert!(refused.unwrap_err().to_string().starts_with("it is in effect but could not be kept on disk"));
+    assert!(refused.unwrap_err().to_string().starts_with("it is in effect but could not be written to disk"));
 }
 
 #[tokio::test]
@@ -235,7 +256,7 @@ async fn a_registration_has_a_bounded_number_of_checks() {
 }
 
 #[tokio::test]
-async fn checks_run_and_their_results_reach_the_catalog() {
+async fn results_of_checks_reach_the_catalog() {
     let catalog = Memory::default();
     let agent = start(&disk(), &catalog, Vec::new(), Vec::new());
     let json = r#"{"Name":"s","Args":["sh","-c","echo ran; exit 1"],"Interval":"20ms"}"#;

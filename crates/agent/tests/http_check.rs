@@ -1,4 +1,4 @@
-//! HTTP checks against servers whose answers are written here byte for byte: what is asked, and what is made of it.
+//! HTTP checks against servers with prescribed answers, byte for byte: what is sent, and what the answer means.
 
 #![allow(clippy::disallowed_methods, reason = "tests have a runtime of their own")]
 
@@ -17,7 +17,7 @@ use support::{Memory, runnable};
 use tokio::io::{AsyncReadExt as _, AsyncWriteExt as _};
 use tokio::net::TcpListener;
 
-/// A server that answers each target with bytes of its own; those of a target that is not here are `404`.
+/// A server with a prescribed answer for each target, and `404` for all others.
 struct Server {
     address: SocketAddr,
     /// The heads of the requests.
@@ -25,7 +25,7 @@ struct Server {
 }
 
 impl Server {
-    /// `{at}` in an answer stands for the server's address; behind `{hold}` the connection stays open.
+    /// `{at}` in an answer stands for the server's address; after `{hold}` the connection stays open.
     async fn start(answers: &'static [(&'static str, &'static str)]) -> Self {
         let listener = TcpListener::bind("127.0.0.1:0").await.unwrap();
         let address = listener.local_addr().unwrap();
@@ -72,7 +72,7 @@ async fn run(mut definition: Value) -> RunResult {
 const OK: &str = "HTTP/1.1 200 OK\r\nContent-Length: 2\r\n\r\nok";
 
 #[tokio::test]
-async fn targets_are_those_that_go_asks() {
+async fn targets_are_those_that_go_requests() {
     let server = Server::start(&[
         ("/s/200", OK),
         ("/?x=1", OK),
@@ -84,7 +84,7 @@ async fn targets_are_those_that_go_asks() {
         ("/r/query?z=1", OK),
         ("/r/net", "HTTP/1.1 302 Found\r\nLocation: //{at}/s/200\r\n\r\n"),
         ("/r/space", "HTTP/1.1 302 Found\r\nLocation: /s/200?a b\r\n\r\n"),
-        // Nobody waits for what stands behind a redirect.
+        // The body of a redirect is not waited for.
         ("/r/slow", "HTTP/1.1 307 Temporary Redirect\r\nContent-Length: 9\r\nLocation: /s/200\r\n\r\n{hold}"),
     ])
     .await;
@@ -98,7 +98,7 @@ async fn targets_are_those_that_go_asks() {
 }
 
 #[tokio::test]
-async fn the_head_of_an_answer_decides() {
+async fn the_status_of_an_answer_decides() {
     let many: String = (0..150).map(|number| format!("X-{number}: y\r\n")).collect();
     let many: &'static str = format!("HTTP/1.1 200 OK\r\n{many}Content-Length: 2\r\n\r\nok").leak();
     let server = Server::start(Box::leak(Box::new([
@@ -114,7 +114,7 @@ async fn the_head_of_an_answer_decides() {
     .await;
     let deadline = "context deadline exceeded (Client.Timeout exceeded while awaiting headers)";
     let malformed = "net/http: HTTP/1.x transport connection broken: malformed HTTP response";
-    for (path, told) in [
+    for (path, outcome) in [
         ("slow", Ok("start")),
         ("events", Ok("start")),
         ("cut", Ok("start")),
@@ -126,7 +126,7 @@ async fn the_head_of_an_answer_decides() {
     ] {
         let url = format!("http://{}/{path}", server.address);
         let result = run(json!({"HTTP": url, "Timeout": "300ms"})).await;
-        let expected = match told {
+        let expected = match outcome {
             Ok(body) => (Passing, format!("HTTP GET {url}: 200 OK Output: {body}")),
             Err(problem) => (Critical, format!("Get {url:?}: {problem}")),
         };
@@ -135,7 +135,42 @@ async fn the_head_of_an_answer_decides() {
 }
 
 #[tokio::test]
-async fn an_endless_body_is_not_read_for_ever() {
+async fn headers_that_go_reads_are_read() {
+    let server = Server::start(&[
+        ("/folded", "HTTP/1.1 200 OK\r\nX-Policy: one;\r\n\ttwo\r\nContent-Length: 2\r\n\r\nok"),
+        ("/space", "HTTP/1.1 200 OK\r\nServer : old\r\nContent-Length: 2\r\n\r\nok"),
+        ("/odd-name", "HTTP/1.1 200 OK\r\nX Powered(By): old\r\nContent-Length: 2\r\n\r\nok"),
+        ("/folded-location", "HTTP/1.1 302 Found\r\nLocation:\r\n /folded\r\n\r\n"),
+    ])
+    .await;
+    for path in ["folded", "space", "odd-name", "folded-location"] {
+        let url = format!("http://{}/{path}", server.address);
+        let result = run(json!({"HTTP": url})).await;
+        assert_eq!((result.status, result.output), (Passing, format!("HTTP GET {url}: 200 OK Output: ok")));
+    }
+}
+
+#[tokio::test]
+async fn an_empty_body_has_a_length_where_servers_ask_for_one() {
+    let server = Server::start(&[("/", OK)]).await;
+    for (method, body, length) in [
+        ("POST", "", Some("0")),
+        ("PUT", "", Some("0")),
+        ("PATCH", "", Some("0")),
+        ("POST", "abc", Some("3")),
+        ("GET", "", None),
+        ("HEAD", "", None),
+        ("DELETE", "", None),
+    ] {
+        run(json!({"HTTP": format!("http://{}/", server.address), "Method": method, "Body": body})).await;
+        let asked = server.last_asked();
+        let sent = asked.lines().find_map(|line| line.strip_prefix("content-length: "));
+        assert_eq!((asked.split(' ').next(), sent), (Some(method), length), "{asked}");
+    }
+}
+
+#[tokio::test]
+async fn an_endless_body_is_not_read_forever() {
     let listener = TcpListener::bind("127.0.0.1:0").await.unwrap();
     let url = format!("http://{}/", listener.local_addr().unwrap());
     tokio::spawn(async move {
@@ -143,14 +178,14 @@ async fn an_endless_body_is_not_read_for_ever() {
         stream.write_all(b"HTTP/1.1 200 OK\r\n\r\n").await.unwrap();
         while stream.write_all(&[b'x'; 1 << 16]).await.is_ok() {}
     });
-    // Longer than the test may take: it is the size that ends it.
+    // The time-out is longer than the test may take, so the size must end it.
     let definition = json!({"HTTP": url, "Timeout": "1h", "OutputMaxSize": 3});
     let result = tokio::time::timeout(support::PATIENCE, run(definition)).await.expect("it ends by itself");
     assert_eq!((result.status, result.output), (Passing, format!("HTTP GET {url}: 200 OK Output: xxx")));
 }
 
 #[tokio::test]
-async fn secrets_are_for_the_host_that_they_were_given_for() {
+async fn secrets_are_sent_only_to_the_host_in_the_definition() {
     let other = Server::start(&[("/", OK)]).await;
     // The same machine by another name.
     let elsewhere: &'static str =
@@ -176,12 +211,12 @@ async fn secrets_are_for_the_host_that_they_were_given_for() {
 }
 
 #[tokio::test]
-async fn what_can_not_be_asked_is_told_without_the_password() {
-    let nobody = support::nobody().await;
+async fn errors_do_not_show_the_password() {
+    let closed = support::closed_port().await;
     for (definition, output) in [
         (
-            json!({"HTTP": format!("http://u:secret@{nobody}/")}),
-            format!("Get \"http://u:***@{nobody}/\": dial tcp {nobody}: connect: connection refused"),
+            json!({"HTTP": format!("http://u:secret@{closed}/")}),
+            format!("Get \"http://u:***@{closed}/\": dial tcp {closed}: connect: connection refused"),
         ),
         (
             json!({"HTTP": "http://u:secret@127.0.0.1:abc/"}),

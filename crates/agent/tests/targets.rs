@@ -1,4 +1,4 @@
-//! Each kind of check against a real target on this machine, working and not.
+//! Each kind of check against a real target on this machine, healthy and not.
 
 #![allow(clippy::disallowed_methods, reason = "tests have a runtime of their own")]
 
@@ -24,7 +24,7 @@ use quorate_agent::run::Runner;
 use quorate_base::Host;
 use quorate_state::CheckStatus::{self, Critical, Passing, Warning};
 use rustls::pki_types::PrivatePkcs8KeyDer;
-use support::{Memory, nobody, runnable};
+use support::{Memory, closed_port, runnable};
 use tokio::io::{AsyncRead, AsyncWrite};
 use tokio::net::{TcpListener, UdpSocket, UnixListener};
 use tokio_rustls::TlsAcceptor;
@@ -91,7 +91,7 @@ async fn http1_server() -> SocketAddr {
 #[tokio::test]
 async fn http_goes_by_the_status_of_the_answer() {
     let at = http1_server().await;
-    for (path, status, told) in [
+    for (path, status, outcome) in [
         ("ok", Passing, "200 OK Output: fine"),
         ("busy", Warning, "429 Too Many Requests Output: fine"),
         ("bad", Critical, "500 Internal Server Error Output: fine"),
@@ -100,7 +100,7 @@ async fn http_goes_by_the_status_of_the_answer() {
     ] {
         let url = format!("http://{at}/{path}");
         let result = run(&format!(r#"{{"Name":"c","HTTP":"{url}","Interval":"1s"}}"#)).await;
-        assert_result(&result, status, &format!("HTTP GET {url}: {told}"));
+        assert_result(&result, status, &format!("HTTP GET {url}: {outcome}"));
     }
     let url = format!("http://{at}/moved");
     let result = run(&format!(r#"{{"Name":"c","HTTP":"{url}","Interval":"1s","DisableRedirects":true}}"#)).await;
@@ -111,15 +111,15 @@ async fn http_goes_by_the_status_of_the_answer() {
 }
 
 #[tokio::test]
-async fn http_sends_what_it_is_told_and_keeps_the_end() {
+async fn http_sends_what_is_defined_and_keeps_the_end_of_the_answer() {
     let at = http1_server().await;
     let json = format!(
         r#"{{"Name":"c","HTTP":"http://me:pw@{at}/echo","Method":"PUT","Body":"b","Header":{{"X":["y"],"Host":["other"]}},"Interval":"1s"}}"#
     );
     let result = run(&json).await;
-    let told =
+    let output =
         format!("HTTP PUT http://me:***@{at}/echo: 200 OK Output: PUT Consul Health Check y other Basic bWU6cHc= b");
-    assert_result(&result, Passing, &told);
+    assert_result(&result, Passing, &output);
     let url = format!("http://{at}/large");
     let result = run(&format!(r#"{{"Name":"c","HTTP":"{url}","OutputMaxSize":5,"Interval":"1s"}}"#)).await;
     assert_result(&result, Passing, &format!("HTTP GET {url}: 200 OK Output: xxend"));
@@ -127,10 +127,10 @@ async fn http_sends_what_it_is_told_and_keeps_the_end() {
 
 #[tokio::test]
 async fn http_fails_in_the_words_of_go() {
-    let (at, nobody) = (http1_server().await, nobody().await);
+    let (at, closed) = (http1_server().await, closed_port().await);
     let deadline = "context deadline exceeded (Client.Timeout exceeded while awaiting headers)";
     for (url, problem) in [
-        (format!("http://{nobody}/"), format!("dial tcp {nobody}: connect: connection refused")),
+        (format!("http://{closed}/"), format!("dial tcp {closed}: connect: connection refused")),
         (format!("http://{at}/hang"), deadline.to_owned()),
         (format!("https://{at}/ok"), "http: server gave HTTP response to HTTPS client".to_owned()),
         ("nonsense".to_owned(), "unsupported protocol scheme \"\"".to_owned()),
@@ -141,7 +141,7 @@ async fn http_fails_in_the_words_of_go() {
     }
 }
 
-/// A server that speaks TLS with a certificate that nobody trusts, for `name`.
+/// A TLS server with a self-signed certificate for `name`.
 async fn tls_server<F, Fut>(name: &str, protocol: Option<&[u8]>, serve: F) -> SocketAddr
 where
     F: Fn(tokio_rustls::server::TlsStream<tokio::net::TcpStream>) -> Fut + Clone + Send + 'static,
@@ -175,7 +175,7 @@ where
 }
 
 #[tokio::test]
-async fn https_verifies_unless_it_is_told_not_to() {
+async fn https_verifies_unless_it_is_disabled() {
     let at = tls_server("localhost", None, |stream| async {
         let served =
             hyper::server::conn::http1::Builder::new().serve_connection(TokioIo::new(stream), service_fn(answer));
@@ -192,11 +192,11 @@ async fn https_verifies_unless_it_is_told_not_to() {
 
 #[tokio::test]
 async fn tcp_connects_also_with_tls() {
-    let (at, nobody) = (http1_server().await, nobody().await);
+    let (at, closed) = (http1_server().await, closed_port().await);
     let result = run(&format!(r#"{{"Name":"c","TCP":"{at}","Interval":"1s"}}"#)).await;
     assert_result(&result, Passing, &format!("TCP connect {at}: Success"));
-    let result = run(&format!(r#"{{"Name":"c","TCP":"{nobody}","Interval":"1s"}}"#)).await;
-    assert_result(&result, Critical, &format!("dial tcp {nobody}: connect: connection refused"));
+    let result = run(&format!(r#"{{"Name":"c","TCP":"{closed}","Interval":"1s"}}"#)).await;
+    assert_result(&result, Critical, &format!("dial tcp {closed}: connect: connection refused"));
     let result = run(&format!(r#"{{"Name":"c","TCP":"{at}","TCPUseTLS":true,"Interval":"1s"}}"#)).await;
     assert_result(&result, Critical, "tls: first record does not look like a TLS handshake");
     let secure = tls_server("a", None, |_| std::future::pending()).await;
@@ -205,7 +205,7 @@ async fn tcp_connects_also_with_tls() {
 }
 
 #[tokio::test]
-async fn udp_passes_unless_somebody_objects() {
+async fn udp_passes_unless_the_port_is_closed() {
     let socket = UdpSocket::bind("127.0.0.1:0").await.unwrap();
     let at = socket.local_addr().unwrap();
     let json = format!(r#"{{"Name":"c","UDP":"{at}","Interval":"1s","Timeout":"100ms"}}"#);
@@ -216,7 +216,7 @@ async fn udp_passes_unless_somebody_objects() {
     assert!(result.output.ends_with("read: connection refused"), "{}", result.output);
 }
 
-/// What the health service says: a status of its own, or an error.
+/// A health service with a status for each name, or an error.
 async fn grpc_answer(
     request: Request<Incoming>,
 ) -> Result<Response<http_body_util::combinators::BoxBody<Bytes, Infallible>>, Infallible> {
@@ -261,17 +261,17 @@ async fn http2_server() -> SocketAddr {
 
 #[tokio::test]
 async fn grpc_asks_the_health_service() {
-    let (at, nobody) = (http2_server().await, nobody().await);
+    let (at, closed) = (http2_server().await, closed_port().await);
     for (endpoint, status, output) in [
         (format!("{at}"), Passing, format!("gRPC check {at}: success")),
         (format!("{at}/good"), Passing, format!("gRPC check {at}/good: success")),
         (format!("{at}/bad"), Critical, format!("gRPC {at}/bad serving status: NOT_SERVING")),
         (format!("{at}/none"), Critical, "rpc error: code = NotFound desc = unknown service".to_owned()),
         (
-            format!("{nobody}"),
+            format!("{closed}"),
             Critical,
             format!(
-                "rpc error: code = Unavailable desc = connection error: desc = \"transport: Error while dialing dial tcp {nobody}: connect: connection refused\""
+                "rpc error: code = Unavailable desc = connection error: desc = \"transport: Error while dialing dial tcp {closed}: connect: connection refused\""
             ),
         ),
     ] {
@@ -302,7 +302,7 @@ async fn h2ping_pings_with_tls_by_default() {
     let result = run(&format!(r#"{{"Name":"c","H2PING":"{http1}","H2PingUseTLS":false,"Interval":"1s"}}"#)).await;
     assert_eq!(result.status, Critical);
     assert!(result.output.starts_with("HTTP2 ping failed: "), "{}", result.output);
-    // The system takes connections for it, and it says nothing.
+    // The system accepts connections for it, but it never answers.
     let mute = TcpListener::bind("127.0.0.1:0").await.unwrap();
     let at = mute.local_addr().unwrap();
     for (tls, problem) in [(true, &*format!("Failed to dial to {at}")), (false, "HTTP2 ping failed")] {
@@ -319,7 +319,7 @@ async fn scripts_go_by_their_exit_code() {
         ("echo oh; exit 2", Critical, "oh\n"),
         ("kill -9 $$", Critical, ""),
         ("printf 0123456789", Passing, "Captured 8 of 10 bytes\n...\n23456789"),
-        // What a child that is left behind writes later is its own affair.
+        // A child that is left running is ignored.
         ("echo now; (sleep 60; echo later) &", Passing, "now\n"),
     ] {
         let json = serde_json::json!({"Name": "c", "Args": ["sh", "-c", script], "Interval": "1s", "OutputMaxSize": 8});
@@ -340,18 +340,22 @@ async fn scripts_go_by_their_exit_code() {
 }
 
 #[tokio::test]
-async fn a_hanging_script_is_cut_with_its_children() {
+async fn a_hanging_script_is_killed_with_its_descendants() {
     let directory = temporary("children");
     let pids = directory.join("pids");
-    let script =
-        format!("sleep 600 & echo $! >>{0}; sh -c 'sleep 601' & echo $! >>{0}; echo before; wait", pids.display());
-    let json = serde_json::json!({"Name": "c", "Args": ["sh", "-c", script], "Interval": "1s", "Timeout": "500ms"});
+    // The last one has a session of its own, and so a different process group.
+    let script = format!(
+        "sleep 600 & echo $! >>{0}; sh -c 'sleep 601' & echo $! >>{0}; sh -c 'setsid sh -c \"echo \\$\\$ >>{0}; sleep 602\"' &
+         while [ $(wc -l <{0}) -lt 3 ]; do sleep 0.01; done; echo before; wait",
+        pids.display()
+    );
+    let json = serde_json::json!({"Name": "c", "Args": ["sh", "-c", script], "Interval": "1s", "Timeout": "5s"});
     let started = Instant::now();
-    assert_result(&run(&json.to_string()).await, Critical, "Timed out (500ms) running check\n\nbefore\n");
-    assert!(started.elapsed() < Duration::from_secs(10));
-    // A killed child is a zombie until whoever inherited it has looked, so what it was running counts.
+    assert_result(&run(&json.to_string()).await, Critical, "Timed out (5s) running check\n\nbefore\n");
+    assert!(started.elapsed() < Duration::from_secs(60));
+    // A killed child may remain as a zombie, which has no command line.
     let pids: Vec<u32> = std::fs::read_to_string(&pids).unwrap().lines().map(|pid| pid.parse().unwrap()).collect();
-    assert_eq!(pids.len(), 2);
+    assert_eq!(pids.len(), 3);
     let all_gone = async {
         while pids.iter().any(|pid| is_running(*pid)) {
             tokio::time::sleep(Duration::from_millis(5)).await;
@@ -361,7 +365,7 @@ async fn a_hanging_script_is_cut_with_its_children() {
     std::fs::remove_dir_all(directory).unwrap();
 }
 
-/// Whether a process executes anything.
+/// Whether a process exists and is no zombie.
 fn is_running(pid: u32) -> bool {
     std::fs::read(format!("/proc/{pid}/cmdline")).is_ok_and(|line| !line.is_empty())
 }
@@ -418,7 +422,7 @@ async fn docker_runs_a_command_in_a_container() {
             "a/../b",
             "0",
             Critical,
-            "create exec failed for container a/../b: it is no id or name of a container".to_owned(),
+            "create exec failed for container a/../b: that is not the id or name of a container".to_owned(),
         ),
     ] {
         let json = format!(r#"{{"Name":"c","DockerContainerID":"{container}","Args":["x","{code}"],"Interval":"1s"}}"#);
@@ -435,7 +439,7 @@ async fn docker_runs_a_command_in_a_container() {
 
 #[tokio::test]
 async fn an_os_service_is_looked_up() {
-    // Where there is no systemd, that is what it says.
+    // Without systemd, the output says so.
     let result = run(r#"{"Name":"c","OSService":"no-such-unit-at-all","Interval":"1s"}"#).await;
     assert_eq!(result.status, Critical);
     assert!(result.output.starts_with("OS service \"no-such-unit-at-all\" "), "{}", result.output);

@@ -12,7 +12,7 @@ use crate::port::ServicePort;
 use crate::proxy::{ConnectProxy, ServiceConnect};
 use crate::wire::{is_empty, is_zero};
 
-/// Texts by name.
+/// Strings by name.
 pub type TextMap = BTreeMap<String, String>;
 
 /// Addresses by purpose.
@@ -31,17 +31,17 @@ pub struct Node<'a> {
     pub address: Cow<'a, str>,
     /// Its datacenter.
     pub datacenter: Cow<'a, str>,
-    /// The partition a request names; none but the default exists.
+    /// The partition that a request names; only the default exists.
     #[serde(skip_serializing_if = "is_empty")]
     pub partition: Cow<'a, str>,
-    /// The cluster it was imported from; left out if this one.
+    /// The cluster it was imported from; left out for this one.
     #[serde(skip_serializing_if = "is_empty")]
     pub peer_name: Cow<'a, str>,
     /// Its addresses by purpose; `null` if it has none.
     pub tagged_addresses: Option<Cow<'a, TextMap>>,
-    /// Its meta data; `null` if it has none.
+    /// Its metadata; `null` if it has none.
     pub meta: Option<Cow<'a, TextMap>>,
-    /// Where it is, since Consul 1.16; left out if nobody said.
+    /// Its locality, since Consul 1.16; left out if not given.
     #[serde(skip_serializing_if = "Kept::is_default")]
     pub locality: Kept<'a, Option<Locality>>,
     /// The index of its creation.
@@ -50,7 +50,7 @@ pub struct Node<'a> {
     pub modify_index: u64,
 }
 
-/// An instance with its node's fields beside it: an element of `GET /v1/catalog/service/NAME`.
+/// An instance combined with its node: an element of `GET /v1/catalog/service/NAME`.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(rename_all = "PascalCase", default)]
 pub struct CatalogService<'a> {
@@ -65,7 +65,7 @@ pub struct CatalogService<'a> {
     pub datacenter: Cow<'a, str>,
     /// The node's addresses by purpose; `null` if it has none.
     pub tagged_addresses: Option<Cow<'a, TextMap>>,
-    /// The node's meta data; `null` if it has none.
+    /// The node's metadata; `null` if it has none.
     pub node_meta: Option<Cow<'a, TextMap>>,
     /// The kind of service; empty for a typical one.
     pub service_kind: Cow<'a, str>,
@@ -83,7 +83,7 @@ pub struct CatalogService<'a> {
     pub service_tagged_addresses: Option<Cow<'a, AddressMap>>,
     /// The weights.
     pub service_weights: Weights,
-    /// The meta data; `{}` if there is none.
+    /// The metadata; `{}` if there is none.
     pub service_meta: Cow<'a, TextMap>,
     /// The port; 0 for none.
     pub service_port: i64,
@@ -95,10 +95,10 @@ pub struct CatalogService<'a> {
     pub service_proxy: Kept<'a, ConnectProxy>,
     /// The connect part.
     pub service_connect: Kept<'a, ServiceConnect>,
-    /// Where the instance is, since Consul 1.16; left out if nobody said.
+    /// The locality of the instance, since Consul 1.16; left out if not given.
     #[serde(skip_serializing_if = "Kept::is_default")]
     pub service_locality: Kept<'a, Option<Locality>>,
-    /// The cluster it was imported from; left out if this one.
+    /// The cluster it was imported from; left out for this one.
     #[serde(skip_serializing_if = "is_empty")]
     pub peer_name: Cow<'a, str>,
     /// The index of the instance's creation.
@@ -107,7 +107,7 @@ pub struct CatalogService<'a> {
     pub modify_index: u64,
 }
 
-/// An instance as its node lists it and as `/v1/health` shows it, and as a registration gives it.
+/// An instance as its node and `/v1/health` list it, and as it is registered.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(rename = "structs.NodeService", rename_all = "PascalCase", default)]
 pub struct NodeService<'a> {
@@ -126,7 +126,7 @@ pub struct NodeService<'a> {
     /// Its addresses by purpose; left out if it has none.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub tagged_addresses: Option<Cow<'a, AddressMap>>,
-    /// The meta data; `null` if there is none.
+    /// The metadata; `null` if there is none.
     pub meta: Option<Cow<'a, TextMap>>,
     /// The port; left out for none.
     #[serde(skip_serializing_if = "is_zero")]
@@ -134,7 +134,7 @@ pub struct NodeService<'a> {
     /// The path of the Unix socket; left out for none.
     #[serde(skip_serializing_if = "is_empty")]
     pub socket_path: Cow<'a, str>,
-    /// The weights; a registration without any gets [`Weights::default`].
+    /// The weights; a registration without weights gets [`Weights::default`].
     pub weights: Option<Weights>,
     /// Whether others may change the tags.
     pub enable_tag_override: bool,
@@ -142,13 +142,13 @@ pub struct NodeService<'a> {
     pub proxy: Kept<'a, ConnectProxy>,
     /// The connect part.
     pub connect: Kept<'a, ServiceConnect>,
-    /// Its named ports, as newer clients register them; left out if it has none.
+    /// Its named ports, from newer clients; left out if it has none.
     #[serde(skip_serializing_if = "Kept::is_default")]
     pub ports: Kept<'a, Vec<ServicePort>>,
-    /// Where it is, since Consul 1.16; left out if nobody said.
+    /// Its locality, since Consul 1.16; left out if not given.
     #[serde(skip_serializing_if = "Kept::is_default")]
     pub locality: Kept<'a, Option<Locality>>,
-    /// What it does among agents of artificial intelligence, as newer clients register it; left out if nobody said.
+    /// Its role among AI agents, from newer clients; left out if not given.
     #[serde(rename = "AI", skip_serializing_if = "Kept::is_default")]
     pub ai: Kept<'a, Option<Value>>,
     /// The cluster it was imported from; empty for this one.
@@ -159,7 +159,7 @@ pub struct NodeService<'a> {
     pub modify_index: u64,
 }
 
-/// `GET /v1/catalog/node/NODE`: the services by id. `null` in its place if there is no such node.
+/// `GET /v1/catalog/node/NODE`: the services by id. The answer is `null` if there is no such node.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(rename_all = "PascalCase")]
 pub struct NodeServices<'a> {
@@ -189,7 +189,7 @@ pub struct ServiceAddress {
     pub port: i64,
 }
 
-/// Where a node or an instance is.
+/// The locality of a node or an instance.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(rename = "structs.Locality", rename_all = "PascalCase", default)]
 pub struct Locality {
@@ -199,13 +199,13 @@ pub struct Locality {
     pub zone: String,
 }
 
-/// How much traffic an instance wants beside its peers.
+/// How much traffic an instance should get compared to the others.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize)]
 #[serde(rename_all = "PascalCase")]
 pub struct Weights {
-    /// While it passes.
+    /// The weight while it is passing.
     pub passing: i64,
-    /// While it warns.
+    /// The weight while it is warning.
     pub warning: i64,
 }
 
@@ -216,7 +216,7 @@ impl Default for Weights {
 }
 
 impl<'de> Deserialize<'de> for Weights {
-    /// A weight that is not given is 0, though an instance without weights has [`Weights::default`].
+    /// A single missing weight is 0, but an instance without weights has [`Weights::default`].
     fn deserialize<D: serde::Deserializer<'de>>(deserializer: D) -> Result<Self, D::Error> {
         #[derive(Default, Deserialize)]
         #[serde(rename = "structs.Weights", rename_all = "PascalCase", default)]
@@ -246,7 +246,7 @@ pub struct Registration {
     /// The node's addresses by purpose.
     #[serde(skip_serializing_if = "TextMap::is_empty")]
     pub tagged_addresses: TextMap,
-    /// The node's meta data.
+    /// The node's metadata.
     #[serde(skip_serializing_if = "TextMap::is_empty")]
     pub node_meta: TextMap,
     /// A service on it.
@@ -258,16 +258,16 @@ pub struct Registration {
     /// More checks of it.
     #[serde(skip_serializing_if = "Vec::is_empty")]
     pub checks: Vec<HealthCheck<'static>>,
-    /// Leave the node as it is if it exists.
+    /// Whether to leave an existing node unchanged.
     #[serde(skip_serializing_if = "crate::wire::is_false")]
     pub skip_node_update: bool,
-    /// Where the node is, since Consul 1.16.
+    /// The locality of the node, since Consul 1.16.
     #[serde(skip_serializing_if = "Kept::is_default")]
     pub locality: Kept<'static, Option<Locality>>,
     /// The cluster it is imported from.
     #[serde(skip_serializing_if = "String::is_empty")]
     pub peer_name: String,
-    /// A token in the body; accepted where Consul's decoding accepts it, and ignored while there are no ACLs.
+    /// A token in the body. It is accepted where Consul accepts it, and ignored while there are no ACLs.
     #[serde(skip_serializing)]
     pub token: String,
     /// Accepted and ignored, as in Consul.
@@ -296,10 +296,10 @@ pub struct Deregistration {
     /// The cluster it was imported from.
     #[serde(skip_serializing_if = "String::is_empty")]
     pub peer_name: String,
-    /// Accepted and ignored: older clients send it.
+    /// Accepted and ignored; older clients send it.
     #[serde(skip_serializing)]
     pub address: String,
-    /// As in [`Registration::token`].
+    /// Like [`Registration::token`].
     #[serde(skip_serializing)]
     pub token: String,
 }

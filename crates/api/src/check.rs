@@ -1,4 +1,4 @@
-//! Checks: as `/v1/health` lists them, and as a registration gives them.
+//! Checks, as `/v1/health` lists them and as they are registered.
 
 use std::borrow::Cow;
 use std::collections::BTreeMap;
@@ -9,7 +9,7 @@ use serde::{Deserialize, Serialize};
 use crate::kept::Kept;
 use crate::wire::{duration, duration_ns, duration_text, is_empty, is_false, is_zero};
 
-/// A check as it is listed, and as a registration gives it.
+/// A check, as it is listed and as it is registered.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(rename = "structs.HealthCheck", rename_all = "PascalCase", default)]
 pub struct HealthCheck<'a> {
@@ -18,22 +18,22 @@ pub struct HealthCheck<'a> {
     /// Unique on its node.
     #[serde(rename = "CheckID")]
     pub check_id: Cow<'a, str>,
-    /// A name for people.
+    /// A human-readable name.
     pub name: Cow<'a, str>,
     /// `passing`, `warning` or `critical`.
     pub status: Cow<'a, str>,
-    /// A description for people.
+    /// A human-readable description.
     pub notes: Cow<'a, str>,
-    /// What the last run said.
+    /// The output of the last run.
     pub output: Cow<'a, str>,
-    /// The instance that it checks; empty for the node.
+    /// The instance that it belongs to; empty for the node.
     #[serde(rename = "ServiceID")]
     pub service_id: Cow<'a, str>,
     /// That instance's service.
     pub service_name: Cow<'a, str>,
     /// That instance's tags.
     pub service_tags: Option<Cow<'a, [String]>>,
-    /// What kind of check it is.
+    /// The type of the check.
     #[serde(rename = "Type")]
     pub kind: Cow<'a, str>,
     /// How often it runs, as the definition says.
@@ -53,7 +53,7 @@ pub struct HealthCheck<'a> {
     pub modify_index: u64,
 }
 
-/// How a check is run, in the catalog's form. Unknown fields are passed over; Consul does so here.
+/// How a check is run, in the catalog's format. Like Consul, this ignores unknown fields.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(
     rename(deserialize = "struct { Interval interface {}; Timeout interface {}; \
@@ -71,7 +71,7 @@ pub struct CheckDefinition {
     /// How long it may take.
     #[serde(deserialize_with = "duration", serialize_with = "duration_text", skip_serializing_if = "is_zero")]
     pub timeout: GoDuration,
-    /// After how long in the critical state the instance is deregistered.
+    /// How long the instance may be critical before it is deregistered.
     #[serde(deserialize_with = "duration", serialize_with = "duration_text", skip_serializing_if = "is_zero")]
     pub deregister_critical_service_after: GoDuration,
     /// The URL to ask.
@@ -128,16 +128,16 @@ pub struct CheckDefinition {
     /// The service of the operating system to ask, since Consul 1.16.
     #[serde(rename = "OSService", skip_serializing_if = "String::is_empty")]
     pub os_service: String,
-    /// The name of the session that it stands for, as newer clients give it.
+    /// The name of the session that it represents, from newer clients.
     #[serde(skip_serializing_if = "String::is_empty")]
     pub session_name: String,
-    /// The node whose health it takes over.
+    /// The node whose health it mirrors.
     #[serde(skip_serializing_if = "String::is_empty")]
     pub alias_node: String,
-    /// The instance whose health it takes over.
+    /// The instance whose health it mirrors.
     #[serde(skip_serializing_if = "String::is_empty")]
     pub alias_service: String,
-    /// How long it stays passing without a word.
+    /// How long it stays passing without an update.
     #[serde(
         rename = "TTL",
         deserialize_with = "duration",
@@ -148,7 +148,7 @@ pub struct CheckDefinition {
 }
 
 impl CheckDefinition {
-    /// What kind of check this is, as in [`HealthCheck::kind`]; empty if it is none that an agent would run.
+    /// The type of the check, as in [`HealthCheck::kind`]; empty if no agent would run it.
     pub fn kind(&self) -> &'static str {
         let repeats = self.interval > GoDuration(0);
         let script = !self.script_args.is_empty();

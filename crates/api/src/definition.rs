@@ -1,9 +1,10 @@
-//! What is registered with an agent: the bodies of `/v1/agent/service/register` and `/v1/agent/check/register`, and the
-//! same things in configuration files.
+//! Definitions of services and checks: the bodies of `/v1/agent/service/register` and `/v1/agent/check/register`, and
+//! the same in configuration files.
 //!
-//! A request is read by [`crate::go_json`], which takes the fields in any case and the older spellings that Consul 1.13.9
-//! takes. A file may write any key with underscores; [`service_from_file`] and [`check_from_file`] take those too. Both
-//! ways an unknown key is an error. What is written again (by the agent, to find it after a restart) is read the same way.
+//! Requests are parsed by [`crate::go_json`], which ignores the case of field names and accepts the older spellings
+//! that Consul 1.13.9 accepts. In files, any key may also have underscores, which [`service_from_file`] and
+//! [`check_from_file`] accept. Unknown keys are errors in both. The agent writes definitions to disk and parses them
+//! the same way after a restart.
 
 use std::collections::BTreeMap;
 
@@ -30,7 +31,7 @@ pub struct ServiceDefinition {
     /// The kind; empty for a typical service.
     #[serde(skip_serializing_if = "String::is_empty")]
     pub kind: String,
-    /// Unique on the agent; the name if empty.
+    /// Unique on the agent; defaults to the name.
     #[serde(rename = "ID", skip_serializing_if = "String::is_empty")]
     pub id: String,
     /// The name under which it is discovered.
@@ -38,19 +39,19 @@ pub struct ServiceDefinition {
     /// Labels.
     #[serde(skip_serializing_if = "Vec::is_empty")]
     pub tags: Vec<String>,
-    /// Its own address; empty for its node's.
+    /// Its own address; empty for that of its node.
     #[serde(skip_serializing_if = "String::is_empty")]
     pub address: String,
     /// Addresses by purpose.
     #[serde(alias = "tagged_addresses", skip_serializing_if = "AddressMap::is_empty")]
     pub tagged_addresses: AddressMap,
-    /// Free pairs.
+    /// Arbitrary pairs.
     #[serde(skip_serializing_if = "TextMap::is_empty")]
     pub meta: TextMap,
     /// Its port.
     #[serde(skip_serializing_if = "is_zero")]
     pub port: i64,
-    /// Its named ports, as newer clients register them.
+    /// Its named ports, from newer clients.
     #[serde(skip_serializing_if = "Kept::is_default")]
     pub ports: Kept<'static, Vec<ServicePort>>,
     /// The path of its Unix socket.
@@ -65,39 +66,39 @@ pub struct ServiceDefinition {
     /// How much traffic it wants.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub weights: Option<Weights>,
-    /// Accepted, and ignored while there are no ACLs.
+    /// Accepted, but ignored while there are no ACLs.
     #[serde(skip_serializing)]
     pub token: String,
     /// Whether others may change its tags in the catalog.
     #[serde(alias = "enable_tag_override", skip_serializing_if = "is_false")]
     pub enable_tag_override: bool,
-    /// The proxy part, kept as it is.
+    /// The proxy part, kept unchanged.
     #[serde(skip_serializing_if = "Kept::is_default")]
     pub proxy: Kept<'static, ConnectProxy>,
-    /// The connect part, kept as it is.
+    /// The connect part, kept unchanged.
     #[serde(skip_serializing_if = "Kept::is_default")]
     pub connect: Kept<'static, ServiceConnect>,
-    /// Where it is, since Consul 1.16.
+    /// Its locality, since Consul 1.16.
     #[serde(skip_serializing_if = "Kept::is_default")]
     pub locality: Kept<'static, Option<Locality>>,
-    /// What it does among agents of artificial intelligence, as newer clients register it.
+    /// Its role among AI agents, from newer clients.
     #[serde(rename = "AI", skip_serializing_if = "Kept::is_default")]
     pub ai: Kept<'static, Option<Value>>,
 }
 
-/// Declares a type of check: fields of its own, and those that all have.
+/// Declares a type of check with its own fields and those that all checks have.
 macro_rules! check_definition {
     ($(#[$attributes:meta])* pub struct $name:ident { $($own:tt)* }) => {
         $(#[$attributes])*
         pub struct $name {
             $($own)*
-            /// A name for people.
+            /// A human-readable name.
             #[serde(skip_serializing_if = "String::is_empty")]
             pub name: String,
-            /// A description for people.
+            /// A human-readable description.
             #[serde(skip_serializing_if = "String::is_empty")]
             pub notes: String,
-            /// Its first status; critical if empty.
+            /// Its initial status; critical if empty.
             #[serde(skip_serializing_if = "String::is_empty")]
             pub status: String,
             /// The command to run, with its arguments.
@@ -118,22 +119,22 @@ macro_rules! check_definition {
             /// The address to connect to.
             #[serde(rename = "TCP", skip_serializing_if = "String::is_empty")]
             pub tcp: String,
-            /// Whether that speaks TLS.
+            /// Whether that uses TLS.
             #[serde(rename = "TCPUseTLS", alias = "tcp_use_tls", skip_serializing_if = "is_false")]
             pub tcp_use_tls: bool,
             /// The address to send a datagram to.
             #[serde(rename = "UDP", skip_serializing_if = "String::is_empty")]
             pub udp: String,
-            /// The gRPC endpoint, with the service behind a slash.
+            /// The gRPC endpoint, optionally followed by a slash and the service.
             #[serde(rename = "GRPC", skip_serializing_if = "String::is_empty")]
             pub grpc: String,
-            /// Whether that speaks TLS.
+            /// Whether that uses TLS.
             #[serde(rename = "GRPCUseTLS", alias = "grpc_use_tls", skip_serializing_if = "is_false")]
             pub grpc_use_tls: bool,
             /// The address to ping by HTTP/2.
             #[serde(rename = "H2PING", skip_serializing_if = "String::is_empty")]
             pub h2ping: String,
-            /// Whether that speaks TLS; it does if nothing is said.
+            /// Whether that uses TLS; true by default.
             #[serde(rename = "H2PingUseTLS", alias = "h2ping_use_tls", skip_serializing_if = "Option::is_none")]
             pub h2ping_use_tls: Option<bool>,
             /// The name to expect in a certificate.
@@ -152,16 +153,16 @@ macro_rules! check_definition {
             /// The shell to run it with.
             #[serde(skip_serializing_if = "String::is_empty")]
             pub shell: String,
-            /// The service of the operating system to ask for.
+            /// The service of the operating system to query.
             #[serde(rename = "OSService", alias = "os_service", skip_serializing_if = "String::is_empty")]
             pub os_service: String,
-            /// The node whose health it takes over.
+            /// The node whose health it mirrors.
             #[serde(skip_serializing_if = "String::is_empty")]
             pub alias_node: String,
-            /// The instance whose health it takes over.
+            /// The instance whose health it mirrors.
             #[serde(skip_serializing_if = "String::is_empty")]
             pub alias_service: String,
-            /// How long it keeps its status without a word.
+            /// How long it keeps its status without an update.
             #[serde(
                 rename = "TTL",
                 deserialize_with = "duration",
@@ -175,7 +176,7 @@ macro_rules! check_definition {
             /// How long a run may take.
             #[serde(deserialize_with = "duration", serialize_with = "duration_text", skip_serializing_if = "is_zero")]
             pub timeout: GoDuration,
-            /// After how long in the critical state its service is deregistered.
+            /// How long its service may be critical before it is deregistered.
             #[serde(
                 alias = "deregister_critical_service_after",
                 deserialize_with = "duration",
@@ -183,10 +184,10 @@ macro_rules! check_definition {
                 skip_serializing_if = "is_zero"
             )]
             pub deregister_critical_service_after: GoDuration,
-            /// How many runs in a row must succeed before it passes.
+            /// How many runs in a row must succeed before it is passing.
             #[serde(skip_serializing_if = "is_zero")]
             pub success_before_passing: i64,
-            /// How many runs in a row must fail before it warns.
+            /// How many runs in a row must fail before it is warning.
             #[serde(skip_serializing_if = "is_zero")]
             pub failures_before_warning: i64,
             /// How many runs in a row must fail before it is critical.
@@ -200,7 +201,7 @@ macro_rules! check_definition {
 }
 
 check_definition! {
-/// A check inside of a service's definition.
+/// A check within the definition of a service.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(
     rename = "struct { Interval interface {}; Timeout interface {}; TTL interface {}; \
@@ -215,7 +216,7 @@ check_definition! {
     default
 )]
 pub struct ServiceCheckDefinition {
-    /// Unique on the agent; made from the service's id if empty.
+    /// Unique on the agent; by default derived from the service's id.
     #[serde(rename = "CheckID", skip_serializing_if = "String::is_empty")]
     pub id: String,
     /// Accepted and ignored, as in Consul.
@@ -234,7 +235,7 @@ pub struct ServiceCheckDefinition {
 }
 
 check_definition! {
-/// A check of its own, of the node or of a service that is there.
+/// A separate check, of the node or of an existing service.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(
     rename = "struct { Interval interface {}; Timeout interface {}; TTL interface {}; \
@@ -249,13 +250,13 @@ check_definition! {
     default
 )]
 pub struct AgentCheckDefinition {
-    /// Unique on the agent; the name if empty.
+    /// Unique on the agent; defaults to the name.
     #[serde(rename = "ID", skip_serializing_if = "String::is_empty")]
     pub id: String,
     /// The service that it checks; empty for the node.
     #[serde(rename = "ServiceID", alias = "service_id", skip_serializing_if = "String::is_empty")]
     pub service_id: String,
-    /// Accepted, and ignored while there are no ACLs.
+    /// Accepted, but ignored while there are no ACLs.
     #[serde(skip_serializing)]
     pub token: String,
     /// Whether redirects are not followed.
@@ -264,7 +265,7 @@ pub struct AgentCheckDefinition {
 }
 }
 
-/// Moves the fields that both kinds of check have.
+/// Moves the fields that both forms of check have.
 macro_rules! common_fields {
     ($from:ident => $to:ident { $($own:ident: $value:expr,)* }) => {
         $to {
@@ -310,7 +311,7 @@ impl From<ServiceCheckDefinition> for AgentCheckDefinition {
     }
 }
 
-/// Reads a service from a configuration file: its keys may be written in any case, with underscores or without.
+/// Parses a service from a configuration file. Keys may have any case, with or without underscores.
 pub fn service_from_file(value: &Value) -> Result<ServiceDefinition, go_json::Error> {
     let mut renamed = without_underscores(value, &[]);
     if let Value::Object(service) = &mut renamed {
@@ -331,19 +332,19 @@ pub fn service_from_file(value: &Value) -> Result<ServiceDefinition, go_json::Er
     go_json::from_slice(renamed.to_string().as_bytes())
 }
 
-/// Reads a check from a configuration file, as [`service_from_file`] reads a service.
+/// Parses a check from a configuration file, like [`service_from_file`].
 pub fn check_from_file(value: &Value) -> Result<AgentCheckDefinition, go_json::Error> {
     go_json::from_slice(check_from(value, false).to_string().as_bytes())
 }
 
-/// A check with its keys as the wire has them. In a service its id is called `CheckID`, in a file also `id`; a check of
-/// its own may be called either way in a file.
+/// A check with its keys as the API has them. The id of a check within a service is called `CheckID`, in files also
+/// `id`. For a separate check, files may use either name.
 fn check_from(value: &Value, is_in_service: bool) -> Value {
     let ids: [(&str, &str); 1] = if is_in_service { [("id", "CheckID")] } else { [("checkid", "ID")] };
     without_underscores(value, &[ids[0], ("args", "ScriptArgs")])
 }
 
-/// An object with its keys in lower case and without underscores, which the decoder takes, and some of them renamed.
+/// An object with its keys in lower case and without underscores, which the decoder accepts, and some of them renamed.
 fn without_underscores(value: &Value, renamed: &[(&str, &str)]) -> Value {
     let Value::Object(members) = value else { return value.clone() };
     let mut plain = Map::new();
@@ -385,7 +386,7 @@ mod tests {
     }
 
     #[test]
-    fn what_is_written_is_read_again() {
+    fn definitions_survive_encoding() {
         let body =
             br#"{"Name":"a","tags":["x"],"Check":{"Args":["b"],"Interval":"1s"},"Proxy":{"DestinationServiceName":"z"},
             "Ports":[{"Name":"p","Port":1,"Default":true}],"Locality":{"Region":"r"},"AI":{"Role":"x","Agent":{"n":1}},

@@ -1,8 +1,8 @@
-//! Parts of a registration that the server keeps as JSON text and gives back as they came.
+//! Parts of a registration that the server keeps as JSON text and returns unchanged.
 //!
-//! Proxies, `Connect` and check definitions mean nothing to the catalog, but clients read them back in the form in which
-//! Consul writes them. So a body is decoded into the typed part `T`, which checks and normalises it, and what is kept is
-//! the text of that; an answer then carries the text without decoding it.
+//! Proxies, `Connect` and check definitions mean nothing to the catalog, but clients read them back in Consul's format.
+//! So a body is decoded into the typed part `T`, which validates and normalises it, and the text of that is kept.
+//! Answers then contain the text without decoding it.
 
 use std::borrow::Cow;
 use std::marker::PhantomData;
@@ -10,7 +10,7 @@ use std::marker::PhantomData;
 use serde::{Deserialize, Deserializer, Serialize, Serializer};
 use serde_json::value::RawValue;
 
-/// The text of a `T`, or nothing for `T`'s default.
+/// The text of a `T`, or nothing if it is the default.
 pub struct Kept<'a, T> {
     text: Cow<'a, str>,
     part: PhantomData<fn() -> T>,
@@ -22,7 +22,7 @@ impl<'a, T> Kept<'a, T> {
         Self { text: Cow::Borrowed(text), part: PhantomData }
     }
 
-    /// As [`Self::from_text`], of a text that is nobody else's.
+    /// Like [`Self::from_text`], with an owned text.
     pub fn from_owned_text(text: String) -> Self {
         Self { text: Cow::Owned(text), part: PhantomData }
     }

@@ -9,17 +9,17 @@ use serde::{Deserialize, Deserializer, Serialize, Serializer};
 
 use crate::wire::is_empty;
 
-/// One key with its value, as `GET /v1/kv/KEY` lists it and as a transaction gives it back.
+/// A key with its value, as in `GET /v1/kv/KEY` and in the results of transactions.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(rename_all = "PascalCase", default)]
 pub struct KvPair<'a> {
     /// How often the key's lock was acquired.
     pub lock_index: u64,
-    /// The key. Bytes that are not UTF-8 are shown as U+FFFD, as Go shows them.
+    /// The key. Invalid UTF-8 is shown as U+FFFD, as in Go.
     pub key: Cow<'a, str>,
-    /// The client's own number.
+    /// A number for the client's own use.
     pub flags: u64,
-    /// The value; `null` if it has no bytes or is not shown.
+    /// The value; `null` if it is empty or not shown.
     pub value: Option<Bytes64<'a>>,
     /// The id of the session that holds the lock; left out if there is none.
     #[serde(skip_serializing_if = "is_empty")]
@@ -42,11 +42,11 @@ impl<'a> KvPair<'a> {
     }
 }
 
-/// Bytes that JSON carries as base64.
+/// Bytes that are base64 in JSON.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub struct Bytes64<'a>(pub Cow<'a, [u8]>);
 
-/// Values up to this many bytes are encoded on the stack; most are small (configuration, locks, counters).
+/// Values up to this size are encoded on the stack. Most are small: configuration, locks, counters.
 const STACK_VALUE_BYTES_MAX: usize = 384;
 
 impl Serialize for Bytes64<'_> {
@@ -67,7 +67,7 @@ impl<'de> Deserialize<'de> for Bytes64<'_> {
     }
 }
 
-/// Reads base64, and a list of numbers as Go does.
+/// Decodes base64 or, like Go, a list of numbers.
 struct Bytes64Visitor;
 
 impl<'de> Visitor<'de> for Bytes64Visitor {
@@ -94,8 +94,8 @@ impl<'de> Visitor<'de> for Bytes64Visitor {
     }
 }
 
-/// Decodes padded base64 as Go does: line breaks are passed over, and the bits behind the last byte may be any. The error
-/// is the byte where Go sees it.
+/// Decodes padded base64 like Go: line breaks are ignored, and unused bits at the end may have any value. The error is
+/// the position that Go reports.
 pub fn decode_base64(text: &[u8]) -> Result<Vec<u8>, usize> {
     let joined: Cow<'_, [u8]> = match text.iter().any(is_break) {
         true => text.iter().copied().filter(|byte| !is_break(byte)).collect::<Vec<_>>().into(),
@@ -104,7 +104,7 @@ pub fn decode_base64(text: &[u8]) -> Result<Vec<u8>, usize> {
     LENIENT.decode(&joined).map_err(|_| corrupt_at(text))
 }
 
-/// Base64 whose last bits may be any.
+/// Base64 that ignores unused bits at the end.
 const LENIENT: GeneralPurpose =
     GeneralPurpose::new(&alphabet::STANDARD, GeneralPurposeConfig::new().with_decode_allow_trailing_bits(true));
 
@@ -112,8 +112,8 @@ fn is_break(byte: &u8) -> bool {
     matches!(byte, b'\r' | b'\n')
 }
 
-/// Where Go sees the error in a text that is not base64. It reads groups of four: in one that ends early the error is at
-/// its start, in one that is wrong at the wrong byte.
+/// The position that Go reports for invalid base64. It reads groups of four: in an incomplete group that is the start
+/// of the group, otherwise the invalid byte.
 fn corrupt_at(text: &[u8]) -> usize {
     let mut bytes = text.iter().copied().enumerate().filter(|(_, byte)| !is_break(byte));
     loop {
@@ -124,11 +124,11 @@ fn corrupt_at(text: &[u8]) -> usize {
                 Some((at, b'=')) if position == 2 => {
                     return match bytes.next() {
                         None => text.len(),
-                        Some((_, b'=')) => bytes.next().map_or(text.len(), |(behind, _)| behind),
+                        Some((_, b'=')) => bytes.next().map_or(text.len(), |(after, _)| after),
                         Some((other, _)) => other.saturating_sub(1).max(at),
                     };
                 }
-                Some((_, b'=')) if position == 3 => return bytes.next().map_or(text.len(), |(behind, _)| behind),
+                Some((_, b'=')) if position == 3 => return bytes.next().map_or(text.len(), |(after, _)| after),
                 Some((at, _)) => return at,
             }
         }
@@ -158,7 +158,7 @@ mod tests {
     }
 
     #[test]
-    fn values_of_all_lengths_read_back() {
+    fn values_of_all_lengths_survive_encoding() {
         for length in (0..12).chain([383, 384, 385, 4096]) {
             let bytes: Vec<u8> = (0..length).map(|n| n as u8).collect();
             let text = serde_json::to_string(&Bytes64(Cow::Borrowed(&bytes))).unwrap();
@@ -167,7 +167,7 @@ mod tests {
     }
 
     #[test]
-    fn base64_is_read_as_go_reads_it() {
+    fn base64_is_decoded_as_in_go() {
         for text in ["YWJ=", "YW==", "YW=\n=", "Y\nW==", "YR==", "YWK=", "YQ==\n", ""] {
             assert!(decode_base64(text.as_bytes()).is_ok(), "{text:?}");
         }

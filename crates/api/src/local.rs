@@ -1,5 +1,5 @@
-//! What an agent knows of its own services and checks: answers of `/v1/agent/service...`, `/v1/agent/checks` and
-//! `/v1/agent/health/...`, and the body of a TTL check's update.
+//! What an agent knows about its own services and checks: the answers of `/v1/agent/service...`, `/v1/agent/checks` and
+//! `/v1/agent/health/...`, and the body for updating a TTL check.
 
 use std::borrow::Cow;
 use std::collections::BTreeMap;
@@ -28,7 +28,7 @@ pub struct AgentService<'a> {
     pub service: Cow<'a, str>,
     /// The labels; `[]` if there are none.
     pub tags: Cow<'a, [String]>,
-    /// The meta data; `{}` if there is none.
+    /// The metadata; `{}` if there is none.
     pub meta: Cow<'a, TextMap>,
     /// The port; 0 for none.
     pub port: i64,
@@ -47,26 +47,26 @@ pub struct AgentService<'a> {
     pub weights: Weights,
     /// Whether others may change its tags in the catalog.
     pub enable_tag_override: bool,
-    /// A hash of all of it, to wait for another one; only for one service.
+    /// A hash of all of it, for waiting for a change; only present for a single service.
     #[serde(skip_serializing_if = "is_empty")]
     pub content_hash: Cow<'a, str>,
     /// The proxy part; left out for a typical service.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub proxy: Option<Kept<'a, ConnectProxy>>,
-    /// The connect part; left out if it says nothing.
+    /// The connect part; left out if it is empty.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub connect: Option<Kept<'a, ServiceConnect>>,
-    /// What it does among agents of artificial intelligence; left out if nobody said.
+    /// Its role among AI agents; left out if not given.
     #[serde(rename = "AI", skip_serializing_if = "Kept::is_default")]
     pub ai: Kept<'a, Option<Value>>,
     /// The agent's datacenter.
     pub datacenter: Cow<'a, str>,
-    /// Where it is; left out if nobody said.
+    /// Its locality; left out if not given.
     #[serde(skip_serializing_if = "Kept::is_default")]
     pub locality: Kept<'a, Option<Locality>>,
 }
 
-/// A check of this agent, as `/v1/agent/checks` lists it. Its definition is never told.
+/// A check of this agent, as `/v1/agent/checks` lists it. Its definition is never shown.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(rename_all = "PascalCase", default)]
 pub struct AgentCheck<'a> {
@@ -75,13 +75,13 @@ pub struct AgentCheck<'a> {
     /// Unique on the agent.
     #[serde(rename = "CheckID")]
     pub check_id: Cow<'a, str>,
-    /// A name for people.
+    /// A human-readable name.
     pub name: Cow<'a, str>,
     /// `passing`, `warning` or `critical`.
     pub status: Cow<'a, str>,
-    /// A description for people.
+    /// A human-readable description.
     pub notes: Cow<'a, str>,
-    /// What it last said.
+    /// The output of its last run.
     pub output: Cow<'a, str>,
     /// The service that it checks; empty for the node.
     #[serde(rename = "ServiceID")]
@@ -90,7 +90,7 @@ pub struct AgentCheck<'a> {
     pub service_name: Cow<'a, str>,
     /// That service's labels.
     pub service_tags: Cow<'a, [String]>,
-    /// What kind of check it is.
+    /// The type of the check.
     #[serde(rename = "Type")]
     pub kind: Cow<'a, str>,
     /// How often it runs.
@@ -107,7 +107,7 @@ pub struct AgentCheck<'a> {
     pub modify_index: u64,
 }
 
-/// The health of an instance, as `/v1/agent/health/service/` tells it.
+/// The health of an instance, as `/v1/agent/health/service/` reports it.
 #[derive(Debug, Serialize)]
 #[serde(rename_all = "PascalCase")]
 pub struct AgentServiceHealth<'a> {
@@ -115,7 +115,7 @@ pub struct AgentServiceHealth<'a> {
     pub aggregated_status: &'a str,
     /// The instance; `null` if there is none.
     pub service: Option<AgentService<'a>>,
-    /// Its checks and its node's; `null` if there is no such instance.
+    /// The checks of the instance and of its node; `null` if there is no such instance.
     pub checks: Option<Vec<AgentHealthCheck<'a>>>,
 }
 
@@ -128,13 +128,13 @@ pub struct AgentHealthCheck<'a> {
     /// Unique on the agent.
     #[serde(rename = "CheckID")]
     pub check_id: &'a str,
-    /// A name for people.
+    /// A human-readable name.
     pub name: &'a str,
     /// `passing`, `warning` or `critical`.
     pub status: &'a str,
-    /// A description for people.
+    /// A human-readable description.
     pub notes: &'a str,
-    /// What it last said.
+    /// The output of its last run.
     pub output: &'a str,
     /// The service that it checks; empty for the node.
     #[serde(rename = "ServiceID")]
@@ -148,7 +148,7 @@ pub struct AgentHealthCheck<'a> {
     pub kind: &'a str,
     /// Always 0.
     pub exposed_port: i64,
-    /// Always that of no check at all.
+    /// Always the definition of no check.
     pub definition: &'static RawValue,
     /// Always 0.
     pub create_index: u64,
@@ -159,7 +159,7 @@ pub struct AgentHealthCheck<'a> {
 /// The definition that [`AgentHealthCheck`] shows.
 pub fn no_definition() -> &'static RawValue {
     const TEXT: &str = r#"{"Interval":"0s","Timeout":"0s","DeregisterCriticalServiceAfter":"0s","HTTP":"","Header":null,"Method":"","Body":"","TLSServerName":"","TLSSkipVerify":false,"TCP":"","UDP":"","GRPC":"","GRPCUseTLS":false}"#;
-    // The text is JSON, as the test below sees.
+    // The text is valid JSON; the test below checks that.
     serde_json::from_str(TEXT).unwrap_or(RawValue::NULL)
 }
 
@@ -169,14 +169,14 @@ pub fn no_definition() -> &'static RawValue {
 pub struct CheckUpdate {
     /// `passing`, `warning` or `critical`.
     pub status: String,
-    /// What it says.
+    /// The output of the check.
     pub output: String,
 }
 
 #[cfg(test)]
 mod tests {
     #[test]
-    fn the_definition_of_no_check_is_json() {
+    fn an_absent_definition_is_json() {
         assert!(super::no_definition().get().starts_with('{'));
     }
 }

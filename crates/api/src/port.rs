@@ -12,11 +12,11 @@ pub struct ServicePort {
     pub name: String,
     /// The port.
     pub port: i64,
-    /// Whether it is the one that is meant where no name is given.
+    /// Whether it is used where no name is given.
     pub default: bool,
 }
 
-/// Why named ports contradict each other, in the words of the official client.
+/// Why named ports are invalid, in the words of the official client.
 #[derive(Clone, Debug, PartialEq, Eq, thiserror::Error)]
 pub enum PortsError {
     /// One has no name.
@@ -28,16 +28,16 @@ pub enum PortsError {
     /// Two have this name.
     #[error("Ports.Name {0:?} has to be unique")]
     Repeated(String),
-    /// None is meant where no name is given.
+    /// None is the default.
     #[error("one of the Ports must be marked as Default")]
     NoDefault,
-    /// Several are.
+    /// Several are the default.
     #[error("only one port can be marked as default")]
     SeveralDefaults,
 }
 
 impl ServicePort {
-    /// Named ports have each a name of their own and a number, and one is the default.
+    /// Checks named ports: each needs a unique name and a number, and exactly one is the default.
     pub fn check(ports: &[Self]) -> Result<(), PortsError> {
         let mut names = BTreeSet::new();
         for port in ports {

@@ -1,7 +1,7 @@
-//! The proxy and connect parts of a service, in the form in which Consul gives them back.
+//! The proxy and connect parts of a service, in the format in which Consul returns them.
 //!
-//! Quorate runs no proxy; it keeps what is registered (see [`crate::kept`]), so these types only say which fields there
-//! are, what may be left out and which older spellings are accepted.
+//! Quorate runs no proxy and only keeps what is registered (see [`crate::kept`]). So these types just define which
+//! fields exist, which may be left out, and which older spellings are accepted.
 
 use std::collections::BTreeMap;
 
@@ -11,50 +11,50 @@ use serde_json::Value;
 use crate::port::ServicePort;
 use crate::wire::{is_false, is_zero};
 
-/// How a proxy is set up.
+/// The configuration of a proxy.
 #[derive(Clone, Debug, Default, PartialEq, Serialize, Deserialize)]
 #[serde(rename = "struct { *structs.Alias }", rename_all = "PascalCase", default)]
 pub struct ConnectProxy {
-    /// Left out if it says nothing.
+    /// Left out if it is empty.
     #[serde(alias = "transparent_proxy", skip_serializing_if = "TransparentProxy::is_default")]
     pub transparent_proxy: TransparentProxy,
-    /// The service that it stands before.
+    /// The service behind the proxy.
     #[serde(alias = "destination_service_name", skip_serializing_if = "String::is_empty")]
     pub destination_service_name: String,
-    /// The instance that it stands before.
+    /// The instance behind the proxy.
     #[serde(
         rename = "DestinationServiceID",
         alias = "destination_service_id",
         skip_serializing_if = "String::is_empty"
     )]
     pub destination_service_id: String,
-    /// Where that instance listens.
+    /// The address of that instance.
     #[serde(alias = "local_service_address", skip_serializing_if = "String::is_empty")]
     pub local_service_address: String,
-    /// The port there.
+    /// Its port.
     #[serde(alias = "local_service_port", skip_serializing_if = "is_zero")]
     pub local_service_port: i64,
-    /// The named ports there, as newer clients register them.
+    /// Its named ports, from newer clients.
     #[serde(alias = "local_service_ports", skip_serializing_if = "Vec::is_empty")]
     pub local_service_ports: Vec<ServicePort>,
-    /// The Unix socket there.
+    /// Its Unix socket.
     #[serde(alias = "local_service_socket_path", skip_serializing_if = "String::is_empty")]
     pub local_service_socket_path: String,
     /// `""`, `direct` or `transparent`.
     #[serde(skip_serializing_if = "CatalogText::is_hidden")]
     pub mode: CatalogText,
-    /// Free settings.
+    /// Arbitrary settings.
     #[serde(skip_serializing_if = "BTreeMap::is_empty")]
     pub config: BTreeMap<String, Value>,
-    /// What it connects to.
+    /// The services that it connects to.
     #[serde(skip_serializing_if = "Vec::is_empty")]
     pub upstreams: Vec<Upstream>,
     /// The mesh gateway.
     #[serde(alias = "mesh_gateway")]
     pub mesh_gateway: MeshGateway,
-    /// What it lets through.
+    /// The paths that it exposes.
     pub expose: Expose,
-    /// Extensions of Envoy, since Consul 1.15.
+    /// Envoy extensions, since Consul 1.15.
     #[serde(alias = "envoy_extensions", skip_serializing_if = "Vec::is_empty")]
     pub envoy_extensions: Vec<Value>,
     /// How requests are logged, since Consul 1.15.
@@ -63,7 +63,7 @@ pub struct ConnectProxy {
 }
 
 impl ConnectProxy {
-    /// The same as the agent tells it, which leaves out other fields than the catalog.
+    /// The same as the agent shows it, which leaves out different fields than the catalog.
     pub fn of_agent(mut self) -> Self {
         self.mode.hide_if_empty();
         for upstream in &mut self.upstreams {
@@ -77,7 +77,7 @@ impl ConnectProxy {
     }
 }
 
-/// A text that the catalog shows also when it is empty, and the agent does not.
+/// A string that the catalog shows even if it is empty, and the agent does not.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct CatalogText(Option<String>);
 
@@ -114,16 +114,16 @@ impl<'de> Deserialize<'de> for CatalogText {
     }
 }
 
-/// A flag whose absence is all that is kept of `false`.
-fn nothing_for_false<'de, D: Deserializer<'de>>(deserializer: D) -> Result<Option<bool>, D::Error> {
+/// A flag that is left out if `false`.
+fn none_if_false<'de, D: Deserializer<'de>>(deserializer: D) -> Result<Option<bool>, D::Error> {
     bool::deserialize(deserializer).map(|flag| flag.then_some(true))
 }
 
-/// How traffic is caught.
+/// How traffic is intercepted.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(rename = "structs.TransparentProxyConfig", rename_all = "PascalCase", default)]
 pub struct TransparentProxy {
-    /// Where outbound traffic is sent to.
+    /// Where outbound traffic is redirected to.
     #[serde(skip_serializing_if = "is_zero")]
     pub outbound_listener_port: i64,
     /// Whether it can be dialled directly.
@@ -146,11 +146,11 @@ pub struct MeshGateway {
     pub mode: String,
 }
 
-/// What a proxy lets through beside its service.
+/// What a proxy exposes besides its service.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(rename = "structs.ExposeConfig", rename_all = "PascalCase", default)]
 pub struct Expose {
-    /// The paths of checks.
+    /// Whether to expose the paths of checks.
     #[serde(skip_serializing_if = "is_false")]
     pub checks: bool,
     /// Other paths.
@@ -158,28 +158,24 @@ pub struct Expose {
     pub paths: Vec<ExposePath>,
 }
 
-/// A path that a proxy lets through.
+/// A path that a proxy exposes.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(rename = "struct { *structs.Alias }", rename_all = "PascalCase", default)]
 pub struct ExposePath {
-    /// The port of the listener for it.
+    /// The port of its listener.
     #[serde(alias = "listener_port", skip_serializing_if = "is_zero")]
     pub listener_port: i64,
     /// The path.
     #[serde(skip_serializing_if = "String::is_empty")]
     pub path: String,
-    /// The service's port for it.
+    /// The service's port for the path.
     #[serde(alias = "local_path_port", skip_serializing_if = "is_zero")]
     pub local_path_port: i64,
     /// `http` or `http2`.
     #[serde(skip_serializing_if = "String::is_empty")]
     pub protocol: String,
     /// Whether it comes from a check.
-    #[serde(
-        alias = "parsed_from_check",
-        deserialize_with = "nothing_for_false",
-        skip_serializing_if = "Option::is_none"
-    )]
+    #[serde(alias = "parsed_from_check", deserialize_with = "none_if_false", skip_serializing_if = "Option::is_none")]
     pub parsed_from_check: Option<bool>,
 }
 
@@ -202,7 +198,7 @@ pub struct Upstream {
     /// Its name.
     #[serde(alias = "destination_name")]
     pub destination_name: String,
-    /// The name of its port, as newer clients register it.
+    /// The name of its port, from newer clients.
     #[serde(alias = "destination_port", skip_serializing_if = "String::is_empty")]
     pub destination_port: String,
     /// Its datacenter.
@@ -220,7 +216,7 @@ pub struct Upstream {
     /// The mode of that socket.
     #[serde(alias = "local_bind_socket_mode", skip_serializing_if = "String::is_empty")]
     pub local_bind_socket_mode: String,
-    /// Free settings.
+    /// Arbitrary settings.
     #[serde(skip_serializing_if = "BTreeMap::is_empty")]
     pub config: BTreeMap<String, Value>,
     /// The mesh gateway.
@@ -231,14 +227,14 @@ pub struct Upstream {
     pub centrally_configured: bool,
 }
 
-/// How a service takes part in the mesh. Unknown fields are passed over; Consul does so here.
+/// How a service takes part in the mesh. Like Consul, this ignores unknown fields.
 #[derive(Clone, Debug, Default, PartialEq, Serialize, Deserialize)]
 #[serde(rename = "struct { *structs.Alias } loose", rename_all = "PascalCase", default)]
 pub struct ServiceConnect {
     /// Whether it speaks the mesh's protocol itself.
     #[serde(skip_serializing_if = "is_false")]
     pub native: bool,
-    /// A proxy to register beside it.
+    /// A proxy to register together with the service.
     #[serde(alias = "sidecar_service", skip_serializing_if = "Option::is_none")]
     pub sidecar_service: Option<Value>,
     /// Names under which an imported service is known.

@@ -14,11 +14,11 @@ pub struct Session<'a> {
     /// Its id.
     #[serde(rename = "ID")]
     pub id: Cow<'a, str>,
-    /// A name for people.
+    /// A human-readable name.
     pub name: Cow<'a, str>,
-    /// The node it lives on.
+    /// The node that it belongs to.
     pub node: Cow<'a, str>,
-    /// How long a key that it lost can't be acquired, in nanoseconds.
+    /// How long keys can't be acquired after the session lost them, in nanoseconds.
     pub lock_delay: i64,
     /// What happens to its keys when it ends: `release` or `delete`.
     pub behavior: Cow<'a, str>,
@@ -29,7 +29,7 @@ pub struct Session<'a> {
     pub node_checks: Option<Cow<'a, [String]>>,
     /// The checks of services that end it.
     pub service_checks: Option<Cow<'a, [ServiceCheck]>>,
-    /// More checks of its node that end it, if its creator used their older name.
+    /// More checks of its node that end it, from creators that use the older name.
     #[serde(skip_serializing_if = "<[String]>::is_empty")]
     pub checks: Cow<'a, [String]>,
     /// The index of its creation.
@@ -45,7 +45,7 @@ pub struct ServiceCheck {
     /// The check's id.
     #[serde(rename = "ID")]
     pub id: String,
-    /// Its namespace; none but the default exists.
+    /// Its namespace; only the default exists.
     pub namespace: String,
 }
 
@@ -58,31 +58,31 @@ pub struct SessionCreated<'a> {
     pub id: Cow<'a, str>,
 }
 
-/// The body of `PUT /v1/session/create`. A field that is absent takes the default named there.
+/// The body of `PUT /v1/session/create`. The documentation of each field says what it defaults to.
 ///
-/// Unknown fields are passed over, unlike in the other bodies: Consul does so here.
+/// Unlike in the other bodies, unknown fields are ignored, as in Consul.
 #[derive(Clone, Debug, Default, PartialEq, Serialize, Deserialize)]
 #[serde(rename = "struct { LockDelay interface {}; *structs.Alias } loose", rename_all = "PascalCase", default)]
 pub struct SessionCreate {
-    /// Ignored on creation; Consul accepts the field.
+    /// Accepted and ignored, as in Consul.
     #[serde(rename = "ID", skip_serializing_if = "String::is_empty")]
     pub id: String,
-    /// A name for people.
+    /// A human-readable name.
     #[serde(skip_serializing_if = "String::is_empty")]
     pub name: String,
-    /// The node it lives on; by default the agent's.
+    /// The node that it belongs to; by default the agent's.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub node: Option<String>,
-    /// How long a key that it lost can't be acquired; 15 s by default.
+    /// How long keys can't be acquired after the session lost them; 15 s by default.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub lock_delay: Option<LockDelay>,
     /// `release` (the default) or `delete`.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub behavior: Option<String>,
-    /// The time-to-live in Go's form; none by default.
+    /// The time-to-live in Go's format; none by default.
     #[serde(rename = "TTL", skip_serializing_if = "String::is_empty")]
     pub ttl: String,
-    /// The checks of its node that end it; `["serfHealth"]` by default. `null` is none, as `[]` is.
+    /// The checks of its node that end it; `["serfHealth"]` by default. Both `null` and `[]` mean none.
     #[serde(deserialize_with = "given", skip_serializing_if = "Option::is_none")]
     pub node_checks: Option<Option<Vec<String>>>,
     /// The checks of services that end it; none by default.
@@ -93,16 +93,16 @@ pub struct SessionCreate {
     pub checks: Option<Option<Vec<String>>>,
 }
 
-/// A list that was given, be it `null`. What was not given keeps its default.
+/// A list that is present, even if it is `null`. An absent one has its default.
 fn given<'de, D: serde::Deserializer<'de>>(deserializer: D) -> Result<Option<Option<Vec<String>>>, D::Error> {
     Option::deserialize(deserializer).map(Some)
 }
 
-/// A lock delay as clients write it: Go's form, or a number that means seconds if it is small.
+/// A lock delay as clients write it: in Go's format, or as a number, which means seconds if it is small.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub struct LockDelay(pub GoDuration);
 
-/// Below it a number can't be meant as nanoseconds, and is taken as seconds.
+/// Smaller numbers can't be meant as nanoseconds and count as seconds.
 const LOCK_DELAY_NS_MIN: i64 = 1000;
 
 impl<'de> Deserialize<'de> for LockDelay {

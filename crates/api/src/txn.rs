@@ -1,7 +1,7 @@
 //! Transactions: `/v1/txn`.
 //!
-//! Consul decodes the operations into the types of its client module, not into those of the catalog, so a service and a
-//! check have a slightly different form here than in a registration.
+//! Consul decodes the operations into the types of its client module instead of those of the catalog. So services and
+//! checks have a slightly different format here than in a registration.
 
 use std::borrow::Cow;
 use std::collections::BTreeMap;
@@ -23,7 +23,7 @@ use crate::wire::{DurationInput, duration_text, is_false, is_zero};
 #[serde(rename = "api.TxnOps")]
 pub struct TxnOperations(pub Vec<TxnOperation>);
 
-/// One operation. The first part that is there counts, in the order of the fields; none is passed over.
+/// One operation. If several fields are present, the first counts; if none is, the operation is skipped.
 #[derive(Clone, Debug, Default, PartialEq, Serialize, Deserialize)]
 #[serde(rename = "api.TxnOp", rename_all = "PascalCase", default)]
 pub struct TxnOperation {
@@ -53,7 +53,7 @@ pub struct TxnKv {
     /// The value.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub value: Option<Bytes64<'static>>,
-    /// The client's number.
+    /// A number for the client's own use.
     #[serde(skip_serializing_if = "is_zero")]
     pub flags: u64,
     /// The index that `cas`, `check-index` and `delete-cas` compare.
@@ -62,10 +62,10 @@ pub struct TxnKv {
     /// The session that `lock`, `unlock` and `check-session` name.
     #[serde(skip_serializing_if = "String::is_empty")]
     pub session: String,
-    /// A namespace; none but the default exists.
+    /// A namespace; only the default exists.
     #[serde(skip_serializing_if = "String::is_empty")]
     pub namespace: String,
-    /// A partition; none but the default exists.
+    /// A partition; only the default exists.
     #[serde(skip_serializing_if = "String::is_empty")]
     pub partition: String,
 }
@@ -84,7 +84,7 @@ pub struct TxnNode {
 #[derive(Clone, Debug, Default, PartialEq, Serialize, Deserialize)]
 #[serde(rename = "api.ServiceTxnOp", rename_all = "PascalCase", default)]
 pub struct TxnService {
-    /// As in [`TxnNode::verb`].
+    /// Like [`TxnNode::verb`].
     pub verb: String,
     /// The node's name.
     pub node: String,
@@ -96,7 +96,7 @@ pub struct TxnService {
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(rename = "api.CheckTxnOp", rename_all = "PascalCase", default)]
 pub struct TxnCheck {
-    /// As in [`TxnNode::verb`].
+    /// Like [`TxnNode::verb`].
     pub verb: String,
     /// The check.
     pub check: TxnCheckEntry,
@@ -116,7 +116,7 @@ pub struct TxnServiceEntry {
     pub service: String,
     /// The tags.
     pub tags: Vec<String>,
-    /// The meta data.
+    /// The metadata.
     pub meta: TextMap,
     /// The port; 0 for none.
     pub port: i64,
@@ -128,7 +128,7 @@ pub struct TxnServiceEntry {
     /// Its addresses by purpose.
     #[serde(skip_serializing_if = "AddressMap::is_empty")]
     pub tagged_addresses: AddressMap,
-    /// The weights. Unlike in a registration, 0 if they are not given.
+    /// The weights. Unlike in a registration, they default to 0.
     pub weights: TxnWeights,
     /// Whether others may change the tags.
     pub enable_tag_override: bool,
@@ -147,22 +147,22 @@ pub struct TxnServiceEntry {
     /// The connect part.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub connect: Option<Kept<'static, ServiceConnect>>,
-    /// Its named ports, as newer clients register them.
+    /// Its named ports, from newer clients.
     #[serde(skip_serializing_if = "Kept::is_default")]
     pub ports: Kept<'static, Vec<ServicePort>>,
-    /// Where it is, since Consul 1.16.
+    /// Its locality, since Consul 1.16.
     #[serde(skip_serializing_if = "Kept::is_default")]
     pub locality: Kept<'static, Option<Locality>>,
-    /// What it does among agents of artificial intelligence, as newer clients register it.
+    /// Its role among AI agents, from newer clients.
     #[serde(rename = "AI")]
     pub ai: Kept<'static, Option<Value>>,
     /// The cluster it was imported from.
     #[serde(skip_serializing_if = "String::is_empty")]
     pub peer_name: String,
-    /// A namespace; none but the default exists.
+    /// A namespace; only the default exists.
     #[serde(skip_serializing_if = "String::is_empty")]
     pub namespace: String,
-    /// A partition; none but the default exists.
+    /// A partition; only the default exists.
     #[serde(skip_serializing_if = "String::is_empty")]
     pub partition: String,
     /// Ignored.
@@ -171,7 +171,7 @@ pub struct TxnServiceEntry {
 }
 
 impl TxnServiceEntry {
-    /// The same service in the catalog's form.
+    /// The same service in the catalog's format.
     pub fn into_node_service(self) -> NodeService<'static> {
         let TxnWeights { passing, warning } = self.weights;
         NodeService {
@@ -202,9 +202,9 @@ impl TxnServiceEntry {
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(rename = "api.AgentWeights", rename_all = "PascalCase", default)]
 pub struct TxnWeights {
-    /// While it passes.
+    /// The weight while it is passing.
     pub passing: i64,
-    /// While it warns.
+    /// The weight while it is warning.
     pub warning: i64,
 }
 
@@ -217,13 +217,13 @@ pub struct TxnCheckEntry {
     /// Unique on its node.
     #[serde(rename = "CheckID")]
     pub check_id: String,
-    /// A name for people.
+    /// A human-readable name.
     pub name: String,
     /// `passing`, `warning` or `critical`.
     pub status: String,
-    /// A description for people.
+    /// A human-readable description.
     pub notes: String,
-    /// What the last run said.
+    /// The output of the last run.
     pub output: String,
     /// The instance that it checks; empty for the node.
     #[serde(rename = "ServiceID")]
@@ -232,13 +232,13 @@ pub struct TxnCheckEntry {
     pub service_name: String,
     /// That instance's tags.
     pub service_tags: Vec<String>,
-    /// What kind of check it is.
+    /// The type of the check.
     #[serde(rename = "Type")]
     pub kind: String,
-    /// A namespace; none but the default exists.
+    /// A namespace; only the default exists.
     #[serde(skip_serializing_if = "String::is_empty")]
     pub namespace: String,
-    /// A partition; none but the default exists.
+    /// A partition; only the default exists.
     #[serde(skip_serializing_if = "String::is_empty")]
     pub partition: String,
     /// The port that exposes it through a proxy.
@@ -257,7 +257,7 @@ pub struct TxnCheckEntry {
 }
 
 impl TxnCheckEntry {
-    /// The same check in the catalog's form.
+    /// The same check in the catalog's format.
     pub fn into_check(self) -> Result<HealthCheck<'static>, serde_json::Error> {
         Ok(HealthCheck {
             node: self.node.into(),
@@ -280,8 +280,8 @@ impl TxnCheckEntry {
     }
 }
 
-/// How a check in a transaction is run. Each duration has two names; the one with `Duration` counts where both are given.
-/// Unknown fields are passed over; Consul does so here.
+/// How a check in a transaction is run. Each duration has two names; if both are given, the one with `Duration` counts.
+/// Like Consul, this ignores unknown fields.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(
     rename(deserialize = "struct { IntervalDuration interface {}; TimeoutDuration interface {}; \
@@ -296,7 +296,7 @@ pub struct TxnCheckDefinition {
     /// How long it may take.
     #[serde(deserialize_with = "readable", serialize_with = "duration_text", skip_serializing_if = "is_zero")]
     pub timeout: GoDuration,
-    /// After how long in the critical state the instance is deregistered.
+    /// How long the instance may be critical before it is deregistered.
     #[serde(deserialize_with = "readable", serialize_with = "duration_text", skip_serializing_if = "is_zero")]
     pub deregister_critical_service_after: GoDuration,
     /// The newer name of `Interval`.
@@ -341,7 +341,7 @@ pub struct TxnCheckDefinition {
 }
 
 impl TxnCheckDefinition {
-    /// The same in the catalog's form.
+    /// The same in the catalog's format.
     pub fn into_definition(self) -> CheckDefinition {
         CheckDefinition {
             interval: self.interval_duration.unwrap_or(self.interval),
@@ -364,7 +364,7 @@ impl TxnCheckDefinition {
     }
 }
 
-/// A duration as Go's form or nanoseconds; nothing else.
+/// A duration in Go's format or in nanoseconds, and nothing else.
 fn readable<'de, D: serde::Deserializer<'de>>(deserializer: D) -> Result<GoDuration, D::Error> {
     match DurationInput::deserialize(deserializer)? {
         DurationInput::Absent => Err(serde::de::Error::custom("a duration is a number or a text")),
@@ -372,7 +372,7 @@ fn readable<'de, D: serde::Deserializer<'de>>(deserializer: D) -> Result<GoDurat
     }
 }
 
-/// A duration if there is one.
+/// An optional duration.
 fn present<'de, D: serde::Deserializer<'de>>(deserializer: D) -> Result<Option<GoDuration>, D::Error> {
     match DurationInput::deserialize(deserializer)? {
         DurationInput::Absent => Ok(None),
@@ -380,10 +380,10 @@ fn present<'de, D: serde::Deserializer<'de>>(deserializer: D) -> Result<Option<G
     }
 }
 
-/// What one operation gives back.
+/// The result of one operation.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub enum TxnResult<'a> {
-    /// A key. Writes give it back without its value.
+    /// A key. Writes return it without its value.
     #[serde(rename = "KV")]
     Kv(KvPair<'a>),
     /// A node.
@@ -398,20 +398,20 @@ pub enum TxnResult<'a> {
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(rename_all = "PascalCase", default)]
 pub struct TxnError<'a> {
-    /// Which one, counted from 0.
+    /// The index of the operation, from 0.
     pub op_index: usize,
-    /// Why.
+    /// The reason.
     pub what: Cow<'a, str>,
 }
 
-/// The answer to a transaction that writes. Exactly one of the two is there; the other is `null`. A server may have any
-/// list for the results, so that it need not gather millions of them.
+/// The answer to a transaction that writes. Exactly one of the two fields is present; the other is `null`. The type of
+/// the results is generic, so that a server does not have to collect millions of them.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(rename_all = "PascalCase", default, bound(deserialize = "Results: Deserialize<'de>"))]
 pub struct TxnResponse<'a, Results = Vec<TxnResult<'a>>> {
-    /// What the operations gave back, in their order; deletes give nothing.
+    /// The results, in order; deletes have none.
     pub results: Option<Results>,
-    /// Why it failed.
+    /// The errors.
     pub errors: Option<Vec<TxnError<'a>>>,
 }
 
@@ -421,7 +421,7 @@ impl<Results> Default for TxnResponse<'_, Results> {
     }
 }
 
-/// The answer to a transaction of reads alone, which carries the meta data of a read.
+/// The answer to a transaction that only reads, which has the metadata of a read.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(rename_all = "PascalCase", bound(deserialize = "Results: Deserialize<'de>"))]
 pub struct TxnReadResponse<'a, Results = Vec<TxnResult<'a>>> {
@@ -440,7 +440,7 @@ pub struct TxnReadResponse<'a, Results = Vec<TxnResult<'a>>> {
     pub not_modified: bool,
     /// Always 0.
     pub backend: u8,
-    /// Whether ACLs held something back.
+    /// Whether ACLs removed something from the results.
     #[serde(rename = "ResultsFilteredByACLs")]
     pub results_filtered_by_acls: bool,
 }

@@ -1,4 +1,4 @@
-//! What several wire types share: the tests for leaving a field out, and durations as clients write them.
+//! What several wire types share: when to leave a field out, and durations as clients write them.
 
 use quorate_base::duration::GoDuration;
 use serde::de::{Deserializer, Error, Visitor};
@@ -18,23 +18,23 @@ pub(crate) fn is_empty(text: &str) -> bool {
     text.is_empty()
 }
 
-/// What a client may write where a duration is wanted.
+/// What a client may write for a duration.
 #[derive(Clone, Copy, Debug, PartialEq)]
 pub(crate) enum DurationInput {
-    /// Nothing, or a JSON type that Consul passes over in silence.
+    /// Nothing, or a JSON type that Consul silently ignores.
     Absent,
-    /// A number; its unit is the field's affair.
+    /// A number; its unit depends on the field.
     Number(f64),
-    /// Go's form, `"15.0s"`.
+    /// Go's format, `"15.0s"`.
     Text(GoDuration),
 }
 
 impl DurationInput {
-    /// The duration with numbers taken as nanoseconds, as Go's own decoding does. Zero if absent.
+    /// The duration, with numbers as nanoseconds, like Go's own decoder. Zero if absent.
     pub(crate) fn nanoseconds(self) -> GoDuration {
         match self {
             Self::Absent => GoDuration(0),
-            // The conversion of a float that does not fit saturates here and is undefined in Go.
+            // Converting a float that does not fit saturates here, and is undefined in Go.
             Self::Number(number) => GoDuration(number as i64),
             Self::Text(duration) => duration,
         }
@@ -91,17 +91,52 @@ impl<'de> Visitor<'de> for DurationVisitor {
     }
 }
 
-/// A field that reads as a duration of nanoseconds or Go's form.
+/// A field that accepts nanoseconds or Go's format.
 pub(crate) fn duration<'de, D: Deserializer<'de>>(deserializer: D) -> Result<GoDuration, D::Error> {
     <DurationInput as serde::Deserialize>::deserialize(deserializer).map(DurationInput::nanoseconds)
 }
 
-/// A duration written in Go's form.
+/// The same for fields that are durations in Go's client too: there, other types of JSON are errors.
+pub(crate) fn readable_duration<'de, D: Deserializer<'de>>(deserializer: D) -> Result<GoDuration, D::Error> {
+    struct Readable;
+
+    impl Visitor<'_> for Readable {
+        type Value = GoDuration;
+
+        fn expecting(&self, f: &mut std::fmt::Formatter<'_>) -> std::fmt::Result {
+            f.write_str("a duration")
+        }
+
+        fn visit_str<E: Error>(self, text: &str) -> Result<GoDuration, E> {
+            GoDuration::parse(text).map_err(E::custom)
+        }
+
+        fn visit_f64<E: Error>(self, number: f64) -> Result<GoDuration, E> {
+            Ok(DurationInput::Number(number).nanoseconds())
+        }
+
+        fn visit_i64<E: Error>(self, number: i64) -> Result<GoDuration, E> {
+            Ok(GoDuration(number))
+        }
+
+        fn visit_u64<E: Error>(self, number: u64) -> Result<GoDuration, E> {
+            Ok(GoDuration(i64::try_from(number).unwrap_or(i64::MAX)))
+        }
+
+        fn visit_unit<E: Error>(self) -> Result<GoDuration, E> {
+            Ok(GoDuration(0))
+        }
+    }
+
+    deserializer.deserialize_any(Readable)
+}
+
+/// Writes a duration in Go's format.
 pub(crate) fn duration_text<S: serde::Serializer>(duration: &GoDuration, serializer: S) -> Result<S::Ok, S::Error> {
     serializer.collect_str(duration)
 }
 
-/// A duration written as a number of nanoseconds.
+/// Writes a duration as a number of nanoseconds.
 pub(crate) fn duration_ns<S: serde::Serializer>(duration: &GoDuration, serializer: S) -> Result<S::Ok, S::Error> {
     serializer.serialize_i64(duration.0)
 }

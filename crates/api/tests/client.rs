@@ -1,4 +1,4 @@
-//! The client against a server that plays a part: what it sends, and what it makes of the answers.
+//! The client against a scripted server: what it sends, and how it handles the answers.
 
 use std::collections::VecDeque;
 use std::sync::{Arc, Mutex};
@@ -11,7 +11,7 @@ use hyper::{Request, Response};
 use quorate_api::client::{Client, ClientSettings, Consistency, Delete, Error, PutCondition, Query, Write};
 use quorate_api::{Registration, SessionCreate, TxnKv, TxnOperation};
 
-/// A server that gives its answers in turn and notes what it was asked.
+/// A server that gives its answers in order and records the requests.
 struct Server {
     address: String,
     asked: Arc<Mutex<Vec<String>>>,
@@ -67,7 +67,7 @@ async fn answer(
     let Some((status, body)) = next else { return std::future::pending().await };
     let response = Response::builder().status(status).header("X-Consul-Index", "42");
     let response = response.header("X-Consul-KnownLeader", "true").header("X-Consul-LastContact", "7");
-    // The body of a redirect is where it leads.
+    // The body of a redirect is its location.
     let response = if (300..400).contains(&status) { response.header("Location", body) } else { response };
     Ok(response.body(Full::new(Bytes::from_static(body.as_bytes()))).unwrap())
 }
@@ -117,11 +117,12 @@ async fn writes_carry_their_conditions_and_bytes() {
 #[tokio::test]
 async fn redirects_to_the_same_server_are_followed_with_what_was_sent() {
     let server = Server::start(&[
-        (307, "/v1/kv/k?acquire=s"),
+        (307, "/proxy/v1/kv/k?acquire=s"),
         (200, "true"),
         (307, "/v1/snapshot"),
-        (303, "/v1/kv/k"),
+        (303, "/proxy/v1/kv/k"),
         (200, "[]"),
+        (303, "/proxy/v1/kv/k"),
         (307, "http://127.0.0.1:1/v1/kv/k"),
         (200, "[]"),
     ])
@@ -129,39 +130,56 @@ async fn redirects_to_the_same_server_are_followed_with_what_was_sent() {
     let settings = ClientSettings { token: "t".to_owned(), ..Default::default() };
     let client = Client::with_settings(server.address.parse().unwrap(), settings);
     let locked = Write { flags: 0, condition: PutCondition::Acquire("s".to_owned()) };
-    assert!(client.kv_put("/k", b"v", &locked).await.unwrap());
-    // What was read from a file is gone.
+    assert!(client.kv_put("k", b"v", &locked).await.unwrap());
+    // What was read from a file can't be sent again.
     let restored = client.snapshot_restore(&b"snap"[..], 4).await.unwrap_err();
     assert_eq!(restored.status(), Some(307));
-    assert_eq!(client.kv_get("//k", &Query::default()).await.unwrap().value, None);
-    // The token is for this server alone.
+    assert_eq!(client.kv_get("k", &Query::default()).await.unwrap().value, None);
+    // This redirect would turn the write into a read.
+    assert_eq!(client.kv_put("k", b"v", &Write::default()).await.unwrap_err().status(), Some(303));
+    // A different server must not get the token.
     assert_eq!(client.kv_get("k", &Query::default()).await.unwrap_err().status(), Some(307));
     assert_eq!(
         server.asked(),
         [
-            "PUT /v1/kv//k?acquire=s token=t body=v",
             "PUT /v1/kv/k?acquire=s token=t body=v",
+            "PUT /proxy/v1/kv/k?acquire=s token=t body=v",
             "PUT /v1/snapshot token=t body=snap",
-            "GET /v1/kv///k token=t body=",
             "GET /v1/kv/k token=t body=",
+            "GET /proxy/v1/kv/k token=t body=",
+            "PUT /v1/kv/k token=t body=v",
             "GET /v1/kv/k token=t body=",
         ]
     );
 }
 
+/// Servers built with older versions of Go decode a path before they clean it, so escapes don't help.
 #[tokio::test]
-async fn what_goes_wrong_on_the_way_is_named() {
+async fn a_redirect_to_a_different_key_is_not_followed() {
+    let server = Server::start(&[(307, "/v1/kv/a/b"), (301, "/v1/kv/b"), (200, "true")]).await;
+    let client = server.client();
+    let address = server.address.clone();
+    let error = client.kv_delete("a//b", Delete::Key).await.unwrap_err().to_string();
+    let said = "which names something else; nothing was done";
+    let redirects = "the server redirects this to";
+    assert_eq!(error, format!("http://{address}/v1/kv/a/%2Fb: {redirects} http://{address}/v1/kv/a/b, {said}"));
+    assert!(matches!(client.kv_get("a/../b", &Query::default()).await, Err(Error::Redirect { .. })));
+    assert_eq!(server.asked(), ["DELETE /v1/kv/a/%2Fb token=- body=", "GET /v1/kv/a/%2E%2E/b token=- body="]);
+}
+
+#[tokio::test]
+async fn connection_errors_name_their_cause() {
     let settings = ClientSettings { token: "a\nb".to_owned(), ..Default::default() };
     let client = Client::with_settings("127.0.0.1:1".parse().unwrap(), settings);
     let error = client.agent_self().await.unwrap_err().to_string();
-    let said = "the request can't be sent: the token has a character that no header can carry";
+    let said = "the request can't be sent: the token contains a character that is not allowed in a header";
     assert_eq!(error, format!("http://127.0.0.1:1/v1/agent/self: {said}"));
     let error = Client::new("unix:///nowhere/q.sock".parse().unwrap()).agent_self().await.unwrap_err().to_string();
     assert_eq!(error, "http://localhost/v1/agent/self: /nowhere/q.sock: No such file or directory (os error 2)");
     let server = Server::start(&[]).await;
     let client = Client::new(format!("https://{}", server.address).parse().unwrap());
     let error = client.agent_self().await.unwrap_err().to_string();
-    let said = "the server does not speak TLS there: its address may begin with http://";
+    let said = "the server does not speak TLS there: its address may start with http://";
     assert_eq!(error, format!("https://{}/v1/agent/self: {said}", server.address));
 }
 
@@ -200,7 +218,7 @@ async fn errors_say_what_happened() {
     assert_eq!(refused.to_string(), "Unexpected response code: 500 (invalid session \"x\")");
     assert_eq!(refused.status(), Some(500));
     assert!(matches!(client.status_peers().await.unwrap_err(), Error::Answer { .. }));
-    // The server has no third answer.
+    // There is no third answer.
     let settings = ClientSettings { timeout: Some(Duration::from_millis(50)), ..Default::default() };
     let impatient = Client::with_settings(server.address.parse().unwrap(), settings);
     assert!(matches!(impatient.status_peers().await.unwrap_err(), Error::Timeout { .. }));

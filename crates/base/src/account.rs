@@ -1,11 +1,11 @@
-//! The memory that clients make a server hold: a total, and a share of it for each of them.
+//! The memory that the server holds on behalf of clients: a total, and each client's share of it.
 //!
-//! Whatever a client can make large or many is charged here for as long as it is held: bodies on their way in, answers that
-//! are not read yet, questions that wait. Past the total, or past a client's share of it, the client is refused and nothing
-//! else happens; what others hold stays.
+//! Whatever a client can make large or numerous is charged here for as long as it is held: request bodies as they
+//! arrive, answers that have not been read yet, blocking queries. When the total or the client's share is used up, that
+//! client is refused. Nothing else happens, and what others hold stays.
 //!
-//! A client is an address, and an IPv6 client is a whole /64, as for its connections. Clients on Unix sockets have no
-//! address: what they hold counts for the total alone.
+//! A client is an address; an IPv6 client is a whole /64, as it is for connections. Clients on Unix sockets have no
+//! address, so what they hold counts only towards the total.
 
 use std::collections::BTreeMap;
 use std::collections::btree_map::Entry;
@@ -16,10 +16,10 @@ use std::sync::{Arc, Mutex, PoisonError};
 use crate::clients::bounded_as;
 use crate::metrics::{Gauge, Registry};
 
-/// What part of the total one client may have.
+/// One client may hold this fraction of the total: a quarter.
 const SHARES: usize = 4;
 
-/// What is too small to be worth the counting, in bytes: the bounds on connections and streams bound it well enough.
+/// Anything smaller, in bytes, is not worth counting: the limits on connections and streams bound it well enough.
 pub const COUNTED_BYTES_MIN: usize = 8 << 10;
 
 /// The account of a server.
@@ -35,40 +35,40 @@ pub struct Account {
 /// Why a client may not make the server hold more.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, thiserror::Error)]
 pub enum NoRoom {
-    /// All clients together have as much as they may.
-    #[error("What this server holds for its clients takes {bytes} bytes, and the limit is {limit}; try again later.")]
+    /// All clients together hold as much as they may.
+    #[error("This server holds {bytes} bytes for its clients, and the limit is {limit}; try again later.")]
     InTotal {
-        /// How much they have.
+        /// Held now, in bytes.
         bytes: usize,
-        /// How much they may have.
+        /// The limit, in bytes.
         limit: usize,
     },
-    /// This client has as much as it may.
+    /// This client holds as much as it may.
     #[error(
-        "What this server holds for this client, such as answers it has not read and requests it has not ended, takes \
-         {bytes} bytes, and the limit for one client is {limit}; try again later."
+        "This server holds {bytes} bytes for this client (unread answers, unfinished requests), and the limit for one \
+         client is {limit}; try again later."
     )]
     InShare {
-        /// How much it has.
+        /// Held now, in bytes.
         bytes: usize,
-        /// How much it may have.
+        /// The limit, in bytes.
         limit: usize,
     },
 }
 
 impl Account {
-    /// An empty account of about so many bytes.
+    /// An empty account with a limit of about `bytes_max`.
     pub fn new(bytes_max: usize, registry: &Registry) -> Arc<Self> {
         let gauge = registry.gauge("quorate.clients.held_bytes");
         Arc::new(Self { bytes_max, bytes: AtomicUsize::new(0), shares: Mutex::default(), gauge })
     }
 
-    /// A charge of nothing yet to a client.
+    /// Opens a charge for a client, with nothing on it yet.
     pub fn open(self: &Arc<Self>, client: Option<IpAddr>) -> Charge {
         Charge { account: self.clone(), client: client.map(bounded_as), total: 0, share: 0 }
     }
 
-    /// Charges what is there already to all together, and refuses nothing.
+    /// Charges bytes that are already held to the total only, and never refuses.
     pub fn count(self: &Arc<Self>, bytes: usize) -> Charge {
         let mut charge = self.open(None);
         self.bytes.fetch_add(bytes, Ordering::Relaxed);
@@ -76,28 +76,29 @@ impl Account {
         charge
     }
 
-    /// Whether there is room for more at all.
+    /// Whether anything more can be charged at all.
     pub fn check_room(&self) -> Result<(), NoRoom> {
         let bytes = self.bytes();
         if bytes < self.bytes_max { Ok(()) } else { Err(NoRoom::InTotal { bytes, limit: self.bytes_max }) }
     }
 
-    /// Brings the gauge up to date, before it is read.
+    /// Brings the gauge up to date before it is read.
     pub fn refresh_metrics(&self) {
         self.gauge.set(self.bytes() as f64);
     }
 
-    /// How much is held.
+    /// The total held, in bytes.
     pub fn bytes(&self) -> usize {
         self.bytes.load(Ordering::Relaxed)
     }
 
-    /// Adds to the share of a client, for a charge that has so much of it already.
+    /// Adds to a client's share. `own` is what this charge has already added to it.
     fn add_to_share(&self, client: IpAddr, own: usize, bytes: usize) -> Result<(), NoRoom> {
         let mut shares = self.shares.lock().unwrap_or_else(PoisonError::into_inner);
         let held = shares.get(&client).copied().unwrap_or(0);
         let limit = self.bytes_max / SHARES;
-        // One thing alone always has room, however large it is. How large, is bounded where it is read or made.
+        // A charge that is its client's only one always has room, however large it is: its size is bounded where it is
+        // read or made.
         if held > own && held + bytes > limit {
             return Err(NoRoom::InShare { bytes: held, limit });
         }
@@ -116,7 +117,7 @@ impl Account {
     }
 }
 
-/// What a client is charged with, until this is dropped.
+/// What a client is charged, until this is dropped.
 #[derive(Debug)]
 pub struct Charge {
     account: Arc<Account>,
@@ -126,7 +127,7 @@ pub struct Charge {
 }
 
 impl Charge {
-    /// Charges the client with more.
+    /// Charges the client for more.
     pub fn add(&mut self, bytes: usize) -> Result<(), NoRoom> {
         self.account.check_room()?;
         self.add_share(bytes)?;
@@ -135,7 +136,7 @@ impl Charge {
         Ok(())
     }
 
-    /// The same for what is counted in the total already, because several clients share it.
+    /// The same for bytes that the total already includes because several clients share them.
     pub fn add_share(&mut self, bytes: usize) -> Result<(), NoRoom> {
         if let Some(client) = self.client.filter(|_| bytes > 0) {
             self.account.add_to_share(client, self.share, bytes)?;
@@ -169,7 +170,7 @@ mod tests {
     }
 
     #[test]
-    fn what_is_charged_is_given_back() {
+    fn a_dropped_charge_is_given_back() {
         let account = account();
         let mut charge = account.open(client(1));
         charge.add(50_000).unwrap();
@@ -181,13 +182,13 @@ mod tests {
     }
 
     #[test]
-    fn a_client_has_a_quarter_and_others_keep_theirs() {
+    fn a_client_may_hold_a_quarter_and_others_keep_their_share() {
         let account = account();
         let mut held = account.open(client(1));
         held.add(90_000).unwrap();
         let mut more = account.open(client(1));
         assert_eq!(more.add(20_000), Err(NoRoom::InShare { bytes: 90_000, limit: 100_000 }));
-        assert_eq!(account.bytes(), 90_000, "what is refused is not counted");
+        assert_eq!(account.bytes(), 90_000, "a refused charge is not counted");
         account.open(client(2)).add(100_000).unwrap();
         account.open(None).add(100_000).unwrap();
         drop(held);
@@ -195,7 +196,7 @@ mod tests {
     }
 
     #[test]
-    fn one_thing_alone_has_room_however_large_it_is() {
+    fn a_clients_only_charge_has_room_however_large_it_is() {
         let account = account();
         let mut large = account.open(client(1));
         large.add(80_000).unwrap();
@@ -204,7 +205,7 @@ mod tests {
     }
 
     #[test]
-    fn the_total_bounds_all_together() {
+    fn the_total_bounds_all_clients_together() {
         let account = account();
         let _counted = account.count(400_000);
         let full = NoRoom::InTotal { bytes: 400_000, limit: 400_000 };
@@ -213,7 +214,7 @@ mod tests {
     }
 
     #[test]
-    fn what_is_shared_counts_once_in_total_and_for_each_reader() {
+    fn shared_bytes_count_once_in_the_total_and_once_for_each_reader() {
         let account = account();
         let _counted = account.count(90_000);
         let readers = [client(1), client(2)].map(|client| {

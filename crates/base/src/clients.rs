@@ -1,4 +1,4 @@
-//! How many connections each client has, so that none of them takes the places of all.
+//! Counts the connections of each client, so that no single client can use them all up.
 
 use std::collections::BTreeMap;
 use std::collections::btree_map::Entry;
@@ -6,7 +6,7 @@ use std::net::{IpAddr, Ipv6Addr};
 use std::sync::atomic::{AtomicUsize, Ordering};
 use std::sync::{Arc, Mutex, PoisonError};
 
-/// How many connections, or requests over HTTP/2, each client has. Bounded by the number of all of them.
+/// How many connections, or HTTP/2 requests, each client has. Bounded by the total number of connections.
 #[derive(Debug)]
 pub struct Clients {
     max: AtomicUsize,
@@ -14,17 +14,18 @@ pub struct Clients {
 }
 
 impl Clients {
-    /// Counts for clients that may have so many each.
+    /// Counts for clients that may have `max` each.
     pub fn new(max: usize) -> Self {
         Self { max: AtomicUsize::new(max), counts: Mutex::default() }
     }
 
-    /// Sets another bound, for the connections to come.
+    /// Changes the limit for new connections.
     pub fn set_max(&self, max: usize) {
         self.max.store(max, Ordering::Relaxed);
     }
 
-    /// Counts one more, unless it would be too many. Those without an address, on Unix sockets, are not counted.
+    /// Counts one more, or returns `None` if the client is at its limit. Clients without an address (Unix sockets) are
+    /// not counted.
     pub fn enter(self: &Arc<Self>, peer: Option<IpAddr>) -> Option<ClientGuard> {
         let client = peer.map(bounded_as);
         if let Some(client) = client {
@@ -39,7 +40,8 @@ impl Clients {
     }
 }
 
-/// Whoever has an IPv6 address has a whole /64 of them: they count as one.
+/// The address to count a client by. Anyone with an IPv6 address has a whole /64 of them, so a /64 counts as one
+/// client.
 pub fn bounded_as(peer: IpAddr) -> IpAddr {
     match peer.to_canonical() {
         IpAddr::V6(address) => IpAddr::V6(Ipv6Addr::from_bits(address.to_bits() & (u128::MAX << 64))),
@@ -47,7 +49,7 @@ pub fn bounded_as(peer: IpAddr) -> IpAddr {
     }
 }
 
-/// Counts a connection of a client for as long as it lives.
+/// Counts one connection of a client for as long as it lives.
 #[derive(Debug)]
 pub struct ClientGuard {
     clients: Arc<Clients>,

@@ -1,4 +1,4 @@
-//! A small random number generator (SplitMix64): one seed decides everything that goes wrong on a simulated disk or
+//! A small random number generator (SplitMix64). One seed decides everything that goes wrong on a simulated disk or
 //! network.
 
 pub(crate) struct Dice(pub(crate) u64);

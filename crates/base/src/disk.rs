@@ -1,24 +1,25 @@
 //! The seam for files: what the log, the vote and the snapshots need of a file system, and nothing more.
 //!
-//! The contract is the one that POSIX file systems keep across a crash, stated so that the simulated disk can break
-//! everything that it does not promise:
-//! - written bytes are durable after [`File::sync`] returns `Ok`, and not before; until then any subset of them, in any
+//! The contract is what POSIX file systems guarantee across a crash, spelt out so that the simulated disk can break
+//! everything else:
+//! - written bytes are durable once [`File::sync`] returns `Ok`, and not before; until then any subset of them, in any
 //!   order and torn at any byte, may survive a crash;
-//! - a created, renamed or removed name is durable after [`Disk::sync_directory`] on its directory returns `Ok`;
-//! - after a failed `sync` the state of the unsynced bytes is unknown for good: the caller must stop, never retry.
+//! - a created, renamed or removed name is durable once [`Disk::sync_directory`] on its directory returns `Ok`;
+//! - after a failed `sync` nobody can know what became of the unsynced bytes: the caller must stop, never retry.
 
 use std::io;
-use std::path::Path;
+use std::os::unix::fs::{DirBuilderExt as _, OpenOptionsExt as _, PermissionsExt as _};
+use std::path::{Path, PathBuf};
 use std::sync::Arc;
 
 /// How to open a file.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum OpenMode {
-    /// Existing, for reading only.
+    /// An existing file, for reading only.
     Read,
-    /// Existing, for reading and writing.
+    /// An existing file, for reading and writing.
     Edit,
-    /// For reading and writing; created empty, and an error if the name exists.
+    /// A new, empty file, for reading and writing; an error if the name exists.
     CreateNew,
     /// For reading and writing; created if absent, emptied if present.
     Replace,
@@ -28,18 +29,19 @@ pub enum OpenMode {
 pub trait Disk: Send + Sync + 'static {
     /// Opens the file at `path`.
     fn open(&self, path: &Path, mode: OpenMode) -> io::Result<Arc<dyn File>>;
-    /// Makes `to` name what `from` named, replacing what `to` named before, in one step.
+    /// Renames `from` to `to` in one step, replacing whatever `to` named.
     fn rename(&self, from: &Path, to: &Path) -> io::Result<()>;
     /// Removes a file's name.
     fn remove(&self, path: &Path) -> io::Result<()>;
     /// The names in a directory, sorted.
     fn list(&self, directory: &Path) -> io::Result<Vec<String>>;
-    /// Makes a directory and those above it; no error if it exists.
+    /// Creates a directory and its parents; no error if it exists. Only the owner of the process may read the directory and
+    /// the files that are created in it.
     fn create_directory(&self, directory: &Path) -> io::Result<()>;
     /// Makes the names in a directory durable.
     fn sync_directory(&self, directory: &Path) -> io::Result<()>;
-    /// Takes the one exclusive lock on `path`, creating the file; `WouldBlock` if another holds it. The lock is held
-    /// until the returned value is dropped or the process ends.
+    /// Takes the exclusive lock on `path`, creating the file if needed; `WouldBlock` if somebody else holds it. The
+    /// lock is held until the returned value is dropped or the process ends.
     fn lock(&self, path: &Path) -> io::Result<Box<dyn Send + Sync>>;
 }
 
@@ -49,10 +51,10 @@ pub trait File: Send + Sync {
     fn read_at(&self, buffer: &mut [u8], offset: u64) -> io::Result<usize>;
     /// Writes all of `bytes` at `offset`, growing the file if needed.
     fn write_at(&self, bytes: &[u8], offset: u64) -> io::Result<()>;
-    /// Cuts or grows (with zeroes) the file.
+    /// Truncates the file, or extends it with zeroes.
     fn set_length(&self, length: u64) -> io::Result<()>;
-    /// Reserves space so that later writes below `length` need none; the new bytes read as zeroes. `StorageFull` if
-    /// the disk has no room.
+    /// Reserves space so that later writes below `length` need none; the new bytes read as zeroes. `StorageFull` if the
+    /// disk has no room.
     fn reserve(&self, length: u64) -> io::Result<()>;
     /// The file's length.
     fn length(&self) -> io::Result<u64>;
@@ -76,16 +78,57 @@ impl dyn File {
     }
 }
 
-/// Whether an operation failed for want of something that may come back by itself: room on the disk or in a quota, or
-/// leave to open another file. What was attempted was not done, and can be tried again later.
+/// Whether an operation failed for lack of something that may free up by itself: space on the disk or in a quota, or
+/// file descriptors. The operation did nothing and can be tried again later.
 pub fn is_shortage(error: &io::Error) -> bool {
     is_file_shortage(error) || matches!(error.kind(), io::ErrorKind::StorageFull | io::ErrorKind::QuotaExceeded)
 }
 
-/// Whether it failed because this process, or the machine, has as many files open as it may.
+/// Whether an operation failed because this process, or the machine, has too many files open.
 pub fn is_file_shortage(error: &io::Error) -> bool {
     let errno = rustix::io::Errno::from_io_error(error);
     errno.is_some_and(|errno| matches!(errno, rustix::io::Errno::MFILE | rustix::io::Errno::NFILE))
+}
+
+/// The permissions of files: they hold keys and tokens, so other users have none, whatever the umask is.
+const FILE_MODE: u32 = 0o600;
+/// The permissions of directories.
+const DIRECTORY_MODE: u32 = 0o700;
+/// The permissions of everybody but the owner.
+const OTHERS: u32 = 0o077;
+
+/// Takes the permissions of other users away from files and directories, which earlier releases left open. The one warning about
+/// them names the directory that they are in.
+pub fn make_private(directory: &Path, paths: impl IntoIterator<Item = PathBuf>) {
+    let (mut were_open, mut failure) = (false, None);
+    for path in paths {
+        match close_to_others(&path) {
+            Ok(was_open) => were_open |= was_open,
+            Err(error) => failure = Some(error),
+        }
+    }
+    let directory = directory.display();
+    if let Some(error) = failure {
+        tracing::warn!("{directory}: other users may be able to read what is there: {error}");
+    } else if were_open {
+        tracing::warn!("{directory}: other users could read what is there; now only its owner can");
+    }
+}
+
+/// Whether other users had any permissions.
+fn close_to_others(path: &Path) -> io::Result<bool> {
+    let mode = std::fs::metadata(path)?.permissions().mode();
+    if mode & OTHERS == 0 {
+        return Ok(false);
+    }
+    std::fs::set_permissions(path, std::fs::Permissions::from_mode(mode & !OTHERS))?;
+    Ok(true)
+}
+
+/// The files in a directory, without those in deeper ones.
+fn files_in(directory: &Path) -> io::Result<Vec<PathBuf>> {
+    let entries = std::fs::read_dir(directory)?.collect::<io::Result<Vec<_>>>()?;
+    Ok(entries.into_iter().map(|entry| entry.path()).filter(|path| !path.is_symlink() && path.is_file()).collect())
 }
 
 /// The machine's own file system.
@@ -95,6 +138,7 @@ pub struct RealDisk;
 impl Disk for RealDisk {
     fn open(&self, path: &Path, mode: OpenMode) -> io::Result<Arc<dyn File>> {
         let mut options = std::fs::OpenOptions::new();
+        options.mode(FILE_MODE);
         match mode {
             OpenMode::Read => options.read(true),
             OpenMode::Edit => options.read(true).write(true),
@@ -122,7 +166,11 @@ impl Disk for RealDisk {
     }
 
     fn create_directory(&self, directory: &Path) -> io::Result<()> {
-        std::fs::create_dir_all(directory)
+        if directory.is_dir() {
+            make_private(directory, files_in(directory)?.into_iter().chain([directory.to_owned()]));
+            return Ok(());
+        }
+        std::fs::DirBuilder::new().recursive(true).mode(DIRECTORY_MODE).create(directory)
     }
 
     fn sync_directory(&self, directory: &Path) -> io::Result<()> {
@@ -130,7 +178,8 @@ impl Disk for RealDisk {
     }
 
     fn lock(&self, path: &Path) -> io::Result<Box<dyn Send + Sync>> {
-        let file = std::fs::OpenOptions::new().create(true).write(true).truncate(false).open(path)?;
+        let mut options = std::fs::OpenOptions::new();
+        let file = options.create(true).write(true).truncate(false).mode(FILE_MODE).open(path)?;
         match file.try_lock() {
             Ok(()) => Ok(Box::new(file)),
             Err(std::fs::TryLockError::WouldBlock) => Err(io::ErrorKind::WouldBlock.into()),
@@ -141,7 +190,7 @@ impl Disk for RealDisk {
 
 struct RealFile(std::fs::File);
 
-/// Zeroes are written in pieces of this size.
+/// Zeroes are written in chunks of this size.
 const ZERO_BYTES: usize = 1 << 20;
 
 /// Writes zeroes over `[start, end)`.
@@ -187,5 +236,37 @@ impl File for RealFile {
 
     fn sync(&self) -> io::Result<()> {
         self.0.sync_data()
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    fn mode(path: &Path) -> u32 {
+        std::fs::metadata(path).unwrap().permissions().mode() & 0o777
+    }
+
+    #[test]
+    fn files_and_directories_are_private_and_open_ones_are_closed() {
+        let root = std::env::temp_dir().join(format!("quorate-private-{}", std::process::id()));
+        let directory = root.join("data/raft");
+        RealDisk.create_directory(&directory).unwrap();
+        assert_eq!([mode(&root), mode(&directory)], [0o700; 2]);
+        let (made, replaced, lock) = (directory.join("a"), directory.join("b"), directory.join("lock"));
+        RealDisk.open(&made, OpenMode::CreateNew).unwrap();
+        RealDisk.open(&replaced, OpenMode::Replace).unwrap();
+        RealDisk.lock(&lock).unwrap();
+        assert_eq!([mode(&made), mode(&replaced), mode(&lock)], [0o600; 3]);
+        // As an earlier release left them.
+        std::fs::set_permissions(&directory, std::fs::Permissions::from_mode(0o755)).unwrap();
+        std::fs::set_permissions(&made, std::fs::Permissions::from_mode(0o644)).unwrap();
+        RealDisk.create_directory(&directory).unwrap();
+        assert_eq!((mode(&directory), mode(&made)), (0o700, 0o600));
+        // One that can't be closed does not keep the others open.
+        std::fs::set_permissions(&made, std::fs::Permissions::from_mode(0o644)).unwrap();
+        make_private(&directory, [root.join("missing"), made.clone()]);
+        assert_eq!(mode(&made), 0o600);
+        std::fs::remove_dir_all(&root).unwrap();
     }
 }

@@ -1,19 +1,19 @@
 //! Durations as Go writes and reads them: `1h30m`, `15.0s`, `250ms`, `-5s`.
 //!
-//! The API, the configuration files and the command line of Consul all carry this form. A duration here is a signed
-//! number of nanoseconds, as in Go, because clients send negative ones and expect the server to judge them.
+//! Consul's API, configuration files and command line all use this form. As in Go, a duration is a signed number of
+//! nanoseconds: clients send negative ones and expect the server to judge them.
 
-/// Nanoseconds, as Go's `time.Duration`.
+/// Nanoseconds, like Go's `time.Duration`.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, PartialOrd, Ord, Hash)]
 pub struct GoDuration(pub i64);
 
-/// Why a text is not a duration. The texts are Go's, since clients show them.
+/// Why a text is not a duration. The wording is Go's, because clients show it.
 #[derive(Clone, Debug, PartialEq, Eq, thiserror::Error)]
 pub enum DurationError {
-    /// Not a duration at all, or a number too large for one.
+    /// Not a duration at all, or too long for one.
     #[error("time: invalid duration {}", quoted(.0))]
     Invalid(String),
-    /// A number without a unit behind it.
+    /// A number without a unit.
     #[error("time: missing unit in duration {}", quoted(.0))]
     MissingUnit(String),
     /// A unit that Go does not know.
@@ -45,7 +45,7 @@ impl GoDuration {
     /// One second.
     pub const SECOND: Self = Self(1_000_000_000);
 
-    /// A duration of whole milliseconds; the largest duration if there are too many.
+    /// A duration of whole milliseconds, capped at the longest duration there is.
     pub fn from_ms(ms: u64) -> Self {
         Self(i64::try_from(ms).unwrap_or(i64::MAX).saturating_mul(1_000_000))
     }
@@ -55,12 +55,12 @@ impl GoDuration {
         u64::try_from(self.0 / 1_000_000).unwrap_or(0)
     }
 
-    /// As std's unsigned duration; zero for a negative one.
+    /// As `std`'s unsigned duration; zero if negative.
     pub fn to_std(self) -> std::time::Duration {
         std::time::Duration::from_nanos(u64::try_from(self.0).unwrap_or(0))
     }
 
-    /// Reads Go's form: an optional sign, then numbers with fractions, each with a unit; or a bare `0`.
+    /// Parses Go's form: an optional sign, then numbers with fractions, each with a unit; or a bare `0`.
     pub fn parse(text: &str) -> Result<Self, DurationError> {
         let invalid = || DurationError::Invalid(text.to_owned());
         let (negative, mut rest) = match text.as_bytes().first() {
@@ -88,16 +88,16 @@ impl GoDuration {
         }
     }
 
-    /// Reads one number with its unit from the front of `rest`; gives nanoseconds and what follows.
+    /// Parses one number and its unit from the front of `rest`. Returns the nanoseconds and the remaining text.
     fn parse_part<'a>(text: &str, rest: &'a str) -> Result<(u64, &'a str), DurationError> {
         let invalid = || DurationError::Invalid(text.to_owned());
         let digits = |from: &str| from.len() - from.trim_start_matches(|c: char| c.is_ascii_digit()).len();
         let whole_length = digits(rest);
         let (whole, mut after) = rest.split_at(whole_length);
         let mut fraction = "";
-        if let Some(behind_dot) = after.strip_prefix('.') {
-            let length = digits(behind_dot);
-            (fraction, after) = behind_dot.split_at(length);
+        if let Some(after_dot) = after.strip_prefix('.') {
+            let length = digits(after_dot);
+            (fraction, after) = after_dot.split_at(length);
         }
         if whole.is_empty() && fraction.is_empty() {
             return Err(invalid());
@@ -113,7 +113,7 @@ impl GoDuration {
         let scale = *scale as u64;
         let whole: u64 = if whole.is_empty() { 0 } else { whole.parse().map_err(|_| invalid())? };
         let mut nanos = whole.checked_mul(scale).ok_or_else(invalid)?;
-        // Digits past the 18th are below a nanosecond for every unit.
+        // Digits past the 18th are below a nanosecond in every unit.
         let kept = &fraction[..fraction.len().min(18)];
         if !kept.is_empty() {
             let numerator = u128::from(kept.parse::<u64>().map_err(|_| invalid())?);
@@ -125,7 +125,7 @@ impl GoDuration {
 }
 
 impl std::fmt::Display for GoDuration {
-    /// Go's form: the largest unit that leaves a whole part, `1h0m0s`, `1m30.5s`, `1.5ms`, `0s`.
+    /// Go's form, starting with the largest unit that leaves a whole part: `1h0m0s`, `1m30.5s`, `1.5ms`, `0s`.
     fn fmt(&self, f: &mut std::fmt::Formatter<'_>) -> std::fmt::Result {
         let nanos = self.0.unsigned_abs();
         if nanos == 0 {
@@ -151,7 +151,7 @@ impl std::fmt::Display for GoDuration {
     }
 }
 
-/// A number divided by ten to the given power, without trailing zeroes.
+/// A number divided by ten to the given power, printed without trailing zeroes.
 struct Decimal(u64, u32);
 
 impl std::fmt::Display for Decimal {

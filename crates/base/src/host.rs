@@ -1,4 +1,4 @@
-//! The machine a node runs on, as the node may see it: disk, network, wall clock, randomness and tasks.
+//! The machine that a node runs on, as the node sees it: disk, network, wall clock, randomness and tasks.
 
 use std::future::Future;
 use std::io::{self, Write as _};
@@ -11,7 +11,8 @@ use tokio::sync::oneshot;
 use crate::disk::{Disk, RealDisk};
 use crate::network::{Network, RealNetwork};
 
-/// Wall-clock time. It may jump in either direction; only the replicated state's own clock, fed from it, never goes back.
+/// Wall-clock time, which may jump either way. Only the replicated state's own clock, which is fed from it, never goes
+/// back.
 pub trait WallClock: Send + Sync + 'static {
     /// Milliseconds since the Unix epoch.
     fn now_ms(&self) -> u64;
@@ -24,7 +25,7 @@ pub trait Random: Send + Sync + 'static {
 }
 
 impl dyn Random {
-    /// A random number over all of `u64`.
+    /// A random number from the whole range of `u64`.
     pub fn number(&self) -> u64 {
         let mut bytes = [0; 8];
         self.fill(&mut bytes);
@@ -44,19 +45,19 @@ impl dyn Random {
     }
 }
 
-/// A task to be run to its end, or until its host stops.
+/// A task that runs to its end, or until its host stops.
 pub type Task = Pin<Box<dyn Future<Output = ()> + Send + 'static>>;
 
-/// Where tasks are started, so that the simulator can end all tasks of one host at a crash.
+/// Starts tasks. It is a seam so that the simulator can end all tasks of a host when it crashes.
 pub trait Spawn: Send + Sync + 'static {
     /// Starts a task. It ends when it returns, or silently when its host stops.
     fn spawn(&self, task: Task);
-    /// Runs work that would hold up the caller's thread (a large file, a long encoding) away from it, and calls no one
-    /// back: the work sends its own result.
+    /// Runs work that would block the caller's thread (a large file, a long encoding) on a different one. Nobody is
+    /// called back: the work sends its own result.
     fn spawn_blocking(&self, work: Box<dyn FnOnce() + Send + 'static>);
 }
 
-/// All seams of one machine together. Cloning it is cheap.
+/// All seams of one machine. Cheap to clone.
 #[derive(Clone)]
 pub struct Host {
     /// Its file system.
@@ -72,7 +73,7 @@ pub struct Host {
 }
 
 impl Host {
-    /// The machine this process runs on. Tasks go to the tokio runtime that is current at each spawn.
+    /// The machine that this process runs on. Tasks go to the tokio runtime that is current at each spawn.
     pub fn real() -> Self {
         Self {
             disk: Arc::new(RealDisk),
@@ -83,9 +84,9 @@ impl Host {
         }
     }
 
-    /// Does work that would hold up everything else away from the runtime's thread. It is not begun once nobody waits for it any
-    /// more. `None` if the process is ending.
-    pub async fn elsewhere<T: Send + 'static>(&self, work: impl FnOnce() -> T + Send + 'static) -> Option<T> {
+    /// Runs `work`, which would otherwise block the runtime's thread, on a different one. Work that nobody waits for
+    /// any more is not started. `None` if the process is ending.
+    pub async fn offload<T: Send + 'static>(&self, work: impl FnOnce() -> T + Send + 'static) -> Option<T> {
         let (sender, receiver) = oneshot::channel();
         self.tasks.spawn_blocking(Box::new(move || {
             if !sender.is_closed() {
@@ -103,7 +104,7 @@ pub struct RealWallClock;
 impl WallClock for RealWallClock {
     #[allow(clippy::disallowed_methods, reason = "this is the seam that everything else is asked to use")]
     fn now_ms(&self) -> u64 {
-        // A clock set before 1970 reads as 1970: the state's clock holds still then, which is safe.
+        // A clock set before 1970 reads as 1970. The state's clock then stands still, which is safe.
         SystemTime::now().duration_since(UNIX_EPOCH).map_or(0, |since| since.as_millis() as u64)
     }
 }
@@ -114,7 +115,7 @@ pub struct RealRandom;
 
 impl Random for RealRandom {
     fn fill(&self, bytes: &mut [u8]) {
-        getrandom::fill(bytes).expect("the operating system has randomness to give");
+        getrandom::fill(bytes).expect("the operating system provides randomness");
     }
 }
 
@@ -137,7 +138,7 @@ impl Spawn for RealSpawn {
     }
 }
 
-/// The same task, whose panic ends the process.
+/// The same task, except that a panic in it ends the process.
 async fn fatal(mut task: Task) {
     std::future::poll_fn(|context| {
         let _fatal = Fatal;
@@ -146,14 +147,14 @@ async fn fatal(mut task: Task) {
     .await;
 }
 
-/// Ends the process if it is dropped by a panic, as release builds do at every panic. Nobody waits for most tasks: a test
-/// would go on without the one that panicked, and pass.
+/// Ends the process if a panic drops it, as any panic does in a release build. Nobody waits for most tasks, so a test
+/// would otherwise carry on without the one that panicked, and pass.
 struct Fatal;
 
 impl Drop for Fatal {
     fn drop(&mut self) {
         if std::thread::panicking() {
-            // Not by a macro that prints: a test keeps that to itself, and is not there any more to show it.
+            // Not `eprintln!`: the test harness captures that, and won't be there to show it.
             let _ = io::stderr().write_all(b"a task panicked, which ends the process; --nocapture shows why\n");
             std::process::abort();
         }

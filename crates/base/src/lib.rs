@@ -1,14 +1,15 @@
-//! What every other crate stands on: Go-style durations and the seams through which a node reaches the machine it runs on.
+//! What every other crate builds on: Go-style durations, and the seams through which a node reaches its machine.
 //!
-//! A *seam* is a trait with two implementations: the real one here, and the simulator's. Nothing in `node` or below it
-//! opens a file or a socket, reads the wall clock, draws a random number or spawns a task except through [`Host`], so
-//! the simulator runs the same code on a disk that tears writes, a network that it cuts, a clock that it moves and
+//! A *seam* is a trait with two implementations: the real one here, and the simulator's. `node` and everything below it
+//! open files and sockets, read the wall clock, draw random numbers and spawn tasks only through [`Host`]. So the
+//! simulator runs the same code on a disk that tears writes, a network that it cuts, a clock that it moves and
 //! randomness that it replays.
 //!
-//! Monotonic time is the exception that needs no trait: it is `tokio::time`, which the simulator pauses and advances.
+//! Monotonic time needs no trait of ours: it is `tokio::time`, which the simulator pauses and advances.
 
 pub mod account;
 pub mod clients;
+pub mod coordinate;
 mod dice;
 pub mod disk;
 pub mod duration;
@@ -17,10 +18,12 @@ pub mod host;
 pub mod memory_disk;
 pub mod memory_network;
 pub mod metrics;
+pub mod msgpack;
 pub mod network;
 pub mod task;
 
 pub use account::Account;
+pub use coordinate::Coordinate;
 pub use disk::{Disk, File, OpenMode};
 pub use host::{Host, Random, Spawn, WallClock};
 pub use memory_disk::MemoryDisk;

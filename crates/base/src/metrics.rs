@@ -1,12 +1,12 @@
-//! Counters, gauges and samples: recorded anywhere, read by whoever publishes them.
+//! Counters, gauges and samples: recorded anywhere, read by those that publish them.
 //!
-//! A *metric* is a dotted name with labels. Whoever records asks the [`Registry`] once for a handle and keeps it; to
-//! record is then one uncontended lock and a few additions, below 50 ns. Whoever reads gets two views of each metric:
-//! all since the process started (for Prometheus), and the last whole interval of [`INTERVAL`] (for Consul's JSON form,
-//! which knows no other). The owner of the registry ends the intervals by calling [`Registry::rotate`].
+//! A *metric* is a dotted name with labels. To record, ask the [`Registry`] once for a handle and keep it; each recording then
+//! takes one uncontended lock and a few additions, below 50 ns. Readers get two views of each metric: everything since the
+//! process started (for Prometheus), and the last whole [`INTERVAL`] (the only one in Consul's JSON form). The owner of the
+//! registry ends the intervals by calling [`Registry::rotate`].
 //!
-//! Names in the style of Consul (`consul.raft.apply`) are used wherever Consul measures the same thing; what it does not
-//! measure is under `quorate.`. How a name is written for a reader is the reader's affair.
+//! Names are Consul's (`consul.raft.apply`) wherever it measures the same thing, those that Prometheus expects of every program
+//! (`process_open_fds`), or begin with `quorate.`. Readers adapt them to their format. [`help`] explains each.
 //!
 //! A metric is never removed, so labels must come from a small fixed set (routes, verbs, states), never from a client.
 
@@ -14,6 +14,10 @@ use std::collections::BTreeMap;
 use std::sync::atomic::{AtomicU64, Ordering};
 use std::sync::{Arc, Mutex, MutexGuard, PoisonError, RwLock};
 use std::time::Duration;
+
+mod help;
+
+pub use help::help;
 
 /// How long an interval lasts: Consul's, whose readers divide by it.
 pub const INTERVAL: Duration = Duration::from_secs(10);
@@ -56,6 +60,7 @@ impl std::fmt::Debug for Registry {
 struct Inner {
     metrics: RwLock<BTreeMap<MetricName, Handle>>,
     interval: Mutex<IntervalClock>,
+    before_reading: Mutex<Vec<Box<dyn Fn() + Send>>>,
 }
 
 #[derive(Clone, Copy, Default)]
@@ -81,8 +86,8 @@ impl Registry {
         registry
     }
 
-    /// The counter of this name; made at the first call. A name that is already of another kind gives a counter that
-    /// nobody reads.
+    /// The counter of this name; made at the first call. A name that belongs to a metric of a different kind gives a counter
+    /// that nobody reads.
     pub fn counter(&self, name: impl Into<MetricName>) -> Counter {
         match self.find_or_insert(name.into(), || Handle::Counter(Counter::default())) {
             Handle::Counter(counter) => counter,
@@ -114,7 +119,12 @@ impl Registry {
         metrics.entry(name).or_insert_with(make).clone()
     }
 
-    /// Ends the running interval and begins the next. To be called each [`INTERVAL`].
+    /// Has something measured each time before metrics are read, and not in between.
+    pub fn before_reading(&self, measure: impl Fn() + Send + 'static) {
+        locked(&self.inner.before_reading).push(Box::new(measure));
+    }
+
+    /// Ends the running interval and begins the next. To be called every [`INTERVAL`].
     pub fn rotate(&self, now_ms: u64) {
         for handle in self.inner.metrics.read().unwrap_or_else(PoisonError::into_inner).values() {
             match handle {
@@ -130,6 +140,7 @@ impl Registry {
 
     /// All metrics in the order of their names.
     pub fn read(&self) -> Readings {
+        locked(&self.inner.before_reading).iter().for_each(|measure| measure());
         let interval = *locked(&self.inner.interval);
         let whole = interval.last_since_ms.is_some();
         let metrics = self.inner.metrics.read().unwrap_or_else(PoisonError::into_inner);
@@ -144,8 +155,8 @@ impl Registry {
 /// What [`Registry::read`] gives.
 #[derive(Clone, Debug)]
 pub struct Readings {
-    /// When the interval that `recent` speaks of began, in milliseconds since the Unix epoch. Before the first interval
-    /// is over it is the running one.
+    /// When the interval of all `recent` values began, in milliseconds since the Unix epoch. Until the first interval is over,
+    /// it is the running one.
     pub interval_since_ms: u64,
     /// One for each metric.
     pub readings: Vec<Reading>,
@@ -227,6 +238,15 @@ impl Counter {
     pub fn add(&self, amount: f64) {
         locked(&self.cell).running.record(amount);
     }
+
+    /// Adds what is missing to a total that something else counts.
+    pub fn raise_to(&self, total: f64) {
+        let mut cell = locked(&self.cell);
+        let missing = total - (cell.before.sum + cell.running.sum);
+        if missing > 0.0 {
+            cell.running.record(missing);
+        }
+    }
 }
 
 /// A value that goes up and down. The default is one that nobody reads.
@@ -261,7 +281,7 @@ impl Sample {
         cell.running.record(value);
     }
 
-    /// Records several values at the cost of one lock, for those who can't pay one for each.
+    /// Records several values with one lock, where one for each would be too slow.
     pub fn record_all(&self, values: &[f64]) {
         let mut cell = locked(&self.cell);
         for value in values {
@@ -453,7 +473,19 @@ mod tests {
     }
 
     #[test]
-    fn another_kind_under_a_known_name_is_not_read() {
+    fn what_is_measured_on_demand_is_read_as_it_is_then() {
+        let registry = Registry::new(0);
+        let (counter, totals) = (registry.counter("process_cpu_seconds_total"), AtomicU64::new(0));
+        registry.before_reading(move || counter.raise_to(totals.fetch_add(2, Ordering::Relaxed) as f64));
+        for expected in [0.0, 2.0, 4.0] {
+            let Value::Counter { total, .. } = only(&registry) else { panic!("a counter") };
+            assert_eq!(total, expected);
+            registry.rotate(0);
+        }
+    }
+
+    #[test]
+    fn a_different_kind_under_a_known_name_is_not_read() {
         let registry = Registry::default();
         registry.gauge("quorate.x").set(2.5);
         registry.counter("quorate.x").increment();

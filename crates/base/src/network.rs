@@ -1,25 +1,26 @@
 //! The seam for sockets: what the connections between nodes, and their gossip, need of a network, and nothing more.
 //!
-//! The contract is that of TCP and UDP, stated so that the simulated network can break everything that it does not
-//! promise:
+//! The contract is that of TCP and UDP, spelt out so that the simulated network can break everything else:
 //! - the bytes of a stream arrive in order, but at any time and in pieces of any size. A successful write does not mean
 //!   that they arrived;
 //! - a stream may never report that the other machine is gone. Only an answer proves that it is there;
-//! - a datagram may be lost, repeated, delayed or overtaken. If it arrives, it is whole;
-//! - every call can be cancelled. Only a cancelled write may have sent a part of its bytes.
+//! - a datagram may be lost, repeated, delayed or overtaken. If it arrives, it is complete;
+//! - every call can be cancelled. Only a cancelled write may have sent part of its bytes.
 //!
-//! `http`, `dns`, the agent's checks and the binary use tokio's sockets directly: the simulator does not run them.
+//! `http`, `dns`, the agent's checks and the binary use tokio's sockets directly, because the simulator does not run
+//! them.
 
 use std::io;
 use std::net::SocketAddr;
 
 use futures_util::future::BoxFuture;
+use socket2::SockRef;
 use tokio::io::{AsyncRead, AsyncWrite};
 use tokio::net::{TcpListener, TcpStream, UdpSocket};
 
 /// A machine's end of a network.
 pub trait Network: Send + Sync + 'static {
-    /// Opens a stream to the listener at `to`. The system may try for minutes, so callers set a time-out of their own.
+    /// Opens a stream to the listener at `to`. The system may try for minutes, so callers set their own time-out.
     fn connect(&self, to: SocketAddr) -> BoxFuture<'_, io::Result<Box<dyn Stream>>>;
     /// Listens for streams at one of this machine's addresses. Port 0 means any free port.
     fn listen(&self, at: SocketAddr) -> io::Result<Box<dyn Listener>>;
@@ -27,7 +28,7 @@ pub trait Network: Send + Sync + 'static {
     fn bind(&self, at: SocketAddr) -> io::Result<Box<dyn Datagrams>>;
 }
 
-/// An open stream. Shutting it down ends what is written, and what the other side writes can still be read.
+/// An open stream. Shutting it down ends the writing side; what the other side writes can still be read.
 pub trait Stream: AsyncRead + AsyncWrite + Unpin + Send + 'static {}
 
 impl<T: AsyncRead + AsyncWrite + Unpin + Send + 'static> Stream for T {}
@@ -37,7 +38,7 @@ pub type Accepted = (Box<dyn Stream>, SocketAddr);
 
 /// Accepts streams until it is dropped.
 pub trait Listener: Send + 'static {
-    /// Accepts the next stream. After an error the listener is still open: it was about one stream, or a shortage.
+    /// Accepts the next stream. An error concerns one stream, or a shortage of resources; the listener stays open.
     fn accept(&mut self) -> BoxFuture<'_, io::Result<Accepted>>;
     /// The address and port it listens at.
     fn local_address(&self) -> io::Result<SocketAddr>;
@@ -47,7 +48,7 @@ pub trait Listener: Send + 'static {
 pub trait Datagrams: Send + Sync + 'static {
     /// Sends a datagram. An error means that it was not sent.
     fn send_to<'a>(&'a self, bytes: &'a [u8], to: SocketAddr) -> BoxFuture<'a, io::Result<()>>;
-    /// Receives the next datagram: its length and the address it comes from. Bytes for which `buffer` has no room are
+    /// Receives the next datagram: its length and the address it comes from. Bytes that don't fit into `buffer` are
     /// lost.
     fn receive_from<'a>(&'a self, buffer: &'a mut [u8]) -> BoxFuture<'a, io::Result<(usize, SocketAddr)>>;
     /// The address and port it is bound to.
@@ -60,11 +61,13 @@ pub struct RealNetwork;
 
 impl Network for RealNetwork {
     fn connect(&self, to: SocketAddr) -> BoxFuture<'_, io::Result<Box<dyn Stream>>> {
-        Box::pin(async move { without_delay(TcpStream::connect(to).await?) })
+        Box::pin(async move { responsive(TcpStream::connect(to).await?) })
     }
 
     fn listen(&self, at: SocketAddr) -> io::Result<Box<dyn Listener>> {
         let listener = std::net::TcpListener::bind(at)?;
+        // It listens already, with a standard length of 128.
+        SockRef::from(&listener).listen(WAITING_MAX)?;
         listener.set_nonblocking(true)?;
         Ok(Box::new(TcpListener::from_std(listener)?))
     }
@@ -76,10 +79,21 @@ impl Network for RealNetwork {
     }
 }
 
-/// Has the system send short messages immediately. Otherwise it holds each back until the one before is acknowledged,
-/// which can take 40 ms.
-fn without_delay(stream: TcpStream) -> io::Result<Box<dyn Stream>> {
+/// How many connections may wait to be accepted. When a server dies, thousands of client agents turn to the others at
+/// once, and a connection that finds no place here needs a second for its next attempt.
+const WAITING_MAX: i32 = 4_096;
+
+/// How many bytes may wait in the system to be sent. A heartbeat can overtake only what the program still has, and by
+/// default the system takes megabytes. This is enough for 1 Gbit/s if the program runs every millisecond.
+#[cfg(target_os = "linux")]
+const UNSENT_BYTES_MAX: u32 = 128 << 10;
+
+/// Makes the system send short messages immediately, and take little in advance. Otherwise it holds each message back
+/// until the previous one is acknowledged, which can take 40 ms.
+fn responsive(stream: TcpStream) -> io::Result<Box<dyn Stream>> {
     stream.set_nodelay(true)?;
+    #[cfg(target_os = "linux")]
+    SockRef::from(&stream).set_tcp_notsent_lowat(UNSENT_BYTES_MAX)?;
     Ok(Box::new(stream))
 }
 
@@ -87,7 +101,7 @@ impl Listener for TcpListener {
     fn accept(&mut self) -> BoxFuture<'_, io::Result<Accepted>> {
         Box::pin(async {
             let (stream, from) = TcpListener::accept(self).await?;
-            Ok((without_delay(stream)?, from))
+            Ok((responsive(stream)?, from))
         })
     }
 

@@ -1,9 +1,9 @@
-//! Tasks of a machine, and which machine the running task belongs to.
+//! Tasks, and which machine the running task belongs to.
 //!
-//! A library that starts tasks of its own does so through a plain function, with no value of ours in its hands (the Raft
-//! library's runtime trait is such a place). So each task that [`Host::spawn`] starts carries its [`Host`] in a thread-local
-//! for as long as it is polled: what it starts in turn finds the host with [`current`] and inherits it. In a simulation
-//! many hosts share one thread, and this is what tells their tasks apart; a crash of one host ends exactly its own.
+//! Some libraries start tasks through a plain function that we can't pass a value to; the Raft library's runtime trait
+//! is one. So each task that [`Host::spawn`] starts puts its [`Host`] into a thread-local for as long as it is polled.
+//! Tasks started from there find the host with [`current`] and inherit it. In a simulation many hosts share one thread,
+//! and this is how a crash of one host ends its own tasks and no others.
 
 use std::cell::RefCell;
 use std::future::{Future, poll_fn};
@@ -15,7 +15,7 @@ thread_local! {
 }
 
 impl Host {
-    /// Starts a task on this host. It, and whatever it starts in turn, finds the host by [`current`].
+    /// Starts a task on this host. The task, and any that it starts, find the host with [`current`].
     pub fn spawn(&self, task: impl Future<Output = ()> + Send + 'static) {
         self.tasks.spawn(Box::pin(scoped(self.clone(), task)));
     }
@@ -31,9 +31,9 @@ pub fn with_current<T>(f: impl FnOnce(Option<&Host>) -> T) -> T {
     CURRENT.with_borrow(|host| f(host.as_ref()))
 }
 
-/// Runs `future` as part of `host`: [`current`] gives it whenever `future` is polled.
+/// Runs `future` as part of `host`: while it is polled, [`current`] returns that host.
 pub fn scoped<F: Future>(host: Host, future: F) -> impl Future<Output = F::Output> + use<F> {
-    // Boxed: an async function would keep room for the future twice, once as its argument and once where it is polled,
+    // Boxed because an async function would store the future twice, once as its argument and once where it is polled,
     // and a parked request is little more than its future.
     let (mut host, mut future) = (Some(host), Box::pin(future));
     poll_fn(move |context| {
@@ -42,9 +42,10 @@ pub fn scoped<F: Future>(host: Host, future: F) -> impl Future<Output = F::Outpu
     })
 }
 
-/// Puts a host in place while it lives. The host moves in and out, so entering costs no reference counting.
+/// Makes a host the current one while this lives. The host is moved in and out, so entering costs no reference
+/// counting.
 struct Entered<'a> {
-    /// The host before entering, the one that was displaced after.
+    /// Before entering: the new host. After: the one it displaced.
     slot: &'a mut Option<Host>,
 }
 
@@ -76,10 +77,10 @@ mod tests {
         }
     }
 
-    /// Runs a task at once, to its end.
-    struct AtOnce;
+    /// Runs each task to its end, immediately.
+    struct Immediately;
 
-    impl Spawn for AtOnce {
+    impl Spawn for Immediately {
         fn spawn(&self, mut task: Task) {
             let mut context = std::task::Context::from_waker(std::task::Waker::noop());
             assert!(task.as_mut().poll(&mut context).is_ready());
@@ -91,7 +92,7 @@ mod tests {
     }
 
     fn host(name: u8) -> Host {
-        Host { random: Arc::new(Named(name)), tasks: Arc::new(AtOnce), ..Host::real() }
+        Host { random: Arc::new(Named(name)), tasks: Arc::new(Immediately), ..Host::real() }
     }
 
     fn name() -> Option<u8> {
@@ -99,7 +100,7 @@ mod tests {
     }
 
     #[test]
-    fn tasks_and_those_they_start_know_their_host() {
+    fn a_task_and_the_tasks_it_starts_know_their_host() {
         assert_eq!(name(), None);
         host(1).spawn(async {
             assert_eq!(name(), Some(1));
@@ -112,7 +113,7 @@ mod tests {
     }
 
     #[test]
-    fn a_panic_restores_the_host_before() {
+    fn a_panic_restores_the_previous_host() {
         let panicked = std::panic::catch_unwind(|| host(3).spawn(async { panic!("on purpose") }));
         assert!(panicked.is_err());
         assert_eq!(name(), None);

@@ -1,17 +1,18 @@
-//! Stands in for the crate of this name that openraft depends on (`[patch.crates-io]` in the workspace's `Cargo.toml`).
+//! Replaces the crate of this name that openraft depends on (`[patch.crates-io]` in the workspace's `Cargo.toml`).
 //!
-//! Version 0.2.3 of that crate fills tables for all of its sixteen scales when the first histogram is made, though openraft
-//! uses one: 26 MB of memory in a server that is to stand idle on 12. Here is the part of its interface that openraft uses,
-//! with counts by powers of two split in four: percentiles to within an eighth. openraft shows them only with its feature
-//! `runtime-stats`, which is off. Once a release of the original makes its tables on first use, this crate goes.
+//! Version 0.2.3 of that crate fills tables for all its sixteen scales when the first histogram is made, though
+//! openraft uses only one. That takes 26 MB in a server that should idle on 12. This crate has the part of the
+//! interface that openraft uses, and counts by powers of two split in four: percentiles to within an eighth. openraft
+//! shows them only with its feature `runtime-stats`, which is off. Remove this crate once a release of the original
+//! builds its tables on first use.
 
 use std::fmt;
 use std::marker::PhantomData;
 
-/// Buckets: 0 to 3 on their own, then four for each further power of two.
+/// One bucket each for 0 to 3, then four for each further power of two.
 const BUCKETS: usize = 4 + 62 * 4;
 
-/// Counts of values, by size. The counts take memory from the first value on.
+/// Counts values by size. The counts take no memory until the first value.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct Histogram<T = ()> {
     counts: Vec<u64>,
@@ -20,7 +21,7 @@ pub struct Histogram<T = ()> {
 }
 
 impl<T> Histogram<T> {
-    /// An empty one.
+    /// An empty histogram.
     pub fn new() -> Self {
         Self { counts: Vec::new(), total: 0, metadata: PhantomData }
     }
@@ -37,12 +38,12 @@ impl<T> Histogram<T> {
         self.total += n;
     }
 
-    /// How many values there were.
+    /// How many values were counted.
     pub fn total(&self) -> u64 {
         self.total
     }
 
-    /// The least value of the bucket below which this share of the values lies; 0 if there were none.
+    /// The smallest value of the bucket in which this share of the values is reached; 0 if there are none.
     pub fn percentile(&self, share: f64) -> u64 {
         let wanted = ((self.total as f64 * share).ceil() as u64).max(1);
         let mut seen = 0;
@@ -75,7 +76,7 @@ impl<T> Default for Histogram<T> {
     }
 }
 
-/// The bucket of a value: its power of two and the two bits after the first.
+/// The bucket of a value: its power of two, and the next two bits.
 fn bucket(value: u64) -> usize {
     if value < 4 {
         return value as usize;
@@ -85,7 +86,7 @@ fn bucket(value: u64) -> usize {
     4 + (power - 2) * 4 + quarter
 }
 
-/// The least value of a bucket.
+/// The smallest value of a bucket.
 fn least(bucket: usize) -> u64 {
     if bucket < 4 {
         return bucket as u64;
@@ -96,7 +97,7 @@ fn least(bucket: usize) -> u64 {
 
 /// Percentiles of a [`Histogram`].
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-#[allow(missing_docs, reason = "each is the percentile of its name")]
+#[allow(missing_docs, reason = "each name says which percentile it is")]
 pub struct PercentileStats {
     pub samples: u64,
     pub p0_1: u64,
@@ -116,14 +117,14 @@ impl fmt::Display for PercentileStats {
     }
 }
 
-/// Several histograms one below the other, each as its percentiles.
+/// Several histograms, one per line, each as its percentiles.
 #[derive(Clone, Debug, Default)]
 pub struct AsciiChart {
     lines: Vec<(String, PercentileStats)>,
 }
 
 impl AsciiChart {
-    /// An empty one.
+    /// An empty chart.
     pub fn new() -> Self {
         Self::default()
     }
@@ -135,7 +136,7 @@ impl AsciiChart {
         self
     }
 
-    /// What to show of it.
+    /// What to print.
     pub fn detailed(&self) -> &Self {
         self
     }
@@ -152,7 +153,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn every_value_is_at_least_its_buckets_least_and_below_the_next() {
+    fn every_value_lies_within_its_bucket() {
         let values = (0..64).flat_map(|power| (0..8).map(move |n| (1u64 << power).wrapping_add(n)));
         for value in values.chain([0, u64::MAX]) {
             let bucket = bucket(value);
@@ -162,7 +163,7 @@ mod tests {
     }
 
     #[test]
-    fn percentiles_are_those_of_the_values() {
+    fn percentiles_match_the_values() {
         let mut histogram = Histogram::<()>::new();
         assert_eq!(histogram.percentile_stats().p99, 0);
         (1..=100).for_each(|value| histogram.record(value));

@@ -1,10 +1,10 @@
-//! How many commands a single server on this machine's disk takes a second, and what each costs of processor time:
+//! Measures how many commands a single server writes to this machine's disk per second, and the processor time of each:
 //!
-//! `cargo run --release -p quorate-consensus --example throughput -- DIRECTORY [CLIENTS] [inline|thread|adaptive]`
+//! `cargo run --release -p quorate-consensus --example throughput -- DIRECTORY [CLIENTS] [inline|thread]`
 //!
-//! It makes a directory of its own below DIRECTORY, which should be on the disk to be measured, and removes it.
+//! It creates and removes a directory of its own below DIRECTORY, which should be on the disk to be measured.
 
-#![allow(clippy::disallowed_methods, reason = "a measurement needs the machine's clock and tasks of its own")]
+#![allow(clippy::disallowed_methods, reason = "a measurement needs the real clock and its own tasks")]
 
 use std::path::Path;
 use std::sync::Arc;
@@ -14,7 +14,7 @@ use bytes::Bytes;
 use quorate_base::Host;
 use quorate_consensus::*;
 
-/// Forgets everything.
+/// An application without state.
 struct Nothing;
 
 impl Application for Nothing {
@@ -53,7 +53,7 @@ struct Alone;
 
 impl Transport for Alone {
     fn call(&self, _: NodeId, _: &Member, _: Rpc) -> BoxFuture<'static, Result<RpcReply, TransportError>> {
-        Box::pin(async { Err(TransportError::Unreachable("there is no other".to_owned())) })
+        Box::pin(async { Err(TransportError::Unreachable("there is no other server".to_owned())) })
     }
 }
 
@@ -81,8 +81,8 @@ async fn main() {
     };
     let id = NodeId::from_u128(1);
     let config = Config { log_writer, ..Config::new(id, &directory) };
-    let server = Consensus::start(config, Host::real(), Arc::new(Alone), Nothing).await.expect("it starts");
-    server.bootstrap([(id, Member::default())].into()).await.expect("it forms a cluster");
+    let server = Consensus::start(config, Host::real(), Arc::new(Alone), Nothing).await.expect("the server starts");
+    server.bootstrap([(id, Member::default())].into()).await.expect("the server forms a cluster");
     while server.check_lease().is_err() {
         tokio::time::sleep(Duration::from_millis(1)).await;
     }
@@ -94,7 +94,7 @@ async fn main() {
         tokio::spawn(async move {
             let mut done = 0u64;
             while Instant::now() < end {
-                server.propose(Bytes::from_static(&[b'x'; 200])).await.expect("it is taken");
+                server.propose(Bytes::from_static(&[b'x'; 200])).await.expect("the command is applied");
                 done += 1;
             }
             done
@@ -102,7 +102,7 @@ async fn main() {
     });
     let mut done = 0;
     for task in tasks.collect::<Vec<_>>() {
-        done += task.await.expect("it ends");
+        done += task.await.expect("the client ends");
     }
     let (elapsed, cpu) = (start.elapsed(), cpu() - before);
     println!(
@@ -112,5 +112,5 @@ async fn main() {
         resident_kib(),
     );
     server.shutdown().await;
-    std::fs::remove_dir_all(&directory).expect("it is removed");
+    std::fs::remove_dir_all(&directory).expect("the directory is removed");
 }

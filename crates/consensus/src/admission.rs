@@ -1,15 +1,17 @@
-//! Who may propose now: a bound on what is under way, and room in the log set aside before openraft sees a command.
+//! Decides who may propose now. It limits the proposals in progress, and reserves room in the log before openraft sees
+//! a command. While leadership moves, proposals wait.
 
 use std::sync::Arc;
-use std::sync::atomic::{AtomicUsize, Ordering};
+use std::sync::atomic::{AtomicU64, AtomicUsize, Ordering};
 
+use tokio::sync::watch;
 use tokio::time::Instant;
 
 use crate::config::Config;
 use crate::error::ProposeError;
-use crate::log::{Log, Promise, Room};
+use crate::log::{Log, Reservation, Room};
 
-/// What is under way.
+/// Counts the proposals in progress.
 pub(crate) struct Gate {
     proposals: AtomicUsize,
     bytes: AtomicUsize,
@@ -18,11 +20,11 @@ pub(crate) struct Gate {
     command_bytes_max: usize,
 }
 
-/// Leave for one proposal. It counts until it is dropped.
+/// Permission for one proposal, which counts as in progress until this is dropped.
 pub(crate) struct Admission {
     gate: Arc<Gate>,
     bytes: usize,
-    _room: Option<Promise>,
+    _room: Option<Reservation>,
 }
 
 impl Drop for Admission {
@@ -43,12 +45,12 @@ impl Gate {
         }
     }
 
-    /// Counts a command of this length in, or says which bound is reached.
+    /// Admits a command of this length, or returns the limit that is reached.
     pub(crate) fn enter(self: &Arc<Self>, bytes: usize) -> Result<Admission, ProposeError> {
         if bytes > self.command_bytes_max {
             return Err(ProposeError::TooLarge { bytes, limit: self.command_bytes_max });
         }
-        // Counted first and given back if refused, so that two who come at once never both slip past a bound.
+        // Counted first and uncounted if refused, so that two proposals arriving together can't both slip past a limit.
         let proposals = self.proposals.fetch_add(1, Ordering::Relaxed) + 1;
         let total = self.bytes.fetch_add(bytes, Ordering::Relaxed) + bytes;
         let admission = Admission { gate: self.clone(), bytes, _room: None };
@@ -63,22 +65,69 @@ impl Gate {
 }
 
 impl Admission {
-    /// Also holds room in the log.
-    pub(crate) fn with_room(mut self, room: Promise) -> Self {
+    /// Holds on to reserved room in the log as well.
+    pub(crate) fn with_room(mut self, room: Reservation) -> Self {
         self._room = Some(room);
         self
     }
 }
 
-/// Sets room for `bytes` of records aside; waits, up to `deadline`, while the next log file is being prepared. `None` if
-/// the disk is full, or if it was not ready in time.
-pub(crate) async fn room_for(log: &Log, bytes: u64, deadline: Instant) -> Option<Promise> {
+/// Reserves room for `bytes` of records. Waits until `deadline` if the next log file is still being prepared. `None` if
+/// the disk is full or the file isn't ready in time.
+pub(crate) async fn reserve_room(log: &Log, bytes: u64, deadline: Instant) -> Option<Reservation> {
     loop {
         let freed = log.space().freed().notified();
-        match log.space().promise(bytes) {
-            Room::Promised(promise) => return Some(promise),
+        match log.space().reserve(bytes) {
+            Room::Reserved(reservation) => return Some(reservation),
             Room::Full => return None,
-            Room::Soon => tokio::time::timeout_at(deadline, freed).await.ok()?,
+            Room::Pending => tokio::time::timeout_at(deadline, freed).await.ok()?,
         }
+    }
+}
+
+/// What a server knows about transfers of its own leadership.
+#[derive(Default)]
+pub(crate) struct Transfer {
+    /// The term in which the last one began, plus one; 0 if there was none.
+    term: AtomicU64,
+    under_way: watch::Sender<bool>,
+}
+
+impl Transfer {
+    /// Whether one began in this term. Then the leader's lease is over, because others may vote for the successor.
+    pub(crate) fn began_in(&self, term: u64) -> bool {
+        self.term.load(Ordering::SeqCst) == term + 1
+    }
+
+    /// Notes that one begins in this term.
+    pub(crate) fn begin_in(&self, term: u64) {
+        self.term.store(term + 1, Ordering::SeqCst);
+    }
+
+    /// Whether one is under way. Proposals wait for it.
+    pub(crate) fn is_under_way(&self) -> bool {
+        *self.under_way.borrow()
+    }
+
+    /// Waits until none is under way, but not past `deadline`.
+    pub(crate) async fn settled(&self, deadline: Instant) {
+        let mut under_way = self.under_way.subscribe();
+        // Whoever waits looks at the result, so it doesn't matter why the wait ended.
+        let _ = tokio::time::timeout_at(deadline, under_way.wait_for(|under_way| !under_way)).await;
+    }
+
+    /// Begins one, unless one is under way already.
+    pub(crate) fn begin(&self) -> Option<UnderWay<'_>> {
+        let begun = self.under_way.send_if_modified(|under_way| !std::mem::replace(under_way, true));
+        begun.then_some(UnderWay(self))
+    }
+}
+
+/// A transfer that is under way until this is dropped.
+pub(crate) struct UnderWay<'a>(&'a Transfer);
+
+impl Drop for UnderWay<'_> {
+    fn drop(&mut self) {
+        self.0.under_way.send_replace(false);
     }
 }

@@ -1,43 +1,44 @@
-//! What consensus is for: the replicated state, as this crate sees it, and the form in which its copies travel.
+//! The replicated state as this crate sees it, and how copies of it are passed on.
 
 use std::io;
 
 use bytes::Bytes;
 
-/// The replicated state. Its calls follow each other in log order, one at a time, not always on the same thread.
+/// The replicated state. Its methods are called one at a time and in log order, but not always on the same thread.
 pub trait Application: Send + 'static {
-    /// A command as the application reads it from the log.
+    /// A decoded command.
     type Command: Send + Sync + 'static;
-    /// What a command answers.
+    /// The response to a command.
     type Response: Send + Sync + 'static;
 
-    /// Reads a command from the log's bytes. After an error nothing more is applied, and the server takes no part any
-    /// more: skipping a command would make its state differ from its peers'.
+    /// Decodes a command from the log. After an error nothing more is applied and the server drops out, because
+    /// skipping a command would make its state differ from its peers'.
     fn decode(bytes: Bytes) -> Result<Self::Command, UnreadableCommand>;
 
-    /// Whether applying these commands, or letting go of what they remove, may take longer than other work on the same
-    /// thread can wait: then they are applied on a different one. The look itself is short.
+    /// Whether applying these commands, or freeing what they remove, may take longer than other work on the same thread
+    /// can wait. If so, a different thread applies them. This call itself must be quick.
     fn is_long(&self, commands: &[(u64, Self::Command)]) -> bool;
 
-    /// Applies committed commands in log order, each with its log index, pushes exactly one response each, and has the
-    /// new state visible to readers when it returns: proposers are answered right after. It is total: an unacceptable
-    /// command gets an error for a response. One call carries at most [`APPLY_BATCH_MAX`] commands.
+    /// Applies committed commands in log order, each with its log index, and pushes exactly one response for each. When
+    /// this returns, readers must see the new state, because proposers are answered right after. It can't fail: an
+    /// unacceptable command gets an error as its response. One call has at most [`APPLY_BATCH_MAX`] commands.
     fn apply(&mut self, commands: Commands<'_, Self::Command>, responses: &mut Vec<Self::Response>);
 
-    /// Applies commands like [`Application::apply`] at a start, when nobody waits for answers and nobody reads the state
-    /// until [`Application::end_replay`].
+    /// Applies commands like [`Application::apply`], but during startup: nobody waits for responses, and nobody reads
+    /// the state until [`Application::end_replay`].
     fn replay(&mut self, commands: Commands<'_, Self::Command>) {
         self.apply(commands, &mut Vec::new());
     }
 
-    /// The start has applied all that it knew to be committed: from now on the state is read.
+    /// Called once startup has applied everything known to be committed. From then on the state is read.
     fn end_replay(&mut self) {}
 
-    /// A cheap copy of the state, to be written elsewhere while writes go on.
+    /// A cheap copy of the state, to be written on another thread while commands are still applied.
     fn snapshot(&self) -> Box<dyn SnapshotSource>;
 
-    /// Replaces the whole state by the records of a snapshot (at start, and when one is installed). `last_index` is the
-    /// last entry that it covers. After an error the state is not used again: the server stops.
+    /// Replaces the whole state with the records of a snapshot, at startup and when a snapshot is installed.
+    /// `last_index` is the last entry that the snapshot covers. After an error the state is not used again: the server
+    /// stops.
     fn restore(&mut self, last_index: u64, records: &mut dyn SnapshotRecords) -> Result<(), RestoreError>;
 }
 
@@ -48,12 +49,12 @@ pub type Commands<'a, C> = std::vec::Drain<'a, (u64, C)>;
 #[derive(Clone, Debug, PartialEq, Eq, thiserror::Error)]
 #[error("{0}")]
 pub struct UnreadableCommand(
-    /// What is wrong with it and what to do; it follows "entry 17 of the log holds".
+    /// What is wrong with it and what to do. It completes the sentence "entry 17 of the log holds".
     pub String,
 );
 
-/// The most commands that one call of [`Application::apply`] is given: a start with a long log to replay gives other
-/// tasks their turn after each.
+/// The most commands in one call of [`Application::apply`]. During the replay of a long log, other tasks get a turn
+/// after each call.
 pub const APPLY_BATCH_MAX: usize = 4096;
 
 /// A copy of the state that can be written out on any thread.
@@ -62,22 +63,22 @@ pub trait SnapshotSource: Send {
     fn write(self: Box<Self>, sink: &mut dyn SnapshotSink) -> io::Result<()>;
 }
 
-/// Takes the records of a snapshot.
+/// Receives the records of a snapshot.
 pub trait SnapshotSink {
     /// Adds a record of at most [`SNAPSHOT_RECORD_BYTES_MAX`] bytes.
     fn record(&mut self, bytes: &[u8]) -> io::Result<()>;
 }
 
-/// The longest record of a snapshot. A longer length in a file is damage, and no memory is set aside for it.
+/// The longest record of a snapshot. A greater length in a file means damage; no memory is allocated for it.
 pub const SNAPSHOT_RECORD_BYTES_MAX: usize = 64 << 20;
 
-/// Gives the records of a snapshot back, in the order in which they were written.
+/// Returns the records of a snapshot in the order in which they were written.
 pub trait SnapshotRecords {
-    /// The next record, `None` after the last.
+    /// The next record; `None` after the last one.
     fn next(&mut self) -> Result<Option<&[u8]>, SnapshotError>;
 }
 
-/// A snapshot file that cannot be read. It names the file, the place and what to do.
+/// Why a snapshot file can't be read. Names the file, the position and what to do.
 #[derive(Debug, thiserror::Error)]
 pub enum SnapshotError {
     /// The file system failed.
@@ -85,41 +86,43 @@ pub enum SnapshotError {
     Io {
         /// The file.
         file: String,
-        /// What the file system said.
+        /// The file system's error.
         source: io::Error,
     },
-    /// The bytes are not what was written.
+    /// The file was changed after it was written.
     #[error(
         "snapshot {file} is damaged at byte {offset}: {what}; restore the data directory from a backup, or remove it \
-         so that this server joins the others anew"
+         so that this server rejoins the cluster"
     )]
     Damaged {
         /// The file.
         file: String,
-        /// Where.
+        /// The position of the damage.
         offset: u64,
-        /// What was found there.
+        /// What is wrong there.
         what: String,
     },
-    /// A version that this program does not know.
-    #[error("snapshot {file} has format version {version}, and this program reads up to {newest}; use a newer program")]
+    /// The file's version is newer than this program.
+    #[error(
+        "snapshot {file} has format version {version}, and this program reads up to {newest}; use a newer version of this program"
+    )]
     Version {
         /// The file.
         file: String,
-        /// Its version.
+        /// The file's version.
         version: u32,
-        /// The newest that can be read.
+        /// The newest version that can be read.
         newest: u32,
     },
 }
 
-/// Why a state could not be built from a snapshot's records.
+/// Why no state could be built from a snapshot's records.
 #[derive(Debug, thiserror::Error)]
 pub enum RestoreError {
     /// The file could not be read.
     #[error(transparent)]
     Snapshot(#[from] SnapshotError),
-    /// The records are whole, but the application cannot make a state of them.
-    #[error("the snapshot's records do not make a state: {0}")]
+    /// The records are intact, but the application can't build a state from them.
+    #[error("no state can be built from the snapshot: {0}")]
     Unacceptable(String),
 }

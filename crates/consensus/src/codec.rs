@@ -1,12 +1,13 @@
-//! How memberships and identities are written in log records and snapshot headers: little-endian, lengths first.
+//! How memberships and identities are encoded in log records, snapshot headers and messages: little-endian, lengths
+//! first.
 //!
-//! Decoders take bytes that a disk or a peer gave, so they never panic and never trust a length.
+//! The bytes come from a disk or a peer, so decoders never panic and never trust a length.
 
 use std::collections::{BTreeMap, BTreeSet};
 
 use crate::protocol::{LogId, Member, Membership, NodeId};
 
-/// Takes values off the front of `bytes`. Each method gives `None` once there is too little.
+/// Takes values off the front of `bytes`. Each method returns `None` if there are too few bytes.
 pub(crate) struct Reader<'a> {
     bytes: &'a [u8],
 }
@@ -46,12 +47,12 @@ impl<'a> Reader<'a> {
         Some(NodeId::from_bytes(self.array()?))
     }
 
-    fn text(&mut self) -> Option<String> {
+    pub(crate) fn text(&mut self) -> Option<String> {
         let length = self.u32()? as usize;
         Some(std::str::from_utf8(self.take(length)?).ok()?.to_owned())
     }
 
-    /// What is left.
+    /// The bytes that are left.
     pub(crate) fn rest(&self) -> &'a [u8] {
         self.bytes
     }
@@ -70,12 +71,12 @@ pub(crate) fn put_u64(out: &mut Vec<u8>, value: u64) {
     out.extend_from_slice(&value.to_le_bytes());
 }
 
-fn put_text(out: &mut Vec<u8>, text: &str) {
+pub(crate) fn put_text(out: &mut Vec<u8>, text: &str) {
     put_u32(out, text.len() as u32);
     out.extend_from_slice(text.as_bytes());
 }
 
-/// Writes a log id that may be absent: 1, term, index; or 0 and 16 zero bytes.
+/// Writes an optional log id: 1, term and index; or 0 and 16 zero bytes.
 pub(crate) fn put_log_id(out: &mut Vec<u8>, id: Option<LogId>) {
     out.push(id.is_some() as u8);
     let id = id.unwrap_or(LogId { term: 0, index: 0 });
@@ -94,7 +95,7 @@ pub(crate) fn log_id(reader: &mut Reader<'_>) -> Option<Option<LogId>> {
     }
 }
 
-/// Writes a membership: the voter sets, each with its ids, then the members, each with id, name and address.
+/// Writes a membership: the sets of voters, each with its ids, then the members, each with id, name and address.
 pub(crate) fn put_membership(out: &mut Vec<u8>, membership: &Membership) {
     put_u32(out, membership.voters.len() as u32);
     for set in &membership.voters {
@@ -134,7 +135,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn a_membership_comes_back() {
+    fn a_membership_is_read_back() {
         let ids: Vec<NodeId> = (1..=3).map(NodeId::from_u128).collect();
         let member = |n: u32| Member { name: format!("n{n}"), address: format!("10.0.0.{n}:8300") };
         let membership = Membership {

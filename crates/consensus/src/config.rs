@@ -1,4 +1,4 @@
-//! What can be set, with the unit, the bounds and the cost of each choice.
+//! The settings, each with its unit, its limits and the cost of a bad value.
 
 use std::path::PathBuf;
 
@@ -6,95 +6,104 @@ use quorate_base::metrics::Registry;
 
 use crate::protocol::NodeId;
 
-/// How the log is written.
+/// Who writes the log.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum LogWriter {
-    /// Write and sync inside the task that appends. Needs no thread, so the simulator uses it; while the disk syncs,
-    /// nothing else on that runtime goes on.
+    /// The task that appends also writes and syncs. This needs no thread, so the simulator uses it. Nothing else on the
+    /// runtime runs while the disk syncs, so a slow disk delays heartbeats: not for servers with followers.
     Inline,
-    /// Write and sync on a thread of its own: what arrives during one sync shares the next, and a disk that hangs holds up
-    /// nothing but writes.
+    /// A separate thread writes and syncs. Whatever arrives during one sync shares the next one, and a disk that hangs
+    /// blocks only writes.
     Thread,
+    /// The same without a thread of its own: each batch is work that the host does elsewhere. The simulator's host can
+    /// take its time for that, like a slow disk.
+    Offload,
 }
 
-/// What can be set. Lengths of time are in milliseconds, sizes in bytes.
+/// The settings. Times are in milliseconds, sizes in bytes.
 #[derive(Clone, Debug)]
 pub struct Config {
-    /// This server's identity. No default makes sense: [`Config::new`] asks for it.
+    /// This server's identity. There is no sensible default, so [`Config::new`] asks for it.
     pub id: NodeId,
 
-    /// Where the log and the snapshots are kept; made if absent, locked while in use. [`Config::new`] asks for it.
+    /// Where the log and the snapshots are kept. Created if absent, locked while in use. [`Config::new`] asks for it.
     pub directory: PathBuf,
 
-    /// How often a leader tells the others that it lives. Above 0, below `election_ms_min`; typically a fifth of it, and
-    /// well above a round trip. Too short wakes idle machines; too long lets one lost message start an election.
+    /// How often a leader sends heartbeats. Above a round trip, because a heartbeat that takes longer counts as lost.
+    /// At most a quarter of `election_ms_min`, typically a fifth. Too short wakes idle machines; too long, and one lost
+    /// message costs the leader its lease.
     pub heartbeat_ms: u64,
 
-    /// The shortest silence after which a follower stands for election. Above `heartbeat_ms`, below `election_ms_max`;
-    /// typically ten times a round trip and more than the longest sync of the disk. Too short, and a busy leader is
-    /// deposed; too long, and a dead one is missed for longer.
+    /// How long a follower that hears nothing from its leader still helps nobody else to replace it. Three quarters of
+    /// this is the leader's lease for reads, and about this is what the end of a leader's process costs clients. Above
+    /// `heartbeat_ms` and below `election_ms_max`; typically ten round trips or more. Too short, and a busy leader is
+    /// replaced; too long, and clients wait for a new one.
     pub election_ms_min: u64,
 
-    /// The end of the range from which each wait is drawn; also the length of a leader's lease, which followers honour.
-    /// At least a few round trips above `election_ms_min`, or two candidates split the vote again and again.
+    /// A follower starts an election by itself after a silence of this plus a wait drawn from `election_ms_min` to
+    /// `election_ms_max`. That takes the place of a leader that is cut off or frozen. A leader that no majority answers
+    /// gives up after `election_ms_max`. At least a few round trips above `election_ms_min`, typically twice that, or
+    /// two candidates keep splitting the vote.
     pub election_ms_max: u64,
 
-    /// The size of a log file, preallocated. 64 KiB to 2 GiB, typically 64 MiB: the log gives space back in such pieces.
-    /// Small ones cost a file switch often; large ones keep space and lengthen the check at start. The first files are
-    /// smaller and double up to this.
+    /// The size of a log file, which is preallocated. 64 KiB to 2 GiB, typically 64 MiB. The log frees space one file
+    /// at a time. Small files cost frequent switches; large ones hold on to space and slow down the check at startup.
+    /// The very first file has 4 MiB at most, and a disk that is nearly full gets smaller ones.
     pub segment_bytes: u64,
 
-    /// How much log may gather after a snapshot before the next is taken. At least 64 KiB; typically two segments. Small
-    /// values write the whole state often; large ones lengthen a start and take disk.
+    /// How much log may accumulate after a snapshot before the next one is taken. At least 64 KiB; typically two log
+    /// files. Small values write the whole state often; large ones slow down startup and take up disk space.
     pub snapshot_after_log_bytes: u64,
 
-    /// How many entries before a snapshot's end stay in the log, so that a follower a little behind is not sent the
-    /// whole snapshot. 0 is allowed. A server that is alone keeps none, and no server does on a full disk.
+    /// How many entries from before a snapshot stay in the log, so that a follower that is slightly behind needn't be
+    /// sent the whole snapshot. May be 0. A server that is alone keeps none, and neither does one whose disk is full.
     pub log_kept_entries: u64,
 
-    /// The most bytes of log that stay before a snapshot's end, for the same followers. 0 is allowed; typically a quarter
-    /// of `snapshot_after_log_bytes`. Large values take disk, small ones send more snapshots.
+    /// How many bytes of log from before a snapshot to keep, for the same followers. May be 0; typically a quarter of
+    /// `snapshot_after_log_bytes`. Large values take up disk space, small ones mean more snapshots to send.
     pub log_kept_bytes: u64,
 
     /// See [`LogWriter`].
     pub log_writer: LogWriter,
 
-    /// The most memory for the newest entries, from which followers and the application are fed without reading the
-    /// disk. An entry larger than this is still kept while it is the newest. Small values read the disk for each batch
-    /// applied; large ones only take memory.
+    /// How much memory the newest entries may take. Followers and the application are fed from there without reading
+    /// the disk. The newest entry is kept even if it is larger than this. Small values cost a disk read for each batch
+    /// applied; large ones cost only memory.
     pub tail_bytes_max: usize,
 
-    /// The most proposals under way at once; at least 1. Past it a proposal is refused as overloaded. Small values refuse
-    /// bursts; large ones let answers take long before anyone is told.
+    /// The most proposals in progress at once; at least 1. Any more are refused as overloaded. Small values refuse
+    /// bursts; large ones make clients wait long for an answer.
     pub proposals_max: usize,
 
-    /// The most bytes of proposals under way at once; at least `proposal_bytes_max`, at most a quarter of
-    /// `segment_bytes`, because as much log space is set aside. Past it a proposal is refused as overloaded.
+    /// The most bytes of proposals in progress at once. At least `proposal_bytes_max`, and at most a quarter of
+    /// `segment_bytes`, because that much log space is reserved. Any more are refused as overloaded.
     pub proposals_bytes_max: usize,
 
-    /// The largest command; at most an eighth of `segment_bytes`, because an entry never spans two log files.
+    /// The largest command. At most an eighth of `segment_bytes`, because an entry never spans two log files.
     pub proposal_bytes_max: usize,
 
-    /// How long a proposal waits for its answer before the proposer is told that the outcome is unknown. Above
-    /// `election_ms_max`; typically a few elections. A leader that lost its majority holds proposals for this long.
+    /// How long a proposal waits for its response before the proposer gets an error that says the outcome is unknown.
+    /// Above `election_ms_max`; typically a few elections. A leader that lost its majority holds proposals for this
+    /// long.
     pub proposal_timeout_ms: u64,
 
-    /// How long one request to another server may take, a piece of a snapshot included. Above a round trip plus a sync;
-    /// below `election_ms_min` a slow follower cannot hold up the detection of a lost majority.
+    /// How long one request to another server may take, including one with a chunk of a snapshot. Above a round trip
+    /// plus a slow sync. Too short, and a slow connection never gets a chunk across; too long, and a follower whose
+    /// answer got lost falls behind. Heartbeats don't wait for it.
     pub rpc_timeout_ms: u64,
 
     /// The most entries in one request to a follower; at least 1.
     pub replication_entries_max: u64,
 
-    /// About the most bytes of entries in one request to a follower; at most a quarter of `segment_bytes`, because the
-    /// follower sets as much log space aside. A single larger entry still travels alone.
+    /// Roughly the most bytes of entries in one request to a follower. At most a quarter of `segment_bytes`, because
+    /// the follower reserves that much log space. A single larger entry is still sent, alone.
     pub replication_bytes_max: usize,
 
-    /// The size of a piece of a snapshot on its way to a follower: what either side holds of it in memory. 4 KiB to
-    /// 16 MiB. Small pieces cost round trips; large ones hold up heartbeats on a slow connection.
+    /// The size of the chunks in which a snapshot is sent to a follower, and of which either side holds one in memory.
+    /// 4 KiB to 16 MiB. Small chunks cost round trips; large ones delay heartbeats on a slow connection.
     pub snapshot_chunk_bytes: usize,
 
-    /// Where measurements go; by default to a registry that nobody reads.
+    /// Where metrics go. By default that is a registry that nobody reads.
     pub metrics: Registry,
 }
 
@@ -104,7 +113,7 @@ impl Config {
         Self { id, directory: directory.into(), ..Self::default() }
     }
 
-    /// The same with log files of this size, and what depends on it within bounds: for small disks and for simulations.
+    /// The same with log files of this size, adjusting the settings that depend on it. For small disks and simulations.
     pub fn with_segment_bytes(mut self, segment_bytes: u64) -> Self {
         self.segment_bytes = segment_bytes;
         self.snapshot_after_log_bytes = self.snapshot_after_log_bytes.min(2 * segment_bytes);
@@ -115,12 +124,15 @@ impl Config {
         self
     }
 
-    /// Says which setting is out of bounds, if any.
+    /// Returns the rule that a setting breaks, if any.
     pub fn check(&self) -> Result<(), String> {
         let rules: [(bool, &str); 13] = [
             (!self.id.is_nil(), "id must be set"),
             (self.heartbeat_ms > 0, "heartbeat_ms must be above 0"),
-            (self.heartbeat_ms < self.election_ms_min, "heartbeat_ms must be below election_ms_min"),
+            (
+                self.heartbeat_ms <= self.election_ms_min / 4,
+                "heartbeat_ms must be at most a quarter of election_ms_min",
+            ),
             (self.election_ms_min < self.election_ms_max, "election_ms_min must be below election_ms_max"),
             ((64 << 10..=2 << 30).contains(&self.segment_bytes), "segment_bytes must be from 64 KiB to 2 GiB"),
             (self.snapshot_after_log_bytes >= 64 << 10, "snapshot_after_log_bytes must be at least 64 KiB"),
@@ -160,9 +172,9 @@ impl Default for Config {
         Self {
             id: NodeId::nil(),
             directory: PathBuf::new(),
-            heartbeat_ms: 100,
-            election_ms_min: 500,
-            election_ms_max: 1000,
+            heartbeat_ms: 60,
+            election_ms_min: 300,
+            election_ms_max: 600,
             segment_bytes: 64 << 20,
             snapshot_after_log_bytes: 128 << 20,
             log_kept_entries: 10_000,
@@ -187,7 +199,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn the_defaults_hold_at_every_size_of_files() {
+    fn the_defaults_are_valid_with_log_files_of_any_size() {
         let config = Config::new(NodeId::from_u128(1), "/data");
         assert_eq!(config.check(), Ok(()));
         for shift in 16..=31 {

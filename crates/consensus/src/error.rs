@@ -1,4 +1,4 @@
-//! What can go wrong, for the caller. Each error of a write says whether the state may have changed.
+//! What can go wrong, for callers. Each error of a write says whether the state may have changed.
 
 use std::io;
 
@@ -8,9 +8,9 @@ use crate::protocol::{Member, NodeId};
 /// Whether a failed write may have changed the state.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum Outcome {
-    /// It has not, and never will.
+    /// It has not, and won't.
     Unchanged,
-    /// It may have, or may yet.
+    /// It may have, or still may.
     Unknown,
 }
 
@@ -23,15 +23,15 @@ pub enum ProposeError {
         /// The leader, if one is known.
         leader: Option<(NodeId, Member)>,
     },
-    /// Too much is under way already.
-    #[error("overloaded: the limit of {limit} {unit} under way is reached")]
+    /// Too many proposals are in progress.
+    #[error("overloaded: the limit of {limit} {unit} in progress is reached")]
     Overloaded {
         /// The limit.
         limit: usize,
         /// What is counted: `proposals` or `bytes`.
         unit: &'static str,
     },
-    /// The command is longer than the log takes.
+    /// The command is too long for the log.
     #[error("the command has {bytes} bytes, and the limit is {limit}")]
     TooLarge {
         /// Its length.
@@ -39,27 +39,30 @@ pub enum ProposeError {
         /// `Config::proposal_bytes_max`.
         limit: usize,
     },
-    /// The log has no room for it. Reads go on; writes do again once there is space.
+    /// The log has no room for the command. Reads still work, and writes will again once there is space.
     #[error("{reason}")]
     DiskFull {
-        /// What is missing, with how much room the log needs.
+        /// What there is no room for, and how much it needs.
         reason: String,
     },
-    /// A leader's change cut it off: another leader may have it in its log.
-    #[error("leadership was lost while the command was under way; its outcome is unknown")]
+    /// The leader changed while the command was in progress. The new leader may have it in its log.
+    #[error("leadership was lost while the command was in progress; its outcome is unknown")]
     LeadershipLost,
-    /// No answer in time.
+    /// No response in time.
     #[error("no answer within {waited_ms} ms; the command's outcome is unknown")]
     Timeout {
         /// `Config::proposal_timeout_ms`.
         waited_ms: u64,
     },
-    /// The server has stopped, on purpose or because its disk failed it.
-    #[error("the server has stopped: {reason}")]
+    /// The server has stopped, on purpose or because its disk failed.
+    #[error("the server has stopped: {reason}; the command {}", match .outcome {
+        Outcome::Unchanged => "did not take place",
+        Outcome::Unknown => "may have taken place",
+    })]
     Stopped {
         /// Why.
         reason: String,
-        /// Whether the command had been taken in before.
+        /// `Unknown` if the command had been accepted before.
         outcome: Outcome,
     },
 }
@@ -77,7 +80,7 @@ impl ProposeError {
     }
 }
 
-/// Why the local state cannot be vouched for right now.
+/// Why the local state can't be guaranteed to be current.
 #[derive(Clone, Debug, PartialEq, Eq, thiserror::Error)]
 pub enum ReadError {
     /// Only the leader knows the latest state.
@@ -86,9 +89,17 @@ pub enum ReadError {
         /// The leader, if one is known.
         leader: Option<(NodeId, Member)>,
     },
-    /// The leader has not heard from a majority for too long, has only just been elected, or is handing over.
-    #[error("the leader is not confirmed by a majority at present")]
+    /// The leader has not heard from a majority for too long, was only just elected, or is handing over.
+    #[error("the leader is not confirmed by a majority at the moment")]
     Unconfirmed,
+    /// This server's state lacks entries that a reader may have seen elsewhere.
+    #[error("the state of this server does not include entry {position} yet")]
+    Behind {
+        /// The entry that it must include.
+        position: u64,
+        /// The last entry that it includes.
+        applied: Option<u64>,
+    },
     /// The server has stopped.
     #[error("the server has stopped: {reason}")]
     Stopped {
@@ -97,7 +108,7 @@ pub enum ReadError {
     },
 }
 
-/// Why a change of the cluster was not made.
+/// Why a change to the cluster was not made.
 #[derive(Clone, Debug, PartialEq, Eq, thiserror::Error)]
 pub enum ChangeError {
     /// Only the leader makes changes.
@@ -106,16 +117,16 @@ pub enum ChangeError {
         /// The leader, if one is known.
         leader: Option<(NodeId, Member)>,
     },
-    /// The change makes no sense as asked, or another is under way.
+    /// The change makes no sense, or a different one is in progress.
     #[error("the change was refused: {0}")]
     Refused(String),
-    /// The log has no room for it.
+    /// The log has no room for the change.
     #[error("the disk is full")]
     DiskFull,
-    /// No answer in time: the change may yet be made.
+    /// No answer in time. The change may still be made.
     #[error("no answer within {waited_ms} ms; the change's outcome is unknown")]
     Timeout {
-        /// How long was waited.
+        /// How long the caller waited.
         waited_ms: u64,
     },
     /// The server has stopped.
@@ -126,13 +137,13 @@ pub enum ChangeError {
     },
 }
 
-/// Why a first membership was not written.
+/// Why the first membership was not written.
 #[derive(Clone, Debug, PartialEq, Eq, thiserror::Error)]
 pub enum BootstrapError {
-    /// The log already has a history of another membership.
+    /// The log already has a different membership.
     #[error("this server already belongs to a cluster")]
     AlreadyMember,
-    /// The members do not include this server, or are none.
+    /// The list of members is empty or does not include this server.
     #[error("the first members must include this server")]
     NotIncluded,
     /// The server has stopped.
@@ -143,21 +154,21 @@ pub enum BootstrapError {
     },
 }
 
-/// Why another server's request was not answered by the protocol.
+/// Why another server's request was not carried out.
 #[derive(Clone, Debug, PartialEq, Eq, thiserror::Error)]
 pub enum RpcError {
     /// The log has no room for the entries.
     #[error("the disk is full")]
     DiskFull,
-    /// The receiver's disk failed it otherwise.
+    /// The receiver's disk failed in a different way.
     #[error("the receiver's disk failed: {reason}")]
     Storage {
-        /// What it said.
+        /// The disk's error.
         reason: String,
     },
     /// The request contradicts itself or its sender.
-    #[error("the request makes no sense: {0}")]
-    Malformed(&'static str),
+    #[error("invalid request: {0}")]
+    Malformed(String),
     /// The server has stopped.
     #[error("the server has stopped: {reason}")]
     Stopped {
@@ -166,16 +177,16 @@ pub enum RpcError {
     },
 }
 
-/// Why a request to another server came to nothing.
+/// Why a request to another server failed.
 #[derive(Clone, Debug, PartialEq, Eq, thiserror::Error)]
 pub enum TransportError {
-    /// It cannot be reached: not tried again at once.
+    /// The server can't be reached. Don't retry immediately.
     #[error("unreachable: {0}")]
     Unreachable(String),
-    /// The connection broke, or the answer did not come in time: worth another try.
+    /// The connection broke, or there was no answer in time. Worth a retry.
     #[error("failed: {0}")]
     Failed(String),
-    /// It answered that it cannot do this.
+    /// The server answered with an error.
     #[error("refused: {0}")]
     Refused(RpcError),
 }
@@ -183,10 +194,10 @@ pub enum TransportError {
 /// Why consensus did not start.
 #[derive(Debug, thiserror::Error)]
 pub enum StartError {
-    /// A setting is out of bounds.
+    /// A setting is invalid.
     #[error("consensus configuration: {0}")]
     Config(String),
-    /// Another process works on this directory.
+    /// Another process uses this directory.
     #[error("the data directory {directory} is in use by another process")]
     Locked {
         /// The directory.
@@ -195,54 +206,54 @@ pub enum StartError {
     /// The file system failed.
     #[error("{path}: {source}")]
     Io {
-        /// What was touched.
+        /// The file or directory.
         path: String,
-        /// What the file system said.
+        /// The file system's error.
         source: io::Error,
     },
-    /// The log is not what was written.
+    /// The log is damaged or incomplete.
     #[error(transparent)]
     Log(#[from] LogError),
-    /// The newest snapshot is not what was written.
+    /// The newest snapshot can't be read.
     #[error(transparent)]
     Snapshot(#[from] SnapshotError),
-    /// The newest snapshot does not make a state.
+    /// No state can be built from the newest snapshot.
     #[error(transparent)]
     Restore(#[from] RestoreError),
-    /// The Raft library refused what it was given.
+    /// The Raft library refused to start.
     #[error("raft: {0}")]
     Raft(String),
 }
 
-/// A log that cannot be trusted. It names the file, the place and what to do.
+/// Why a log can't be trusted. Names the file, the position and what to do.
 #[derive(Clone, Debug, PartialEq, Eq, thiserror::Error)]
 pub enum LogError {
-    /// Bytes that had been synced are not what was written.
+    /// Bytes that had been synced were changed.
     #[error(
         "log {file} is damaged at byte {offset}: {what}; the entries from there on are lost on this server, so it must \
-         not go on: restore the data directory from a backup, or remove it so that this server joins the others anew"
+         not continue: restore the data directory from a backup, or remove it so that this server rejoins the cluster"
     )]
     Damaged {
         /// The file.
         file: String,
-        /// Where.
+        /// The position of the damage.
         offset: u64,
-        /// What was found there.
+        /// What is wrong there.
         what: String,
     },
-    /// A file is missing between two others.
+    /// A file is missing from the sequence.
     #[error(
-        "log file {file} is missing; restore the data directory from a backup, or remove it so that this server joins \
-         the others anew"
+        "log file {file} is missing; restore the data directory from a backup, or remove it so that this server rejoins \
+         the cluster"
     )]
     Missing {
         /// The file.
         file: String,
     },
-    /// The log begins after the snapshot ends, or the one is there without the other.
+    /// There is a gap between the snapshot and the log, or one of them is missing.
     #[error(
-        "the log and the snapshot in {directory} do not belong together: {what}; restore the data directory from a \
-         backup, or remove it so that this server joins the others anew"
+        "the log and the snapshot in {directory} do not match: {what}; restore the data directory from a backup, or \
+         remove it so that this server rejoins the cluster"
     )]
     Gap {
         /// The directory.
@@ -250,14 +261,16 @@ pub enum LogError {
         /// What is missing.
         what: String,
     },
-    /// A version that this program does not know.
-    #[error("log {file} has format version {version}, and this program reads up to {newest}; use a newer program")]
+    /// The file's version is newer than this program.
+    #[error(
+        "log {file} has format version {version}, and this program reads up to {newest}; use a newer version of this program"
+    )]
     Version {
         /// The file.
         file: String,
-        /// Its version.
+        /// The file's version.
         version: u32,
-        /// The newest that can be read.
+        /// The newest version that can be read.
         newest: u32,
     },
 }

@@ -1,7 +1,8 @@
-//! A data directory of version 1: its files are read for ever, and written as they were until there is a version 2.
+//! A data directory in version 1 of the format. Every later release must be able to read it. New files still use this
+//! version, until there is a version 2.
 //!
-//! `fixtures/v1` was written by this crate's own code: [`write_directory`] does it again. The log files are there without
-//! the zeroes that fill them up.
+//! `fixtures/v1` was written by this crate's own code, in [`write_directory`]. Its log files lack the zeroes at their
+//! end.
 
 use std::io;
 use std::path::{Path, PathBuf};
@@ -23,7 +24,7 @@ use crate::snapshot::format::SnapshotMeta;
 const DIRECTORY: &str = "/data";
 const SEGMENT_BYTES: u64 = 8 << 10;
 
-/// Gives each file a salt of its own, and always the same.
+/// Gives each file a different salt, but the same ones in each run.
 struct Counting(AtomicU64);
 
 impl Random for Counting {
@@ -67,12 +68,12 @@ fn command(term: u64, index: u64, bytes: &[u8]) -> Entry {
     Entry { id: id(term, index), payload: Payload::Command(bytes.to_vec().into()) }
 }
 
-/// More than is left of the first file.
+/// A command that doesn't fit into the rest of the first file.
 fn long_command() -> Vec<u8> {
     (0..5000u32).map(|at| (at % 251) as u8).collect()
 }
 
-/// The entries that the log holds in the end.
+/// The entries in the log at the end.
 fn entries() -> Vec<Entry> {
     vec![
         command(1, 2, b"a command"),
@@ -130,7 +131,7 @@ fn without_zeroes(bytes: &[u8]) -> &[u8] {
 }
 
 #[test]
-fn a_directory_is_written_as_ever() {
+fn a_directory_is_written_as_before() {
     let disk = MemoryDisk::default();
     write_directory(&host(&disk));
     let folder = fixtures(env!("CARGO_MANIFEST_DIR"), 1);
@@ -144,7 +145,7 @@ fn a_directory_is_written_as_ever() {
     assert_eq!(fixtures, names);
 }
 
-/// A disk whose directory is that of this version.
+/// A disk with the data directory of this version.
 fn disk_of(version: u32) -> MemoryDisk {
     let disk = MemoryDisk::default();
     for (name, mut bytes) in contents(&fixtures(env!("CARGO_MANIFEST_DIR"), version)) {
@@ -165,7 +166,7 @@ fn the_log_of_version_1_is_read() {
     assert_eq!(log.read(0, u64::MAX, usize::MAX).unwrap(), entries());
 }
 
-/// The mark is read as well: it names a place that a log must reach.
+/// The mark is read, too: it names a position that the log must reach.
 #[test]
 fn the_mark_of_version_1_vouches_for_the_log() {
     let disk = disk_of(1);
@@ -173,7 +174,7 @@ fn the_mark_of_version_1_vouches_for_the_log() {
     let mut bytes = disk.bytes(&newest).unwrap();
     bytes[64..].fill(0);
     disk.set_bytes(&newest, bytes);
-    let refused = open_log(&host(&disk)).err().expect("the records that were durable are gone").to_string();
+    let refused = open_log(&host(&disk)).err().expect("durable records are missing").to_string();
     assert!(refused.contains("had been durable up to byte"), "{refused}");
 }
 

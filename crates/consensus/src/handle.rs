@@ -1,26 +1,12 @@
-//! The one handle to a server of the replicated log.
-//!
-//! Why a read under the leader's lease is safe here: a follower that answers a leader promises not to vote for another for
-//! `election_ms_max`, and a leader counts its lease from when it *sent* what a majority answered. The lease that
-//! [`Consensus::check_lease`] goes by is nine tenths of `election_ms_min`, shorter still, because
-//! - a follower that restarts has forgotten its promise: it grants no vote for `election_ms_min` after a start, and stands
-//!   for election itself no sooner;
-//! - clocks run at slightly different rates.
-//!
-//! The one thing that cuts a promise short is a transfer of leadership, and a leader that begins one gives up its lease for
-//! the rest of its term; one that a change of membership removes hands over by itself, and has no lease once it is not a
-//! voter. A leader restarts as a follower: it may have sent entries that its own disk lost, and must not write others under
-//! the same term (openraft's leader restore is off).
+//! The handle to a server of the replicated log.
 
 use std::collections::{BTreeMap, BTreeSet};
-use std::future::Future;
-use std::sync::atomic::{AtomicU64, Ordering};
+use std::marker::PhantomData;
 use std::sync::{Arc, Mutex, PoisonError};
 use std::time::Duration;
 
-use openraft::ReadPolicy;
 use openraft::async_runtime::WatchReceiver as _;
-use openraft::errors::{ClientWriteError, Fatal, ForwardToLeader, InitializeError, LinearizableReadError, RaftError};
+use openraft::errors::{ClientWriteError, Fatal, ForwardToLeader, InitializeError, RaftError};
 use openraft::raft::ClientWriteResponse;
 use openraft::rt::Instant as _;
 use openraft::type_config::alias::WatchReceiverOf;
@@ -29,90 +15,76 @@ use quorate_base::Host;
 use tokio::sync::{Notify, oneshot, watch};
 use tokio::time::Instant;
 
-use crate::admission::{Admission, Gate, room_for};
+use crate::admission::{Admission, Gate, Transfer, reserve_room};
 use crate::application::Application;
+use crate::candidates::Candidates;
 use crate::config::Config;
-use crate::error::{BootstrapError, ChangeError, Outcome, ProposeError, ReadError, RpcError};
+use crate::error::{BootstrapError, ChangeError, Outcome, ProposeError, RpcError};
 use crate::log::{Log, command_bytes};
+use crate::metrics::ServedMetrics;
+use crate::others::Others;
+use crate::promise::Promise;
 use crate::protocol::{Command, LogId, Member, NodeId, Rpc, RpcReply};
 use crate::raft::chores::{self, Raft};
 use crate::raft::convert;
-use crate::raft::receive::Reception;
+use crate::raft::erased::Response;
+use crate::raft::network::LostLogs;
+use crate::raft::receive::SnapshotReceiver;
 use crate::raft::state_machine::Machine;
-use crate::raft::type_config::{RaftId, Reply, TypeConfig};
-use crate::status::{Progress, Status};
+use crate::raft::type_config::{RaftId, RaftLogId, Reply, TypeConfig};
+use crate::status::{Follower, Progress, Removal, Role, Status};
 
-/// openraft's answer to a write.
-type Written<R> = Result<ClientWriteResponse<TypeConfig<R>>, ClientWriteError<TypeConfig<R>>>;
+/// openraft's response to a write.
+type Written = Result<ClientWriteResponse<TypeConfig>, ClientWriteError<TypeConfig>>;
 
-/// A command that the application has answered.
+/// The application's response to a command.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct Applied<R> {
-    /// The command's place in the log.
+    /// The command's index in the log.
     pub index: u64,
-    /// The application's answer.
+    /// The response.
     pub response: R,
 }
 
-/// A running server of the replicated log. Clones are cheap and speak of the same one. When the last is dropped the server
-/// ends as if its process had died; [`Consensus::shutdown`] ends it in order.
-pub struct Consensus<A: Application>(pub(crate) Arc<Server<A>>);
+/// A running server of the replicated log. Clones are cheap and share the server. When the last one is dropped, the
+/// server ends as if its process had died; [`Consensus::shutdown`] ends it cleanly.
+pub struct Consensus<A: Application>(pub(crate) Arc<Server>, pub(crate) PhantomData<fn() -> A>);
 
 impl<A: Application> Clone for Consensus<A> {
     fn clone(&self) -> Self {
-        Self(self.0.clone())
+        Self(self.0.clone(), PhantomData)
     }
 }
 
-/// What all clones of the handle share.
-pub(crate) struct Server<A: Application> {
+/// The server that all clones of the handle share.
+pub(crate) struct Server {
     pub(crate) config: Config,
     pub(crate) host: Host,
-    pub(crate) raft: Raft<A>,
+    pub(crate) raft: Raft,
     pub(crate) log: Log,
-    pub(crate) machine: Arc<Machine<A>>,
+    pub(crate) machine: Arc<Machine>,
     pub(crate) gate: Arc<Gate>,
-    pub(crate) metrics: WatchReceiverOf<TypeConfig<A::Response>, RaftMetrics<TypeConfig<A::Response>>>,
+    pub(crate) metrics: WatchReceiverOf<TypeConfig, RaftMetrics<TypeConfig>>,
     pub(crate) status: watch::Receiver<Status>,
-    /// Has the status told at once.
+    /// Wakes the task that reports the status.
     pub(crate) poke: Arc<Notify>,
-    pub(crate) contact: Arc<Contact>,
-    /// Until when a promise from before the start may bind this server.
-    pub(crate) no_votes_before: Option<Instant>,
-    /// The term in which this server, as its leader, began to hand over, plus one; 0 if none.
-    pub(crate) transferring: AtomicU64,
-    pub(crate) reception: Arc<tokio::sync::Mutex<Reception<A>>>,
+    pub(crate) promise: Arc<Promise>,
+    pub(crate) candidates: Candidates,
+    pub(crate) transfer: Transfer,
+    pub(crate) removal: Arc<Removal>,
+    pub(crate) others: Others,
+    pub(crate) lost_logs: Arc<LostLogs>,
+    pub(crate) served: ServedMetrics,
+    pub(crate) snapshot_receiver: Arc<tokio::sync::Mutex<SnapshotReceiver>>,
     /// Ends the chores.
     pub(crate) stop: watch::Sender<bool>,
-    /// The lock on the directory, until the shutdown.
+    /// The lock on the directory, held until the shutdown.
     pub(crate) lock: Mutex<Option<Box<dyn Send + Sync>>>,
 }
 
-/// When a follower last heard from its leader.
-pub(crate) struct Contact {
-    started: Instant,
-    /// Milliseconds after `started`, plus one; 0 for never.
-    at_ms: AtomicU64,
-}
-
-impl Contact {
-    pub(crate) fn new(started: Instant) -> Self {
-        Self { started, at_ms: AtomicU64::new(0) }
-    }
-
-    pub(crate) fn heard(&self) {
-        self.at_ms.store(self.started.elapsed().as_millis() as u64 + 1, Ordering::Relaxed);
-    }
-
-    pub(crate) fn last(&self) -> Option<Instant> {
-        let at_ms = self.at_ms.load(Ordering::Relaxed).checked_sub(1)?;
-        Some(self.started + Duration::from_millis(at_ms))
-    }
-}
-
 impl<A: Application> Consensus<A> {
-    /// Writes the first membership of a new cluster. Every first member may do so, with the same members. A server that
-    /// already has exactly these voters answers `Ok`.
+    /// Writes the first membership of a new cluster. Each of the first members may do so, as long as all name the same
+    /// members. A server that already has exactly these voters returns `Ok`.
     pub async fn bootstrap(&self, members: BTreeMap<NodeId, Member>) -> Result<(), BootstrapError> {
         let server = &self.0;
         let voters: BTreeSet<NodeId> = members.keys().copied().collect();
@@ -123,20 +95,22 @@ impl<A: Application> Consensus<A> {
             Err(RaftError::APIError(InitializeError::NotAllowed(_))) => {
                 let metrics = server.metrics.borrow_watched();
                 let present = convert::membership(metrics.membership_config.membership());
-                if present.voters == [voters] { Ok(()) } else { Err(BootstrapError::AlreadyMember) }
+                // One without a membership has voted: a different first member was faster.
+                let is_same = present.voters.is_empty() || present.voters == [voters];
+                if is_same { Ok(()) } else { Err(BootstrapError::AlreadyMember) }
             }
             Err(RaftError::Fatal(fatal)) => Err(BootstrapError::Stopped { reason: server.reason(&fatal) }),
         }
     }
 
-    /// Has a command committed and applied, and gives the application's answer. Dropping the future does not take the
-    /// command back.
+    /// Commits and applies a command, and returns the application's response. Dropping the future does not withdraw the
+    /// command.
     pub async fn propose(&self, command: impl Into<Command>) -> Result<Applied<A::Response>, ProposeError> {
         self.propose_as(command.into(), None).await
     }
 
-    /// The same, if this server leads in this very term; otherwise [`ProposeError::NotLeader`], also if it leads in a
-    /// later one.
+    /// The same, but only if this server is the leader of `term`. Otherwise it fails with [`ProposeError::NotLeader`],
+    /// even if this server leads in a later term.
     pub async fn propose_in_term(
         &self,
         command: impl Into<Command>,
@@ -146,47 +120,9 @@ impl<A: Application> Consensus<A> {
     }
 
     async fn propose_as(&self, command: Command, term: Option<u64>) -> Result<Applied<A::Response>, ProposeError> {
-        let server = &self.0;
-        let waited_ms = server.config.proposal_timeout_ms;
-        let deadline = Instant::now() + Duration::from_millis(waited_ms);
-        let admission = server.admit(&command, deadline).await?;
-        let (sender, receiver) = oneshot::channel::<Written<A::Response>>();
-        let reply = Reply { sender, _admission: admission };
-        let sent = match term {
-            None => server.raft.client_write_ff(command, Some(reply)).await,
-            Some(term) => server.raft.write(command).responder(reply).with_leader(term).await,
-        };
-        if let Err(fatal) = sent {
-            return Err(ProposeError::Stopped { reason: server.reason(&fatal), outcome: Outcome::Unchanged });
-        }
-        match tokio::time::timeout_at(deadline, receiver).await {
-            Ok(Ok(written)) => server.answer(written),
-            Ok(Err(_)) => Err(server.stopped_unknown()),
-            Err(_) => Err(ProposeError::Timeout { waited_ms }),
-        }
-    }
-
-    /// Whether the local state is the latest, by the leader's lease: then a read of it is as if the leader had asked a
-    /// majority. Cheap: no wait, no message.
-    pub fn check_lease(&self) -> Result<(), ReadError> {
-        self.0.check_lease()
-    }
-
-    /// Waits until the local state holds all that was committed before the call, which a majority confirms.
-    pub async fn read_index(&self) -> Result<(), ReadError> {
-        let server = &self.0;
-        server.check_running().map_err(|reason| ReadError::Stopped { reason })?;
-        let bound = Duration::from_millis(server.config.proposal_timeout_ms);
-        match tokio::time::timeout(bound, server.raft.ensure_linearizable(ReadPolicy::ReadIndex)).await {
-            Ok(Ok(_)) => Ok(()),
-            Ok(Err(RaftError::APIError(LinearizableReadError::ForwardToLeader(to)))) => {
-                Err(ReadError::NotLeader { leader: leader(to) })
-            }
-            Ok(Err(RaftError::APIError(LinearizableReadError::QuorumNotEnough(_)))) | Err(_) => {
-                Err(ReadError::Unconfirmed)
-            }
-            Ok(Err(RaftError::Fatal(fatal))) => Err(ReadError::Stopped { reason: server.reason(&fatal) }),
-        }
+        let Applied { index, response } = self.0.propose(command, term).await?;
+        let response = response.downcast().expect("it is this application's");
+        Ok(Applied { index, response: *response })
     }
 
     /// Answers another server's request.
@@ -194,74 +130,38 @@ impl<A: Application> Consensus<A> {
         self.0.serve(from, rpc).await
     }
 
-    /// What this server knows of its place in the cluster, now and on each change.
+    /// This server's view of its place in the cluster, now and on each change.
     pub fn status(&self) -> watch::Receiver<Status> {
         self.0.status.clone()
     }
 
-    /// The positions in the log, exactly.
+    /// On a leader, how far the other members are. Otherwise empty.
+    pub fn followers(&self) -> BTreeMap<NodeId, Follower> {
+        self.0.followers()
+    }
+
+    /// The exact positions in the log.
     pub fn progress(&self) -> Progress {
         chores::progress(&self.0.raft)
     }
 
-    /// How long ago this server was last sure of the leader: as a follower, since it heard from it; as the leader, none.
-    /// `None` if it never was.
+    /// How long ago this server was last sure who leads. For a follower that is when it last heard from its leader; for
+    /// a leader it is zero. `None` if it never was.
     pub fn since_contact(&self) -> Option<Duration> {
         if self.0.metrics.borrow_watched().state == ServerState::Leader {
             return Some(Duration::ZERO);
         }
-        self.0.contact.last().map(|at| at.elapsed())
+        self.0.promise.contact().map(|at| at.elapsed())
     }
 
-    /// Adds a server that takes entries and does not vote. Gives the change's place in the log.
-    pub async fn add_learner(&self, id: NodeId, member: Member) -> Result<LogId, ChangeError> {
-        let change = self.0.raft.add_learner(RaftId(id), member, false);
-        self.0.change(change).await
-    }
-
-    /// Makes exactly `voters` the voters; each must be a member already. Those who vote no more leave the cluster. Gives the
-    /// change's place in the log.
-    pub async fn change_membership(&self, voters: BTreeSet<NodeId>) -> Result<LogId, ChangeError> {
-        let voters: BTreeSet<RaftId> = voters.into_iter().map(RaftId).collect();
-        self.0.change(self.0.raft.change_membership(voters, false)).await
-    }
-
-    /// Hands leadership to `to` and waits until another server leads. This server takes no commands from then on, and no
-    /// reads by its lease, also if the other never takes over: then a new election follows.
-    pub async fn transfer_leader(&self, to: NodeId) -> Result<(), ChangeError> {
-        let server = &self.0;
-        let (term, voter) = {
-            let metrics = server.metrics.borrow_watched();
-            if metrics.state != ServerState::Leader {
-                return Err(ChangeError::NotLeader { leader: server.known_leader() });
-            }
-            let voter = metrics.membership_config.voter_ids().any(|id| id.0 == to);
-            (metrics.current_term, voter)
-        };
-        if !voter || to == server.config.id {
-            return Err(ChangeError::Refused(format!("{to} is no other voter")));
-        }
-        server.transferring.store(term + 1, Ordering::SeqCst);
-        let stopped = |fatal| ChangeError::Stopped { reason: server.reason(&fatal) };
-        server.raft.trigger().transfer_leader(RaftId(to)).await.map_err(stopped)?;
-        let mut metrics = server.metrics.clone();
-        let moved = async {
-            while metrics.borrow_and_update().current_leader.is_none_or(|leader| leader.0 == server.config.id) {
-                if metrics.changed().await.is_err() {
-                    return;
-                }
-            }
-        };
-        let waited_ms = server.config.election_ms_max * 4;
-        let moved = tokio::time::timeout(Duration::from_millis(waited_ms), moved).await;
-        moved.map_err(|_| ChangeError::Timeout { waited_ms })
-    }
-
-    /// Takes a snapshot of all that is applied now and waits until it is durable. Gives the last entry that it covers.
+    /// Takes a snapshot of everything applied so far, and waits until it is durable. Returns the last entry that it
+    /// covers.
     pub async fn snapshot_now(&self) -> Result<LogId, ChangeError> {
         let server = &self.0;
         let Some(applied) = server.machine.last_applied() else {
-            return Err(ChangeError::Refused("there is nothing to take a snapshot of".to_owned()));
+            return Err(ChangeError::Refused(
+                "nothing has been applied yet, so there is nothing to take a snapshot of".to_owned(),
+            ));
         };
         loop {
             let taken = server.machine.snapshot_taken.notified();
@@ -273,19 +173,19 @@ impl<A: Application> Consensus<A> {
             server.check_running().map_err(|reason| ChangeError::Stopped { reason })?;
             let stopped = |fatal| ChangeError::Stopped { reason: server.reason(&fatal) };
             server.raft.trigger().snapshot().await.map_err(stopped)?;
-            // One that was under way already may cover less: then another follows.
+            // One that was in progress already may cover less. Then the loop takes another.
             let waited_ms = server.config.proposal_timeout_ms;
-            // A long one is simply waited for again.
+            // If it takes longer, the loop waits for it again.
             let _ = tokio::time::timeout(Duration::from_millis(waited_ms), taken).await;
         }
     }
 
-    /// Stops taking part, makes the log durable and lets go of the directory. Later calls answer `Stopped`.
+    /// Stops taking part, makes the log durable and releases the directory. Later calls fail with `Stopped`.
     pub async fn shutdown(&self) {
         let server = &self.0;
         let was_stopped = server.stop.send_replace(true);
         if let Err(ended) = server.raft.shutdown().await {
-            tracing::warn!("consensus had ended before: {ended}");
+            tracing::warn!("consensus had already ended: {ended}");
         }
         let (sender, closed) = oneshot::channel();
         server.log.close(Box::new(move |result| {
@@ -293,23 +193,42 @@ impl<A: Application> Consensus<A> {
             let _ = sender.send(result);
         }));
         if let Ok(Err(error)) = closed.await {
-            tracing::warn!("the log was not closed in order: {error}");
+            tracing::warn!("closing the log failed: {error}");
         }
         if was_stopped {
             return;
         }
-        // Whoever has the directory next must not meet our files half prepared or half removed.
-        let at_rest = server.machine.rest().await;
-        *server.lock.lock().unwrap_or_else(PoisonError::into_inner) = Some(Box::new(at_rest));
+        // The next user of the directory must not find half-written or half-removed files.
+        let quiet = server.machine.quiesce().await;
+        *server.lock.lock().unwrap_or_else(PoisonError::into_inner) = Some(Box::new(quiet));
     }
 }
 
-impl<A: Application> Server<A> {
-    pub(crate) fn rpc_timeout(&self) -> Duration {
-        Duration::from_millis(self.config.rpc_timeout_ms)
+impl Server {
+    async fn propose(&self, command: Command, term: Option<u64>) -> Result<Applied<Response>, ProposeError> {
+        let waited_ms = self.config.proposal_timeout_ms;
+        let deadline = Instant::now() + Duration::from_millis(waited_ms);
+        let admission = self.admit(&command, deadline).await?;
+        let (sender, receiver) = oneshot::channel::<Written>();
+        let reply = Reply { sender, _admission: admission };
+        let sent = match term {
+            None => self.raft.client_write_ff(command, Some(reply)).await,
+            Some(term) => self.raft.write(command).responder(reply).with_leader(term).await,
+        };
+        if let Err(fatal) = sent {
+            return Err(ProposeError::Stopped { reason: self.reason(&fatal), outcome: Outcome::Unchanged });
+        }
+        tokio::select! {
+            answered = tokio::time::timeout_at(deadline, receiver) => match answered {
+                Ok(Ok(written)) => self.answer(written),
+                Ok(Err(_)) => Err(self.stopped_unknown()),
+                Err(_) => Err(ProposeError::Timeout { waited_ms }),
+            },
+            () = self.deposed() => Err(ProposeError::LeadershipLost),
+        }
     }
 
-    /// Lets a command in, with all that must be set aside for it, or says why not.
+    /// Admits a command after reserving everything it needs, or returns why not.
     async fn admit(&self, command: &Command, deadline: Instant) -> Result<Admission, ProposeError> {
         {
             let metrics = self.metrics.borrow_watched();
@@ -323,7 +242,13 @@ impl<A: Application> Server<A> {
             }
         }
         let admission = self.gate.enter(command.bytes().len())?;
-        match room_for(&self.log, command_bytes(command), deadline).await {
+        if self.transfer.is_under_way() {
+            self.transfer.settled(deadline).await;
+            if self.metrics.borrow_watched().state != ServerState::Leader {
+                return Err(ProposeError::NotLeader { leader: self.known_leader() });
+            }
+        }
+        match reserve_room(&self.log, command_bytes(command), deadline).await {
             Some(room) => Ok(admission.with_room(room)),
             None => {
                 self.poke.notify_one();
@@ -334,7 +259,22 @@ impl<A: Application> Server<A> {
         }
     }
 
-    fn answer(&self, written: Written<A::Response>) -> Result<Applied<A::Response>, ProposeError> {
+    /// Waits until this server has not led for as long as an election takes. By then the next leader has committed what
+    /// this one left behind, or nobody can say when somebody will.
+    async fn deposed(&self) {
+        let election = Duration::from_millis(self.config.election_ms_max);
+        let mut status = self.status.clone();
+        // An error means that the server is stopping, and then the proposal is answered, too.
+        while status.wait_for(|status| status.role != Role::Leader).await.is_ok() {
+            let again = status.wait_for(|status| status.role == Role::Leader);
+            if tokio::time::timeout(election, again).await.is_err() {
+                return;
+            }
+        }
+        std::future::pending().await
+    }
+
+    fn answer(&self, written: Written) -> Result<Applied<Response>, ProposeError> {
         match written {
             Ok(ClientWriteResponse { log_id, data: Some(response), .. }) => {
                 Ok(Applied { index: log_id.index, response })
@@ -342,63 +282,10 @@ impl<A: Application> Server<A> {
             // Refused before it was written to the log.
             Err(ClientWriteError::ForwardToLeader(to)) => Err(ProposeError::NotLeader { leader: leader(to) }),
             Err(ClientWriteError::LogEntryDiscarded(_)) => Err(ProposeError::LeadershipLost),
-            // A command is always answered, and is no change of membership.
+            // Can't happen: a command always gets a response, and never changes the membership.
             Ok(_) | Err(ClientWriteError::ChangeMembershipError(_) | ClientWriteError::PreconditionFailed(_)) => {
                 Err(self.stopped_unknown())
             }
-        }
-    }
-
-    fn check_lease(&self) -> Result<(), ReadError> {
-        let me = RaftId(self.config.id);
-        let metrics = self.metrics.borrow_watched();
-        if let Err(fatal) = &metrics.running_state {
-            return Err(ReadError::Stopped { reason: self.reason(fatal) });
-        }
-        if metrics.state != ServerState::Leader {
-            drop(metrics);
-            return Err(ReadError::NotLeader { leader: self.known_leader() });
-        }
-        let term = metrics.current_term;
-        let own_entry_applied = metrics.last_applied.is_some_and(|applied| applied.leader_id == term);
-        let handing_over = self.transferring.load(Ordering::SeqCst) == term + 1;
-        let voters = metrics.membership_config.membership().get_joint_config();
-        if !own_entry_applied || handing_over || !voters.iter().any(|set| set.contains(&me)) {
-            return Err(ReadError::Unconfirmed);
-        }
-        // openraft keeps no lease for a leader that is its own majority.
-        if voters.iter().all(|set| set.len() == 1 && set.contains(&me)) {
-            return Ok(());
-        }
-        let lease = Duration::from_millis(self.config.election_ms_min * 9 / 10);
-        match metrics.last_quorum_acked {
-            Some(acked) if acked.elapsed() < lease => Ok(()),
-            _ => Err(ReadError::Unconfirmed),
-        }
-    }
-
-    /// Makes a change of the membership and waits for it.
-    async fn change<F>(&self, change: F) -> Result<LogId, ChangeError>
-    where
-        F: Future<
-            Output = Result<
-                ClientWriteResponse<TypeConfig<A::Response>>,
-                RaftError<TypeConfig<A::Response>, ClientWriteError<TypeConfig<A::Response>>>,
-            >,
-        >,
-    {
-        if self.log.space().is_full() {
-            return Err(ChangeError::DiskFull);
-        }
-        let waited_ms = self.config.proposal_timeout_ms;
-        match tokio::time::timeout(Duration::from_millis(waited_ms), change).await {
-            Ok(Ok(written)) => Ok(convert::log_id(&written.log_id)),
-            Ok(Err(RaftError::APIError(ClientWriteError::ForwardToLeader(to)))) => {
-                Err(ChangeError::NotLeader { leader: leader(to) })
-            }
-            Ok(Err(RaftError::APIError(error))) => Err(ChangeError::Refused(error.to_string())),
-            Ok(Err(RaftError::Fatal(fatal))) => Err(ChangeError::Stopped { reason: self.reason(&fatal) }),
-            Err(_) => Err(ChangeError::Timeout { waited_ms }),
         }
     }
 
@@ -410,8 +297,8 @@ impl<A: Application> Server<A> {
         }
     }
 
-    /// Why the server stopped: in the words of the log or of what could not be applied, if it was one of these.
-    pub(crate) fn reason(&self, fatal: &Fatal<TypeConfig<A::Response>>) -> String {
+    /// Why the server stopped. If the log or a command was the cause, this is its own error.
+    pub(crate) fn reason(&self, fatal: &Fatal<TypeConfig>) -> String {
         match (self.log.failure(), self.machine.failure(), fatal) {
             (Some(failure), ..) => failure.to_string(),
             (None, Some(failure), _) => failure.to_owned(),
@@ -425,13 +312,28 @@ impl<A: Application> Server<A> {
         ProposeError::Stopped { reason, outcome: Outcome::Unknown }
     }
 
-    fn known_leader(&self) -> Option<(NodeId, Member)> {
+    pub(crate) fn followers(&self) -> BTreeMap<NodeId, Follower> {
+        let metrics = self.metrics.borrow_watched();
+        let (Some(matched), Some(answered)) = (&metrics.replication, &metrics.heartbeat) else {
+            return BTreeMap::new();
+        };
+        let next = |index: Option<u64>| index.map_or(0, |index| index + 1);
+        let follower = |(id, matched): (&RaftId, &Option<RaftLogId>)| {
+            let last_contact = answered.get(id).copied().flatten().map(|at| Instant::now() - at.elapsed());
+            let lag = next(metrics.last_log_index).saturating_sub(next(matched.map(|id| id.index)));
+            let matched = matched.as_ref().map(convert::log_id);
+            (id.0, Follower { matched, lag, last_contact, has_lost_log: self.lost_logs.contains(id.0) })
+        };
+        matched.iter().filter(|(id, _)| id.0 != self.config.id).map(follower).collect()
+    }
+
+    pub(crate) fn known_leader(&self) -> Option<(NodeId, Member)> {
         let metrics = self.metrics.borrow_watched();
         let id = metrics.current_leader?.0;
         Some((id, convert::member(&metrics.membership_config, id)?))
     }
 }
 
-fn leader<R: Send + Sync + 'static>(to: ForwardToLeader<TypeConfig<R>>) -> Option<(NodeId, Member)> {
+pub(crate) fn leader(to: ForwardToLeader<TypeConfig>) -> Option<(NodeId, Member)> {
     Some((to.leader_id?.0, to.leader_node?))
 }

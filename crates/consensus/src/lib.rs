@@ -1,22 +1,35 @@
-//! Raft behind one narrow handle, the segmented log and the snapshot files.
+//! Raft behind one narrow handle, the segmented log, and snapshot files.
 
 mod admission;
 mod application;
+mod candidates;
 mod codec;
 mod config;
 mod error;
 #[cfg(test)]
 mod frozen;
 mod handle;
+#[cfg(feature = "sabotage")]
+mod inspect;
 mod log;
+mod membership;
 mod metrics;
+mod others;
+mod promise;
 mod protocol;
+mod pulse;
 mod raft;
+mod read;
+pub mod recovery;
+mod removal;
 mod serve;
 mod snapshot;
 mod start;
 mod status;
+mod succession;
+mod transfer;
 mod transport;
+pub mod wire;
 
 pub use application::{
     APPLY_BATCH_MAX, Application, Commands, RestoreError, SNAPSHOT_RECORD_BYTES_MAX, SnapshotError, SnapshotRecords,
@@ -27,15 +40,16 @@ pub use error::{
     BootstrapError, ChangeError, LogError, Outcome, ProposeError, ReadError, RpcError, StartError, TransportError,
 };
 pub use handle::{Applied, Consensus};
+pub use membership::MembershipChange;
 pub use protocol::{
     AppendEntries, AppendReply, Command, Entry, LogId, Member, Membership, NodeId, Payload, Rpc, RpcReply,
     SnapshotChunk, SnapshotIdentity, SnapshotReply, TransferLeader, TransferReply, Vote, VoteReply, VoteRequest,
 };
-pub use status::{Progress, Role, Status};
+pub use status::{Follower, Progress, Role, Status};
 pub use transport::{BoxFuture, Transport};
 
-/// The decoders of what is on disk, for the fuzzer and for tools that look into files. None of them panics, whatever it is
-/// given.
+/// The decoders of files on disk, for the fuzzer and for tools that inspect them. None of them panics, whatever the
+/// input.
 pub mod format {
     /// The log's files.
     pub mod log {

@@ -1,42 +1,42 @@
-//! What consensus measures, under Consul's names where Consul measures the same. Times are in milliseconds.
+//! What consensus measures. Metrics that Consul has too use its names. Times are in milliseconds.
 
 use std::io;
 use std::sync::atomic::{AtomicBool, Ordering};
 use std::time::Duration;
 
-use quorate_base::metrics::{Counter, Gauge, Registry, Sample};
+use quorate_base::metrics::{Counter, Gauge, MetricName, Registry, Sample};
 use tokio::time::Instant;
 
 use crate::application::{SnapshotSink, SnapshotSource};
-use crate::protocol::NodeId;
+use crate::protocol::{NodeId, Rpc};
 use crate::status::{Role, Status};
 
-/// The measures of one server.
+/// The metrics of one server.
 #[derive(Clone, Default)]
 pub(crate) struct Metrics {
-    /// The log.
+    /// The log's metrics.
     pub(crate) log: LogMetrics,
-    /// From a look at the state to a copy of it.
+    /// The time to make a copy of the state.
     pub(crate) fsm_snapshot: Sample,
-    /// Bringing the state to what a snapshot says.
+    /// The time to restore the state from a snapshot.
     pub(crate) fsm_restore: Sample,
-    /// The same, the last time.
+    /// The same, for the last restore.
     pub(crate) fsm_last_restore: Gauge,
-    /// Applying a batch.
+    /// The time to apply a batch.
     pub(crate) fsm_apply_batch: Sample,
-    /// How many entries it had.
+    /// The number of entries in a batch.
     pub(crate) fsm_apply_batch_entries: Sample,
-    /// The same, the last time: Consul has both.
+    /// The same, for the last batch: Consul has both.
     pub(crate) commit_entries: Gauge,
-    /// Opening a snapshot's file.
+    /// The time until the first byte of a snapshot is written.
     pub(crate) snapshot_create: Sample,
-    /// Writing and syncing it.
+    /// The time to write and sync a snapshot.
     pub(crate) snapshot_persist: Sample,
-    /// All of it.
+    /// The total time for a snapshot.
     pub(crate) snapshot_take: Sample,
-    /// The length of the newest.
+    /// The size of the newest snapshot.
     pub(crate) snapshot_bytes: Gauge,
-    /// On a leader with followers, how long ago a majority of them was heard.
+    /// On a leader with followers, the time since it last heard from a majority of them.
     last_contact: Sample,
     state_leader: Counter,
     state_candidate: Counter,
@@ -45,26 +45,26 @@ pub(crate) struct Metrics {
     term: Gauge,
 }
 
-/// The measures of the log.
+/// The log's metrics.
 #[derive(Clone, Default)]
 pub(crate) struct LogMetrics {
-    /// One sync.
+    /// The time for one sync.
     pub(crate) sync: Sample,
-    /// How many entries shared one.
+    /// How many entries shared it.
     batch_entries: Sample,
-    /// How many bytes.
+    /// How many bytes shared it.
     batch_bytes: Sample,
-    /// Writing a batch on a leader, its sync included.
+    /// On a leader, the time to write and sync a batch.
     dispatch: Sample,
-    /// How many entries the last one had.
+    /// How many entries the last batch had.
     dispatch_entries: Gauge,
-    /// What the log's files take on the disk.
+    /// The disk space that the log's files take.
     pub(crate) bytes: Gauge,
-    /// How many there are.
+    /// The number of files.
     pub(crate) files: Gauge,
     /// 1 while there is no room for the next log file.
     pub(crate) disk_full: Gauge,
-    /// Whether this server leads.
+    /// Whether this server is the leader.
     leads: std::sync::Arc<AtomicBool>,
 }
 
@@ -101,13 +101,13 @@ impl Metrics {
         }
     }
 
-    /// A state was made from a snapshot.
+    /// Records that the state was restored from a snapshot.
     pub(crate) fn restored(&self, elapsed: Duration) {
         self.fsm_restore.record_duration(elapsed);
         self.fsm_last_restore.set(elapsed.as_secs_f64() * 1000.0);
     }
 
-    /// A batch of entries was applied.
+    /// Records that a batch of entries was applied.
     pub(crate) fn applied(&self, entries: usize, elapsed: Duration) {
         self.fsm_apply_batch.record_duration(elapsed);
         self.fsm_apply_batch_entries.record(entries as f64);
@@ -116,7 +116,7 @@ impl Metrics {
 }
 
 impl LogMetrics {
-    /// A batch was written and synced.
+    /// Records that a batch was written and synced.
     pub(crate) fn wrote(&self, entries: usize, bytes: u64, elapsed: Duration) {
         self.batch_entries.record(entries as f64);
         self.batch_bytes.record(bytes as f64);
@@ -127,7 +127,75 @@ impl LogMetrics {
     }
 }
 
-/// Counts changes of role and leader as they are seen.
+/// What a server measures about the requests of others.
+#[derive(Clone, Default)]
+pub(crate) struct ServedMetrics {
+    append: Sample,
+    heartbeat: Sample,
+    snapshot: Sample,
+    vote: Sample,
+    /// How often a majority was asked whether this server still leads.
+    pub(crate) verified: Counter,
+}
+
+impl ServedMetrics {
+    pub(crate) fn new(registry: &Registry) -> Self {
+        Self {
+            append: registry.sample("consul.raft.rpc.appendEntries"),
+            heartbeat: registry.sample("consul.raft.rpc.processHeartbeat"),
+            snapshot: registry.sample("consul.raft.rpc.installSnapshot"),
+            vote: registry.sample("consul.raft.rpc.requestVote"),
+            verified: registry.counter("consul.raft.verify_leader"),
+        }
+    }
+
+    /// The times to answer requests of this kind.
+    pub(crate) fn times(&self, rpc: &Rpc) -> Option<&Sample> {
+        match rpc {
+            Rpc::AppendEntries(_) => Some(&self.append),
+            Rpc::Heartbeat(_) => Some(&self.heartbeat),
+            Rpc::InstallSnapshot(_) => Some(&self.snapshot),
+            Rpc::Vote(_) | Rpc::PreVote(_) | Rpc::EarlyPreVote(_) => Some(&self.vote),
+            Rpc::TransferLeader(_) | Rpc::CheckMembership { .. } => None,
+        }
+    }
+}
+
+/// What a leader measures about one of its followers.
+pub(crate) struct FollowerMetrics {
+    append: Sample,
+    entries: Sample,
+    heartbeat: Sample,
+    snapshot: Sample,
+}
+
+impl FollowerMetrics {
+    pub(crate) fn new(registry: &Registry, follower: NodeId) -> Self {
+        let follower = follower.to_string();
+        let sample = |name| registry.sample(MetricName::with_labels(name, &[("peer_id", &follower)]));
+        Self {
+            append: sample("consul.raft.replication.appendEntries.rpc"),
+            entries: sample("consul.raft.replication.appendEntries.logs"),
+            heartbeat: sample("consul.raft.replication.heartbeat"),
+            snapshot: sample("consul.raft.replication.installSnapshot"),
+        }
+    }
+
+    /// Counts the entries in a request, and returns the times that the follower takes for requests of this kind.
+    pub(crate) fn send(&self, rpc: &Rpc) -> Option<&Sample> {
+        match rpc {
+            Rpc::AppendEntries(request) => {
+                self.entries.record(request.entries.len() as f64);
+                Some(&self.append)
+            }
+            Rpc::Heartbeat(_) => Some(&self.heartbeat),
+            Rpc::InstallSnapshot(_) => Some(&self.snapshot),
+            _ => None,
+        }
+    }
+}
+
+/// Counts changes of role and of leader.
 pub(crate) struct RoleCounter {
     metrics: Metrics,
     role: Option<Role>,
@@ -139,8 +207,8 @@ impl RoleCounter {
         Self { metrics, role: None, leader: None }
     }
 
-    /// Takes note of a status.
-    pub(crate) fn see(&mut self, status: &Status) {
+    /// Compares a status with the previous one. `since_majority` is how long ago a leader sent what a majority has answered.
+    pub(crate) fn observe(&mut self, status: &Status, since_majority: Option<Duration>) {
         let metrics = &self.metrics;
         metrics.term.set(status.term as f64);
         let before = self.role.replace(status.role);
@@ -148,7 +216,7 @@ impl RoleCounter {
         let as_before = before == Some(status.role) || before.is_some_and(follows) && follows(status.role);
         if !as_before {
             match status.role {
-                // Consul has no word for a server that does not vote.
+                // Consul has no role for a server that does not vote.
                 Role::Learner | Role::Follower => metrics.state_follower.increment(),
                 Role::Candidate => metrics.state_candidate.increment(),
                 Role::Leader => metrics.state_leader.increment(),
@@ -161,13 +229,13 @@ impl RoleCounter {
             metrics.leader_changes.increment();
         }
         let has_followers = status.members.members.len() > 1;
-        if let Some(contact) = status.last_contact.filter(|_| has_followers && status.role == Role::Leader) {
-            metrics.last_contact.record_duration(contact.elapsed());
+        if let Some(contact) = since_majority.filter(|_| has_followers && status.role == Role::Leader) {
+            metrics.last_contact.record_duration(contact);
         }
     }
 }
 
-/// A source that tells when its writing begins.
+/// A snapshot source that records when writing begins.
 pub(crate) struct Measured {
     pub(crate) source: Box<dyn SnapshotSource>,
     pub(crate) since: Instant,
@@ -196,7 +264,7 @@ mod tests {
     }
 
     #[test]
-    fn roles_and_leaders_are_counted_once_for_each_change() {
+    fn each_change_of_role_or_leader_is_counted_once() {
         let registry = Registry::default();
         let mut counter = RoleCounter::new(Metrics::new(&registry));
         let (one, two) = (Some(NodeId::from_u128(1)), Some(NodeId::from_u128(2)));
@@ -210,7 +278,7 @@ mod tests {
             (Role::Follower, two),
         ];
         for (role, leader) in seen {
-            counter.see(&Status { role, leader, ..Status::default() });
+            counter.observe(&Status { role, leader, ..Status::default() }, None);
         }
         assert_eq!(total(&registry, "consul.raft.state.follower"), 2.0);
         assert_eq!(total(&registry, "consul.raft.state.candidate"), 1.0);

@@ -1,7 +1,7 @@
-//! What servers say to each other and what the log holds, as plain data.
+//! The messages between servers and the content of the log, as plain data.
 //!
-//! These types belong to no library: the log, the snapshots and the transport know only them. Everything is `Clone`, so
-//! a simulated network can duplicate a message, and commands are [`Bytes`], so a clone shares them.
+//! These types are our own, not a library's. The log, the snapshots and the transport use no others. Everything is
+//! `Clone`, so that a simulated network can duplicate messages. Commands are [`Bytes`], so clones share them.
 
 use std::any::Any;
 use std::collections::{BTreeMap, BTreeSet};
@@ -10,24 +10,24 @@ use std::sync::{Arc, Mutex, PoisonError};
 
 use bytes::Bytes;
 
-/// A server's identity, drawn once and kept in its data directory for life.
+/// A server's identity, chosen at random once and kept in its data directory for good.
 pub type NodeId = uuid::Uuid;
 
-/// What the membership tells of a server beside its identity.
+/// What the membership says about a server, besides its identity.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub struct Member {
-    /// Its name, for people.
+    /// A name for people to read.
     pub name: String,
-    /// Where its peers reach it, `host:port`.
+    /// Where its peers reach it, as `host:port`.
     pub address: String,
 }
 
-/// An entry's place in history: two logs that hold the same id agree on everything up to it.
+/// An entry's place in history. Two logs that contain the same id agree on everything up to it.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Hash)]
 pub struct LogId {
-    /// The term of the leader that made the entry.
+    /// The term of the leader that created the entry.
     pub term: u64,
-    /// The entry's position; the first is 0 and is always the first membership.
+    /// The entry's position. The first is 0, which is always the first membership.
     pub index: u64,
 }
 
@@ -37,23 +37,23 @@ impl fmt::Display for LogId {
     }
 }
 
-/// Whom a server supports: durable before it is told to anyone.
+/// Which server this one votes for. It is durable before any other server hears of it.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub struct Vote {
     /// The term.
     pub term: u64,
     /// The candidate, or the leader.
     pub node: NodeId,
-    /// Whether a majority is known to have given this vote, so that `node` is the term's leader.
+    /// Whether a majority is known to have given this vote, which makes `node` the term's leader.
     pub committed: bool,
 }
 
-/// Who belongs to the cluster and who decides.
+/// Who belongs to the cluster, and who votes.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub struct Membership {
-    /// The voters: one set, or two while a change is under way; a decision needs a majority of each.
+    /// The voters. There is one set, or two while a change is in progress; then a decision needs a majority of each.
     pub voters: Vec<BTreeSet<NodeId>>,
-    /// Every server, voters and learners.
+    /// All servers: voters and learners.
     pub members: BTreeMap<NodeId, Member>,
 }
 
@@ -63,39 +63,45 @@ impl Membership {
         self.voters.iter().any(|set| set.contains(&id))
     }
 
+    /// Whether these servers are a majority of every set of voters.
+    pub fn is_majority(&self, ids: &BTreeSet<NodeId>) -> bool {
+        let has_majority = |set: &BTreeSet<NodeId>| set.intersection(ids).count() > set.len() / 2;
+        !self.voters.is_empty() && self.voters.iter().all(has_majority)
+    }
+
     /// Whether `id` alone is a majority of every set.
     pub fn is_sole_voter(&self, id: NodeId) -> bool {
         !self.voters.is_empty() && self.voters.iter().all(|set| set.len() == 1 && set.contains(&id))
     }
 }
 
-/// A command for the application: its bytes and, on the server where it was made, what they were made from, so that the
-/// server that encoded a command need not decode it to apply it.
+/// A command for the application, encoded. On the server where it was created it also carries the original, so that it
+/// needn't be decoded there to be applied.
 #[derive(Clone)]
 pub struct Command {
     bytes: Bytes,
-    /// A `Mutex<Option<C>>` for the application's type `C`, emptied by the one who applies it.
+    /// A `Mutex<Option<C>>`, where `C` is the application's type. Empty once the command was applied.
     made_from: Option<Arc<dyn Any + Send + Sync>>,
 }
 
 impl Command {
-    /// A command that is there both ways: `bytes` must be what the application reads as `command`.
+    /// A command in both forms: the application must be able to decode `bytes` to `command`.
     pub fn with_bytes<C: Send + 'static>(command: C, bytes: Bytes) -> Self {
         Self { bytes, made_from: Some(Arc::new(Mutex::new(Some(command)))) }
     }
 
-    /// Its bytes.
+    /// The encoded command.
     pub fn bytes(&self) -> &Bytes {
         &self.bytes
     }
 
-    /// What it was made from, if that is here and was not taken before.
+    /// The original, if this server has it and nobody took it yet.
     pub(crate) fn take<C: Send + 'static>(&self) -> Option<C> {
         let slot = self.made_from.as_ref()?.downcast_ref::<Mutex<Option<C>>>()?;
         slot.lock().unwrap_or_else(PoisonError::into_inner).take()
     }
 
-    /// The same for a different server, which has the bytes alone.
+    /// The same without the original, for a different server.
     pub(crate) fn bytes_alone(self) -> Self {
         self.bytes.into()
     }
@@ -121,14 +127,14 @@ impl PartialEq for Command {
 
 impl Eq for Command {}
 
-/// Its content is not for the logs; the checksum tells two commands apart.
+/// The content doesn't belong in logs; the checksum is enough to tell commands apart.
 impl fmt::Debug for Command {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         write!(f, "{} bytes, {:08x}", self.bytes.len(), quorate_base::framing::checksum(&self.bytes))
     }
 }
 
-/// What an entry carries.
+/// The content of an entry.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub enum Payload {
     /// Nothing: a new leader's first entry.
@@ -142,25 +148,35 @@ pub enum Payload {
 /// One entry of the log.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct Entry {
-    /// Its place.
+    /// Its place in history.
     pub id: LogId,
     /// Its content.
     pub payload: Payload,
 }
 
-/// A request of one server to another.
+/// A request from one server to another.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub enum Rpc {
     /// Asks for a vote.
     Vote(VoteRequest),
-    /// Asks whether a vote would be given, so that a server that cannot win does not disturb the others' term.
+    /// Asks whether a vote would be granted, so that a server that can't win doesn't disturb the others' term.
     PreVote(VoteRequest),
-    /// Brings entries, or none as a heartbeat.
+    /// The same question about a leader that seems to be gone, before its followers would miss it: see
+    /// `Consensus::leader_gone`.
+    EarlyPreVote(VoteRequest),
+    /// Shows that the leader is there. It has no entries, and the answer does not wait for the disk.
+    Heartbeat(AppendEntries),
+    /// Sends entries, or none to learn where the logs part or to pass on what is committed.
     AppendEntries(AppendEntries),
-    /// Brings the next piece of a snapshot.
+    /// Sends the next chunk of a snapshot.
     InstallSnapshot(SnapshotChunk),
-    /// Hands leadership over.
+    /// Hands over leadership.
     TransferLeader(TransferLeader),
+    /// Asks whether the sender still belongs to the cluster.
+    CheckMembership {
+        /// The entry that set the newest membership that the sender knows.
+        known: Option<LogId>,
+    },
 }
 
 /// The answer to an [`Rpc`], of the same kind.
@@ -170,12 +186,21 @@ pub enum RpcReply {
     Vote(VoteReply),
     /// Answers [`Rpc::PreVote`].
     PreVote(VoteReply),
+    /// Answers [`Rpc::EarlyPreVote`].
+    EarlyPreVote(VoteReply),
+    /// Answers [`Rpc::Heartbeat`].
+    Heartbeat(AppendReply),
     /// Answers [`Rpc::AppendEntries`].
     AppendEntries(AppendReply),
     /// Answers [`Rpc::InstallSnapshot`].
     InstallSnapshot(SnapshotReply),
     /// Answers [`Rpc::TransferLeader`].
     TransferLeader(TransferReply),
+    /// Answers [`Rpc::CheckMembership`].
+    CheckMembership {
+        /// The committed entry that removed the asker, if it was removed after what it knows.
+        removed_at: Option<LogId>,
+    },
 }
 
 /// See [`Rpc::Vote`].
@@ -183,9 +208,9 @@ pub enum RpcReply {
 pub struct VoteRequest {
     /// The vote asked for.
     pub vote: Vote,
-    /// The end of the candidate's log.
+    /// The last entry of the candidate's log.
     pub last_log: Option<LogId>,
-    /// Whether the present leader asked for this election, so that its lease is no reason to refuse.
+    /// Whether the current leader asked for this election, so that its lease is no reason to refuse.
     pub leadership_transfer: bool,
 }
 
@@ -194,9 +219,9 @@ pub struct VoteRequest {
 pub struct VoteReply {
     /// The answering server's vote after the request.
     pub vote: Vote,
-    /// Whether it was granted.
+    /// Whether the vote was granted.
     pub granted: bool,
-    /// The end of the answering server's log.
+    /// The last entry of the answering server's log.
     pub last_log: Option<LogId>,
 }
 
@@ -209,7 +234,7 @@ pub struct AppendEntries {
     pub previous: Option<LogId>,
     /// The entries, in order.
     pub entries: Vec<Entry>,
-    /// What the leader knows to be committed.
+    /// The last entry that the leader knows to be committed.
     pub committed: Option<LogId>,
 }
 
@@ -220,46 +245,46 @@ pub enum AppendReply {
     Success,
     /// The entries up to this one are durable.
     PartialSuccess(Option<LogId>),
-    /// The entry before the first is not in this log.
+    /// The entry before the first one is not in this log.
     Conflict,
-    /// A newer vote is known.
+    /// The follower has seen a newer vote.
     HigherVote(Vote),
 }
 
-/// See [`Rpc::InstallSnapshot`]. The pieces of one snapshot are sent one after the other; the receiver says where to go
-/// on, so a lost, repeated or late piece costs time and nothing else.
+/// See [`Rpc::InstallSnapshot`]. The chunks of a snapshot are sent one after the other. The receiver says where to
+/// continue, so a lost, repeated or late chunk costs only time.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct SnapshotChunk {
     /// The leader's vote.
     pub vote: Vote,
-    /// Which snapshot this is a piece of.
+    /// The snapshot that this is a chunk of.
     pub snapshot: SnapshotIdentity,
-    /// Where the piece belongs in the file.
+    /// The position of the chunk in the file.
     pub offset: u64,
-    /// The piece, at most `Config::snapshot_chunk_bytes`.
+    /// The content, at most `Config::snapshot_chunk_bytes`.
     pub bytes: Bytes,
 }
 
-/// Tells one snapshot file from every other, so that a receiver never mixes two.
+/// Identifies a snapshot file, so that a receiver never mixes up two of them.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Hash)]
 pub struct SnapshotIdentity {
     /// The last entry that it covers.
     pub last: LogId,
     /// The file's length in bytes.
     pub length: u64,
-    /// The checksum over the whole file, which its end carries.
+    /// The checksum of the whole file, which is at its end.
     pub checksum: u32,
 }
 
 /// See [`Rpc::InstallSnapshot`].
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub enum SnapshotReply {
-    /// The receiver has all bytes before `offset` and wants those from there on.
+    /// The receiver has all bytes before `offset` and wants the ones after it.
     Continue {
-        /// Where to go on.
+        /// Where to continue.
         offset: u64,
     },
-    /// The snapshot is installed, or a newer vote is known: the receiver's vote tells which.
+    /// The snapshot is installed, or the receiver has seen a newer vote. Its vote shows which.
     Done {
         /// The receiver's vote.
         vote: Vote,
@@ -269,19 +294,19 @@ pub enum SnapshotReply {
 /// See [`Rpc::TransferLeader`].
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct TransferLeader {
-    /// The vote of the leader that steps back.
+    /// The vote of the leader that steps down.
     pub from: Vote,
-    /// Its chosen successor.
-    pub to: NodeId,
-    /// The end of the log that the successor must hold.
+    /// The successor it chose. `None` if it only gives up, and the others are to find one.
+    pub to: Option<NodeId>,
+    /// The last log entry, which a chosen successor must have.
     pub last_log: Option<LogId>,
 }
 
 /// See [`Rpc::TransferLeader`].
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub enum TransferReply {
-    /// The receiver acts on it.
+    /// The receiver will start an election.
     Accepted,
-    /// The receiver does not, and why.
+    /// The receiver refuses, for this reason.
     Refused(String),
 }

@@ -1,98 +1,155 @@
-//! Answering the other servers.
+//! Answers requests from other servers.
 
+use std::pin::pin;
 use std::sync::Arc;
 
+use futures_util::future::{Either, select};
 use openraft::errors::{Fatal, RaftError};
+use openraft::raft::TransferLeaderError;
 use tokio::time::Instant;
 
-use crate::admission::room_for;
-use crate::application::Application;
+use crate::admission::reserve_room;
 use crate::error::RpcError;
 use crate::handle::Server;
 use crate::log::record_bytes;
 use crate::protocol::{
-    AppendEntries, AppendReply, Entry, NodeId, Rpc, RpcReply, SnapshotChunk, SnapshotReply, TransferReply, Vote,
-    VoteReply, VoteRequest,
+    AppendEntries, AppendReply, Entry, NodeId, Rpc, RpcReply, SnapshotChunk, SnapshotReply, TransferLeader,
+    TransferReply, Vote, VoteReply, VoteRequest,
 };
 use crate::raft::convert;
 use crate::raft::receive::Received;
 use crate::raft::state_machine::raft_snapshot;
 use crate::raft::type_config::TypeConfig;
+use crate::transport::BoxFuture;
 
-impl<A: Application> Server<A> {
-    /// Answers another server's request.
-    pub(crate) async fn serve(self: &Arc<Self>, from: NodeId, rpc: Rpc) -> Result<RpcReply, RpcError> {
+impl Server {
+    /// Answers a request from another server, and measures how long that takes. Boxed for the same reason as the start.
+    pub(crate) fn serve(self: &Arc<Self>, from: NodeId, rpc: Rpc) -> BoxFuture<'_, Result<RpcReply, RpcError>> {
+        Box::pin(async move {
+            let (times, started) = (self.served.times(&rpc), Instant::now());
+            let reply = self.answer_server(from, rpc).await;
+            if let Some(times) = times {
+                times.record_duration(started.elapsed());
+            }
+            reply
+        })
+    }
+
+    async fn answer_server(self: &Arc<Self>, from: NodeId, rpc: Rpc) -> Result<RpcReply, RpcError> {
         self.check_running().map_err(|reason| RpcError::Stopped { reason })?;
         let sender = match &rpc {
-            Rpc::Vote(request) | Rpc::PreVote(request) => request.vote.node,
-            Rpc::AppendEntries(request) => request.vote.node,
+            Rpc::Vote(request) | Rpc::PreVote(request) | Rpc::EarlyPreVote(request) => request.vote.node,
+            Rpc::Heartbeat(request) | Rpc::AppendEntries(request) => request.vote.node,
             Rpc::InstallSnapshot(chunk) => chunk.vote.node,
             Rpc::TransferLeader(request) => request.from.node,
+            Rpc::CheckMembership { .. } => from,
         };
         if sender != from {
-            return Err(RpcError::Malformed("it speaks for another server than the one that sent it"));
+            return Err(malformed("the request names a different sender than the server that sent it"));
         }
         match rpc {
             Rpc::Vote(request) => self.serve_vote(request).await.map(RpcReply::Vote),
             Rpc::PreVote(request) => self.serve_pre_vote(request).await.map(RpcReply::PreVote),
-            Rpc::AppendEntries(request) => self.serve_append(request).await.map(RpcReply::AppendEntries),
-            Rpc::InstallSnapshot(chunk) => self.serve_snapshot(chunk).await.map(RpcReply::InstallSnapshot),
-            Rpc::TransferLeader(request) => {
-                let request = convert::raft_transfer(request);
-                let accepted = self.raft.handle_transfer_leader(request).await.map_err(|fatal| self.stopped(&fatal))?;
-                let refused = |error: openraft::raft::TransferLeaderError<TypeConfig<A::Response>>| {
-                    TransferReply::Refused(error.to_string())
-                };
-                Ok(RpcReply::TransferLeader(accepted.map_or_else(refused, |()| TransferReply::Accepted)))
+            Rpc::EarlyPreVote(request) => self.serve_early_pre_vote(request).await.map(RpcReply::EarlyPreVote),
+            Rpc::Heartbeat(request) => {
+                let vote = request.vote;
+                self.answer_leader(vote, AppendReply::HigherVote, self.take_heartbeat(request))
+                    .await
+                    .map(RpcReply::Heartbeat)
+            }
+            Rpc::AppendEntries(request) => {
+                let vote = request.vote;
+                self.answer_leader(vote, AppendReply::HigherVote, self.serve_append(request))
+                    .await
+                    .map(RpcReply::AppendEntries)
+            }
+            Rpc::InstallSnapshot(chunk) => {
+                let (vote, newer) = (chunk.vote, |vote| SnapshotReply::Done { vote });
+                self.answer_leader(vote, newer, self.serve_snapshot(chunk)).await.map(RpcReply::InstallSnapshot)
+            }
+            Rpc::TransferLeader(request) => self.serve_transfer(request).await.map(RpcReply::TransferLeader),
+            Rpc::CheckMembership { known } => {
+                Ok(RpcReply::CheckMembership { removed_at: self.removed_at(from, known) })
             }
         }
     }
 
-    async fn serve_vote(&self, request: VoteRequest) -> Result<VoteReply, RpcError> {
-        // A leader that hands over asks for this itself, so nothing promised to it stands against it.
-        if !request.leadership_transfer
-            && let Some(refusal) = self.refuse_vote()
-        {
-            return Ok(refusal);
+    /// Answers a leader, which may count on this server's promise from when it sent the request. If this server votes
+    /// for somebody else in the meantime, the leader learns that instead.
+    async fn answer_leader<T>(
+        &self,
+        leader: Vote,
+        newer: impl FnOnce(Vote) -> T,
+        answer: impl Future<Output = Result<T, RpcError>>,
+    ) -> Result<T, RpcError> {
+        if leader.committed && leader.term >= self.current_vote().term {
+            self.promise.renew(leader.node);
         }
+        let answer = answer.await?;
+        drop(self.promise.casting().await);
+        let vote = self.current_vote();
+        Ok(if vote.term > leader.term { newer(vote) } else { answer })
+    }
+
+    async fn serve_vote(&self, mut request: VoteRequest) -> Result<VoteReply, RpcError> {
+        let _casting = self.promise.casting().await;
+        if !request.leadership_transfer && self.promise.bars(request.vote.node).is_some() {
+            return Ok(self.refusal());
+        }
+        // openraft would still refuse, because its own lease is longer. It decides alone only for a leader.
+        let vote = self.current_vote();
+        request.leadership_transfer |= !(vote.committed && vote.node == self.config.id);
         let reply = self.raft.vote(convert::raft_vote_request(request)).await;
-        reply.map(convert::vote_reply::<A::Response>).map_err(|error| self.rpc_error(error))
+        reply.map(convert::vote_reply).map_err(|error| self.rpc_error(error))
     }
 
-    async fn serve_pre_vote(&self, request: VoteRequest) -> Result<VoteReply, RpcError> {
-        if let Some(refusal) = self.refuse_vote() {
-            return Ok(refusal);
-        }
+    /// Answers whether this server would vote for the candidate. If all that is in the way is a promise from before it
+    /// started, it waits until that has run out.
+    pub(crate) async fn serve_pre_vote(&self, request: VoteRequest) -> Result<VoteReply, RpcError> {
+        let candidate = request.vote.node;
         let reply = self.raft.pre_vote(convert::raft_vote_request(request)).await;
-        reply.map(convert::vote_reply::<A::Response>).map_err(|error| self.rpc_error(error))
+        let reply = reply.map(convert::vote_reply).map_err(|error| self.rpc_error(error))?;
+        Ok(if reply.granted && !self.promise.run_out(candidate).await { self.refusal() } else { reply })
     }
 
-    /// The refusal of a server that may still be bound by a promise from before its start.
-    fn refuse_vote(&self) -> Option<VoteReply> {
-        let bound = self.no_votes_before.is_some_and(|until| Instant::now() < until);
-        bound.then(|| VoteReply { vote: self.current_vote(), granted: false, last_log: self.log.summary().last })
+    fn refusal(&self) -> VoteReply {
+        VoteReply { vote: self.current_vote(), granted: false, last_log: self.log.summary().last }
     }
 
-    fn current_vote(&self) -> Vote {
+    /// The server's newest vote, which may not be durable yet.
+    pub(crate) fn current_vote(&self) -> Vote {
         let nobody = Vote { term: 0, node: self.config.id, committed: false };
         self.log.summary().vote.unwrap_or(nobody)
+    }
+
+    /// Accepts a heartbeat. openraft's own answer would wait until everything before it is on the disk.
+    async fn take_heartbeat(&self, request: AppendEntries) -> Result<AppendReply, RpcError> {
+        let leader = convert::raft_vote(request.vote);
+        let taken = pin!(self.append(request));
+        // openraft answers in order. So this shows that it has taken the heartbeat, unless it has refused it already.
+        let vote = pin!(self.raft.with_raft_state(|state| *state.vote_ref()));
+        match select(taken, vote).await {
+            Either::Left((reply, _)) => reply,
+            Either::Right((Ok(vote), _)) if vote == leader => Ok(AppendReply::Success),
+            Either::Right((_, taken)) => taken.await,
+        }
     }
 
     async fn serve_append(self: &Arc<Self>, mut request: AppendEntries) -> Result<AppendReply, RpcError> {
         if request.entries.is_empty() {
             return self.append(request).await;
         }
-        // Room first: entries that the log accepted must not meet a full disk.
+        // Reserves room first: entries accepted into the log must not run into a full disk.
         let (taken, bytes) = self.fitting(&request.entries);
         let partial = taken < request.entries.len();
         request.entries.truncate(taken);
         let last = request.entries.last().map(|entry| entry.id);
-        let deadline = Instant::now() + self.rpc_timeout();
-        let Some(room) = room_for(&self.log, bytes, deadline).await else {
+        let deadline = Instant::now() + self.others.rpc_timeout;
+        let Some(room) = reserve_room(&self.log, bytes, deadline).await else {
             self.poke.notify_one();
             return Err(RpcError::DiskFull);
         };
-        // The room must be held until the entries are written, even if whoever asked gives up before.
+        // The room must stay reserved until the entries are written, even if the caller gives up earlier.
         let (sender, receiver) = tokio::sync::oneshot::channel();
         let server = self.clone();
         self.host.spawn(async move {
@@ -101,17 +158,17 @@ impl<A: Application> Server<A> {
                 other => other,
             };
             drop(room);
-            // Whoever asked may have given up.
+            // The caller may have given up.
             let _ = sender.send(reply);
         });
         receiver.await.unwrap_or_else(|_| Err(RpcError::Stopped { reason: "the server stopped".to_owned() }))
     }
 
-    /// How many of the entries may be taken at once, at least one, and the room that they need. A leader with larger log
-    /// files than ours may send more than ours can promise room for.
+    /// How many of the entries to accept now, at least one, and the room they need. A leader with larger log files than
+    /// ours may send more than we can reserve room for.
     fn fitting(&self, entries: &[Entry]) -> (usize, u64) {
-        // More than the largest entry, which is an eighth, and less than a quarter with its overhead: so it fits into the
-        // smallest file that is prepared on a disk that is nearly full.
+        // More than the largest entry, which takes an eighth, and less than a quarter even with overhead. So it fits
+        // into the smallest file that is prepared on a disk that is nearly full.
         let limit = self.config.segment_bytes / 6;
         let mut room = 0;
         let fits = |entry: &&Entry| {
@@ -125,35 +182,30 @@ impl<A: Application> Server<A> {
     }
 
     async fn append(&self, request: AppendEntries) -> Result<AppendReply, RpcError> {
-        let leader = request.vote;
         let reply = self.raft.append_entries(convert::raft_append(request)).await;
-        let reply = reply.map(convert::append_reply::<A::Response>).map_err(|error| self.rpc_error(error))?;
-        if leader.committed && !matches!(reply, AppendReply::HigherVote(_)) {
-            self.contact.heard();
-        }
-        Ok(reply)
+        reply.map(convert::append_reply).map_err(|error| self.rpc_error(error))
     }
 
     async fn serve_snapshot(&self, chunk: SnapshotChunk) -> Result<SnapshotReply, RpcError> {
-        let vote = chunk.vote;
-        let mine = self.current_vote();
-        if mine.term > vote.term {
-            return Ok(SnapshotReply::Done { vote: mine });
-        }
-        let identity = chunk.snapshot;
+        let (vote, identity) = (chunk.vote, chunk.snapshot);
         if identity.last.term > vote.term {
-            return Err(RpcError::Malformed("a snapshot from after its leader's term"));
+            return Err(malformed("the snapshot is newer than its leader's term"));
         }
-        let mut reception = self.reception.lock().await;
-        match reception.take(&self.machine, chunk).await? {
+        // openraft sees only the whole snapshot, but each chunk is a sign of life.
+        let heartbeat = AppendEntries { vote, previous: None, entries: Vec::new(), committed: None };
+        if let AppendReply::HigherVote(vote) = self.take_heartbeat(heartbeat).await? {
+            return Ok(SnapshotReply::Done { vote });
+        }
+        let mut snapshot_receiver = self.snapshot_receiver.lock().await;
+        match snapshot_receiver.take(&self.machine, chunk).await? {
             Received::Continue(offset) => Ok(SnapshotReply::Continue { offset }),
             Received::Installed => Ok(SnapshotReply::Done { vote: self.current_vote() }),
             Received::Whole(file) => {
                 let path = file.path.clone();
                 let installed = self.raft.install_full_snapshot(convert::raft_vote(vote), raft_snapshot(file)).await;
                 let vote = installed.map_err(|fatal| self.stopped(&fatal))?.vote;
-                reception.installed(identity);
-                // A snapshot older than the state is accepted and not used.
+                snapshot_receiver.installed(identity);
+                // A snapshot older than the state is accepted but not used.
                 if self.machine.store().current().is_none_or(|current| current.identity != identity) {
                     self.machine.discard(path);
                 }
@@ -162,11 +214,27 @@ impl<A: Application> Server<A> {
         }
     }
 
-    pub(crate) fn stopped(&self, fatal: &Fatal<TypeConfig<A::Response>>) -> RpcError {
+    async fn serve_transfer(&self, request: TransferLeader) -> Result<TransferReply, RpcError> {
+        let Some(to) = request.to else {
+            if request.from == self.current_vote() {
+                self.candidates.report(request.from);
+            }
+            return Ok(TransferReply::Accepted);
+        };
+        let accepted = self.raft.handle_transfer_leader(convert::raft_transfer(&request, to)).await;
+        let refused = |error: TransferLeaderError<TypeConfig>| TransferReply::Refused(error.to_string());
+        Ok(accepted.map_err(|fatal| self.stopped(&fatal))?.map_or_else(refused, |()| TransferReply::Accepted))
+    }
+
+    pub(crate) fn stopped(&self, fatal: &Fatal<TypeConfig>) -> RpcError {
         RpcError::Stopped { reason: self.reason(fatal) }
     }
 
-    fn rpc_error(&self, error: RaftError<TypeConfig<A::Response>>) -> RpcError {
+    fn rpc_error(&self, error: RaftError<TypeConfig>) -> RpcError {
         self.stopped(&error.unwrap_fatal())
     }
+}
+
+fn malformed(what: &str) -> RpcError {
+    RpcError::Malformed(what.to_owned())
 }

@@ -1,37 +1,38 @@
-//! What a server knows of its place in the cluster, for those who watch it.
+//! A server's view of its place in the cluster.
 
-use std::sync::Arc;
+use std::sync::{Arc, Mutex, PoisonError};
+use std::time::Duration;
 
 use tokio::time::Instant;
 
 use crate::protocol::{LogId, Membership, NodeId};
 
-/// What a server does in the cluster.
+/// A server's role in the cluster.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
 pub enum Role {
-    /// Takes entries, does not vote.
+    /// Receives entries but doesn't vote.
     #[default]
     Learner,
-    /// Takes entries and votes.
+    /// Receives entries and votes.
     Follower,
-    /// Stands for election.
+    /// Asks for votes to become leader.
     Candidate,
-    /// Takes commands.
+    /// Accepts commands.
     Leader,
     /// Has stopped.
     Stopped,
 }
 
-/// A server's view of itself and the cluster. Changes of role, term, leader, membership, failure and disk space are told
-/// at once; the positions in the log (`last_log`, `committed`, `applied`, `snapshot`) and contacts at most every half
-/// `heartbeat_ms`. `Consensus::progress` has them exactly.
+/// A server's view of itself and the cluster. Changes of role, term, leader, membership, failure and disk space are
+/// reported immediately. Contacts and positions in the log (`last_log`, `committed`, `applied`, `snapshot`) are
+/// reported at most every half `heartbeat_ms`; `Consensus::progress` has the exact positions.
 #[derive(Clone, Debug, Default, PartialEq)]
 pub struct Status {
     /// This server.
     pub id: NodeId,
-    /// What it does.
+    /// Its role.
     pub role: Role,
-    /// The newest term that it knows.
+    /// The newest term that it knows of.
     pub term: u64,
     /// The leader of that term, if known.
     pub leader: Option<NodeId>,
@@ -39,23 +40,69 @@ pub struct Status {
     pub members: Arc<Membership>,
     /// Its positions in the log.
     pub progress: Progress,
-    /// On a follower, when it last heard from the leader; on a leader, when it last was sure of a majority.
-    pub last_contact: Option<Instant>,
-    /// Why it stopped for good, if it did: its disk failed, or its state did.
+    /// Why it stopped for good, if it did: its disk or its state failed.
     pub fatal: Option<String>,
-    /// Whether it stopped at a command in the log that this program cannot read: starting the same program again helps
-    /// nothing.
+    /// Whether it stopped at a command in the log that this program can't read. Starting the same program again won't
+    /// help.
     pub unreadable: bool,
     /// Whether writes are refused because the disk has no room for more log.
     pub disk_full: bool,
+    /// Whether it was removed from the cluster, as far as it knows. `members` may still include it.
+    pub removed: bool,
 }
 
-/// Positions in the log. Each is none in a log without history.
+/// The entry that removed this server, if it knows of one.
+#[derive(Default)]
+pub(crate) struct Removal(Mutex<Option<LogId>>);
+
+impl Removal {
+    /// Whether the server is removed, if the entry at `known` set the newest membership in its own log.
+    pub(crate) fn applies(&self, known: Option<LogId>) -> bool {
+        *self.0.lock().unwrap_or_else(PoisonError::into_inner) > known
+    }
+
+    /// Notes that the entry at `at` removed the server.
+    pub(crate) fn set(&self, at: LogId) {
+        *self.0.lock().unwrap_or_else(PoisonError::into_inner) = Some(at);
+    }
+}
+
+/// A member of the cluster, as the leader sees it.
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
+pub struct Follower {
+    /// The last entry that it is known to have.
+    pub matched: Option<LogId>,
+    /// How many entries it lacks.
+    pub lag: u64,
+    /// When the leader last sent something that it answered.
+    pub last_contact: Option<Instant>,
+    /// Whether it has lost entries that it had acknowledged: its disk was replaced or reset. It can't be trusted with a
+    /// vote any more, and this leader sends it nothing. Remove it, and add it again.
+    pub has_lost_log: bool,
+}
+
+/// How many entries a server may lack and still be given a vote or leadership. It has them within a few round trips.
+const LAG_MAX: u64 = 1024;
+
+impl Follower {
+    /// Whether it can be given a vote or leadership now, or why not.
+    pub(crate) fn check_ready(&self, election_ms_min: u64) -> Result<(), String> {
+        let answers = self.last_contact.is_some_and(|at| at.elapsed() < Duration::from_millis(election_ms_min));
+        match self {
+            _ if self.has_lost_log => Err("it has lost its log; remove it and add it again".to_owned()),
+            _ if !answers => Err("it does not answer".to_owned()),
+            _ if self.lag > LAG_MAX => Err(format!("it is {} entries behind", self.lag)),
+            _ => Ok(()),
+        }
+    }
+}
+
+/// Positions in the log. Each is `None` in a log without history.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
 pub struct Progress {
     /// The last entry.
     pub last_log: Option<LogId>,
-    /// The last entry known to be held by a majority.
+    /// The last entry known to be on a majority of servers.
     pub committed: Option<LogId>,
     /// The last entry in the application's state.
     pub applied: Option<LogId>,

@@ -1,4 +1,4 @@
-//! The seam between servers: how a request reaches another one.
+//! The seam between servers: how a request reaches another server.
 
 use std::future::Future;
 use std::pin::Pin;
@@ -9,9 +9,9 @@ use crate::protocol::{Member, NodeId, Rpc, RpcReply};
 /// A boxed future.
 pub type BoxFuture<'a, T> = Pin<Box<dyn Future<Output = T> + Send + 'a>>;
 
-/// Carries requests to other servers. A message may be lost, late, repeated or overtaken; an answer must belong to its
-/// own request. This crate bounds each call by `Config::rpc_timeout_ms` and drops the future then.
+/// Carries requests to other servers. Messages may be lost, delayed, duplicated or reordered, but an answer must belong
+/// to its request. This crate limits each call to `Config::rpc_timeout_ms`, and then drops the future.
 pub trait Transport: Send + Sync + 'static {
-    /// Sends `rpc` to `to`, who should hand it to `Consensus::handle`, and gives its answer.
+    /// Sends `rpc` to `to`, where `Consensus::handle` should process it, and returns the answer.
     fn call(&self, to: NodeId, member: &Member, rpc: Rpc) -> BoxFuture<'static, Result<RpcReply, TransportError>>;
 }

@@ -1,4 +1,4 @@
-//! A server on a small disk whose state is small: it may refuse writes for a moment, and never for good.
+//! A server with a small state on a small disk: it may refuse writes for a moment, but never for good.
 
 use std::sync::{Arc, Mutex};
 use std::time::Duration;
@@ -8,7 +8,7 @@ use quorate_base::metrics::{Registry, Value};
 use quorate_base::{Disk, Host, MemoryDisk};
 use quorate_consensus::*;
 
-/// Keeps the last command: one key, overwritten for ever.
+/// Keeps only the last command, like a single key that is overwritten again and again.
 #[derive(Clone, Default)]
 struct Latest(Arc<Mutex<Bytes>>);
 
@@ -54,7 +54,7 @@ struct Alone;
 
 impl Transport for Alone {
     fn call(&self, _: NodeId, _: &Member, _: Rpc) -> BoxFuture<'static, Result<RpcReply, TransportError>> {
-        Box::pin(std::future::ready(Err(TransportError::Unreachable("nobody is there".to_owned()))))
+        Box::pin(std::future::ready(Err(TransportError::Unreachable("there is no other server".to_owned()))))
     }
 }
 
@@ -83,7 +83,7 @@ fn value(number: u32) -> Bytes {
     [&number.to_le_bytes()[..], &vec![7; VALUE_BYTES]].concat().into()
 }
 
-/// Writes a value, for as long as it takes; gives how often that was refused.
+/// Writes a value, however long it takes. Returns how often it was refused.
 async fn write(server: &Consensus<Latest>, number: u32) -> u32 {
     for refused in 0..60 {
         match server.propose(value(number)).await {
@@ -92,13 +92,13 @@ async fn write(server: &Consensus<Latest>, number: u32) -> u32 {
             Err(error) => panic!("{error}"),
         }
     }
-    panic!("write {number} is refused for good");
+    panic!("write {number} keeps being refused");
 }
 
 #[tokio::test(start_paused = true)]
 async fn one_key_can_be_overwritten_for_ever_on_a_small_disk() {
-    // From one log file and two snapshots on, much less than what is written; at some sizes no second file fits beside the
-    // first, at some no third.
+    // The smallest disk holds one log file and two snapshots, far less than is written. At some sizes a second file
+    // doesn't fit next to the first, at others a third doesn't.
     for more_kib in (48..3 * 256).step_by(40) {
         let disk_bytes = SEGMENT_BYTES + (more_kib << 10);
         overwrite_for_ever(&MemoryDisk::new(disk_bytes)).await;
@@ -113,7 +113,7 @@ async fn overwrite_for_ever(disk: &MemoryDisk) {
     assert_eq!(*latest.0.lock().unwrap(), value(99));
     server.shutdown().await;
     drop(server);
-    // A start on the full disk goes on too.
+    // A start on the full disk works, too.
     let (server, latest) = start(disk, |config| config.snapshot_after_log_bytes = 1 << 30).await;
     for number in 100..150 {
         write(&server, number).await;
@@ -123,7 +123,7 @@ async fn overwrite_for_ever(disk: &MemoryDisk) {
 }
 
 #[tokio::test(start_paused = true)]
-async fn a_server_that_is_alone_keeps_no_log_behind_its_snapshot() {
+async fn a_server_that_is_alone_keeps_no_log_from_before_its_snapshot() {
     let disk = MemoryDisk::default();
     let (server, _) = start(&disk, |_| {}).await;
     let mut most = 0;
@@ -131,9 +131,10 @@ async fn a_server_that_is_alone_keeps_no_log_behind_its_snapshot() {
         assert_eq!(write(&server, number).await, 0);
         most = most.max(disk.used_bytes());
     }
-    // The trigger of two files, what was written while the snapshot was, the file prepared, and two snapshots.
+    // Two files to trigger the snapshot, whatever was written during the snapshot, the prepared file, and two
+    // snapshots.
     assert!(most <= 6 * SEGMENT_BYTES, "{most}");
-    // After a restart the snapshots go on: what was purged up to the last one counts as covered.
+    // Snapshots continue after a restart: what was purged up to the last one counts as covered.
     server.shutdown().await;
     drop(server);
     let (server, _) = start(&disk, |_| {}).await;
@@ -147,7 +148,7 @@ async fn a_server_that_is_alone_keeps_no_log_behind_its_snapshot() {
     assert!(logs <= 5, "{logs}");
 }
 
-/// What a metric says: a gauge's value, a counter's total, how many values a sample has.
+/// The value of a metric: of a gauge, the total of a counter, or the number of values in a sample.
 fn measured(registry: &Registry, name: &str) -> f64 {
     let readings = registry.read().readings;
     let reading = readings.iter().find(|reading| reading.name.name == name).unwrap_or_else(|| panic!("{name}"));

@@ -1,13 +1,13 @@
-//! Answers: what is looked up, found in the catalog and put into records.
+//! Answers: finds what a name refers to in the catalog and turns it into records.
 //!
-//! A name of the zone that does not exist is answered NXDOMAIN, one that has nothing of the type asked for with no
-//! record at all (RFC 2308's NODATA); both carry the SOA record, whose time says how long that may be kept. A service
-//! of which no instance is in service does not exist: so it is in Consul, and clients take it for that.
+//! A name that does not exist in the zone is answered NXDOMAIN. One that exists but has no record of the requested type
+//! is answered without records (NODATA, RFC 2308). Both carry the SOA record, which says how long that may be cached.
+//! As in Consul, a service without a healthy instance does not exist; clients rely on that.
 
 use std::collections::HashSet;
 
 use domain::base::iana::{Rcode, Rtype};
-use quorate_state::Node;
+use quorate_state::{Node, SERVER_SERVICE};
 
 use crate::catalog::{self, Family, Instance, Place};
 use crate::finder::{End, Finder};
@@ -16,9 +16,7 @@ use crate::name::{Lookup, Target};
 use crate::record::{Answer, Data, Owner, Record};
 use crate::wire_name::WireName;
 
-/// The service that the servers themselves register.
-const SERVERS: &str = "consul";
-/// The most servers that are told as name servers, as in Consul: with their addresses they fit into 512 bytes.
+/// The most servers that are listed as name servers, as in Consul: with their addresses they fit into 512 bytes.
 const NAME_SERVERS_MAX: usize = 3;
 
 impl<'s> Finder<'s, '_> {
@@ -40,7 +38,7 @@ impl<'s> Finder<'s, '_> {
             }
             Lookup::Nothing | Lookup::Outside | Lookup::Reverse(_) => false,
         };
-        // The code speaks of the name that the last one leads to (RFC 6604).
+        // The code is about the name at the end of the chain (RFC 6604).
         answer.rcode = match self.end {
             End::Outside(rcode) => rcode,
             End::NoName => Rcode::NXDOMAIN,
@@ -53,18 +51,25 @@ impl<'s> Finder<'s, '_> {
         answer
     }
 
-    /// The name of the node or, if there is none, of the service at an address; `None` if nothing is there that DNS has
-    /// a name for.
+    /// The name of the node at an address or, if there is none, of the service. `None` if there is nothing with a valid
+    /// DNS name.
     pub(crate) fn reverse(&mut self, address: std::net::IpAddr, kind: Rtype) -> Option<Answer<'s>> {
-        let nodes = self.state.nodes_at(address).map(|node| Target::Node(&node.name));
-        let services = self.state.services_at(address).map(|service| Target::Service(&service.name));
+        let state = self.at(address)?;
+        let nodes = state.nodes_at(address).map(|node| Target::Node(&node.name));
+        let services = state.services_at(address).map(|service| Target::Service(&service.name));
         let target = nodes.chain(services).find(|target| self.is_writable(*target))?;
         let mut answer = Answer::empty();
-        // The name is there for the other types, too, and has nothing of them.
         if matches!(kind, Rtype::PTR | Rtype::ANY) {
             answer.answers.push(self.record(Owner::Question, self.node_ttl(), Data::Ptr(target)));
+        } else {
+            answer.authority.push(self.soa());
         }
         Some(answer)
+    }
+
+    /// The answer for a name that does not exist.
+    pub(crate) fn no_name(&self) -> Answer<'s> {
+        Answer { rcode: Rcode::NXDOMAIN, authority: vec![self.soa()], ..Answer::empty() }
     }
 
     fn soa(&self) -> Record<'s> {
@@ -95,7 +100,7 @@ impl<'s> Finder<'s, '_> {
         true
     }
 
-    /// `ns` of the zone stands for all servers.
+    /// `ns` in the zone stands for all servers.
     fn name_server(&mut self, kind: Rtype, answer: &mut Answer<'s>) -> bool {
         let family = Family::of(kind);
         if !matches!(kind, Rtype::A | Rtype::AAAA | Rtype::ANY) {
@@ -112,9 +117,9 @@ impl<'s> Finder<'s, '_> {
         true
     }
 
-    /// Servers whose names DNS can carry, a few in a random order.
+    /// A few servers with valid DNS names, in random order.
     fn servers(&mut self) -> Vec<&'s Node> {
-        let instances = catalog::in_service(self.state, SERVERS, None, false);
+        let instances = self.in_service(SERVER_SERVICE, None, false);
         let mut nodes: Vec<&Node> = instances.iter().map(|instance| instance.node).collect();
         nodes.retain(|node| self.is_writable(Target::Node(&node.name)));
         nodes.dedup_by_key(|node| &node.name);
@@ -124,7 +129,7 @@ impl<'s> Finder<'s, '_> {
     }
 
     fn node(&mut self, name: &str, kind: Rtype, answer: &mut Answer<'s>) -> bool {
-        let Some(node) = self.state.node(name) else { return false };
+        let Some(node) = self.node_named(name) else { return false };
         let ttl = self.node_ttl();
         let has_texts = kind == Rtype::TXT && !node.meta.is_empty();
         if let Some(place) = self.node_place(node, Family::of(kind)).filter(|_| !has_texts) {
@@ -144,7 +149,7 @@ impl<'s> Finder<'s, '_> {
         true
     }
 
-    /// The answer that is one place: its address, or its name and where that leads.
+    /// Answers with one place: its address, or its name and where that leads.
     fn place(&mut self, place: Place<'s>, kind: Rtype, ttl: u32, answer: &mut Answer<'s>) {
         match place {
             Place::Address(address) => {
@@ -157,7 +162,8 @@ impl<'s> Finder<'s, '_> {
                     return;
                 }
                 answer.answers.push(self.record(Owner::Question, ttl, Data::Cname(Target::Text(name))));
-                // It is the answer for any type (RFC 1034, 3.6.2); where it leads is looked up for those that have an end.
+                // A CNAME answers any type (RFC 1034, 3.6.2). It is followed only for types that can lead to an
+                // address.
                 if matches!(kind, Rtype::A | Rtype::AAAA | Rtype::ANY) {
                     self.end = self.follow(name, kind, Owner::Target(0), &mut answer.answers, 0);
                 }
@@ -173,10 +179,10 @@ impl<'s> Finder<'s, '_> {
     fn service(&mut self, name: &str, tag: Option<&str>, kind: Rtype, answer: &mut Answer<'s>) -> bool {
         let mut instances: Vec<Instance<'s>> = match self.known {
             Some(known) => known.iter().map(Instance::from).collect(),
-            None => self.in_service(name, tag),
+            None => self.in_service(name, tag, self.zone.settings.only_passing),
         };
         if instances.is_empty() {
-            // Below a protocol are the names of all services in the form of RFC 2782, so it exists (RFC 8020).
+            // All services exist below a protocol in the form of RFC 2782, so the protocol exists as well (RFC 8020).
             return tag.is_none() && name.starts_with('_');
         }
         let ttl = self.zone.service_ttl(name);
@@ -188,8 +194,8 @@ impl<'s> Finder<'s, '_> {
         true
     }
 
-    /// The addresses of instances, each once, as many as are wanted. Names can't stand beside addresses, nor beside each
-    /// other: if there are only names, the first is the answer.
+    /// The addresses of instances, each once, up to the limit. A CNAME can't stand next to addresses or other CNAMEs:
+    /// if there are only names, the first one is the answer.
     fn addresses(&mut self, instances: &[Instance<'s>], kind: Rtype, ttl: u32, answer: &mut Answer<'s>) {
         let family = Family::of(kind);
         let limit = match self.zone.settings.a_record_limit {
@@ -230,7 +236,7 @@ impl<'s> Finder<'s, '_> {
 
     /// The SRV records of instances, with the addresses of their targets.
     fn instances(&mut self, instances: &[Instance<'s>], ttl: u32, answer: &mut Answer<'s>) {
-        // Instances on one node at one port are one target; those at several ports share what belongs to the target.
+        // Instances on the same node and port are one target. Those on different ports share the records of the target.
         let (mut known, mut targets) = (HashSet::new(), HashSet::new());
         for instance in instances {
             let Some(place) = self.place_of(instance, Family::Any) else { continue };
@@ -269,8 +275,8 @@ impl<'s> Finder<'s, '_> {
         }
     }
 
-    /// The name that stands for an instance in an SRV record: its node's, or one made of its address if that is its own
-    /// or if DNS can't carry its node's name.
+    /// The name of an instance in its SRV record: the name of its node, or one made from its address, if it has an
+    /// address of its own or the node's name is not valid in DNS.
     fn target(&self, instance: &Instance<'s>, place: Place<'s>) -> Option<Target<'s>> {
         let writable = |target: Target<'s>| self.is_writable(target).then_some(target);
         match place {

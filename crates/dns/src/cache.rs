@@ -1,9 +1,10 @@
-//! Which instances of a service are in service, kept from one question to the next.
+//! Remembers which instances of a service are healthy.
 //!
-//! Judging ten instances by their checks costs some fifty searches in the state, more than all else that a question
-//! takes. The state tells when a service's health last changed, node and tags included; as long as it did not, what was
-//! found holds. An entry keeps its instances alive, so the cache is bounded and is emptied when it is full: services that
-//! are asked for often are back at their next question.
+//! Finding that out for ten instances takes some fifty searches in the state, more than everything else in a question.
+//! The state knows when the health of a service last changed, including its nodes and tags; until then, the result
+//! stays valid. Asking for that takes one search per instance, so it is done only when the catalog has changed at all.
+//! Entries keep their instances in memory, so the cache is bounded, and cleared when it is full: popular services are
+//! back after their next question.
 
 use std::collections::HashMap;
 
@@ -11,23 +12,25 @@ use quorate_state::{Index, State, Topic};
 
 use crate::catalog::{self, Found};
 
-/// The most questions whose instances are kept by one thread.
+/// The most questions that one thread remembers.
 const ENTRIES_MAX: usize = 256;
-/// The most instances that one thread keeps for all questions together: 6 MB. Judging as many takes a second.
+/// The most instances that one thread remembers for all questions together: 6 MB. Checking that many takes a second.
 const INSTANCES_MAX: usize = 262_144;
 
-/// Instances by the name that they were asked by.
+/// Instances, by the name in the question.
 #[derive(Debug)]
 pub(crate) struct Cache {
     entries: HashMap<Box<[u8]>, Entry>,
-    /// How many instances all entries have.
+    /// The number of instances in all entries.
     instances: usize,
 }
 
 #[derive(Debug)]
 struct Entry {
-    /// When the service's health last changed, at the time.
+    /// When the service's health had last changed.
     changed: Index,
+    /// When the catalog had last changed at the latest check.
+    catalog_changed: Index,
     instances: Vec<Found>,
 }
 
@@ -48,8 +51,21 @@ impl Cache {
         }
     }
 
-    /// The instances in service of this name and tag, which are what `asked` means; `None` if they are not kept and to be
-    /// looked for. That there are none is kept of services that exist, so that names that anybody makes up push nothing out.
+    /// Whether the entry for `asked`, about the service `name`, is still valid.
+    fn has_current(&mut self, state: &State, asked: &[u8], name: &str) -> bool {
+        let Some(entry) = self.entries.get_mut(asked) else { return false };
+        let catalog_changed = state.last_change_of_catalog();
+        if entry.catalog_changed != catalog_changed {
+            if entry.changed != state.last_change(&Topic::health(name)) {
+                return false;
+            }
+            entry.catalog_changed = catalog_changed;
+        }
+        true
+    }
+
+    /// The healthy instances with this name and tag, which is what `asked` means. `None` if there are too many to
+    /// remember. An empty result is remembered only if the service exists, so that invented names push nothing out.
     pub(crate) fn in_service(
         &mut self,
         state: &State,
@@ -58,9 +74,7 @@ impl Cache {
         tag: Option<&str>,
         only_passing: bool,
     ) -> Option<&[Found]> {
-        let changed = state.last_change(&Topic::health(name));
-        let is_known = self.entries.get(asked).is_some_and(|entry| entry.changed == changed);
-        if !is_known {
+        if !self.has_current(state, asked, name) {
             self.forget(asked);
             let instances = catalog::found_in_service(state, name, tag, only_passing);
             let is_made_up = instances.is_empty() && (tag.is_some() || state.instances(name).next().is_none());
@@ -74,7 +88,9 @@ impl Cache {
                 self.clear();
             }
             self.instances += instances.len();
-            self.entries.insert(asked.into(), Entry { changed, instances });
+            let changed = state.last_change(&Topic::health(name));
+            let catalog_changed = state.last_change_of_catalog();
+            self.entries.insert(asked.into(), Entry { changed, catalog_changed, instances });
         }
         self.entries.get(asked).map(|entry| entry.instances.as_slice())
     }

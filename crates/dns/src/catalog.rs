@@ -1,4 +1,4 @@
-//! What the catalog says: which instances are in service, and where a node or an instance is.
+//! What the catalog says: which instances are healthy, and where nodes and instances are.
 
 use std::collections::{BTreeMap, HashSet};
 use std::net::IpAddr;
@@ -7,21 +7,21 @@ use std::sync::Arc;
 use domain::base::iana::Rtype;
 use quorate_state::{CheckStatus, Node, Service, State};
 
-/// An instance in service.
+/// A healthy instance.
 #[derive(Clone, Copy, Debug)]
 pub(crate) struct Instance<'s> {
     pub(crate) node: &'s Node,
     pub(crate) service: &'s Service,
-    /// Whether a check of it or of its node warns.
+    /// Whether one of its checks, or of its node's, is warning.
     pub(crate) is_warning: bool,
 }
 
-/// The same, to keep.
+/// The same, with ownership.
 #[derive(Clone, Debug)]
 pub(crate) struct Found {
     pub(crate) node: Arc<Node>,
     pub(crate) service: Arc<Service>,
-    /// Whether a check of it or of its node warns.
+    /// Whether one of its checks, or of its node's, is warning.
     pub(crate) is_warning: bool,
 }
 
@@ -33,7 +33,7 @@ pub(crate) enum Place<'s> {
     Name(&'s str),
 }
 
-/// The kinds of address that a question can use.
+/// The address families that a question can use.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(crate) enum Family {
     V4,
@@ -51,7 +51,7 @@ impl Family {
         }
     }
 
-    /// Whether an address is of the family.
+    /// Whether an address belongs to the family.
     pub(crate) fn has(self, address: IpAddr) -> bool {
         match self {
             Self::V4 => address.is_ipv4(),
@@ -60,7 +60,7 @@ impl Family {
         }
     }
 
-    /// The names under which addresses of the family are tagged, those that win first: so it is in Consul.
+    /// The tags of addresses in this family, in order of preference, as in Consul.
     fn tags(self) -> &'static [&'static str] {
         match self {
             Self::V4 => &["lan_ipv4"],
@@ -70,14 +70,14 @@ impl Family {
     }
 }
 
-/// The instances of a service that are in service, by node and id: those of which no check is critical and, with
-/// `only_passing`, none warns, the checks of their node included.
+/// The healthy instances of a service, by node and id: none of their checks or of their node's is critical or, with
+/// `only_passing`, warning.
 pub(crate) fn in_service<'s>(state: &'s State, name: &str, tag: Option<&str>, only_passing: bool) -> Vec<Instance<'s>> {
     let instances = judged(state, name, tag, only_passing);
     instances.map(|(node, service, is_warning)| Instance { node, service, is_warning }).collect()
 }
 
-/// The same, to keep.
+/// The same, with ownership.
 pub(crate) fn found_in_service(state: &State, name: &str, tag: Option<&str>, only_passing: bool) -> Vec<Found> {
     let instances = judged(state, name, tag, only_passing);
     instances
@@ -85,7 +85,7 @@ pub(crate) fn found_in_service(state: &State, name: &str, tag: Option<&str>, onl
         .collect()
 }
 
-/// Instances in service, each with whether a check warns.
+/// Healthy instances, each with whether a check is warning.
 fn judged<'s, 'n>(
     state: &'s State,
     name: &'n str,
@@ -108,8 +108,8 @@ fn judged<'s, 'n>(
     })
 }
 
-/// Whether two names are the same, by the rule of the state: other letters than ASCII's have no case in DNS, but in the
-/// catalog they do.
+/// Whether two names are the same by the rules of the state. Case is ignored for ASCII in DNS, but for all letters in
+/// the catalog.
 fn is_same(known: &str, asked: &str) -> bool {
     known.eq_ignore_ascii_case(asked) || (!known.is_ascii() && known.to_lowercase() == asked.to_lowercase())
 }
@@ -121,13 +121,13 @@ impl<'s> From<&'s Found> for Instance<'s> {
 }
 
 impl<'s> Instance<'s> {
-    /// Where the instance is: at its own address if it has one, or where its node is. `None` if nobody said.
+    /// Where the instance is: at its own address, or else at its node's. `None` if neither has one.
     pub(crate) fn place(&self, family: Family) -> Option<Place<'s>> {
         let tagged = |tag: &str| Some(self.service.tagged_addresses.get(tag)?.address.as_str());
         place(&self.service.address, family, tagged).or_else(|| node_place(self.node, family))
     }
 
-    /// Whether this place is the one that its node's name leads to.
+    /// Whether the name of its node leads to this place.
     pub(crate) fn is_at_node(&self, place: Place<'_>) -> bool {
         let is_own = self.service.address.is_empty() && self.service.tagged_addresses.is_empty();
         match place {
@@ -136,14 +136,14 @@ impl<'s> Instance<'s> {
         }
     }
 
-    /// How much traffic it wants now.
+    /// Its current weight.
     pub(crate) fn weight(&self) -> u16 {
         let weights = self.service.weights;
         let weight = if self.is_warning { weights.warning } else { weights.passing };
         weight.clamp(0, u16::MAX.into()) as u16
     }
 
-    /// Its port; 0 for none and for one that is no port.
+    /// Its port; 0 if it has none or an invalid one.
     pub(crate) fn port(&self) -> u16 {
         u16::try_from(self.service.port).unwrap_or(0)
     }
@@ -155,7 +155,7 @@ pub(crate) fn node_place(node: &Node, family: Family) -> Option<Place<'_>> {
     place(&node.address, family, tagged)
 }
 
-/// The address that is tagged for the family, or else the one given, whatever its family.
+/// The address that is tagged for the family, or else the main one, whatever its family.
 fn place<'s>(text: &'s str, family: Family, tagged: impl Fn(&str) -> Option<&'s str>) -> Option<Place<'s>> {
     let of_family = family.tags().iter().filter_map(|tag| parsed(tagged(tag)?)).find(|found| family.has(*found));
     match of_family.or_else(|| parsed(text)) {
@@ -164,13 +164,14 @@ fn place<'s>(text: &'s str, family: Family, tagged: impl Fn(&str) -> Option<&'s 
     }
 }
 
-/// The address that a text says. One of IPv4 in the clothes of IPv6 (`::ffff:10.0.0.1`), as programs that listen on both
-/// families tell it, is one of IPv4: so clients reach it.
+/// The address in a text. An IPv4 address written as IPv6 (`::ffff:10.0.0.1`), as programs that listen on both families
+/// report it, counts as IPv4, so that clients can reach it.
 fn parsed(text: &str) -> Option<IpAddr> {
     text.parse::<IpAddr>().ok().map(|address| address.to_canonical())
 }
 
-/// A node's metadata as texts, each once: a key that begins with `rfc1035-` says that its value stands alone.
+/// The metadata of a node as texts, without repetitions. For keys that start with `rfc1035-`, the text is the value
+/// alone.
 pub(crate) fn meta_texts(meta: &BTreeMap<String, String>) -> impl Iterator<Item = std::borrow::Cow<'_, str>> {
     const ALONE: &str = "rfc1035-";
     let mut alone = HashSet::new();
@@ -183,7 +184,7 @@ pub(crate) fn meta_texts(meta: &BTreeMap<String, String>) -> impl Iterator<Item 
     })
 }
 
-/// A key as RFC 1464 has it: an equals sign, a quote and space at either end are quoted by a grave accent.
+/// A key in the form of RFC 1464: equals signs, grave accents, and spaces at either end are quoted with a grave accent.
 fn quoted(key: &str) -> String {
     let inner = key.trim_matches([' ', '\t']);
     let start = key.len() - key.trim_start_matches([' ', '\t']).len();

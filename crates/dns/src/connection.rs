@@ -1,11 +1,11 @@
-//! One connection: any number of queries, one after the other or pipelined (RFC 7766).
+//! One connection with any number of queries, sequential or pipelined (RFC 7766).
 //!
-//! A query that can be answered at once is answered in its turn; those that wait for a recursor are answered when they
-//! are ready, and the ones behind them do not wait for them. Answers that are ready together go out together. What may be
-//! read and for how long is [`Exchange`]'s affair.
+//! Most queries are answered in order. Those that have to wait for a recursor are answered when they are ready, and
+//! don't delay the ones after them. Answers that are ready together are sent together. [`Exchange`] decides what may be
+//! read and for how long.
 //!
-//! A question that waited gives its place back when its answer is out: so the answers that clients leave unread are
-//! bounded over all connections, by the places for questions that wait.
+//! A question that waited keeps its place until its answer is sent. So the places also limit the answers that clients
+//! leave unread, over all connections.
 
 use std::future::pending;
 use std::io;
@@ -23,7 +23,7 @@ use crate::measure::Batch;
 use crate::respond::Transport;
 use crate::service::{Handled, Service, Wait, Worker};
 
-/// What answers all connections, one query at a time and all on one thread: so it may keep what it found.
+/// Answers the queries of all connections, one at a time and on one thread, so that they share a cache.
 pub(crate) type SharedWorker = Arc<Mutex<Worker>>;
 
 /// Serves one connection.
@@ -47,9 +47,9 @@ impl Connection {
         Self { service, worker, client, times, exchange: Exchange::new(Instant::now()) }
     }
 
-    /// Answers until the client has all it asked for and ends, or takes too long.
+    /// Answers until the client has everything it asked for and closes, or takes too long.
     pub(crate) async fn run(mut self, mut stream: TcpStream) -> io::Result<()> {
-        // Answers are whole when they are written; there is nothing to wait for.
+        // Answers are written in one piece, so there is nothing to wait for.
         stream.set_nodelay(true)?;
         let service = self.service.clone();
         let mut waiting = FuturesUnordered::new();
@@ -81,8 +81,8 @@ impl Connection {
         }
     }
 
-    /// Answers the queries that were read; gives back those that wait. Between two queries all others have their turn: one
-    /// that asks for much, and often, costs them the time of one answer.
+    /// Answers the queries that have arrived, and returns those that have to wait. It yields after each answer, so that
+    /// a client with many expensive questions delays others by one answer at a time.
     async fn answer_queries(&mut self) -> io::Result<Vec<(Vec<u8>, Wait)>> {
         let mut later = Vec::new();
         let mut out = Vec::new();
@@ -113,13 +113,13 @@ impl Connection {
     }
 }
 
-/// The answer to a query that waits, and its place.
+/// The answer to a query that had to wait, with its place.
 async fn answer_later(service: &Service, packet: Vec<u8>, mut wait: Wait) -> (Vec<u8>, Wait) {
     let answer = service.answer_later(&packet, Transport::Tcp, &mut wait).await;
     (answer, wait)
 }
 
-/// Sends what is to be sent, or else reads; waits for ever if neither may be.
+/// Sends what is unsent, or else reads; waits forever if neither is possible.
 async fn step(exchange: &mut Exchange, stream: &mut TcpStream) -> io::Result<Step> {
     if !exchange.unsent().is_empty() {
         return stream.write(exchange.unsent()).await.map(Step::Sent);

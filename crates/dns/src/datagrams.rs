@@ -1,9 +1,9 @@
 //! A UDP socket that answers from the address at which it was asked.
 //!
-//! Of a socket on all addresses (`0.0.0.0`, `::`) the kernel chooses where an answer comes from, by the way that it takes:
-//! on a host with several addresses that is often not the one that was asked, and the client drops an answer that comes
-//! from elsewhere. So such a socket is told with each datagram where it arrived, and says the same when it answers. That
-//! costs some parsing, which a socket on one address is spared.
+//! If a socket listens on all addresses (`0.0.0.0`, `::`), the kernel chooses the source address of an answer by its
+//! route. On a host with several addresses that is often not the address that was asked, and the client drops the
+//! answer. So such a socket gets the destination of each datagram from the kernel, and answers from there. That takes
+//! some parsing, which is avoided for sockets on a single address.
 
 use std::io::{self, IoSlice, IoSliceMut};
 use std::net::{IpAddr, SocketAddr, SocketAddrV4, SocketAddrV6, UdpSocket};
@@ -14,20 +14,20 @@ use nix::sys::socket::{
     ControlMessage, ControlMessageOwned, MsgFlags, SockaddrStorage, recvmsg, sendmsg, setsockopt, sockopt,
 };
 
-/// Room for where a datagram arrived, of either family, with its header.
+/// Room for the destination of a datagram in either family, with its header.
 const CONTROL_BYTES: usize = 64;
 
-/// What the kernel writes beside a datagram, laid out as its headers want to be.
+/// The kernel's control data for a datagram, aligned for its headers.
 #[repr(align(8))]
 struct Control([u8; CONTROL_BYTES]);
 
-/// A socket, and whether it is on all addresses.
+/// A socket, and whether it listens on all addresses.
 pub(crate) struct Datagrams {
     socket: UdpSocket,
     is_on_all: bool,
 }
 
-/// Who asked, and at which address of this host.
+/// The client, and the address of this host that it asked.
 #[derive(Clone, Copy)]
 pub(crate) struct Peer {
     address: SocketAddr,
@@ -36,14 +36,14 @@ pub(crate) struct Peer {
 
 #[derive(Clone, Copy)]
 enum AskedAt {
-    /// The only address that the socket has.
+    /// The only address of the socket.
     Own,
     V4(in_pktinfo),
     V6(in6_pktinfo),
 }
 
 impl Peer {
-    /// Who asked.
+    /// The client's address.
     pub(crate) fn ip(&self) -> IpAddr {
         self.address.ip()
     }
@@ -61,7 +61,7 @@ impl Datagrams {
         Ok(Self { socket, is_on_all })
     }
 
-    /// Waits for a datagram, as long as the socket's time-out is.
+    /// Waits for a datagram, up to the socket's time-out.
     pub(crate) fn receive(&self, buffer: &mut [u8]) -> io::Result<(usize, Peer)> {
         if !self.is_on_all {
             let (length, address) = self.socket.recv_from(buffer)?;
@@ -76,7 +76,7 @@ impl Datagrams {
         Ok((message.bytes, Peer { address, asked_at }))
     }
 
-    /// Answers who asked.
+    /// Sends an answer to a client.
     pub(crate) fn send(&self, bytes: &[u8], peer: &Peer) -> io::Result<usize> {
         match peer.asked_at {
             AskedAt::Own => self.socket.send_to(bytes, peer.address),
@@ -84,7 +84,7 @@ impl Datagrams {
         }
     }
 
-    /// The same without waiting for room, for a thread that has more to do than this socket.
+    /// The same without waiting for buffer space, for a thread that also serves others.
     pub(crate) fn send_now(&self, bytes: &[u8], peer: &Peer) -> io::Result<usize> {
         self.send_message(bytes, peer, MsgFlags::MSG_DONTWAIT)
     }
@@ -100,14 +100,14 @@ impl Datagrams {
     }
 }
 
-/// Where an answer is to come from if the question came with this.
+/// The source address for the answer to a question with this control data.
 fn asked_at(control: ControlMessageOwned) -> Option<AskedAt> {
     match control {
-        // The way back is the kernel's choice, the address is not.
+        // The kernel still chooses the interface.
         ControlMessageOwned::Ipv4PacketInfo(info) => {
             Some(AskedAt::V4(in_pktinfo { ipi_ifindex: 0, ipi_addr: in_addr { s_addr: 0 }, ..info }))
         }
-        // An address of one link alone means nothing without its interface.
+        // A link-local address means nothing without its interface.
         ControlMessageOwned::Ipv6PacketInfo(info) => Some(AskedAt::V6(info)),
         _ => None,
     }

@@ -1,44 +1,44 @@
-//! What one connection has read and not yet answered, and answered and not yet sent (RFC 7766): a machine without a
-//! socket or a clock.
+//! The state of one connection: what was read and not answered, and what was answered and not sent (RFC 7766). It has
+//! no socket and no clock.
 //!
 //! **Invariants**
-//! - Nothing is read while an answer is unsent: whoever does not read is soon not answered further. What is unsent is
-//!   bounded by a batch and the answers of the queries that waited.
-//! - A client has a bounded time for each of two things: for the next whole query, and for reading all that was answered.
-//!   A byte now and then makes neither longer.
+//! - Nothing is read while an answer is unsent, so a client that does not read soon gets no further answers. What is
+//!   unsent is limited by one batch and the answers to queries that waited.
+//! - A client has a limited time to send its next complete query, and to read all its answers. Sending or reading a
+//!   byte now and then extends neither.
 
 use std::io;
 use std::time::Duration;
 
 use tokio::time::Instant;
 
-/// The most queries of one connection that wait for recursors; the next is taken when one of them is answered.
+/// The most queries of one connection that wait for recursors. The next one is taken when one of them is answered.
 pub(crate) const PIPELINED_MAX: usize = 64;
-/// The largest query; a connection that sends a larger one is closed.
+/// The largest query. A connection that sends a larger one is closed.
 const QUERY_BYTES_MAX: usize = 4_096;
-/// From how many bytes on answers are sent before further queries are taken. The last answer may exceed it.
+/// Once this much is unsent, no further queries are taken until it is sent. The last answer may exceed it.
 const BATCH_BYTES: usize = 65_536;
-/// How much room for answers a connection keeps that has sent them all.
+/// How much buffer for answers a connection keeps once everything is sent.
 const KEPT_BYTES: usize = 4_096;
-/// How long a connection may stay without a query, and a query may take to arrive. RFC 7766 has it in seconds.
+/// How long a connection may stay idle, and how long a query may take to arrive. RFC 7766 suggests seconds.
 const IDLE_TIMEOUT: Duration = Duration::from_secs(10);
-/// How long a client may take to read all that it was answered.
+/// How long a client may take to read all its answers.
 const UNREAD_TIMEOUT: Duration = Duration::from_secs(10);
 
-/// The two directions of a connection.
+/// Both directions of a connection.
 #[derive(Debug)]
 pub(crate) struct Exchange {
-    /// What was read and not yet taken.
+    /// Bytes that were read and not taken.
     read: Vec<u8>,
-    /// Answers, each behind its length.
+    /// Answers, each preceded by its length.
     unsent: Vec<u8>,
-    /// How much of `unsent` went out already.
+    /// How much of `unsent` has already been sent.
     sent: usize,
-    /// Queries that wait for their answers.
+    /// The number of queries that wait for their answers.
     waiting: usize,
-    /// By when the client must have sent its next query, or read what is unsent.
+    /// When the client must have sent its next query, or read what is unsent.
     deadline: Instant,
-    /// Whether the client sends no more.
+    /// Whether the client has closed its sending side.
     is_ended: bool,
 }
 
@@ -54,18 +54,19 @@ impl Exchange {
         }
     }
 
-    /// Where what is read goes, if more may be read now.
+    /// The buffer for reading, if reading is allowed now.
     pub(crate) fn room(&mut self) -> Option<&mut Vec<u8>> {
         let may_read = self.unsent.is_empty() && self.waiting < PIPELINED_MAX && !self.is_ended;
         may_read.then_some(&mut self.read)
     }
 
-    /// Notes that the client sends no more. What it asked is still answered.
+    /// The client has closed its sending side. What it asked is still answered.
     pub(crate) fn end(&mut self) {
         self.is_ended = true;
     }
 
-    /// The next whole query, if one may be taken now. It is [answered](Self::answer) before the next, or [waits](Self::wait).
+    /// The next complete query, if one may be taken now. It must be [answered](Self::answer), or [wait](Self::wait),
+    /// before the next one is taken.
     pub(crate) fn take(&mut self, now: Instant) -> io::Result<Option<Vec<u8>>> {
         if self.unsent.len() >= BATCH_BYTES || self.waiting >= PIPELINED_MAX {
             return Ok(None);
@@ -83,12 +84,12 @@ impl Exchange {
         Ok(Some(query))
     }
 
-    /// Notes that a query that was taken waits.
+    /// The query that was just taken has to wait.
     pub(crate) fn wait(&mut self) {
         self.waiting += 1;
     }
 
-    /// Adds the answer of a query that waited; an empty one is none.
+    /// Adds the answer to a query that waited; empty if there is none.
     pub(crate) fn answer_late(&mut self, answer: &[u8], now: Instant) {
         self.waiting -= 1;
         if self.unsent.is_empty() {
@@ -97,9 +98,9 @@ impl Exchange {
         self.answer(answer, now);
     }
 
-    /// Adds an answer; an empty one is none.
+    /// Adds an answer; empty if there is none.
     pub(crate) fn answer(&mut self, answer: &[u8], now: Instant) {
-        // No message is longer than its length can say.
+        // Longer messages can't be sent.
         let Ok(length) = u16::try_from(answer.len()) else { return };
         if length == 0 {
             return;
@@ -111,12 +112,12 @@ impl Exchange {
         self.unsent.extend_from_slice(answer);
     }
 
-    /// What is to be sent.
+    /// What has to be sent.
     pub(crate) fn unsent(&self) -> &[u8] {
         &self.unsent[self.sent..]
     }
 
-    /// Notes that so many bytes of it went out. Tells whether that was all.
+    /// This many bytes were sent. Returns whether that was everything.
     pub(crate) fn sent(&mut self, count: usize, now: Instant) -> bool {
         self.sent += count;
         let is_all = self.sent >= self.unsent.len();
@@ -129,12 +130,12 @@ impl Exchange {
         is_all
     }
 
-    /// When the connection is closed if nothing happens; never for want of a query while answers are waited for.
+    /// When to close the connection if nothing happens. It is not closed as idle while queries wait for their answers.
     pub(crate) fn deadline(&self) -> Option<Instant> {
         (!self.unsent.is_empty() || self.waiting == 0).then_some(self.deadline)
     }
 
-    /// Whether all was said: the client has ended its side and has all its answers.
+    /// Whether the client has closed its sending side and received all its answers.
     pub(crate) fn is_over(&self) -> bool {
         self.is_ended && self.waiting == 0 && self.unsent.is_empty()
     }
@@ -156,7 +157,7 @@ mod tests {
     }
 
     #[test]
-    fn queries_are_taken_when_they_are_whole() {
+    fn queries_are_taken_once_they_are_complete() {
         let (mut exchange, now) = start();
         receive(&mut exchange, b"\0\x02ab\0");
         assert_eq!(exchange.take(now).unwrap().as_deref(), Some(&b"ab"[..]));
@@ -180,13 +181,13 @@ mod tests {
             assert!(!exchange.sent(1, now + second * SECOND));
         }
         assert_eq!(exchange.deadline(), Some(now + 5 * SECOND + UNREAD_TIMEOUT));
-        // All of it is out, and the time for the next query begins.
+        // Everything is sent, and the time for the next query starts.
         assert!(exchange.sent(99, now + 9 * SECOND));
         assert_eq!(exchange.deadline(), Some(now + 9 * SECOND + IDLE_TIMEOUT));
     }
 
     #[test]
-    fn who_does_not_read_is_not_answered_further() {
+    fn a_client_that_does_not_read_gets_no_further_answers() {
         let (mut exchange, now) = start();
         receive(&mut exchange, &b"\0\x01q".repeat(4));
         let mut answered = 0;
@@ -218,7 +219,7 @@ mod tests {
         assert!(exchange.take(now).unwrap().is_some());
         exchange.wait();
         for second in 1..=PIPELINED_MAX as u32 {
-            // No answer is one, too.
+            // Queries without an answer count as answered.
             exchange.answer_late(b"", now + second * SECOND);
         }
         assert!(exchange.sent(3, now + 100 * SECOND));

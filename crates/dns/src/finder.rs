@@ -1,62 +1,81 @@
-//! What finds an answer: the zone, the state, what recursors said, and what was found so far.
+//! What is needed to find an answer: the zone, the catalog, what recursors said, and what was found so far.
 //!
-//! [`answer`](crate::answer) asks by it what a name has, and [`follow`](crate::follow) where a name leads.
+//! [`answer`](crate::answer) uses it to find what a name has, and [`follow`](crate::follow) to find where a name leads.
 
 use std::collections::HashSet;
+use std::net::IpAddr;
 
 use domain::base::iana::Rcode;
-use quorate_state::State;
+use quorate_node::Subject;
+use quorate_state::{Node, State};
 
 use crate::catalog::{self, Found, Instance};
 use crate::foreign::Foreign;
 use crate::random::Shuffle;
 use crate::record::{Data, Owner, Record};
+use crate::source::Source;
 use crate::zone::{Domain, Zone};
 
-/// Where the name that an answer leads to leads.
+/// How many subjects are asked for together. Those after that come next.
+const MISSING_MAX: usize = 32;
+
+/// Where the chain of names in an answer ends.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(crate) enum End {
-    /// To what was asked for, or to where that has to be asked.
+    /// At what was asked for, or at a name that a recursor still has to be asked about.
     Somewhere,
-    /// To a name of the zone that has nothing of the type.
+    /// At a name in the zone without a record of the type.
     NoData,
-    /// To a name of the zone that does not exist.
+    /// At a name in the zone that does not exist.
     NoName,
-    /// Outside, where recursors said this.
+    /// Outside the zone; recursors gave this code.
     Outside(Rcode),
 }
 
-/// Finds answers in one state.
+/// Finds answers.
 pub(crate) struct Finder<'s, 'r> {
     pub(crate) zone: &'s Zone,
-    /// The name of the zone that was asked by.
+    /// The name of the zone that the question used.
     pub(crate) domain: &'s Domain,
-    pub(crate) state: &'s State,
-    /// What recursors said of names outside.
+    source: &'s dyn Source,
+    /// What recursors said about names outside the zone.
     pub(crate) foreign: &'s Foreign,
     pub(crate) random: &'r mut Shuffle,
-    /// The instances in service of the service asked for, if they are known already.
+    /// The healthy instances of the requested service, if they are known already.
     pub(crate) known: Option<&'s [Found]>,
-    /// The most answers that are worth finding: no message takes more.
+    /// The most answers that are worth finding, since no message holds more.
     pub(crate) answers_max: usize,
-    /// Names outside that the answer leads to and nobody asked about yet.
+    /// Names outside the zone that the answer leads to, and that no recursor was asked about yet.
     pub(crate) unresolved: Vec<&'s str>,
-    /// The records of others that the answer has, by owner, type and data: each is told once (RFC 2181, 5).
-    pub(crate) told: HashSet<(&'s [u8], u16, &'s [u8])>,
-    /// Where the name asked for leads if it is the name of another.
+    /// What must be known before the answer is complete.
+    pub(crate) missing: Vec<Subject>,
+    /// The foreign records in the answer, by owner, type and data. Each is written once (RFC 2181, 5).
+    pub(crate) written: HashSet<(&'s [u8], u16, &'s [u8])>,
+    /// Where the requested name leads, if it is an alias.
     pub(crate) end: End,
 }
 
 impl<'s, 'r> Finder<'s, 'r> {
     pub(crate) fn new(
         (zone, domain): (&'s Zone, &'s Domain),
-        (state, foreign): (&'s State, &'s Foreign),
+        (source, foreign): (&'s dyn Source, &'s Foreign),
         random: &'r mut Shuffle,
         known: Option<&'s [Found]>,
         answers_max: usize,
     ) -> Self {
-        let (unresolved, told, end) = (Vec::new(), HashSet::new(), End::Somewhere);
-        Self { zone, domain, state, foreign, random, known, answers_max, unresolved, told, end }
+        Self {
+            zone,
+            domain,
+            source,
+            foreign,
+            random,
+            known,
+            answers_max,
+            unresolved: Vec::new(),
+            missing: Vec::new(),
+            written: HashSet::new(),
+            end: End::Somewhere,
+        }
     }
 
     /// A record.
@@ -64,13 +83,36 @@ impl<'s, 'r> Finder<'s, 'r> {
         Record { owner, ttl, data }
     }
 
-    /// How long an answer about a node may be kept, in seconds.
+    /// How long an answer about a node may be cached, in seconds.
     pub(crate) fn node_ttl(&self) -> u32 {
         self.zone.settings.node_ttl_seconds
     }
 
-    /// The instances of a service that are in service.
-    pub(crate) fn in_service(&self, name: &str, tag: Option<&str>) -> Vec<Instance<'s>> {
-        catalog::in_service(self.state, name, tag, self.zone.settings.only_passing)
+    /// The healthy instances of a service.
+    pub(crate) fn in_service(&mut self, name: &str, tag: Option<&str>, only_passing: bool) -> Vec<Instance<'s>> {
+        let state = self.known_or(self.source.service(name), || Subject::service(name));
+        state.map_or_else(Vec::new, |state| catalog::in_service(state, name, tag, only_passing))
+    }
+
+    /// The node with this name.
+    pub(crate) fn node_named(&mut self, name: &str) -> Option<&'s Node> {
+        let state = self.known_or(self.source.node(name), || Subject::node(name));
+        state?.node(name).map(|node| &**node)
+    }
+
+    /// A state that has the nodes and services at an address.
+    pub(crate) fn at(&mut self, address: IpAddr) -> Option<&'s State> {
+        self.known_or(self.source.address(address), || Subject::Address(address))
+    }
+
+    /// Notes that something is not known.
+    fn known_or(&mut self, state: Option<&'s State>, subject: impl FnOnce() -> Subject) -> Option<&'s State> {
+        if state.is_none() && self.missing.len() < MISSING_MAX {
+            let subject = subject();
+            if !self.missing.contains(&subject) {
+                self.missing.push(subject);
+            }
+        }
+        state
     }
 }

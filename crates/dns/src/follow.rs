@@ -1,4 +1,4 @@
-//! Where names lead: an address in the catalog may be a name, of the zone or outside, and that the name of another.
+//! Follows names: an address in the catalog may be a name, in the zone or outside, and that may be an alias as well.
 
 use domain::base::iana::Rtype;
 use quorate_state::Node;
@@ -9,11 +9,11 @@ use crate::name::{Lookup, Target, Text};
 use crate::record::{Data, Owner, Record};
 use crate::wire_name::WireName;
 
-/// How many names within the zone are followed one after the other.
+/// How many names in the zone are followed in a row.
 pub(crate) const FOLLOWED_MAX: usize = 3;
 
 impl<'s> Finder<'s, '_> {
-    /// Puts what a name leads to into `records`, as its `owner`. Names that lead to names are followed on, up to a depth.
+    /// Adds what a name leads to to `records`, with this `owner`. Aliases are followed up to a depth.
     pub(crate) fn follow(
         &mut self,
         name: &'s str,
@@ -33,7 +33,7 @@ impl<'s> Finder<'s, '_> {
         let mut addresses = addresses(&places, family);
         if let Some(name) = addresses.is_empty().then(|| names(&places).next()).flatten() {
             let data = Data::Cname(Target::Text(name));
-            // A name may lead back to itself; its client finds out.
+            // A name may lead back to itself; the client will notice.
             if depth >= FOLLOWED_MAX || records.iter().any(|record| record.data == data) {
                 return End::Somewhere;
             }
@@ -47,8 +47,8 @@ impl<'s> Finder<'s, '_> {
         end
     }
 
-    /// Puts what recursors said of a name into `records`; it is noted as open if they were not asked yet. A name that leads
-    /// back into the zone is followed on.
+    /// Adds what recursors said about a name to `records`. If they were not asked yet, the name is marked as
+    /// unresolved. An alias that leads back into the zone is followed.
     fn follow_outside(
         &mut self,
         (name, wire): (&'s str, &[u8]),
@@ -65,8 +65,8 @@ impl<'s> Finder<'s, '_> {
         for found in chain.records {
             let owner = Owner::Wire(&found.owner);
             let record = self.record(owner, found.ttl, Data::Foreign(found.kind, &found.data));
-            // Names outside may lead to the same one.
-            if self.told.insert((&found.owner, found.kind, &found.data)) {
+            // Several names may lead to the same one.
+            if self.written.insert((&found.owner, found.kind, &found.data)) {
                 records.push(record);
             }
         }
@@ -82,7 +82,8 @@ impl<'s> Finder<'s, '_> {
         !matches!(Text::of_wire(wire).lookup(self.zone).0, Lookup::Outside | Lookup::Reverse(_))
     }
 
-    /// Where an instance is. One whose address is the name of its own service would lead to itself: its node is where it is.
+    /// Where an instance is. If its address is the name of its own service, which would lead to itself, it is where its
+    /// node is.
     pub(crate) fn place_of(&self, instance: &Instance<'s>, family: Family) -> Option<Place<'s>> {
         let service = &instance.service.name;
         let is_itself = |lookup: Lookup<'_>| matches!(lookup, Lookup::Service { name, tag: None } if name.eq_ignore_ascii_case(service));
@@ -100,22 +101,23 @@ impl<'s> Finder<'s, '_> {
         catalog::node_place(node, family).filter(|place| !self.leads_to(*place, is_itself))
     }
 
-    /// Whether a place is the name of something in the zone.
+    /// Whether a place is a name in the zone for which this holds.
     fn leads_to(&self, place: Place<'_>, is_it: impl Fn(Lookup<'_>) -> bool) -> bool {
         let Place::Name(name) = place else { return false };
         let wire = WireName::of(Target::Text(name), self.zone, self.domain);
         wire.is_some_and(|wire| is_it(Text::of_wire(wire.as_bytes()).lookup(self.zone).0))
     }
 
-    /// Where what is looked up is, and how long that may be kept; `None` if it does not exist.
-    pub(crate) fn places(&self, lookup: Lookup<'_>, family: Family) -> Option<(Vec<Place<'s>>, u32)> {
+    /// Where the looked-up thing is, and how long that may be cached; `None` if it does not exist.
+    pub(crate) fn places(&mut self, lookup: Lookup<'_>, family: Family) -> Option<(Vec<Place<'s>>, u32)> {
         match lookup {
             Lookup::Node(name) => {
-                let place = self.node_place(self.state.node(name)?, family);
+                let node = self.node_named(name)?;
+                let place = self.node_place(node, family);
                 Some((place.into_iter().collect(), self.node_ttl()))
             }
             Lookup::Service { name, tag } => {
-                let instances = self.in_service(name, tag);
+                let instances = self.in_service(name, tag, self.zone.settings.only_passing);
                 let places: Vec<_> = instances.iter().filter_map(|instance| self.place_of(instance, family)).collect();
                 (!instances.is_empty()).then(|| (places, self.zone.service_ttl(name)))
             }
@@ -126,7 +128,7 @@ impl<'s> Finder<'s, '_> {
     }
 }
 
-/// The addresses of a family among places, each once, sorted.
+/// The addresses of a family, sorted and without repetitions.
 fn addresses(places: &[Place<'_>], family: Family) -> Vec<std::net::IpAddr> {
     let mut addresses: Vec<_> = places
         .iter()

@@ -1,4 +1,4 @@
-//! What recursors said of names outside of the zone that an answer leads to.
+//! What recursors said about names outside the zone that an answer leads to.
 
 use std::collections::{BTreeMap, HashSet};
 
@@ -11,33 +11,33 @@ use domain::rdata::Cname;
 
 use crate::name::Text;
 
-/// The most records of one name that are kept: no message has more.
+/// The most records that are kept for one name. No message has more.
 const RECORDS_MAX: usize = 4_096;
-/// The most names that lead on to others, one after the other.
+/// The longest chain of aliases.
 const CHAIN_MAX: usize = 16;
 
-/// What was said, by the name that was asked about.
+/// What recursors answered, by the name in question.
 #[derive(Clone, Debug, Default)]
-pub struct Foreign(BTreeMap<String, Said>);
+pub struct Foreign(BTreeMap<String, RecursorAnswer>);
 
-/// What was said of one name.
+/// What recursors answered about one name.
 #[derive(Clone, Debug, Default)]
-struct Said {
+struct RecursorAnswer {
     records: Vec<ForeignRecord>,
-    /// What the answers were, the worst for the one who asked; nothing if none came.
+    /// The worst response code that matters to the client; `None` if there was no response.
     rcode: Option<Rcode>,
 }
 
-/// A record of somebody else.
+/// A record from outside.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub(crate) struct ForeignRecord {
-    /// Its owner as it stands in a message, written out.
+    /// Its owner in wire format, uncompressed.
     pub(crate) owner: Vec<u8>,
     pub(crate) ttl: u32,
     pub(crate) kind: u16,
-    /// Its data, with names written out.
+    /// Its data, with uncompressed names.
     pub(crate) data: Vec<u8>,
-    /// The name that a CNAME leads to, in lower case and joined by dots, unless that does not say it all.
+    /// The target of a CNAME in lower case, joined by dots, unless a label contains a dot.
     target: Option<String>,
 }
 
@@ -47,62 +47,62 @@ impl ForeignRecord {
     }
 }
 
-/// Where a name outside leads.
+/// Where a name outside the zone leads.
 pub(crate) struct Chain<'f> {
-    /// The names on the way, and the records of the type asked for at its end.
+    /// The aliases on the way, and the records of the requested type at the end.
     pub(crate) records: Vec<&'f ForeignRecord>,
-    /// The name at the end, and how it stands in a message, if it is another than the one asked about.
+    /// The last name of the chain, as text and in wire format, if it is not the first.
     pub(crate) end: Option<(&'f str, &'f [u8])>,
-    /// What recursors said; `SERVFAIL` if they said nothing.
+    /// The response code; `SERVFAIL` if there was no response.
     pub(crate) rcode: Rcode,
 }
 
 impl Foreign {
-    /// Where a name leads, as it stands in a message; `None` if nobody was asked. Records that do not belong to it are left
-    /// out: a recursor has no say about other names.
+    /// Where a name in wire format leads; `None` if no recursor was asked. Records of unrelated names are ignored: a
+    /// recursor has no authority over them.
     pub(crate) fn chain(&self, name: &str, wire: &[u8], kind: Rtype) -> Option<Chain<'_>> {
-        let said = self.0.get(name)?;
-        let mut chain = Chain { records: Vec::new(), end: None, rcode: said.rcode.unwrap_or(Rcode::SERVFAIL) };
+        let answer = self.0.get(name)?;
+        let mut chain = Chain { records: Vec::new(), end: None, rcode: answer.rcode.unwrap_or(Rcode::SERVFAIL) };
         let mut owner = wire;
         let of = |owner: &[u8], record: &&ForeignRecord| record.owner.eq_ignore_ascii_case(owner);
         while chain.records.len() < CHAIN_MAX
-            && let Some(cname) = said.records.iter().find(|record| record.is_cname() && of(owner, record))
+            && let Some(cname) = answer.records.iter().find(|record| record.is_cname() && of(owner, record))
         {
             owner = &cname.data;
             chain.records.push(cname);
             chain.end = cname.target.as_deref().map(|text| (text, cname.data.as_slice()));
         }
         let is_asked = |record: &&ForeignRecord| kind == Rtype::ANY || record.kind == kind.to_int();
-        let at_end = said.records.iter().filter(|record| !record.is_cname() && of(owner, record));
+        let at_end = answer.records.iter().filter(|record| !record.is_cname() && of(owner, record));
         chain.records.extend(at_end.filter(is_asked));
         Some(chain)
     }
 
-    /// Notes that a name was asked about, also if no answer came.
+    /// Notes that recursors were asked about a name, even if none answers.
     pub fn note_asked(&mut self, name: &str) {
         self.0.entry(name.to_owned()).or_default();
     }
 
-    /// Keeps the addresses, and the names that lead to them, of the answer of a recursor. What can't be read is left out.
+    /// Keeps the addresses in a recursor's answer, and the aliases that lead to them. Unreadable records are left out.
     pub fn note(&mut self, name: &str, message: &[u8]) {
-        let said = self.0.entry(name.to_owned()).or_default();
+        let answer = self.0.entry(name.to_owned()).or_default();
         let Ok(message) = Message::from_slice(message) else { return };
-        if said.rcode.is_none_or(|rcode| rcode == Rcode::NOERROR) {
-            said.rcode = Some(message.header().rcode());
+        if answer.rcode.is_none_or(|rcode| rcode == Rcode::NOERROR) {
+            answer.rcode = Some(message.header().rcode());
         }
         let Ok(section) = message.answer() else { return };
         let known: HashSet<_> =
-            said.records.iter().map(|record| (record.owner.clone(), record.kind, record.data.clone())).collect();
-        let room = RECORDS_MAX.saturating_sub(said.records.len());
-        // The names on the way come with the addresses of either family.
+            answer.records.iter().map(|record| (record.owner.clone(), record.kind, record.data.clone())).collect();
+        let room = RECORDS_MAX.saturating_sub(answer.records.len());
+        // The aliases come with the addresses of both families.
         let is_new = |record: &ForeignRecord| {
             known.is_empty() || !known.contains(&(record.owner.clone(), record.kind, record.data.clone()))
         };
-        said.records.extend(section.flatten().filter_map(read).filter(is_new).take(room));
+        answer.records.extend(section.flatten().filter_map(read).filter(is_new).take(room));
     }
 }
 
-/// A record, if it is an address or a name that leads on.
+/// A record, if it is an address or an alias.
 fn read(record: ParsedRecord<'_, [u8]>) -> Option<ForeignRecord> {
     let (owner, ttl, kind) = (record.owner().to_vec().into_octets(), record.ttl().as_secs(), record.rtype());
     let mut target = None;

@@ -1,9 +1,9 @@
-//! Which recursors answer: one that does not is asked after the others for some seconds, so that not every question waits
-//! for it in vain.
+//! Tracks which recursors answer. One that does not is asked last for a few seconds, so that not every question waits
+//! for it.
 //!
-//! A recursor is taken for dead when several questions went to it, the first of them some time ago, and none was answered
-//! since. Any answer, a refusal too, says that it lives. While it is taken for dead, one question now and then goes to it
-//! first and finds out.
+//! A recursor counts as dead if several questions were sent to it, the first some time ago, and it has answered none
+//! since. Any response shows that it is alive, even a refusal. While a recursor counts as dead, now and then one
+//! question is sent to it first, to find out.
 
 use std::collections::BTreeMap;
 use std::net::SocketAddr;
@@ -12,24 +12,24 @@ use std::time::Duration;
 
 use tokio::time::Instant;
 
-/// How many questions in a row without an answer make a recursor dead: one may be lost, or too hard to answer.
+/// How many unanswered questions in a row make a recursor dead. A single one may have been lost, or be hard to answer.
 const UNANSWERED_MAX: usize = 3;
-/// How long the first of these must have waited: the answers to many that came at once are still on their way. Nearly all
-/// answers are there by then, and much longer would have the places for waiting questions filled first.
+/// How long the first of these must have waited, since the answers to a burst of questions may still be on their way.
+/// Nearly all answers arrive in this time; if it were much longer, waiting questions would use up their places first.
 const ANSWER_EXPECTED: Duration = Duration::from_millis(300);
-/// How long a dead one is passed over until a question goes to it first again.
+/// How long a dead recursor is asked last before it is tried again.
 const DEAD_FOR: Duration = Duration::from_secs(5);
 
-/// What is known of recursors that owe an answer; few, since there are few recursors.
+/// The recursors that owe an answer.
 #[derive(Debug, Default)]
 pub(crate) struct Health(Mutex<BTreeMap<SocketAddr, Debt>>);
 
-/// What happened since the last answer.
+/// What has happened since its last answer.
 #[derive(Debug)]
 struct Debt {
     since: Instant,
     unanswered: usize,
-    /// Until when it is passed over.
+    /// How long it is asked last.
     dead_until: Option<Instant>,
 }
 
@@ -38,7 +38,7 @@ impl Health {
         self.0.lock().unwrap_or_else(PoisonError::into_inner)
     }
 
-    /// Puts those that are taken for dead last.
+    /// Moves dead recursors to the end.
     pub(crate) fn order(&self, recursors: Vec<SocketAddr>, now: Instant) -> Vec<SocketAddr> {
         let mut debts = self.debts();
         let is_alive = |address: &SocketAddr| debts.get_mut(address).is_none_or(|debt| debt.may_be_asked(now));
@@ -47,13 +47,13 @@ impl Health {
         alive
     }
 
-    /// Notes that a recursor is asked.
+    /// A question is being sent to this recursor.
     pub(crate) fn asked(&self, address: SocketAddr, now: Instant) {
         let mut debts = self.debts();
         debts.entry(address).or_insert(Debt { since: now, unanswered: 0, dead_until: None }).unanswered += 1;
     }
 
-    /// Notes that it answered.
+    /// This recursor has answered.
     pub(crate) fn answered(&self, address: SocketAddr) {
         self.debts().remove(&address);
     }
@@ -64,7 +64,7 @@ impl Debt {
         if self.unanswered < UNANSWERED_MAX || now < self.since + ANSWER_EXPECTED {
             return true;
         }
-        // The first question that comes when the time is over finds out, and the others don't wait for that.
+        // Once the time is over, a single question tries the recursor, and the others don't wait for the result.
         let is_tried = self.dead_until.is_some_and(|until| now >= until);
         if is_tried || self.dead_until.is_none() {
             self.dead_until = Some(now + DEAD_FOR);
@@ -78,7 +78,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn a_recursor_that_owes_answers_is_asked_last_until_it_answers() {
+    fn a_silent_recursor_is_asked_last_until_it_answers() {
         let health = Health::default();
         let [first, second] = [1, 2].map(|port| SocketAddr::from(([127, 0, 0, 1], port)));
         let start = Instant::now();
@@ -91,7 +91,7 @@ mod tests {
         assert_eq!(order(299), [first, second]);
         assert_eq!(order(300), [second, first]);
         assert_eq!(order(5_299), [second, first]);
-        // One question finds out.
+        // One question tries it.
         assert_eq!(order(5_300), [first, second]);
         assert_eq!(order(5_301), [second, first]);
         health.answered(first);

@@ -1,16 +1,17 @@
-//! DNS: the `.consul` zone on a node's published state.
+//! DNS: the `.consul` zone, answered from a node's published state.
 //!
-//! The core is pure: a [`Responder`] takes a packet, a state and random numbers and writes the answer's bytes. A packet is
-//! read into a query, its name into what is looked up, that is found in the catalog, put into records, and as many of
-//! them are written as the client takes.
+//! The core is pure: a [`Responder`] takes a packet, a state ([`Source`]) and random numbers, and writes the bytes of the answer. It
+//! parses the query, works out what the name refers to, finds that in the catalog, and writes as many records as the
+//! client accepts.
 //!
-//! Around it is a thin shell: a thread for each UDP socket, and one more for connections and recursors ([`Server`]).
+//! The shell around it is thin: one thread per UDP socket, and one for connections and recursors ([`Server`]).
 //!
 //! **Invariants**
-//! - Nothing but this crate knows DNS bytes.
-//! - A question about the zone takes no lock and asks no consensus: it looks at the published state.
-//! - No packet makes the core panic, and what is no query gets no answer.
-//! - The question comes back as it was asked, and an answer is never larger than the client said it takes.
+//! - Only this crate knows the DNS wire format.
+//! - A question about the zone takes no lock and does not involve consensus: it reads the published state. On a client agent
+//!   that has only what was asked for before, and a question about anything else waits for a server.
+//! - No packet makes the core panic, and packets that are not queries get no answer.
+//! - An answer repeats the question exactly, and is never larger than the client accepts.
 
 mod answer;
 mod cache;
@@ -32,6 +33,7 @@ mod respond;
 mod server;
 mod service;
 mod settings;
+mod source;
 mod tcp;
 mod udp;
 mod waits;
@@ -44,4 +46,5 @@ pub use random::Shuffle;
 pub use respond::{Asked, Outcome, Responder, Transport};
 pub use server::{Listeners, Server};
 pub use settings::{RecursorStrategy, Settings, Soa};
+pub use source::Source;
 pub use zone::{BadName, Zone};

@@ -1,7 +1,7 @@
 //! What DNS measures, under Consul's names.
 //!
-//! A thread that serves datagrams keeps its times for a while and hands them over together: a lock for each query would
-//! be the only one on its way.
+//! Threads that serve datagrams collect their times and hand them over in batches: a lock per query would be the only
+//! lock on its way.
 
 use std::time::Duration;
 
@@ -12,15 +12,15 @@ use crate::respond::Asked;
 /// The metrics of all threads.
 #[derive(Clone)]
 pub(crate) struct Metrics {
-    /// How long questions about names took, in milliseconds.
+    /// The times of questions about names, in milliseconds.
     domain_query: Sample,
-    /// The same for the names of addresses.
+    /// The same for reverse lookups.
     ptr_query: Sample,
     /// Questions that were answered from a state older than five seconds.
     pub(crate) stale_queries: Counter,
-    /// Questions that were answered SERVFAIL because as many waited for recursors as may.
+    /// Questions that were answered SERVFAIL because too many were waiting.
     pub(crate) refused_waits: Counter,
-    /// Connections that were closed at once because there were as many as may be, of all clients or of one.
+    /// Connections that were closed because there were too many, in total or from one client.
     pub(crate) refused_connections: Counter,
 }
 
@@ -44,16 +44,16 @@ impl Metrics {
         }
     }
 
-    /// The times of one thread.
+    /// The times from one thread.
     pub(crate) fn batch(&self) -> Batch {
         Batch { metrics: self.clone(), times: Vec::new() }
     }
 }
 
-/// How many times a thread keeps before it hands them over.
+/// How many times a thread collects before it hands them over.
 const BATCH_TIMES_MAX: usize = 64;
 
-/// The times that one thread has not handed over.
+/// The times that a thread has not handed over yet.
 pub(crate) struct Batch {
     metrics: Metrics,
     times: Vec<f64>,
@@ -71,7 +71,7 @@ impl Batch {
         }
     }
 
-    /// Hands over what there is.
+    /// Hands over what was collected.
     pub(crate) fn flush(&mut self) {
         if !self.times.is_empty() {
             self.metrics.domain_query.record_all(&self.times);

@@ -1,14 +1,15 @@
-//! Names: from the bytes of a question to what is looked up, and from what is found to the bytes of a name.
+//! Names: from the bytes of a question to what it refers to, and from the catalog to the bytes of a name.
 //!
-//! A question's name is read once, folded to lower case and joined by dots into a buffer on the stack; a [`Lookup`]
-//! borrows its parts from there. Labels that hold a dot or no UTF-8 are in no catalog and lead to [`Lookup::Nothing`].
+//! The name of a question is read once, converted to lower case and joined by dots in a buffer on the stack; the parts
+//! of a [`Lookup`] are borrowed from there. No catalog entry has a label that contains a dot or is not UTF-8, so those
+//! lead to [`Lookup::Nothing`].
 
 use std::net::{IpAddr, Ipv4Addr, Ipv6Addr};
 
 use crate::wire_name::{NAME_BYTES_MAX, WireName};
 use crate::zone::{Domain, Zone};
 
-/// What a question's name asks for. Names are in lower case.
+/// What the name of a question refers to. Names are in lower case.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(crate) enum Lookup<'a> {
     /// `NAME.node[.DC]`
@@ -17,30 +18,30 @@ pub(crate) enum Lookup<'a> {
     Service { name: &'a str, tag: Option<&'a str> },
     /// `HEXIP.addr[.DC]`: an address written as a name.
     Address(IpAddr),
-    /// A name below `in-addr.arpa` or `ip6.arpa` that says a whole address.
+    /// A name below `in-addr.arpa` or `ip6.arpa` that contains a complete address.
     Reverse(IpAddr),
     /// The zone itself.
     Apex,
-    /// `ns` of the zone, which its SOA record names: the servers.
+    /// `ns` in the zone, which the SOA record names: the servers.
     NameServer,
-    /// A name of the zone that has nothing itself but others below it, such as `service`.
+    /// A name in the zone that exists only because there are names below it, such as `service`.
     Parent,
-    /// A name of the zone that does not exist.
+    /// A name in the zone that does not exist.
     Nothing,
-    /// A name outside of the zone.
+    /// A name outside the zone.
     Outside,
 }
 
-/// A question's name in lower case, joined by dots, without the last one.
+/// The name of a question in lower case, joined by dots, without the final one.
 pub(crate) struct Text {
     bytes: [u8; NAME_BYTES_MAX],
     length: usize,
-    /// Whether the text says everything: no label holds a dot.
+    /// Whether the text is unambiguous: no label contains a dot.
     is_plain: bool,
 }
 
 impl Text {
-    /// Reads a name as it stands in a message, uncompressed and with its end.
+    /// Reads a name in wire format, uncompressed and with its end.
     pub(crate) fn of_wire(wire: &[u8]) -> Self {
         let mut text = Self { bytes: [0; NAME_BYTES_MAX], length: 0, is_plain: true };
         let mut rest = wire;
@@ -68,22 +69,22 @@ impl Text {
         &self.bytes[..self.length]
     }
 
-    /// The text, if it says everything and is one.
+    /// The text, if it is unambiguous and valid UTF-8.
     pub(crate) fn plain(&self) -> Option<&str> {
         self.is_plain.then(|| std::str::from_utf8(self.as_bytes()).ok()).flatten()
     }
 
-    /// What the name asks for, and the zone that it is in.
+    /// What the name refers to, and the zone that it is in.
     pub(crate) fn lookup<'a, 'z>(&'a self, zone: &'z Zone) -> (Lookup<'a>, &'z Domain) {
         let Some(text) = self.plain() else {
-            // In the zone or not is still to be told apart, by the end alone.
+            // Whether it is in the zone can still be told from its end.
             return match zone.domains().find(|domain| domain.before(self.as_bytes()).is_some()) {
                 Some(domain) => (Lookup::Nothing, domain),
                 None => (Lookup::Outside, &zone.domain),
             };
         };
         for domain in zone.domains() {
-            // A name that ends in text has text before that.
+            // If the end of the name is text, so is the part before it.
             if let Some(inside) = domain.before(text.as_bytes()).and_then(|before| text.get(..before.len())) {
                 return (in_zone(inside, &zone.datacenter), domain);
             }
@@ -92,7 +93,7 @@ impl Text {
     }
 }
 
-/// What the part of a name before the zone asks for.
+/// What a name in the zone refers to, given the part before the zone.
 fn in_zone<'a>(inside: &'a str, datacenter: &str) -> Lookup<'a> {
     if inside.is_empty() {
         return Lookup::Apex;
@@ -103,14 +104,14 @@ fn in_zone<'a>(inside: &'a str, datacenter: &str) -> Lookup<'a> {
     if inside == datacenter {
         return Lookup::Parent;
     }
-    // The kind is the last label, or the last but one before a datacenter.
+    // The kind is the last label, or the second last before a datacenter.
     let (before, last) = split_last(inside);
     if let Some(lookup) = of_kind(last, before) {
         return lookup;
     }
     let (name, kind) = split_last(before);
     match of_kind(kind, name) {
-        // An address is the same everywhere.
+        // An address is the same in every datacenter.
         Some(lookup @ Lookup::Address(_)) => lookup,
         Some(lookup) if last == datacenter => lookup,
         Some(_) => Lookup::Nothing,
@@ -118,7 +119,7 @@ fn in_zone<'a>(inside: &'a str, datacenter: &str) -> Lookup<'a> {
     }
 }
 
-/// What a name asks for that has no label of those that divide the zone: RFC 2782 has none between protocol and domain.
+/// What a name without a kind refers to: RFC 2782 has no label between protocol and domain.
 fn without_kind(name: &str) -> Lookup<'_> {
     match name.split_once('.') {
         Some((service, tag)) if !tag.contains('.') => by_protocol(service, tag).unwrap_or(Lookup::Nothing),
@@ -127,38 +128,38 @@ fn without_kind(name: &str) -> Lookup<'_> {
     }
 }
 
-/// What `name` asks for below this label, if that is one of those that divide the zone.
+/// What `name` refers to below this label, if the label is a kind.
 fn of_kind<'a>(kind: &str, name: &'a str) -> Option<Lookup<'a>> {
     let lookup = match kind {
         "node" | "service" | "addr" if name.is_empty() => Lookup::Parent,
         "node" => Lookup::Node(name),
         "service" => service(name),
         "addr" => address(name).map_or(Lookup::Nothing, Lookup::Address),
-        // Nothing is there yet.
+        // There is nothing below these yet.
         "query" | "connect" | "virtual" | "ingress" => Lookup::Nothing,
         _ => return None,
     };
     Some(lookup)
 }
 
-/// `a.b.c` as `a.b` and `c`.
+/// Splits `a.b.c` into `a.b` and `c`.
 fn split_last(name: &str) -> (&str, &str) {
     name.rsplit_once('.').unwrap_or(("", name))
 }
 
-/// A service and perhaps a tag.
+/// A service, optionally with a tag.
 fn service(name: &str) -> Lookup<'_> {
     let (before, last) = split_last(name);
     by_protocol(before, last).unwrap_or(Lookup::Service { name: last, tag: (!before.is_empty()).then_some(before) })
 }
 
-/// A service in the form of RFC 2782, in which the protocol stands for the tag, and `_tcp` for none.
+/// A service in the form of RFC 2782. The protocol stands for the tag; `_tcp` stands for no tag.
 fn by_protocol<'a>(service: &'a str, protocol: &'a str) -> Option<Lookup<'a>> {
     let (name, tag) = (service.strip_prefix('_')?, protocol.strip_prefix('_')?);
     (!name.contains('.')).then_some(Lookup::Service { name, tag: (tag != "tcp").then_some(tag) })
 }
 
-/// The address that the hexadecimal digits of a label say.
+/// The address in the hexadecimal digits of a label.
 fn address(label: &str) -> Option<IpAddr> {
     if !label.bytes().all(|byte| byte.is_ascii_hexdigit()) {
         return None;
@@ -170,14 +171,14 @@ fn address(label: &str) -> Option<IpAddr> {
     }
 }
 
-/// The address of a name in the tree that leads from addresses to names.
+/// The address in a name of the reverse tree.
 fn reverse(text: &str) -> Option<IpAddr> {
     if let Some(numbers) = text.strip_suffix(".in-addr.arpa") {
         let mut octets = [0; 4];
         let mut labels = numbers.split('.');
         for octet in octets.iter_mut().rev() {
             let label = labels.next()?;
-            // No leading zeroes and no sign: each address has one name.
+            // Without leading zeros or signs, so that each address has exactly one name.
             *octet = label.parse().ok().filter(|octet: &u8| octet.to_string() == label)?;
         }
         return labels.next().is_none().then(|| Ipv4Addr::from(octets).into());
@@ -192,7 +193,7 @@ fn reverse(text: &str) -> Option<IpAddr> {
     (count == 32).then(|| Ipv6Addr::from_bits(bits).into())
 }
 
-/// A name that an answer speaks of. How long it is and whether it can be written shows when it is.
+/// A name in an answer. Whether it is valid in DNS turns out when it is written.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Hash)]
 pub(crate) enum Target<'a> {
     /// `NODE.node.DC` of the zone.
@@ -203,12 +204,12 @@ pub(crate) enum Target<'a> {
     Address(IpAddr),
     /// A label of the zone.
     InZone(&'static str),
-    /// Any name, as people write it.
+    /// Any name in its usual notation.
     Text(&'a str),
 }
 
 impl WireName {
-    /// Writes a name; `None` for one that DNS can't carry.
+    /// Writes a name; `None` if it is not valid in DNS.
     pub(crate) fn of(target: Target<'_>, zone: &Zone, domain: &Domain) -> Option<Self> {
         let mut name = Self::empty();
         match target {

@@ -1,29 +1,29 @@
-//! Reads a query: bytes from anybody, so nothing is believed that was not looked at.
+//! Parses queries. They come from anybody, so nothing is trusted without a check.
 
 use domain::base::iana::{Class, Opcode, OptRcode, Rcode, Rtype};
 use domain::base::message::Message;
 use domain::base::name::{ToLabelIter as _, ToName as _};
 use domain::base::rdata::UnknownRecordData;
 
-/// The end of a message's header and the start of its question.
+/// The length of a message's header, after which the question starts.
 pub(crate) const HEADER_BYTES: usize = 12;
-/// The bit of the OPT record's time to live that asks for signatures, RFC 3225.
+/// The bit in the OPT record's time-to-live that asks for signatures, RFC 3225.
 const DNSSEC_OK: u32 = 0x8000;
-/// The number of the option that carries a client's subnet, RFC 7871.
+/// The code of the option with a client's subnet, RFC 7871.
 pub(crate) const CLIENT_SUBNET: u16 = 8;
 
-/// A query with one question.
+/// A query with a single question.
 #[derive(Clone, Copy, Debug)]
 pub(crate) struct Query<'a> {
     pub(crate) head: Head,
-    /// The name asked for as it came, uncompressed and with its end.
+    /// The requested name as it arrived, uncompressed and with its end.
     pub(crate) name: &'a [u8],
     pub(crate) kind: Rtype,
     pub(crate) class: Class,
     pub(crate) edns: Option<Edns<'a>>,
 }
 
-/// What of a query's header comes back in its answer.
+/// The parts of a query's header that the answer repeats.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(crate) struct Head {
     pub(crate) id: u16,
@@ -35,26 +35,27 @@ pub(crate) struct Head {
 /// What the client says with EDNS, RFC 6891.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(crate) struct Edns<'a> {
-    /// How large an answer may be, as it came.
+    /// The largest answer that the client accepts, as it arrived.
     pub(crate) size: u16,
     pub(crate) version: u8,
-    /// Whether the client wants to see signatures (the DO bit); the bit comes back though there are none (RFC 3225).
+    /// Whether the client wants signatures (the DO bit). The answer repeats the bit, although there are none (RFC
+    /// 3225).
     pub(crate) wants_signatures: bool,
-    /// The subnet that the question is asked for, as the option's data.
+    /// The subnet that the question is asked for, as the data of the option.
     pub(crate) subnet: Option<&'a [u8]>,
 }
 
-/// Why a message is no query that can be looked up.
+/// Why a message is not a usable query.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(crate) enum Unreadable {
-    /// It is too short to answer, or an answer itself: answering might never end.
+    /// It is too short to answer, or is an answer itself; answering that might never end.
     Ignored,
-    /// It is answered with an error and nothing else.
+    /// It is answered with an error code only.
     Refused(Head, Rcode),
 }
 
 impl<'a> Query<'a> {
-    /// Reads a message.
+    /// Parses a message.
     pub(crate) fn read(bytes: &'a [u8]) -> Result<Self, Unreadable> {
         let message = Message::from_slice(bytes).map_err(|_| Unreadable::Ignored)?;
         let header = message.header();
@@ -71,17 +72,17 @@ impl<'a> Query<'a> {
         Self::read_body(message, bytes, head).ok_or(Unreadable::Refused(head, code))
     }
 
-    /// Whether it asks for something, and is no other kind of message, such as an update.
+    /// Whether it is a question, and not a different kind of message, such as an update.
     pub(crate) fn is_question(&self) -> bool {
         self.head.opcode == Opcode::QUERY
     }
 
-    /// The rest of a message behind its header; `None` if it can't be understood.
+    /// Parses a message after its header; `None` if it is malformed.
     fn read_body(message: &'a Message<[u8]>, bytes: &'a [u8], head: Head) -> Option<Self> {
         let question = message.sole_question().ok()?;
         let length = usize::from(question.qname().compose_len());
         let name = bytes.get(HEADER_BYTES..HEADER_BYTES + length)?;
-        // A pointer in the first name could only lead into the header, and then the name does not stand here.
+        // In the first name, a pointer could lead only into the header.
         if question.qname().as_flat_slice() != Some(name) {
             return None;
         }
@@ -108,7 +109,7 @@ impl<'a> Query<'a> {
     }
 }
 
-/// The client's subnet among the options: `Some(None)` if there is none, `None` for one that can't be understood.
+/// The client's subnet in the options: `Some(None)` if there is none, `None` if the options are malformed.
 fn subnet(mut rest: &[u8]) -> Option<Option<&[u8]>> {
     while let [code_high, code_low, length_high, length_low, after @ ..] = rest {
         let length = usize::from(u16::from_be_bytes([*length_high, *length_low]));
@@ -121,14 +122,13 @@ fn subnet(mut rest: &[u8]) -> Option<Option<&[u8]>> {
     rest.is_empty().then_some(None)
 }
 
-/// Whether these bytes are a subnet as a client may send it: as many address bytes as its prefix needs, and no bit set
-/// beyond it.
+/// Whether these bytes are a valid subnet: exactly as many address bytes as the prefix needs, and no bits set after it.
 fn is_subnet(data: &[u8]) -> bool {
     let &[family_high, family_low, prefix, _scope, ref address @ ..] = data else { return false };
     let bits_max = match u16::from_be_bytes([family_high, family_low]) {
         1 => 32,
         2 => 128,
-        // A client may ask that its subnet be told to nobody.
+        // This is how a client asks not to pass on its subnet.
         0 => 0,
         _ => return false,
     };
@@ -139,5 +139,5 @@ fn is_subnet(data: &[u8]) -> bool {
     prefix <= bits_max && address.len() == usize::from(prefix).div_ceil(8) && bits_beyond == 0
 }
 
-/// The code that tells of a version of EDNS that is not spoken here.
+/// The code for an unsupported version of EDNS.
 pub(crate) const BAD_VERSION: u16 = OptRcode::BADVERS.to_int();

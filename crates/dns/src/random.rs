@@ -1,13 +1,13 @@
-//! The randomness of answers: a small generator that its caller seeds, since the core has none of its own.
+//! Randomness for answers: a small generator that the caller seeds, so that the core stays pure.
 
-/// Numbers for shuffling, good enough to spread load and for nothing that must not be guessed. (xorshift64*, Vigna 2016.)
+/// Random numbers for shuffling. They spread load well enough, but are easy to guess. (xorshift64*, Vigna 2016.)
 #[derive(Clone, Debug)]
 pub struct Shuffle(u64);
 
 impl Shuffle {
-    /// A generator that gives the same numbers for the same seed.
+    /// A generator that returns the same numbers for the same seed.
     pub fn new(seed: u64) -> Self {
-        // The one state that the generator can't leave is 0.
+        // The generator could never leave the state 0.
         Self(seed | 1)
     }
 
@@ -18,7 +18,7 @@ impl Shuffle {
         self.0.wrapping_mul(0x2545_f491_4f6c_dd1d)
     }
 
-    /// A number below `limit`, which must not be 0; the bias is below 2⁻³² for any table that fits into memory.
+    /// A number below `limit`, which must not be 0. The bias is below 2⁻³² for any table that fits into memory.
     pub fn below(&mut self, limit: usize) -> usize {
         ((u128::from(self.next()) * limit as u128) >> 64) as usize
     }

@@ -1,4 +1,4 @@
-//! Records and answers as they are put together, before they are bytes.
+//! Records and answers before they are written as bytes.
 
 use std::borrow::Cow;
 use std::net::IpAddr;
@@ -16,7 +16,7 @@ pub(crate) struct Record<'a> {
 }
 
 impl Record<'_> {
-    /// Whether it is a name that leads on.
+    /// Whether it is an alias.
     pub(crate) fn is_cname(&self) -> bool {
         match self.data {
             Data::Cname(_) => true,
@@ -26,24 +26,24 @@ impl Record<'_> {
     }
 }
 
-/// Whose record it is. Names that stand in the message already are named by where they stand, and so cost two bytes.
+/// The owner of a record. A name that is already in the message is referred to by its position, which takes two bytes.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(crate) enum Owner<'a> {
-    /// The name asked for.
+    /// The requested name.
     Question,
     /// The zone.
     Zone,
-    /// The name that the answer of this number leads to.
+    /// The target of the answer with this index.
     Target(usize),
-    /// The same, of a record that another answer which leads there has brought already.
+    /// The same, where a different answer with the same target already has this record.
     TargetAgain(usize),
-    /// The name that the record of this number in the authority section leads to.
+    /// The target of the record with this index in the authority section.
     NameServer(usize),
-    /// A name as it stands in a message.
+    /// A name in wire format.
     Wire(&'a [u8]),
 }
 
-/// What a record says.
+/// The data of a record.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub(crate) enum Data<'a> {
     /// An `A` or an `AAAA` record.
@@ -59,7 +59,7 @@ pub(crate) enum Data<'a> {
     Txt(Cow<'a, str>),
     /// The zone's SOA.
     Soa,
-    /// A record that a recursor gave: its type and its data with all names written out.
+    /// A record from a recursor: its type, and its data with uncompressed names.
     Foreign(u16, &'a [u8]),
 }
 
@@ -67,17 +67,17 @@ pub(crate) enum Data<'a> {
 #[derive(Clone, Debug)]
 pub(crate) struct Answer<'a> {
     pub(crate) rcode: Rcode,
-    /// Whether it is the zone's own word.
+    /// Whether the answer is authoritative.
     pub(crate) is_authoritative: bool,
     pub(crate) answers: Vec<Record<'a>>,
-    /// Whether there are more answers, which were left out since no message could take them.
+    /// Whether more answers exist, which were left out because no message could hold them.
     pub(crate) is_partial: bool,
     pub(crate) authority: Vec<Record<'a>>,
     pub(crate) additional: Vec<Record<'a>>,
 }
 
 impl Answer<'_> {
-    /// An answer of the zone without a record yet.
+    /// An authoritative answer without records.
     pub(crate) fn empty() -> Self {
         Self {
             rcode: Rcode::NOERROR,
@@ -89,7 +89,7 @@ impl Answer<'_> {
         }
     }
 
-    /// An answer that is only a code and not the zone's.
+    /// An answer that is only a response code, and not authoritative.
     pub(crate) fn code(rcode: Rcode) -> Self {
         Self { rcode, is_authoritative: false, ..Self::empty() }
     }

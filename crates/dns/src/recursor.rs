@@ -1,9 +1,9 @@
-//! Recursors: the servers that know the rest of the world.
+//! Recursors: the servers that resolve names outside the zone.
 //!
-//! They are asked one after the other, each with a port and an id of its own that nobody can guess. One that does not
-//! answer in time, or answers that it can't or won't, is passed over. An answer goes to the client as it came, but for
-//! its id and the spelling of the question, which are the client's: one that varies the case of letters to be sure of an
-//! answer drops any other.
+//! They are asked one after the other, each time with a port and an id that nobody can guess. One that does not answer
+//! in time, or refuses, is skipped. The client gets the answer as it is, except for the id and the spelling of the
+//! question, which are replaced by its own: some clients vary the case of letters and drop answers that don't repeat
+//! it.
 
 use std::net::{IpAddr, Ipv4Addr, Ipv6Addr, SocketAddr};
 
@@ -11,7 +11,7 @@ use domain::base::iana::Rcode;
 use domain::base::message::Message;
 use domain::base::name::ToLabelIter as _;
 use quorate_base::host::Random;
-use tokio::io::{AsyncReadExt as _, AsyncWriteExt as _};
+use tokio::io::{AsyncReadExt as _, AsyncWriteExt as _, Interest};
 use tokio::net::{TcpStream, UdpSocket};
 use tokio::time::{Instant, timeout};
 
@@ -20,7 +20,7 @@ use crate::query::HEADER_BYTES;
 use crate::settings::{RecursorStrategy, Settings};
 use crate::write::TCP_BYTES_MAX;
 
-/// Who is asked about the rest of the world, and how.
+/// Which recursors are asked, and how.
 pub(crate) struct Recursors<'a> {
     settings: &'a Settings,
     random: &'a dyn Random,
@@ -29,29 +29,29 @@ pub(crate) struct Recursors<'a> {
 
 /// How recursors are asked.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub(crate) enum Way {
-    /// In a datagram; the answer may be cut.
+pub(crate) enum RecursorTransport {
+    /// In a datagram; the answer may be truncated.
     Datagram,
-    /// In a datagram, and over a connection if the answer was cut.
+    /// In a datagram, and over a connection if the answer was truncated.
     Whole,
-    /// Over a connection, as the client asked; in a datagram where there is none to be had.
+    /// Over a connection, like the client; in a datagram if there is no connection.
     Connection,
 }
 
 impl<'a> Recursors<'a> {
-    /// Those of the settings.
+    /// The recursors in the settings.
     pub(crate) fn new(settings: &'a Settings, random: &'a dyn Random, health: &'a Health) -> Self {
         Self { settings, random, health }
     }
 
-    /// The first answer that says something; `None` if nobody gives one.
-    pub(crate) async fn ask(&self, query: &[u8], way: Way) -> Option<Vec<u8>> {
+    /// The first useful answer; `None` if there is none.
+    pub(crate) async fn ask(&self, query: &[u8], transport: RecursorTransport) -> Option<Vec<u8>> {
         for address in self.health.order(self.in_order(), Instant::now()) {
             self.health.asked(address, Instant::now());
-            match timeout(self.settings.recursor_timeout, self.ask_one(address, query, way)).await {
+            match timeout(self.settings.recursor_timeout, self.ask_one(address, query, transport)).await {
                 Ok(Ok(Some(answer))) => return Some(answer),
                 Ok(Ok(None)) => tracing::debug!(%address, "a recursor could not answer"),
-                Ok(Err(error)) => tracing::debug!(%address, %error, "a recursor could not be asked"),
+                Ok(Err(error)) => tracing::debug!(%address, %error, "a recursor could not be reached"),
                 Err(_) => tracing::debug!(%address, "a recursor did not answer in time"),
             }
         }
@@ -68,22 +68,29 @@ impl<'a> Recursors<'a> {
         addresses
     }
 
-    /// Asks one.
-    async fn ask_one(&self, address: SocketAddr, asked: &[u8], way: Way) -> std::io::Result<Option<Vec<u8>>> {
+    /// Asks one recursor.
+    async fn ask_one(
+        &self,
+        address: SocketAddr,
+        asked: &[u8],
+        transport: RecursorTransport,
+    ) -> std::io::Result<Option<Vec<u8>>> {
         let id = (self.random.number() as u16).to_be_bytes();
         let mut query = asked.to_vec();
         query[..2].copy_from_slice(&id);
-        let mut answer = match way {
-            // Where connections are dropped on the way there is time left for a datagram.
-            Way::Connection => match timeout(self.settings.recursor_timeout / 2, over_tcp(address, &query)).await {
-                Ok(Ok(answer)) => answer,
-                _ => over_udp(address, &query).await?,
-            },
-            Way::Datagram | Way::Whole => over_udp(address, &query).await?,
+        let mut answer = match transport {
+            // If connections are silently dropped, there is still time for a datagram.
+            RecursorTransport::Connection => {
+                match timeout(self.settings.recursor_timeout / 2, over_tcp(address, &query)).await {
+                    Ok(Ok(answer)) => answer,
+                    _ => over_udp(address, &query).await?,
+                }
+            }
+            RecursorTransport::Datagram | RecursorTransport::Whole => over_udp(address, &query).await?,
         };
         self.health.answered(address);
         let is_cut = Message::from_slice(&answer).is_ok_and(|message| message.header().tc());
-        if is_cut && way == Way::Whole {
+        if is_cut && transport == RecursorTransport::Whole {
             answer = over_tcp(address, &query).await?;
         }
         restore(&mut answer, asked);
@@ -92,29 +99,32 @@ impl<'a> Recursors<'a> {
     }
 }
 
-/// Puts the id and the spelling of a query into the answer to it.
+/// Replaces the id and the spelling of the question in an answer by those of the query.
 fn restore(answer: &mut [u8], query: &[u8]) {
     answer[..2].copy_from_slice(&query[..2]);
     let question = Message::from_slice(query).ok().and_then(|query| query.sole_question().ok());
     let name_bytes = question.map_or(0, |question| usize::from(question.qname().compose_len()));
     let name = HEADER_BYTES..HEADER_BYTES + name_bytes;
-    // A name that can't be seen there is left as it is.
-    if let (Some(told), Some(asked)) = (answer.get_mut(name.clone()), query.get(name))
-        && told.eq_ignore_ascii_case(asked)
+    // If the name is not there, the answer stays as it is.
+    if let (Some(found), Some(asked)) = (answer.get_mut(name.clone()), query.get(name))
+        && found.eq_ignore_ascii_case(asked)
     {
-        told.copy_from_slice(asked);
+        found.copy_from_slice(asked);
     }
 }
 
 async fn over_udp(address: SocketAddr, query: &[u8]) -> std::io::Result<Vec<u8>> {
     let any: IpAddr = if address.is_ipv4() { Ipv4Addr::UNSPECIFIED.into() } else { Ipv6Addr::UNSPECIFIED.into() };
     let socket = UdpSocket::bind((any, 0)).await?;
-    // Datagrams of others then don't arrive.
+    // Keeps out datagrams from other addresses.
     socket.connect(address).await?;
     socket.send(query).await?;
     loop {
-        // Room for an answer is there when the answer is: most of the time is spent waiting.
-        socket.readable().await?;
+        // The buffer is allocated only when an answer arrives, since most of the time is spent waiting.
+        tokio::select! {
+            readable = socket.readable() => readable?,
+            error = failure(&socket) => return Err(error),
+        }
         let mut buffer = vec![0; TCP_BYTES_MAX];
         let length = match socket.try_recv(&mut buffer) {
             Err(error) if error.kind() == std::io::ErrorKind::WouldBlock => continue,
@@ -128,6 +138,16 @@ async fn over_udp(address: SocketAddr, query: &[u8]) -> std::io::Result<Vec<u8>>
     }
 }
 
+/// Waits for an error on a connected socket, such as a closed port. The kernel reports errors without making the socket
+/// readable.
+async fn failure(socket: &UdpSocket) -> std::io::Error {
+    let failed = socket.async_io(Interest::ERROR, || {
+        // `WouldBlock` makes it wait again.
+        socket.take_error()?.ok_or_else(|| std::io::ErrorKind::WouldBlock.into())
+    });
+    failed.await.unwrap_or_else(|error| error)
+}
+
 async fn over_tcp(address: SocketAddr, query: &[u8]) -> std::io::Result<Vec<u8>> {
     let mut stream = TcpStream::connect(address).await?;
     let mut framed = (query.len() as u16).to_be_bytes().to_vec();
@@ -139,11 +159,11 @@ async fn over_tcp(address: SocketAddr, query: &[u8]) -> std::io::Result<Vec<u8>>
     if is_answer(&answer, query) { Ok(answer) } else { Err(std::io::ErrorKind::InvalidData.into()) }
 }
 
-/// Whether a message is the answer to this query: its id and its question are the same.
+/// Whether a message answers this query: it has the same id and question.
 fn is_answer(answer: &[u8], query: &[u8]) -> bool {
     let (Ok(answer), Ok(query)) = (Message::from_slice(answer), Message::from_slice(query)) else { return false };
     let is_same = answer.header().id() == query.header().id() && answer.header().qr();
-    // Some that refuse a message send its header alone.
+    // Some servers refuse with a header alone.
     let has_question = answer.header_counts().qdcount() > 0;
     is_same
         && (!has_question && answer.header().rcode() != Rcode::NOERROR

@@ -1,7 +1,7 @@
-//! From a packet to its answer: the whole of the core behind one function.
+//! From a packet to its answer: the entire core behind one function.
 
 use domain::base::iana::{Class, Rcode, Rtype};
-use quorate_state::State;
+use quorate_node::Subject;
 
 use crate::cache::Cache;
 use crate::finder::Finder;
@@ -10,11 +10,12 @@ use crate::name::{Lookup, Text};
 use crate::query::{BAD_VERSION, Query, Unreadable};
 use crate::random::Shuffle;
 use crate::record::Answer;
+use crate::source::Source;
 use crate::wire_name::wire_of_text;
 use crate::write::{self, Frame};
 use crate::zone::Zone;
 
-/// How a packet came, which bounds how large its answer may be.
+/// How a packet arrived, which limits the size of its answer.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum Transport {
     /// In a datagram.
@@ -23,32 +24,34 @@ pub enum Transport {
     Tcp,
 }
 
-/// What becomes of a packet.
+/// What to do with a packet.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub enum Outcome {
     /// The answer is written.
     Answered(Asked),
-    /// It gets no answer: it is no query.
+    /// It gets no answer, since it is not a query.
     Ignored,
-    /// It is about the rest of the world and goes to a recursor as it is.
+    /// It is about a name outside the zone and goes to a recursor unchanged.
     Forward,
-    /// The answer leads to these names outside; with what a recursor says of them it is to be asked for again. What is
-    /// written is the answer without that.
+    /// The answer leads to these names outside the zone. Respond again with what recursors say about them; until then,
+    /// the written answer lacks that.
     Resolve(Vec<String>),
+    /// This client agent knows nothing of these yet. Respond again once it does; until then, the written answer lacks that.
+    Learn(Vec<Subject>),
 }
 
-/// What a question was about, for the metrics.
+/// What a question was about, for metrics.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum Asked {
     /// A name.
     Name,
-    /// The name of an address.
+    /// A reverse lookup.
     Address,
     /// Nothing that could be looked up.
     Nothing,
 }
 
-/// Answers packets, one after the other. What it keeps between them makes no difference but in time.
+/// Answers packets. What it keeps between them affects only speed.
 pub struct Responder {
     zone: Zone,
     random: Shuffle,
@@ -56,7 +59,7 @@ pub struct Responder {
 }
 
 impl Responder {
-    /// A responder of a zone, with its randomness.
+    /// A responder for a zone, with its randomness.
     pub fn new(zone: Zone, random: Shuffle) -> Self {
         Self { zone, random, cache: Cache::new() }
     }
@@ -66,17 +69,17 @@ impl Responder {
         &self.zone
     }
 
-    /// Has it answer for another zone. What it kept was found by the settings of the old one.
+    /// Changes the zone, and drops what was cached under the old settings.
     pub(crate) fn set_zone(&mut self, zone: Zone) {
         self.zone = zone;
         self.cache.clear();
     }
 
-    /// Answers a packet from a state. `out` is emptied and filled with the answer, unless that is [`Outcome::Ignored`] or
-    /// [`Outcome::Forward`]. Never panics, whatever the packet is.
+    /// Answers a packet from a catalog. `out` is replaced by the answer, except for [`Outcome::Ignored`] and
+    /// [`Outcome::Forward`]. Never panics, whatever the packet contains.
     pub fn respond(
         &mut self,
-        state: &State,
+        source: &dyn Source,
         packet: &[u8],
         transport: Transport,
         foreign: &Foreign,
@@ -93,8 +96,8 @@ impl Responder {
         let zone = &self.zone;
         let text = Text::of_wire(query.name);
         let (lookup, domain) = text.lookup(zone);
-        // The index rises with each change, as the serial number of a zone must.
-        let serial = state.index() as u32;
+        // The index grows with each change, as a zone's serial number must.
+        let serial = source.index() as u32;
         let frame = Frame { zone, domain, query: &query, serial, is_udp: transport == Transport::Udp };
         if !query.is_question() {
             frame.write(&Answer::code(Rcode::NOTIMP), out);
@@ -108,43 +111,50 @@ impl Responder {
             return outside(&frame, out);
         }
         let known = match lookup {
-            Lookup::Service { name, tag } => {
-                self.cache.in_service(state, text.as_bytes(), name, tag, zone.settings.only_passing)
-            }
+            Lookup::Service { name, tag } => match source.service(name) {
+                Some(state) => self.cache.in_service(state, text.as_bytes(), name, tag, zone.settings.only_passing),
+                None => return Outcome::Learn(vec![Subject::service(name)]),
+            },
             _ => None,
         };
         let random = &mut self.random;
-        let mut finder = Finder::new((zone, domain), (state, foreign), random, known, frame.answers_max());
+        let mut finder = Finder::new((zone, domain), (source, foreign), random, known, frame.answers_max());
         let (answer, asked) = match lookup {
             Lookup::Reverse(address) => match finder.reverse(address, query.kind) {
                 Some(answer) => (answer, Asked::Address),
-                None => return outside(&frame, out),
+                None if !finder.missing.is_empty() => return Outcome::Learn(finder.missing),
+                None if zone.has_recursors() => return outside(&frame, out),
+                // Nobody else could know, and clients repeat a question that is refused.
+                None => (finder.no_name(), Asked::Address),
             },
-            // The zone is given to nobody as a whole.
+            // Zone transfers are not allowed.
             _ if matches!(query.kind, Rtype::AXFR | Rtype::IXFR) => {
                 (Answer { is_authoritative: true, ..Answer::code(Rcode::NOTIMP) }, Asked::Nothing)
             }
             lookup => (finder.answer(lookup, query.kind), Asked::Name),
         };
         frame.write(&answer, out);
+        if !finder.missing.is_empty() {
+            return Outcome::Learn(finder.missing);
+        }
         let unresolved = finder.unresolved;
-        if !unresolved.is_empty() && zone.has_recursors() {
+        if !unresolved.is_empty() && frame.may_ask_recursors() {
             return Outcome::Resolve(unresolved.into_iter().map(str::to_owned).collect());
         }
         Outcome::Answered(asked)
     }
 }
 
-/// The way of a question about the rest of the world.
+/// What to do with a question about a name outside the zone.
 fn outside(frame: &Frame<'_>, out: &mut Vec<u8>) -> Outcome {
-    if frame.zone.has_recursors() {
+    if frame.may_ask_recursors() {
         return Outcome::Forward;
     }
     frame.write(&Answer::code(Rcode::REFUSED), out);
     Outcome::Answered(Asked::Nothing)
 }
 
-/// Writes the answer that there was none to be had (SERVFAIL). Nothing is written for what is no query.
+/// Writes SERVFAIL, or nothing if the packet is not a query.
 pub(crate) fn respond_failure(zone: &Zone, packet: &[u8], transport: Transport, out: &mut Vec<u8>) {
     out.clear();
     let Ok(query) = Query::read(packet) else { return };
@@ -153,14 +163,14 @@ pub(crate) fn respond_failure(zone: &Zone, packet: &[u8], transport: Transport, 
     frame.write(&Answer::code(Rcode::SERVFAIL), out);
 }
 
-/// The largest answer that the sender of a packet takes.
+/// The largest answer that the sender of a packet accepts.
 pub(crate) fn answer_bytes_max(zone: &Zone, packet: &[u8], transport: Transport) -> usize {
     let Ok(query) = Query::read(packet) else { return 0 };
     let is_udp = transport == Transport::Udp;
     Frame { zone, domain: &zone.domain, query: &query, serial: 0, is_udp }.bytes_max()
 }
 
-/// Writes the answer that there is more than fits, and none of it.
+/// Writes a truncated answer without records.
 pub(crate) fn respond_cut(zone: &Zone, packet: &[u8], out: &mut Vec<u8>) {
     out.clear();
     let Ok(query) = Query::read(packet) else { return };
@@ -168,7 +178,7 @@ pub(crate) fn respond_cut(zone: &Zone, packet: &[u8], out: &mut Vec<u8>) {
     frame.write_cut(out);
 }
 
-/// The types that a recursor is asked for where an answer to this packet leads outside.
+/// The types to ask recursors for, where the answer to this packet leads outside the zone.
 pub(crate) fn outside_kinds(packet: &[u8]) -> &'static [Rtype] {
     match Query::read(packet).map(|query| query.kind) {
         Ok(Rtype::A) => &[Rtype::A],
@@ -177,9 +187,9 @@ pub(crate) fn outside_kinds(packet: &[u8]) -> &'static [Rtype] {
     }
 }
 
-/// A query for a name, as a recursor takes it; `None` for a name that DNS can't carry.
+/// A query for a recursor; `None` if the name is not valid in DNS.
 pub(crate) fn outside_query(name: &str, kind: Rtype) -> Option<Vec<u8>> {
-    /// What fits through nearly every network in one piece, as the DNS Flag Day of 2020 has it.
+    /// The size that passes nearly every network unfragmented, from the DNS Flag Day 2020.
     const ANSWER_BYTES_MAX: u16 = 1_232;
     let mut query = vec![0, 0, 1, 0, 0, 1, 0, 0, 0, 0, 0, 1];
     query.extend(wire_of_text(name.strip_suffix('.').unwrap_or(name))?);

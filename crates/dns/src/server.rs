@@ -1,7 +1,7 @@
-//! The shell: sockets, threads and the runtime of what waits.
+//! The shell: sockets, threads, and the runtime for questions that wait.
 //!
-//! Each UDP socket has a thread ([`crate::udp`]). One further thread runs a runtime for connections and for questions
-//! that wait for recursors, so that none of it holds up the node's own.
+//! Each UDP socket has a thread ([`crate::udp`]). One more thread has a runtime for connections and for questions that
+//! wait for recursors, so that they don't delay the node's own runtime.
 
 use std::io;
 use std::net::{SocketAddr, TcpListener, UdpSocket};
@@ -19,16 +19,16 @@ use crate::tcp;
 use crate::udp::{self, Waiting};
 use crate::zone::Zone;
 
-/// What a UDP socket keeps of a burst before its thread gets to it. The kernel may grant less.
+/// How much of a burst a UDP socket can hold until its thread gets to it. The kernel may grant less.
 const RECEIVE_BUFFER_BYTES: usize = 4 << 20;
-/// How many connections wait in the kernel until they are taken; it has a bound of its own (`net.core.somaxconn`).
+/// How many connections wait in the kernel to be accepted. The kernel has its own limit (`net.core.somaxconn`).
 const BACKLOG: i32 = 4_096;
-/// How many tasks run before sockets are looked at again: those of clients that ask much must not hold up what arrives.
+/// How many tasks run before the sockets are polled again, so that busy clients don't delay what arrives.
 const TASKS_BETWEEN_EVENTS: u32 = 8;
-/// The most sockets of one address: more threads than that would only compete.
+/// The most sockets for one address. More threads would only compete with each other.
 const UDP_SOCKETS_MAX: usize = 64;
 
-/// The sockets of one address, taken and not served yet.
+/// The bound sockets of one address, which are not served yet.
 #[derive(Debug)]
 pub struct Listeners {
     udp: Vec<UdpSocket>,
@@ -37,11 +37,12 @@ pub struct Listeners {
 }
 
 impl Listeners {
-    /// Takes an address, UDP and TCP; with port 0 a free one. `udp_sockets` is how many share it, 0 for one per processor.
+    /// Binds an address for UDP and TCP; port 0 picks a free one. `udp_sockets` is how many sockets share it, 0 for one
+    /// per processor.
     pub fn bind(address: SocketAddr, udp_sockets: usize) -> io::Result<Self> {
-        // TCP first: its port is not shared, so that a second server on the same address is found here.
+        // TCP first: its port is not shared, so this detects a second server on the same address.
         let tcp = TcpListener::bind(address)?;
-        // It listens already, with a backlog that a burst of a few hundred clients fills; this makes it longer.
+        // It is already listening, but a burst of a few hundred clients would fill the default backlog.
         listen(&tcp, BACKLOG)?;
         tcp.set_nonblocking(true)?;
         let address = tcp.local_addr()?;
@@ -51,27 +52,27 @@ impl Listeners {
         Ok(Self { udp, tcp, address })
     }
 
-    /// The address that was taken.
+    /// The address that was bound.
     pub fn address(&self) -> SocketAddr {
         self.address
     }
 }
 
-/// A socket that shares its address with others of this process.
+/// A socket that shares its address with others in this process.
 fn udp_socket(address: SocketAddr) -> io::Result<UdpSocket> {
     let family = if address.is_ipv4() { AddressFamily::INET } else { AddressFamily::INET6 };
     let socket = socket_with(family, SocketType::DGRAM, SocketFlags::CLOEXEC, Some(ipproto::UDP))?;
     sockopt::set_socket_reuseport(&socket, true)?;
-    // Less than asked for is no reason not to serve.
+    // A smaller buffer still works.
     let _ = sockopt::set_socket_recv_buffer_size(&socket, RECEIVE_BUFFER_BYTES);
     bind(&socket, &address)?;
     Ok(socket.into())
 }
 
-/// A running server. It ends when this is dropped, its threads within a second.
+/// A running server. Dropping it stops it; its threads end within a second.
 pub struct Server {
     service: Service,
-    /// Closed to end the runtime.
+    /// Closed to stop the runtime.
     _running: mpsc::Sender<()>,
 }
 
@@ -93,7 +94,7 @@ impl Server {
                 let (service, later) = (service.clone(), later.clone());
                 thread("dns-udp", move || {
                     if let Err(error) = udp::serve(&service, socket, &later) {
-                        tracing::error!(%error, "a DNS socket is no longer served");
+                        tracing::error!(%error, "a DNS socket failed and is no longer served");
                     }
                 })?;
             }
@@ -106,8 +107,8 @@ impl Server {
         Ok(Self { service, _running: running })
     }
 
-    /// Has all questions from now on answered by another zone. Its sockets and the label of its metrics stay, and what
-    /// waits already is answered by the zone that it came to.
+    /// Answers all further questions from a different zone. The sockets and the label of the metrics stay the same, and
+    /// questions that are already waiting are answered from the old zone.
     pub fn set_zone(&self, zone: Zone) {
         self.service.set_zone(zone);
     }
@@ -123,7 +124,7 @@ fn thread(name: &str, work: impl FnOnce() + Send + 'static) -> io::Result<()> {
     std::thread::Builder::new().name(name.to_owned()).spawn(work).map(drop)
 }
 
-/// Serves connections and what waits until the server ends.
+/// Serves connections and waiting questions until the server stops.
 async fn serve(
     service: Service,
     listeners: Vec<TcpListener>,
@@ -145,11 +146,11 @@ async fn serve(
     }
 }
 
-/// Answers a datagram that takes a wait.
+/// Answers a datagram that has to wait.
 async fn answer(service: Service, mut question: Waiting) {
     let answer = service.answer_later(&question.packet, Transport::Udp, &mut question.wait).await;
     if !answer.is_empty() {
-        // A client that can't be reached, or not now, asks again or not.
+        // If the answer can't be sent now, the client asks again.
         let _ = question.socket.send_now(&answer, &question.peer);
     }
 }

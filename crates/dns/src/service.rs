@@ -1,7 +1,7 @@
-//! The way of one packet through the shell: from the published state at once, or later if it takes a wait.
+//! The path of a packet through the shell: answered immediately from the published state, or later if it has to wait.
 //!
-//! What takes a wait (a recursor, or a leader if `allow_stale` is off) is done by a task of the DNS runtime. How many of
-//! those there may be at once is bounded ([`Waits`]); past the bound the client is told SERVFAIL.
+//! Packets that have to wait (for a recursor, for the leader if `allow_stale` is off, or for what a client agent does not know
+//! yet) are answered by tasks of the DNS runtime. The number of those is limited ([`Waits`]); past the limit, the client gets SERVFAIL.
 
 use std::net::IpAddr;
 use std::sync::atomic::{AtomicBool, Ordering};
@@ -16,17 +16,19 @@ use crate::foreign::Foreign;
 use crate::health::Health;
 use crate::measure::Metrics;
 use crate::random::Shuffle;
-use crate::recursor::{Recursors, Way};
+use crate::recursor::{RecursorTransport, Recursors};
 use crate::respond::{self, Asked, Outcome, Responder, Transport};
 use crate::waits::{WaitPlace, Waits};
 use crate::zone::{CurrentZone, Zone};
 
-/// From which age on an answer counts as stale in the metrics; Consul's.
+/// The age from which an answer counts as stale in the metrics. The value is Consul's.
 const STALE: Duration = Duration::from_secs(5);
-/// How many names outside an answer may lead to that recursors are asked about.
+/// How many names outside the zone recursors are asked about for one answer.
 const OUTSIDE_NAMES_MAX: usize = 8;
-/// How often an answer may lead on to further names outside.
-const ROUNDS_MAX: usize = 3;
+/// How many times an answer may lead to further names outside the zone.
+const OUTSIDE_ROUNDS_MAX: usize = 3;
+/// How many times it may lead to further names at all. Each is one that a client agent has to ask for.
+const ROUNDS_MAX: usize = 8;
 
 /// What all threads and tasks share. Cheap to clone.
 #[derive(Clone)]
@@ -40,7 +42,7 @@ struct Inner {
     waits: Waits,
     /// Which recursors answer.
     health: Health,
-    /// What answers questions that waited, one at a time and all on one thread.
+    /// Answers questions that waited, one at a time and on one thread.
     late: Mutex<Responder>,
     is_stopping: AtomicBool,
 }
@@ -49,22 +51,22 @@ struct Inner {
 pub(crate) struct Worker {
     service: Service,
     responder: Responder,
-    /// What is passed where nothing is known of names outside.
+    /// Used while nothing is known about names outside the zone.
     nothing: Foreign,
 }
 
-/// What became of a packet.
+/// What happened to a packet.
 pub(crate) enum Handled {
     /// The answer is written.
     Answered(Asked),
     Ignored,
-    /// It takes a wait.
+    /// It has to wait.
     Later(Wait),
 }
 
-/// A packet that waits. Its place is free for another when this is dropped.
+/// A packet that waits. Dropping this frees its place.
 pub(crate) struct Wait {
-    /// The zone that it came to, by which it is answered also if there is another by then.
+    /// The zone when the packet arrived. It is answered from this one even if the zone changes.
     zone: Zone,
     outcome: Option<Outcome>,
     _place: WaitPlace,
@@ -86,7 +88,7 @@ impl Service {
         }))
     }
 
-    /// Has all questions from now on answered by another zone.
+    /// Answers all further questions from a different zone.
     pub(crate) fn set_zone(&self, zone: Zone) {
         self.0.zone.set(zone);
     }
@@ -99,7 +101,7 @@ impl Service {
         &self.0.metrics
     }
 
-    /// Has all threads end soon.
+    /// Stops all threads soon.
     pub(crate) fn stop(&self) {
         self.0.is_stopping.store(true, Ordering::Relaxed);
     }
@@ -108,7 +110,7 @@ impl Service {
         self.0.is_stopping.load(Ordering::Relaxed)
     }
 
-    /// What a thread needs to answer.
+    /// What a thread needs to answer packets.
     pub(crate) fn worker(&self) -> Worker {
         let responder = Responder::new(self.0.zone.get(), Shuffle::new(self.0.host.random.number()));
         Worker { service: self.clone(), responder, nothing: Foreign::default() }
@@ -116,7 +118,7 @@ impl Service {
 }
 
 impl Worker {
-    /// Answers a client's packet into `out` if that can be done at once.
+    /// Answers a client's packet into `out`, if that is possible immediately.
     pub(crate) fn handle(&mut self, packet: &[u8], transport: Transport, client: IpAddr, out: &mut Vec<u8>) -> Handled {
         self.follow_zone();
         let outcome = if let Some(state) = self.view() {
@@ -144,7 +146,7 @@ impl Worker {
         }
     }
 
-    /// Answers by the zone that there is now.
+    /// Switches to the current zone.
     fn follow_zone(&mut self) {
         let current = &self.service.0.zone;
         if !current.is(self.responder.zone()) {
@@ -152,7 +154,7 @@ impl Worker {
         }
     }
 
-    /// What may be shown now; `None` if that takes a wait.
+    /// The state to answer from; `None` if that takes a wait.
     fn view(&self) -> Option<View> {
         let (inner, settings) = (&*self.service.0, &self.responder.zone().settings);
         if !settings.allow_stale {
@@ -167,25 +169,38 @@ impl Worker {
 }
 
 impl Service {
-    /// Answers a packet that takes a wait. The answer is empty if there is to be none.
+    /// Answers a packet that has to wait. Returns nothing if it gets no answer.
     pub(crate) async fn answer_later(&self, packet: &[u8], transport: Transport, wait: &mut Wait) -> Vec<u8> {
-        let inner = &*self.0;
-        let mut out = Vec::new();
+        let (inner, zone) = (&*self.0, &wait.zone);
         let mut outcome = wait.outcome.take();
-        let zone = &wait.zone;
-        let mut foreign = Foreign::default();
-        // What was found before led outside of the zone; the leader need not be asked for the rest.
-        let mut consistency = Consistency::STALE;
+        if outcome == Some(Outcome::Forward) {
+            return self.forward(zone, packet, transport).await;
+        }
+        // Without an outcome, the state was too old. Then the leader has to confirm it.
+        let consistency = match zone.settings.allow_stale && outcome.is_some() {
+            true => Consistency::Stale(Some(zone.settings.max_stale)),
+            false => Consistency::Default,
+        };
+        let (mut out, mut foreign, mut outside_rounds) = (Vec::new(), Foreign::default(), 0);
+        let mut view = inner.node.view(&Caller::anonymous(), consistency).await;
         for _ in 0..ROUNDS_MAX {
             match outcome {
-                None => {
-                    consistency = Consistency::Default;
+                Some(Outcome::Resolve(names)) if outside_rounds < OUTSIDE_ROUNDS_MAX => {
+                    outside_rounds += 1;
+                    self.resolve(zone, &names, packet, &mut foreign).await;
                 }
+                Some(Outcome::Learn(subjects)) => {
+                    if let Ok(known) = view {
+                        view = inner.node.complete(known, consistency, subjects).await;
+                    }
+                }
+                None => {}
+                // Nobody here has the address that a reverse lookup asks for.
                 Some(Outcome::Forward) => return self.forward(zone, packet, transport).await,
-                Some(Outcome::Resolve(names)) => self.resolve(zone, &names, packet, &mut foreign).await,
-                Some(Outcome::Answered(_) | Outcome::Ignored) => return out,
+                // The answer so far has to do.
+                Some(_) => return out,
             }
-            let Ok(state) = inner.node.view(&Caller::anonymous(), consistency).await else {
+            let Ok(known) = &view else {
                 respond::respond_failure(zone, packet, transport, &mut out);
                 return out;
             };
@@ -193,9 +208,8 @@ impl Service {
             if !responder.zone().is(zone) {
                 responder.set_zone(zone.clone());
             }
-            outcome = Some(responder.respond(&state, packet, transport, &foreign, &mut out));
+            outcome = Some(responder.respond(known, packet, transport, &foreign, &mut out));
         }
-        // What is written is the answer as far as it is known.
         out
     }
 
@@ -205,11 +219,11 @@ impl Service {
 
     async fn forward(&self, zone: &Zone, packet: &[u8], transport: Transport) -> Vec<u8> {
         let mut out = Vec::new();
-        let way = match transport {
-            Transport::Udp => Way::Datagram,
-            Transport::Tcp => Way::Connection,
+        let recursor_transport = match transport {
+            Transport::Udp => RecursorTransport::Datagram,
+            Transport::Tcp => RecursorTransport::Connection,
         };
-        match self.recursors(zone).ask(packet, way).await {
+        match self.recursors(zone).ask(packet, recursor_transport).await {
             Some(answer) if answer.len() <= respond::answer_bytes_max(zone, packet, transport) => answer,
             Some(_) => {
                 respond::respond_cut(zone, packet, &mut out);
@@ -222,7 +236,7 @@ impl Service {
         }
     }
 
-    /// Asks recursors for what an answer leads to.
+    /// Asks recursors about the names that an answer leads to.
     async fn resolve(&self, zone: &Zone, names: &[String], packet: &[u8], foreign: &mut Foreign) {
         let kinds = respond::outside_kinds(packet);
         for name in names {
@@ -231,7 +245,7 @@ impl Service {
         let wanted = names.iter().take(OUTSIDE_NAMES_MAX).flat_map(|name| kinds.iter().map(move |kind| (name, *kind)));
         let answers = wanted.map(|(name, kind)| async move {
             let query = respond::outside_query(name, kind)?;
-            Some((name, self.recursors(zone).ask(&query, Way::Whole).await?))
+            Some((name, self.recursors(zone).ask(&query, RecursorTransport::Whole).await?))
         });
         for (name, answer) in futures_util::future::join_all(answers).await.into_iter().flatten() {
             foreign.note(name, &answer);

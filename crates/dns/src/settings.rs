@@ -1,52 +1,52 @@
-//! What the zone and its servers are told when they start, or by a reload. Parsing flags and files is the binary's affair.
+//! The settings of the zone and its servers, for the start and for reloads. The binary parses flags and files.
 
 use std::collections::BTreeMap;
 use std::net::SocketAddr;
 use std::time::Duration;
 
-/// Everything that the operator can say about DNS.
+/// Everything an operator can set for DNS.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct Settings {
-    /// The zone that is answered, such as `consul`; a trailing dot and case make no difference.
+    /// The zone, such as `consul`. Case and a trailing dot don't matter.
     pub domain: String,
-    /// A second name of the same zone; answers to questions in it name it and not the first.
+    /// A second name for the same zone. Answers use the name that the question used.
     pub alt_domain: Option<String>,
-    /// The datacenter, as it may follow `node`, `service` and `addr`.
+    /// The datacenter, which may follow `node`, `service` and `addr` in a name.
     pub datacenter: String,
-    /// How long an answer about a node may be kept, in seconds. 0, Consul's, has every resolver ask again each time.
+    /// How long answers about nodes may be cached, in seconds. With Consul's default of 0, resolvers ask every time.
     pub node_ttl_seconds: u32,
-    /// The same for services by name. A key may end in `*` for all names that begin so; the longest beginning wins, and
-    /// a whole name before any. What matches none has 0.
+    /// The same for services, by name. A key may end in `*` to match a prefix. Exact names win over prefixes, and
+    /// longer prefixes over shorter ones. The default is 0.
     pub service_ttl_seconds: BTreeMap<String, u32>,
-    /// Whether instances with warnings are left out, too. Critical ones always are.
+    /// Whether instances with warnings are left out as well. Critical ones always are.
     pub only_passing: bool,
-    /// Whether a server that is not the leader answers from what it has. Without it each question waits for the leader's
-    /// lease, and there is no answer while there is no leader.
+    /// Whether a server that is not the leader answers from its own state. Otherwise each question waits for the
+    /// leader's lease, and without a leader there is no answer.
     pub allow_stale: bool,
-    /// How old what it has may be for that; older, and it answers as if `allow_stale` were off. Consul's ten years mean
-    /// that it answers through any outage.
+    /// How old that state may be. If it is older, questions are answered as if `allow_stale` were off. Consul's default
+    /// of ten years means that answers survive any outage.
     pub max_stale: Duration,
-    /// The most records in an answer over UDP to a client that takes no more than 512 bytes; 0 for as many as fit.
-    /// Clients that balance over few records want few, others want none of this.
+    /// The most records in a UDP answer to a client that accepts no more than 512 bytes; 0 for as many as fit. Useful
+    /// for clients that should balance over a few records.
     pub udp_answer_limit: usize,
-    /// The most addresses in an answer for a service, over UDP and TCP; 0 for no limit.
+    /// The most addresses in an answer about a service, over UDP and TCP; 0 for no limit.
     pub a_record_limit: usize,
-    /// Whether an answer that was cut says so, whereupon the client asks again over TCP. An answer of which nothing fits
-    /// always says it.
+    /// Whether a truncated answer says so, which makes the client ask again over TCP. An answer with nothing left
+    /// always says so.
     pub enable_truncate: bool,
-    /// Whether names are written out each time they appear, for clients that can't follow pointers.
+    /// Whether names are never compressed, for clients that can't follow pointers.
     pub disable_compression: bool,
-    /// Whether answers that name a node carry its metadata as TXT records beside them.
+    /// Whether answers that name a node also carry its metadata as TXT records.
     pub node_meta_txt: bool,
     /// The numbers of the zone's SOA record.
     pub soa: Soa,
-    /// Where questions about the rest of the world go; without any they are refused.
+    /// Where questions about names outside the zone go. Without recursors they are refused.
     pub recursors: Vec<SocketAddr>,
-    /// In which order they are asked.
+    /// The order in which recursors are asked.
     pub recursor_strategy: RecursorStrategy,
-    /// How long each is waited for. Clients give up after some 5 s, so two of them must fit into that.
+    /// How long to wait for each recursor. Clients give up after about 5 s, so two of these have to fit.
     pub recursor_timeout: Duration,
-    /// This node's name, the label of the metrics.
+    /// This node's name, which labels the metrics.
     pub node_name: String,
     /// How many sockets and threads serve UDP on each address; 0 for one per processor.
     pub udp_sockets: usize,
@@ -55,13 +55,14 @@ pub struct Settings {
 /// The numbers of the zone's SOA record, in seconds.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub struct Soa {
-    /// How often a secondary server would look for changes.
+    /// How often secondary servers would look for changes.
     pub refresh: u32,
-    /// How soon it would try again.
+    /// How soon they would try again.
     pub retry: u32,
-    /// When it would give up.
+    /// When they would give up.
     pub expire: u32,
-    /// How long a resolver may keep the answer that there is nothing. 0, Consul's, has a service seen as soon as it comes.
+    /// How long resolvers may cache that something does not exist. With Consul's default of 0, new services are visible
+    /// immediately.
     pub min_ttl: u32,
 }
 
@@ -71,13 +72,13 @@ impl Default for Soa {
     }
 }
 
-/// In which order recursors are asked.
+/// The order in which recursors are asked.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
 pub enum RecursorStrategy {
-    /// As they were given.
+    /// As configured.
     #[default]
     Sequential,
-    /// At random, anew for each question.
+    /// A new random order for each question.
     Random,
 }
 

@@ -1,4 +1,4 @@
-//! Accepts connections, and bounds how many there are: of all clients, and of each.
+//! Accepts connections, and limits their number in total and per client.
 
 use std::net::{IpAddr, SocketAddr};
 use std::sync::Arc;
@@ -11,22 +11,22 @@ use tokio::sync::{OwnedSemaphorePermit, Semaphore};
 use crate::connection::{Connection, SharedWorker};
 use crate::service::Service;
 
-/// The most connections at once, over all addresses that are served; one more is closed at once. Each holds some KiB.
+/// The most concurrent connections, over all addresses. Further ones are closed immediately. Each takes a few KiB.
 const CONNECTIONS_MAX: usize = 1_024;
-/// The most connections of one client, by its address; an IPv6 client is a /64. A host whose programs all ask over TCP, or
-/// a resolver that asks for many, gets along with fewer, and it takes four clients to have all places.
+/// The most connections of one client, by address; an IPv6 client is a /64. Even a host whose programs all use TCP, or
+/// a busy resolver, gets by with fewer, and it takes four clients to use up all connections.
 const CONNECTIONS_PER_CLIENT_MAX: usize = CONNECTIONS_MAX / 4;
-/// How long no connection is accepted after an error that does not go away by itself, such as too many open files.
+/// How long to pause after an error that does not go away by itself, such as too many open files.
 const ERROR_PAUSE: Duration = Duration::from_millis(50);
 
-/// The places of connections, shared by all listeners.
+/// The limits on connections, shared by all listeners.
 #[derive(Clone)]
 pub(crate) struct Places {
     all: Arc<Semaphore>,
     clients: Arc<Clients>,
 }
 
-/// The place of one connection, free again when it is dropped.
+/// The place of one connection, freed when this is dropped.
 pub(crate) struct Place {
     _of_all: OwnedSemaphorePermit,
     _of_client: ClientGuard,
@@ -40,7 +40,7 @@ impl Places {
         }
     }
 
-    /// A place for a connection of this client, if there is one.
+    /// A place for a connection from this client, if there is one.
     fn take(&self, client: IpAddr) -> Option<Place> {
         let of_client = self.clients.enter(Some(client))?;
         let of_all = self.all.clone().try_acquire_owned().ok()?;
@@ -48,7 +48,7 @@ impl Places {
     }
 }
 
-/// Accepts connections for as long as it is polled.
+/// Accepts connections until it is dropped.
 pub(crate) async fn serve(service: Service, listener: TcpListener, places: Places, worker: SharedWorker) {
     loop {
         let (stream, peer) = match listener.accept().await {
@@ -61,12 +61,12 @@ pub(crate) async fn serve(service: Service, listener: TcpListener, places: Place
         };
         let Some(place) = places.take(SocketAddr::ip(&peer)) else {
             service.metrics().refused_connections.increment();
-            tracing::debug!(%peer, "a DNS connection was closed: there are as many as may be");
+            tracing::debug!(%peer, "a DNS connection was refused: there are too many");
             continue;
         };
         let connection = Connection::new(service.clone(), worker.clone(), peer.ip());
         service.host().spawn(async move {
-            // A client that goes away, or stalls, ends its connection and nothing else.
+            // A client that disconnects or stalls affects only its own connection.
             let _ = connection.run(stream).await;
             drop(place);
         });
@@ -86,7 +86,7 @@ mod tests {
             held.extend(std::iter::from_fn(|| places.take(client(number))));
             assert_eq!(held.len(), usize::from(number) * CONNECTIONS_PER_CLIENT_MAX);
         }
-        // All places are taken now, and a client that was refused one has not used up any of its own.
+        // All places are taken, and a refused client has not used up any of its own.
         assert!(places.take(client(5)).is_none());
         held.truncate(CONNECTIONS_MAX - 1);
         assert!(places.take(client(5)).is_some());

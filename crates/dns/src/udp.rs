@@ -1,9 +1,9 @@
-//! Datagrams: a thread and a socket for each processor.
+//! Datagrams: one thread and one socket per processor.
 //!
-//! The kernel spreads clients over the sockets of one address (SO_REUSEPORT). A thread of its own, blocked in its
-//! socket, costs a query two system calls and no trip through a reactor; it shares nothing with consensus and HTTP, whose
-//! runtime thread a flood of questions would hold up otherwise. Reading and sending many datagrams per call (recvmmsg) was
-//! measured at 3.5 µs a query against 3.7 µs: not worth the delay of the first of a batch, nor the `unsafe` it takes.
+//! The kernel spreads clients over the sockets of one address (SO_REUSEPORT). A dedicated thread that blocks on its
+//! socket needs two system calls per query and no reactor, and it is independent of consensus and HTTP, which a flood
+//! of questions would otherwise delay. Receiving and sending many datagrams per call (recvmmsg) was measured at 3.5 µs
+//! per query instead of 3.7 µs: not worth the extra delay, nor the `unsafe`.
 
 use std::io;
 use std::net::UdpSocket;
@@ -17,14 +17,14 @@ use crate::datagrams::{Datagrams, Peer};
 use crate::respond::Transport;
 use crate::service::{Handled, Service, Wait};
 
-/// The largest query that is read; nobody asks that long.
+/// The largest query that is read. Real ones are much smaller.
 const QUERY_BYTES_MAX: usize = 4_096;
-/// How often a thread that nobody asks looks whether it should end, and hands over its measurements.
+/// How often an idle thread checks whether to stop, and hands over its measurements.
 const IDLE_WAKE: Duration = Duration::from_secs(1);
-/// How long a thread waits after an error of its socket that does not go away by itself, such as a lack of memory.
+/// How long to pause after a socket error that does not go away by itself, such as a lack of memory.
 const ERROR_PAUSE: Duration = Duration::from_millis(10);
 
-/// A packet that waits, and where its answer goes.
+/// A packet that has to wait, and where its answer goes.
 pub(crate) struct Waiting {
     pub(crate) packet: Vec<u8>,
     pub(crate) wait: Wait,
@@ -32,7 +32,7 @@ pub(crate) struct Waiting {
     pub(crate) socket: Arc<Datagrams>,
 }
 
-/// Serves one socket until the service stops. The channel is bounded by the waits that the service grants.
+/// Serves one socket until the service stops. The number of places for waiting questions limits the channel.
 pub(crate) fn serve(service: &Service, socket: UdpSocket, later: &mpsc::UnboundedSender<Waiting>) -> io::Result<()> {
     socket.set_read_timeout(Some(IDLE_WAKE))?;
     let socket = Arc::new(Datagrams::new(socket)?);
@@ -52,14 +52,14 @@ pub(crate) fn serve(service: &Service, socket: UdpSocket, later: &mpsc::Unbounde
         let started = Instant::now();
         match worker.handle(&packet[..length], Transport::Udp, peer.ip(), &mut out) {
             Handled::Answered(asked) => {
-                // A client that can't be reached is no concern of the others.
+                // If the client can't be reached, that is its problem.
                 let _ = socket.send(&out, &peer);
                 times.record(asked, started.elapsed());
             }
             Handled::Ignored => {}
             Handled::Later(wait) => {
                 let packet = packet[..length].to_vec();
-                // Without a receiver the server is ending, and the client asks again.
+                // Without a receiver, the server is stopping; the client will ask again.
                 let _ = later.send(Waiting { packet, wait, peer, socket: socket.clone() });
             }
         }
@@ -67,12 +67,12 @@ pub(crate) fn serve(service: &Service, socket: UdpSocket, later: &mpsc::Unbounde
     Ok(())
 }
 
-/// Waits a moment after an error that would come again at once. A time that is over, an interrupt and a client that was
-/// not there for its answer are none.
+/// Pauses after an error that would repeat immediately. Time-outs, interrupts, and clients that left before their
+/// answer don't count.
 fn pause_after(error: &io::Error) {
     use io::ErrorKind::{ConnectionRefused, Interrupted, TimedOut, WouldBlock};
     if !matches!(error.kind(), WouldBlock | TimedOut | Interrupted | ConnectionRefused) {
-        tracing::warn!(%error, "a DNS socket");
+        tracing::warn!(%error, "a DNS socket failed; trying again");
         std::thread::sleep(ERROR_PAUSE);
     }
 }

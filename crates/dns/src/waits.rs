@@ -1,7 +1,7 @@
-//! Places for questions that wait: bounded over all clients and for each.
+//! Places for questions that have to wait, limited in total and per client.
 //!
-//! Questions about the zone (where a CNAME leads, or what the leader knows) have places of their own: whatever is asked
-//! about the rest of the world, and however long that takes, leaves them alone.
+//! Questions about the zone (to follow a CNAME, or to ask the leader) have separate places, so that they don't suffer
+//! from questions about names outside the zone, however many there are and however long they take.
 
 use std::net::IpAddr;
 use std::sync::Arc;
@@ -9,13 +9,13 @@ use std::sync::Arc;
 use quorate_base::clients::{ClientGuard, Clients};
 use tokio::sync::{OwnedSemaphorePermit, Semaphore};
 
-/// How many questions about the rest of the world may wait at once. Each holds a socket and some KiB.
+/// How many questions about names outside the zone may wait at once. Each holds a socket and a few KiB.
 const OUTSIDE_MAX: usize = 1_024;
-/// The same of one client, which may be the forwarder of a whole host, and still leaves places for others.
+/// The same per client. One client may be the forwarder of an entire host, and this still leaves room for others.
 const OUTSIDE_PER_CLIENT_MAX: usize = OUTSIDE_MAX / 4 * 3;
-/// How many questions about the zone may wait at once. Each may hold some sockets.
+/// How many questions about the zone may wait at once. Each may hold several sockets.
 const ZONE_MAX: usize = 512;
-/// The same of one client.
+/// The same per client.
 const ZONE_PER_CLIENT_MAX: usize = ZONE_MAX / 4 * 3;
 
 /// The places of all questions.
@@ -29,7 +29,7 @@ struct Places {
     clients: Arc<Clients>,
 }
 
-/// The place of one question, free again when it is dropped.
+/// The place of one question, freed when this is dropped.
 pub(crate) struct WaitPlace {
     _of_all: OwnedSemaphorePermit,
     _of_client: ClientGuard,
@@ -43,7 +43,7 @@ impl Waits {
         }
     }
 
-    /// A place for a client's question about the rest of the world, if there is one.
+    /// A place for a client's question about a name outside the zone, if there is one.
     pub(crate) fn outside(&self, client: IpAddr) -> Option<WaitPlace> {
         self.outside.take(client)
     }
@@ -71,7 +71,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn neither_one_client_nor_the_rest_of_the_world_takes_all_places() {
+    fn neither_one_client_nor_outside_questions_take_all_places() {
         let waits = Waits::new();
         let client = |number: u8| IpAddr::from([10, 0, 0, number]);
         let mut held: Vec<_> = std::iter::from_fn(|| waits.outside(client(1))).collect();

@@ -1,11 +1,11 @@
-//! Names as they stand in messages: labels with their lengths, and a zero at the end.
+//! Names in wire format: labels preceded by their lengths, and a final zero.
 
 /// The longest name in bytes, RFC 1035.
 pub(crate) const NAME_BYTES_MAX: usize = 255;
 /// The longest label in bytes, RFC 1035.
 const LABEL_BYTES_MAX: usize = 63;
 
-/// A name as it stands in a message, on the stack.
+/// A name in wire format, on the stack.
 #[derive(Clone)]
 pub(crate) struct WireName {
     bytes: [u8; NAME_BYTES_MAX],
@@ -13,17 +13,17 @@ pub(crate) struct WireName {
 }
 
 impl WireName {
-    /// No labels and no end yet.
+    /// A name without labels or an end.
     pub(crate) fn empty() -> Self {
         Self { bytes: [0; NAME_BYTES_MAX], length: 0 }
     }
 
-    /// Its bytes, with the end.
+    /// Its bytes, including the end.
     pub(crate) fn as_bytes(&self) -> &[u8] {
         &self.bytes[..self.length]
     }
 
-    /// Adds the labels of a text that is joined by dots; `None` if one can't be.
+    /// Adds the labels of a text joined by dots; `None` if one is not valid.
     pub(crate) fn labels(&mut self, text: &str) -> Option<&mut Self> {
         for label in text.split('.') {
             self.label(label.as_bytes())?;
@@ -39,7 +39,7 @@ impl WireName {
         self.append(&[label.len() as u8])?.append(label)
     }
 
-    /// Adds bytes as they are.
+    /// Adds raw bytes.
     pub(crate) fn append(&mut self, bytes: &[u8]) -> Option<&mut Self> {
         self.bytes.get_mut(self.length..self.length + bytes.len())?.copy_from_slice(bytes);
         self.length += bytes.len();
@@ -47,7 +47,7 @@ impl WireName {
     }
 }
 
-/// The name of a text, joined by dots, as it stands in a message; `None` for one that DNS can't carry.
+/// A text joined by dots in wire format; `None` if it is not valid in DNS.
 pub(crate) fn wire_of_text(text: &str) -> Option<Vec<u8>> {
     let mut name = WireName::empty();
     name.labels(text)?.append(&[0])?;

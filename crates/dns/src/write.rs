@@ -1,14 +1,14 @@
-//! Writes an answer: records to bytes, as many as the client takes.
+//! Writes an answer: converts records to bytes, as many as the client accepts.
 //!
-//! The names of an answer nearly all stand in it already: as the question, as an end of it, or as the target of an
-//! answer. So there is no table of names to search, and a record costs its bytes. The target of an SRV record is written
-//! out, as RFC 2782 has it.
+//! Nearly all names in an answer are already in the message: as the question, as the end of the question, or as the
+//! target of an answer. So names can be compressed without a table to search. The targets of SRV records are not
+//! compressed, as RFC 2782 demands.
 //!
-//! Each SRV record comes with the address of its target, also where several have the same: some clients (HAProxy) take one
-//! address for each and no more. An answer that is too large loses its texts first, and then all addresses but the first of
-//! each target. In a datagram it then loses answers from its end, each with the
-//! addresses that belong to it: a client has use for both or asks once more. Over a connection there is no larger one to
-//! ask for, so addresses go before answers do. If nothing is left that was asked for, the message says that it was cut.
+//! Each SRV record comes with the address of its target, even if several have the same target: some clients (HAProxy)
+//! use each address only once. An answer that is too large first loses its texts, and then the repeated addresses.
+//! After that, a datagram loses answers from the end, each together with its addresses: a client needs both, or asks
+//! again. Over a connection there is no larger message to ask for, so addresses are dropped before answers. If nothing
+//! of what was asked for is left, the message is marked as truncated.
 
 use std::net::IpAddr;
 
@@ -20,35 +20,35 @@ use crate::record::{Answer, Data, Owner, Record};
 use crate::wire_name::WireName;
 use crate::zone::{Domain, Zone};
 
-/// The largest offset that a pointer can lead to, RFC 1035.
+/// The largest offset that a pointer can express, RFC 1035.
 const POINTER_MAX: usize = 0x3fff;
-/// Where the number of questions stands.
+/// The position of the number of questions.
 const QUESTIONS: std::ops::Range<usize> = 4..6;
 /// What marks a pointer.
 const POINTER: u16 = 0xc000;
-/// The payload of answers that any client takes, RFC 1035.
+/// The size of UDP answers that every client accepts, RFC 1035.
 pub(crate) const PLAIN_UDP_BYTES_MAX: usize = 512;
-/// The largest message over TCP, whose length is a 16-bit number.
+/// The largest message over TCP: its length is a 16-bit number.
 pub(crate) const TCP_BYTES_MAX: usize = 65_535;
-/// The most that fits into a datagram of IPv4 behind its headers.
+/// The largest payload of an IPv4 datagram.
 const DATAGRAM_BYTES_MAX: usize = 65_507;
 
-/// The number and the length of an option of EDNS.
+/// The code and the length of an EDNS option.
 const OPTION_HEAD_BYTES: usize = 4;
 
-/// Which additional records are written.
+/// Which additional records to write.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-enum Beside {
+enum AdditionalRecords {
     All,
     /// All but texts.
     Addresses,
     /// Each address once.
     Once,
-    /// Those of them that fit.
+    /// As many of them as fit.
     Fitting,
 }
 
-impl Beside {
+impl AdditionalRecords {
     fn takes(self, record: &Record<'_>) -> bool {
         match self {
             Self::All => true,
@@ -60,18 +60,24 @@ impl Beside {
     }
 }
 
-/// What an answer is written for.
+/// The context in which an answer is written.
 pub(crate) struct Frame<'a> {
     pub(crate) zone: &'a Zone,
-    /// The name of the zone that was asked by.
+    /// The name of the zone that the question used.
     pub(crate) domain: &'a Domain,
     pub(crate) query: &'a Query<'a>,
-    /// The serial number of the zone.
+    /// The zone's serial number.
     pub(crate) serial: u32,
     pub(crate) is_udp: bool,
 }
 
 impl Frame<'_> {
+    /// Whether recursors may be asked for this client: there are some, and the client wants recursion (the RD bit). A
+    /// resolver that walks the tree of names itself does not want it.
+    pub(crate) fn may_ask_recursors(&self) -> bool {
+        self.zone.has_recursors() && self.query.head.is_recursion_desired
+    }
+
     /// How large the message may be.
     pub(crate) fn bytes_max(&self) -> usize {
         if !self.is_udp {
@@ -81,9 +87,9 @@ impl Frame<'_> {
         taken.clamp(PLAIN_UDP_BYTES_MAX, DATAGRAM_BYTES_MAX)
     }
 
-    /// The most answers that are worth finding: as many as may be told, or as could fit.
+    /// The most answers that are worth finding: as many as are allowed, or as could fit.
     pub(crate) fn answers_max(&self) -> usize {
-        /// A pointer to the name, the record's head, and an address.
+        /// A pointer to the name, the record's other fields, and an address.
         const RECORD_BYTES_MIN: usize = 16;
         match self.zone.settings.udp_answer_limit {
             limit @ 1.. if self.is_udp && self.bytes_max() == PLAIN_UDP_BYTES_MAX => limit,
@@ -91,57 +97,64 @@ impl Frame<'_> {
         }
     }
 
-    /// Writes the message into `out`, which is emptied first.
+    /// Replaces `out` by the message.
     pub(crate) fn write(&self, answer: &Answer<'_>, out: &mut Vec<u8>) {
         let bytes_max = self.bytes_max();
         let wanted = self.wanted(answer);
-        for beside in [Beside::All, Beside::Addresses, Beside::Once] {
-            self.write_part(answer, wanted, beside, out);
+        for selection in [AdditionalRecords::All, AdditionalRecords::Addresses, AdditionalRecords::Once] {
+            self.write_part(answer, wanted, selection, out);
             if out.len() <= bytes_max {
                 return;
             }
         }
-        let beside = if self.is_udp { Beside::Once } else { Beside::Fitting };
-        // The largest number of answers that fits lies in `fitting..too_many`.
+        let selection = if self.is_udp { AdditionalRecords::Once } else { AdditionalRecords::Fitting };
+        // The largest number of answers that fits is in `fitting..too_many`.
         let (mut fitting, mut too_many) = (0, wanted + usize::from(!self.is_udp));
         while too_many - fitting > 1 {
             let middle = fitting.midpoint(too_many);
-            self.write_part(answer, middle, beside, out);
+            self.write_part(answer, middle, selection, out);
             if out.len() <= bytes_max { fitting = middle } else { too_many = middle }
         }
         if fitting > 0 {
-            return self.write_part(answer, fitting, beside, out);
+            return self.write_part(answer, fitting, selection, out);
         }
-        self.write_part(answer, wanted.min(1), Beside::Fitting, out);
+        self.write_part(answer, wanted.min(1), AdditionalRecords::Fitting, out);
         if out.len() > bytes_max {
-            self.write_cut_part(answer, 0, Beside::Fitting, out);
+            self.write_cut_part(answer, 0, AdditionalRecords::Fitting, out);
         }
     }
 
-    /// How many answers may be told. The names that lead to them are no answers, as many as they are.
+    /// How many answers may be written. The aliases that lead to them don't count.
     fn wanted(&self, answer: &Answer<'_>) -> usize {
         let names = answer.answers.iter().take_while(|record| record.is_cname()).count();
         answer.answers.len().min(names.saturating_add(self.answers_max()))
     }
 
-    /// Whether the message with the first so many answers has to say that there are more: if that is wanted, and always if
-    /// only names are left that lead to them.
+    /// Whether the message with the first `answers` answers is marked as truncated: if that is enabled, and always if
+    /// only aliases are left.
     fn is_cut(&self, answer: &Answer<'_>, answers: usize) -> bool {
-        let (told, left) = answer.answers.split_at(answers);
-        let has_nothing = || !left.is_empty() && told.iter().all(Record::is_cname);
+        let (kept, left) = answer.answers.split_at(answers);
+        let has_nothing = || !left.is_empty() && kept.iter().all(Record::is_cname);
         (!left.is_empty() || answer.is_partial) && self.zone.settings.enable_truncate || has_nothing()
     }
 
-    fn write_part(&self, answer: &Answer<'_>, answers: usize, beside: Beside, out: &mut Vec<u8>) {
-        self.write_sections(answer, answers, beside, self.is_cut(answer, answers), out);
+    fn write_part(&self, answer: &Answer<'_>, answers: usize, selection: AdditionalRecords, out: &mut Vec<u8>) {
+        self.write_sections(answer, answers, selection, self.is_cut(answer, answers), out);
     }
 
-    fn write_cut_part(&self, answer: &Answer<'_>, answers: usize, beside: Beside, out: &mut Vec<u8>) {
-        self.write_sections(answer, answers, beside, true, out);
+    fn write_cut_part(&self, answer: &Answer<'_>, answers: usize, selection: AdditionalRecords, out: &mut Vec<u8>) {
+        self.write_sections(answer, answers, selection, true, out);
     }
 
-    /// Writes the message with the first so many answers.
-    fn write_sections(&self, answer: &Answer<'_>, answers: usize, beside: Beside, is_cut: bool, out: &mut Vec<u8>) {
+    /// Writes the message with the first `answers` answers.
+    fn write_sections(
+        &self,
+        answer: &Answer<'_>,
+        answers: usize,
+        selection: AdditionalRecords,
+        is_cut: bool,
+        out: &mut Vec<u8>,
+    ) {
         let mut writer = Writer::new(self, out);
         writer.head(answer, is_cut);
         let mut counts = [0; 3];
@@ -157,13 +170,13 @@ impl Frame<'_> {
         }
         let room = self.bytes_max().saturating_sub(self.edns_bytes());
         for record in &answer.additional {
-            if !beside.takes(record) {
+            if !selection.takes(record) {
                 continue;
             }
             let start = writer.out.len();
-            // An address whose answer was cut is of no use, and `record` finds no place for it.
+            // An address without its answer would be useless; `record` skips it, since it can't refer to the answer.
             let place = writer.record(record);
-            if beside == Beside::Fitting && writer.out.len() > room {
+            if selection == AdditionalRecords::Fitting && writer.out.len() > room {
                 writer.out.truncate(start);
                 break;
             }
@@ -176,20 +189,20 @@ impl Frame<'_> {
         writer.counts(counts);
     }
 
-    /// Writes a message that says that all was cut.
+    /// Writes a truncated message without records.
     pub(crate) fn write_cut(&self, out: &mut Vec<u8>) {
-        self.write_cut_part(&Answer::code(Rcode::NOERROR), 0, Beside::All, out);
+        self.write_cut_part(&Answer::code(Rcode::NOERROR), 0, AdditionalRecords::All, out);
     }
 
-    /// How many bytes the record of EDNS takes at the end of the message.
+    /// The size of the EDNS record at the end of the message.
     fn edns_bytes(&self) -> usize {
-        /// An empty name, type, size, code, version, bits and length.
+        /// An empty name, type, size, code, version, flags and length.
         const RECORD_BYTES: usize = 11;
         let option_bytes = |edns: Edns<'_>| edns.subnet.map_or(0, |subnet| OPTION_HEAD_BYTES + subnet.len());
         self.query.edns.map_or(0, |edns| RECORD_BYTES + option_bytes(edns))
     }
 
-    /// Writes the answer to a version of EDNS that is not spoken here.
+    /// Writes the answer to an unsupported version of EDNS.
     pub(crate) fn write_bad_version(&self, edns: Edns<'_>, code: u16, out: &mut Vec<u8>) {
         let mut writer = Writer::new(self, out);
         writer.head(&Answer::code(Rcode::NOERROR), false);
@@ -198,13 +211,13 @@ impl Frame<'_> {
     }
 }
 
-/// Writes an answer that is a header and a code, to a message that was not understood.
+/// Answers an unreadable message with a header and an error code.
 pub(crate) fn write_refusal(head: Head, code: u8, out: &mut Vec<u8>) {
     out.clear();
     header(head, HeaderBits { rcode: code, ..HeaderBits::default() }, out);
 }
 
-/// The bits of a header that the answer decides.
+/// The bits of a header that depend on the answer.
 #[derive(Clone, Copy, Debug, Default)]
 struct HeaderBits {
     is_authoritative: bool,
@@ -213,7 +226,7 @@ struct HeaderBits {
     rcode: u8,
 }
 
-/// Writes the header of an answer, without a record yet.
+/// Writes the header of an answer without records.
 fn header(head: Head, bits: HeaderBits, out: &mut Vec<u8>) {
     let bit = |is_set: bool, place: u8| u8::from(is_set) << place;
     let first = bit(true, 7)
@@ -230,7 +243,7 @@ fn header(head: Head, bits: HeaderBits, out: &mut Vec<u8>) {
 struct Writer<'w> {
     frame: &'w Frame<'w>,
     out: &'w mut Vec<u8>,
-    /// Where the names in the data of the answers stand, by their number.
+    /// The positions of the names in the data of the answers, by index.
     targets: Vec<Option<usize>>,
     /// The same for the authority section.
     name_servers: Vec<Option<usize>>,
@@ -242,7 +255,7 @@ impl<'w> Writer<'w> {
         Self { frame, out, targets: Vec::new(), name_servers: Vec::new() }
     }
 
-    /// The header and the question as it was asked.
+    /// Writes the header and repeats the question.
     fn head(&mut self, answer: &Answer<'_>, is_cut: bool) {
         let query = self.frame.query;
         let bits = HeaderBits {
@@ -258,7 +271,7 @@ impl<'w> Writer<'w> {
         self.number(query.class.to_int());
     }
 
-    /// The numbers of records of the three sections.
+    /// Writes the numbers of records in the three sections.
     fn counts(&mut self, counts: [u16; 3]) {
         for (section, count) in counts.into_iter().enumerate() {
             self.out[6 + 2 * section..8 + 2 * section].copy_from_slice(&count.to_be_bytes());
@@ -269,7 +282,7 @@ impl<'w> Writer<'w> {
         self.out.extend_from_slice(&number.to_be_bytes());
     }
 
-    /// Writes a record and gives the place of the name in its data, or nothing for one whose name DNS can't carry.
+    /// Writes a record and returns the position of the name in its data; `None` if a name is not valid in DNS.
     fn record(&mut self, record: &Record<'_>) -> Option<usize> {
         let start = self.out.len();
         let written = self.try_record(record);
@@ -303,7 +316,7 @@ impl<'w> Writer<'w> {
         Some(())
     }
 
-    /// Writes the data of a record and gives the place of the name in it.
+    /// Writes the data of a record and returns the position of the name in it.
     fn data(&mut self, data: &Data<'_>) -> Option<usize> {
         let start = self.out.len();
         match data {
@@ -314,7 +327,7 @@ impl<'w> Writer<'w> {
                 self.name(name.as_bytes());
             }
             Data::Srv { weight, port, target } => {
-                /// All instances are equal but for their weight.
+                /// All instances have the same priority and differ only in their weights.
                 const PRIORITY: u16 = 1;
                 let name = self.wire(*target)?;
                 [PRIORITY, *weight, *port].into_iter().for_each(|number| self.number(number));
@@ -337,7 +350,7 @@ impl<'w> Writer<'w> {
         Some(start)
     }
 
-    /// A text, in pieces of the length that one may have.
+    /// Writes a text, split into pieces of the maximum length.
     fn texts(&mut self, text: &[u8]) {
         const PIECE_BYTES_MAX: usize = 255;
         if text.is_empty() {
@@ -353,7 +366,7 @@ impl<'w> Writer<'w> {
         WireName::of(target, self.frame.zone, self.frame.domain)
     }
 
-    /// Writes a name that stands in the message already.
+    /// Writes a name that is already in the message.
     fn name_at(&mut self, place: usize) {
         if !self.frame.zone.settings.disable_compression && place <= POINTER_MAX {
             return self.number(POINTER | place as u16);
@@ -374,7 +387,7 @@ impl<'w> Writer<'w> {
         }
     }
 
-    /// Writes a name, with a pointer for the end that it has in common with the question.
+    /// Writes a name, using a pointer for the end that it shares with the question.
     fn name(&mut self, name: &[u8]) {
         let (own, pointer) = match self.frame.zone.settings.disable_compression {
             true => (name.len(), None),
@@ -386,8 +399,8 @@ impl<'w> Writer<'w> {
         }
     }
 
-    /// The answer to a client that speaks EDNS: its own size and subnet come back. The subnet had no influence on the
-    /// answer, which the scope of 0 says.
+    /// Writes the EDNS record: it repeats the client's size and subnet. A scope of 0 says that the subnet had no
+    /// influence on the answer.
     fn edns(&mut self, edns: Edns<'_>, code_high: u8) {
         self.out.push(0);
         self.number(Rtype::OPT.to_int());
@@ -407,8 +420,8 @@ impl<'w> Writer<'w> {
     }
 }
 
-/// How much of `name` stands before the end that it has in common with `other`, and where in `other` that end begins.
-/// Both are names as they stand in a message; an end begins with a label.
+/// The length of `name` before the end that it shares with `other`, and the position of that end in `other`. Both are
+/// in wire format, and a shared end starts with a label.
 fn common_end(name: &[u8], other: &[u8]) -> (usize, Option<usize>) {
     let mut start = 0;
     while name[start] != 0 {
@@ -422,7 +435,7 @@ fn common_end(name: &[u8], other: &[u8]) -> (usize, Option<usize>) {
     (name.len(), None)
 }
 
-/// Whether a label of a name begins at this place.
+/// Whether a label starts at this position in a name.
 fn is_label(name: &[u8], place: usize) -> bool {
     let mut start = 0;
     while start < place {

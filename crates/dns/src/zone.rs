@@ -1,4 +1,4 @@
-//! The zone: the settings in the form in which answers need them.
+//! The zone: the settings, prepared for answering.
 
 use std::sync::Arc;
 
@@ -7,21 +7,21 @@ use arc_swap::ArcSwap;
 use crate::settings::Settings;
 use crate::wire_name::wire_of_text;
 
-/// The settings, compiled. Cheap to clone; shared by all threads.
+/// The prepared settings. Cheap to clone; shared by all threads.
 #[derive(Clone, Debug)]
 pub struct Zone(Arc<Compiled>);
 
-/// What a [`Zone`] knows.
+/// The contents of a [`Zone`].
 #[derive(Debug)]
 pub struct Compiled {
     pub(crate) domain: Domain,
     pub(crate) alt_domain: Option<Domain>,
-    /// In lower case: of ASCII alone, as a question's name is folded (RFC 4343).
+    /// In lower case. Only ASCII letters are converted, as in the names of questions (RFC 4343).
     pub(crate) datacenter: String,
     pub(crate) settings: Settings,
-    /// Whole names in lower case, sorted.
+    /// Complete names in lower case, sorted.
     exact_ttls: Vec<(String, u32)>,
-    /// Beginnings in lower case, the longest first.
+    /// Prefixes in lower case, longest first.
     prefix_ttls: Vec<(String, u32)>,
 }
 
@@ -33,13 +33,13 @@ impl std::ops::Deref for Zone {
     }
 }
 
-/// A setting that is no name of DNS.
+/// A setting that is not a valid DNS name.
 #[derive(Debug, thiserror::Error, PartialEq, Eq)]
-#[error("{0:?} is no name that DNS can carry")]
+#[error("{0:?} is not a valid DNS name")]
 pub struct BadName(pub String);
 
 impl Zone {
-    /// Compiles the settings.
+    /// Prepares the settings.
     pub fn new(settings: Settings) -> Result<Self, BadName> {
         let mut exact_ttls = Vec::new();
         let mut prefix_ttls = Vec::new();
@@ -64,13 +64,13 @@ impl Zone {
 }
 
 impl Zone {
-    /// Whether the two are one and not only alike.
+    /// Whether both are the same zone, not just equal ones.
     pub(crate) fn is(&self, other: &Self) -> bool {
         Arc::ptr_eq(&self.0, &other.0)
     }
 }
 
-/// The zone as it is now. A question asks it without a lock, and is answered by one zone from beginning to end.
+/// The current zone. Questions read it without a lock, and each is answered from one zone throughout.
 #[derive(Debug)]
 pub(crate) struct CurrentZone(ArcSwap<Compiled>);
 
@@ -83,19 +83,19 @@ impl CurrentZone {
         Zone(self.0.load_full())
     }
 
-    /// Has all questions from now on answered by this zone.
+    /// Answers all further questions from this zone.
     pub(crate) fn set(&self, zone: Zone) {
         self.0.store(zone.0);
     }
 
-    /// Whether this zone is the one; it costs less than to get it.
+    /// Whether this is the current zone; cheaper than [`Self::get`].
     pub(crate) fn is(&self, zone: &Zone) -> bool {
         Arc::ptr_eq(&self.0.load(), &zone.0)
     }
 }
 
 impl Compiled {
-    /// How long an answer about a service may be kept, in seconds; the name is in lower case.
+    /// How long answers about a service may be cached, in seconds. The name must be in lower case.
     pub(crate) fn service_ttl(&self, name: &str) -> u32 {
         if let Ok(place) = self.exact_ttls.binary_search_by(|(known, _)| known.as_str().cmp(name)) {
             return self.exact_ttls[place].1;
@@ -103,14 +103,14 @@ impl Compiled {
         self.prefix_ttls.iter().find(|(prefix, _)| name.starts_with(prefix.as_str())).map_or(0, |(_, seconds)| *seconds)
     }
 
-    /// The names of the zone, the longer one first: one may be an end of the other.
+    /// The names of the zone, longest first: one may end with the other.
     pub(crate) fn domains(&self) -> impl Iterator<Item = &Domain> {
         let is_longer = |alt: &&Domain| alt.text.len() > self.domain.text.len();
         let alt = self.alt_domain.as_ref();
         alt.filter(is_longer).into_iter().chain([&self.domain]).chain(alt.filter(|alt| !is_longer(alt)))
     }
 
-    /// Whether questions about the rest of the world can be passed on.
+    /// Whether there are recursors for names outside the zone.
     pub(crate) fn has_recursors(&self) -> bool {
         !self.settings.recursors.is_empty()
     }
@@ -119,7 +119,7 @@ impl Compiled {
 /// The name of a zone.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub(crate) struct Domain {
-    /// In lower case, without the last dot.
+    /// In lower case, without the final dot.
     text: String,
     wire: Vec<u8>,
 }
@@ -131,12 +131,12 @@ impl Domain {
         Ok(Self { text: lower, wire })
     }
 
-    /// The name as it stands in a message.
+    /// The name in wire format.
     pub(crate) fn wire(&self) -> &[u8] {
         &self.wire
     }
 
-    /// What stands before the zone in a name in lower case, joined by dots; `None` for a name outside.
+    /// The part of a name before the zone, in lower case and joined by dots; `None` for names outside the zone.
     pub(crate) fn before<'a>(&self, name: &'a [u8]) -> Option<&'a [u8]> {
         let before = name.strip_suffix(self.text.as_bytes())?;
         if before.is_empty() { Some(before) } else { before.strip_suffix(b".") }

@@ -5,10 +5,10 @@ use domain::base::iana::Rtype;
 use quorate_dns::{Foreign, Outcome, Responder, Settings, Shuffle, Transport, Zone};
 use quorate_state::{Changes, Command, Node, Operation, Registration, Service, State};
 
-/// The largest message there is.
+/// The largest possible message.
 const MESSAGE_BYTES_MAX: usize = 65_535;
 
-/// A service on so many nodes, each with metadata of some 400 bytes.
+/// A service on this many nodes, each with about 400 bytes of metadata.
 fn state(instances: usize) -> State {
     let mut state = State::new();
     for number in 1..=instances {
@@ -26,8 +26,8 @@ fn state(instances: usize) -> State {
     state
 }
 
-/// How many answers and additional records come over a connection, and whether the message says that it was cut.
-fn told(instances: usize, kind: Rtype) -> (usize, usize, bool) {
+/// The number of answers and additional records over a connection, and whether the message is marked as truncated.
+fn counts(instances: usize, kind: Rtype) -> (usize, usize, bool) {
     let mut query = b"\0\x07\x01\0\0\x01\0\0\0\0\0\0\x03web\x07service\x06consul\0".to_vec();
     query.extend(kind.to_int().to_be_bytes());
     query.extend([0, 1]);
@@ -43,19 +43,19 @@ fn told(instances: usize, kind: Rtype) -> (usize, usize, bool) {
 }
 
 #[test]
-fn all_instances_are_told_with_texts_if_they_fit_and_without_if_not() {
-    assert_eq!(told(50, Rtype::SRV), (50, 150, false));
-    assert_eq!(told(300, Rtype::SRV), (300, 300, false));
-    assert_eq!(told(300, Rtype::A), (300, 0, false));
+fn texts_are_left_out_if_not_all_instances_fit() {
+    assert_eq!(counts(50, Rtype::SRV), (50, 150, false));
+    assert_eq!(counts(300, Rtype::SRV), (300, 300, false));
+    assert_eq!(counts(300, Rtype::A), (300, 0, false));
 }
 
 #[test]
-fn addresses_go_before_answers_and_what_is_left_out_is_said() {
-    let (answers, addresses, is_cut) = told(1_500, Rtype::SRV);
+fn addresses_are_left_out_before_answers_and_truncation_is_flagged() {
+    let (answers, addresses, is_cut) = counts(1_500, Rtype::SRV);
     assert_eq!((answers, is_cut), (1_500, false));
     assert!((1..1_500).contains(&addresses), "{addresses}");
-    let (answers, addresses, is_cut) = told(2_000, Rtype::SRV);
+    let (answers, addresses, is_cut) = counts(2_000, Rtype::SRV);
     assert!(is_cut && (1_500..2_000).contains(&answers) && addresses <= 1, "{answers} {addresses}");
-    assert_eq!(told(4_000, Rtype::A), (4_000, 0, false));
-    assert!(told(5_000, Rtype::A).2);
+    assert_eq!(counts(4_000, Rtype::A), (4_000, 0, false));
+    assert!(counts(5_000, Rtype::A).2);
 }

@@ -1,4 +1,4 @@
-//! What holds of every answer, whatever was asked of whatever catalog.
+//! Properties of every answer, whatever the question and the catalog.
 
 use std::collections::BTreeSet;
 
@@ -11,7 +11,7 @@ use quorate_state::{
     Changes, Check, CheckStatus, Command, Deregistration, Node, Operation, Registration, Service, State,
 };
 
-/// Labels that mean something, and some that should not.
+/// Labels with a meaning, and some that should have none.
 const LABELS: &[&str] = &[
     "web", "WEB", "n1", "node", "service", "addr", "dc1", "consul", "query", "ns", "_web", "_tcp", "_v1", "v1",
     "0a000001", "in-addr", "arpa", "ip6", "10", "0", "1", "a.b", "\u{e9}", "*", "", "example", "org",
@@ -107,12 +107,12 @@ prop_compose! {
     }
 }
 
-/// Reads all of a message, with every name in it. Each record stands there once (RFC 2181, 5), but for addresses that come
-/// with several answers.
+/// Reads an entire message, including all names. Each record occurs once (RFC 2181, 5), except for addresses that
+/// belong to several answers.
 fn assert_whole(bytes: &[u8]) {
     let message = Message::from_slice(bytes).expect("a header");
     let (_, answer, authority, additional) = message.sections().expect("sections");
-    let mut told = BTreeSet::new();
+    let mut seen = BTreeSet::new();
     for (is_additional, section) in [(false, answer), (false, authority), (true, additional)] {
         for record in section {
             let record = record.expect("a record");
@@ -120,7 +120,7 @@ fn assert_whole(bytes: &[u8]) {
             let data = record.to_any_record::<AllRecordData<_, ParsedName<_>>>().expect("data of its type");
             let data = format!("{owner} {} {}", record.rtype(), data.data());
             let may_repeat = is_additional && matches!(record.rtype(), Rtype::A | Rtype::AAAA);
-            assert!(told.insert(data.clone()) || may_repeat, "{data} twice");
+            assert!(seen.insert(data.clone()) || may_repeat, "{data} twice");
         }
     }
 }
@@ -133,7 +133,7 @@ fn answered(settings: Settings, state: &State, packet: &[u8], transport: Transpo
     (outcome, out)
 }
 
-/// A change of a small catalog: two nodes, two services, checks of both.
+/// A change to a small catalog: two nodes, two services, and checks of both.
 fn change() -> impl Strategy<Value = Operation> {
     let node = || proptest::sample::select(vec!["n1", "n2"]);
     let service = || proptest::sample::select(vec!["web", "Web", "db"]);
@@ -174,7 +174,7 @@ proptest! {
     #![proptest_config(ProptestConfig::with_cases(400))]
 
     #[test]
-    fn an_answer_is_whole_fits_and_echoes_its_question(
+    fn answers_are_valid_fit_and_repeat_the_question(
         settings in settings(), state in catalog(), packet in query(), is_udp in any::<bool>(), seed in any::<u64>(),
     ) {
         let transport = if is_udp { Transport::Udp } else { Transport::Tcp };
@@ -190,17 +190,16 @@ proptest! {
         let taken = if packet[11] == 1 { u16::from_be_bytes([packet[end + 3], packet[end + 4]]) } else { 0 };
         let bytes_max = if is_udp { usize::from(taken).max(512) } else { 65_535 };
         prop_assert!(out.len() <= bytes_max, "{} bytes of {bytes_max}", out.len());
-        // An empty answer from the zone carries its SOA record, unless it was cut. The names of addresses are of no zone.
+        // An empty answer carries the SOA record of the zone, unless it was truncated.
         let message = Message::from_slice(&out).unwrap();
         let counts = message.header_counts();
-        let is_reverse = packet[..end - 4].ends_with(b"\x04arpa\0");
-        if message.header().aa() && !message.header().tc() && message.qtype() != Some(Rtype::AXFR) && !is_reverse {
+        if message.header().aa() && !message.header().tc() && message.qtype() != Some(Rtype::AXFR) {
             prop_assert!(counts.ancount() + counts.nscount() > 0);
         }
     }
 
     #[test]
-    fn any_bytes_are_answered_or_not_and_never_break_it(
+    fn no_input_breaks_the_responder(
         state in catalog(), mut packet in query(), changes in proptest::collection::vec(any::<(u16, u8)>(), 0..8),
         length in any::<u16>(),
     ) {
@@ -216,7 +215,7 @@ proptest! {
     }
 
     #[test]
-    fn what_is_kept_between_questions_changes_no_answer(
+    fn the_cache_changes_no_answer(
         changes in proptest::collection::vec(change(), 1..40), only_passing in any::<bool>(),
     ) {
         let zone = Zone::new(Settings { only_passing, ..Settings::default() }).unwrap();

@@ -1,15 +1,15 @@
-//! What running filters may cost.
+//! Limits the cost of running filters.
 
-/// How many steps all filters of one question may take: some seconds of one processor at the very worst.
+/// How many steps all filters of one question may take: in the worst case a few seconds of one processor.
 pub(crate) const STEPS_MAX: u64 = 1_000_000_000;
 
-/// What one question may still cost.
+/// What remains of one question's budget.
 #[derive(Clone, Copy, Debug)]
 pub struct Budget {
     steps: u64,
 }
 
-/// The answer would take more work than one question may cost.
+/// Answering the question would take more work than allowed.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, thiserror::Error)]
 #[error(
     "The filter takes too long on these results: more than the {STEPS_MAX} steps that one question may take. Ask for \
@@ -18,24 +18,24 @@ pub struct Budget {
 pub struct OverBudget;
 
 impl Default for Budget {
-    /// The whole budget of one question.
+    /// The full budget of one question.
     fn default() -> Self {
         Self::of(STEPS_MAX)
     }
 }
 
 impl Budget {
-    /// A budget of so many steps.
+    /// A budget with this many steps.
     pub fn of(steps: u64) -> Self {
         Self { steps }
     }
 
-    /// How many steps are left.
+    /// The remaining steps.
     pub fn left(&self) -> u64 {
         self.steps
     }
 
-    /// Takes steps before the work that they stand for.
+    /// Takes steps, before the work that they stand for.
     pub(crate) fn take(&mut self, steps: u64) -> Result<(), OverBudget> {
         self.steps = self.steps.checked_sub(steps).ok_or(OverBudget)?;
         Ok(())

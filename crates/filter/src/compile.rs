@@ -1,36 +1,36 @@
-//! An [`Expression`] and a [`Schema`] to a [`Predicate`], or to the reason why they do not fit each other.
+//! Converts an [`Expression`] to a [`Predicate`] for a [`Schema`], or reports why it does not fit.
 
 use crate::expression::{Comparison, Expression, Test};
 use crate::go_regex::{self, Pattern};
 use crate::go_text::{parse_bool, parse_int, quote};
 use crate::predicate::{PlaceTest, Predicate, Step};
-use crate::schema::{Entered, Kind, Schema};
+use crate::schema::{Kind, Schema, SelectorStep};
 
-/// Patterns in one filter. With the limit on each pattern's size this bounds what one request can make the server
-/// compile; Consul has no such limit.
+/// The most patterns in one filter. Together with the limit on the size of each, this limits what one request can make
+/// the server compile. Consul has no such limit.
 pub(crate) const PATTERNS_MAX: usize = 32;
 
 /// Why an expression does not fit a schema.
 #[derive(Clone, Debug, PartialEq, Eq)]
-pub(crate) struct Misfit {
-    /// Where the comparison at fault begins, in bytes.
+pub(crate) struct SchemaMismatch {
+    /// The position of the faulty comparison, in bytes.
     pub(crate) offset: usize,
-    /// Consul's words for it.
+    /// Consul's text for it.
     pub(crate) reason: String,
 }
 
-/// The memory that all patterns of one filter may take when compiled. Ordinary patterns take a few kB; counted Unicode
-/// classes take the most.
+/// The memory that all compiled patterns of one filter may take. Ordinary patterns take a few kB; Unicode classes with
+/// counts take the most.
 pub const COMPILED_BYTES_MAX: usize = 1024 * 1024;
 
-/// A filter's predicate, and about how many bytes its patterns hold.
+/// The predicate of a filter, and roughly how many bytes its patterns take.
 pub(crate) struct Compiled {
     pub(crate) predicate: Predicate,
     pub(crate) weight_bytes: usize,
 }
 
-/// Resolves the whole expression. The first comparison at fault, from left to right, decides the error.
-pub(crate) fn compile(expression: &Expression, schema: &Schema) -> Result<Compiled, Misfit> {
+/// Resolves the entire expression. The leftmost faulty comparison determines the error.
+pub(crate) fn compile(expression: &Expression, schema: &Schema) -> Result<Compiled, SchemaMismatch> {
     let mut compiler = Compiler { schema, patterns: 0, compiled_bytes: 0, weight_bytes: 0 };
     let predicate = compiler.predicate(expression)?;
     Ok(Compiled { predicate, weight_bytes: compiler.weight_bytes })
@@ -39,21 +39,22 @@ pub(crate) fn compile(expression: &Expression, schema: &Schema) -> Result<Compil
 struct Compiler<'a> {
     schema: &'a Schema,
     patterns: usize,
-    /// What the patterns so far take, which counts against [`COMPILED_BYTES_MAX`].
+    /// The memory of the patterns so far, which counts against [`COMPILED_BYTES_MAX`].
     compiled_bytes: usize,
     weight_bytes: usize,
 }
 
 impl Compiler<'_> {
-    fn predicate(&mut self, expression: &Expression) -> Result<Predicate, Misfit> {
-        let mut all =
-            |terms: &[Expression]| -> Result<_, Misfit> { terms.iter().map(|term| self.predicate(term)).collect() };
+    fn predicate(&mut self, expression: &Expression) -> Result<Predicate, SchemaMismatch> {
+        let mut all = |terms: &[Expression]| -> Result<_, SchemaMismatch> {
+            terms.iter().map(|term| self.predicate(term)).collect()
+        };
         Ok(match expression {
             Expression::Any(terms) => Predicate::Any(all(terms)?),
             Expression::All(terms) => Predicate::All(all(terms)?),
             Expression::Not(operand) => Predicate::Not(Box::new(self.predicate(operand)?)),
             Expression::Comparison(comparison) => {
-                self.comparison(comparison).map_err(|reason| Misfit { offset: comparison.offset, reason })?
+                self.comparison(comparison).map_err(|reason| SchemaMismatch { offset: comparison.offset, reason })?
             }
         })
     }
@@ -76,9 +77,9 @@ impl Compiler<'_> {
             let entered =
                 entered.ok_or_else(|| format!("Selector {} is not valid", quoted_selector(&selector[..=index])))?;
             match &entered {
-                Entered::Field(field) => path.push(Step::Field(field.name)),
-                Entered::FieldOfEach(field) => path.extend([Step::Each, Step::Field(field.name)]),
-                Entered::Key(_) => path.push(Step::Key(String::from_utf8(part.clone()).ok())),
+                SelectorStep::Field(field) => path.push(Step::Field(field.name)),
+                SelectorStep::FieldOfEach(field) => path.extend([Step::Each, Step::Field(field.name)]),
+                SelectorStep::Key(_) => path.push(Step::Key(String::from_utf8(part.clone()).ok())),
             }
             reached = Some(entered.kind());
         }
@@ -86,7 +87,7 @@ impl Compiler<'_> {
         Ok((path, kind))
     }
 
-    /// Fits the test to what the selector leads to.
+    /// Converts the test to one for what the selector leads to.
     fn place_test(&mut self, comparison: &Comparison, kind: &Kind) -> Result<PlaceTest, String> {
         let not_converted = |value: &[u8], why: String| {
             let selector = quoted_selector(&comparison.selector);
@@ -130,7 +131,7 @@ fn quoted(bytes: &[u8]) -> String {
     quote(bytes, "\\\"")
 }
 
-/// A selector in error texts: its parts with dots between, however they were written.
+/// A selector as error texts show it: its parts joined by dots, however they were written.
 fn quoted_selector(parts: &[Vec<u8>]) -> String {
     quoted(&parts.join(&b'.'))
 }

@@ -1,7 +1,7 @@
-//! The results that filters run over, endpoint by endpoint.
+//! The results that filters run over, by endpoint.
 //!
-//! The names are those of Consul 1.13.9. What it keeps out of filters is not here: indexes, check definitions, the
-//! opaque `Config` of proxies and upstreams, and the fields of Consul's paid edition except a node's `Partition`.
+//! The names are those of Consul 1.13.9. Fields that can't be used in its filters are missing here too: indexes, check
+//! definitions, the `Config` of proxies and upstreams, and the fields of Consul Enterprise except a node's `Partition`.
 
 use crate::schema::Kind::{Bool, Int, Map, Record, Records, String, Strings};
 use crate::schema::{Field, Kind, Schema};
@@ -11,7 +11,8 @@ pub static CATALOG_NODES: Schema = Schema { fields: NODE };
 
 /// `catalog/service/:name`: one instance with its node, in one flat record.
 ///
-/// `catalog/services` takes no filter in Consul 1.13.9; a later one runs it over these records before it collects tags.
+/// `catalog/services` ignores filters in Consul 1.13.9. Newer versions apply them to these records before they collect
+/// the tags.
 pub static CATALOG_SERVICE: Schema = Schema { fields: SERVICE_NODE };
 
 /// `catalog/node/:name` and `catalog/node-services/:name`: one service of the node.
@@ -20,12 +21,12 @@ pub static CATALOG_NODE: Schema = Schema { fields: SERVICE };
 /// `health/node/:name`, `health/checks/:service` and `health/state/:state`: one check.
 pub static HEALTH_CHECKS: Schema = Schema { fields: CHECK };
 
-/// `health/service/:name`: one instance as its node, service and checks.
+/// `health/service/:name`: one instance, with its node, service and checks.
 pub static HEALTH_SERVICE: Schema = Schema {
     fields: &[field("Node", Record(NODE)), field("Service", Record(SERVICE)), field("Checks", Records(CHECK))],
 };
 
-/// `agent/members`: one member. 1.13.9 takes no filter there; a later one does.
+/// `agent/members`: one member. 1.13.9 ignores filters here; newer versions apply them.
 pub static AGENT_MEMBERS: Schema = Schema {
     fields: &[
         field("Name", String),

@@ -1,7 +1,7 @@
-//! A filter as it was written: the tree that the grammar gives, and its canonical text.
+//! The syntax tree of a filter, and its canonical text.
 //!
-//! Nothing here knows which selectors exist; [`super::compile`] checks that against a schema. Values and the parts of a
-//! selector are bytes, not text, since a quoted string may hold any byte (`"\xff"`).
+//! This module does not know which selectors exist; [`super::compile`] checks that against a schema. Values and the
+//! parts of selectors are bytes, since a quoted string may contain any byte (`"\xff"`).
 
 use std::fmt;
 
@@ -9,41 +9,41 @@ use crate::go_text::quote;
 
 /// A filter expression.
 ///
-/// `Any` and `All` have two or more terms. `Not` never holds another `Not`: two of them cancel out when parsed.
+/// `Any` and `All` have two or more terms. `Not` never contains another `Not`: the parser cancels them out.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub(crate) enum Expression {
-    /// True if one of the terms is: `a or b or c`.
+    /// True if any term is: `a or b or c`.
     Any(Vec<Expression>),
-    /// True if each term is: `a and b and c`.
+    /// True if all terms are: `a and b and c`.
     All(Vec<Expression>),
     /// True if the operand is not.
     Not(Box<Expression>),
-    /// One selector put to one test.
+    /// One selector with a test.
     Comparison(Comparison),
 }
 
-/// One selector put to one test.
+/// One selector with a test.
 #[derive(Clone, Debug, Eq)]
 pub(crate) struct Comparison {
-    /// The parts of the selector, from the outside in: `Service.Meta["a b"]` has three. Never empty, and the first part
-    /// is an identifier.
+    /// The parts of the selector, outermost first: `Service.Meta["a b"]` has three. There is at least one, and the
+    /// first is an identifier.
     pub(crate) selector: Vec<Vec<u8>>,
-    /// Whether the test was asked for with a `not` of its own, as in `!=` or `is not empty`.
+    /// Whether the test is negated, as in `!=` or `is not empty`.
     pub(crate) negated: bool,
-    /// The question asked.
+    /// The test.
     pub(crate) test: Test,
-    /// Where the comparison begins in the text it was parsed from, in bytes.
+    /// The position of the comparison in the source text, in bytes.
     pub(crate) offset: usize,
 }
 
-/// Equal when they mean the same, wherever they were written.
+/// Expressions are equal if they mean the same, regardless of positions.
 impl PartialEq for Comparison {
     fn eq(&self, other: &Self) -> bool {
         self.selector == other.selector && self.negated == other.negated && self.test == other.test
     }
 }
 
-/// The question that a comparison asks of what it selected.
+/// The test in a comparison.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub(crate) enum Test {
     /// `selector == value`
@@ -57,7 +57,7 @@ pub(crate) enum Test {
 }
 
 impl Comparison {
-    /// The name by which error texts call this comparison's operator.
+    /// The name of the operator in error texts.
     pub(crate) fn operator_name(&self) -> &'static str {
         match (&self.test, self.negated) {
             (Test::Equal(_), false) => "Equal",
@@ -72,12 +72,12 @@ impl Comparison {
     }
 }
 
-/// Whether a selector's part can be written after a dot.
+/// Whether a part of a selector can be written after a dot.
 fn is_identifier(part: &[u8]) -> bool {
     part.first().is_some_and(u8::is_ascii_alphabetic) && part.iter().all(|b| b.is_ascii_alphanumeric() || *b == b'_')
 }
 
-/// A string literal. A quoted string of this grammar cannot hold its own quote, not even escaped.
+/// A string literal. In this grammar, a quoted string can't contain its own quotation mark, not even escaped.
 fn literal(bytes: &[u8]) -> String {
     quote(bytes, "\\x22")
 }
@@ -109,7 +109,7 @@ impl fmt::Display for Expression {
 
 impl fmt::Display for Comparison {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        // The value stands first here: in `not contains "x"` the selector would be read as the operator `not`.
+        // The value comes first here: in `not contains "x"`, the selector would be parsed as the operator `not`.
         if let Test::Contains(value) = &self.test {
             write!(f, "{}{}", literal(value), if self.negated { " not in " } else { " in " })?;
         }

@@ -1,19 +1,20 @@
-//! Regular expressions as Go writes them (RE2's syntax), run by the `regex` crate.
+//! Regular expressions in Go's syntax (RE2), run by the `regex` crate.
 //!
-//! The two engines find the same matches in linear time; their syntaxes differ in small things. So a pattern is read
-//! here by Go's rules and written again in the crate's syntax, token by token, with every literal character spelled so
-//! that neither can mistake it. What this takes care of:
+//! Both engines find the same matches in linear time, but their syntax differs in details. So a pattern is parsed by
+//! Go's rules and rewritten in the crate's syntax, token by token, with each literal character in an unambiguous form.
+//! The differences:
 //!
-//! - `\d`, `\s`, `\w` and `\b` are about ASCII in Go, and `\s` has no vertical tab.
-//! - `{`, `}`, `]`, `&&`, `--`, `~~` and `[` in a class are literal where they mean nothing else; so is a backslash
-//!   with any ASCII punctuation (`\<`).
-//! - `\Q...\E`, octal escapes, `\p{^Greek}` and repeated flags. A repetition behind flags repeats what is before them.
-//! - What Go refuses is refused, with Go's error text: repeated repetition (`a**`), counts above 1000, also as the product
-//!   of counts inside one another, look-around, backreferences, unknown escapes and flags.
+//! - In Go, `\d`, `\s`, `\w` and `\b` are about ASCII, and `\s` does not include the vertical tab.
+//! - `{`, `}`, `]`, `&&`, `--`, `~~` and `[` in a class are literal where they have no other meaning, and so is any
+//!   ASCII punctuation after a backslash (`\<`).
+//! - `\Q...\E`, octal escapes, `\p{^Greek}` and repeated flags exist. A repetition after flags applies to what precedes
+//!   them.
+//! - What Go refuses is refused with Go's error text: double repetition (`a**`), counts above 1000 (also as a product
+//!   of nested counts), look-around, backreferences, unknown escapes and flags.
 //!
-//! What remains different: names of Unicode classes also include those that only the crate knows (`\p{Alphabetic}`);
-//! and a pattern that takes more than [`COMPILED_BYTES_MAX`](crate::COMPILED_BYTES_MAX) with the others of its filter or nests deeper than [`GROUP_DEPTH_MAX`] is refused, where
-//! Go allows 128 MB and a depth of 1000.
+//! Two differences remain. The Unicode classes include some that only the crate knows (`\p{Alphabetic}`). And patterns
+//! are refused if all those of a filter together take more than [`COMPILED_BYTES_MAX`](crate::COMPILED_BYTES_MAX), or
+//! if they nest deeper than [`GROUP_DEPTH_MAX`], where Go allows 128 MB and a depth of 1000.
 
 use regex::bytes::{Regex, RegexBuilder};
 
@@ -25,13 +26,14 @@ mod class;
 #[cfg(test)]
 mod tests;
 
-/// The highest count in a repetition, which is Go's limit.
+/// The highest count in a repetition; the limit is Go's.
 const COUNT_MAX: u32 = 1000;
 
-/// Groups inside one another in a pattern. Go's limit is 1000; here each costs the compiler some stack.
+/// How deeply groups may be nested in a pattern. Go allows 1000, but here each level takes some of the compiler's
+/// stack.
 const GROUP_DEPTH_MAX: u32 = 100;
 
-/// Why a pattern is not one, in Go's words.
+/// Why a pattern is invalid, in Go's words.
 #[derive(Clone, Debug, PartialEq, Eq, thiserror::Error)]
 #[error("error parsing regexp: {what}: `{fragment}`")]
 pub(crate) struct PatternError {
@@ -49,37 +51,37 @@ fn refused<T>(what: &'static str, fragment: impl Into<String>) -> Translated<T> 
 #[derive(Clone, Debug)]
 pub(crate) struct Pattern {
     pub(crate) regex: Regex,
-    /// The least of [`SIZES`] that it fits in.
+    /// The smallest of [`SIZES`] that it fits in.
     pub(crate) compiled_bytes: usize,
 }
 
-/// The sizes that a pattern is tried to be compiled in, since the library does not say how large it has become.
+/// The size limits that are tried in turn, since the library does not report the size of a compiled pattern.
 const SIZES: [usize; 5] = [4 << 10, 16 << 10, 64 << 10, 256 << 10, 1 << 20];
 
-/// What the engines keep for each thread on which a pattern runs, for a small pattern.
+/// What the engines keep per thread for a small pattern.
 const CACHE_BYTES: usize = 16 << 10;
 
 impl Pattern {
-    /// Whether it matches somewhere in a text.
+    /// Whether it matches anywhere in a text.
     pub(crate) fn matches(&self, text: &[u8], budget: &mut Budget) -> Result<bool, OverBudget> {
         budget.take(self.steps(text))?;
         Ok(self.regex.is_match(text))
     }
 
-    /// How many steps it takes to look for a match in a text. A small pattern becomes an automaton that takes one for
-    /// each byte. A large one becomes too many states for that, and then each byte takes a look at all that are live.
+    /// The number of steps for searching a text. A small pattern becomes an automaton that takes one step per byte. A
+    /// large one has too many states for that, and each byte is checked against all active states.
     fn steps(&self, text: &[u8]) -> u64 {
         let size = (self.compiled_bytes / SIZES[0]) as u64;
         (text.len() as u64 + 1).saturating_mul(size * size)
     }
 
-    /// About how many bytes it holds, with the cache of one thread.
+    /// Roughly how many bytes it takes, including the cache of one thread.
     pub(crate) fn weight_bytes(&self) -> usize {
         2 * self.compiled_bytes + CACHE_BYTES
     }
 }
 
-/// Compiles a pattern of Go's syntax, if it then takes no more bytes than that.
+/// Compiles a pattern in Go's syntax, unless it takes more than this many bytes.
 pub(crate) fn compile(pattern: &[u8], bytes_max: usize) -> Translated<Pattern> {
     let pattern = std::str::from_utf8(pattern)
         .or_else(|error| refused("invalid UTF-8", String::from_utf8_lossy(&pattern[error.valid_up_to()..])))?;
@@ -88,7 +90,7 @@ pub(crate) fn compile(pattern: &[u8], bytes_max: usize) -> Translated<Pattern> {
         let built = RegexBuilder::new(&translated)
             .size_limit(size)
             .dfa_size_limit(size.max(CACHE_BYTES))
-            // A group can hold an alternation of sequences of repetitions, and a class at the bottom.
+            // A group can contain an alternation of sequences of repetitions, with a class at the bottom.
             .nest_limit(4 * GROUP_DEPTH_MAX + 8)
             .build();
         match built {
@@ -100,7 +102,7 @@ pub(crate) fn compile(pattern: &[u8], bytes_max: usize) -> Translated<Pattern> {
     refused("expression too large", pattern)
 }
 
-/// The same pattern in the syntax of the `regex` crate.
+/// A pattern on its way to the syntax of the `regex` crate.
 fn translate(pattern: &str) -> Translated<String> {
     let mut translator = Translator {
         whole: pattern,
@@ -121,21 +123,21 @@ fn translate(pattern: &str) -> Translated<String> {
 
 struct Translator<'a> {
     whole: &'a str,
-    /// What is not read yet.
+    /// The unread rest.
     rest: &'a str,
-    /// What has been written so far.
+    /// The output so far.
     output: String,
-    /// The groups that are open, each with [`Self::counts`] of what it stands in.
+    /// The open groups, each with the [`Self::counts`] of its surroundings.
     groups: Vec<u32>,
-    /// The largest product of repetition counts inside one another, in the innermost open group so far.
+    /// The largest product of nested repetition counts so far, in the innermost open group.
     counts: u32,
-    /// Flags that have been read and wait for the next thing that is no repetition.
+    /// Flags that apply to the next thing that is not a repetition.
     flags: String,
-    /// Whether there is something that a repetition could repeat.
+    /// Whether there is something to repeat.
     operand: bool,
-    /// The product of counts inside of that.
+    /// The product of counts within that.
     operand_counts: u32,
-    /// The repetition that has just been read, and all behind it.
+    /// The last repetition, with everything after it.
     repetition: Option<&'a str>,
 }
 
@@ -168,28 +170,28 @@ impl<'a> Translator<'a> {
             ('^' | '$' | '.', _) => self.copy(1, true),
             ('[', text) => {
                 let mut written = String::new();
-                let behind = class(text, &mut written)?;
-                self.write(&written, behind)
+                let after = class(text, &mut written)?;
+                self.write(&written, after)
             }
             ('\\', _) => self.escape(),
             _ => self.literal(first, first.len_utf8()),
         }
     }
 
-    /// Writes something that can be repeated, and goes on at `behind`.
-    fn write(&mut self, written: &str, behind: &'a str) -> Translated<()> {
+    /// Writes something that can be repeated, and continues with `after`.
+    fn write(&mut self, written: &str, after: &'a str) -> Translated<()> {
         self.output.push_str(&std::mem::take(&mut self.flags));
         self.output.push_str(written);
-        self.rest = behind;
+        self.rest = after;
         self.operand = true;
         self.operand_counts = 1;
         Ok(())
     }
 
-    /// Takes over the next bytes as they are. `operand` is whether they can be repeated.
+    /// Copies the next bytes. `operand` says whether they can be repeated.
     fn copy(&mut self, length: usize, operand: bool) -> Translated<()> {
-        let (taken, behind) = self.rest.split_at(length);
-        self.write(taken, behind)?;
+        let (taken, after) = self.rest.split_at(length);
+        self.write(taken, after)?;
         self.operand = operand;
         Ok(())
     }
@@ -200,7 +202,8 @@ impl<'a> Translator<'a> {
         self.write(&written, &self.rest[length..])
     }
 
-    /// A repetition of `length` bytes, perhaps followed by the mark that makes it reluctant, with a count of `times`.
+    /// Translates a repetition of `length` bytes, possibly followed by the mark that makes it lazy, with a count of
+    /// `times`.
     fn repeat(&mut self, count_length: usize, times: u32, before: Option<&'a str>) -> Translated<()> {
         let length = count_length + usize::from(self.rest[count_length..].starts_with('?'));
         let here = self.rest;
@@ -215,7 +218,7 @@ impl<'a> Translator<'a> {
             return refused("invalid repeat count", &here[..count_length]);
         }
         self.counts = self.counts.max(counts);
-        // Straight to the output, so that it comes before flags that wait.
+        // Directly to the output, so that it comes before pending flags.
         self.output.push_str(&here[..length]);
         self.rest = &here[length..];
         self.repetition = Some(here);
@@ -231,7 +234,7 @@ impl<'a> Translator<'a> {
         }
     }
 
-    /// Names do not matter to a filter, so the group is written without its name.
+    /// Filters don't use the names of groups, so they are dropped.
     fn open_named_group(&mut self) -> Translated<()> {
         let Some(end) = self.rest.find('>') else {
             return refused("invalid named capture", self.rest);
@@ -246,14 +249,14 @@ impl<'a> Translator<'a> {
         Ok(())
     }
 
-    /// `(?flags)`, `(?flags-flags:` and so on. A flag is written once, as on or off, whatever came last.
+    /// Translates `(?flags)`, `(?flags-flags:` and so on. Each flag is written once, with its last value.
     fn flags(&mut self) -> Translated<()> {
         const FLAGS: [char; 4] = ['i', 'm', 's', 'U'];
         let mut settings: [Option<bool>; 4] = [None; 4];
         let mut turn = true;
         let mut turned = false;
         for (index, character) in self.rest.char_indices().skip(2) {
-            let behind = index + character.len_utf8();
+            let after = index + character.len_utf8();
             match (character, FLAGS.iter().position(|flag| *flag == character)) {
                 (_, Some(flag)) => (settings[flag], turned) = (Some(turn), true),
                 ('-', _) if turn => (turn, turned) = (false, false),
@@ -266,26 +269,26 @@ impl<'a> Translator<'a> {
                             .map(|(flag, _)| flag)
                             .collect()
                     };
-                    return self.set_flags(&named(true), &named(false), character, &self.rest[behind..]);
+                    return self.set_flags(&named(true), &named(false), character, &self.rest[after..]);
                 }
-                _ => return refused("invalid or unsupported Perl syntax", &self.rest[..behind]),
+                _ => return refused("invalid or unsupported Perl syntax", &self.rest[..after]),
             }
         }
         refused("invalid or unsupported Perl syntax", self.rest)
     }
 
-    fn set_flags(&mut self, on: &str, off: &str, terminator: char, behind: &'a str) -> Translated<()> {
+    fn set_flags(&mut self, on: &str, off: &str, terminator: char, after: &'a str) -> Translated<()> {
         let dash = if off.is_empty() { "" } else { "-" };
         if terminator == ':' {
             self.open()?;
-            self.write(&format!("(?{on}{dash}{off}:"), behind)?;
+            self.write(&format!("(?{on}{dash}{off}:"), after)?;
             self.operand = false;
             return Ok(());
         }
         if !(on.is_empty() && off.is_empty()) {
             self.flags.push_str(&format!("(?{on}{dash}{off})"));
         }
-        self.rest = behind;
+        self.rest = after;
         Ok(())
     }
 
@@ -297,28 +300,28 @@ impl<'a> Translator<'a> {
             Some(b'b') => self.write(r"(?-u:\b)", &text[2..]),
             Some(b'B') => self.write(r"(?-u:\B)", &text[2..]),
             Some(b'Q') => {
-                let (quoted, behind) = text[2..].split_once(r"\E").unwrap_or((&text[2..], ""));
+                let (quoted, after) = text[2..].split_once(r"\E").unwrap_or((&text[2..], ""));
                 if !quoted.is_empty() {
                     let mut written = String::new();
                     quoted.chars().for_each(|character| push_literal(&mut written, character));
-                    self.write(&written, behind)?;
+                    self.write(&written, after)?;
                 }
-                self.rest = behind;
+                self.rest = after;
                 Ok(())
             }
             _ => {
                 let mut written = String::new();
-                if let Some(behind) = class::shorthand(text, &mut written)? {
-                    return self.write(&written, behind);
+                if let Some(after) = class::shorthand(text, &mut written)? {
+                    return self.write(&written, after);
                 }
-                let (character, behind) = escaped_character(text)?;
-                self.literal(character, text.len() - behind.len())
+                let (character, after) = escaped_character(text)?;
+                self.literal(character, text.len() - after.len())
             }
         }
     }
 }
 
-/// Writes a character that stands for itself, inside a class or not.
+/// Writes a literal character, inside or outside a class.
 fn push_literal(output: &mut String, character: char) {
     if character.is_ascii() && !character.is_ascii_alphanumeric() {
         output.push_str(&format!("\\x{:02X}", u32::from(character)));
@@ -329,20 +332,20 @@ fn push_literal(output: &mut String, character: char) {
 
 /// A counted repetition.
 struct Count {
-    /// How many bytes it is written in.
+    /// Its length in bytes.
     length: usize,
-    /// How many times it repeats at most, or at least if there is no most; `None` if such counts are not allowed.
+    /// The upper limit, or the lower one if there is no upper limit. `None` if the counts are not allowed.
     times: Option<u32>,
 }
 
-/// Reads `{n}`, `{n,}` or `{n,m}`. Nothing if it is not of that form.
+/// Parses `{n}`, `{n,}` or `{n,m}`; `None` if it is something else.
 fn count_bounds(text: &str) -> Option<Count> {
     let close = text.find('}')?;
     let inner = &text[1..close];
     let count = |digits: &str| -> Option<u32> {
         let plain = !digits.is_empty() && digits.bytes().all(|b| b.is_ascii_digit());
         let well_formed = plain && (digits.len() == 1 || !digits.starts_with('0'));
-        // Too many digits for a number is far above the limit as well.
+        // A number with too many digits is also far above the limit.
         well_formed.then(|| digits.parse().unwrap_or(u32::MAX))
     };
     let (least, most) = match inner.split_once(',') {
@@ -354,26 +357,26 @@ fn count_bounds(text: &str) -> Option<Count> {
     Some(Count { length: close + 1, times: in_bounds.then_some(most.unwrap_or(least)) })
 }
 
-/// Reads a backslash and the character it stands for; gives that and what follows.
+/// Parses a backslash and the character that it stands for; returns that and the rest.
 fn escaped_character(text: &str) -> Translated<(char, &str)> {
     let mut characters = text[1..].chars();
     let Some(first) = characters.next() else {
         return refused("trailing backslash at end of expression", "");
     };
-    let behind = characters.as_str();
-    let next_is_octal = matches!(behind.as_bytes().first(), Some(b'0'..=b'7'));
+    let after = characters.as_str();
+    let next_is_octal = matches!(after.as_bytes().first(), Some(b'0'..=b'7'));
     match first {
-        'a' => Ok(('\x07', behind)),
-        'f' => Ok(('\x0c', behind)),
-        'n' => Ok(('\n', behind)),
-        'r' => Ok(('\r', behind)),
-        't' => Ok(('\t', behind)),
-        'v' => Ok(('\x0b', behind)),
+        'a' => Ok(('\x07', after)),
+        'f' => Ok(('\x0c', after)),
+        'n' => Ok(('\n', after)),
+        'r' => Ok(('\r', after)),
+        't' => Ok(('\t', after)),
+        'v' => Ok(('\x0b', after)),
         'x' => hexadecimal(text),
         // A single digit other than 0 would be a backreference.
         '0' => octal(text),
         '1'..='7' if next_is_octal => octal(text),
-        _ if first.is_ascii() && !first.is_ascii_alphanumeric() => Ok((first, behind)),
+        _ if first.is_ascii() && !first.is_ascii_alphanumeric() => Ok((first, after)),
         _ => refused("invalid escape sequence", &text[..1 + first.len_utf8()]),
     }
 }
@@ -387,7 +390,7 @@ fn octal(text: &str) -> Translated<(char, &str)> {
     }
 }
 
-/// `\x7F` or `\x{10FFFF}`. An error shows what had been read when it was noticed.
+/// Parses `\x7F` or `\x{10FFFF}`. Errors contain everything up to the point where the error was noticed.
 fn hexadecimal(text: &str) -> Translated<(char, &str)> {
     let mut code = 0;
     let braced = text.as_bytes().get(2) == Some(&b'{');
@@ -397,12 +400,12 @@ fn hexadecimal(text: &str) -> Translated<(char, &str)> {
         if braced && character == '}' && count > 0 {
             return match char::from_u32(code) {
                 Some(character) => Ok((character, &text[end..])),
-                // Go takes surrogates for characters that no text holds; there is no way to say that here.
+                // Go accepts surrogates, which no text contains; they can't be expressed here.
                 None => refused("invalid escape sequence", &text[..end]),
             };
         }
         let digit = character.to_digit(16);
-        // Without braces there are two digits, and Go looks at both before it judges.
+        // Without braces there are two digits, and Go reads both before it complains.
         if !braced && digit.is_none() {
             let shown = if count == 0 { text[end..].chars().next().map_or(end, |c| end + c.len_utf8()) } else { end };
             return refused("invalid escape sequence", &text[..shown]);

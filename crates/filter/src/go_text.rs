@@ -1,9 +1,10 @@
-//! Go's way with text, where clients can see it: quoting in error texts, string literals, numbers and booleans.
+//! Go's conventions for text, where clients can see them: quoting in error texts, string literals, numbers and
+//! booleans.
 
 use std::fmt::Write as _;
 
-/// Go's `%q`: the text between double quotes, with what does not print escaped. `quote_mark` is written for a double
-/// quote inside.
+/// Go's `%q`: the text in double quotes, with unprintable characters escaped. `quote_mark` replaces a double quote in
+/// the text.
 pub(crate) fn quote(bytes: &[u8], quote_mark: &str) -> String {
     let mut quoted = String::with_capacity(bytes.len() + 2);
     quoted.push('"');
@@ -39,7 +40,8 @@ fn push_escaped(quoted: &mut String, character: char, quote_mark: &str) {
 }
 
 /// Whether Go prints the character as it is: letters, marks, numbers, punctuation, symbols and the ASCII space. Those
-/// are the ones that `escape_debug` leaves alone behind another character (in front it also escapes combining marks).
+/// are the ones that `escape_debug` leaves alone after another character (at the start it also escapes combining
+/// marks).
 fn is_printable(character: char) -> bool {
     match character {
         ' '..='~' => true,
@@ -51,7 +53,7 @@ fn is_printable(character: char) -> bool {
     }
 }
 
-/// What stands between the quotes of a double-quoted Go string literal. Nothing if Go calls that a syntax error.
+/// The contents of a double-quoted Go string literal; `None` if Go reports a syntax error.
 pub(crate) fn unquote(inner: &str) -> Option<Vec<u8>> {
     let mut bytes = Vec::with_capacity(inner.len());
     let mut rest = inner;
@@ -69,7 +71,7 @@ pub(crate) fn unquote(inner: &str) -> Option<Vec<u8>> {
     Some(bytes)
 }
 
-/// Reads one escape, whose backslash is already gone; gives what follows it.
+/// Parses an escape after its backslash, and returns the rest.
 fn unescape<'a>(text: &'a str, bytes: &mut Vec<u8>) -> Option<&'a str> {
     let number = |digits_from: usize, count: usize, radix: u32| {
         let digits = text.get(digits_from..digits_from + count)?;
@@ -124,7 +126,8 @@ pub(crate) fn parse_bool(text: &[u8]) -> Result<bool, ConversionError> {
     }
 }
 
-/// Go's `strconv.ParseInt` with base 0 and 64 bits: a prefix says the base, and digits may be set apart by underscores.
+/// Go's `strconv.ParseInt` with base 0 and 64 bits: the prefix determines the base, and underscores may separate
+/// digits.
 pub(crate) fn parse_int(text: &[u8]) -> Result<i64, ConversionError> {
     let text = std::str::from_utf8(text).map_err(|_| ConversionError::Syntax)?;
     let (negative, magnitude) = match text.as_bytes().first() {
@@ -143,12 +146,12 @@ fn parse_magnitude(text: &str) -> Result<u64, ConversionError> {
         Some("0x") => (16, &text[2..], true),
         Some("0b") => (2, &text[2..], true),
         Some("0o") => (8, &text[2..], true),
-        // The leading zero is a digit of its own here: 0_7 is well formed.
+        // The leading zero counts as a digit here: 0_7 is valid.
         _ if text.len() > 1 && text.starts_with('0') => (8, &text[1..], true),
         _ => (10, text, false),
     };
-    // An underscore stands between two digits, or between the base's prefix and a digit. Go looks at that last: a
-    // number that has become too large is so whatever follows.
+    // An underscore must be between two digits, or between the prefix and a digit. Go checks this last: a number that
+    // is too large is reported as such.
     let mut value: u64 = 0;
     let mut after_digit = prefixed;
     let mut underscores_fit = true;

@@ -16,12 +16,11 @@
 //! string     = '"' any but '"' '"', with Go's escapes | '`' any but '`' '`'
 //! ```
 //!
-//! Alternatives are tried in the order of Consul's grammar, since the order decides both what an ambiguous text means
-//! (`not in foo` asks whether `foo` holds "not") and what a syntax error says. Consul's parser reads a parenthesis
-//! again for each alternative around it, which takes it 4ⁿ steps for n of them; this one reads each once and remembers
-//! no more than where it was.
+//! Alternatives are tried in the order of Consul's grammar. The order decides what an ambiguous text means (`not in
+//! foo` asks whether `foo` contains "not"), and what a syntax error says. Consul's parser reads a parenthesis again for
+//! each alternative around it, which takes 4ⁿ steps for n levels; this one reads each once.
 //!
-//! Words are not delimited: `a is emptyx` is `a is empty` followed by junk.
+//! Words need no delimiters: `a is emptyx` is `a is empty` followed by garbage.
 
 use winnow::combinator::alt;
 use winnow::error::EmptyError;
@@ -33,14 +32,14 @@ use crate::expression::{Comparison, Expression, Test};
 use crate::go_text::unquote;
 use crate::syntax_error::{Mistake, Progress, SyntaxError};
 
-/// Parentheses and `not`s inside one another. People write less than ten; Consul takes minutes beyond that. Each level
-/// costs the parser, and whoever walks the tree, a few stack frames.
+/// How deeply parentheses and `not`s may be nested. People write fewer than ten levels, and Consul takes minutes for
+/// more. Each level takes a few stack frames, in the parser and wherever the tree is traversed.
 pub(crate) const DEPTH_MAX: usize = 64;
 
 type Input<'a> = Stateful<LocatingSlice<&'a str>, Progress>;
 type Parsed<T> = winnow::Result<T, EmptyError>;
 
-/// Reads a whole filter expression.
+/// Parses an entire filter expression.
 pub(crate) fn parse(text: &str) -> Result<Expression, SyntaxError> {
     let mut input = Input { input: LocatingSlice::new(text), state: Progress::default() };
     let parsed = filter(&mut input);
@@ -69,7 +68,7 @@ fn all_of(input: &mut Input<'_>) -> Parsed<Expression> {
     Ok(if terms.len() == 1 { terms.remove(0) } else { Expression::All(terms) })
 }
 
-/// One or more terms with a word between them. A word without a term behind it is left for others to trip over.
+/// One or more terms with a word between them. A word without a term after it is left for the caller.
 fn joined(
     input: &mut Input<'_>,
     word: &'static str,
@@ -141,7 +140,7 @@ fn comparison(input: &mut Input<'_>) -> Parsed<Expression> {
 
 type Parts = (Vec<Vec<u8>>, bool, Test);
 
-/// An operator between a selector and a value, as far as it matters here.
+/// An operator between a selector and a value, as far as this parser distinguishes them.
 type MakeTest = fn(Vec<u8>) -> Test;
 
 fn selector_with_value(input: &mut Input<'_>) -> Parsed<Parts> {
@@ -184,7 +183,7 @@ fn value_in_selector(input: &mut Input<'_>) -> Parsed<Parts> {
     }
 }
 
-/// An operator that needs no space around it.
+/// An operator that needs no spaces around it.
 fn symbol(text: &'static str, shown: &'static str) -> impl FnMut(&mut Input<'_>) -> Parsed<()> {
     move |input| {
         maybe_space(input);
@@ -194,7 +193,7 @@ fn symbol(text: &'static str, shown: &'static str) -> impl FnMut(&mut Input<'_>)
     }
 }
 
-/// An operator of words, with space before each and, if a value follows, behind the last.
+/// An operator made of words, with space before each word and, if a value follows, after the last one.
 fn words(
     words: &'static [(&'static str, &'static str)],
     value_follows: bool,
@@ -230,7 +229,7 @@ fn identifier(input: &mut Input<'_>) -> Parsed<Vec<u8>> {
     Ok(name)
 }
 
-/// `["key"]`. What begins like one and is none is a mistake.
+/// `["key"]`. An opening bracket without a valid index is an error.
 fn index(input: &mut Input<'_>) -> Parsed<Vec<u8>> {
     token(input, "[", "\"[\"")?;
     maybe_space(input);
@@ -263,9 +262,9 @@ fn number(input: &mut Input<'_>) -> Parsed<Vec<u8>> {
         if digits(input) == 0 { Err(EmptyError) } else { Ok(()) }
     });
     let length = input.current_token_start() - begin;
-    let behind = input.checkpoint();
+    let after = input.checkpoint();
     let delimited = space(input).is_ok() || end(input).is_ok() || token(input, ")", "\")\"").is_ok();
-    input.reset(&behind);
+    input.reset(&after);
     if !delimited {
         mistake(input, "number", "Invalid number literal");
         return Err(EmptyError);
@@ -284,13 +283,13 @@ fn digits(input: &mut Input<'_>) -> usize {
 
 fn string(input: &mut Input<'_>) -> Parsed<Vec<u8>> {
     if let Some(raw) = optional(input, |input| quoted(input, '`', "\"`\"")) {
-        // Go's raw strings do not keep carriage returns.
+        // Go's raw strings drop carriage returns.
         return Ok(raw.bytes().filter(|byte| *byte != b'\r').collect());
     }
     let offset = input.current_token_start();
     let inner = quoted(input, '"', "\"\\\"\"")?;
     Ok(unquote(inner).unwrap_or_else(|| {
-        // It is plain where the string ends, so reading goes on behind it.
+        // The end of the string is known, so parsing continues after it.
         input.state.mistake(Mistake { offset, rule: "string", text: "invalid syntax" });
         Vec::new()
     }))
@@ -306,7 +305,7 @@ fn quoted<'a>(input: &mut Input<'a>, quote: char, shown: &'static str) -> Parsed
     Ok(inner)
 }
 
-/// One or more of the grammar's four white-space characters.
+/// One or more of the grammar's four whitespace characters.
 fn space(input: &mut Input<'_>) -> Parsed<()> {
     let is_space = |c| matches!(c, ' ' | '\t' | '\r' | '\n');
     let shown = r"[ \t\r\n]";
@@ -341,7 +340,7 @@ fn end(input: &mut Input<'_>) -> Parsed<()> {
     Err(EmptyError)
 }
 
-/// Runs a parser and goes back to where it began if it fails.
+/// Runs a parser, and resets the input if it fails.
 fn optional<'a, T>(input: &mut Input<'a>, parser: impl FnOnce(&mut Input<'a>) -> Parsed<T>) -> Option<T> {
     let start = input.checkpoint();
     parser(input).map_err(|_| input.reset(&start)).ok()

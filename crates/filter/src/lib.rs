@@ -1,20 +1,21 @@
-//! The `filter` parameter: a boolean expression that decides which results an answer keeps.
+//! The `filter` parameter: a boolean expression that selects results.
 //!
 //! `Service.Meta["version"] == "2" and not (Checks.Status != passing)`
 //!
-//! A filter is parsed by `grammar` to an `expression`, checked against the `schema` of the endpoint's results and
-//! resolved by `compile`, and run as a `predicate` over results, which show their fields by [`Select`]. The language is the one that
-//! Consul 1.13.9 understands (go-bexpr 0.1.2), with its error texts, and with what is odd about it:
+//! A filter is parsed by `grammar` to an `expression`, checked against the `schema` of the endpoint's results by
+//! `compile`, and run as a `predicate` over results, which expose their fields through [`Select`]. The language, its
+//! error texts and its quirks are those of Consul 1.13.9 (go-bexpr 0.1.2):
 //!
-//! - A comparison on a list of records holds if it does for one of them, also with `!=`; on an empty list none holds.
-//! - On a map's key that is not there, `!=`, `not in`, `is empty`, `matches` and `not matches` hold.
+//! - A comparison on a list of records holds if it holds for any of them, even with `!=`; on an empty list it never
+//!   holds.
+//! - If a map lacks the key, `!=`, `not in`, `is empty`, `matches` and `not matches` hold.
 //! - Only lists and maps can be `empty`.
 //!
 //! Everything here is pure.
 //!
-//! **Bounds.** [`TEXT_BYTES_MAX`] on the text, 64 levels of nesting, 32 patterns, [`COMPILED_BYTES_MAX`] on all of them
-//! together when compiled, and a [`Budget`] on what one question may cost: a pattern runs in time linear in the text
-//! *and* in its own size, so that a short filter over a long text can take as long as its writer likes.
+//! **Limits.** [`TEXT_BYTES_MAX`] for the text, 64 levels of nesting, 32 patterns, [`COMPILED_BYTES_MAX`] for all
+//! compiled patterns together, and a [`Budget`] for the cost of one question: patterns run in time linear in the text
+//! *and* in their own size, so a short filter could otherwise take arbitrarily long on a long text.
 
 mod budget;
 mod compile;
@@ -41,10 +42,10 @@ pub use select::{Place, Records, Select};
 
 use predicate::Predicate;
 
-/// The longest filter: as long as a request's target may be.
+/// The longest filter: as long as the target of a request may be.
 pub const TEXT_BYTES_MAX: usize = 64 * 1024;
 
-/// A filter, ready to run over results of the schema it was parsed for. Clones share it.
+/// A filter, ready to run over results of its schema. Clones share the compiled form.
 #[derive(Clone, Debug)]
 pub struct Filter {
     predicate: Arc<Predicate>,
@@ -52,18 +53,17 @@ pub struct Filter {
 }
 
 impl Filter {
-    /// Whether a text may have patterns, which take up to some 10 ms to compile.
+    /// Whether a text may contain patterns, which take up to about 10 ms to compile.
     pub fn may_have_patterns(text: &[u8]) -> bool {
         memchr::memmem::find(text, b"matches").is_some()
     }
 
-    /// Reads a filter, as it stands in the query once percent escapes are undone. The empty text is a filter that
-    /// everything passes.
+    /// Parses a filter from a decoded query parameter. An empty text matches everything.
     pub fn parse(text: impl AsRef<[u8]>, schema: &Schema) -> Result<Self, FilterError> {
         let bytes = text.as_ref();
         if bytes.len() > TEXT_BYTES_MAX {
             let reason = format!("Filter of {} bytes exceeds the limit of {TEXT_BYTES_MAX} bytes", bytes.len());
-            return Err(FilterError { offset: TEXT_BYTES_MAX, reason, is_misfit: false });
+            return Err(FilterError { offset: TEXT_BYTES_MAX, reason, is_schema_mismatch: false });
         }
         if bytes.is_empty() {
             return Ok(Self { predicate: Arc::new(Predicate::All(Vec::new())), weight_bytes: 0 });
@@ -74,54 +74,54 @@ impl Filter {
         Ok(Self { predicate: Arc::new(compiled.predicate), weight_bytes: text.len() + compiled.weight_bytes })
     }
 
-    /// Whether a result of the endpoint passes. An error if finding out would take more than is left of the budget.
+    /// Whether a result matches. Fails if that would take more than the remaining budget.
     pub fn matches(&self, result: &impl Select, budget: &mut Budget) -> Result<bool, OverBudget> {
         self.predicate.holds(result, budget)
     }
 
-    /// About how many bytes the filter holds, with what its patterns need while they run.
+    /// Roughly how many bytes the filter takes, including what its patterns need while they run.
     pub fn weight_bytes(&self) -> usize {
         self.weight_bytes
     }
 }
 
-/// A regular expression of Go's syntax by itself.
+/// A single regular expression in Go's syntax.
 #[derive(Clone, Debug)]
 pub struct Pattern(go_regex::Pattern);
 
 impl Pattern {
-    /// Compiles one. The error is in Go's words.
+    /// Compiles an expression. Errors are in Go's words.
     pub fn parse(text: &str) -> Result<Self, String> {
         go_regex::compile(text.as_bytes(), COMPILED_BYTES_MAX).map(Self).map_err(|error| error.to_string())
     }
 
-    /// Whether it matches somewhere in a text.
+    /// Whether it matches anywhere in a text.
     pub fn matches(&self, text: &str, budget: &mut Budget) -> Result<bool, OverBudget> {
         self.0.matches(text.as_bytes(), budget)
     }
 }
 
-/// Why a text is no filter for an endpoint. Consul answers these with status 500, and the error's text as the body.
+/// Why a text is not a valid filter for an endpoint. Consul answers with status 500 and the error's text as the body.
 #[derive(Clone, Debug, PartialEq, Eq, thiserror::Error)]
 #[error("Failed to create boolean expression evaluator: {reason}")]
 pub struct FilterError {
     offset: usize,
     reason: String,
-    is_misfit: bool,
+    is_schema_mismatch: bool,
 }
 
 impl FilterError {
-    /// Where the text is at fault, in bytes from its beginning. The texts of syntax errors tell it too.
+    /// The position of the error, in bytes. The texts of syntax errors contain it too.
     pub fn offset(&self) -> usize {
         self.offset
     }
 
-    /// Whether the text is of the language, but does not fit the endpoint's results.
-    pub fn is_misfit(&self) -> bool {
-        self.is_misfit
+    /// Whether the syntax is valid, but the filter does not fit the endpoint's results.
+    pub fn is_schema_mismatch(&self) -> bool {
+        self.is_schema_mismatch
     }
 
-    /// The error without its introduction, as Consul words it where it serves `health/service` from its cache
+    /// The error without its introduction. This is Consul's text where it serves `health/service` from its cache
     /// (`?cached`, and blocking queries).
     pub fn reason(&self) -> &str {
         &self.reason
@@ -130,18 +130,18 @@ impl FilterError {
     fn encoding(text: &[u8], offset: usize) -> Self {
         let valid = String::from_utf8_lossy(&text[..=offset]);
         let reason = format!("{}: invalid encoding", syntax_error::position(&valid, offset));
-        Self { offset, reason, is_misfit: false }
+        Self { offset, reason, is_schema_mismatch: false }
     }
 }
 
 impl From<syntax_error::SyntaxError> for FilterError {
     fn from(error: syntax_error::SyntaxError) -> Self {
-        Self { offset: error.offset, reason: error.reason, is_misfit: false }
+        Self { offset: error.offset, reason: error.reason, is_schema_mismatch: false }
     }
 }
 
-impl From<compile::Misfit> for FilterError {
-    fn from(misfit: compile::Misfit) -> Self {
-        Self { offset: misfit.offset, reason: misfit.reason, is_misfit: true }
+impl From<compile::SchemaMismatch> for FilterError {
+    fn from(mismatch: compile::SchemaMismatch) -> Self {
+        Self { offset: mismatch.offset, reason: mismatch.reason, is_schema_mismatch: true }
     }
 }

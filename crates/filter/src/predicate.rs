@@ -1,6 +1,6 @@
-//! A filter ready to run: selectors resolved to paths, values converted, patterns compiled.
+//! A filter that is ready to run: selectors are resolved to paths, values converted, patterns compiled.
 //!
-//! Evaluation fails only for want of budget: whatever else could go wrong has been refused when the filter was compiled.
+//! Running it fails only if the budget runs out. All other errors are found when the filter is compiled.
 
 use memchr::memmem;
 
@@ -8,60 +8,60 @@ use crate::budget::{Budget, OverBudget};
 use crate::go_regex::Pattern;
 use crate::select::{Place, Select};
 
-/// What a filter asks of one result.
+/// The condition for a result.
 #[derive(Clone, Debug)]
 pub(crate) enum Predicate {
-    /// One of them holds.
+    /// Any of them holds.
     Any(Vec<Predicate>),
-    /// Each of them holds. None at all is a filter that everything passes.
+    /// All of them hold. The empty list is the filter that matches everything.
     All(Vec<Predicate>),
     /// It does not hold.
     Not(Box<Predicate>),
-    /// A test of one place.
+    /// A test at one place in the result.
     Place {
-        /// How to get there from the result.
+        /// The path from the result to that place.
         path: Vec<Step>,
-        /// Whether the test must fail there.
+        /// Whether the test is negated.
         negated: bool,
-        /// What to test.
+        /// The test.
         test: PlaceTest,
     },
 }
 
-/// One step further into a result.
+/// One step of a path.
 #[derive(Clone, Debug)]
 pub(crate) enum Step {
-    /// Into a field of a record.
+    /// To a field of a record.
     Field(&'static str),
-    /// Into each of a list: the whole comparison holds if it does for one of them.
+    /// To each element of a list: the entire comparison holds if it holds for one of them.
     Each,
-    /// To a map's value. `None` is a key that is not UTF-8, and so in no map.
+    /// To a map's value. `None` is a key that is not UTF-8, which no map has.
     Key(Option<String>),
 }
 
-/// A test of what stands at the end of a path.
+/// A test of the value at the end of a path.
 #[derive(Clone, Debug)]
 pub(crate) enum PlaceTest {
-    /// The text is this one.
+    /// The text equals this one.
     EqualText(Vec<u8>),
-    /// The number is this one.
+    /// The number equals this one.
     EqualInt(i64),
-    /// The truth value is this one.
+    /// The boolean equals this one.
     EqualBool(bool),
-    /// The text holds this one somewhere.
+    /// The text contains this one.
     HoldsText(Vec<u8>),
-    /// The list has this text as an item.
+    /// The list contains this text.
     HasItem(Vec<u8>),
     /// The map has this key.
     HasKey(Vec<u8>),
-    /// A part of the text matches the pattern.
+    /// The pattern matches some part of the text.
     Matches(Pattern),
-    /// The list or map has nothing in it.
+    /// The list or map is empty.
     Empty,
 }
 
 impl Predicate {
-    /// Whether a result passes.
+    /// Whether a result matches.
     pub(crate) fn holds(&self, result: &dyn Select, budget: &mut Budget) -> Result<bool, OverBudget> {
         match self {
             Self::Any(terms) => {
@@ -86,7 +86,7 @@ impl Predicate {
     }
 }
 
-/// Follows a path and tests what it leads to.
+/// Follows a path and tests the value at its end.
 fn holds_at(
     path: &[Step],
     negated: bool,
@@ -131,8 +131,8 @@ fn of_key<'a>(place: &'a Place<'_>, key: &str) -> Option<Place<'a>> {
 }
 
 impl PlaceTest {
-    /// The outcome where a map on the way does not have the key asked for. Nothing equals or is in what is not there,
-    /// and it is empty. That it matches every pattern, and also fails to match every pattern, is Consul's doing.
+    /// The outcome if a map on the path lacks the key. A missing value equals nothing, contains nothing and is empty.
+    /// It both matches and does not match every pattern, as in Consul.
     fn holds_without_key(&self, negated: bool) -> bool {
         match self {
             Self::Matches(_) => true,

@@ -1,13 +1,13 @@
-//! Which selectors a result has, and what each of them leads to.
+//! Which selectors exist for a result, and what each of them leads to.
 
-/// The type of one result of an endpoint: a record, whose fields a filter's selectors begin with.
+/// The type of an endpoint's results: a record, with whose fields selectors begin.
 #[derive(Debug)]
 pub struct Schema {
     pub(crate) fields: &'static [Field],
 }
 
-/// A field that filters may name. It has the same name in the result's JSON; a field that is missing there has its
-/// type's zero value, as JSON leaves such values out.
+/// A field that filters can use. It has the same name in the result's JSON, which leaves fields out if they have the
+/// zero value of their type.
 #[derive(Debug)]
 pub(crate) struct Field {
     pub(crate) name: &'static str,
@@ -17,34 +17,34 @@ pub(crate) struct Field {
 /// What a selector leads to.
 #[derive(Debug)]
 pub(crate) enum Kind {
-    /// Text.
+    /// A string.
     String,
-    /// A signed 64-bit number.
+    /// A signed 64-bit integer.
     Int,
-    /// A truth value.
+    /// A boolean.
     Bool,
-    /// A list of texts.
+    /// A list of strings.
     Strings,
-    /// A map from texts to the kind given.
+    /// A map from strings to values of this kind.
     Map(&'static Kind),
-    /// A record. It can be entered, and not itself be compared with anything.
+    /// A record. Its fields can be compared, but not the record itself.
     Record(&'static [Field]),
-    /// A list of records. A selector that goes on into it asks whether one of them passes.
+    /// A list of records. A selector that continues into it asks whether any of them matches.
     Records(&'static [Field]),
 }
 
-/// What goes into a selector's next part.
+/// What the next part of a selector refers to.
 #[derive(Debug)]
-pub(crate) enum Entered {
+pub(crate) enum SelectorStep {
     /// A field of a record.
     Field(&'static Field),
-    /// A field of one of a list of records.
+    /// A field of each record in a list.
     FieldOfEach(&'static Field),
-    /// Any key of a map, whose values have this kind.
+    /// Any key of a map whose values have this kind.
     Key(&'static Kind),
 }
 
-impl Entered {
+impl SelectorStep {
     /// What the part leads to.
     pub(crate) fn kind(&self) -> &'static Kind {
         match self {
@@ -55,12 +55,12 @@ impl Entered {
 }
 
 impl Kind {
-    /// Follows one part of a selector. Nothing if this kind does not have it.
-    pub(crate) fn enter(&self, part: &[u8]) -> Option<Entered> {
+    /// Follows one part of a selector; `None` if this kind does not have it.
+    pub(crate) fn enter(&self, part: &[u8]) -> Option<SelectorStep> {
         match self {
-            Self::Record(fields) => find(fields, part).map(Entered::Field),
-            Self::Records(fields) => find(fields, part).map(Entered::FieldOfEach),
-            Self::Map(values) => Some(Entered::Key(values)),
+            Self::Record(fields) => find(fields, part).map(SelectorStep::Field),
+            Self::Records(fields) => find(fields, part).map(SelectorStep::FieldOfEach),
+            Self::Map(values) => Some(SelectorStep::Key(values)),
             Self::String | Self::Int | Self::Bool | Self::Strings => None,
         }
     }
@@ -72,7 +72,7 @@ fn find(fields: &'static [Field], name: &[u8]) -> Option<&'static Field> {
 
 impl Schema {
     /// Follows the first part of a selector.
-    pub(crate) fn enter(&self, part: &[u8]) -> Option<Entered> {
-        find(self.fields, part).map(Entered::Field)
+    pub(crate) fn enter(&self, part: &[u8]) -> Option<SelectorStep> {
+        find(self.fields, part).map(SelectorStep::Field)
     }
 }

@@ -1,34 +1,34 @@
-//! How a result shows its fields to a filter.
+//! How results expose their fields to filters.
 
 use std::collections::BTreeMap;
 
 use serde_json::Value;
 
-/// A record whose fields can be selected by their names.
+/// A record with fields that can be selected by name.
 pub trait Select {
-    /// What a field leads to. Filters ask only for fields of the schema that they were parsed for.
+    /// The value of a field. Filters ask only for fields in the schema that they were parsed for.
     fn field(&self, name: &'static str) -> Place<'_>;
 }
 
-/// What a selector leads to. A value that is not there reads as the zero value of its type.
+/// The value that a selector leads to. A missing value counts as the zero value of its type.
 pub enum Place<'a> {
-    /// Nothing is there.
+    /// Missing.
     Nothing,
-    /// A text.
+    /// A string.
     Text(&'a str),
     /// A number.
     Int(i64),
-    /// A truth value.
+    /// A boolean.
     Bool(bool),
-    /// A list of texts.
+    /// A list of strings.
     Texts(&'a [String]),
-    /// A map from texts to texts.
+    /// A map from strings to strings.
     TextMap(&'a BTreeMap<String, String>),
-    /// A map from texts to records.
+    /// A map from strings to records.
     Map(&'a dyn Records),
     /// A record.
     Record(&'a dyn Select),
-    /// The same, made for the occasion.
+    /// An owned record.
     Made(Box<dyn Select + 'a>),
     /// A list of records.
     List(Box<dyn Iterator<Item = Box<dyn Select + 'a>> + 'a>),
@@ -36,11 +36,11 @@ pub enum Place<'a> {
     Json(&'a Value),
 }
 
-/// A map from texts to records.
+/// A map from strings to records.
 pub trait Records {
-    /// The record of a key.
+    /// The record with this key.
     fn record(&self, key: &str) -> Option<Box<dyn Select + '_>>;
-    /// Whether there is none.
+    /// Whether it is empty.
     fn is_empty(&self) -> bool;
 }
 
@@ -51,7 +51,7 @@ impl Select for Value {
 }
 
 impl<'a> Place<'a> {
-    /// The text that is there.
+    /// The value as a string.
     pub(crate) fn text(&self) -> &[u8] {
         match self {
             Self::Text(text) => text.as_bytes(),
@@ -60,7 +60,7 @@ impl<'a> Place<'a> {
         }
     }
 
-    /// The number that is there.
+    /// The value as a number.
     pub(crate) fn int(&self) -> i64 {
         match self {
             Self::Int(number) => *number,
@@ -69,7 +69,7 @@ impl<'a> Place<'a> {
         }
     }
 
-    /// The truth value that is there.
+    /// The value as a boolean.
     pub(crate) fn bool(&self) -> bool {
         match self {
             Self::Bool(value) => *value,
@@ -78,7 +78,7 @@ impl<'a> Place<'a> {
         }
     }
 
-    /// The texts that are there.
+    /// The value as a list of strings.
     pub(crate) fn texts(&self) -> impl Iterator<Item = &str> {
         let (list, json) = match self {
             Self::Texts(texts) => (*texts, &[][..]),
@@ -98,7 +98,7 @@ impl<'a> Place<'a> {
         }
     }
 
-    /// Whether a list or map has nothing in it.
+    /// Whether a list or map is empty.
     pub(crate) fn holds_nothing(self) -> bool {
         match self {
             Self::Texts(texts) => texts.is_empty(),

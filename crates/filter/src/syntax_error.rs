@@ -1,55 +1,55 @@
-//! What went wrong while a filter was read, and where: the material of Consul's syntax errors.
+//! Collects what goes wrong while a filter is parsed, for Consul's syntax errors.
 //!
-//! Consul's grammar tries alternatives and goes back. When all of them fail, its error names the farthest position that
-//! any of them reached and everything that would have been welcome there; unless some alternative recognised a mistake
-//! (an open quote, say), in which case the error is the list of those mistakes and nothing else. Mistakes stay, even
-//! when the alternative that saw them was given up or the text as a whole was read to its end.
+//! Consul's grammar tries alternatives and backtracks. If all of them fail, its error names the farthest position that
+//! any of them reached, and everything that was expected there. But if some alternative recognised a specific mistake,
+//! such as an open quotation mark, the error is the list of those mistakes and nothing else. Mistakes are kept even if
+//! their alternative was abandoned, or if the text was parsed successfully in the end.
 
 use std::collections::BTreeSet;
 use std::fmt::Write as _;
 
-/// What has been seen so far. It only grows, and is not taken back with the input.
+/// What was found so far. It only grows: backtracking does not undo it.
 #[derive(Debug, Default)]
 pub(crate) struct Progress {
-    /// The farthest offset at which something was missing.
+    /// The farthest position at which something was missing.
     farthest: usize,
-    /// What would have been welcome there, as error texts write it.
+    /// What was expected there, as error texts write it.
     expected: BTreeSet<&'static str>,
-    /// Whether the end of the text would have been welcome there.
+    /// Whether the end of the text was expected there.
     end_expected: bool,
-    /// The recognised mistakes, in the order of their discovery.
+    /// The recognised mistakes, in the order in which they were found.
     mistakes: Vec<Mistake>,
-    /// How many parentheses and `not`s the parser is inside of.
+    /// The current nesting depth of parentheses and `not`s.
     pub(crate) depth: usize,
 }
 
-/// A mistake that has a name.
+/// A specific mistake.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(crate) struct Mistake {
-    /// Where it was noticed, in bytes.
+    /// Its position in bytes.
     pub(crate) offset: usize,
-    /// The rule that noticed it, by its name in error texts.
+    /// The name of the rule that found it, as in error texts.
     pub(crate) rule: &'static str,
-    /// What it is.
+    /// Its description.
     pub(crate) text: &'static str,
 }
 
 impl Progress {
-    /// Notes that `wanted` would have been welcome at `offset` and was not there.
+    /// `wanted` was expected at `offset` and missing.
     pub(crate) fn missed(&mut self, offset: usize, wanted: &'static str) {
         if self.reaches(offset) {
             self.expected.insert(wanted);
         }
     }
 
-    /// Notes that the text could have ended at `offset` and did not.
+    /// The end of the text was expected at `offset` and missing.
     pub(crate) fn missed_end(&mut self, offset: usize) {
         if self.reaches(offset) {
             self.end_expected = true;
         }
     }
 
-    /// Notes a mistake, once.
+    /// Adds a mistake, unless it is known already.
     pub(crate) fn mistake(&mut self, mistake: Mistake) {
         if !self.mistakes.contains(&mistake) {
             self.mistakes.push(mistake);
@@ -77,7 +77,7 @@ impl Progress {
         Some(SyntaxError { offset: first.offset, reason })
     }
 
-    /// What was missing at the farthest position, as an error.
+    /// The expectations at the farthest position as an error.
     pub(crate) fn expectation(&self, text: &str) -> SyntaxError {
         let mut expected: Vec<&str> = self.expected.iter().copied().collect();
         if self.end_expected {
@@ -93,17 +93,17 @@ impl Progress {
     }
 }
 
-/// Why a text is no filter expression.
+/// Why a text is not a filter expression.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub(crate) struct SyntaxError {
-    /// The first place at fault, in bytes.
+    /// The position of the first error, in bytes.
     pub(crate) offset: usize,
-    /// The whole of it in Consul's words, one line per mistake.
+    /// The complete text in Consul's words, with one line per mistake.
     pub(crate) reason: String,
 }
 
-/// A place as error texts write it: `line:column (offset)`. Lines count from 1, columns in characters from 1, the
-/// offset in bytes from 0. A line break counts as column 0 of the line that it begins.
+/// A position as error texts write it: `line:column (offset)`. Lines and columns count from 1, columns in characters,
+/// and the offset counts bytes from 0. A line break counts as column 0 of the line that it starts.
 pub(crate) fn position(text: &str, offset: usize) -> String {
     let through = text[offset..].chars().next().map_or(offset, |c| offset + c.len_utf8());
     let seen = &text[..through];

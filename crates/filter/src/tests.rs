@@ -1,4 +1,4 @@
-//! Filters against what Consul answers to them, and properties of the language.
+//! Filters and Consul's answers to them, and properties of the language.
 
 use proptest::prelude::*;
 use serde_json::Value;
@@ -20,7 +20,7 @@ fn schema(route: &str) -> &'static Schema {
     }
 }
 
-/// What the transcript calls a result.
+/// The transcript's name for a result.
 fn label(item: &Value) -> String {
     let text = |value: &Value| value.as_str().unwrap_or_default().to_owned();
     if item["Service"].is_object() {
@@ -37,7 +37,7 @@ fn passes(filter: &Filter, item: &Value) -> bool {
     filter.matches(item, &mut Budget::default()).expect("far below the budget")
 }
 
-/// What a filter does to a route's results, as the transcript writes it.
+/// The effect of a filter on a route's results, as the transcript writes it.
 fn answer(route: &str, text: &str, results: &Value) -> String {
     match Filter::parse(text, schema(route)) {
         Err(error) => error.to_string().split('\n').map(|line| format!("! {line}\n")).collect(),
@@ -119,7 +119,7 @@ fn invalid_encoding_is_refused_where_it_is() {
 }
 
 #[test]
-fn errors_tell_the_comparison_at_fault() {
+fn errors_name_the_comparison_at_fault() {
     let error = Filter::parse("Node == x and ( Nope == y )", &CATALOG_NODES).unwrap_err();
     assert_eq!(error.offset(), 16);
 }
@@ -129,7 +129,7 @@ fn the_empty_filter_passes_everything() {
     assert!(passes(&Filter::parse("", &CATALOG_NODES).unwrap(), &Value::Null));
 }
 
-/// Bytes of strings and keys: plain, quotes, escapes, and some that are no text.
+/// The bytes of strings and keys: plain ones, quotation marks, escapes, and invalid UTF-8.
 fn any_bytes() -> impl Strategy<Value = Vec<u8>> {
     let pieces =
         prop::sample::select(vec!["a", "Z_9", "\"", "`", "\\", "\n", "\r", "\0", " ", "é", "\u{301}", "\u{a0}"]);
@@ -151,8 +151,8 @@ fn any_comparison() -> impl Strategy<Value = Expression> {
             let selector = std::iter::once(first).chain(more).collect();
             Comparison { selector, negated, test, offset: 0 }
         })
-        // `not not matches x` is the negation of `not matches x`, in which `not` is a selector: so says the grammar,
-        // and there is no other way to write the first `not` as a selector there.
+        // `not not matches x` is the negation of `not matches x`, where `not` is a selector. That is how the grammar
+        // has it, and the first `not` can't be written as a selector in any other way there.
         .prop_filter("has no text", |comparison| {
             !(comparison.selector == [b"not"] && comparison.negated && matches!(comparison.test, Test::Matches(_)))
         })
@@ -172,7 +172,7 @@ fn any_expression() -> impl Strategy<Value = Expression> {
     })
 }
 
-/// Texts that are nearly filters.
+/// Texts that are almost filters.
 fn any_text() -> impl Strategy<Value = String> {
     let pieces = [
         "Node", "Meta", "not", "and", "or", "in", "is", "empty", "matches", "==", "!=", " ", " ", " ", "\n", "(", ")",
@@ -215,7 +215,7 @@ proptest! {
     }
 }
 
-/// A short filter over a long text took 31 s when nothing bounded the product of its pattern's size and the text.
+/// Without a limit on the product of pattern size and text, a short filter over a long text took 31 s.
 #[test]
 fn a_filter_that_would_take_long_is_refused_before_it_runs() {
     let output = "a".repeat(300_000);
@@ -223,7 +223,7 @@ fn a_filter_that_would_take_long_is_refused_before_it_runs() {
     let pattern = "([a-z]{1,30}[a-y]{1,30}){1,33}x";
     let filter = Filter::parse(format!("Output matches \"{pattern}\""), &HEALTH_CHECKS).unwrap();
     assert_eq!(filter.matches(&check, &mut Budget::default()), Err(OverBudget));
-    // A pattern as they are written runs over megabytes.
+    // A typical pattern can search megabytes.
     let filter = Filter::parse("Output matches \"(?i)error: [a-z]+ [0-9]{3}\"", &HEALTH_CHECKS).unwrap();
     let mut budget = Budget::default();
     for _ in 0..10 {
@@ -233,7 +233,7 @@ fn a_filter_that_would_take_long_is_refused_before_it_runs() {
 }
 
 #[test]
-fn all_patterns_of_a_filter_share_one_bound() {
+fn all_patterns_of_a_filter_share_one_limit() {
     let term = r#"Output matches "\\pL{23}""#;
     let one = Filter::parse(term, &HEALTH_CHECKS).unwrap();
     assert!(one.weight_bytes() > 100_000, "{}", one.weight_bytes());

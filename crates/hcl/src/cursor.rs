@@ -1,4 +1,4 @@
-//! A place in a text that knows its line.
+//! A position in a text that keeps track of its line.
 
 use winnow::Parser as _;
 use winnow::error::EmptyError;
@@ -6,7 +6,7 @@ use winnow::token::{any, take_while};
 
 use crate::error::{Error, Problem};
 
-/// What is left of a text, and where it begins.
+/// The rest of a text, and where it begins.
 #[derive(Clone, Copy, Debug)]
 pub(crate) struct Cursor<'a> {
     pub(crate) rest: &'a str,
@@ -41,7 +41,7 @@ impl<'a> Cursor<'a> {
         Some(next)
     }
 
-    /// Takes this if it comes next.
+    /// Takes `wanted` if it comes next.
     pub(crate) fn eat(&mut self, wanted: &'static str) -> bool {
         let eaten = winnow::token::literal::<_, _, EmptyError>(wanted).parse_next(&mut self.rest);
         eaten.is_ok_and(|text: &str| {
@@ -50,14 +50,14 @@ impl<'a> Cursor<'a> {
         })
     }
 
-    /// Takes what comes next for as long as it fits; perhaps nothing.
+    /// Takes characters while they fit; there may be none.
     pub(crate) fn take(&mut self, fits: impl Fn(char) -> bool) -> &'a str {
         let taken = take_while::<_, _, EmptyError>(0.., fits).parse_next(&mut self.rest).unwrap_or_default();
         taken.chars().for_each(|c| self.pass(c));
         taken
     }
 
-    /// Takes the rest of the line with its end; nothing if it has none.
+    /// Takes the rest of the line, including its line break; `None` if there is no line break.
     pub(crate) fn line(&mut self) -> Option<&'a str> {
         let (line, rest) = self.rest.split_once('\n')?;
         self.rest = rest;

@@ -1,7 +1,7 @@
-//! From items to values: what is written several times is joined, by the rules of HCL 1's decoder for untyped values.
+//! Turns items into values, and joins repeated keys by the rules of HCL 1's decoder for untyped values.
 //!
-//! An object within an object becomes a list of one object, so that the next of the same name has a place. An object
-//! within a list is an object.
+//! An object in an object becomes a list of one object, so that a repeated key can add more. An object in a
+//! list stays an object.
 
 use std::collections::BTreeMap;
 
@@ -28,7 +28,7 @@ pub(crate) fn object(items: Vec<Item>) -> Result<Object, Error> {
     Ok(object)
 }
 
-/// The value of a member: an object for each label around it, the last label first, and each object in a list.
+/// The value of a member. Each label adds an object around it, starting with the last, and each object is put in a list.
 fn member_value(labels: impl Iterator<Item = Key>, node: Node) -> Result<Value, Error> {
     let line = node.place.line;
     let mut value = match node.shape {
@@ -56,10 +56,10 @@ fn element(node: Node) -> Result<Value, Error> {
     Ok(Value { line: node.place.line, kind })
 }
 
-/// Joins a value to the one that its key has already.
+/// Joins a value to the one that its key already has.
 fn join(known: &mut Member, key: Key, value: Value) -> Result<(), Error> {
     match (&mut known.value.kind, value.kind) {
-        // The first ones stay where they are, and keep their lines.
+        // The earlier elements stay first and keep their lines.
         (Kind::List(known), Kind::List(more)) => known.extend(more),
         (before, now) if std::mem::discriminant(before) == std::mem::discriminant(&now) => {
             *before = now;

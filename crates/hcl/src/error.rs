@@ -1,8 +1,8 @@
-//! Why a text can't be read.
+//! Errors of parsing.
 
 use crate::DEPTH_MAX;
 
-/// Where a text can't be read, and why.
+/// Where parsing failed, and why.
 #[derive(Clone, Debug, PartialEq, Eq, thiserror::Error)]
 #[error("{line}:{column}: {problem}")]
 pub struct Error {
@@ -10,65 +10,65 @@ pub struct Error {
     pub line: usize,
     /// In characters, counted from 1.
     pub column: usize,
-    /// What is wrong there.
+    /// What is wrong.
     pub problem: Problem,
 }
 
 /// What is wrong.
 #[derive(Clone, Debug, PartialEq, Eq, thiserror::Error)]
 pub enum Problem {
-    /// A character that begins nothing.
+    /// A character that can't begin anything.
     #[error("unexpected character {0:?}")]
     Character(char),
-    /// A `/` that begins no comment.
-    #[error("a comment begins with \"//\" or \"/*\"")]
+    /// A `/` that doesn't begin a comment.
+    #[error("unexpected \"/\"; comments begin with \"#\", \"//\" or \"/*\"")]
     Slash,
-    /// A comment without its end.
-    #[error("the comment has no end; it is \"*/\"")]
+    /// A comment without an end.
+    #[error("the comment is not closed with \"*/\"")]
     CommentEnd,
-    /// A text without its closing quote, which must stand on the same line.
-    #[error("the text has no closing quote on its line")]
+    /// A string without a closing quote on the same line.
+    #[error("the string is not closed on its line")]
     QuoteEnd,
-    /// An escape that there is not.
-    #[error("{0:?} is no escape")]
+    /// An unknown or incomplete escape.
+    #[error("{0:?} is not a valid escape")]
     Escape(String),
-    /// Escapes that give no UTF-8.
-    #[error("the escapes give bytes that are not UTF-8")]
+    /// Escapes for bytes that are not UTF-8.
+    #[error("the escapes in this string are not valid UTF-8")]
     Utf8,
-    /// A control character in a JSON text.
-    #[error("a control character in a text must be escaped")]
+    /// A control character in a JSON string.
+    #[error("control characters in a string must be escaped")]
     Control,
-    /// A heredoc whose anchor is missing or followed by something.
-    #[error("a heredoc begins with \"<<\", a word, and the end of the line")]
+    /// A heredoc whose word is missing or not at the end of the line.
+    #[error("a heredoc begins with \"<<\" and a word at the end of the line")]
     HeredocStart,
     /// A heredoc without its last line.
-    #[error("the heredoc has no end, a line of {0:?} alone")]
+    #[error("the heredoc is not closed with a line that has only {0:?}")]
     HeredocEnd(String),
-    /// A number that is none, or too large.
-    #[error("{0:?} is no number that can be held")]
+    /// An invalid number, or one that is too large.
+    #[error("{0:?} is not a valid number, or too large")]
     Number(String),
-    /// Something else was to come.
+    /// Something different was expected.
     #[error("expected {expected}, found {found}")]
     Expected {
-        /// What was to come.
+        /// What was expected.
         expected: &'static str,
-        /// What came.
+        /// What was found.
         found: String,
     },
     /// `a "b" = 1`.
-    #[error("a key with labels takes an object in braces, no \"=\"")]
+    #[error("a key with labels must be followed by \"{{\", not \"=\"")]
     LabelledAssignment,
-    /// A key with a value of one kind and again of another.
-    #[error("{key:?} was {before} before and is {now} here")]
+    /// A key that is given twice with values of different kinds.
+    #[error("{key:?} is {now} here, but was {before} earlier")]
     Conflict {
         /// The key.
         key: String,
-        /// What it was.
+        /// The first kind.
         before: &'static str,
-        /// What it would be.
+        /// The second kind.
         now: &'static str,
     },
-    /// Too deep.
-    #[error("more than {DEPTH_MAX} objects and lists inside one another")]
+    /// Too many nested values.
+    #[error("objects and lists are nested more than {DEPTH_MAX} levels deep")]
     Depth,
 }

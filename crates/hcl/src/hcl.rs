@@ -1,4 +1,4 @@
-//! The grammar of HCL 1: words to items.
+//! The grammar of HCL 1: turns words into items.
 //!
 //! ```text
 //! file   = { item [","] }
@@ -6,7 +6,7 @@
 //! key    = name | text
 //! value  = literal | text | object | list
 //! object = "{" { item [","] } "}"
-//! list   = "[" { element } "]"        commas stand between elements; none is needed behind a list, and more do no harm
+//! list   = "[" { element } "]"        with commas between elements; optional after a list, and extra ones are ignored
 //! ```
 
 use crate::DEPTH_MAX;
@@ -15,10 +15,10 @@ use crate::error::{Error, Problem};
 use crate::token::{self, Token, Word};
 use crate::value::Kind;
 
-/// A key with its labels, and what they stand for.
+/// A key with its labels and its value.
 #[derive(Debug)]
 pub(crate) struct Item {
-    /// One or more.
+    /// The key, then its labels.
     pub(crate) keys: Vec<Key>,
     pub(crate) node: Node,
 }
@@ -29,7 +29,7 @@ pub(crate) struct Key {
     pub(crate) name: String,
 }
 
-/// What was written for a value.
+/// A value as it was written.
 #[derive(Debug)]
 pub(crate) struct Node {
     pub(crate) place: Place,
@@ -43,9 +43,9 @@ pub(crate) enum Shape {
     List(Vec<Node>),
 }
 
-/// Reads a whole text.
+/// Parses a whole text.
 pub(crate) fn parse(text: &str) -> Result<Vec<Item>, Error> {
-    // The ends of lines of other systems mean the same.
+    // Windows line breaks mean the same.
     let text = text.replace("\r\n", "\n");
     let mut reader = Reader { cursor: Cursor::new(&text), depth: 0 };
     let (items, _) = reader.items(&Word::End, "a key or the end of the file")?;
@@ -87,7 +87,7 @@ impl Reader<'_> {
                     return Ok(Item { keys, node: self.value(token)? });
                 }
                 Word::Sign('{') => return Ok(Item { keys, node: self.object(token.place)? }),
-                _ => keys.push(key(token, "\"=\" or \"{\" behind a key")?),
+                _ => keys.push(key(token, "\"=\" or \"{\" after a key")?),
             }
         }
     }

@@ -1,4 +1,4 @@
-//! JSON, to the same values as HCL.
+//! JSON, parsed to the same values as HCL.
 
 use std::collections::BTreeMap;
 
@@ -8,7 +8,7 @@ use crate::error::{Error, Problem};
 use crate::value::{Kind, Member, Object, Value};
 use crate::{number, quoted};
 
-/// Reads a whole text, which must be an object.
+/// Parses a whole text, which must be an object.
 pub(crate) fn parse(text: &str) -> Result<Object, Error> {
     let mut reader = Reader { cursor: Cursor::new(text), depth: 0 };
     reader.skip();
@@ -61,7 +61,7 @@ impl Reader<'_> {
             let key = quoted::json(&mut reader.cursor)?;
             reader.skip();
             if !reader.cursor.eat(":") {
-                return reader.unexpected("\":\" behind a key");
+                return reader.unexpected("\":\" after a key");
             }
             reader.skip();
             let member = Member { key, line, earlier_line: None, value: reader.value()? };
@@ -86,7 +86,7 @@ impl Reader<'_> {
         Ok(Kind::List(elements))
     }
 
-    /// Takes what stands between brackets, with commas in between.
+    /// Takes the elements between brackets, separated by commas.
     fn sequence(
         &mut self,
         end: &'static str,

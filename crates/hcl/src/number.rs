@@ -12,7 +12,7 @@ use crate::value::Kind;
 
 type Parsed<T> = winnow::Result<T, EmptyError>;
 
-/// The text of a number in HCL: decimal, hexadecimal behind `0x`, or octal behind `0`; a fraction may lack its digits.
+/// The text of a number in HCL: decimal, hexadecimal with `0x`, or octal with `0`. The digits of a fraction are optional.
 fn hcl_number<'a>(input: &mut &'a str) -> Parsed<&'a str> {
     let hexadecimal = (alt(("0x", "0X")), take_while(1.., |c: char| c.is_ascii_hexdigit())).take();
     let whole = take_while(1.., |c: char| c.is_ascii_digit());
@@ -49,7 +49,7 @@ pub(crate) fn json(cursor: &mut Cursor<'_>) -> Result<Kind, Error> {
     number.ok_or_else(|| start.place.error(Problem::Number(text.to_owned())))
 }
 
-/// What a text of HCL's numbers is worth.
+/// The value of a number in HCL.
 fn value(text: &str) -> Option<Kind> {
     let digits = text.strip_prefix('-').unwrap_or(text);
     let radix = match digits.as_bytes() {

@@ -1,10 +1,10 @@
-//! Texts: HCL's in quotes and as heredocs, JSON's in quotes.
+//! Strings: in quotes and as heredocs in HCL, in quotes in JSON.
 
 use crate::cursor::Cursor;
 use crate::error::{Error, Problem};
 
-/// Takes an HCL text, from its opening quote on. Within `${` and `}` everything is text, quotes, ends of lines and escapes
-/// included; the escapes must be right nevertheless.
+/// Takes an HCL string, starting at its opening quote. Between `${` and `}` everything is kept as it is, even quotes, line
+/// breaks and escapes, but the escapes must be valid.
 pub(crate) fn hcl(cursor: &mut Cursor<'_>) -> Result<String, Error> {
     let start = *cursor;
     cursor.next();
@@ -33,7 +33,7 @@ pub(crate) fn hcl(cursor: &mut Cursor<'_>) -> Result<String, Error> {
     String::from_utf8(bytes).or_else(|_| start.error(Problem::Utf8))
 }
 
-/// What an escape stands for.
+/// The meaning of an escape.
 enum Escaped {
     Byte(u8),
     Char(char),
@@ -48,7 +48,7 @@ impl Escaped {
     }
 }
 
-/// Takes an escape behind its backslash, which stands at `start`.
+/// Takes the rest of an escape whose backslash is at `start`.
 fn escape(cursor: &mut Cursor<'_>, start: &Cursor<'_>) -> Result<Escaped, Error> {
     let letter = cursor.next();
     let escaped = match letter {
@@ -74,12 +74,12 @@ fn escape(cursor: &mut Cursor<'_>, start: &Cursor<'_>) -> Result<Escaped, Error>
     escaped.ok_or_else(|| start.place.error(Problem::Escape(cursor.since(start).to_owned())))
 }
 
-/// A lone half of a surrogate pair is no character; like Go, this takes the one that stands for such.
+/// The character with this code. As in Go, half of a surrogate pair becomes U+FFFD.
 fn character(code: u32) -> char {
     char::from_u32(code).unwrap_or(char::REPLACEMENT_CHARACTER)
 }
 
-/// Takes exactly so many digits.
+/// Takes exactly `count` digits.
 fn digits(cursor: &mut Cursor<'_>, count: usize, radix: u32) -> Option<u32> {
     let mut value = 0;
     for _ in 0..count {
@@ -90,8 +90,8 @@ fn digits(cursor: &mut Cursor<'_>, count: usize, radix: u32) -> Option<u32> {
     Some(value)
 }
 
-/// Takes a heredoc. `<<END` gives its lines as they are. `<<-END` takes away from each the space that stands before the
-/// last line's word, if all lines have that.
+/// Takes a heredoc. `<<END` keeps its lines as they are. `<<-END` removes the indentation of the last line from all lines, if
+/// all of them have it.
 pub(crate) fn heredoc(cursor: &mut Cursor<'_>) -> Result<String, Error> {
     let start = *cursor;
     let is_opened = cursor.eat("<<");
@@ -114,7 +114,7 @@ pub(crate) fn heredoc(cursor: &mut Cursor<'_>) -> Result<String, Error> {
     }
 }
 
-/// What a regular expression's `[[:space:]]` matches within a line.
+/// What `[[:space:]]` matches within a line.
 fn is_space(c: char) -> bool {
     matches!(c, ' ' | '\t' | '\r' | '\x0b' | '\x0c')
 }
@@ -124,7 +124,7 @@ fn unindented(lines: &str, space: &str) -> String {
     all.map_or_else(|| lines.to_owned(), |lines| lines.concat())
 }
 
-/// Takes a JSON text, from its opening quote on.
+/// Takes a JSON string, starting at its opening quote.
 pub(crate) fn json(cursor: &mut Cursor<'_>) -> Result<String, Error> {
     let start = *cursor;
     cursor.next();
@@ -155,7 +155,7 @@ fn json_escape(cursor: &mut Cursor<'_>, start: &Cursor<'_>) -> Result<char, Erro
     escaped.ok_or_else(|| start.place.error(Problem::Escape(cursor.since(start).to_owned())))
 }
 
-/// The character of a UTF-16 unit, with the second half of the pair if it follows.
+/// The character of a UTF-16 unit, and of the unit that follows if they are a pair.
 fn paired(cursor: &mut Cursor<'_>, unit: u32) -> char {
     let mut ahead = *cursor;
     if (0xD800..0xDC00).contains(&unit)

@@ -5,7 +5,7 @@ use crate::error::{Error, Problem};
 use crate::value::Kind;
 use crate::{number, quoted};
 
-/// A word and where it begins.
+/// A word and its position.
 #[derive(Clone, Debug)]
 pub(crate) struct Token {
     pub(crate) place: Place,
@@ -17,9 +17,9 @@ pub(crate) struct Token {
 pub(crate) enum Word {
     /// A name without quotes.
     Name(String),
-    /// A text in quotes; it can be a key as well.
+    /// A string in quotes. It may also be a key.
     Text(String),
-    /// Any other value that is neither object nor list.
+    /// Any other value except objects and lists.
     Literal(Kind),
     /// One of `{}[],=`.
     Sign(char),
@@ -28,11 +28,11 @@ pub(crate) enum Word {
 }
 
 impl Word {
-    /// How a message says that it was found.
+    /// Its name in error messages.
     pub(crate) fn found(&self) -> String {
         match self {
             Self::Name(name) => format!("{name:?}"),
-            Self::Text(_) => "a text".to_owned(),
+            Self::Text(_) => "a string".to_owned(),
             Self::Literal(kind) => kind.name().to_owned(),
             Self::Sign(sign) => format!("{sign:?}"),
             Self::End => "the end of the file".to_owned(),
@@ -40,7 +40,7 @@ impl Word {
     }
 }
 
-/// Takes the next word, with the space and comments before it.
+/// Skips space and comments, and takes the next word.
 pub(crate) fn next(cursor: &mut Cursor<'_>) -> Result<Token, Error> {
     skip(cursor)?;
     let place = cursor.place;
@@ -59,7 +59,7 @@ pub(crate) fn next(cursor: &mut Cursor<'_>) -> Result<Token, Error> {
     Ok(Token { place, word })
 }
 
-/// Whether this is a minus sign or a point with a digit behind it.
+/// Whether this is a minus sign or a point, followed by a digit.
 fn begins_number(text: &str) -> bool {
     text.strip_prefix(['-', '.']).is_some_and(|rest| rest.starts_with(|c: char| c.is_ascii_digit()))
 }

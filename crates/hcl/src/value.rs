@@ -1,26 +1,26 @@
 //! The tree of values.
 
-/// A value and the line it begins on.
+/// A value and the line on which it begins.
 #[derive(Clone, Debug, PartialEq)]
 pub struct Value {
     /// Counted from 1.
     pub line: usize,
-    /// What it is.
+    /// The value itself.
     pub kind: Kind,
 }
 
-/// What a value is.
+/// A value without its line.
 #[derive(Clone, Debug, PartialEq)]
 pub enum Kind {
-    /// JSON's `null`; HCL has none.
+    /// `null`, which only JSON has.
     Null,
     /// `true` or `false`.
     Bool(bool),
-    /// A number without fraction and exponent that fits.
+    /// A number without fraction or exponent that fits.
     Integer(i64),
     /// Any other number.
     Float(f64),
-    /// A text.
+    /// A string.
     Text(String),
     /// A list.
     List(Vec<Value>),
@@ -28,10 +28,10 @@ pub enum Kind {
     Object(Object),
 }
 
-/// An object: its members in the order in which their keys first appear.
+/// An object: its members, in the order in which their keys first appear.
 #[derive(Clone, Debug, Default, PartialEq)]
 pub struct Object {
-    /// No two have the same key.
+    /// Their keys are unique.
     pub members: Vec<Member>,
 }
 
@@ -40,9 +40,9 @@ pub struct Object {
 pub struct Member {
     /// As it was written, without quotes.
     pub key: String,
-    /// The line of the key, counted from 1; of the last one, if it was given again.
+    /// The line of the key, counted from 1. If the key is repeated, the last line.
     pub line: usize,
-    /// The line where an equal key was given before with a value that this one replaced, if there is one.
+    /// The line of the same key whose value was replaced by this one, if any.
     pub earlier_line: Option<usize>,
     /// Its value.
     pub value: Value,
@@ -56,13 +56,13 @@ impl Object {
 }
 
 impl Kind {
-    /// What a message calls it.
+    /// Its name in error messages.
     pub fn name(&self) -> &'static str {
         match self {
             Self::Null => "null",
             Self::Bool(_) => "a bool",
             Self::Integer(_) | Self::Float(_) => "a number",
-            Self::Text(_) => "a text",
+            Self::Text(_) => "a string",
             Self::List(_) => "a list",
             Self::Object(_) => "an object",
         }

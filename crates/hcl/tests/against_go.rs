@@ -1,22 +1,22 @@
-//! What HashiCorp's own decoder makes of each case of `testdata/corpus.txt`, recorded by `testdata/record`, is what ours
-//! makes of it. The few it lets pass, or refuses, by accident are listed.
+//! Compares the results for `testdata/corpus.txt` with those of HashiCorp's own decoder, recorded by `testdata/record`. Known
+//! differences are listed; they are accidents of that decoder.
 
 use std::collections::BTreeMap;
 
 use quorate_hcl::{Kind, Object, Value};
 use serde_json::{Value as Json, json};
 
-/// Cases in which ours differs on purpose.
+/// Cases that differ on purpose.
 const DIFFERENT: &[(&str, &str)] = &[
     ("a =", "a key without a value at the end of the file is dropped there, and refused here"),
     ("a { b = }}", "a brace too many makes up for a missing value there"),
-    ("a = .5e3", "an exponent behind a bare fraction is lost there"),
-    ("a = \"x\" a = 1", "a second value of another kind is converted to that of the first there; here refused"),
+    ("a = .5e3", "an exponent after a bare fraction is lost there"),
+    ("a = \"x\" a = 1", "a second value of a different kind is converted to that of the first there, and refused here"),
     ("a { b = 1 } a = [2]", "what is joined to a block must be an object there, but a block may follow anything"),
-    ("s { p = 1 } s \"x\" { q = 2 }", "blocks with and without label do not mix there"),
+    ("s { p = 1 } s \"x\" { q = 2 }", "blocks with and without a label can't be mixed there"),
     ("s \"x\" { p = 1 } s { q = 2 }", "the same"),
-    ("s \"x\" {} S \"y\" {}", "labels of keys that differ by case alone are mixed there"),
-    ("  {\"a\": {\"b\": \"c\"}}", "an object in JSON is made a list of one there, and may even be torn into several"),
+    ("s \"x\" {} S \"y\" {}", "labels of keys that differ only in case are mixed up there"),
+    ("  {\"a\": {\"b\": \"c\"}}", "a JSON object becomes a list of one there, or even of several"),
     ("{\"a\": [1, 2.5, \"x\", true]}", "a bool in a JSON list is lost there"),
     ("a = <<-EOF\nfoo\nEOF\n", "a word at the very beginning of a line does not end an indented heredoc there"),
 ];
@@ -66,7 +66,7 @@ fn floats(json: &Json) -> Json {
 }
 
 #[test]
-fn each_case_means_what_it_means_to_go() {
+fn values_are_those_of_go() {
     let recorded = std::fs::read_to_string(concat!(env!("CARGO_MANIFEST_DIR"), "/testdata/go.json")).unwrap();
     let recorded: BTreeMap<String, Json> = serde_json::from_str(&recorded).unwrap();
     let corpus = corpus();
@@ -85,7 +85,7 @@ fn each_case_means_what_it_means_to_go() {
 }
 
 #[test]
-fn everything_knows_its_line() {
+fn values_have_their_lines() {
     let text = "a = 1\nb {\n  c = [\n    2,\n    <<E\nx\nE\n  ]\n}\nb { d = 3 }\na = 4\n";
     let values = quorate_hcl::parse_hcl(text).unwrap();
     let a = values.get("a").unwrap();
@@ -101,22 +101,22 @@ fn everything_knows_its_line() {
 #[test]
 fn errors_say_where_and_what() {
     for (text, message) in [
-        ("a = 1\nb", "2:2: expected \"=\" or \"{\" behind a key, found the end of the file"),
+        ("a = 1\nb", "2:2: expected \"=\" or \"{\" after a key, found the end of the file"),
         ("a {\n  b = 1\n", "3:1: expected a key or \"}\", found the end of the file"),
         ("a = [1 2]", "1:8: expected \",\" or \"]\", found a number"),
         ("a = bare", "1:5: expected a value, found \"bare\""),
-        ("a = \"x\nb = 1", "1:5: the text has no closing quote on its line"),
-        ("a = \"\\q\"", "1:6: \"\\\\q\" is no escape"),
-        ("a = <<EOF\nx\n", "1:5: the heredoc has no end, a line of \"EOF\" alone"),
-        ("a = 1\na = \"x\"", "2:1: \"a\" was a number before and is a text here"),
-        ("a \"b\" = 1", "1:7: a key with labels takes an object in braces, no \"=\""),
-        ("/* x", "1:1: the comment has no end; it is \"*/\""),
-        ("a = 99999999999999999999", "1:5: \"99999999999999999999\" is no number that can be held"),
+        ("a = \"x\nb = 1", "1:5: the string is not closed on its line"),
+        ("a = \"\\q\"", "1:6: \"\\\\q\" is not a valid escape"),
+        ("a = <<EOF\nx\n", "1:5: the heredoc is not closed with a line that has only \"EOF\""),
+        ("a = 1\na = \"x\"", "2:1: \"a\" is a string here, but was a number earlier"),
+        ("a \"b\" = 1", "1:7: a key with labels must be followed by \"{\", not \"=\""),
+        ("/* x", "1:1: the comment is not closed with \"*/\""),
+        ("a = 99999999999999999999", "1:5: \"99999999999999999999\" is not a valid number, or too large"),
         ("{\"a\": tru}", "1:7: expected a value, found 't'"),
-        ("{\"a\" 1}", "1:6: expected \":\" behind a key, found '1'"),
+        ("{\"a\" 1}", "1:6: expected \":\" after a key, found '1'"),
         ("{\"a\": 1,}", "1:9: expected a key in quotes, found '}'"),
         ("{\"a\": 01}", "1:8: expected \",\" or \"}\", found '1'"),
-        ("{\"a\": \"\\x41\"}", "1:8: \"\\\\x\" is no escape"),
+        ("{\"a\": \"\\x41\"}", "1:8: \"\\\\x\" is not a valid escape"),
     ] {
         assert_eq!(quorate_hcl::parse_hcl(text).unwrap_err().to_string(), message, "{text:?}");
     }

@@ -1,10 +1,10 @@
-//! Whatever is read, reading ends with values or with an error inside the text; and what is written is what is read.
+//! Values survive a round trip, and any text gives either values or an error at a position inside it.
 
 use proptest::prelude::*;
 use quorate_hcl::{Kind, Object, Value};
 use serde_json::Value as Json;
 
-/// Values as JSON has them; numbers are such as both languages write alike.
+/// JSON values, with numbers that are the same in both languages.
 fn json() -> impl Strategy<Value = Json> {
     let leaf = prop_oneof![
         any::<bool>().prop_map(Json::from),
@@ -53,7 +53,7 @@ fn object(members: &serde_json::Map<String, Json>, is_hcl: bool) -> Object {
     Object { members: members.collect() }
 }
 
-/// The value as JSON's reader gives it, which puts no lists around objects.
+/// The value as the JSON parser returns it, without lists around objects.
 fn plain(json: &Json) -> Value {
     let kind = match json {
         Json::Array(list) => Kind::List(list.iter().map(plain).collect()),
@@ -64,7 +64,7 @@ fn plain(json: &Json) -> Value {
 }
 
 fn hcl_text(text: &str) -> String {
-    // "${" would keep escapes as they are, so its dollar is escaped itself.
+    // Escapes after "${" would be kept as they are, so the dollar sign is escaped.
     let escape = |c: char| match c {
         '"' | '\\' => format!("\\{c}"),
         '$' => "\\x24".to_owned(),

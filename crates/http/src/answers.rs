@@ -1,8 +1,8 @@
-//! Answers as they are sent: encoded, compressed, and kept for the next client for as long as the node keeps the answer.
+//! Encoded and compressed answers, kept for the next client for as long as the node keeps the answer.
 //!
-//! The node gives the same answer, the same allocation, to all who ask the same while nothing has changed. What is made of
-//! it here is kept by that: it is used only while the node still gives out that very answer, so there is nothing to expire,
-//! and it never crosses callers, since the node's answers do not.
+//! While nothing has changed, the node gives everybody who asks the same question the same answer, in the same
+//! allocation. What is rendered from it is used only as long as the node gives out that allocation. So nothing has to
+//! expire, and nothing leaks from one caller to another.
 
 use std::sync::{Arc, Mutex, MutexGuard, OnceLock, PoisonError, Weak};
 
@@ -17,7 +17,7 @@ use crate::large::LargeAnswers;
 use crate::render::{Content, Encoded, Form};
 use crate::reply::{self, Reply};
 
-/// An encoded answer with its compressed copy, once somebody takes one.
+/// An encoded answer, with its compressed copy once a client has taken one.
 #[derive(Debug)]
 pub(crate) struct Rendered {
     encoded: Encoded,
@@ -29,17 +29,17 @@ impl Rendered {
         Self { encoded, compressed: OnceLock::new() }
     }
 
-    /// Whether to compress it takes long and has not been done.
+    /// Whether it still has to be compressed, and that takes long.
     pub(crate) fn is_long_to_compress(&self) -> bool {
         self.encoded.body.len() >= gzip::LONG_BYTES && self.compressed.get().is_none()
     }
 
-    /// Compresses it, once for all who ask, and counts that, too.
+    /// Compresses it, once for everybody, and counts the memory of that copy too.
     pub(crate) fn compress(&self, large: &LargeAnswers) -> &Bytes {
         self.compressed.get_or_init(|| large.count_written(gzip::compress(&self.encoded.body)))
     }
 
-    /// The answer for a client.
+    /// The reply for one client.
     pub(crate) fn to_reply(&self, accepts_gzip: bool, large: &LargeAnswers) -> Reply {
         let Encoded { status, content, body } = &self.encoded;
         let compress = accepts_gzip && body.len() >= gzip::BYTES_MIN;
@@ -65,23 +65,23 @@ impl Rendered {
         reply
     }
 
-    /// About how much memory it takes, with a compressed copy.
+    /// Roughly how much memory it takes, including a compressed copy.
     fn weight(&self) -> usize {
         self.encoded.body.len() + self.encoded.body.len() / 4
     }
 }
 
-/// An answer being encoded or encoded: the second to ask waits for the first.
+/// An answer that is encoded or being encoded: a second request waits for the first.
 pub(crate) type Slot = Arc<OnceCell<Arc<Rendered>>>;
 
-/// What was made of answers that the node gives out more than once.
+/// What was rendered from answers that the node gives out more than once.
 pub(crate) struct RenderedAnswers {
     answers: Mutex<Generations<Key, Entry>>,
     bytes: Gauge,
 }
 
-/// The place of an answer in memory, how it is shown, and whether it is indented. The place belongs to no other answer for
-/// as long as there is a [`Weak`] to it.
+/// The address of an answer in memory, how it is shown, and whether it is indented. No other answer can have that
+/// address while there is a [`Weak`] to this one.
 type Key = (usize, Form, bool);
 
 struct Entry {
@@ -89,7 +89,7 @@ struct Entry {
     _answer: Weak<Indexed>,
 }
 
-/// What an entry counts for in addition to its bytes.
+/// What an entry counts for on top of its bytes.
 const ENTRY_BYTES: usize = 256;
 
 fn key(answer: &Arc<Indexed>, form: Form, pretty: bool) -> Key {
@@ -97,7 +97,7 @@ fn key(answer: &Arc<Indexed>, form: Form, pretty: bool) -> Key {
 }
 
 impl RenderedAnswers {
-    /// A table of at most about so many bytes; with 0 it keeps nothing.
+    /// A table of roughly this many bytes at most; with 0 it keeps nothing.
     pub(crate) fn new(bytes_max: usize, registry: &Registry) -> Self {
         Self { answers: Mutex::new(Generations::new(bytes_max)), bytes: registry.gauge("quorate.http.answers.bytes") }
     }
@@ -106,7 +106,7 @@ impl RenderedAnswers {
         self.answers.lock().unwrap_or_else(PoisonError::into_inner)
     }
 
-    /// The place for what is made of an answer.
+    /// The slot for what is rendered from an answer.
     pub(crate) fn slot(&self, answer: &Arc<Indexed>, form: Form, pretty: bool) -> Slot {
         let key = key(answer, form, pretty);
         let mut answers = self.lock();
@@ -118,7 +118,7 @@ impl RenderedAnswers {
         slot
     }
 
-    /// An answer was encoded in its place: from now on it counts for what it takes.
+    /// Counts an answer for its real size, now that it is encoded.
     pub(crate) fn encoded(&self, answer: &Arc<Indexed>, form: Form, pretty: bool, rendered: &Rendered) {
         let key = key(answer, form, pretty);
         let mut answers = self.lock();
@@ -148,7 +148,7 @@ mod tests {
     }
 
     #[test]
-    fn what_is_made_of_an_answer_is_used_for_that_answer_and_form_alone() {
+    fn rendered_answers_are_reused_for_the_same_answer_and_form() {
         let table = RenderedAnswers::new(1 << 20, &Registry::default());
         let (one, equal) = (answer(), answer());
         render(&table, &one, 10);
@@ -159,7 +159,7 @@ mod tests {
     }
 
     #[test]
-    fn the_bound_holds_and_what_is_asked_for_stays() {
+    fn the_table_is_bounded_and_keeps_what_is_used() {
         const BYTES_MAX: usize = 100_000;
         let table = RenderedAnswers::new(BYTES_MAX, &Registry::default());
         let hot = answer();
@@ -176,7 +176,7 @@ mod tests {
     }
 
     #[test]
-    fn nothing_is_kept_with_a_bound_of_nothing() {
+    fn a_bound_of_zero_keeps_nothing() {
         let (table, answer) = (RenderedAnswers::new(0, &Registry::default()), answer());
         render(&table, &answer, 1);
         assert!(!table.slot(&answer, Form::Names, false).initialized());

@@ -1,10 +1,10 @@
-//! A request that is a question about the state: how it is asked of the node, and how the answer is sent.
+//! Requests that are questions about the state: how the node is asked, and how the answer is sent.
 
 use std::sync::Arc;
 
 use hyper::header::{HeaderValue, RETRY_AFTER};
 use quorate_node as node;
-use quorate_node::{Answered, Freshness, Question, Reply as NodeReply, Served, Wait, Waiting};
+use quorate_node::{Answered, Consistency, Freshness, Question, Reply as NodeReply, Served, Wait, Waiting};
 use quorate_state::Key;
 
 use crate::answers::Rendered;
@@ -35,7 +35,14 @@ pub(crate) async fn answer(call: Call, parse: fn(&Call) -> Result<Ask, Refused>,
     };
     let is_waiting = options.index > 0 && !call.server.is_draining();
     let wait = is_waiting.then(|| Wait { seen: options.index, at_most: call.server.longest_wait(options.wait) });
-    let body = node::Body::Ask(node::Ask { question, consistency: options.consistency, wait });
+    let consistency = match options.consistency {
+        // A server has its own state. A client agent has what it follows, for the routes that Consul caches, too.
+        Consistency::Default if options.cached && form.extra_headers().shows_cache && !call.server.node.is_server() => {
+            Consistency::STALE
+        }
+        consistency => consistency,
+    };
+    let body = node::Body::Ask(node::Ask { question, consistency, wait, near: near(&call) });
     let served = call.serve(body).await;
     let asker = Asker { pretty: call.pretty(), server: call.server, options, form, key, accepts_gzip };
     match served {
@@ -44,19 +51,29 @@ pub(crate) async fn answer(call: Call, parse: fn(&Call) -> Result<Ask, Refused>,
     }
 }
 
-/// Waits for the answer. The asker is boxed, so that the long wait has room for it once and not twice.
+/// The node whose neighbours come first, if the client names one. That matters only for lists of nodes, or of what is on
+/// them.
+fn near(call: &Call) -> Option<Box<str>> {
+    match &*call.parameters.first("near") {
+        "" => None,
+        "_agent" => Some((&*call.server.settings.node_name).into()),
+        name => Some(name.into()),
+    }
+}
+
+/// Waits for the answer. The asker is boxed so that it takes room in the long wait once, not twice.
 async fn wait_for(waiting: Waiting, asker: Box<Asker>) -> Reply {
-    let reply = waiting.reply().await;
-    // Boxed, so that the long wait before it takes no room for it.
+    let reply = waiting.await;
+    // Boxed so that it takes no room during the long wait.
     Box::pin(async move { asker.reply(reply).await }).await
 }
 
-/// Who asks, and how the answer is to be shown.
+/// Who asks, and how to show the answer.
 struct Asker {
     server: Arc<Shared>,
     options: Options,
     form: Form,
-    /// The key that was asked for; its answer does not name it.
+    /// The key that was asked for: the answer does not contain it.
     key: Option<Key>,
     pretty: bool,
     accepts_gzip: bool,
@@ -75,7 +92,7 @@ impl Asker {
         }
     }
 
-    /// The answer encoded; once for all who share it.
+    /// The encoded answer, shared by everybody who gets the same one.
     async fn rendered(&self, answered: &Answered) -> Result<Arc<Rendered>, Refused> {
         let answer = &answered.answer;
         if !answered.is_shared {
@@ -111,26 +128,26 @@ impl Asker {
         }
         let mut reply = rendered.to_reply(self.accepts_gzip, &self.server.large);
         show_freshness(&mut reply, answered.answer.index, answered.freshness);
-        let manners = self.form.manners();
-        if manners.shows_consistency {
+        let extra_headers = self.form.extra_headers();
+        if extra_headers.shows_consistency {
             let word = HeaderValue::from_static(self.options.consistency_word());
             reply.headers_mut().insert(reply::EFFECTIVE_CONSISTENCY, word);
         }
-        if self.options.cached && manners.shows_cache {
+        if self.options.cached && extra_headers.shows_cache {
             let word = if answered.is_kept { "HIT" } else { "MISS" };
             reply.headers_mut().insert(reply::X_CACHE, HeaderValue::from_static(word));
             if answered.is_kept {
-                // A kept answer is that of this moment, or it would not be used.
-                reply.headers_mut().insert(hyper::header::AGE, HeaderValue::from_static("0"));
+                let age_seconds = answered.freshness.last_contact_ms / 1_000;
+                reply.headers_mut().insert(hyper::header::AGE, HeaderValue::from(age_seconds));
             }
         }
         reply
     }
 
-    /// The reply that refuses; on some routes it has the headers that Consul sends there before anything is known.
+    /// The reply to a refused request. Some routes add the headers that Consul sends there before it knows anything.
     fn refusal(&self, refused: Refused) -> Reply {
         let mut reply = refused.into_reply();
-        if self.form.manners().shows_on_error && !reply.headers().contains_key(RETRY_AFTER) {
+        if self.form.extra_headers().shows_on_error && !reply.headers().contains_key(RETRY_AFTER) {
             show_freshness(&mut reply, 1, Freshness::UNKNOWN);
         }
         reply
@@ -139,8 +156,8 @@ impl Asker {
 
 /// The node gave a reply that does not belong to the request.
 pub(crate) fn unexpected(reply: &NodeReply) -> Refused {
-    tracing::error!(?reply, "the node gave a reply that does not belong to the request");
-    Refused::internal("the node gave a reply that does not belong to the request")
+    tracing::error!(?reply, "internal error: the node gave the wrong kind of reply");
+    Refused::internal("internal error: the node gave the wrong kind of reply")
 }
 
 /// Puts the index and the freshness of an answer into its headers.

@@ -1,113 +1,115 @@
-//! Reading a request's body: within its bound and its client's share of the memory, and for no longer than its client
-//! keeps sending at a fair pace.
+//! The body of a request on its way in, and how fast it has to arrive.
+//!
+//! Many handlers ignore the body, or refuse it halfway. Over HTTP/1.1 it still has to be read: the next request comes
+//! after it on the same connection. So what a handler leaves goes back to the connection ([`Unread`]), which reads and
+//! discards it before it answers. Without that, a client that sends head and body in two packets, as Python's
+//! `http.client` does, finds its connection closed after an answer that did not say so.
 
 use std::time::Duration;
 
 use bytes::Bytes;
-use hyper::StatusCode;
 use hyper::body::{Body as _, Incoming};
-use hyper::header::{CONTENT_LENGTH, EXPECT};
-use quorate_base::account::{COUNTED_BYTES_MIN, NoRoom};
+use hyper::header::EXPECT;
+use hyper::{Request, StatusCode};
+use tokio::sync::oneshot;
 use tokio::time::Instant;
 
-use crate::call::Call;
 use crate::reply::Refused;
 
-impl Call {
-    /// The length of the body that the client announced.
-    pub(crate) fn content_length(&self) -> Option<u64> {
-        self.head.headers.get(CONTENT_LENGTH)?.to_str().ok()?.parse().ok()
+/// The body of a request as its handler reads it.
+pub(crate) struct RequestBody {
+    state: State,
+    /// Whether the client sends it only after a `100 Continue`. Hyper sends that when the body is first read.
+    awaits_continue: bool,
+    /// Where the connection gets what is left; `None` if that can't be read.
+    rest: Option<oneshot::Sender<Option<Incoming>>>,
+}
+
+enum State {
+    Open(Incoming),
+    /// All of it has been read.
+    Ended,
+    /// It ended early, or was too slow.
+    Lost,
+}
+
+impl RequestBody {
+    /// The body of a request over HTTP/2. Each request has a stream of its own, so the rest need not be read.
+    pub(crate) fn new(incoming: Incoming) -> Self {
+        Self { state: State::Open(incoming), awaits_continue: false, rest: None }
     }
 
-    /// Whether the client announced a body, and it is not empty. Some routes pass over a body of unknown length.
-    pub(crate) fn has_sized_body(&self) -> bool {
-        self.content_length().is_some_and(|length| length > 0)
-    }
-
-    /// Reads the body, refusing it by its announced length before anything is kept, or else once it grows too large.
-    pub(crate) async fn take_body(
-        &mut self,
-        bytes_max: usize,
-        too_large: impl Fn(Option<u64>) -> Refused,
-    ) -> Result<Bytes, Refused> {
-        let announced = self.content_length();
-        if announced.is_some_and(|length| length > bytes_max as u64) {
-            self.discard_body().await;
-            return Err(too_large(announced));
+    /// Whether all of it has been read.
+    pub(crate) fn is_at_end(&self) -> bool {
+        match &self.state {
+            State::Open(incoming) => incoming.is_end_stream(),
+            State::Ended => true,
+            State::Lost => false,
         }
-        let mut pace = Pace::new(self.server.settings.stall_timeout);
-        let mut whole = Vec::new();
-        while let Some(piece) = pace.next_piece(&mut self.body).await? {
-            if whole.len() + piece.len() > bytes_max {
-                self.discard_rest().await;
-                return Err(too_large(None));
-            }
-            let is_all = whole.is_empty() && self.body.is_end_stream();
-            if let Err(error) = self.charge(if is_all { piece.len() } else { growth(&whole, piece.len()) }) {
-                self.discard_rest().await;
-                return Err(error.into());
-            }
-            if is_all {
-                // The piece is a part of the connection's buffer; what is kept of it is copied.
-                return Ok(piece);
-            }
-            whole.extend_from_slice(&piece);
-        }
-        Ok(whole.into())
-    }
-
-    /// Charges the client with what the server is about to hold of its body, until the request is answered.
-    fn charge(&mut self, bytes: usize) -> Result<(), NoRoom> {
-        if bytes < COUNTED_BYTES_MIN { Ok(()) } else { self.held.add(bytes) }
-    }
-
-    /// Reads what is left of a body and forgets it. Clients that send all of a body before they look at the answer would
-    /// otherwise find their connection broken, and no answer.
-    pub(crate) async fn discard_body(&mut self) {
-        // One that waits to be asked for its body is not asked.
-        if !self.head.headers.contains_key(EXPECT) {
-            self.discard_rest().await;
-        }
-    }
-
-    /// The same for a body of which something was read: its client is sending, whatever it waited for before.
-    pub(crate) async fn discard_rest(&mut self) {
-        // A client that sends more than any archive of this service is cut off.
-        const BYTES_MAX: usize = 256 << 20;
-        let mut pace = Pace::new(self.server.settings.stall_timeout);
-        let mut bytes = 0;
-        while bytes < BYTES_MAX
-            && let Ok(Some(piece)) = pace.next_piece(&mut self.body).await
-        {
-            bytes += piece.len();
-        }
-    }
-
-    /// Reads a body of JSON, in the limit for such bodies.
-    pub(crate) async fn take_json_body(&mut self) -> Result<Bytes, Refused> {
-        let bytes_max = self.server.settings.body_bytes_max;
-        self.take_body(bytes_max, |_| {
-            Refused::too_large(format!("Request body too large, max size: {bytes_max} bytes"))
-        })
-        .await
     }
 }
 
-/// How much more room a body takes with the next piece of it. It grows in steps that double, and each is charged at once;
-/// small pieces in between fit into it.
-fn growth(whole: &Vec<u8>, piece_bytes: usize) -> usize {
-    let needed = whole.len() + piece_bytes;
-    if needed <= whole.capacity() { 0 } else { needed.max(2 * whole.capacity()) - whole.capacity() }
+impl Drop for RequestBody {
+    fn drop(&mut self) {
+        let Some(sender) = self.rest.take().filter(|_| !self.is_at_end()) else { return };
+        let rest = match std::mem::replace(&mut self.state, State::Ended) {
+            State::Open(incoming) if !self.awaits_continue => Some(incoming),
+            _ => None,
+        };
+        // Nobody takes it if the connection has ended.
+        let _ = sender.send(rest);
+    }
 }
 
-/// The least that a client sends of a body in a second, on the whole, once [`Pace::stall_timeout`] is over. A byte now and
-/// then would hold memory for as long as the client likes.
+/// What a handler leaves of a request's body; empty if the request has none.
+pub(crate) struct Unread(Option<oneshot::Receiver<Option<Incoming>>>);
+
+impl Unread {
+    /// Separates a request from what its handler will leave.
+    pub(crate) fn of(request: Request<Incoming>) -> (Request<RequestBody>, Self) {
+        if request.body().is_end_stream() {
+            return (request.map(RequestBody::new), Self(None));
+        }
+        let (sender, receiver) = oneshot::channel();
+        let awaits_continue = request.headers().contains_key(EXPECT);
+        let body = |incoming| RequestBody { state: State::Open(incoming), awaits_continue, rest: Some(sender) };
+        (request.map(body), Self(Some(receiver)))
+    }
+
+    /// Reads and discards what has been left so far. Returns whether the connection can serve another request.
+    pub(crate) async fn discard(&mut self, stall_timeout: Duration) -> bool {
+        match self.0.as_mut().and_then(|rest| rest.try_recv().ok()) {
+            None => true,
+            Some(None) => false,
+            Some(Some(incoming)) => discard(RequestBody::new(incoming), stall_timeout).await,
+        }
+    }
+}
+
+/// Reads a body to its end; false if it is too long or too slow for that.
+async fn discard(mut body: RequestBody, stall_timeout: Duration) -> bool {
+    // A client that sends even more is disconnected.
+    const BYTES_MAX: usize = 256 << 20;
+    let mut pace = Pace::new(stall_timeout);
+    let mut bytes = 0;
+    while bytes < BYTES_MAX {
+        match pace.next_piece(&mut body).await {
+            Ok(Some(piece)) => bytes += piece.len(),
+            Ok(None) => return true,
+            Err(_) => return false,
+        }
+    }
+    false
+}
+
+/// The least a client has to send of a body per second, on average, once [`Pace::stall_timeout`] has passed. Otherwise
+/// a byte now and then would hold memory for as long as the client likes.
 const BYTES_PER_SECOND_MIN: u64 = 1 << 10;
 
-/// The same for an archive on its way out: one of 100 MB takes half an hour at most.
+/// The same for reading an archive: one of 100 MB takes half an hour at most.
 const ARCHIVE_BYTES_PER_SECOND_MIN: u64 = 64 << 10;
 
-/// How fast a body arrives, or is taken.
+/// How fast a body arrives, or is read by the client.
 pub(crate) struct Pace {
     started: Instant,
     bytes: u64,
@@ -130,38 +132,43 @@ impl Pace {
         self.bytes += bytes as u64;
     }
 
-    /// When the next piece must be there.
+    /// When the next piece must have arrived.
     pub(crate) fn deadline(&self) -> Instant {
         let earned = Duration::from_secs(self.bytes / self.bytes_per_second_min);
         (self.started + earned).min(Instant::now()) + self.stall_timeout
     }
 
     /// The next piece of a body; `None` at its end.
-    pub(crate) async fn next_piece(&mut self, body: &mut Incoming) -> Result<Option<Bytes>, Refused> {
-        loop {
-            let mut body = std::pin::Pin::new(&mut *body);
-            let frame = std::future::poll_fn(|cx| body.as_mut().poll_frame(cx));
-            let Ok(frame) = tokio::time::timeout_at(self.deadline(), frame).await else {
-                return Err(self.too_slow());
-            };
-            match frame {
-                None => return Ok(None),
-                Some(Ok(frame)) => {
+    pub(crate) async fn next_piece(&mut self, body: &mut RequestBody) -> Result<Option<Bytes>, Refused> {
+        let State::Open(incoming) = &mut body.state else { return Ok(None) };
+        body.awaits_continue = false;
+        let mut incoming = std::pin::Pin::new(incoming);
+        let (state, outcome) = loop {
+            let frame = std::future::poll_fn(|cx| incoming.as_mut().poll_frame(cx));
+            match tokio::time::timeout_at(self.deadline(), frame).await {
+                Ok(None) => break (State::Ended, Ok(None)),
+                Ok(Some(Ok(frame))) => {
                     if let Ok(data) = frame.into_data() {
                         self.add(data.len());
                         return Ok(Some(data));
                     }
                 }
-                Some(Err(error)) => return Err(Refused::bad_request(format!("the request's body broke off: {error}"))),
+                Ok(Some(Err(error))) => {
+                    let text = format!("the request's body ended early: {error}");
+                    break (State::Lost, Err(Refused::bad_request(text)));
+                }
+                Err(_) => break (State::Lost, Err(self.too_slow())),
             }
-        }
+        };
+        body.state = state;
+        outcome
     }
 
     fn too_slow(&self) -> Refused {
         let Self { started, bytes, bytes_per_second_min, .. } = self;
         let text = format!(
-            "the request's body arrives too slowly: {bytes} bytes in {} s, where {bytes_per_second_min} a second are the \
-             least after {} s",
+            "the request's body arrives too slowly: {bytes} bytes in {} s; after {} s it must be at least \
+             {bytes_per_second_min} per second",
             started.elapsed().as_secs(),
             self.stall_timeout.as_secs()
         );

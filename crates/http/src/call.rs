@@ -1,13 +1,16 @@
-//! A request as its handler sees it: the path after the route's pattern, the parameters, and who asks.
+//! A request as its handler sees it: the rest of the path, the parameters, and who is asking.
+
+mod body;
 
 use std::borrow::Cow;
 use std::sync::Arc;
 
-use hyper::body::Incoming;
+use hyper::header::{AUTHORIZATION, HeaderName};
 use quorate_base::account::Charge;
 use quorate_node as node;
-use quorate_node::{Caller, Served};
+use quorate_node::{Caller, Consistency, Served};
 
+use crate::body::RequestBody;
 use crate::encode;
 use crate::options::Options;
 use crate::path;
@@ -16,31 +19,36 @@ use crate::reply::{self, Refused, Reply};
 use crate::shared::Shared;
 use crate::stream::Peer;
 
+pub(crate) use self::body::DECODE_FAILED;
+
 /// A request on its route.
 pub(crate) struct Call {
     pub(crate) server: Arc<Shared>,
-    /// Where it came from.
+    /// The client's address.
     pub(crate) peer: Peer,
-    /// What the server holds of it.
+    /// The memory that the server holds for it.
     pub(crate) held: Charge,
     pub(crate) head: hyper::http::request::Parts,
-    pub(crate) body: Incoming,
-    /// Where the raw path goes on after the route's pattern.
+    pub(crate) body: RequestBody,
+    /// Where the raw path continues after the route's pattern.
     pub(crate) rest_at: usize,
     pub(crate) parameters: Parameters,
 }
 
-/// The header by which a client says who it is.
-const TOKEN: &str = "x-consul-token";
+/// The header with the client's token.
+const TOKEN: HeaderName = HeaderName::from_static("x-consul-token");
+/// Headers of Consul Enterprise.
+const NAMESPACE: HeaderName = HeaderName::from_static("x-consul-namespace");
+const PARTITION: HeaderName = HeaderName::from_static("x-consul-partition");
 
 impl Call {
-    /// The path after the pattern, decoded. The escapes were checked before.
+    /// The rest of the path, decoded. The escapes were checked earlier.
     pub(crate) fn rest(&self) -> Cow<'_, [u8]> {
         let raw = self.head.uri.path().as_bytes();
         path::decode(raw.get(self.rest_at..).unwrap_or(&[])).unwrap_or_default()
     }
 
-    /// The same as text.
+    /// The rest of the path as text.
     pub(crate) fn rest_text(&self) -> Cow<'_, str> {
         match self.rest() {
             Cow::Borrowed(bytes) => encode::text_of(bytes),
@@ -48,7 +56,7 @@ impl Call {
         }
     }
 
-    /// The same as text, or a refusal if nothing is there.
+    /// The rest of the path as text; a refusal if it is empty.
     pub(crate) fn named(&self, missing: &'static str) -> Result<String, Refused> {
         match self.rest_text() {
             name if name.is_empty() => Err(Refused::bad_request(missing)),
@@ -56,28 +64,28 @@ impl Call {
         }
     }
 
-    /// Whether JSON is to be indented.
+    /// Whether to indent JSON.
     pub(crate) fn pretty(&self) -> bool {
         self.server.settings.pretty_always || self.parameters.has("pretty")
     }
 
-    /// Encodes a value as this request wants it.
+    /// Encodes a value the way this request wants it.
     pub(crate) fn json<T: serde::Serialize + ?Sized>(&self, value: &T) -> Reply {
         reply::json(encode::json(value, self.pretty()))
     }
 
     /// A header as text; empty if absent.
-    pub(crate) fn header(&self, name: &str) -> &str {
+    fn header(&self, name: HeaderName) -> &str {
         self.head.headers.get(name).and_then(|value| value.to_str().ok()).unwrap_or("")
     }
 
-    /// The secret that the client sent.
+    /// The token that the client sent.
     fn token(&self) -> Cow<'_, str> {
         let token = self.header(TOKEN);
         if !token.is_empty() {
             return token.into();
         }
-        if let Some((scheme, token)) = self.header("authorization").split_once(' ')
+        if let Some((scheme, token)) = self.header(AUTHORIZATION).split_once(' ')
             && scheme.eq_ignore_ascii_case("bearer")
         {
             return token.trim().into();
@@ -85,23 +93,23 @@ impl Call {
         self.parameters.first("token")
     }
 
-    /// Who asks.
+    /// Who is asking.
     pub(crate) fn caller(&self) -> Caller {
         Caller::with_token(&self.token())
     }
 
-    /// Asks the node, on behalf of the client, in the datacenter that its query names.
+    /// Asks the node on behalf of the client, in the datacenter that the query names.
     pub(crate) async fn serve(&self, body: node::Body) -> Served {
         self.serve_in(&self.parameters.first("dc"), body).await
     }
 
-    /// The same in a datacenter that its body names; empty for this one.
+    /// The same in a datacenter that the body names; empty for this one.
     pub(crate) async fn serve_in(&self, datacenter: &str, body: node::Body) -> Served {
         let request = node::Request { datacenter: datacenter.into(), caller: self.caller(), client: self.peer, body };
         self.server.node.serve(request).await
     }
 
-    /// Asks what is never waited for.
+    /// Asks something that never waits.
     pub(crate) async fn serve_now(&self, body: node::Body) -> Result<node::Reply, Refused> {
         Ok(self.serve(body).await.reply().await?)
     }
@@ -111,6 +119,17 @@ impl Call {
         Options::of(&self.parameters, &self.head.headers)
     }
 
+    /// The same for questions about services and nodes, whose answers may be older if the agent is configured so.
+    pub(crate) fn discovery_options(&self) -> Result<Options, Refused> {
+        let options = self.options()?;
+        let age_max = self.server.in_force().terms.discovery_max_stale;
+        let is_chosen = options.consistency != Consistency::Default || options.cached || self.parameters.has("leader");
+        if is_chosen || age_max.is_zero() {
+            return Ok(options);
+        }
+        Ok(Options { consistency: Consistency::Stale(Some(age_max)), ..options })
+    }
+
     /// Refuses what only Consul Enterprise has.
     pub(crate) fn refuse_namespace(&self) -> Result<(), Refused> {
         if !self.parameters.first("ns").is_empty() {
@@ -118,7 +137,7 @@ impl Call {
                 r#"Invalid query parameter: "ns" - Namespaces are a Consul Enterprise feature"#,
             ));
         }
-        if !self.header("x-consul-namespace").is_empty() {
+        if !self.header(NAMESPACE).is_empty() {
             return Err(Refused::bad_request(
                 r#"Invalid header: "X-Consul-Namespace" - Namespaces are a Consul Enterprise feature"#,
             ));
@@ -126,14 +145,14 @@ impl Call {
         self.refuse_partition()
     }
 
-    /// Refuses what only Consul Enterprise has, where namespaces are passed over.
+    /// The same where namespaces are ignored.
     pub(crate) fn refuse_partition(&self) -> Result<(), Refused> {
         if !self.parameters.first("partition").is_empty() {
             return Err(Refused::bad_request(
                 r#"Invalid query parameter: "partition" - Partitions are a Consul Enterprise feature"#,
             ));
         }
-        if !self.header("x-consul-partition").is_empty() {
+        if !self.header(PARTITION).is_empty() {
             return Err(Refused::bad_request(
                 r#"Invalid header: "X-Consul-Partition" - Partitions are a Consul Enterprise feature"#,
             ));

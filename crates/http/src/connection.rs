@@ -1,15 +1,15 @@
-//! One connection: requests are read by hyper, answered, and parked without it.
+//! One connection: hyper reads its requests, but parked requests wait without hyper.
 //!
-//! A client that waits minutes for its answer should cost little. Hyper keeps two buffers and its own machine for each
-//! connection, so a request that is parked leaves it: the stream alone is kept with the wait, the answer is written here,
-//! and then a fresh hyper takes the stream back.
+//! A client that waits minutes for an answer should cost little. Hyper keeps two buffers and a state machine per
+//! connection, so a parked request is taken away from it: only the stream is kept, the answer is written here, and then
+//! a new instance of hyper takes the stream over.
 //!
-//! A request is only parked so if nothing is lost by it: it has no body, the connection stays open behind it, and all
-//! bytes of earlier answers are out; and the stream is a plain one. Otherwise it waits inside hyper, which costs memory and
+//! That is done only if it loses nothing: the stream is plain TCP, the request has no body and keeps the connection
+//! open, and all earlier answers have been written. Otherwise the request waits inside hyper, which costs memory and
 //! nothing else. Over TLS, clients may speak HTTP/2 ([`multiplexed`]).
 //!
-//! For the same reason a plain connection meets hyper only when its client has said something, and leaves it again when
-//! the client has been quiet for some time.
+//! For the same reason, a plain connection gets hyper only once its client has sent something, and loses it after the
+//! client has been quiet for a while.
 
 mod attached;
 mod head;
@@ -29,10 +29,10 @@ use tokio::time::Instant;
 
 use crate::shared::{Shared, stopping};
 use crate::stream::{Arrival, Peer, Stream};
-use attached::{Left, Parked};
+use attached::{Detached, Parked};
 use wire::Wire;
 
-/// Serves a connection to its end, and gives its places back then.
+/// Serves a connection until it ends, then frees its places.
 pub(crate) async fn run(
     server: Arc<Shared>,
     arrival: Arrival,
@@ -40,38 +40,38 @@ pub(crate) async fn run(
     _place: ConnectionGuard,
     _place_of_client: ClientGuard,
 ) {
-    // Each step is boxed, so that none takes room while another waits.
+    // Each step is boxed so that it takes no room while another one waits.
     let Some(stream) = Box::pin(begin(&server, arrival, peer)).await else { return };
     if stream.is_http2() {
         return Box::pin(multiplexed::run(&server, stream, peer)).await;
     }
-    let mut left = Some(Left::Quiet { stream, since: Instant::now() });
+    let mut left = Some(Detached::Quiet { stream, since: Instant::now() });
     while let Some(last) = left {
         let next = match last {
-            Left::Begun(wire) => Some(Next::Request(wire)),
-            Left::Quiet { stream, since } => Box::pin(next_request(&server, stream, since)).await,
-            Left::Parked(parked) => Box::pin(detached(&server, parked)).await,
+            Detached::Begun(wire) => Some(Next::Request(wire)),
+            Detached::Quiet { stream, since } => Box::pin(next_request(&server, stream, since)).await,
+            Detached::Parked(parked) => Box::pin(detached(&server, parked)).await,
         };
         left = match next {
             Some(Next::Request(wire)) => Box::pin(attached::run(&server, wire, peer)).await,
-            Some(Next::Quiet(stream)) => Some(Left::Quiet { stream, since: Instant::now() }),
+            Some(Next::Quiet(stream)) => Some(Detached::Quiet { stream, since: Instant::now() }),
             None => None,
         };
     }
 }
 
-/// Begins TLS if it is spoken.
+/// Starts TLS where it is spoken.
 async fn begin(server: &Shared, arrival: Arrival, peer: Peer) -> Option<Stream> {
     let handshake_timeout = server.in_force().terms.handshake_timeout;
     match tokio::time::timeout(handshake_timeout, arrival.open()).await {
         Ok(Ok(stream)) => return Some(stream),
-        Ok(Err(error)) => tracing::debug!(%error, ?peer, "a connection did not begin"),
-        Err(_) => tracing::debug!(?peer, "a client took too long to begin TLS"),
+        Ok(Err(error)) => tracing::debug!(%error, ?peer, "a connection failed before its first request"),
+        Err(_) => tracing::debug!(?peer, "a client took too long for the TLS handshake"),
     }
     None
 }
 
-/// What comes after a wait outside of hyper.
+/// What follows a wait outside hyper.
 enum Next {
     /// Something has arrived.
     Request(Wire),
@@ -79,20 +79,24 @@ enum Next {
     Quiet(Stream),
 }
 
-/// Waits for the first byte of a request on a connection that has been quiet since then. `None` if none comes in time, or
-/// the server stops first. Only a plain stream can be looked into.
+/// How long a quiet connection stays open when the server stops. Its client may have sent a request by then.
+const LAST_REQUEST: Duration = Duration::from_millis(100);
+
+/// Waits for the first byte of a request on a connection that has been quiet since then. `None` if none comes in time,
+/// or soon after the server begins to stop. Only a plain stream can be peeked at.
 async fn next_request(server: &Shared, stream: Stream, since: Instant) -> Option<Next> {
     let Some(plain) = stream.as_tcp() else { return Some(Next::Request(Wire::new(stream, Bytes::new()))) };
     let mut draining = server.draining.subscribe();
     let arrived = tokio::select! {
         readable = plain.readable() => readable.is_ok(),
-        () = stopping(&mut draining) => false,
+        // Boxed so that it takes no room before.
+        () = stopping(&mut draining) => Box::pin(tokio::time::timeout(LAST_REQUEST, plain.readable())).await.is_ok(),
         () = tokio::time::sleep_until(since + server.settings.idle_timeout) => false,
     };
     arrived.then(|| Next::Request(Wire::new(stream, Bytes::new())))
 }
 
-/// Waits for the answer of a parked request and writes it. Gives the connection back if it stays open.
+/// Waits for the answer of a parked request and writes it. Returns the connection if it stays open.
 async fn detached(server: &Shared, parked: Parked) -> Option<Next> {
     let Parked { mut stream, rest, answer } = parked;
     let mut reply = tokio::select! {
@@ -102,7 +106,7 @@ async fn detached(server: &Shared, parked: Parked) -> Option<Next> {
     };
     server.date(&mut reply);
     let stay_open = !server.is_draining();
-    // Boxed, so that the long wait before it takes no room for it.
+    // Boxed so that it takes no room during the long wait.
     let written = Box::pin(async {
         let (head, body) = head::encode(reply, stay_open);
         write(&mut stream, &head, &body, server.settings.stall_timeout).await
@@ -114,8 +118,8 @@ async fn detached(server: &Shared, parked: Parked) -> Option<Next> {
     Some(if rest.is_empty() { Next::Quiet(stream) } else { Next::Request(Wire::new(stream, rest)) })
 }
 
-/// Resolves when the client has closed its side. More bytes are a next request, which has to wait for the first answer.
-/// Only a plain stream is parked: the others can't be looked into.
+/// Resolves when the client has closed its side. Further bytes are its next request, which has to wait for this answer.
+/// Only plain streams are parked: the others can't be peeked at.
 async fn closed(stream: &Stream) {
     let Some(stream) = stream.as_tcp() else { return std::future::pending().await };
     if let Ok(1..) = stream.peek(&mut [0]).await {
@@ -123,7 +127,7 @@ async fn closed(stream: &Stream) {
     }
 }
 
-/// Writes an answer; `false` if the client did not take it.
+/// Writes an answer; `false` if the client did not read it.
 async fn write(stream: &mut Stream, head: &[u8], body: &[u8], stall_timeout: Duration) -> bool {
     let mut written = 0;
     while written < head.len() + body.len() {
@@ -138,7 +142,7 @@ async fn write(stream: &mut Stream, head: &[u8], body: &[u8], stall_timeout: Dur
     true
 }
 
-/// Counts a connection for as long as it lives.
+/// Counts a connection for as long as it exists.
 pub(crate) struct ConnectionGuard(Arc<Shared>);
 
 impl ConnectionGuard {

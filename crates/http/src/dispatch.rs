@@ -1,75 +1,82 @@
-//! From a request to its answer: the checks that come before any route, the route, and what all answers of a route share.
+//! From a request to its answer: the checks before any route, the route, and what all answers have in common.
 //!
-//! The order is Consul's, since it decides which of several errors a client sees: characters that can't be printed, a
-//! path that is not clean, an unknown path, a query that can't be read, `OPTIONS` and other methods, then the route.
+//! The order of the checks is Consul's, since it decides which of several errors a client sees: unprintable characters,
+//! a path that is not clean, an unknown path, an unreadable query, `OPTIONS` and other methods, then the route.
 
 use std::sync::Arc;
 
 use bytes::Bytes;
-use hyper::body::Incoming;
 use hyper::header::{
-    ALLOW, CONNECTION, CONTENT_ENCODING, CONTENT_TYPE, EXPECT, HOST, HeaderValue, LOCATION, VARY,
+    ALLOW, CONNECTION, CONTENT_ENCODING, CONTENT_TYPE, EXPECT, HOST, HeaderValue, LOCATION, TRANSFER_ENCODING, VARY,
     X_CONTENT_TYPE_OPTIONS,
 };
+use hyper::http::request::Parts;
 use hyper::{Method, Request, StatusCode, Version};
 use quorate_base::account::{COUNTED_BYTES_MIN, Charge, NoRoom};
 use tokio::time::Instant;
 
 use crate::ask;
+use crate::body::RequestBody;
 use crate::call::Call;
 use crate::gzip;
 use crate::measure::RouteName;
+use crate::origins::Permission;
 use crate::path;
 use crate::query::Parameters;
 use crate::reply::{self, Body, Outcome, Refused, Reply};
+use crate::request_log::RequestLog;
 use crate::routes::{self, Action, Found, Route};
 use crate::shared::Shared;
 use crate::stream::Peer;
 
 /// Answers a request, or parks it.
-pub(crate) async fn answer(server: Arc<Shared>, peer: Peer, request: Request<Incoming>) -> Outcome {
+pub(crate) async fn answer(server: Arc<Shared>, peer: Peer, request: Request<RequestBody>) -> Outcome {
+    let last_step =
+        LastStep { log: RequestLog::new(&request, peer), permission: server.in_force().rules.permission(&request) };
     match answer_without_headers(server.clone(), peer, request).await {
-        Outcome::Ready(mut reply) => {
-            server.in_force().rules.add_headers_to(&mut reply);
-            Outcome::Ready(reply)
-        }
-        // Without headers to add there is nothing to wrap, and parked queries are many.
-        Outcome::Parked(answer) if !server.in_force().rules.has_headers() => Outcome::Parked(answer),
+        Outcome::Ready(reply) => Outcome::Ready(last_step.finish(&server, reply)),
+        // Many queries are parked, so one is wrapped only if there is something to add or to log.
+        Outcome::Parked(answer) if last_step.is_empty(&server) => Outcome::Parked(answer),
         Outcome::Parked(answer) => Outcome::Parked(Box::pin(async move {
-            let mut reply = answer.await;
-            server.in_force().rules.add_headers_to(&mut reply);
-            reply
+            let reply = answer.await;
+            last_step.finish(&server, reply)
         })),
     }
 }
 
-async fn answer_without_headers(server: Arc<Shared>, peer: Peer, request: Request<Incoming>) -> Outcome {
-    let (head, body) = request.into_parts();
-    if head_bytes(&head) > server.in_force().terms.head_bytes_max {
-        let status = StatusCode::REQUEST_HEADER_FIELDS_TOO_LARGE;
-        return Outcome::Ready(last(status, "431 Request Header Fields Too Large"));
+/// What happens to every answer, whether it came from a route or not.
+struct LastStep {
+    log: Option<RequestLog>,
+    /// For the browser of a web page.
+    permission: Option<Permission>,
+}
+
+impl LastStep {
+    /// Whether there is nothing to add or to log.
+    fn is_empty(&self, server: &Shared) -> bool {
+        self.log.is_none() && self.permission.is_none() && !server.in_force().rules.has_headers()
     }
-    let (route, rest_at) = match find_route(&head) {
-        Ok(found) => found,
+
+    fn finish(self, server: &Shared, mut reply: Reply) -> Reply {
+        server.in_force().rules.add_headers_to(&mut reply);
+        if let Some(permission) = self.permission {
+            permission.add_to(&mut reply);
+        }
+        if let Some(log) = self.log {
+            log.finish(reply.status());
+        }
+        reply
+    }
+}
+
+async fn answer_without_headers(server: Arc<Shared>, peer: Peer, request: Request<RequestBody>) -> Outcome {
+    let (head, body) = request.into_parts();
+    let Admitted { route, rest_at, place, action, parameters, common } = match admit(&server, peer, &head) {
+        Ok(admitted) => admitted,
         Err(reply) => return Outcome::Ready(*reply),
     };
-    let common = CommonHeaders { gzip: gzip::is_accepted(&head.headers) };
-    if let Some(refusal) = server.in_force().rules.blocked(head.uri.path()) {
-        return Outcome::Ready(common.add_to(refusal));
-    }
-    let Ok(parameters) = Parameters::parse(head.uri.query().unwrap_or("")) else {
-        return Outcome::Ready(common.add_to(reply::empty(StatusCode::INTERNAL_SERVER_ERROR)));
-    };
-    let (place, action) = match find_action(route, &head) {
-        Ok(found) => found,
-        Err(reply) => return Outcome::Ready(common.add_to(*reply)),
-    };
-    if let Some(refusal) = server.in_force().rules.unwritable(&head.method, peer) {
-        return Outcome::Ready(common.add_to(refusal));
-    }
     let is_read = head.method == Method::GET;
-    let answered =
-        Answered { started: Instant::now(), log: log_line(&head, &parameters), route, place, peer, is_read, common };
+    let answered = Answered { started: Instant::now(), route, place, peer, is_read, common };
     let held = match charge_head(&server, peer, &head) {
         Ok(held) => held,
         Err(error) => return Outcome::Ready(common.add_to(Refused::from(error).into_reply())),
@@ -83,16 +90,49 @@ async fn answer_without_headers(server: Arc<Shared>, peer: Peer, request: Reques
         Outcome::Ready(reply) => Outcome::Ready(answered.finish(&server, reply).await),
         Outcome::Parked(answer) => Outcome::Parked(Box::pin(async move {
             let reply = answer.await;
-            // Boxed, so that the long wait before it takes no room for it.
+            // Boxed so that it takes no room during the long wait.
             Box::pin(async move { answered.finish(&server, reply).await }).await
         })),
     }
 }
 
-/// A request that a route answers: what is done with every answer on its way to the client.
+/// A request that has passed all checks before its route.
+struct Admitted {
+    route: &'static Route,
+    /// Where the path continues after the route's pattern.
+    rest_at: usize,
+    place: usize,
+    action: Action,
+    parameters: Parameters,
+    common: CommonHeaders,
+}
+
+/// Checks a request, in Consul's order.
+fn admit(server: &Shared, peer: Peer, head: &Parts) -> Result<Admitted, Box<Reply>> {
+    let in_force = server.in_force();
+    if head_bytes(head) > in_force.terms.head_bytes_max {
+        let status = StatusCode::REQUEST_HEADER_FIELDS_TOO_LARGE;
+        return Err(Box::new(last(status, "431 Request Header Fields Too Large")));
+    }
+    let (route, rest_at) = find_route(head)?;
+    let common = CommonHeaders { gzip: gzip::is_accepted(&head.headers) };
+    let refused = |reply: Reply| Box::new(common.add_to(reply));
+    if let Some(refusal) = in_force.rules.blocked(head.uri.path()) {
+        return Err(refused(refusal));
+    }
+    let parameters = Parameters::parse(head.uri.query().unwrap_or(""))
+        .map_err(|_| refused(reply::empty(StatusCode::INTERNAL_SERVER_ERROR)))?;
+    let (place, action) = find_action(route, head).map_err(|reply| refused(*reply))?;
+    let refusal = in_force.rules.refuse_write(&head.method, peer).or_else(|| in_force.rules.refuse_page(head));
+    match refusal {
+        Some(refusal) => Err(refused(refusal)),
+        None => Ok(Admitted { route, rest_at, place, action, parameters, common }),
+    }
+}
+
+/// A request that a route answers, and what happens to the answer on its way to the client.
 struct Answered {
     started: Instant,
-    log: Option<String>,
     route: &'static Route,
     place: usize,
     peer: Peer,
@@ -102,19 +142,15 @@ struct Answered {
 
 impl Answered {
     async fn finish(self, server: &Shared, reply: Reply) -> Reply {
-        let elapsed = self.started.elapsed();
         let method = &self.route.verbs[self.place].method;
         let name = RouteName { number: self.route.number, pattern: self.route.pattern, method, place: self.place };
-        server.route_metrics.record(name, elapsed);
-        if let Some(line) = &self.log {
-            tracing::debug!(request = line, status = reply.status().as_u16(), ?elapsed, "answered");
-        }
-        let compressed = self.common.compress_wherever(server, reply).await;
+        server.route_metrics.record(name, self.started.elapsed());
+        let compressed = self.common.compress_long(server, reply).await;
         self.common.add_to(self.count(server, compressed))
     }
 
-    /// Counts the answer until it is read, or refuses it if the client has too much to read already. What was written is
-    /// reported in any case.
+    /// Counts the answer until it is read, or refuses it if the client already has too much to read. The result of a
+    /// write is always reported.
     fn count(&self, server: &Shared, mut reply: Reply) -> Reply {
         let Body::Whole(body) = reply.body_mut() else { return reply };
         match server.large.send(self.peer, body.clone()) {
@@ -126,9 +162,10 @@ impl Answered {
     }
 }
 
-/// Charges the client with the head of its request, if it is large: over HTTP/2 thousands may wait for their bodies.
-fn charge_head(server: &Shared, peer: Peer, head: &hyper::http::request::Parts) -> Result<Charge, NoRoom> {
-    /// What a header takes beside its text.
+/// Charges the client for the head of its request if it is large: over HTTP/2, thousands may be waiting for their
+/// bodies.
+fn charge_head(server: &Shared, peer: Peer, head: &Parts) -> Result<Charge, NoRoom> {
+    /// What a header takes on top of its text.
     const HEADER_BYTES: usize = 128;
     let mut held = server.node.account().open(peer);
     let bytes = head_bytes(head) + head.headers.len() * HEADER_BYTES;
@@ -138,17 +175,17 @@ fn charge_head(server: &Shared, peer: Peer, head: &hyper::http::request::Parts) 
     Ok(held)
 }
 
-/// The bytes of a request's head as HTTP/1.1 writes it. Hyper's own bound is a buffer's, and lets a head that arrives whole
-/// be larger.
-fn head_bytes(head: &hyper::http::request::Parts) -> usize {
+/// The size of a request's head as HTTP/1.1 writes it. Hyper's own limit is that of a buffer, and a head that arrives
+/// in one piece may be larger.
+fn head_bytes(head: &Parts) -> usize {
     const LINE_ENDS: usize = " HTTP/1.1\r\n\r\n".len();
     let target = head.uri.path_and_query().map_or(0, |target| target.as_str().len());
     let headers = head.headers.iter().map(|(name, value)| name.as_str().len() + value.len() + ": \r\n".len());
     head.method.as_str().len() + 1 + target + LINE_ENDS + headers.sum::<usize>()
 }
 
-/// The route of a request, or the answer if it has none.
-fn find_route(head: &hyper::http::request::Parts) -> Result<(&'static Route, usize), Box<Reply>> {
+/// The route of a request, or the answer if there is none.
+fn find_route(head: &Parts) -> Result<(&'static Route, usize), Box<Reply>> {
     let raw = head.uri.path();
     let Ok(decoded) = path::decode(raw.as_bytes()) else {
         return Err(Box::new(last(StatusCode::BAD_REQUEST, "400 Bad Request")));
@@ -165,11 +202,8 @@ fn find_route(head: &hyper::http::request::Parts) -> Result<(&'static Route, usi
     if raw == "*" && head.method == Method::OPTIONS {
         return Err(Box::new(reply::empty(StatusCode::OK)));
     }
-    if let Some(mut clean) = path::cleaned(raw) {
-        if matches!(routes::find(&clean), Found::SlashMissing) {
-            clean.push('/');
-        }
-        return Err(Box::new(redirect(head, &clean)));
+    if let Some(clean) = path::cleaned(raw) {
+        return Err(Box::new(redirect_to_clean(head, clean)));
     }
     match routes::find(raw) {
         Found::Route(route, rest_at) => Ok((route, rest_at)),
@@ -178,18 +212,24 @@ fn find_route(head: &hyper::http::request::Parts) -> Result<(&'static Route, usi
     }
 }
 
-/// Refuses what Go's server refuses before it looks at a request of HTTP/1.1: an expectation that it can't meet, and a
-/// `Host` that is missing, there twice or none.
-fn check_headers(head: &hyper::http::request::Parts) -> Result<(), Box<Reply>> {
+/// Refuses what Go's server refuses before it looks at a request of HTTP/1.1: a transfer encoding other than `chunked`,
+/// an expectation that it can't meet, and a `Host` that is missing, repeated or malformed.
+fn check_headers(head: &Parts) -> Result<(), Box<Reply>> {
     if head.version != Version::HTTP_11 {
         return Ok(());
+    }
+    // Nothing here would decode `gzip, chunked`, and the value of a key would be stored compressed.
+    let mut encodings = head.headers.get_all(TRANSFER_ENCODING).iter();
+    let is_chunked = |encoding: &HeaderValue| encoding.as_bytes().eq_ignore_ascii_case(b"chunked");
+    if encodings.next().is_some_and(|encoding| !is_chunked(encoding)) || encodings.next().is_some() {
+        return Err(Box::new(last(StatusCode::NOT_IMPLEMENTED, "Unsupported transfer encoding")));
     }
     let mut hosts = head.headers.get_all(HOST).iter();
     let refusal = match (hosts.next(), hosts.next()) {
         (None, _) if head.method == Method::CONNECT => None,
         (None, _) => Some("400 Bad Request: missing required Host header"),
         (Some(_), Some(_)) => Some("400 Bad Request"),
-        (Some(host), None) if host.as_bytes().iter().all(|byte| is_of_host(*byte)) => None,
+        (Some(host), None) if host.as_bytes().iter().all(|byte| is_host_byte(*byte)) => None,
         (Some(_), None) => Some("400 Bad Request: malformed Host header"),
     };
     if let Some(text) = refusal {
@@ -205,19 +245,19 @@ fn check_headers(head: &hyper::http::request::Parts) -> Result<(), Box<Reply>> {
 }
 
 /// Whether a byte may be in a `Host`, by the table of Go's `golang.org/x/net/http/httpguts`.
-fn is_of_host(byte: u8) -> bool {
+fn is_host_byte(byte: u8) -> bool {
     byte.is_ascii_alphanumeric() || b"!$%&()*+,-.:;=[']_~".contains(&byte)
 }
 
-/// A refusal with which the connection ends: Go's server does not go on behind a request that it can't read.
+/// A refusal that closes the connection: Go's server does not continue after a request that it can't read.
 fn last(status: StatusCode, text: &'static str) -> Reply {
     let mut reply = reply::text(status, text);
     reply.headers_mut().insert(CONNECTION, HeaderValue::from_static("close"));
     reply
 }
 
-/// What is done for the method, or the answer if that is nothing.
-fn find_action(route: &'static Route, head: &hyper::http::request::Parts) -> Result<(usize, Action), Box<Reply>> {
+/// What to do for the method, or the answer if the route does not have it.
+fn find_action(route: &'static Route, head: &Parts) -> Result<(usize, Action), Box<Reply>> {
     if let Some(found) = route.action(&head.method) {
         return Ok(found);
     }
@@ -232,11 +272,10 @@ fn find_action(route: &'static Route, head: &hyper::http::request::Parts) -> Res
 }
 
 fn no_route(path: &str) -> Reply {
-    if path == "/" {
-        return reply::text(
-            StatusCode::OK,
-            "Consul Agent: UI disabled. To enable, set ui_config.enabled=true in the agent configuration and restart.",
-        );
+    // People look for Consul's web UI there.
+    if matches!(path, "/" | "/ui" | "/ui/") {
+        const INDEX: &str = "This is a Quorate agent. It has no web UI yet; its HTTP API is under /v1/.\n";
+        return reply::text(StatusCode::OK, INDEX);
     }
     let text = match path.contains("/v1/") {
         true => "Invalid URL path: not a recognized HTTP API endpoint\n",
@@ -245,8 +284,33 @@ fn no_route(path: &str) -> Reply {
     reply::text(StatusCode::NOT_FOUND, text)
 }
 
-/// Sends the client to another path, with the same query.
-fn redirect(head: &hyper::http::request::Parts, path: &str) -> Reply {
+/// Redirects a client whose path is not clean, as Go's server does.
+///
+/// But a write is refused if the clean path names something else: after a redirect, `DELETE /v1/kv/a//b` would delete
+/// `a/b`, and `DELETE /v1/kv/a/..?recurse` all keys. No client can rely on that redirect: with Consul, it makes them turn
+/// the write into a read (hashicorp/consul #15933), or repeat it without its body (python-consul #141).
+fn redirect_to_clean(head: &Parts, mut clean: String) -> Reply {
+    let (raw, is_read) = (head.uri.path(), matches!(head.method, Method::GET | Method::HEAD | Method::OPTIONS));
+    let (pattern_bytes, lacks_slash) = match routes::find(&clean) {
+        Found::Route(_, rest_at) => (Some(rest_at), false),
+        Found::SlashMissing => (Some(clean.len()), true),
+        Found::Nothing => (None, false),
+    };
+    if !is_read && pattern_bytes.is_some_and(|length| !path::has_same_name(raw, &clean, length)) {
+        let text = format!(
+            "Nothing was changed: after cleaning, this path is {clean}, which names something else. For a name with an \
+             empty part, escape its slashes as %2F; for a part . or .., escape the dots as %2E."
+        );
+        return Refused::bad_request(text).into_reply();
+    }
+    if lacks_slash {
+        clean.push('/');
+    }
+    redirect(head, &clean)
+}
+
+/// Redirects the client to a different path with the same query.
+fn redirect(head: &Parts, path: &str) -> Reply {
     let target = match head.uri.query() {
         Some(query) => format!("{path}?{query}"),
         None => path.to_owned(),
@@ -272,27 +336,10 @@ fn redirect(head: &hyper::http::request::Parts, path: &str) -> Reply {
     }
 }
 
-/// The request for the log, if anybody reads it: its token is left out.
-fn log_line(head: &hyper::http::request::Parts, parameters: &Parameters) -> Option<String> {
-    if !tracing::enabled!(tracing::Level::DEBUG) {
-        return None;
-    }
-    let mut line = format!("{} {}", head.method, head.uri.path());
-    let mut separator = '?';
-    for (name, value) in parameters.iter() {
-        line.push(separator);
-        line.push_str(&name);
-        line.push('=');
-        line.push_str(if name == "token" { "<hidden>" } else { &value });
-        separator = '&';
-    }
-    Some(line)
-}
-
-/// What all answers of a route share.
+/// What all answers of routes have in common.
 #[derive(Clone, Copy)]
 struct CommonHeaders {
-    /// Whether the client takes gzip.
+    /// Whether the client accepts gzip.
     gzip: bool,
 }
 
@@ -311,8 +358,8 @@ impl CommonHeaders {
         }
     }
 
-    /// The same; what takes long is done elsewhere.
-    async fn compress_wherever(self, server: &Shared, reply: Reply) -> Reply {
+    /// The same, on a different thread if it takes long.
+    async fn compress_long(self, server: &Shared, reply: Reply) -> Reply {
         let Some(bytes) = self.to_compress(&reply).filter(|bytes| bytes.len() >= gzip::LONG_BYTES).cloned() else {
             return self.compress(reply);
         };
@@ -323,7 +370,7 @@ impl CommonHeaders {
         }
     }
 
-    /// The body of an answer that is worth it, if the client takes it and it is not done.
+    /// The body, if it is worth compressing, is not compressed yet, and the client accepts that.
     fn to_compress(self, reply: &Reply) -> Option<&Bytes> {
         let is_open = self.gzip && !reply.headers().contains_key(CONTENT_ENCODING);
         match reply.body() {

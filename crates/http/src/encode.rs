@@ -1,7 +1,7 @@
-//! JSON as Go's encoder writes it, so that answers are the same bytes that clients have always got.
+//! JSON exactly as Go's encoder writes it, so that clients get the bytes they always got.
 //!
-//! Two things differ from what `serde_json` writes by itself: `<`, `>`, `&`, U+2028 and U+2029 are escaped, so that an
-//! answer can stand in a web page; and an indented answer uses four spaces and ends with a line feed.
+//! That differs from `serde_json` in three ways: `<`, `>`, `&`, U+2028 and U+2029 are escaped, so that an answer can be
+//! embedded in a web page; indented answers use four spaces and end with a line feed; and whole numbers have no fraction.
 
 mod kept;
 
@@ -11,9 +11,11 @@ use std::io;
 use serde::Serialize;
 use serde_json::ser::{CompactFormatter, Formatter, PrettyFormatter};
 
-/// Encodes a value. Types of the wire always encode: their keys are texts and their numbers finite.
+use crate::go;
+
+/// Encodes a value. This can't fail for wire types: their keys are strings and their numbers finite.
 pub(crate) fn json<T: Serialize + ?Sized>(value: &T, pretty: bool) -> Vec<u8> {
-    // Most answers are one small object; what is larger grows by doubling.
+    // Most answers are one small object; larger ones grow the buffer by doubling.
     let mut out = Vec::with_capacity(512);
     let written = match pretty {
         false => value.serialize(&mut serde_json::Serializer::with_formatter(
@@ -28,13 +30,13 @@ pub(crate) fn json<T: Serialize + ?Sized>(value: &T, pretty: bool) -> Vec<u8> {
         }
     };
     if let Err(error) = written {
-        // Only a part kept as text that is no JSON can lead here, and no request can bring that in.
+        // Only kept text that is not JSON leads here, and no request can put that into the state.
         tracing::error!(%error, "an answer could not be encoded");
     }
     out
 }
 
-/// Encodes a list without gathering its elements first.
+/// Encodes a list without collecting its elements first.
 pub(crate) fn list<T: Serialize>(elements: impl Iterator<Item = T>, pretty: bool) -> Vec<u8> {
     struct List<I>(RefCell<I>);
 
@@ -47,7 +49,7 @@ pub(crate) fn list<T: Serialize>(elements: impl Iterator<Item = T>, pretty: bool
     json(&List(RefCell::new(elements)), pretty)
 }
 
-/// The text that Go shows for bytes that may not be UTF-8: one U+FFFD for each byte that is not.
+/// Bytes that may not be UTF-8, as Go shows them: with one U+FFFD for each invalid byte.
 pub(crate) fn text_of(bytes: &[u8]) -> std::borrow::Cow<'_, str> {
     if let Ok(text) = std::str::from_utf8(bytes) {
         return text.into();
@@ -70,7 +72,7 @@ struct Escaping<F> {
 const SEPARATOR_START: [u8; 2] = [0xe2, 0x80];
 
 impl<F> Escaping<F> {
-    /// The length of the first character to escape, and where it is.
+    /// Where the first character to escape is, and its length.
     fn find(bytes: &[u8]) -> Option<(usize, usize)> {
         let suspects = bytes.iter().enumerate().filter(|(_, byte)| matches!(byte, b'<' | b'>' | b'&' | 0xe2));
         for (at, byte) in suspects {
@@ -106,8 +108,12 @@ impl<F: Formatter> Formatter for Escaping<F> {
         if self.indents {
             return kept::write(self, writer, fragment);
         }
-        // What has to be escaped can only be inside of strings.
+        // Only strings contain characters that need escaping.
         self.write_string_fragment(writer, fragment)
+    }
+
+    fn write_f64<W: ?Sized + io::Write>(&mut self, writer: &mut W, number: f64) -> io::Result<()> {
+        writer.write_all(go::float(number).as_bytes())
     }
 
     fn begin_array<W: ?Sized + io::Write>(&mut self, writer: &mut W) -> io::Result<()> {
@@ -170,7 +176,7 @@ mod tests {
     #[test]
     fn kept_parts_are_written_as_if_they_were_encoded() {
         let value = serde_json::json!({
-            "a": [1.5, {"b": [], "c": {}, "": "x,]}:\"\\"}, [[null]], true, "<&>\u{2028}"], "d": {"e": -1e9, "f": ""}
+            "a": [1.5, {"b": [], "c": {}, "": "x,]}:\"\\"}, [[null]], true, "<&>\u{2028}"], "d": {"e": -1.25, "f": ""}
         });
         let raw = serde_json::value::RawValue::from_string(value.to_string()).unwrap();
         for pretty in [false, true] {
@@ -184,7 +190,7 @@ mod tests {
     }
 
     #[test]
-    fn bytes_that_are_not_text_show_one_by_one() {
+    fn each_invalid_byte_becomes_a_replacement_character() {
         assert_eq!(text_of(b"a\xff\xe2\x80b"), "a\u{fffd}\u{fffd}\u{fffd}b");
     }
 }

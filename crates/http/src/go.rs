@@ -1,8 +1,8 @@
-//! Texts and numbers as Go's standard library reads and writes them, whose words clients know.
+//! Values as Go's standard library parses and formats them. Clients know its error messages.
 
 use crate::path;
 
-/// Reads an unsigned number as Go's `strconv.ParseUint` in base 10, with its errors.
+/// Parses an unsigned number like Go's `strconv.ParseUint` in base 10, with the same errors.
 pub(crate) fn parse_unsigned(text: &str) -> Result<u64, String> {
     let error = |what: &str| format!("strconv.ParseUint: parsing {}: {what}", go_quoted(text));
     if text.is_empty() || !text.bytes().all(|byte| byte.is_ascii_digit()) {
@@ -11,7 +11,17 @@ pub(crate) fn parse_unsigned(text: &str) -> Result<u64, String> {
     text.parse().map_err(|_| error("value out of range"))
 }
 
-/// Reads a truth value as Go's `strconv.ParseBool`.
+/// Parses a number that may have a sign like Go's `strconv.Atoi`, with the same errors.
+pub(crate) fn parse_signed(text: &str) -> Result<i64, String> {
+    let error = |what: &str| format!("strconv.Atoi: parsing {}: {what}", go_quoted(text));
+    let digits = text.strip_prefix(['+', '-']).unwrap_or(text);
+    if digits.is_empty() || !digits.bytes().all(|byte| byte.is_ascii_digit()) {
+        return Err(error("invalid syntax"));
+    }
+    text.parse().map_err(|_| error("value out of range"))
+}
+
+/// Parses a boolean like Go's `strconv.ParseBool`.
 pub(crate) fn parse_bool(text: &str) -> Option<bool> {
     match text {
         "1" | "t" | "T" | "TRUE" | "true" | "True" => Some(true),
@@ -20,7 +30,18 @@ pub(crate) fn parse_bool(text: &str) -> Option<bool> {
     }
 }
 
-/// A text in quotes, as Go's `%q` writes it.
+/// A finite number as Go's encoder of JSON writes it: with an exponent only if it is very small or large.
+pub(crate) fn float(number: f64) -> String {
+    const PLAIN: std::ops::Range<f64> = 1e-6..1e21;
+    if number == 0.0 || PLAIN.contains(&number.abs()) {
+        return number.to_string();
+    }
+    let text = format!("{number:e}");
+    // Go writes the sign of every exponent.
+    if text.contains("e-") { text } else { text.replace('e', "e+") }
+}
+
+/// A string in quotes, as Go's `%q` writes it.
 pub(crate) fn go_quoted(text: &str) -> String {
     let mut quoted = String::with_capacity(text.len() + 2);
     quoted.push('"');
@@ -50,7 +71,12 @@ mod tests {
     use super::*;
 
     #[test]
-    fn numbers_and_their_errors_are_gos() {
+    fn numbers_parse_as_in_go() {
+        assert_eq!((parse_signed("-7"), parse_signed("+7")), (Ok(-7), Ok(7)));
+        for text in ["", "-", "x", "1.0"] {
+            assert_eq!(parse_signed(text), Err(format!("strconv.Atoi: parsing {text:?}: invalid syntax")));
+        }
+        assert!(parse_signed("99999999999999999999").unwrap_err().ends_with("value out of range"));
         assert_eq!(parse_unsigned("18446744073709551615"), Ok(u64::MAX));
         for (text, what) in [
             ("", r#"parsing "": invalid syntax"#),
@@ -64,7 +90,26 @@ mod tests {
     }
 
     #[test]
-    fn quotes_as_go_quotes() {
+    fn floats_are_written_as_in_go() {
+        for (number, text) in [
+            (0.0, "0"),
+            (-0.0, "-0"),
+            (3.0, "3"),
+            (0.00001, "0.00001"),
+            (0.000001, "0.000001"),
+            (0.00000012, "1.2e-7"),
+            (-2e-9, "-2e-9"),
+            (1e20, "100000000000000000000"),
+            (1e21, "1e+21"),
+            (8e300, "8e+300"),
+            (1.5e-12, "1.5e-12"),
+        ] {
+            assert_eq!(float(number), text);
+        }
+    }
+
+    #[test]
+    fn strings_are_quoted_as_in_go() {
         assert_eq!(go_quoted("a\"\\\n\u{1}é\u{200b}\u{7f}"), r#""a\"\\\n\x01é\u200b\x7f""#);
     }
 }

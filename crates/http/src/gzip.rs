@@ -1,7 +1,7 @@
-//! Compressed answers, for clients that ask for them.
+//! Compressed answers, for clients that accept them.
 //!
-//! Most clients written in Go ask always, so the fastest level is used: on loopback and in a data centre the saved bytes
-//! are worth less than the time.
+//! Most clients written in Go always do, so the fastest level is used: on loopback and within a data centre, time is
+//! worth more than the bytes saved.
 
 use std::io::Write as _;
 
@@ -11,13 +11,13 @@ use flate2::write::GzEncoder;
 use hyper::HeaderMap;
 use hyper::header::ACCEPT_ENCODING;
 
-/// Smaller bodies are sent as they are: Consul's number, a packet's size.
+/// Smaller bodies are not compressed. The limit is Consul's, the size of a packet.
 pub(crate) const BYTES_MIN: usize = 1_400;
 
-/// A body that is this long is compressed away from the thread that everything else needs: it takes some 2 ms.
+/// Longer bodies are compressed on a different thread: they take 2 ms or more, and everything else would wait.
 pub(crate) const LONG_BYTES: usize = 256 << 10;
 
-/// Whether the client takes gzip.
+/// Whether the client accepts gzip.
 pub(crate) fn is_accepted(headers: &HeaderMap) -> bool {
     let texts = headers.get_all(ACCEPT_ENCODING).iter().filter_map(|value| value.to_str().ok());
     texts.flat_map(|text| text.split(',')).any(|coding| {
@@ -58,7 +58,7 @@ mod tests {
     }
 
     #[test]
-    fn compressed_bodies_read_back() {
+    fn compressed_bodies_can_be_decompressed() {
         use std::io::Read as _;
         let body = b"quorate ".repeat(1_000);
         let mut back = Vec::new();

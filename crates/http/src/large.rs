@@ -1,9 +1,9 @@
-//! Large answers: how much memory they take until the last client has read them.
+//! How much memory large answers take until the last client has read them.
 //!
-//! A client may ask for much and read nothing, on many connections and many streams of HTTP/2. What was made is counted in
-//! the server's [`Account`] for as long as anybody has it, once however many share it, and past the bound no large answer is
-//! made. What each client has not read is counted in its share, too. A write is never refused for that: its answer comes
-//! when it has taken place.
+//! A client may ask for a lot and read nothing, on many connections and many HTTP/2 streams. A large answer counts in
+//! the server's [`Account`] for as long as it exists, once no matter how many clients share it; past the limit, no
+//! further large answer is produced. What each client has not read also counts against its own share. A write is never
+//! refused for this: it has already taken place when its answer is produced.
 
 use std::sync::Arc;
 
@@ -18,12 +18,12 @@ pub(crate) struct LargeAnswers {
 }
 
 impl LargeAnswers {
-    /// None yet.
+    /// No answers yet.
     pub(crate) fn new(account: Arc<Account>) -> Self {
         Self { account }
     }
 
-    /// Counts an answer as one that a client has not read, until it is sent.
+    /// Counts an answer against the client until it is sent.
     pub(crate) fn send(&self, client: Peer, body: Bytes) -> Result<Bytes, NoRoom> {
         if body.len() < COUNTED_BYTES_MIN {
             return Ok(body);
@@ -33,8 +33,7 @@ impl LargeAnswers {
         Ok(charged(body, charge))
     }
 
-    /// Counts an answer, if it is large, for as long as anybody has it. Refused if all that is held for clients takes as much
-    /// as it may.
+    /// Counts a large answer for as long as it exists. Refused if clients already hold as much memory as they may.
     pub(crate) fn count(&self, body: Bytes) -> Result<Bytes, NoRoom> {
         if body.len() >= COUNTED_BYTES_MIN {
             self.account.check_room()?;
@@ -42,7 +41,7 @@ impl LargeAnswers {
         Ok(self.count_written(body))
     }
 
-    /// The same for the answer to a write, which is reported in any case.
+    /// The same for the answer to a write, which is never refused.
     pub(crate) fn count_written(&self, body: Bytes) -> Bytes {
         if body.len() < COUNTED_BYTES_MIN {
             return body;
@@ -52,7 +51,7 @@ impl LargeAnswers {
     }
 }
 
-/// Bytes that are charged until the last who has them lets go of them.
+/// Bytes that are charged until the last reference to them is dropped.
 fn charged(body: Bytes, charge: Charge) -> Bytes {
     struct Charged {
         body: Bytes,
@@ -77,7 +76,7 @@ mod tests {
     }
 
     #[test]
-    fn an_answer_counts_once_and_until_the_last_of_it_is_gone() {
+    fn an_answer_counts_once_until_its_last_reference_is_gone() {
         let large = large(100_000);
         let body = || Bytes::from(vec![1; 70_000]);
         let first = large.count(body());
@@ -93,7 +92,7 @@ mod tests {
     }
 
     #[test]
-    fn what_a_client_has_not_read_counts_in_its_share() {
+    fn unread_answers_count_against_their_client() {
         let large = large(400_000);
         let (one, other) = (Some([10, 0, 0, 1].into()), Some([10, 0, 0, 2].into()));
         let body = || Bytes::from(vec![1; 70_000]);

@@ -1,17 +1,16 @@
-//! The /v1 server: Consul's HTTP API on a [`quorate_node::Handle`].
+//! The `/v1` server: Consul's HTTP API on top of a [`quorate_node::Handle`].
 //!
-//! A connection is served by hyper ([`connection`]), a request finds its route in one table ([`routes`]), and its answer
-//! is either made by a handler or is the answer to a question about the state ([`ask`]), which can be parked until
-//! it becomes another one.
+//! Hyper serves the connections ([`connection`]) and a single table has the routes ([`routes`]). A request is answered
+//! by a handler, or it is a question about the state ([`ask`]), which can be parked until its answer changes.
 //!
 //! **Invariants**
-//! - Nothing but this crate and `quorate-api` knows JSON field names, status codes and headers.
-//! - What clients act on (status, headers, texts of errors) is Consul 1.13.9's, except where `docs/compatibility.md` says
-//!   why not.
-//! - Every queue, cache and table has a bound in [`Settings`], [`Terms`] or a named constant, and past it the client gets an error
-//!   that says so.
-//! - A parked query is answered when the content of its answer changes, when the whole state is replaced, when its time
-//!   is over, or when the server stops; by nothing else.
+//! - Only this crate and `quorate-api` know JSON field names, status codes and headers.
+//! - What clients act on (status, headers, error texts) is the same as in Consul 1.13.9, unless `docs/compatibility/`
+//!   says why not.
+//! - Every queue, cache and table has a limit in [`Settings`], in [`Terms`] or in a named constant, and the error past
+//!   it says so.
+//! - A parked query is answered when its answer changes, when the whole state is replaced, when its time is up, or when
+//!   the server stops, and for no other reason.
 
 mod answers;
 mod ask;
@@ -28,10 +27,12 @@ mod local;
 mod measure;
 mod networks;
 mod options;
+mod origins;
 mod path;
 mod query;
 mod render;
 mod reply;
+mod request_log;
 mod routes;
 mod rules;
 mod server;
@@ -41,14 +42,15 @@ mod stream;
 pub mod tls;
 mod views;
 
-pub use local::{Hooks, Local, LogSource, Reloading};
-pub use networks::{Network, NoNetwork};
+pub use local::{Hooks, Leaving, Local, LogSource, Reloading};
+pub use networks::{InvalidNetwork, Network};
+pub use origins::{InvalidOrigin, Origin};
 pub use rules::is_header;
 pub use server::Server;
 pub use settings::{Settings, Terms};
 pub use stream::Listener;
 
-/// The decoders of a request's target, for the fuzzer. None of them panics, whatever it is given.
+/// The decoders of a request's target, for the fuzzer. None of them panics, whatever the input.
 pub mod target {
     pub use crate::path::{BrokenEscape, cleaned, decode};
     pub use crate::query::{MalformedQuery, Parameters};

@@ -1,4 +1,4 @@
-//! What the routes of the agent need beside the node: the agent itself, and what only the program around it can do.
+//! What the agent's routes need besides the node: the agent, and what only the surrounding program can do.
 
 use std::future::Future;
 use std::pin::Pin;
@@ -14,27 +14,32 @@ use tracing::Level;
 pub struct Local {
     /// The agent.
     pub agent: Agent,
-    /// What the program around it can do.
+    /// What the surrounding program can do.
     pub hooks: Hooks,
 }
 
-/// What the program can do when it is asked to. Without a hook the route answers that this can't be done.
+/// What the program does on request. Without a hook, the route answers that it can't be done.
 #[derive(Clone, Default)]
 pub struct Hooks {
-    /// Reads the configuration again; the error is for the client.
+    /// Reloads the configuration. The text is for the client: what needs a restart, if anything, or why the reload
+    /// failed.
     pub reload: Option<Arc<dyn Fn() -> Reloading + Send + Sync>>,
-    /// Stops the program in order. It returns at once; the answer to the request still goes out.
-    pub leave: Option<Arc<dyn Fn() + Send + Sync>>,
-    /// What is logged.
+    /// Leaves the cluster and stops the program. Resolves when the others know that this agent has left; the request is
+    /// still answered after that.
+    pub leave: Option<Arc<dyn Fn() -> Leaving + Send + Sync>>,
+    /// The source of log lines.
     pub logs: Option<Arc<dyn LogSource>>,
 }
 
-/// A reading of the configuration that is under way.
-pub type Reloading = Pin<Box<dyn Future<Output = Result<(), String>> + Send>>;
+/// A reload in progress.
+pub type Reloading = Pin<Box<dyn Future<Output = Result<String, String>> + Send>>;
+
+/// An agent that is leaving.
+pub type Leaving = Pin<Box<dyn Future<Output = ()> + Send>>;
 
 /// Where log lines come from.
 pub trait LogSource: Send + Sync {
-    /// The lines from now on, each with its line end, down to a level; as JSON or as text. Lines are dropped for a reader
-    /// that is too slow, and a line says so. It ends when the receiver is dropped.
+    /// The lines from now on, down to a level, as JSON or as text, each with its line end. A reader that is too slow
+    /// misses lines, and a line says so. Ends when the receiver is dropped.
     fn follow(&self, level: Level, as_json: bool) -> mpsc::Receiver<Bytes>;
 }

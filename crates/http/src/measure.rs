@@ -1,11 +1,11 @@
-//! What the HTTP server measures: the times of requests and writes, and what there is of everything, under Consul's names.
+//! What the HTTP server measures: the times of requests and writes, and the size of everything, under Consul's names.
 
 use std::sync::OnceLock;
 use std::time::Duration;
 
 use hyper::Method;
 use quorate_base::metrics::{Counter, Gauge, MetricName, Registry, Sample};
-use quorate_node::{Body, Handle, Knowing, Reply, Request, Role};
+use quorate_node::{Body, Handle, PoolReply, PoolRequest, Reply, Request, Role, StatusFreshness};
 use tokio::time::Instant;
 
 /// A route and one of its methods, as metrics name them.
@@ -17,25 +17,25 @@ pub(crate) struct RouteName<'a> {
     pub(crate) pattern: &'a str,
     /// The method.
     pub(crate) method: &'a Method,
-    /// The method's place among those of the route.
+    /// The index of the method among those of the route.
     pub(crate) place: usize,
 }
 
-/// The times of requests. A route that was never asked has none: readers would see a hundred empty ones.
+/// The times of requests. A route that was never used has none, or readers would see a hundred empty ones.
 pub(crate) struct RouteMetrics {
     registry: Registry,
-    /// By the route's number, then by the place of the method in the route.
+    /// By the number of the route, then by the index of the method.
     samples: Vec<Box<[OnceLock<Sample>]>>,
 }
 
 impl RouteMetrics {
-    /// For routes with so many methods each, by their numbers.
+    /// For routes with this many methods each, by number.
     pub(crate) fn new(registry: &Registry, methods: impl Iterator<Item = usize>) -> Self {
         let samples = methods.map(|methods| (0..methods).map(|_| OnceLock::new()).collect());
         Self { registry: registry.clone(), samples: samples.collect() }
     }
 
-    /// Records how long a request of a route by one of its methods took, waiting included, as in Consul.
+    /// Records how long a request took, including any wait, as Consul does.
     pub(crate) fn record(&self, route: RouteName<'_>, elapsed: Duration) {
         let sample = self.samples[route.number][route.place].get_or_init(|| {
             let path = route.pattern.trim_start_matches('/').replace('/', "_");
@@ -73,24 +73,24 @@ impl Timers {
     }
 }
 
-/// The number of all that was asked of the state, questions included.
+/// The metric that counts everything asked of the state, including questions.
 pub(crate) const REQUESTS: &str = "consul.rpc.request";
 
-/// Counts something that was asked of the state, and measures how long it takes.
+/// Counts requests of one kind and measures how long they take.
 pub(crate) struct Timer {
     sample: Sample,
     requests: Counter,
 }
 
 impl Timer {
-    /// Measures until what it gives is dropped.
+    /// Measures until the result is dropped.
     pub(crate) fn start(&self) -> Running<'_> {
         self.requests.increment();
         Running { sample: &self.sample, started: Instant::now() }
     }
 }
 
-/// A measurement under way.
+/// A measurement in progress.
 pub(crate) struct Running<'a> {
     sample: &'a Sample,
     started: Instant,
@@ -102,23 +102,50 @@ impl Drop for Running<'_> {
     }
 }
 
-/// How much there is of everything; brought up to date when somebody looks.
+/// The size of everything, updated when somebody reads the metrics.
 pub(crate) struct Gauges {
+    /// A client agent has none of these: it would have to ask a server.
+    of_server: Option<ServerGauges>,
+    resident_bytes: Gauge,
+    system_bytes: Gauge,
+}
+
+struct ServerGauges {
     kv_entries: Gauge,
     nodes: Gauge,
     services: Gauge,
     service_instances: Gauge,
     servers: Gauge,
+    clients: Gauge,
     is_leader: Gauge,
     applied_index: Gauge,
     last_index: Gauge,
-    resident_bytes: Gauge,
-    system_bytes: Gauge,
 }
 
 impl Gauges {
-    pub(crate) fn new(registry: &Registry, datacenter: &str) -> Self {
-        // The prefix is there twice in Consul's names of these, too.
+    pub(crate) fn new(registry: &Registry, node: &Handle) -> Self {
+        Self {
+            of_server: node.is_server().then(|| ServerGauges::new(registry, node.datacenter())),
+            resident_bytes: registry.gauge("consul.runtime.alloc_bytes"),
+            system_bytes: registry.gauge("consul.runtime.sys_bytes"),
+        }
+    }
+
+    pub(crate) async fn refresh(&self, node: &Handle) {
+        if let Some(gauges) = &self.of_server {
+            gauges.refresh(node).await;
+        }
+        if let Some(resident) = resident_bytes() {
+            // There is no runtime whose heap could differ from the process.
+            self.resident_bytes.set(resident as f64);
+            self.system_bytes.set(resident as f64);
+        }
+    }
+}
+
+impl ServerGauges {
+    fn new(registry: &Registry, datacenter: &str) -> Self {
+        // Consul's names repeat the prefix here.
         let of_datacenter = |name| registry.gauge(MetricName::with_labels(name, &[("datacenter", datacenter)]));
         Self {
             kv_entries: of_datacenter("consul.consul.state.kv_entries"),
@@ -126,15 +153,14 @@ impl Gauges {
             services: of_datacenter("consul.consul.state.services"),
             service_instances: of_datacenter("consul.consul.state.service_instances"),
             servers: of_datacenter("consul.consul.members.servers"),
+            clients: of_datacenter("consul.consul.members.clients"),
             is_leader: registry.gauge("consul.server.isLeader"),
             applied_index: registry.gauge("consul.raft.applied_index"),
             last_index: registry.gauge("consul.raft.last_index"),
-            resident_bytes: registry.gauge("consul.runtime.alloc_bytes"),
-            system_bytes: registry.gauge("consul.runtime.sys_bytes"),
         }
     }
 
-    pub(crate) async fn refresh(&self, node: &Handle) {
+    async fn refresh(&self, node: &Handle) {
         let ask = |body| async { node.serve(Request::local(body)).await.reply().await };
         if let Ok(Reply::Counts(counts)) = ask(Body::Counts).await {
             self.kv_entries.set(counts.keys as f64);
@@ -142,21 +168,19 @@ impl Gauges {
             self.services.set(counts.services as f64);
             self.service_instances.set(counts.instances as f64);
         }
-        if let Ok(Reply::Status(status)) = ask(Body::Status(Knowing::Local)).await {
+        if let Ok(Reply::Status(status)) = ask(Body::Status(StatusFreshness::Local)).await {
             self.servers.set(status.servers.len() as f64);
             self.is_leader.set(if status.role == Role::Leader { 1.0 } else { 0.0 });
             self.applied_index.set(status.progress.applied.map_or(0.0, |at| at.index as f64));
             self.last_index.set(status.progress.last_log.map_or(0.0, |at| at.index as f64));
         }
-        if let Some(resident) = resident_bytes() {
-            // There is no heap of a runtime to tell apart from the process.
-            self.resident_bytes.set(resident as f64);
-            self.system_bytes.set(resident as f64);
+        if let Ok(Reply::Pool(PoolReply::Statistics(pool))) = ask(Body::Pool(PoolRequest::Statistics)).await {
+            self.clients.set(pool.clients as f64);
         }
     }
 }
 
-/// The memory of this process, where the system tells.
+/// The resident memory of this process, where the system reports it.
 fn resident_bytes() -> Option<u64> {
     const PAGE_BYTES: u64 = 4096;
     let text = std::fs::read_to_string("/proc/self/statm").ok()?;

@@ -1,34 +1,34 @@
-//! Networks in CIDR form, by which clients are chosen.
+//! Networks in CIDR notation, which select clients.
 
 use std::net::IpAddr;
 use std::str::FromStr;
 
-/// A network: an address and how many of its bits count.
+/// A network: an address, and how many of its bits count.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub struct Network {
     address: IpAddr,
     prefix: u8,
 }
 
-/// A text is no network in CIDR form.
+/// The text is not a network in CIDR notation.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, thiserror::Error)]
-#[error("it is no network, such as 10.0.0.0/8")]
-pub struct NoNetwork;
+#[error("it is not a network such as 10.0.0.0/8")]
+pub struct InvalidNetwork;
 
 impl FromStr for Network {
-    type Err = NoNetwork;
+    type Err = InvalidNetwork;
 
-    fn from_str(text: &str) -> Result<Self, NoNetwork> {
-        let (address, prefix) = text.trim().split_once('/').ok_or(NoNetwork)?;
-        let address: IpAddr = address.parse().map_err(|_| NoNetwork)?;
+    fn from_str(text: &str) -> Result<Self, InvalidNetwork> {
+        let (address, prefix) = text.trim().split_once('/').ok_or(InvalidNetwork)?;
+        let address: IpAddr = address.parse().map_err(|_| InvalidNetwork)?;
         let bits = if address.is_ipv4() { 32 } else { 128 };
-        let prefix = prefix.parse().ok().filter(|prefix| *prefix <= bits).ok_or(NoNetwork)?;
+        let prefix = prefix.parse().ok().filter(|prefix| *prefix <= bits).ok_or(InvalidNetwork)?;
         Ok(Self { address, prefix })
     }
 }
 
 impl Network {
-    /// Whether an address is in the network. One of IPv4 is, too, when it comes dressed as one of IPv6.
+    /// Whether an address is in the network. An IPv4 address written as IPv6 counts as IPv4.
     pub fn contains(&self, address: IpAddr) -> bool {
         let (bits, total) = match (self.address, address.to_canonical()) {
             (IpAddr::V4(network), IpAddr::V4(address)) => (u128::from(network.to_bits() ^ address.to_bits()), 32),
@@ -44,7 +44,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn networks_contain_what_shares_their_bits() {
+    fn networks_contain_addresses_with_the_same_prefix() {
         for (network, inside, outside) in [
             ("10.0.0.0/8", "10.255.0.1", "11.0.0.1"),
             ("192.168.7.0/25", "192.168.7.127", "192.168.7.128"),
@@ -58,7 +58,7 @@ mod tests {
             assert!(!network.contains(outside.parse().unwrap()), "{network:?} {outside}");
         }
         for text in ["10.0.0.0", "10.0.0.0/33", "x/8", "::/129", ""] {
-            assert_eq!(text.parse::<Network>(), Err(NoNetwork), "{text}");
+            assert_eq!(text.parse::<Network>(), Err(InvalidNetwork), "{text}");
         }
     }
 }

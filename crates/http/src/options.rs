@@ -1,4 +1,4 @@
-//! The options that most requests understand: how fresh an answer must be, and how long to wait for a newer one.
+//! The options that most requests accept: how fresh the answer must be, and how long to wait for a newer one.
 
 use std::borrow::Cow;
 use std::time::Duration;
@@ -11,7 +11,7 @@ use crate::go::{go_quoted, parse_unsigned};
 use crate::query::Parameters;
 use crate::reply::Refused;
 
-/// What most reads understand.
+/// The options that most reads accept.
 #[derive(Clone, Copy, Debug, Default, PartialEq)]
 pub(crate) struct Options {
     /// The index that the client has seen; 0 to be answered immediately.
@@ -20,7 +20,7 @@ pub(crate) struct Options {
     pub(crate) wait: Option<GoDuration>,
     /// How fresh the answer must be.
     pub(crate) consistency: Consistency,
-    /// Whether an answer kept for others will do, and the client is to know whether it was one.
+    /// Whether a cached answer will do. The answer then says whether it is one.
     pub(crate) cached: bool,
 }
 
@@ -34,17 +34,17 @@ impl Options {
         Ok(Self { index: waiting.index, wait: waiting.wait, ..freshness })
     }
 
-    /// Reads only those that say how long to wait, where the others are passed over.
+    /// Reads only how long to wait, where the others are ignored.
     pub(crate) fn of_waiting(parameters: &Parameters) -> Result<Self, Refused> {
         Given::of(parameters).waiting()
     }
 
-    /// Reads only those that say how fresh the answer must be, where the others are passed over.
+    /// Reads only how fresh the answer must be, where the others are ignored.
     pub(crate) fn of_freshness(parameters: &Parameters, headers: &hyper::HeaderMap) -> Result<Self, Refused> {
         Given::of(parameters).freshness(headers)
     }
 
-    /// The word for the consistency in effect.
+    /// The name of the consistency in effect.
     pub(crate) fn consistency_word(&self) -> &'static str {
         match self.consistency {
             Consistency::Default => "leader",
@@ -90,7 +90,7 @@ impl<'a> Given<'a> {
             slot.get_or_insert(value);
         }
         for slot in [&mut given.max_stale, &mut given.wait, &mut given.index] {
-            // An empty value is as good as none, but hides the values after it.
+            // An empty value counts as none, but hides the values after it.
             slot.take_if(|value| value.is_empty());
         }
         given
@@ -130,7 +130,7 @@ impl<'a> Given<'a> {
     }
 }
 
-/// The header says how old a kept answer may be. Kept answers here are never old, so it is only checked.
+/// The header limits the age of a cached answer. Cached answers are always current here, so it is only validated.
 fn check_cache_control(headers: &hyper::HeaderMap) -> Result<(), Refused> {
     let Some(value) = headers.get(CACHE_CONTROL) else {
         return Ok(());

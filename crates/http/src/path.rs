@@ -1,11 +1,11 @@
-//! Request paths as Go's server sees them: which are refused, which are sent elsewhere, and what they decode to.
+//! Request paths as Go's server sees them: which are refused, which are redirected, and what they decode to.
 //!
-//! A path is judged in its raw (percent-encoded) form and used in its decoded form, as in Go: `/v1/kv/a//b` is sent to
-//! `/v1/kv/a/b`, while `/v1/kv/a%2F%2Fb` names the key `a//b`.
+//! As in Go, a path is checked in its raw (percent-encoded) form and used in its decoded form: `/v1/kv/a//b` is
+//! redirected to `/v1/kv/a/b`, while `/v1/kv/a%2F%2Fb` names the key `a//b`.
 
 use std::borrow::Cow;
 
-/// A percent escape that is none.
+/// An invalid percent escape.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub struct BrokenEscape;
 
@@ -28,7 +28,7 @@ pub fn decode(raw: &[u8]) -> Result<Cow<'_, [u8]>, BrokenEscape> {
     Ok(Cow::Owned(decoded))
 }
 
-/// The byte that the escape at the front of `text` stands for.
+/// The byte that the escape at the start of `text` stands for.
 pub(crate) fn escaped_byte(text: &[u8]) -> Option<u8> {
     let digit = |byte: &u8| char::from(*byte).to_digit(16).map(|digit| digit as u8);
     match text {
@@ -37,8 +37,8 @@ pub(crate) fn escaped_byte(text: &[u8]) -> Option<u8> {
     }
 }
 
-/// Whether each character of a decoded path can be printed, in the sense of Go's `unicode.IsPrint`. Bytes that are not
-/// UTF-8 can: Go reads each as U+FFFD.
+/// Whether all characters of a decoded path are printable in the sense of Go's `unicode.IsPrint`. Invalid UTF-8 is: Go
+/// reads each such byte as U+FFFD.
 pub(crate) fn is_printable(path: &[u8]) -> bool {
     if path.iter().all(|byte| matches!(byte, b' '..=b'~')) {
         return true;
@@ -50,15 +50,15 @@ pub(crate) fn is_printable_char(c: char) -> bool {
     if c.is_ascii() {
         return matches!(c, ' '..='~');
     }
-    // The standard library keeps the same table for its debug form: letters, marks, numbers, punctuation and symbols.
-    // Combining marks are escaped only at the start of a text, hence the letter in front.
+    // The standard library has the same table for its debug format: letters, marks, numbers, punctuation and symbols.
+    // It escapes combining marks only at the start of a string, hence the letter in front.
     let mut text = [0; 5];
     text[0] = b'a';
     let length = c.encode_utf8(&mut text[1..]).len();
     std::str::from_utf8(&text[..=length]).is_ok_and(|text| text.escape_debug().nth(1) == Some(c))
 }
 
-/// The clean form of a raw path if it is not clean: without empty, `.` and `..` parts, with its trailing slash kept.
+/// The clean form of a raw path that is not clean: without empty, `.` and `..` parts, but with its trailing slash.
 pub fn cleaned(path: &str) -> Option<String> {
     if path.starts_with('/') && !has_unclean_part(path) {
         return None;
@@ -82,8 +82,17 @@ pub fn cleaned(path: &str) -> Option<String> {
     (clean != path).then_some(clean)
 }
 
+/// Whether cleaning changed only what precedes the name in a path: both forms have the same end, from the last part of
+/// the route's pattern on. The pattern takes the first `pattern_bytes` of the clean form.
+pub(crate) fn has_same_name(path: &str, clean: &str, pattern_bytes: usize) -> bool {
+    let pattern = clean[..pattern_bytes].trim_end_matches('/');
+    let end = &clean[pattern.rfind('/').unwrap_or(0)..];
+    // `/v1/kv/a/../../kv/b` ends like `/v1/kv/b`, but its name is `a/../../kv/b`.
+    path.strip_suffix(end).is_some_and(|before| !before.contains(".."))
+}
+
 fn has_unclean_part(path: &str) -> bool {
-    // The first part, before the leading slash, is empty in every path; so is the last behind a trailing slash.
+    // The first part of any path is empty, and so is the last one after a trailing slash.
     let bytes = path.as_bytes();
     bytes.windows(2).any(|pair| pair[0] == b'/' && matches!(pair[1], b'/' | b'.'))
 }
@@ -112,6 +121,25 @@ mod tests {
         assert!(is_printable(b"/\xff"));
         for text in ["/\0", "/\t", "/\n", "/\u{7f}", "/\u{a0}", "/\u{200b}", "/\u{feff}", "/\u{2028}", "/\u{e000}"] {
             assert!(!is_printable(text.as_bytes()), "{text:?}");
+        }
+    }
+
+    #[test]
+    fn cleaning_changes_the_name_or_only_what_precedes_it() {
+        let kv = "/v1/kv/".len();
+        for (path, clean, pattern_bytes, is_same) in [
+            ("//v1/kv/a/b", "/v1/kv/a/b", kv, true),
+            ("/v1/./kv/a", "/v1/kv/a", kv, true),
+            ("/v1//kv", "/v1/kv", kv - 1, true),
+            ("/v1//session/create", "/v1/session/create", "/v1/session/create".len(), true),
+            ("/v1/kv//a", "/v1/kv/a", kv, false),
+            ("/v1/kv/a//b", "/v1/kv/a/b", kv, false),
+            ("/v1/kv/a//", "/v1/kv/a/", kv, false),
+            ("/v1/kv/a/..", "/v1/kv", kv - 1, false),
+            ("/v1/kv/a/../../kv/b", "/v1/kv/b", kv, false),
+        ] {
+            assert_eq!(cleaned(path).as_deref(), Some(clean));
+            assert_eq!(has_same_name(path, clean, pattern_bytes), is_same, "{path}");
         }
     }
 

@@ -1,10 +1,10 @@
-//! The query part of a request's target, read as Go's `net/url` reads it, once for each request.
+//! The query of a request, parsed once, the way Go's `net/url` parses it.
 
 use std::borrow::Cow;
 
 use crate::path::escaped_byte;
 
-/// The parameters of a request, decoded, in their order.
+/// The decoded parameters of a request, in order.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub struct Parameters {
     pairs: Vec<Parameter>,
@@ -13,12 +13,12 @@ pub struct Parameters {
 /// A name and a value.
 type Parameter = (Box<[u8]>, Box<[u8]>);
 
-/// A query with a broken percent escape, or with a `;`, which Go refuses because proxies disagree on its meaning.
+/// A query with an invalid percent escape, or with a `;`, which Go refuses because proxies disagree about it.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub struct MalformedQuery;
 
 impl Parameters {
-    /// Reads a raw query.
+    /// Parses a raw query.
     pub fn parse(raw: &str) -> Result<Self, MalformedQuery> {
         let pairs = raw.as_bytes().split(|byte| *byte == b'&').filter(|pair| !pair.is_empty());
         let pairs = pairs.map(|pair| {
@@ -29,7 +29,7 @@ impl Parameters {
         Ok(Self { pairs: pairs.collect::<Result<_, _>>()? })
     }
 
-    /// Names and values in their order; bytes that are not UTF-8 read as U+FFFD. A name without a value has an empty one.
+    /// Names and values in order; invalid UTF-8 becomes U+FFFD. A name without a value has an empty one.
     pub fn iter(&self) -> impl Iterator<Item = (Cow<'_, str>, Cow<'_, str>)> {
         self.pairs.iter().map(|(name, value)| (String::from_utf8_lossy(name), String::from_utf8_lossy(value)))
     }
@@ -38,7 +38,7 @@ impl Parameters {
         self.pairs.iter().filter(move |(other, _)| **other == *name.as_bytes()).map(|(_, value)| &**value)
     }
 
-    /// The values of a parameter, in their order.
+    /// The values of a parameter, in order.
     pub fn all<'a>(&'a self, name: &'a str) -> impl Iterator<Item = Cow<'a, str>> {
         self.values(name).map(String::from_utf8_lossy)
     }
@@ -48,18 +48,18 @@ impl Parameters {
         String::from_utf8_lossy(self.first_bytes(name))
     }
 
-    /// As [`Self::first`], as bytes.
+    /// Like [`Self::first`], as bytes.
     pub fn first_bytes(&self, name: &str) -> &[u8] {
         let found = self.pairs.iter().find(|(other, _)| **other == *name.as_bytes());
         found.map_or(&[], |(_, value)| value)
     }
 
-    /// Whether a parameter is there, with a value or without.
+    /// Whether a parameter is present, with or without a value.
     pub fn has(&self, name: &str) -> bool {
         self.pairs.iter().any(|(other, _)| **other == *name.as_bytes())
     }
 
-    /// All parameters, sorted by name and encoded anew, as Go's `Values.Encode` writes them.
+    /// All parameters, sorted by name and encoded again, as Go's `Values.Encode` writes them.
     pub fn encoded(&self) -> String {
         let mut pairs: Vec<_> = self.pairs.iter().collect();
         pairs.sort_by(|left, right| left.0.cmp(&right.0));
@@ -98,7 +98,7 @@ fn decoded(raw: &[u8]) -> Result<Box<[u8]>, MalformedQuery> {
     Ok(decoded.into())
 }
 
-/// Encodes as Go's `QueryEscape`.
+/// Encodes like Go's `QueryEscape`.
 fn encode(bytes: &[u8], text: &mut String) {
     for byte in bytes {
         match byte {

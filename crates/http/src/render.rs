@@ -1,4 +1,4 @@
-//! From a node's answer to what a route shows of it.
+//! From the node's answer to what a route shows of it.
 
 use bytes::Bytes;
 use hyper::StatusCode;
@@ -9,20 +9,20 @@ use quorate_state::ValueShown;
 use crate::encode;
 use crate::views;
 
-/// What the body of an answer is.
+/// What the body of an answer contains.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Hash)]
 pub(crate) enum Content {
     /// JSON.
     Json,
-    /// The bytes of a value, which no browser may take for a page.
+    /// The bytes of a value. Browsers must not render them as a page.
     Raw,
-    /// A sentence.
+    /// Plain text.
     Text,
-    /// There is no body.
+    /// No body.
     None,
 }
 
-/// An encoded answer without its index.
+/// An encoded answer, without its index.
 #[derive(Debug)]
 pub(crate) struct Encoded {
     pub(crate) status: StatusCode,
@@ -31,12 +31,12 @@ pub(crate) struct Encoded {
 }
 
 impl Encoded {
-    /// An answer of JSON.
+    /// A JSON answer.
     pub(crate) fn json(body: Vec<u8>) -> Self {
         Self { status: StatusCode::OK, content: Content::Json, body: body.into() }
     }
 
-    /// There is no such thing.
+    /// Nothing was found.
     pub(crate) fn not_found() -> Self {
         Self { status: StatusCode::NOT_FOUND, content: Content::None, body: Bytes::new() }
     }
@@ -47,21 +47,21 @@ impl Encoded {
 pub(crate) enum Form {
     /// A key, as a list of one.
     Key,
-    /// The value of a key alone.
+    /// Only the value of a key.
     RawKey,
     /// Keys.
     Keys,
     /// Names of keys.
     Names,
-    /// The same of all keys: the root is there even if nothing is under it.
+    /// Names of all keys. The root exists even if there are no keys.
     RootNames,
     /// Nodes.
     Nodes,
     /// The names of services with their tags.
     Services,
-    /// Instances, each with its node in one record.
+    /// Instances, each in one record with its node.
     Instances,
-    /// The services of a node by their ids.
+    /// The services of a node, by id.
     NodeServices,
     /// The services of a node as a list.
     NodeServiceList,
@@ -69,40 +69,44 @@ pub(crate) enum Form {
     Checks,
     /// Instances with their checks.
     Health,
-    /// The same for a client whose `?passing` is no truth value. Consul finds that out after the query, so the answer has
+    /// The same for a client whose `?passing` is not a boolean. Consul notices only after the query, so this answer has
     /// the headers of one.
-    HealthUnclear,
+    HealthInvalidPassing,
     /// Sessions.
     Sessions,
+    /// Network coordinates.
+    Coordinates,
+    /// The network coordinates of one node, which has some if it is known.
+    NodeCoordinate,
 }
 
-/// What goes with the answers of a form.
+/// Which extra headers a route sends.
 #[derive(Clone, Copy, Debug)]
-pub(crate) struct Manners {
-    /// Whether the effective consistency is in a header.
+pub(crate) struct ExtraHeaders {
+    /// Whether a header has the effective consistency.
     pub(crate) shows_consistency: bool,
-    /// Whether an error carries the headers of an answer, too.
+    /// Whether errors carry the headers of an answer too.
     pub(crate) shows_on_error: bool,
-    /// Whether `?cached` is answered with where the answer came from.
+    /// Whether `?cached` is answered with a header that says where the answer came from.
     pub(crate) shows_cache: bool,
 }
 
 impl Form {
-    pub(crate) fn manners(self) -> Manners {
+    pub(crate) fn extra_headers(self) -> ExtraHeaders {
         let (shows_consistency, shows_on_error, shows_cache) = match self {
             Self::Key | Self::RawKey | Self::Keys | Self::Names | Self::RootNames => (false, false, false),
             Self::Services | Self::Instances => (true, true, true),
             Self::Nodes | Self::NodeServices | Self::NodeServiceList | Self::Checks => (true, true, false),
-            Self::Health | Self::HealthUnclear => (true, false, true),
-            Self::Sessions => (false, true, false),
+            Self::Health | Self::HealthInvalidPassing => (true, false, true),
+            Self::Sessions | Self::Coordinates | Self::NodeCoordinate => (false, true, false),
         };
-        Manners { shows_consistency, shows_on_error, shows_cache }
+        ExtraHeaders { shows_consistency, shows_on_error, shows_cache }
     }
 
-    /// The answer as this route shows it. One of a different kind than the route asks for does not occur.
+    /// The answer as this route shows it. It always has the kind that the route asked for.
     pub(crate) fn render(self, answer: &Answer, key: &[u8], datacenter: &str, pretty: bool) -> Encoded {
         match (self, answer) {
-            (Self::HealthUnclear, _) => Encoded {
+            (Self::HealthInvalidPassing, _) => Encoded {
                 status: StatusCode::BAD_REQUEST,
                 content: Content::Text,
                 body: Bytes::from_static(b"Invalid value for ?passing"),
@@ -152,7 +156,11 @@ impl Form {
             (_, Answer::Sessions(sessions)) => {
                 Encoded::json(encode::list(sessions.iter().map(|session| views::session(session)), pretty))
             }
-            (_, Answer::NodeEntries(_)) => Encoded::not_found(),
+            (Self::NodeCoordinate, Answer::Coordinates(found)) if found.is_empty() => Encoded::not_found(),
+            (_, Answer::Coordinates(found)) => {
+                Encoded::json(encode::list(found.iter().map(|coordinate| views::coordinate(coordinate)), pretty))
+            }
+            (_, Answer::NodeEntries(_) | Answer::Autopilot(_) | Answer::Change(_)) => Encoded::not_found(),
         }
     }
 }
@@ -165,7 +173,7 @@ fn node_services<'a>(found: &'a NodeServices, datacenter: &'a str) -> api::NodeS
     }
 }
 
-/// As [`node_services`], but a list. A node without services has `null`, one with services that do not pass has `[]`.
+/// Like [`node_services`], but as a list: `null` for a node without services, `[]` if no service passes the filter.
 fn node_service_list<'a>(found: Option<&'a NodeServices>, datacenter: &'a str) -> api::NodeServiceList<'a> {
     let Some(found) = found else { return api::NodeServiceList::default() };
     let services = found.services.iter().map(|service| views::service(service)).collect();

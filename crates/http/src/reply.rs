@@ -1,4 +1,4 @@
-//! Answers on their way out: status, headers, body; and refusals, which become one at the last step.
+//! Answers on their way out: status, headers and body. Refusals become answers in the last step.
 
 use std::borrow::Cow;
 use std::pin::Pin;
@@ -7,26 +7,26 @@ use std::task::{Context, Poll};
 use bytes::Bytes;
 use hyper::body::{Frame, SizeHint};
 use hyper::header::{self, HeaderName, HeaderValue};
-use hyper::{Response, StatusCode};
+use hyper::{HeaderMap, Response, StatusCode};
 use tokio::sync::mpsc;
 
 /// An answer.
 pub(crate) type Reply = Response<Body>;
 
-/// What a handler gives: an answer now, or one that a parked request waits for.
+/// What a handler returns: an answer, or the future answer of a parked request.
 pub(crate) enum Outcome {
     /// The answer.
     Ready(Reply),
-    /// The request is parked: its answer may take minutes.
+    /// The request is parked; the answer may take minutes.
     Parked(Pin<Box<dyn Future<Output = Reply> + Send>>),
 }
 
 /// `Content-Type` of JSON.
 pub(crate) const JSON: HeaderValue = HeaderValue::from_static("application/json");
-/// `Content-Type` of plain text, as Go's server finds it out.
+/// `Content-Type` of plain text, as Go's server detects it.
 pub(crate) const TEXT: HeaderValue = HeaderValue::from_static("text/plain; charset=utf-8");
 
-/// The index to wait beyond.
+/// The index that a blocking query waits to exceed.
 pub(crate) const INDEX: HeaderName = HeaderName::from_static("x-consul-index");
 /// Whether a leader is known.
 pub(crate) const KNOWN_LEADER: HeaderName = HeaderName::from_static("x-consul-knownleader");
@@ -34,35 +34,36 @@ pub(crate) const KNOWN_LEADER: HeaderName = HeaderName::from_static("x-consul-kn
 pub(crate) const LAST_CONTACT: HeaderName = HeaderName::from_static("x-consul-lastcontact");
 /// The consistency that was in effect.
 pub(crate) const EFFECTIVE_CONSISTENCY: HeaderName = HeaderName::from_static("x-consul-effective-consistency");
-/// How the answer was found; always the same.
+/// How the answer was found; always the same value.
 pub(crate) const QUERY_BACKEND: HeaderName = HeaderName::from_static("x-consul-query-backend");
-/// What happens without a rule; there are no rules yet.
+/// What applies where no ACL rule matches; there are no ACLs yet.
 pub(crate) const DEFAULT_ACL_POLICY: HeaderName = HeaderName::from_static("x-consul-default-acl-policy");
-/// A hash of a service's definition, to wait for another one.
+/// A hash of a service's definition. Clients wait for it to change.
 pub(crate) const CONTENT_HASH: HeaderName = HeaderName::from_static("x-consul-contenthash");
-/// Why the health of a service is what it is.
+/// Why a service has this health.
 pub(crate) const REASON: HeaderName = HeaderName::from_static("x-consul-reason");
-/// Whether `?cached` was answered from a kept answer.
+/// Whether `?cached` was answered from the cache.
 pub(crate) const X_CACHE: HeaderName = HeaderName::from_static("x-cache");
 
-/// A truth value in a header.
+/// A boolean as a header value.
 pub(crate) fn truth(value: bool) -> HeaderValue {
     HeaderValue::from_static(if value { "true" } else { "false" })
 }
 
 /// The body of an answer.
 pub(crate) enum Body {
-    /// All of it; perhaps nothing.
+    /// Complete; may be empty.
     Whole(Bytes),
-    /// As it is made. After an error the connection is cut, so that the client does not take it for complete.
+    /// In pieces, as they are produced. After an error the connection is cut, so that the client does not take the body
+    /// for complete.
     Pieces(mpsc::Receiver<Result<Bytes, TooSlow>>),
-    /// As it happens, for as long as the client listens.
+    /// In pieces, as things happen, until the client stops listening.
     Endless(mpsc::Receiver<Bytes>),
 }
 
-/// The client took too long.
+/// The client read too slowly.
 #[derive(Clone, Copy, Debug, thiserror::Error)]
-#[error("the client took the answer too slowly")]
+#[error("the client read the answer too slowly")]
 pub(crate) struct TooSlow;
 
 impl hyper::body::Body for Body {
@@ -109,15 +110,18 @@ pub(crate) fn json(body: impl Into<Bytes>) -> Reply {
     reply
 }
 
-/// An answer without headers of its own.
+/// How many headers most answers get, so that their table needn't grow.
+const HEADERS: usize = 10;
+
+/// An answer without headers.
 pub(crate) fn whole(status: StatusCode, body: Bytes) -> Reply {
     let mut reply = Response::new(Body::Whole(body));
     *reply.status_mut() = status;
+    *reply.headers_mut() = HeaderMap::with_capacity(HEADERS);
     reply
 }
 
-/// A request that is not answered as the client hoped. The texts are for the client, and where clients act on them they
-/// are Consul's.
+/// A request that is refused or failed. The text is for the client; where clients act on it, it is Consul's.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub(crate) struct Refused {
     /// The status.
@@ -127,12 +131,12 @@ pub(crate) struct Refused {
 }
 
 impl Refused {
-    /// The request is wrong in itself.
+    /// The request itself is wrong.
     pub(crate) fn bad_request(text: impl Into<Cow<'static, str>>) -> Self {
         Self { status: StatusCode::BAD_REQUEST, text: text.into() }
     }
 
-    /// The server did not do it. Consul answers so to much that is the client's fault, too.
+    /// The server did not do it. Consul also answers this way to many mistakes of clients.
     pub(crate) fn internal(text: impl Into<Cow<'static, str>>) -> Self {
         Self { status: StatusCode::INTERNAL_SERVER_ERROR, text: text.into() }
     }
@@ -142,17 +146,17 @@ impl Refused {
         Self { status: StatusCode::PAYLOAD_TOO_LARGE, text: text.into() }
     }
 
-    /// The server has as much to do as it may.
+    /// The server is at one of its limits.
     pub(crate) fn overloaded(text: impl Into<Cow<'static, str>>) -> Self {
         Self { status: StatusCode::TOO_MANY_REQUESTS, text: text.into() }
     }
 
-    /// There is no such thing.
+    /// What was asked for does not exist.
     pub(crate) fn not_found(text: impl Into<Cow<'static, str>>) -> Self {
         Self { status: StatusCode::NOT_FOUND, text: text.into() }
     }
 
-    /// The answer that says so.
+    /// The answer for the client.
     pub(crate) fn into_reply(self) -> Reply {
         let mut reply = match &*self.text {
             "" => empty(self.status),

@@ -1,10 +1,10 @@
-//! The one table of routes: which path is answered by what, and how a path finds its route.
+//! The table of routes, and how a path finds its route.
 //!
-//! A pattern that ends with a slash takes all paths under it, the longest such pattern wins, and any other pattern takes
-//! its own path only, as in Go's `ServeMux`. The two busiest routes are tried first, without a search.
+//! As in Go's `ServeMux`, a pattern that ends with a slash matches all paths below it, and the longest such pattern
+//! wins; any other pattern matches only itself. The two busiest routes are tried first, without a search.
 //!
-//! A route has one *action* for each of its methods. [`Action::Ask`] turns the request into a question about the state,
-//! which is then answered, parked or shared by `ask`; [`Action::Do`] is a handler of its own.
+//! Each method of a route has an *action*. [`Action::Ask`] turns the request into a question about the state, which
+//! `ask` answers, parks or shares; [`Action::Do`] is a handler of its own.
 
 mod acl;
 mod agent;
@@ -14,13 +14,19 @@ mod agent_health;
 mod agent_host;
 mod agent_metrics;
 mod agent_services;
+mod agent_stats;
+mod autopilot;
 mod catalog;
+mod coordinate;
 mod event;
 mod filtering;
 mod health;
+mod keyring;
 mod kv;
 mod narrowing;
 mod not_yet;
+mod pool;
+mod raft;
 mod registration;
 mod session;
 mod snapshot;
@@ -41,41 +47,50 @@ use crate::ask::{self, Ask};
 use crate::call::Call;
 use crate::reply::{Outcome, Refused};
 
-/// The work of a handler.
-pub(crate) type Doing = Pin<Box<dyn Future<Output = Result<Outcome, Refused>> + Send>>;
+/// The future of a handler.
+pub(crate) type HandlerFuture = Pin<Box<dyn Future<Output = Result<Outcome, Refused>> + Send>>;
 
-/// What is done for a method.
+/// What a route does for a method.
 #[derive(Clone, Copy)]
 pub(crate) enum Action {
     /// The request is a question about the state.
     Ask(fn(&Call) -> Result<Ask, Refused>),
     /// Anything else.
-    Do(fn(Call) -> Doing),
+    Do(fn(Call) -> HandlerFuture),
 }
 
-/// What is done for a method, and the right that the client needs for it.
+/// The right that a client needs.
+pub(crate) enum Needs {
+    /// The right that the node's request names: `node::Body::right`.
+    AsRequested,
+    /// This right, for what the agent answers itself.
+    #[allow(dead_code, reason = "as for `Verb::needs`")]
+    Own(Right),
+}
+
+/// What a route does for a method, and the right that the client needs.
 pub(crate) struct Verb {
     /// The method.
     pub(crate) method: Method,
-    /// The right. Nothing is refused for the want of one yet.
-    #[allow(dead_code, reason = "a route can't be written without it; it is looked at once there are tokens")]
-    pub(crate) needs: Right,
-    /// What is done.
+    /// The right. Nothing is refused for lack of one yet.
+    #[allow(dead_code, reason = "every route has to state it; it is used once there are tokens")]
+    pub(crate) needs: Needs,
+    /// What to do.
     pub(crate) action: Action,
 }
 
 /// A route.
 pub(crate) struct Route {
-    /// Its path; with a slash at the end, all paths under it.
+    /// The path; with a slash at the end, all paths below it.
     pub(crate) pattern: &'static str,
-    /// What is done for each method, in the order in which `Allow` names them.
+    /// The methods, in the order in which `Allow` lists them.
     pub(crate) verbs: &'static [Verb],
-    /// Its place among all routes, which numbers its metrics.
+    /// The index among all routes, which identifies its metrics.
     pub(crate) number: usize,
 }
 
 impl Route {
-    /// What is done for a method, with its place among the route's methods.
+    /// What to do for a method, with the index of the method.
     pub(crate) fn action(&self, method: &Method) -> Option<(usize, Action)> {
         let place = self.verbs.iter().position(|verb| verb.method == *method)?;
         Some((place, self.verbs[place].action))
@@ -103,13 +118,13 @@ pub(crate) fn all() -> &'static [Route] {
     &ROUTES
 }
 
-/// Where a path leads.
+/// What a path leads to.
 pub(crate) enum Found {
-    /// To a route; the number is where the raw path goes on behind its pattern.
+    /// A route; the number says where the raw path continues after the pattern.
     Route(&'static Route, usize),
-    /// The route's pattern is this path and a slash.
+    /// Nothing, but with a slash at the end it would be a route.
     SlashMissing,
-    /// Nowhere.
+    /// Nothing.
     Nothing,
 }
 
@@ -134,7 +149,8 @@ pub(crate) fn find(path: &str) -> Found {
     Found::Nothing
 }
 
-/// Whether a path with a slash behind it is a pattern. Then that is meant, and not what a shorter pattern would take.
+/// Whether a path is a pattern once a slash is added. Then that route is meant, not a shorter pattern that would match
+/// too.
 fn is_with_slash(path: &str) -> bool {
     let wanted = || path.bytes().chain([b'/']);
     ROUTES.binary_search_by(|route| route.pattern.bytes().cmp(wanted())).is_ok()
@@ -145,7 +161,7 @@ fn exactly(pattern: &str) -> Option<&'static Route> {
     Some(&ROUTES[place])
 }
 
-/// Has an operation committed, in the datacenter that the request names, and gives the state's answer.
+/// Commits an operation in the datacenter that the request names, and returns the state's response.
 async fn propose(call: &Call, operation: Operation) -> Result<Response, Refused> {
     written(call.serve_now(Body::Propose(Proposal { operation, term: None })).await?)
 }
@@ -157,7 +173,7 @@ fn written(reply: Reply) -> Result<Response, Refused> {
     }
 }
 
-/// Checks the answer to a command that only has to be done.
+/// Checks the response to a command that has no result.
 fn done(response: Response) -> Result<(), Refused> {
     match response {
         Response::Done => Ok(()),
@@ -166,10 +182,10 @@ fn done(response: Response) -> Result<(), Refused> {
     }
 }
 
-/// The state answered what it never answers to this command.
+/// The state gave a response that does not belong to the command.
 fn unexpected(response: &Response) -> Refused {
-    tracing::error!(?response, "the state gave an answer that does not belong to the command");
-    Refused::internal("the state gave an answer that does not belong to the request")
+    tracing::error!(?response, "the state gave the wrong kind of response to a command");
+    Refused::internal("internal error: the state gave the wrong kind of response")
 }
 
 impl From<Refusal> for Refused {
@@ -196,13 +212,13 @@ impl From<ProposeError> for Refused {
         match &error {
             ProposeError::NotLeader { leader: None } => Self::internal("No cluster leader"),
             ProposeError::NotLeader { leader: Some((_, leader)) } => Self::internal(format!(
-                "this server is not the leader, so it did not take the write; {} at {} is",
+                "this server is not the leader, so the write did not take place; {} at {} is",
                 leader.name, leader.address
             )),
             ProposeError::Overloaded { .. } => Self::overloaded(error.to_string()),
             ProposeError::TooLarge { .. } => Self::too_large(error.to_string()),
             ProposeError::DiskFull { reason } => {
-                Self::internal(format!("{reason}; the write did not take place, and reads go on"))
+                Self::internal(format!("{reason}; the write did not take place; reads still work"))
             }
             ProposeError::LeadershipLost | ProposeError::Timeout { .. } | ProposeError::Stopped { .. } => {
                 Self::internal(error.to_string())
@@ -223,7 +239,7 @@ mod tests {
     }
 
     #[test]
-    fn a_path_without_its_slash_is_not_of_a_shorter_pattern() {
+    fn a_path_without_its_final_slash_does_not_match_a_shorter_pattern() {
         for path in ["/v1/kv", "/v1/agent/service/deregister", "/v1/agent/service/maintenance"] {
             assert!(matches!(find(path), Found::SlashMissing), "{path}");
         }
@@ -246,7 +262,7 @@ mod tests {
     }
 
     #[test]
-    fn no_pattern_is_there_twice() {
+    fn no_pattern_is_repeated() {
         assert!(all().windows(2).all(|pair| pair[0].pattern < pair[1].pattern));
         assert!(HOT.iter().all(Option::is_some));
     }

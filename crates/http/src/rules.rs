@@ -1,17 +1,20 @@
-//! Rules that hold for all routes: headers that every answer has, paths that are not served, and networks that may write.
+//! Rules for all routes: headers on every answer, blocked paths, networks that may write, and web pages that may use
+//! the API.
 
 use std::str::FromStr;
 
 use hyper::header::{HeaderName, HeaderValue};
-use hyper::{Method, StatusCode};
+use hyper::http::request::Parts;
+use hyper::{Method, Request, StatusCode};
 
 use crate::networks::Network;
+use crate::origins::{AllowedPages, Permission};
 use crate::path;
 use crate::reply::{self, Reply};
 use crate::settings::Terms;
 use crate::stream::Peer;
 
-/// Whether a header of this name and value can be sent.
+/// Whether this name and value make a valid header.
 pub fn is_header(name: &str, value: &str) -> bool {
     HeaderName::from_str(name).is_ok() && HeaderValue::from_str(value).is_ok()
 }
@@ -21,6 +24,7 @@ pub(crate) struct Rules {
     headers: Vec<(HeaderName, HeaderValue)>,
     blocked: Vec<Vec<u8>>,
     writers: Vec<Network>,
+    pages: AllowedPages,
 }
 
 impl Rules {
@@ -32,22 +36,23 @@ impl Rules {
             headers: terms.response_headers.iter().filter_map(header).collect(),
             blocked: terms.blocked_paths.iter().map(|path| path.clone().into_bytes()).collect(),
             writers: terms.write_networks.clone(),
+            pages: AllowedPages::new(&terms.allowed_origins, &terms.response_headers),
         }
     }
 
-    /// The refusal of a path that is not served.
+    /// The answer for a blocked path.
     pub(crate) fn blocked(&self, path: &str) -> Option<Reply> {
         if self.blocked.is_empty() {
             return None;
         }
-        // Whoever writes a path with escapes asks for the same.
+        // A path with escapes is the same path.
         let path = path::decode(path.as_bytes()).unwrap_or_default();
         let is_blocked = self.blocked.iter().any(|blocked| path.starts_with(blocked));
         is_blocked.then(|| reply::text(StatusCode::FORBIDDEN, "Endpoint is blocked by agent configuration"))
     }
 
-    /// The refusal of a write from outside the networks that may.
-    pub(crate) fn unwritable(&self, method: &Method, peer: Peer) -> Option<Reply> {
+    /// The answer for a write from a network that may not write.
+    pub(crate) fn refuse_write(&self, method: &Method, peer: Peer) -> Option<Reply> {
         if self.writers.is_empty() || matches!(*method, Method::GET | Method::HEAD | Method::OPTIONS) {
             return None;
         }
@@ -55,12 +60,22 @@ impl Rules {
         (!is_allowed).then(|| reply::text(StatusCode::FORBIDDEN, "Access is restricted"))
     }
 
-    /// Whether there are headers that every answer has.
+    /// The answer for a web page that may not use the API.
+    pub(crate) fn refuse_page(&self, head: &Parts) -> Option<Reply> {
+        self.pages.refuse(head)
+    }
+
+    /// What the browser needs to know about a request from a web page that may use the API.
+    pub(crate) fn permission<B>(&self, request: &Request<B>) -> Option<Permission> {
+        self.pages.permission(request)
+    }
+
+    /// Whether there are headers for every answer.
     pub(crate) fn has_headers(&self) -> bool {
         !self.headers.is_empty()
     }
 
-    /// Adds the headers that every answer has; what a route says itself stands.
+    /// Adds the headers for every answer. A header that the route has set stays.
     pub(crate) fn add_headers_to(&self, reply: &mut Reply) {
         for (name, value) in &self.headers {
             reply.headers_mut().entry(name).or_insert_with(|| value.clone());

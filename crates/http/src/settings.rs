@@ -1,5 +1,5 @@
-//! What the server is told when it starts: names, versions, bounds, and the terms on which requests are served. Parsing flags
-//! and files is the binary's affair.
+//! What the server needs to know at the start: names, versions, limits, and the terms for requests. The binary parses
+//! flags and files.
 
 use std::collections::BTreeMap;
 use std::time::Duration;
@@ -7,39 +7,45 @@ use std::time::Duration;
 use quorate_base::duration::GoDuration;
 
 use crate::networks::Network;
+use crate::origins::Origin;
 
-/// The terms on which requests are served. Others may take their place while the server runs
+/// The terms for requests. They can be replaced while the server runs
 /// ([`Server::set_terms`](crate::Server::set_terms)).
 #[derive(Clone, Debug, PartialEq)]
 pub struct Terms {
-    /// The largest value of a key in bytes. Each is a log entry, and a larger one delays heartbeats behind it: beyond a
-    /// few MiB, leadership gets lost under load.
+    /// The largest value of a key in bytes. Each is one log entry, and heartbeats wait for large ones: beyond a few
+    /// MiB, leadership is lost under load.
     pub kv_value_bytes_max: usize,
     /// The largest body of a transaction in bytes; never below `kv_value_bytes_max`, as in Consul.
     pub txn_body_bytes_max: usize,
-    /// The most operations in one transaction. Consul 1.13 allows 64, newer ones 128.
+    /// The most operations in one transaction. Consul 1.13 allows 64, newer versions 128.
     pub txn_operations_max: usize,
-    /// The shortest time-to-live a session may ask for.
+    /// The shortest time-to-live of a session.
     pub session_ttl_min: GoDuration,
-    /// The longest wait of a blocking query; longer ones are cut to it.
+    /// The longest wait of a blocking query; longer ones are shortened to it.
     pub wait_max: Duration,
-    /// The wait of a blocking query that names none.
+    /// How long a blocking query waits if it does not say.
     pub wait_default: Duration,
-    /// The most connections of one client, by its address, at once; an IPv6 client is a /64. One past it is answered 429
-    /// and closed.
+    /// How old answers about services and nodes may be if a request doesn't say. Zero: not at all.
+    pub discovery_max_stale: Duration,
+    /// The most concurrent connections of one client, by address; an IPv6 client is a /64. Further ones are answered
+    /// 429 and closed.
     pub connections_per_client_max: usize,
-    /// How long a client may take to begin TLS.
+    /// How long a TLS handshake may take.
     pub handshake_timeout: Duration,
-    /// The largest head of a request in bytes, its line and its headers; one past it is answered 431. Connections that are
-    /// open keep theirs. Each may hold as much in memory until the head is whole: with 200 connections of a client that is 50 MB.
+    /// The largest head of a request in bytes, line and headers; larger ones are answered 431. Open connections keep
+    /// their limit. Each connection may hold this much memory until the head is complete: 50 MB for the 200 connections
+    /// of a client.
     pub head_bytes_max: usize,
-    /// Headers that every answer has, unless its route says otherwise.
+    /// Headers for every answer, unless the route sets them.
     pub response_headers: BTreeMap<String, String>,
-    /// Beginnings of paths that are answered 403.
+    /// Paths that start like this are answered 403.
     pub blocked_paths: Vec<String>,
-    /// The networks from which writes are taken; from everywhere if there are none.
+    /// The networks that may write; empty for all.
     pub write_networks: Vec<Network>,
-    /// How long the requests in flight may take to finish when the server stops.
+    /// The web pages that may use the API, by origin, besides those that this server serves.
+    pub allowed_origins: Vec<Origin>,
+    /// How long requests in flight may take to finish when the server stops.
     pub drain_timeout: Duration,
 }
 
@@ -53,25 +59,27 @@ impl Default for Terms {
             session_ttl_min: GoDuration(10 * GoDuration::SECOND.0),
             wait_max: Duration::from_secs(600),
             wait_default: Duration::from_secs(300),
+            discovery_max_stale: Duration::ZERO,
             connections_per_client_max: 200,
             handshake_timeout: Duration::from_secs(5),
             head_bytes_max: 256 << 10,
             response_headers: BTreeMap::new(),
             blocked_paths: Vec::new(),
             write_networks: Vec::new(),
+            allowed_origins: Vec::new(),
             drain_timeout: Duration::from_secs(5),
         }
     }
 }
 
-/// The names, versions and bounds of one HTTP server, for as long as it lives.
+/// The names, versions and limits of one HTTP server. They never change.
 #[derive(Clone, Debug)]
 pub struct Settings {
     /// The agent's node name: the default for sessions, and what `?near=_agent` means.
     pub node_name: String,
     /// The agent's node id, a UUID.
     pub node_id: String,
-    /// The version of the Consul API served, a plain semantic version that clients compare.
+    /// The version of the Consul API that is served, a plain semantic version. Clients compare it.
     pub consul_version: String,
     /// Quorate's own version.
     pub quorate_version: String,
@@ -79,35 +87,35 @@ pub struct Settings {
     pub revision: String,
     /// When it was built, RFC 3339.
     pub build_date: String,
-    /// The address that others are told, without a port.
+    /// The advertised address, without a port.
     pub advertise_address: String,
-    /// The port of the server's own protocol, as told in its registration.
+    /// The port of the server's own protocol, as shown in its registration.
     pub server_port: u16,
-    /// The port of gossip, as told in `agent/members`.
+    /// The gossip port, as shown in `agent/members`.
     pub gossip_port: u16,
-    /// The port this server listens on, as told in `agent/self`.
+    /// The HTTP port, as shown in `agent/self`.
     pub http_port: u16,
-    /// The directory of the data, as told in `agent/self`; empty in memory.
+    /// The data directory, as shown in `agent/self`; empty if everything is in memory.
     pub data_directory: String,
-    /// Whether every JSON answer is indented, as in Consul's development mode.
+    /// Whether all JSON is indented, as in Consul's development mode.
     pub pretty_always: bool,
-    /// The largest body of any other request but a snapshot, in bytes.
+    /// The largest body of all other requests except snapshots, in bytes.
     pub body_bytes_max: usize,
-    /// The longest time-to-live a session may ask for.
+    /// The longest time-to-live of a session.
     pub session_ttl_max: GoDuration,
-    /// The most connections at once. One past it is answered 429 and closed. Each costs up to 20 KiB while it is used,
-    /// 4 KiB while it is parked, and a file descriptor always.
+    /// The most concurrent connections. Further ones are answered 429 and closed. Each takes up to 20 KiB while in use,
+    /// 4 KiB while parked, and always a file descriptor.
     pub connections_max: usize,
-    /// The most parked queries at once; one past it is answered 429.
+    /// The most parked queries; further ones are answered 429.
     pub parked_queries_max: usize,
-    /// How long a request's head may take to arrive from its first byte on. Slower clients hold memory for nothing.
+    /// How long a request's head may take to arrive, from its first byte. Slower clients would hold memory for nothing.
     pub head_timeout: Duration,
-    /// How long a connection may stay open without a request. Well above what clients keep theirs, so that they close
-    /// first and do not lose a request to the race.
+    /// How long a connection may stay open without a request. This is well above the limits of clients, so that they
+    /// close first and lose no request to the race.
     pub idle_timeout: Duration,
-    /// How long a client may leave a body unfinished or an answer unread without a byte moving.
+    /// How long a client may neither send more of its body nor read more of its answer.
     pub stall_timeout: Duration,
-    /// Encoded answers that are kept for the next asker, in bytes. None are kept with 0.
+    /// How many bytes of encoded answers are kept for the next client; 0 for none.
     pub answer_cache_bytes_max: usize,
 }
 

@@ -1,6 +1,6 @@
-//! What all requests of a server share: the node, the agent beside it, the settings, and what is measured and bounded.
+//! What all requests of a server share: the node, its agent, the settings, measurements and limits.
 //!
-//! It knows nothing of routes and connections, which stand on it.
+//! It does not know routes or connections, which are built on it.
 
 use std::sync::Arc;
 use std::sync::atomic::{AtomicUsize, Ordering};
@@ -28,19 +28,19 @@ use crate::stream::Peer;
 /// What all connections share.
 pub(crate) struct Shared {
     pub(crate) node: Handle,
-    /// The agent; a node without one answers its routes with an error.
+    /// The agent. Without one, its routes answer with an error.
     pub(crate) local: Option<Local>,
     pub(crate) settings: Settings,
     in_force: ArcSwap<InForce>,
     pub(crate) clients: Arc<Clients>,
-    /// The requests that clients have under way over HTTP/2.
+    /// The concurrent HTTP/2 requests of each client.
     streams: Arc<Clients>,
     pub(crate) metrics: Registry,
     pub(crate) route_metrics: RouteMetrics,
     pub(crate) timers: Timers,
-    /// Questions asked, waiting or not.
+    /// Counts questions, whether they wait or not.
     pub(crate) queries: Counter,
-    /// The same, counted with all else that is asked of the state.
+    /// Counts everything that is asked of the state, including questions.
     pub(crate) requests: Counter,
     pub(crate) answers: RenderedAnswers,
     pub(crate) large: LargeAnswers,
@@ -53,7 +53,7 @@ pub(crate) struct Shared {
     connections_gauge: Gauge,
 }
 
-/// The terms that hold now, and the rules that come of them.
+/// The current terms, and the rules derived from them.
 pub(crate) struct InForce {
     pub(crate) terms: Terms,
     pub(crate) rules: Rules,
@@ -65,10 +65,12 @@ impl InForce {
     }
 }
 
-/// What part of all parked queries one client may have over HTTP/2, where the bound on its connections bounds little.
+/// What fraction of all parked queries one client may have over HTTP/2, where the limit on its connections does not
+/// help.
 const STREAMS_SHARE: usize = 4;
 
-/// A body of JSON that is decoded where it arrives. It takes some 50 µs, and a few ms if it is all empty objects.
+/// JSON bodies up to this size are decoded in place. That takes about 50 µs, and a few ms in the worst case, all empty
+/// objects.
 const SHORT_BODY_BYTES_MAX: usize = 16 << 10;
 
 impl Shared {
@@ -91,7 +93,7 @@ impl Shared {
             decoding: Turns::default(),
             dates: Dates::default(),
             draining: watch::Sender::new(false),
-            gauges: Gauges::new(&metrics, node.datacenter()),
+            gauges: Gauges::new(&metrics, &node),
             connections: AtomicUsize::new(0),
             connections_gauge: metrics.gauge("quorate.http.connections"),
             clients: Arc::new(Clients::new(terms.connections_per_client_max)),
@@ -104,23 +106,23 @@ impl Shared {
         }
     }
 
-    /// Serves on other terms from now on.
+    /// Applies new terms from now on.
     pub(crate) fn set_terms(&self, terms: Terms) {
         self.clients.set_max(terms.connections_per_client_max);
         self.in_force.store(Arc::new(InForce::new(terms)));
     }
 
-    /// A place for a request over HTTP/2, if its client may have one more.
+    /// A place for an HTTP/2 request, if its client may have one more.
     pub(crate) fn enter_stream(&self, peer: Peer) -> Option<ClientGuard> {
         self.streams.enter(peer)
     }
 
-    /// The terms and rules that hold now, for a short look. Don't hold it across a wait.
+    /// The current terms and rules. Don't hold the guard across an await.
     pub(crate) fn in_force(&self) -> Guard<Arc<InForce>> {
         self.in_force.load()
     }
 
-    /// Dates a reply, as the last thing before it is sent. Hyper would do it by a clock that never goes back.
+    /// Sets the date of a reply, last of all. Hyper would use a clock that never goes back.
     pub(crate) fn date(&self, reply: &mut Reply) {
         reply.headers_mut().entry(DATE).or_insert_with(|| self.dates.of(self.node.host().wall.now_ms()));
     }
@@ -130,8 +132,9 @@ impl Shared {
         *self.draining.borrow()
     }
 
-    /// Decodes a body. A long one is decoded on a different thread and in turns, since the result takes much more memory than
-    /// the body. These turns are separate from those of long answers: a write does not wait for clients that read much.
+    /// Decodes a body. Long ones are decoded in turns and on a different thread, since the result takes much more
+    /// memory than the body. These turns are separate from those of long answers, so that writes don't wait for clients
+    /// that read a lot.
     pub(crate) async fn decode<T: Send + 'static>(
         &self,
         body: Bytes,
@@ -141,15 +144,15 @@ impl Shared {
             return decode(&body);
         }
         let turn = self.decoding.take().await.map_err(|busy| Refused::overloaded(busy.to_string()))?;
-        let decoded = self.node.host().elsewhere(turn.during(move || decode(&body))).await;
+        let decoded = self.node.host().offload(turn.during(move || decode(&body))).await;
         decoded.unwrap_or_else(|| Err(Refused::internal("the server is stopping")))
     }
 
-    /// How long a client that waits for a change is to wait: what it asked for within the bounds, and up to a sixteenth
-    /// more, so that clients that came together do not come together again.
+    /// How long to let a client wait for a change: what it asked for, within the limits, and up to a sixteenth more, so
+    /// that clients that came together don't come back together.
     pub(crate) fn longest_wait(&self, asked_for: Option<GoDuration>) -> Duration {
         const JITTER_SHARE: u32 = 16;
-        // An answer takes a moment to be made and sent, and none may come later than the whole sixteenth.
+        // Producing and sending the answer takes a moment, and the answer must not come later than the full sixteenth.
         const ANSWERING: Duration = Duration::from_millis(20);
         let in_force = self.in_force();
         let asked_for = asked_for.map(GoDuration::to_std).filter(|wait| !wait.is_zero());
@@ -162,7 +165,7 @@ impl Shared {
         wait + Duration::from_micros(jitter)
     }
 
-    /// Brings up to date the gauges that nobody sets by himself.
+    /// Updates the gauges that nothing else sets.
     pub(crate) async fn refresh_gauges(&self) {
         self.node.refresh_metrics();
         self.gauges.refresh(&self.node).await;

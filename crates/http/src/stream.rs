@@ -1,10 +1,10 @@
-//! What a connection runs over: TCP, TLS on it, or a Unix socket.
+//! What a connection runs over: TCP, TLS on top of it, or a Unix socket.
 
-use std::io;
 use std::net::IpAddr;
 use std::pin::Pin;
 use std::sync::Arc;
 use std::task::{Context, Poll};
+use std::{fmt, io};
 
 use tokio::io::{AsyncRead, AsyncReadExt as _, AsyncWrite, AsyncWriteExt as _, ReadBuf};
 use tokio::net::{TcpListener, TcpStream, UnixListener, UnixStream};
@@ -12,12 +12,12 @@ use tokio_rustls::server::TlsStream;
 
 use crate::tls::Tls;
 
-/// Where connections come from.
+/// A source of connections.
 #[derive(Debug)]
 pub enum Listener {
     /// An address.
     Tcp(TcpListener),
-    /// An address where TLS is spoken.
+    /// An address that speaks TLS.
     Tls(TcpListener, Arc<Tls>),
     /// A Unix socket.
     Unix(UnixListener),
@@ -29,10 +29,22 @@ impl From<TcpListener> for Listener {
     }
 }
 
-/// The address of a client; none on a Unix socket.
+/// The address of a client; `None` on a Unix socket.
 pub(crate) type Peer = Option<IpAddr>;
 
-/// A connection before anything is spoken.
+/// A client as the log names it.
+pub(crate) struct ClientAddress(pub(crate) Peer);
+
+impl fmt::Display for ClientAddress {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        match self.0 {
+            Some(address) => address.to_canonical().fmt(f),
+            None => f.write_str("a Unix socket"),
+        }
+    }
+}
+
+/// A new connection, before the first byte.
 pub(crate) enum Arrival {
     Tcp(TcpStream),
     Tls(TcpStream, Arc<Tls>),
@@ -40,7 +52,7 @@ pub(crate) enum Arrival {
 }
 
 impl Listener {
-    /// How a log calls it: its URL.
+    /// Its URL, for the log.
     pub fn name(&self) -> String {
         let address = |listener: &TcpListener| listener.local_addr().map_or("?".to_owned(), |own| own.to_string());
         match self {
@@ -69,11 +81,11 @@ impl Listener {
 }
 
 impl Arrival {
-    /// The stream, once TLS has begun if it is spoken.
+    /// The stream, after the TLS handshake if there is one.
     pub(crate) async fn open(self) -> io::Result<Stream> {
         match self {
             Self::Tcp(stream) => {
-                // Answers are written whole; waiting for more would only delay them.
+                // Answers are written in one piece, so there is nothing to wait for.
                 stream.set_nodelay(true)?;
                 Ok(Stream::Tcp(stream))
             }
@@ -90,17 +102,17 @@ impl Arrival {
     }
 }
 
-/// Tells a client that speaks HTTP without TLS, whose first byte is a letter, what is wrong. The text is Go's.
+/// Tells a client that speaks plain HTTP what is wrong; its first byte is a letter. The text is Go's.
 async fn refuse_plain(mut stream: TcpStream) -> io::Error {
     const REFUSAL: &[u8] = b"HTTP/1.0 400 Bad Request\r\n\r\nClient sent an HTTP request to an HTTPS server.\n";
-    let told = async {
+    let refusal = async {
         stream.write_all(REFUSAL).await?;
         stream.shutdown().await?;
-        // What is not read would reset the connection, and the client might not see the answer.
+        // Unread bytes would reset the connection, and the client might not see the answer.
         stream.read(&mut [0; 4096]).await
     };
-    match told.await {
-        Ok(_) => io::Error::other("a client spoke HTTP without TLS"),
+    match refusal.await {
+        Ok(_) => io::Error::other("a client spoke plain HTTP to an HTTPS address"),
         Err(error) => error,
     }
 }
@@ -113,12 +125,12 @@ pub(crate) enum Stream {
 }
 
 impl Stream {
-    /// Whether the client chose HTTP/2, which it can do over TLS alone.
+    /// Whether the client chose HTTP/2, which is possible only over TLS.
     pub(crate) fn is_http2(&self) -> bool {
         matches!(self, Self::Tls(stream) if stream.get_ref().1.alpn_protocol() == Some(b"h2"))
     }
 
-    /// The plain stream, which can be looked into without taking anything.
+    /// The plain stream, which allows peeking.
     pub(crate) fn as_tcp(&self) -> Option<&TcpStream> {
         match self {
             Self::Tcp(stream) => Some(stream),
@@ -135,7 +147,7 @@ impl Stream {
     }
 }
 
-/// Both directions.
+/// A stream in both directions.
 trait Duplex: AsyncRead + AsyncWrite {}
 impl<T: AsyncRead + AsyncWrite> Duplex for T {}
 

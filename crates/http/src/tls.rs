@@ -1,38 +1,41 @@
-//! TLS: certificates from files, and the rules by which it is spoken.
+//! TLS: certificates from files, and how it is spoken.
 //!
-//! The files are read when the server starts and whenever [`Tls::replace`] is called; connections that are open keep what
-//! they began with. If the files can't be read then, the old certificates stay in use.
+//! The files are read at the start and by [`Tls::replace`]; open connections keep what they started with. If the files
+//! can't be read by then, the old certificates stay in use.
 //!
-//! Cryptography is `ring`'s, and nothing else's in this workspace.
+//! `ring` is the only cryptography in this workspace.
 
-use std::path::{Path, PathBuf};
+mod files;
+
+use std::path::PathBuf;
 use std::sync::{Arc, PoisonError, RwLock};
 
-use rustls::RootCertStore;
 use rustls::crypto::{CryptoProvider, ring};
-use rustls::pki_types::pem::PemObject as _;
-use rustls::pki_types::{CertificateDer, PrivateKeyDer};
 use rustls::server::{ServerConfig, WebPkiClientVerifier};
+use rustls::sign::{CertifiedKey, SingleCertAndKey};
+use rustls::{RootCertStore, SupportedProtocolVersion};
 use tokio::net::TcpStream;
 use tokio_rustls::TlsAcceptor;
 use tokio_rustls::server::TlsStream;
 
-/// Where the certificates are, and by which rules TLS is spoken.
+pub use self::files::{TlsError, authorities, own_certificate};
+
+/// Where the certificates are, and how TLS is spoken.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct TlsFiles {
-    /// The certificate of the server with those that lead to its authority, PEM.
+    /// The server's certificate, followed by its intermediates, PEM.
     pub certificate_file: PathBuf,
     /// Its key, PEM.
     pub key_file: PathBuf,
-    /// The authorities of clients, PEM.
+    /// The authorities for client certificates, PEM.
     pub authority_file: Option<PathBuf>,
     /// A directory of such files.
     pub authority_directory: Option<PathBuf>,
-    /// Whether clients must have a certificate of one of these authorities.
+    /// Whether clients need a certificate from one of these authorities.
     pub verify_clients: bool,
-    /// The oldest version that is spoken.
+    /// The oldest version that is accepted.
     pub version_min: TlsVersion,
-    /// The suites of TLS 1.2 that are spoken; all if there are none.
+    /// The accepted cipher suites of TLS 1.2; empty for all.
     pub cipher_suites: Vec<CipherSuite>,
 }
 
@@ -45,14 +48,24 @@ pub enum TlsVersion {
     V1_3,
 }
 
+impl TlsVersion {
+    /// This version and all later ones.
+    pub fn and_later(self) -> Vec<&'static SupportedProtocolVersion> {
+        match self {
+            Self::V1_2 => vec![&rustls::version::TLS12, &rustls::version::TLS13],
+            Self::V1_3 => vec![&rustls::version::TLS13],
+        }
+    }
+}
+
 /// A cipher suite of TLS 1.2.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub struct CipherSuite(rustls::CipherSuite);
 
 impl CipherSuite {
-    /// The suite of this name, in IANA's form, if it is spoken.
+    /// The suite with this IANA name, if it is supported.
     pub fn by_name(name: &str) -> Option<Self> {
-        // Older names of these two lack the hash.
+        // The older names of these two lack the hash.
         let name = match name {
             "TLS_ECDHE_ECDSA_WITH_CHACHA20_POLY1305" => "TLS_ECDHE_ECDSA_WITH_CHACHA20_POLY1305_SHA256",
             "TLS_ECDHE_RSA_WITH_CHACHA20_POLY1305" => "TLS_ECDHE_RSA_WITH_CHACHA20_POLY1305_SHA256",
@@ -63,73 +76,8 @@ impl CipherSuite {
     }
 }
 
-/// Why TLS can't be spoken: a file and what is wrong with it.
-#[derive(Debug, thiserror::Error)]
-#[error("{}: {problem}", .file.display())]
-pub struct TlsError {
-    file: PathBuf,
-    problem: String,
-}
-
-impl TlsError {
-    /// The file.
-    pub fn file(&self) -> &Path {
-        &self.file
-    }
-}
-
-/// TLS as a server speaks it.
-#[derive(Debug)]
-pub struct Tls {
-    current: RwLock<Arc<ServerConfig>>,
-}
-
-impl Tls {
-    /// Reads the files.
-    pub fn new(files: &TlsFiles) -> Result<Self, TlsError> {
-        Ok(Self { current: RwLock::new(Arc::new(config(files)?)) })
-    }
-
-    /// Reads the same or other files, for the connections to come.
-    pub fn replace(&self, files: &TlsFiles) -> Result<(), TlsError> {
-        let fresh = Arc::new(config(files)?);
-        *self.current.write().unwrap_or_else(PoisonError::into_inner) = fresh;
-        Ok(())
-    }
-
-    pub(crate) async fn accept(&self, stream: TcpStream) -> std::io::Result<TlsStream<TcpStream>> {
-        let current = self.current.read().unwrap_or_else(PoisonError::into_inner).clone();
-        TlsAcceptor::from(current).accept(stream).await
-    }
-}
-
-fn config(files: &TlsFiles) -> Result<ServerConfig, TlsError> {
-    let provider = Arc::new(provider(&files.cipher_suites));
-    let versions: &[_] = match files.version_min {
-        TlsVersion::V1_2 => &[&rustls::version::TLS12, &rustls::version::TLS13],
-        TlsVersion::V1_3 => &[&rustls::version::TLS13],
-    };
-    let certificates = certificates(&files.certificate_file)?;
-    let key_file = &files.key_file;
-    let key = PrivateKeyDer::from_pem_file(key_file).map_err(|error| wrong(key_file, error))?;
-    let builder = ServerConfig::builder_with_provider(provider.clone()).with_protocol_versions(versions);
-    let builder = builder.map_err(|error| wrong(&files.certificate_file, error))?;
-    let builder = if files.verify_clients {
-        let roots = Arc::new(authorities(files)?);
-        let culprit = files.authority_file.as_ref().or(files.authority_directory.as_ref());
-        let verifier = WebPkiClientVerifier::builder_with_provider(roots, provider).build();
-        let verifier = verifier.map_err(|error| wrong(culprit.unwrap_or(&files.certificate_file), error))?;
-        builder.with_client_cert_verifier(verifier)
-    } else {
-        builder.with_no_client_auth()
-    };
-    let mut config = builder.with_single_cert(certificates, key).map_err(|error| wrong(key_file, error))?;
-    config.alpn_protocols = vec![b"h2".to_vec(), b"http/1.1".to_vec()];
-    Ok(config)
-}
-
 /// The cryptography, with the suites of TLS 1.3 and these of TLS 1.2; with all if there are none.
-fn provider(suites: &[CipherSuite]) -> CryptoProvider {
+pub fn provider(suites: &[CipherSuite]) -> CryptoProvider {
     let mut provider = ring::default_provider();
     if !suites.is_empty() {
         provider
@@ -139,36 +87,74 @@ fn provider(suites: &[CipherSuite]) -> CryptoProvider {
     provider
 }
 
-fn authorities(files: &TlsFiles) -> Result<RootCertStore, TlsError> {
-    let mut roots = RootCertStore::empty();
-    let mut add = |file: &Path| {
-        for certificate in certificates(file)? {
-            roots.add(certificate).map_err(|error| wrong(file, error))?;
-        }
+/// TLS on the server's side.
+#[derive(Debug)]
+pub struct Tls {
+    current: RwLock<Current>,
+}
+
+/// What new connections start with.
+#[derive(Clone, Debug)]
+struct Current {
+    config: Arc<ServerConfig>,
+    /// When the server's certificate expires.
+    expires_at: Option<i64>,
+}
+
+impl Tls {
+    /// Reads the files.
+    pub fn new(files: &TlsFiles) -> Result<Self, TlsError> {
+        Ok(Self { current: RwLock::new(read(files)?) })
+    }
+
+    /// Reads the same or different files, for new connections.
+    pub fn replace(&self, files: &TlsFiles) -> Result<(), TlsError> {
+        let fresh = read(files)?;
+        *self.current.write().unwrap_or_else(PoisonError::into_inner) = fresh;
         Ok(())
+    }
+
+    /// When the server's certificate expires, in seconds since 1970; `None` if that can't be read.
+    pub fn expires_at(&self) -> Option<i64> {
+        self.current().expires_at
+    }
+
+    fn current(&self) -> Current {
+        self.current.read().unwrap_or_else(PoisonError::into_inner).clone()
+    }
+
+    pub(crate) async fn accept(&self, stream: TcpStream) -> std::io::Result<TlsStream<TcpStream>> {
+        let config = self.current().config;
+        TlsAcceptor::from(config).accept(stream).await
+    }
+}
+
+fn read(files: &TlsFiles) -> Result<Current, TlsError> {
+    let provider = Arc::new(provider(&files.cipher_suites));
+    let (certificate, _) = own_certificate(&files.certificate_file, &files.key_file, &provider)?;
+    let expires_at = expiry(&certificate);
+    let builder = ServerConfig::builder_with_provider(provider.clone());
+    let builder = builder.with_protocol_versions(&files.version_min.and_later());
+    let builder = builder.map_err(|error| TlsError::new(&files.certificate_file, error))?;
+    let builder = if files.verify_clients {
+        let mut roots = RootCertStore::empty();
+        roots.add_parsable_certificates(authorities(
+            files.authority_file.as_deref(),
+            files.authority_directory.as_deref(),
+        )?);
+        let culprit = files.authority_file.as_ref().or(files.authority_directory.as_ref());
+        let verifier = WebPkiClientVerifier::builder_with_provider(Arc::new(roots), provider).build();
+        let wrong = |error| TlsError::new(culprit.unwrap_or(&files.certificate_file), error);
+        builder.with_client_cert_verifier(verifier.map_err(wrong)?)
+    } else {
+        builder.with_no_client_auth()
     };
-    if let Some(file) = &files.authority_file {
-        add(file)?;
-    }
-    if let Some(directory) = &files.authority_directory {
-        let entries = std::fs::read_dir(directory).map_err(|error| wrong(directory, error))?;
-        for entry in entries {
-            let path = entry.map_err(|error| wrong(directory, error))?.path();
-            if path.is_file() {
-                add(&path)?;
-            }
-        }
-    }
-    Ok(roots)
+    let mut config = builder.with_cert_resolver(Arc::new(SingleCertAndKey::from(certificate)));
+    config.alpn_protocols = vec![b"h2".to_vec(), b"http/1.1".to_vec()];
+    Ok(Current { config: Arc::new(config), expires_at })
 }
 
-/// The certificates of a file, of which there is at least one.
-fn certificates(file: &Path) -> Result<Vec<CertificateDer<'static>>, TlsError> {
-    let read = CertificateDer::pem_file_iter(file).map_err(|error| wrong(file, error))?;
-    let certificates: Vec<_> = read.collect::<Result<_, _>>().map_err(|error| wrong(file, error))?;
-    if certificates.is_empty() { Err(wrong(file, "there is no certificate in it")) } else { Ok(certificates) }
-}
-
-fn wrong(file: &Path, problem: impl std::fmt::Display) -> TlsError {
-    TlsError { file: file.to_owned(), problem: problem.to_string() }
+fn expiry(certificate: &CertifiedKey) -> Option<i64> {
+    let (_, certificate) = x509_parser::parse_x509_certificate(certificate.cert.first()?).ok()?;
+    Some(certificate.validity().not_after.timestamp())
 }

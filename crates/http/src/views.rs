@@ -1,14 +1,15 @@
-//! What the state holds, as the wire shows it.
+//! The contents of the state as the API shows them.
 
 use std::borrow::Cow;
 use std::collections::BTreeMap;
 
 use quorate_api as api;
+use quorate_base::duration::GoDuration;
 use quorate_state as state;
 
 use crate::encode;
 
-/// A map that Consul shows as `null` if nothing is in it.
+/// A map that Consul shows as `null` if it is empty.
 fn or_null(map: &BTreeMap<String, String>) -> Option<Cow<'_, BTreeMap<String, String>>> {
     (!map.is_empty()).then_some(Cow::Borrowed(map))
 }
@@ -84,7 +85,7 @@ pub(crate) fn service(service: &state::Service) -> api::NodeService<'_> {
     }
 }
 
-/// An instance with its node beside it.
+/// An instance together with its node.
 pub(crate) fn catalog_service<'a>(
     node: &'a state::Node,
     service: &'a state::Service,
@@ -92,7 +93,7 @@ pub(crate) fn catalog_service<'a>(
 ) -> api::CatalogService<'a> {
     api::CatalogService {
         id: (&*node.id).into(),
-        // As its registration spelled it; the node may have been written otherwise since.
+        // As its registration spelled it; the node may have been registered with a different spelling since.
         node: (&*service.node).into(),
         address: (&*node.address).into(),
         datacenter: datacenter.into(),
@@ -141,7 +142,7 @@ pub(crate) fn check(check: &state::Check) -> api::HealthCheck<'_> {
     }
 }
 
-/// A session. `service_checks` are its own, converted: they have another type on the wire.
+/// A session. Its `service_checks` have a different type in the API.
 pub(crate) fn session<'a>(session: &'a state::Session) -> api::Session<'a> {
     let service_check = |check: &state::ServiceCheckReference| api::ServiceCheck {
         id: check.id.clone(),
@@ -163,7 +164,32 @@ pub(crate) fn session<'a>(session: &'a state::Session) -> api::Session<'a> {
     }
 }
 
-/// The word for what happens to a session's keys.
+/// A node's network coordinate.
+pub(crate) fn coordinate(of_node: &state::NodeCoordinate) -> api::NodeCoordinate<'_> {
+    api::NodeCoordinate {
+        node: (&*of_node.node).into(),
+        segment: (&*of_node.segment).into(),
+        coordinate: of_node.coordinate.into(),
+    }
+}
+
+/// How autopilot looks after the servers.
+pub(crate) fn autopilot(autopilot: &state::Autopilot) -> api::AutopilotConfiguration<'_> {
+    api::AutopilotConfiguration {
+        cleanup_dead_servers: autopilot.cleanup_dead_servers,
+        last_contact_threshold: GoDuration(autopilot.last_contact_threshold_ns),
+        max_trailing_logs: autopilot.max_trailing_logs,
+        min_quorum: autopilot.min_quorum,
+        server_stabilization_time: GoDuration(autopilot.server_stabilization_time_ns),
+        redundancy_zone_tag: (&*autopilot.redundancy_zone_tag).into(),
+        disable_upgrade_migration: autopilot.disable_upgrade_migration,
+        upgrade_version_tag: (&*autopilot.upgrade_version_tag).into(),
+        create_index: autopilot.stamp.created,
+        modify_index: autopilot.stamp.modified,
+    }
+}
+
+/// The API's name for what happens to a session's keys.
 pub(crate) fn behavior_word(behavior: state::SessionBehavior) -> &'static str {
     match behavior {
         state::SessionBehavior::Release => "release",

@@ -1,4 +1,4 @@
-//! Blocking queries: what wakes one, what does not, and what it costs.
+//! Blocking queries: what wakes them, what does not, and what that costs.
 
 #![allow(clippy::disallowed_methods, reason = "tests have a runtime of their own")]
 
@@ -10,7 +10,7 @@ use quorate_http::Settings;
 use support::{Client, Running, settings, start};
 use tokio::time::Instant;
 
-/// Long enough for an answer that should not come to come.
+/// Long enough for a wrong answer to arrive.
 const QUIET: Duration = Duration::from_millis(100);
 
 async fn put(running: &Running, path: &str, body: &str) {
@@ -22,7 +22,7 @@ async fn get(running: &Running, path: &str) -> support::Answer {
     Client::connect(running.address).await.ask(&format!("GET {path}"), b"").await
 }
 
-/// Parks a query behind what it is answered with now.
+/// Parks a query that has seen the current answer.
 async fn park(running: &Running, path: &str) -> Client {
     let index = get(running, path).await.index();
     let mut client = Client::connect(running.address).await;
@@ -51,6 +51,26 @@ async fn a_key_wakes_its_own_watchers_only() {
 }
 
 #[tokio::test]
+async fn an_answer_that_was_waited_for_is_sorted_only_for_who_asked() {
+    let running = start(settings()).await;
+    let register = |node: &str| format!(r#"{{"Node":"{node}","Address":"10.0.0.2"}}"#);
+    put(&running, "/v1/catalog/register", &register("a")).await;
+    put(&running, "/v1/catalog/register", &register("b")).await;
+    for (node, seconds) in [("a", 2), ("b", 1), ("n1", 0)] {
+        let update = format!(r#"{{"Node":"{node}","Coord":{{"Vec":[{seconds},0,0,0,0,0,0,0]}}}}"#);
+        put(&running, "/v1/coordinate/update", &update).await;
+    }
+    let mut near = park(&running, "/v1/catalog/nodes?near=_agent").await;
+    let mut usual = park(&running, "/v1/catalog/nodes").await;
+    put(&running, "/v1/catalog/register", &register("c")).await;
+    for (client, order) in [(&mut near, ["n1", "b", "a", "c"]), (&mut usual, ["a", "b", "c", "n1"])] {
+        let answer = client.answer(false).await;
+        let places = order.map(|node| answer.text().find(&format!(r#""Node":"{node}""#)).expect(node));
+        assert!(places.is_sorted(), "{order:?}: {answer:?}");
+    }
+}
+
+#[tokio::test]
 async fn a_change_that_a_filter_hides_wakes_nobody() {
     let running = start(settings()).await;
     let register = |status: &str, output: &str| {
@@ -71,14 +91,31 @@ async fn a_change_that_a_filter_hides_wakes_nobody() {
 }
 
 #[tokio::test]
-async fn a_hidden_change_between_two_questions_does_not_wake_either() {
+async fn a_list_that_becomes_too_costly_to_filter_is_refused_immediately() {
+    let running = start(settings()).await;
+    let register = |output: &str| {
+        format!(r#"{{"Node":"n1","Address":"127.0.0.1","Check":{{"CheckID":"c","Name":"c","Output":"{output}"}}}}"#)
+    };
+    put(&running, "/v1/catalog/register", &register("xz")).await;
+    let path = "/v1/health/state/any?filter=Output+matches+%22(x%7B1,30%7D)%7B1,30%7Dz%22";
+    let index = get(&running, path).await.index();
+    let mut waiting = park(&running, path).await;
+    put(&running, "/v1/catalog/register", &register(&"x".repeat(1 << 20))).await;
+    assert_eq!(waiting.answer(false).await.status, "400 Bad Request");
+    put(&running, "/v1/catalog/register", &register("xxz")).await;
+    let answer = get(&running, &format!("{path}&index={index}&wait=60s")).await;
+    assert!(answer.text().contains("xxz"), "what came while nobody followed the list is news: {answer:?}");
+}
+
+#[tokio::test]
+async fn a_hidden_change_between_two_questions_wakes_neither() {
     let running = start(settings()).await;
     let path = "/v1/catalog/nodes?filter=Node+==+n1";
     let mut client = park(&running, path).await;
     let register = |address: &str| format!(r#"{{"Node":"n2","Address":"{address}"}}"#);
     put(&running, "/v1/catalog/register", &register("10.0.0.2")).await;
     assert!(client.is_quiet(QUIET).await);
-    // Another asks with the index from before the hidden change: it has the same content.
+    // This index is older than the hidden change, but the content is the same.
     let index = get(&running, path).await.index();
     let mut late = Client::connect(running.address).await;
     late.send(&format!("GET {path}&index={}", index - 1), &[], b"").await;
@@ -86,7 +123,7 @@ async fn a_hidden_change_between_two_questions_does_not_wake_either() {
 }
 
 #[tokio::test]
-async fn an_old_index_is_answered_at_once_and_one_never_given_waits_for_any_change() {
+async fn an_old_index_is_answered_immediately_and_a_future_one_at_the_next_change() {
     let running = start(settings()).await;
     put(&running, "/v1/kv/a", "1").await;
     put(&running, "/v1/kv/a", "2").await;
@@ -101,7 +138,7 @@ async fn an_old_index_is_answered_at_once_and_one_never_given_waits_for_any_chan
 }
 
 #[tokio::test]
-async fn deletes_wake_and_do_not_turn_the_index_back() {
+async fn deletes_wake_watchers_and_the_index_never_decreases() {
     let running = start(settings()).await;
     put(&running, "/v1/kv/a/b", "1").await;
     let before = get(&running, "/v1/kv/a?recurse").await.index();
@@ -114,7 +151,7 @@ async fn deletes_wake_and_do_not_turn_the_index_back() {
 }
 
 #[tokio::test]
-async fn a_wait_ends_in_its_time() {
+async fn a_wait_ends_on_time() {
     let running = start(settings()).await;
     let index = get(&running, "/v1/kv/a").await.index();
     for wait_ms in [200, 1_600] {
@@ -129,7 +166,7 @@ async fn a_wait_ends_in_its_time() {
 }
 
 #[tokio::test]
-async fn a_connection_goes_on_after_it_was_parked() {
+async fn a_connection_continues_after_it_was_parked() {
     let running = start(settings()).await;
     let index = get(&running, "/v1/kv/a").await.index();
     let mut client = Client::connect(running.address).await;
@@ -138,17 +175,17 @@ async fn a_connection_goes_on_after_it_was_parked() {
         assert_eq!(client.answer(false).await.status, "404 Not Found", "{round}");
         assert_eq!(client.ask("GET /v1/status/leader", b"").await.status, "200 OK");
     }
-    // Requests sent behind a parked one are answered behind it, in their order.
+    // Requests sent after a parked one are answered after it, in order.
     let parked = format!("GET /v1/kv/a?index={index}&wait=50ms HTTP/1.1\r\nHost: x\r\n\r\n");
-    let behind = "GET /v1/status/leader HTTP/1.1\r\nHost: x\r\n\r\nGET /v1/status/peers HTTP/1.1\r\nHost: x\r\n\r\n";
-    client.send_raw(format!("{parked}{behind}").as_bytes()).await;
+    let after = "GET /v1/status/leader HTTP/1.1\r\nHost: x\r\n\r\nGET /v1/status/peers HTTP/1.1\r\nHost: x\r\n\r\n";
+    client.send_raw(format!("{parked}{after}").as_bytes()).await;
     assert_eq!(client.answer(false).await.status, "404 Not Found");
     assert_eq!(client.answer(false).await.text(), "\"127.0.0.1:8300\"");
     assert_eq!(client.answer(false).await.text(), "[\"127.0.0.1:8300\"]");
 }
 
 #[tokio::test]
-async fn a_client_that_wants_to_close_waits_too() {
+async fn a_client_that_asks_to_close_can_wait_too() {
     let running = start(settings()).await;
     let index = get(&running, "/v1/kv/a").await.index();
     let mut client = Client::connect(running.address).await;
@@ -160,7 +197,7 @@ async fn a_client_that_wants_to_close_waits_too() {
 }
 
 #[tokio::test]
-async fn waiters_have_a_bound_and_leave_with_their_client() {
+async fn parked_queries_are_limited_and_end_with_their_client() {
     let running = start(Settings { parked_queries_max: 2, ..settings() }).await;
     put(&running, "/v1/kv/a", "1").await;
     let first = park(&running, "/v1/kv/a").await;
@@ -168,7 +205,7 @@ async fn waiters_have_a_bound_and_leave_with_their_client() {
     let index = get(&running, "/v1/kv/a").await.index();
     let refused = get(&running, &format!("/v1/kv/a?index={index}")).await;
     assert_eq!((&*refused.status, refused.header("Retry-After")), ("429 Too Many Requests", Some("1")));
-    assert_eq!(refused.text(), "2 questions are parked already, which is the limit");
+    assert_eq!(refused.text(), "2 requests are already waiting for changes, which is the limit");
     let events = get(&running, "/v1/event/list?index=1").await;
     assert_eq!(events.status, "429 Too Many Requests");
     drop(first);
@@ -208,7 +245,8 @@ async fn a_stopping_server_answers_those_who_wait() {
     assert!(of_events.is_quiet(QUIET).await);
     let mut idle = Client::connect(running.address).await;
     idle.ask("GET /v1/status/leader", b"").await;
-    let open = tokio::time::timeout(Duration::from_secs(3), running.server.drain()).await.expect("it stops at once");
+    let open =
+        tokio::time::timeout(Duration::from_secs(3), running.server.drain(0)).await.expect("it stops immediately");
     assert_eq!(open, 0);
     assert_eq!(of_key.answer(false).await.status, "404 Not Found");
     assert_eq!(of_events.answer(false).await.text(), "[]");
@@ -218,11 +256,11 @@ async fn a_stopping_server_answers_those_who_wait() {
 }
 
 #[tokio::test]
-async fn a_restore_answers_everyone_at_once() {
+async fn a_restore_answers_everyone_immediately() {
     let running = start(settings()).await;
     put(&running, "/v1/kv/a", "1").await;
     let archive = get(&running, "/v1/snapshot").await;
-    assert_eq!(archive.header("Content-Type"), Some("application/octet-stream"));
+    assert_eq!(archive.header("Content-Type"), Some("application/x-gzip"));
     let mut unchanged = park(&running, "/v1/kv/a").await;
     let mut absent = park(&running, "/v1/kv/b").await;
     let mut of_events = Client::connect(running.address).await;
@@ -244,7 +282,7 @@ async fn metric(running: &Running, name: &str) -> f64 {
 }
 
 #[tokio::test]
-async fn many_who_wait_for_the_same_share_one_evaluation() {
+async fn many_waiters_for_the_same_answer_share_one_evaluation() {
     let running = start(settings()).await;
     put(&running, "/v1/kv/a", "1").await;
     let index = get(&running, "/v1/kv/a").await.index();

@@ -1,16 +1,16 @@
-//! Exchanges as text: requests, and the whole answers to them, byte for byte but for what differs from run to run.
+//! Exchanges as text: requests with their complete answers, byte for byte except for what differs between runs.
 //!
-//! A file of `golden/` is one conversation with a fresh node:
+//! A file in `golden/` is one conversation with a fresh node:
 //!
 //! ```text
-//! > PUT /v1/kv/a          the request; more lines are headers
+//! > PUT /v1/kv/a          the request; further lines are headers
 //! >> hello                its body, line by line
-//! < 200 OK                the answer; more lines are headers
+//! < 200 OK                the answer; further lines are headers
 //! << true                 its body
 //! ```
-//! `Date` is left out, and `Content-Length` is compared with the body's length and left out. Indices are shown as
-//! `{index 1}`, `{index 2}`, ... and ids as `{id 1}`, ... in the order of their first appearance; a request may name them
-//! so. `UPDATE=1 cargo test -p quorate-http --test golden` writes the answers anew, to be reviewed as a diff.
+//! `Date` is left out, and so is `Content-Length` after it was compared with the body. Indices are shown as `{index
+//! 1}`, `{index 2}`, ... and ids as `{id 1}`, ... in the order in which they first appear, and requests can use these
+//! names. `UPDATE=1 cargo test -p quorate-http --test golden` rewrites the answers; review the diff.
 
 #![allow(clippy::disallowed_methods, reason = "tests have a runtime of their own")]
 
@@ -18,10 +18,11 @@ mod support;
 
 use std::path::Path;
 
+use quorate_http::{Origin, Terms};
 use regex::{Captures, Regex};
-use support::{Answer, Client, NODE_ID, settings, start};
+use support::{Answer, Client, NODE_ID, settings, start_on};
 
-/// What differs from run to run, and the names that stand for it.
+/// What differs between runs, and the names that stand for it.
 #[derive(Default)]
 struct Names {
     indices: Vec<String>,
@@ -40,10 +41,13 @@ impl Names {
     fn hide(&mut self, text: &str) -> String {
         let index = Regex::new(r#"((?:Create|Modify)Index": ?|X-Consul-Index: |current modify index )(\d+)"#).unwrap();
         let text = index.replace_all(text, |found: &Captures<'_>| match &found[2] {
-            // These two are told where there is no index.
+            // These two stand for the lack of an index.
             "0" | "1" => found[0].to_owned(),
             number => found[1].to_owned() + &Self::name(&mut self.indices, "index", number),
         });
+        // When a server became healthy, and how far its log was then.
+        let moment = Regex::new(r#"("StableSince": ?)"[^"]*"|("LastIndex": ?)\d+"#).unwrap();
+        let text = moment.replace_all(&text, "$1$2{moment}");
         let id = Regex::new(r"[0-9a-f]{8}-[0-9a-f]{4}-4[0-9a-f]{3}-[0-9a-f]{4}-[0-9a-f]{12}").unwrap();
         id.replace_all(&text, |found: &Captures<'_>| Self::name(&mut self.ids, "id", &found[0])).into_owned()
     }
@@ -82,9 +86,9 @@ fn show(answer: &Answer, is_head: bool, names: &mut Names) -> String {
     text
 }
 
-/// Asks again what a conversation asks; gives the conversation with the answers as they are now.
-async fn converse(conversation: &str) -> String {
-    let running = start(settings()).await;
+/// Sends the requests of a conversation again, and returns the conversation with the new answers.
+async fn converse(conversation: &str, terms: Terms) -> String {
+    let running = start_on(settings(), terms).await;
     let mut client = Client::connect(running.address).await;
     let mut names = Names::default();
     names.ids.push(NODE_ID.to_owned());
@@ -121,10 +125,10 @@ async fn converse(conversation: &str) -> String {
     now
 }
 
-async fn check(name: &str) {
+async fn check(name: &str, terms: Terms) {
     let path = Path::new(env!("CARGO_MANIFEST_DIR")).join("tests/golden").join(name).with_extension("txt");
     let before = std::fs::read_to_string(&path).unwrap();
-    quorate_transcript::settle(&path, &converse(&before).await);
+    quorate_transcript::settle(&path, &converse(&before, terms).await);
 }
 
 macro_rules! conversations {
@@ -132,10 +136,28 @@ macro_rules! conversations {
         $(
             #[tokio::test]
             async fn $name() {
-                check(stringify!($name)).await;
+                check(stringify!($name), Terms::default()).await;
             }
         )*
     };
 }
 
-conversations!(common, kv, session, catalog, health, txn, event, agent);
+conversations!(common, kv, session, catalog, health, txn, event, agent, coordinate, autopilot, cluster);
+
+/// Terms that let the web pages of two origins use the API.
+fn terms_for_pages() -> Terms {
+    let origins = ["https://a.example", "https://b.example"].map(|origin| origin.parse::<Origin>().unwrap());
+    Terms { allowed_origins: origins.to_vec(), ..Terms::default() }
+}
+
+#[tokio::test]
+async fn pages() {
+    check("pages", terms_for_pages()).await;
+}
+
+#[tokio::test]
+async fn pages_with_configured_headers() {
+    let headers = [("Access-Control-Allow-Origin", "https://a.example"), ("Access-Control-Allow-Headers", "X-Own")];
+    let response_headers = headers.map(|(name, value)| (name.to_owned(), value.to_owned())).into();
+    check("pages_with_configured_headers", Terms { response_headers, ..terms_for_pages() }).await;
+}

@@ -1,4 +1,4 @@
-//! HTTP/2, which is spoken over TLS: what its connections do otherwise than those of HTTP/1.1.
+//! HTTP/2, which needs TLS: how its connections differ from those of HTTP/1.1.
 
 #![allow(clippy::disallowed_methods, reason = "tests have a runtime of their own")]
 
@@ -9,7 +9,7 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use bytes::Bytes;
-use http_body_util::{BodyExt as _, Empty};
+use http_body_util::{BodyExt as _, Empty, Full};
 use hyper::body::Incoming;
 use hyper::client::conn::http2::{self, SendRequest};
 use hyper::{Method, Request, Response};
@@ -25,7 +25,7 @@ use tokio::task::JoinHandle;
 use tokio_rustls::TlsConnector;
 use tokio_rustls::client::TlsStream;
 
-/// A server that speaks TLS, too, and a client's idea of it.
+/// A server that also speaks TLS, and a client's configuration for it.
 struct Secured {
     running: Running,
     address: SocketAddr,
@@ -119,16 +119,19 @@ async fn the_answer_to_head_has_a_length_and_no_body() {
 }
 
 #[tokio::test]
-async fn a_client_without_tls_is_told_so() {
+async fn a_client_without_tls_gets_an_explanation() {
     let secured = secured(settings()).await;
     let mut client = support::Client::connect(secured.address).await;
     client.send_raw(b"GET /v1/status/leader HTTP/1.1\r\nHost: x\r\n\r\n").await;
-    let told = tokio::time::timeout(PATIENCE, client.everything()).await.expect("an end");
-    assert!(told.starts_with("HTTP/1.0 400 Bad Request\r\n") && told.ends_with("to an HTTPS server.\n"), "{told}");
+    let refusal = tokio::time::timeout(PATIENCE, client.everything()).await.expect("an end");
+    assert!(
+        refusal.starts_with("HTTP/1.0 400 Bad Request\r\n") && refusal.ends_with("to an HTTPS server.\n"),
+        "{refusal}"
+    );
 }
 
 #[tokio::test]
-async fn a_client_that_says_nothing_is_cut_off_like_any_other() {
+async fn a_silent_client_is_disconnected_like_any_other() {
     let quick =
         Settings { idle_timeout: Duration::from_millis(100), head_timeout: Duration::from_millis(20), ..settings() };
     let secured = secured(quick).await;
@@ -139,8 +142,8 @@ async fn a_client_that_says_nothing_is_cut_off_like_any_other() {
 }
 
 #[tokio::test]
-async fn one_client_can_not_have_all_places_for_queries() {
-    // A quarter of these is one client's.
+async fn one_client_can_not_take_all_places_for_queries() {
+    // One client may have a quarter of these.
     let secured = secured(Settings { parked_queries_max: 8, ..settings() }).await;
     let index = secured.running.index();
     let mut parked = Vec::new();
@@ -162,7 +165,7 @@ async fn one_client_can_not_have_all_places_for_queries() {
     let refused = tokio::time::timeout(PATIENCE, refused).await.expect("the third is refused");
     assert_eq!(refused.headers()["retry-after"], "1");
     assert!(parked.iter().all(|parked| !parked.is_finished()));
-    // Those that leave make room.
+    // Clients that leave make room.
     parked.into_iter().for_each(|parked| parked.abort());
     let served = async {
         while client.send_request(request(Method::GET, "/v1/status/leader")).await.unwrap().status() != 200 {
@@ -172,12 +175,27 @@ async fn one_client_can_not_have_all_places_for_queries() {
     tokio::time::timeout(PATIENCE, served).await.expect("there is room again");
 }
 
-/// Streams of a client that takes nothing of its answers.
+#[tokio::test]
+async fn a_body_that_is_too_large_gets_its_refusal() {
+    let secured = secured(settings()).await;
+    let io = TokioIo::new(secured.stream().await);
+    let (mut client, connection) = http2::handshake(TokioExecutor::new(), io).await.unwrap();
+    tokio::spawn(connection);
+    for _ in 0..2 {
+        // Many times what may arrive before it is read.
+        let put = request(Method::PUT, "/v1/kv/a").map(|_| Full::new(Bytes::from(vec![b'x'; 8 << 20])));
+        let answer = client.send_request(put).await.unwrap();
+        assert_eq!(answer.status(), 413);
+        assert!(text(answer).await.starts_with("Request body(8388608 bytes) too large"));
+    }
+}
+
+/// Streams of a client that reads none of its answers.
 async fn unread(secured: &Secured, target: &str, streams: usize) -> (Vec<Response<Incoming>>, JoinHandle<()>) {
     let io = TokioIo::new(secured.stream().await);
     let handshake = http2::Builder::new(TokioExecutor::new()).initial_stream_window_size(1).handshake(io);
     let (mut client, connection) = handshake.await.unwrap();
-    // It ends with an error when it is cut.
+    // It ends with an error when the server cuts it.
     let connection = tokio::spawn(async { drop(connection.await) });
     let mut answers = Vec::new();
     for _ in 0..streams {
@@ -192,18 +210,18 @@ async fn put(secured: &Secured, key: &str, bytes: usize) {
 }
 
 #[tokio::test]
-async fn answers_that_nobody_reads_are_bounded_together() {
+async fn all_unread_answers_share_one_limit() {
     let secured = secured_bounded(settings(), 500_000).await;
     put(&secured, "large", 300_000).await;
     let (answers, _connection) = unread(&secured, "/v1/kv/?recurse", 4).await;
     let statuses: Vec<u16> = answers.iter().map(|answer| answer.status().as_u16()).collect();
-    // 400,000 bytes in base64, and a quarter of the bound is one client's; the first is begun below it.
+    // 400,000 bytes in base64, of which one client may have a quarter; the first answer starts below the limit.
     assert_eq!(statuses, [200, 429, 429, 429]);
-    // A write is told, for it has taken place.
+    // A write is answered, since it has taken place.
     let mut writer = support::Client::connect(secured.running.address).await;
     let both = r#"[{"KV":{"Verb":"get","Key":"large"}},{"KV":{"Verb":"set","Key":"small","Value":"MQ=="}}]"#;
     assert_eq!(writer.ask("PUT /v1/txn", both.as_bytes()).await.status, "200 OK");
-    // Small ones are answered all the same, and when they are gone there is room.
+    // Small answers still get through, and there is room again once the large ones are gone.
     let mut client = secured.client().await;
     assert_eq!(client.send_request(request(Method::GET, "/v1/status/leader")).await.unwrap().status(), 200);
     drop(answers);
@@ -216,12 +234,12 @@ async fn answers_that_nobody_reads_are_bounded_together() {
 }
 
 #[tokio::test]
-async fn a_client_that_does_not_read_is_cut_off() {
+async fn a_client_that_does_not_read_is_disconnected() {
     let quick =
         Settings { stall_timeout: Duration::from_millis(100), head_timeout: Duration::from_millis(20), ..settings() };
     let secured = secured(quick).await;
     put(&secured, "large", 300_000).await;
-    // A window of one byte is never made larger, since nothing is read.
+    // The window of one byte never grows, since nothing is read.
     let (mut answers, connection) = unread(&secured, "/v1/kv/large?raw", 1).await;
     tokio::time::timeout(PATIENCE, connection).await.expect("the connection is cut").unwrap();
     assert!(answers.remove(0).into_body().collect().await.is_err());

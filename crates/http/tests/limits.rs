@@ -1,4 +1,4 @@
-//! Bounds: what is refused, and that nothing else is.
+//! Limits: what is refused, and that nothing else is.
 
 #![allow(clippy::disallowed_methods, reason = "tests have a runtime of their own")]
 
@@ -22,7 +22,7 @@ async fn values_have_a_limit() {
         "Request body(1001 bytes) too large, max size: 1000 bytes. See \
          https://www.consul.io/docs/agent/config/config-files#kv_max_value_size."
     );
-    // One that does not tell its length is refused once it is too long, and taken if it is not.
+    // A body of unknown length is accepted, and refused once it is too long.
     for (length, status) in [(1_000, "200 OK"), (1_001, "413 Payload Too Large")] {
         let mut client = Client::connect(running.address).await;
         let body = "x".repeat(length);
@@ -35,12 +35,12 @@ async fn values_have_a_limit() {
 }
 
 #[tokio::test]
-async fn a_body_that_is_sent_in_spite_of_its_expectation_gets_its_refusal() {
+async fn a_body_sent_without_waiting_for_continue_is_refused_properly() {
     let running = start_on(settings(), Terms { kv_value_bytes_max: 1_000, ..Terms::default() }).await;
     let mut client = Client::connect(running.address).await;
     let head = "PUT /v1/kv/a HTTP/1.1\r\nHost: x\r\nTransfer-Encoding: chunked\r\nExpect: 100-continue\r\n\r\n";
     client.send_raw(head.as_bytes()).await;
-    // More than the buffers of both sides hold, so the server has to read on.
+    // More than the buffers of both sides hold, so the server has to keep reading.
     let chunk = [&b"10000\r\n"[..], &[b'x'; 0x10000], b"\r\n"].concat();
     for _ in 0..512 {
         client.send_raw(&chunk).await;
@@ -50,9 +50,9 @@ async fn a_body_that_is_sent_in_spite_of_its_expectation_gets_its_refusal() {
     assert_eq!(client.answer(false).await.status, "413 Payload Too Large");
 }
 
-/// A tree of 8 MiB that is read often enough in one transaction takes more than the 64 MiB that an answer may have.
+/// A transaction that reads a tree of 8 MiB often enough exceeds the 64 MiB that its answer may take.
 #[tokio::test]
-async fn what_a_transaction_reads_has_a_limit_and_past_it_nothing_is_written() {
+async fn a_transaction_that_reads_too_much_writes_nothing() {
     let running = start(settings()).await;
     let mut client = Client::connect(running.address).await;
     for number in 0..16 {
@@ -68,10 +68,7 @@ async fn what_a_transaction_reads_has_a_limit_and_past_it_nothing_is_written() {
         assert_eq!(answer.status, status, "{reads} {sets}");
         if status != "200 OK" {
             let text = answer.text();
-            assert!(
-                text.contains(r#""Errors":[{"OpIndex":7,"What":"what this transaction reads takes more than"#),
-                "{text}"
-            );
+            assert!(text.contains(r#""Errors":[{"OpIndex":7,"What":"this transaction reads more than"#), "{text}");
         }
     }
     assert_eq!(client.ask("GET /v1/kv/written", b"").await.status, "404 Not Found");
@@ -93,7 +90,7 @@ async fn transactions_have_limits() {
 }
 
 #[tokio::test]
-async fn a_registration_has_a_limit_of_checks() {
+async fn the_checks_of_a_registration_are_limited() {
     let running = start(settings()).await;
     let mut client = Client::connect(running.address).await;
     for (count, status) in [(1_024, "200 OK"), (1_025, "400 Bad Request")] {
@@ -102,13 +99,13 @@ async fn a_registration_has_a_limit_of_checks() {
         let answer = client.ask("PUT /v1/catalog/register", body.as_bytes()).await;
         assert_eq!(answer.status, status, "{answer:?}");
         if status != "200 OK" {
-            assert_eq!(answer.text(), "1025 checks in one registration are more than 1024, which is the limit");
+            assert_eq!(answer.text(), "1025 checks in one registration exceed the limit of 1024");
         }
     }
 }
 
 #[tokio::test]
-async fn connections_have_a_bound() {
+async fn connections_are_limited() {
     let running = start(Settings { connections_max: 1, ..settings() }).await;
     let mut first = Client::connect(running.address).await;
     assert_eq!(first.ask("GET /v1/status/leader", b"").await.status, "200 OK");
@@ -142,7 +139,7 @@ async fn clients_that_are_quiet_for_too_long_are_dropped() {
 #[tokio::test]
 async fn clients_that_pause_are_served_as_before() {
     let running = start(settings()).await;
-    // Pauses shorter and longer than the time after which a quiet connection is put aside.
+    // Pauses shorter and longer than the time after which a quiet connection is set aside.
     for request in ["GET /v1/status/leader", "PUT /v1/kv/a", "GET /v1/kv/a"] {
         let mut client = Client::connect(running.address).await;
         for pause_ms in [0, 90, 110, 190, 210, 300] {

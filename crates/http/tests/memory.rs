@@ -1,5 +1,5 @@
-//! What clients make the server hold is bounded, in total and for each of them; past it they are refused, and served again
-//! when they have let go of it.
+//! The memory that clients make the server hold is limited, in total and per client. Past the limit they are refused,
+//! and served again once they let go of it.
 
 #![allow(clippy::disallowed_methods, reason = "tests have a runtime of their own")]
 
@@ -15,15 +15,15 @@ async fn bounded(bytes_max: usize) -> Running {
     start_bounded(settings(), Terms::default(), bytes_max).await
 }
 
-/// Waits until what the server holds for its clients is as it should be.
+/// Waits until the memory held for clients is as expected.
 async fn holds(running: &Running, what: &str, is_so: impl Fn(usize) -> bool) {
     until(what, || is_so(running.node.account().bytes())).await;
 }
 
 #[tokio::test]
-async fn bodies_that_are_not_whole_count_until_they_are_or_break_off() {
+async fn unfinished_bodies_count_until_they_are_answered_or_abandoned() {
     const BODY_BYTES: usize = 400_000;
-    // A quarter is one client's.
+    // One client may have a quarter.
     let running = bounded(4_000_000).await;
     let body = [b'x'; BODY_BYTES];
     let mut unfinished = Vec::new();
@@ -38,7 +38,7 @@ async fn bodies_that_are_not_whole_count_until_they_are_or_break_off() {
     let refused = client.ask("PUT /v1/kv/3", &body).await;
     assert_eq!((&*refused.status, refused.header("Retry-After")), ("429 Too Many Requests", Some("1")));
     assert!(refused.text().ends_with("and the limit for one client is 1000000; try again later."), "{refused:?}");
-    // What is small, and what is asked, is served all the same.
+    // Small writes and reads still get through.
     assert_eq!(client.ask("PUT /v1/kv/3", b"small").await.status, "200 OK");
     assert_eq!(client.ask("GET /v1/kv/1", b"").await.status, "404 Not Found");
     let mut first = unfinished.remove(0);
@@ -52,7 +52,7 @@ async fn bodies_that_are_not_whole_count_until_they_are_or_break_off() {
 #[tokio::test]
 async fn large_heads_count_until_their_requests_are_answered() {
     const HEAD_BYTES: usize = 60_000;
-    // A quarter is one client's.
+    // One client may have a quarter.
     let running = bounded(400_000).await;
     let line = "x".repeat(HEAD_BYTES);
     let mut unfinished = Client::connect(running.address).await;
@@ -69,10 +69,10 @@ async fn large_heads_count_until_their_requests_are_answered() {
 }
 
 #[tokio::test]
-async fn questions_that_wait_count_with_their_filters() {
+async fn parked_questions_count_with_their_filters() {
     const BYTES_MAX: usize = 40_000_000;
     let running = bounded(BYTES_MAX).await;
-    // Each compiles to some megabytes.
+    // Each compiles to several megabytes.
     let ask = |number: u32| {
         let filter = format!("Node.Node+matches+%60^%5CpL{{23}}{number}$%60");
         format!("GET /v1/health/service/consul?index=1000&wait=60s&filter={filter}")
@@ -104,7 +104,7 @@ async fn questions_that_wait_count_with_their_filters() {
 }
 
 #[tokio::test]
-async fn a_byte_now_and_then_does_not_keep_a_body_alive() {
+async fn a_byte_now_and_then_does_not_keep_a_request_alive() {
     let stall_timeout = Duration::from_millis(200);
     let running = start(Settings { stall_timeout, ..settings() }).await;
     let mut client = Client::connect(running.address).await;
@@ -122,7 +122,7 @@ async fn a_byte_now_and_then_does_not_keep_a_body_alive() {
 }
 
 #[tokio::test]
-async fn a_restore_that_breaks_off_leaves_nothing() {
+async fn an_interrupted_restore_leaves_nothing_behind() {
     let running = start(settings()).await;
     let mut client = Client::connect(running.address).await;
     for number in 0..8 {

@@ -1,4 +1,4 @@
-//! Requests as odd clients put them on the wire: what Go's server takes is taken.
+//! Requests as unusual clients send them: what Go's server accepts is accepted.
 
 #![allow(clippy::disallowed_methods, reason = "tests have a runtime of their own")]
 
@@ -10,15 +10,15 @@ use std::time::Duration;
 
 use quorate_base::Host;
 use quorate_base::host::WallClock;
-use quorate_http::Terms;
-use support::{Client, settings, start, start_on_host};
+use quorate_http::{Settings, Terms};
+use support::{Client, settings, start, start_on, start_on_host};
 
 #[tokio::test]
-async fn any_byte_of_a_request_line_is_served_but_spaces_and_controls() {
+async fn request_lines_may_have_any_byte_except_spaces_and_controls() {
     let running = start(settings()).await;
     let mut client = Client::connect(running.address).await;
     let value = b"\"<>\xff body `{}|";
-    // In one piece, byte by byte, and three at once.
+    // In one piece, byte by byte, and three together.
     let put = |key: &[u8]| {
         let head = format!(" HTTP/1.1\r\nHost: test\r\nContent-Length: {}\r\n\r\n", value.len());
         [b"PUT /v1/kv/a", key, head.as_bytes(), value].concat()
@@ -45,7 +45,7 @@ async fn any_byte_of_a_request_line_is_served_but_spaces_and_controls() {
 }
 
 #[tokio::test]
-async fn a_request_that_begins_behind_a_parked_one_is_whole() {
+async fn a_request_that_starts_after_a_parked_one_stays_complete() {
     let running = start(settings()).await;
     let mut client = Client::connect(running.address).await;
     let index = client.ask("PUT /v1/kv/a", b"1").await;
@@ -63,12 +63,12 @@ async fn a_request_that_begins_behind_a_parked_one_is_whole() {
 }
 
 #[tokio::test]
-async fn a_request_that_begins_behind_an_answered_one_survives_a_pause() {
+async fn a_request_that_starts_after_an_answered_one_survives_a_pause() {
     let running = start(settings()).await;
     let mut client = Client::connect(running.address).await;
     client.send_raw(b"GET /v1/status/leader HTTP/1.1\r\nHost: test\r\n\r\nGET /v1/sta").await;
     assert_eq!(client.answer(false).await.status, "200 OK");
-    // Longer than the time after which a quiet connection is put aside.
+    // Longer than the time after which a quiet connection is set aside.
     assert!(client.is_quiet(Duration::from_millis(400)).await);
     client.send_raw(b"tus/leader HTTP/1.1\r\nHost: test\r\n\r\n").await;
     assert_eq!(client.answer(false).await.status, "200 OK");
@@ -101,7 +101,7 @@ async fn a_head_that_go_refuses_is_refused() {
 }
 
 #[tokio::test]
-async fn a_client_that_closes_its_half_reads_its_answer_unless_it_waits() {
+async fn a_client_that_closes_its_sending_side_gets_its_answer_unless_parked() {
     let running = start(settings()).await;
     for request in ["PUT /v1/kv/a", "GET /v1/kv/a", "PUT /v1/kv/a"] {
         let mut client = Client::connect(running.address).await;
@@ -110,7 +110,7 @@ async fn a_client_that_closes_its_half_reads_its_answer_unless_it_waits() {
         assert_eq!(client.answer(false).await.status, "200 OK", "{request}");
         assert_eq!(client.try_answer(false).await, None);
     }
-    // It may as well have left: its place is free at once.
+    // It may just as well have left, so its place is freed immediately.
     let index = Client::connect(running.address).await.ask("GET /v1/kv/a", b"").await.index();
     for connection in ["keep-alive", "close"] {
         let mut client = Client::connect(running.address).await;
@@ -120,6 +120,65 @@ async fn a_client_that_closes_its_half_reads_its_answer_unless_it_waits() {
         client.say_no_more().await;
         assert_eq!(client.try_answer(false).await, None, "{connection}");
     }
+}
+
+/// Python's `http.client` sends head and body like this, and then another request on the same connection.
+#[tokio::test]
+async fn a_body_that_a_route_ignores_does_not_end_the_connection() {
+    let running = start(settings()).await;
+    let mut client = Client::connect(running.address).await;
+    for (line, status) in [
+        ("PUT /v1/session/renew/11111111-2222-4333-8444-555555555555", "404"),
+        ("PUT /v1/session/destroy/11111111-2222-4333-8444-555555555555", "200"),
+        ("PUT /v1/agent/check/pass/none", "500"),
+        ("PUT /v1/agent/maintenance?enable=true", "500"),
+        ("DELETE /v1/kv/none", "200"),
+        ("GET /v1/kv/none", "404"),
+        ("GET /v1/kv/none?index=1000000&wait=1ms", "404"),
+        ("PUT /v1/nothing", "404"),
+        ("POST /v1/kv/a", "405"),
+        ("PUT /v1/kv/a?cas=x", "500"),
+        ("PUT /v1//kv/a", "307"),
+    ] {
+        for (header, body) in [("Content-Length: 6", "ignore"), ("Transfer-Encoding: chunked", "2\r\nno\r\n0\r\n\r\n")]
+        {
+            client.send_raw(format!("{line} HTTP/1.1\r\nHost: test\r\n{header}\r\n\r\n").as_bytes()).await;
+            // So that the server reads the head on its own.
+            tokio::time::sleep(Duration::from_millis(5)).await;
+            client.send_raw(body.as_bytes()).await;
+            let answer = client.answer(false).await;
+            assert_eq!((&answer.status[..3], answer.header("Connection")), (status, None), "{line} {header}");
+        }
+    }
+    assert_eq!(client.ask("GET /v1/status/leader", b"").await.status, "200 OK");
+}
+
+#[tokio::test]
+async fn a_body_that_never_arrives_closes_the_connection_and_the_answer_says_so() {
+    let quick = Settings { stall_timeout: Duration::from_millis(50), ..settings() };
+    let running = start(quick).await;
+    for header in ["", "Expect: 100-continue\r\n"] {
+        let mut client = Client::connect(running.address).await;
+        let head = format!("DELETE /v1/kv/a HTTP/1.1\r\nHost: test\r\nContent-Length: 6\r\n{header}\r\n");
+        client.send_raw(head.as_bytes()).await;
+        let answer = client.answer(false).await;
+        assert_eq!((&*answer.status, answer.header("Connection")), ("200 OK", Some("close")), "{header}");
+        assert_eq!(client.try_answer(false).await, None);
+    }
+}
+
+#[tokio::test]
+async fn transfer_encodings_other_than_chunked_are_refused() {
+    let running = start(settings()).await;
+    for encoding in ["gzip, chunked", "chunked\r\nTransfer-Encoding: chunked"] {
+        let mut client = Client::connect(running.address).await;
+        let head = format!("PUT /v1/kv/packed HTTP/1.1\r\nHost: test\r\nTransfer-Encoding: {encoding}\r\n\r\n");
+        client.send_raw(format!("{head}2\r\nno\r\n0\r\n\r\n").as_bytes()).await;
+        let answer = client.answer(false).await;
+        assert_eq!((&*answer.status, answer.text()), ("501 Not Implemented", "Unsupported transfer encoding"));
+    }
+    let mut client = Client::connect(running.address).await;
+    assert_eq!(client.ask("GET /v1/kv/packed", b"").await.status, "404 Not Found");
 }
 
 /// A wall clock that is set by hand.
@@ -150,5 +209,22 @@ async fn the_date_follows_a_clock_that_is_stepped_back() {
             assert_eq!(dates.len(), 1, "{line}");
             assert_eq!(answer.header("Date"), Some(date), "{line}");
         }
+    }
+}
+
+#[tokio::test]
+async fn the_catalog_may_be_configured_to_answer_with_older_states() {
+    let terms = Terms { discovery_max_stale: Duration::from_secs(5), ..Terms::default() };
+    let running = start_on(settings(), terms).await;
+    let mut client = Client::connect(running.address).await;
+    for (path, consistency) in [
+        ("/v1/health/service/consul", "stale"),
+        ("/v1/catalog/nodes", "stale"),
+        ("/v1/catalog/nodes?consistent", "consistent"),
+        ("/v1/catalog/nodes?leader", "leader"),
+    ] {
+        let answer = client.ask(&format!("GET {path}"), b"").await;
+        let given = answer.header("X-Consul-Effective-Consistency");
+        assert_eq!(given, Some(consistency), "{path}");
     }
 }

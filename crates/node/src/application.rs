@@ -18,21 +18,21 @@ use crate::codec::{self, Malformed};
 use crate::metrics::Metrics;
 use crate::watch::WatchTable;
 
-/// From this many topics on a batch has changed so much that letting go of the state before it may take long.
+/// A batch that touches this many topics has changed so much that freeing the previous state may take long.
 const TOPICS_MANY: usize = 1024;
 
-/// How often an old state is looked at that readers still have. It only costs memory meanwhile.
+/// How often to check whether readers still hold an old state. Until they let go, it only costs memory.
 const RETIRED_POLL: Duration = Duration::from_millis(100);
 
 /// What the apply task shares with everyone who reads.
 pub(crate) struct Shared {
     /// The state after the last batch.
     pub(crate) published: ArcSwap<State>,
-    /// Who waits for changes of it.
+    /// Who waits for changes to it.
     pub(crate) watches: Arc<WatchTable>,
-    /// The leader's deadlines for sessions.
+    /// The deadlines of sessions, kept by the leader.
     pub(crate) sessions: SessionClock,
-    /// What the leader stamps commands with.
+    /// The clock with which the leader stamps commands.
     pub(crate) clock: LeaderClock,
     pub(crate) metrics: Metrics,
 }
@@ -53,17 +53,11 @@ impl Replicated {
             host,
             shared,
             #[cfg(feature = "sabotage")]
-            sabotage: crate::Sabotage::default().into(),
+            sabotage: crate::sabotage::Running::default(),
         }
     }
 
-    /// The same, broken.
-    #[cfg(feature = "sabotage")]
-    pub(crate) fn broken(self, how: crate::Sabotage) -> Self {
-        Self { sabotage: how.into(), ..self }
-    }
-
-    /// Shows a batch to readers, then wakes those it concerns.
+    /// Shows a batch to readers, then wakes those who wait for what it touched.
     fn publish(&self, changes: &Changes) {
         let state = Arc::new(self.state.clone());
         let before = self.shared.watches.publish(changes, || self.shared.published.swap(state));
@@ -74,8 +68,8 @@ impl Replicated {
     }
 }
 
-/// Lets go of a state that a long batch replaced, once its last reader is done with it: it may be the last to hold a
-/// million entries, and a reader on the runtime's thread must not be the one who frees them.
+/// Frees a state that a long batch replaced, once its last reader is done with it. It may be the last to hold a million
+/// entries, and a reader on the runtime's thread must not be the one that frees them.
 fn retire(host: &Host, state: Arc<State>) {
     let tasks = host.tasks.clone();
     host.spawn(async move {
@@ -86,10 +80,10 @@ fn retire(host: &Host, state: Arc<State>) {
     });
 }
 
-/// What a command is that can't be read, and what to do.
+/// Describes a command that can't be read, and what to do.
 fn unreadable(error: Malformed) -> UnreadableCommand {
     UnreadableCommand(match error {
-        // Its text names both formats and what to do.
+        // This error names both formats and says what to do.
         Malformed::Newer { .. } => format!("a command of {error}"),
         error => format!("a command that this Quorate can't read: {error}; start the Quorate that wrote it"),
     })
@@ -110,6 +104,8 @@ impl Application for Replicated {
     fn apply(&mut self, commands: Commands<'_, Command>, responses: &mut Vec<Response>) {
         let mut changes = Changes::default();
         for (index, command) in commands {
+            #[cfg(feature = "sabotage")]
+            let command = self.sabotage.spoil_command(command);
             let kind = self.shared.metrics.kind_of(&command.operation);
             let started = Instant::now();
             #[cfg(feature = "sabotage")]
@@ -123,8 +119,8 @@ impl Application for Replicated {
     }
 
     fn replay(&mut self, commands: Commands<'_, Command>) {
-        // What is touched interests nobody yet, so it is not gathered. Nor is the state published after each batch: without
-        // copies it is changed in place.
+        // Nobody reads the state yet, so the topics touched are not collected. The state is not published after each
+        // batch either: as long as there are no copies, it is changed in place.
         self.shared.published.store(Arc::default());
         let mut changes = Changes::everything();
         for (index, command) in commands {
@@ -137,7 +133,7 @@ impl Application for Replicated {
     }
 
     fn snapshot(&self) -> Box<dyn SnapshotSource> {
-        Box::new(Copy(self.state.clone()))
+        Box::new(StateCopy(self.state.clone()))
     }
 
     fn restore(&mut self, _last_index: u64, records: &mut dyn SnapshotRecords) -> Result<(), RestoreError> {
@@ -156,10 +152,10 @@ impl Application for Replicated {
     }
 }
 
-/// A copy of the state on its way to a snapshot file.
-struct Copy(State);
+/// A copy of the state, to be written to a snapshot file.
+struct StateCopy(State);
 
-impl SnapshotSource for Copy {
+impl SnapshotSource for StateCopy {
     fn write(self: Box<Self>, sink: &mut dyn SnapshotSink) -> io::Result<()> {
         let format = self.0.format();
         if let Some(mark) = codec::encode_format(format) {
@@ -180,7 +176,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn a_command_of_a_later_format_names_both_formats_and_what_to_do() {
+    fn the_error_for_a_newer_format_names_both_formats_and_what_to_do() {
         let error = Replicated::decode(Bytes::from_static(&[200])).unwrap_err().to_string();
         let newest = codec::FORMAT_NEWEST;
         assert_eq!(

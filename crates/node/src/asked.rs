@@ -1,4 +1,4 @@
-//! A question with everything that decides its answer.
+//! A question, together with everything else that decides its answer.
 
 use std::sync::Arc;
 
@@ -7,17 +7,18 @@ use crate::message;
 use crate::question::{Evaluator, Question};
 use crate::request::Caller;
 
-/// Everything that decides an answer on a given state: what answers are shared by.
+/// Everything that decides an answer, given a state. Equal ones share their answers.
 #[derive(Clone, Debug, PartialEq, Eq, Hash)]
 pub(crate) struct Asked {
     /// Who asks.
     pub(crate) caller: Caller,
-    /// What.
+    /// What is asked.
     pub(crate) question: Question,
 }
 
 impl Asked {
-    /// About how many bytes it takes to keep: the question is there twice, as what is asked, and to be evaluated or watched.
+    /// Roughly how many bytes it takes to keep. The question is stored twice: as it was asked, and for evaluating or
+    /// watching it.
     pub(crate) fn weight_bytes(&self) -> usize {
         2 * message::question_bytes(&self.question) + self.caller.token().map_or(0, str::len)
     }
@@ -36,7 +37,7 @@ impl Evaluated {
         Ok(Self { asked, evaluator })
     }
 
-    /// About how many bytes it takes to keep.
+    /// Roughly how many bytes it takes to keep.
     pub(crate) fn weight_bytes(&self) -> usize {
         self.asked.weight_bytes() + self.evaluator.weight_bytes()
     }

@@ -1,50 +1,91 @@
-//! What a node is told at its start.
+//! The settings of a node.
 
-use std::collections::BTreeMap;
 use std::sync::Arc;
+use std::time::Duration;
 
 use quorate_base::Account;
 use quorate_base::metrics::Registry;
-use quorate_consensus::{Member, NodeId};
-use quorate_state::{Format, Registration};
+use quorate_consensus::NodeId;
+use quorate_gossip::Gossip;
+use quorate_state::{Autopilot, FORMAT_NEWEST, Format, Node, Registration};
 
+use crate::client::RequestRate;
 use crate::peers::Peers;
 
-/// What a node is told at its start.
+/// The settings of a node.
 #[derive(Clone)]
 pub struct Config {
-    /// Raft, its log and its snapshots. Its `id` is the node's.
-    pub consensus: quorate_consensus::Config,
-    /// The server's name among its peers.
+    /// The node's identity.
+    pub id: NodeId,
+    /// Its name.
     pub name: String,
-    /// Its datacenter. Requests for any other have no way to go.
+    /// The settings of Raft, its log and its snapshots. `None` for a client agent, which has servers answer.
+    pub consensus: Option<quorate_consensus::Config>,
+    /// The node's datacenter. Requests for any other are refused.
     pub datacenter: String,
-    /// The version of the program, which archives name.
-    pub version: String,
-    /// How requests reach the leader from here. Without it, what only the leader may answer is refused.
+    /// How requests get to other servers. Without it, anything that only the leader may answer is refused.
     pub peers: Option<Arc<dyn Peers>>,
-    /// The servers of a new cluster, itself among them: what it starts with if its data directory is empty. Empty, and
-    /// it waits to be added to a cluster that exists.
-    pub first_members: BTreeMap<NodeId, Member>,
-    /// What it registers of itself when it leads: its node, the server's service and the check that it is alive.
+    /// The gossip pool, which says who is there. Without it, the leader looks after no nodes but its own.
+    pub gossip: Option<Gossip>,
+    /// What the leader registers about itself: its node, the service of the servers, and the check that it is alive.
     pub registration: Registration,
-    /// The newest format that it admits to read: [`FORMAT_NEWEST`](crate::codec::FORMAT_NEWEST), or an older one to try an upgrade.
+    /// How the leader looks after the servers, until operators change it. The first leader of a new cluster writes it into the state.
+    pub autopilot: Autopilot,
+    /// The newest format that the node claims to read: [`FORMAT_NEWEST`](crate::codec::FORMAT_NEWEST), or an older one
+    /// to try out an upgrade.
     pub format_newest: Format,
-    /// How long a deleted key is remembered for those who watch its prefix, in milliseconds; 15 min in Consul. Too short,
-    /// and a watcher that is away for longer gets one answer too many; too long, and mass deletes hold memory.
+    /// How long a deleted key is remembered for clients that watch its prefix, in milliseconds; 15 min in Consul. If it
+    /// is too short, clients that are away for longer get one unnecessary answer; if too long, mass deletes hold on to
+    /// memory.
     pub tombstone_ttl_ms: u64,
-    /// The most waits for changes at once, by different questions and by the node itself; each costs about a kilobyte. Past
-    /// it questions are refused. At least `parked_max`, and some more for the answers that are kept.
+    /// The most topics watched at once, for different questions and for the node itself. Each watch takes about a
+    /// kilobyte. Any further questions are refused. At least `parked_max`, plus some for cached answers.
     pub watches_max: usize,
-    /// The memory that clients make this server hold, parked requests among it.
+    /// The memory that clients make this server hold, including parked requests.
     pub account: Arc<Account>,
-    /// The most requests that wait for a change at once. Past it they are refused.
+    /// The most requests that may wait for a change at once. Any more are refused.
     pub parked_max: usize,
-    /// About how many bytes of answers are kept for the next asker. None are kept with 0.
+    /// Roughly how many bytes of answers to cache; 0 for none.
     pub kept_answer_bytes_max: usize,
-    /// How long a read or write waits for a leader to be found before it is refused, in milliseconds; 7 s in Consul.
-    /// Longer than an election, shorter than clients' time-outs.
+    /// How many bytes of records go into one proposal of a restore: few enough to let other writes through in between, and enough to keep
+    /// the log's overhead low.
+    pub restore_step_bytes: usize,
+    /// How long a read or write waits for a leader before it is refused, in milliseconds; 7 s in Consul. Longer than an
+    /// election, and shorter than clients' time-outs.
     pub leader_wait_ms: u64,
-    /// Where measurements go.
+    /// How long a different node may take for a request, apart from the time that a blocking query waits.
+    pub request_timeout: Duration,
+    /// How much a client agent may ask of the servers; `None` for any number of requests.
+    pub request_rate: Option<RequestRate>,
+    /// Where metrics go.
     pub metrics: Registry,
+}
+
+impl Config {
+    /// The settings of a node that is alone, with limits for a small one. `consensus` is missing, so it is a client agent.
+    pub fn new(id: NodeId, name: impl Into<String>, metrics: Registry) -> Self {
+        let name = name.into();
+        let node = Node { id: id.to_string(), name: name.clone(), ..Node::default() };
+        Self {
+            id,
+            name,
+            consensus: None,
+            datacenter: "dc1".to_owned(),
+            peers: None,
+            gossip: None,
+            registration: Registration { node, ..Registration::default() },
+            autopilot: Autopilot::default(),
+            format_newest: FORMAT_NEWEST,
+            tombstone_ttl_ms: 900_000,
+            watches_max: 1_024,
+            account: Account::new(64 << 20, &metrics),
+            parked_max: 1_024,
+            kept_answer_bytes_max: 1 << 20,
+            restore_step_bytes: 512 << 10,
+            leader_wait_ms: 7_000,
+            request_timeout: Duration::from_secs(60),
+            request_rate: None,
+            metrics,
+        }
+    }
 }

@@ -14,16 +14,16 @@ pub use quorate_consensus::ProposeError;
 /// Why a question can't be answered now.
 #[derive(Clone, Debug, PartialEq, Eq, thiserror::Error)]
 pub enum ReadError {
-    /// No leader was found in the time given for it.
+    /// No leader was found in time.
     #[error("No cluster leader")]
     NoLeader,
-    /// Only the leader may answer, and another server is it.
-    #[error("this server is not the leader; {} at {} is", leader.1.name, leader.1.address)]
+    /// Only the leader may answer, and that is a different server.
+    #[error("this server is not the leader; the leader is {} at {}", leader.1.name, leader.1.address)]
     NotLeader {
-        /// Who leads.
+        /// The leader.
         leader: (NodeId, Member),
     },
-    /// Too many questions are parked.
+    /// Too many questions are waiting.
     #[error(transparent)]
     TooManyWatches(#[from] TooManyWatches),
     /// The server has stopped.
@@ -34,36 +34,41 @@ pub enum ReadError {
 /// Why a request was not answered.
 #[derive(Clone, Debug, PartialEq, Eq, thiserror::Error)]
 pub enum Refusal {
-    /// It is for a datacenter that this one has no way to.
+    /// The request is for a different datacenter, which can't be reached from here.
     #[error("No path to datacenter")]
     NoPath,
-    /// The operation was not answered by the state. The error says whether it may have taken place.
+    /// The state did not answer the operation. The error says whether it may still have been carried out.
     #[error(transparent)]
     NotWritten(#[from] ProposeError),
     /// The question can't be answered now.
     #[error(transparent)]
     NotRead(#[from] ReadError),
-    /// The question's filter can't be read.
+    /// The question's filter is invalid.
     #[error("{0}")]
     Filter(String),
-    /// Its client, or all clients, make the node hold as much memory as they may.
+    /// This client, or all clients together, already hold as much of the server's memory as they may.
     #[error(transparent)]
     NoRoom(#[from] NoRoom),
-    /// Too many requests that take long are waiting.
+    /// Too many expensive requests are waiting.
     #[error(transparent)]
     Busy(#[from] Busy),
-    /// Answering the question would take more work than one question may cost.
+    /// Answering the question would take more work than a single question may cost.
     #[error("{0}")]
     TooCostly(String),
-    /// Anything else, in words for the asker.
+    /// Anything else, in words for the client.
     #[error("{0}")]
     Other(String),
 }
 
 impl Refusal {
-    /// The node is being shut down.
+    /// The error of a node that runs without gossip.
+    pub(crate) fn no_pool() -> Self {
+        Self::Other("this agent has no gossip pool".to_owned())
+    }
+
+    /// The error while the node is shutting down.
     pub(crate) fn stopping() -> Self {
-        Self::NotRead(ReadError::Stopped("it is being shut down".to_owned()))
+        Self::NotRead(ReadError::Stopped("it is shutting down".to_owned()))
     }
 }
 
@@ -73,22 +78,22 @@ impl From<TooManyWatches> for Refusal {
     }
 }
 
-/// Why a restore did not take place. The state is as before unless the proposal's error says otherwise.
+/// Why a restore failed. The state is unchanged unless the error of a proposal says otherwise.
 #[derive(Clone, Debug, PartialEq, Eq, thiserror::Error)]
 pub enum RestoreError {
     /// The archive can't be restored.
     #[error(transparent)]
     Archive(#[from] ArchiveError),
-    /// It is longer than any that is restored.
-    #[error("the archive has more than {limit} bytes, which is the limit for a restore")]
+    /// The archive is longer than the limit.
+    #[error("the snapshot takes more than {limit} bytes of memory, which is the limit for a restore")]
     TooLarge {
         /// The limit.
         limit: u64,
     },
-    /// A step of it was not taken in.
+    /// One of its steps was not committed.
     #[error(transparent)]
     Propose(#[from] Refusal),
-    /// The state refused a step: another restore came between.
+    /// The state refused a step, because a different restore interfered.
     #[error("the restore was interrupted: {0}")]
     Refused(String),
 }

@@ -1,7 +1,8 @@
-//! Evaluating a question on a node's state: in place if it is short, elsewhere and in turns if it is long.
+//! Evaluates questions on the node's state: short ones in place, long ones on a different thread and in turns.
 
 use std::sync::Arc;
 
+use quorate_consensus::BoxFuture;
 use quorate_filter::OverBudget;
 use quorate_state::Index;
 
@@ -11,15 +12,22 @@ use crate::handle::Handle;
 use crate::question::Indexed;
 
 impl Handle {
-    /// Does what takes long for a request: on a different thread, when its turn comes. Refused if too many wait for theirs,
-    /// or if there is no room for what comes of it.
-    pub async fn in_turn<T: Send + 'static>(&self, work: impl FnOnce() -> T + Send + 'static) -> Result<T, Refusal> {
-        let turn = self.turns().take().await?;
-        self.account().check_room()?;
-        self.host().elsewhere(turn.during(work)).await.ok_or_else(Refusal::stopping)
+    /// Does expensive work for a request, on a different thread and when its turn comes. Refused if too many are
+    /// waiting for their turn, or if there is no memory left for the result.
+    ///
+    /// The future is boxed, so that the many requests that don't need it have no room for it.
+    pub fn in_turn<T: Send + 'static>(
+        &self,
+        work: impl FnOnce() -> T + Send + 'static,
+    ) -> BoxFuture<'_, Result<T, Refusal>> {
+        Box::pin(async move {
+            let turn = self.turns().take().await?;
+            self.account().check_room()?;
+            self.host().offload(turn.during(work)).await.ok_or_else(Refusal::stopping)
+        })
     }
 
-    /// Does work for a request: like [`Self::in_turn`] if it takes long, otherwise here and now.
+    /// Does work for a request: like [`Self::in_turn`] if it takes long, otherwise right here.
     pub async fn here_or_in_turn<T: Send + 'static>(
         &self,
         is_long: bool,
@@ -28,27 +36,33 @@ impl Handle {
         if is_long { self.in_turn(work).await } else { Ok(work()) }
     }
 
-    /// The same for what must be done in any case and has a bound of its own. `None` if the process is ending.
-    pub async fn in_turn_always<T: Send + 'static>(&self, work: impl FnOnce() -> T + Send + 'static) -> Option<T> {
-        let turn = self.turns().wait().await;
-        self.host().elsewhere(turn.during(work)).await
+    /// The same for work that must be done in any case and is limited in a different way. `None` if the process is
+    /// ending.
+    pub fn in_turn_always<T: Send + 'static>(
+        &self,
+        work: impl FnOnce() -> T + Send + 'static,
+    ) -> BoxFuture<'_, Option<T>> {
+        Box::pin(async move {
+            let turn = self.turns().wait().await;
+            self.host().offload(turn.during(work)).await
+        })
     }
 }
 
-/// A question ready to be answered. A filter with patterns is compiled on a different thread, when its turn comes: it takes
-/// up to some 10 ms, and a client may send many.
+/// Prepares a question for being answered. If its filter has patterns, it is compiled on a different thread when its
+/// turn comes: that takes up to some 10 ms, and a client may send many.
 pub(crate) async fn ready(node: &Handle, asked: Asked) -> Result<Evaluated, Refusal> {
     node.here_or_in_turn(asked.question.has_patterns(), move || Evaluated::new(asked)).await?
 }
 
-/// The answer on the state as it is now, with the index of that state. One that takes long is made on a different
-/// thread, when its turn comes.
+/// The answer on the current state, with the index of that state. If it takes long, it is found on a different thread
+/// when its turn comes.
 pub(crate) async fn answer(node: &Handle, evaluated: &Evaluated) -> Result<(Index, Arc<Indexed>), Refusal> {
     node.here_or_in_turn(is_long(node, evaluated), on_state(node, evaluated)).await?
 }
 
-/// The same for those who are waiting for it, ready to be compared with the last one. Each change of what they watch comes
-/// here, and there are as many as may be parked.
+/// The same for parked questions, with the answer ready to be compared with the last one. This runs for each change to
+/// what they watch, and the number of parked questions is already limited.
 pub(crate) async fn next_answer(node: &Handle, evaluated: &Evaluated) -> Result<(Index, Arc<Indexed>), Refusal> {
     let find = on_state(node, evaluated);
     if is_long(node, evaluated) {
@@ -64,7 +78,7 @@ pub(crate) async fn next_answer(node: &Handle, evaluated: &Evaluated) -> Result<
     Ok((until, answer))
 }
 
-/// Finds the fingerprint of a long answer elsewhere, where nobody waits for it.
+/// Computes the fingerprint of a long answer on a different thread, where it blocks nobody.
 pub(crate) async fn prepare_to_compare(node: &Handle, answer: &Arc<Indexed>) {
     if answer.answer.is_long() {
         let answer = answer.clone();
@@ -73,17 +87,17 @@ pub(crate) async fn prepare_to_compare(node: &Handle, answer: &Arc<Indexed>) {
 }
 
 fn is_long(node: &Handle, evaluated: &Evaluated) -> bool {
-    evaluated.evaluator.is_long(&node.published())
+    evaluated.evaluator.is_long(&node.state_for(evaluated.question()))
 }
 
-/// What finds the answer on the state as it is then.
+/// Finds the answer, on the state as it is when called.
 fn on_state(
     node: &Handle,
     evaluated: &Evaluated,
 ) -> impl FnOnce() -> Result<(Index, Arc<Indexed>), Refusal> + Send + use<> {
     let (node, evaluator) = (node.clone(), evaluated.evaluator.clone());
     move || {
-        let state = node.snapshot();
+        let state = node.state_for(&evaluator.question);
         let answer = evaluator.evaluate(&state, node.datacenter()).map_err(too_costly)?;
         Ok((state.index(), Arc::new(answer.counted(node.account()))))
     }

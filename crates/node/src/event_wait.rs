@@ -12,7 +12,7 @@ use crate::request::{AskEvents, Wait};
 use crate::watch::Woken;
 
 impl Handle {
-    /// Waits until the list of events is a different one, the whole state is replaced, or the time is over.
+    /// Waits until the list of events differs, the whole state is replaced, or the time is over.
     pub(crate) async fn wait_for_events(
         &self,
         client: Option<IpAddr>,
@@ -23,7 +23,7 @@ impl Handle {
         let deadline = Instant::now() + wait.at_most;
         let mut news = self.events().news.subscribe();
         let nudges = news.borrow_and_update().nudges;
-        // No command writes the empty key: only the replacement of the whole state wakes this.
+        // No command writes the empty key, so only the replacement of the whole state triggers this.
         let mut restores = self.watch(&[Topic::Key(Key::from(""))])?;
         loop {
             let list = self.events().list(&ask.name);

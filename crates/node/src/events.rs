@@ -1,14 +1,24 @@
-//! User events: the last ones that this agent saw, in memory, oldest first. They are news, not state: nothing is lost
-//! that the log promised when a restart forgets them.
+//! User events: the last ones that concerned this agent, in memory, oldest first. They are news, not state, so a restart may
+//! forget them without breaking any promise of the log.
+//!
+//! They travel through the gossip pool (`wire`). Each agent finds out for itself whether it is meant (`audience`).
+
+mod audience;
+mod wire;
 
 use std::collections::VecDeque;
-use std::sync::{Mutex, PoisonError};
+use std::sync::{Arc, Mutex, MutexGuard, OnceLock, PoisonError};
 
 use tokio::sync::watch;
 use uuid::Uuid;
 
+pub(crate) use audience::Audience;
+pub(crate) use wire::{Unreadable, from_gossip, to_gossip};
+
 /// How many events are kept, as in Consul.
 const EVENTS_MAX: usize = 256;
+/// How many ids of events are remembered, so that none is handled twice. Gossip itself remembers as many.
+const HEARD_MAX: usize = 512;
 
 /// A user event.
 #[derive(Clone, Debug, PartialEq, Eq)]
@@ -17,7 +27,7 @@ pub struct Event {
     pub id: Uuid,
     /// Its name.
     pub name: String,
-    /// What the sender attached.
+    /// The sender's data.
     pub payload: Vec<u8>,
     /// A regular expression for the names of the nodes it is meant for; empty for all.
     pub node_filter: String,
@@ -25,20 +35,41 @@ pub struct Event {
     pub service_filter: String,
     /// A regular expression for the tags of those services; empty for all.
     pub tag_filter: String,
-    /// Its Lamport time, given when it is seen.
+    /// Its Lamport time, by which all agents of the pool know it; 0 before it is fired.
     pub lamport_time: u64,
+}
+
+impl Event {
+    /// Whether it is meant for some agents only.
+    pub(crate) fn has_filters(&self) -> bool {
+        [&self.node_filter, &self.service_filter, &self.tag_filter].iter().any(|filter| !filter.is_empty())
+    }
+}
+
+/// A service of an agent: its name and its tags.
+pub type OwnService = (String, Vec<String>);
+
+/// The agent for which a node receives user events.
+pub trait EventReceiver: Send + Sync + 'static {
+    /// Its services. The filters of events are matched against them.
+    fn services(&self) -> Vec<OwnService>;
+
+    /// Takes an event that concerns this agent, without waiting for anything. Returns whether it belongs in the list that
+    /// clients see.
+    fn receive(&self, event: &Event) -> bool;
 }
 
 /// Events seen.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct EventList {
-    /// Made from the id of the last one, so that it is a different number for different lists, and no order. At least 1.
+    /// Derived from the id of the last event, so different lists have different numbers, though in no order. At least
+    /// 1.
     pub index: u64,
     /// The events, oldest first.
     pub events: Vec<Event>,
 }
 
-/// The two halves of an id, one upon the other.
+/// The two halves of an id, combined.
 fn index_of(id: Uuid) -> u64 {
     let (high, low) = id.as_u64_pair();
     (high ^ low).max(1)
@@ -46,39 +77,87 @@ fn index_of(id: Uuid) -> u64 {
 
 /// The events seen.
 pub(crate) struct Events {
-    seen: Mutex<VecDeque<Event>>,
-    pub(crate) news: watch::Sender<News>,
+    seen: Mutex<Seen>,
+    pub(crate) news: watch::Sender<EventSignal>,
+    receiver: OnceLock<Arc<dyn EventReceiver>>,
+    /// What the pool reports, until there is a receiver.
+    arriving: Mutex<Option<quorate_gossip::Events>>,
+}
+
+#[derive(Default)]
+struct Seen {
+    /// The ids of the last events, whether they concerned this agent or not.
+    heard: VecDeque<Uuid>,
+    listed: VecDeque<Event>,
 }
 
 /// Wakes those who wait for events.
 #[derive(Clone, Copy, Debug, Default)]
-pub(crate) struct News {
+pub(crate) struct EventSignal {
     /// How often all waits were ended.
     pub(crate) nudges: u64,
 }
 
 impl Events {
-    pub(crate) fn new() -> Self {
-        Self { seen: Mutex::default(), news: watch::Sender::new(News::default()) }
+    /// `arriving` is what the pool reports.
+    pub(crate) fn new(arriving: Option<quorate_gossip::Events>) -> Self {
+        Self {
+            seen: Mutex::default(),
+            news: watch::Sender::new(EventSignal::default()),
+            receiver: OnceLock::new(),
+            arriving: Mutex::new(arriving),
+        }
     }
 
-    /// Keeps an event, forgetting the oldest if there are too many, and gives it its Lamport time.
-    pub(crate) fn push(&self, mut event: Event) {
+    /// Has this receiver take all events, and returns those that the pool reports. `None` if there is one already, or no pool.
+    pub(crate) fn begin(&self, receiver: Arc<dyn EventReceiver>) -> Option<quorate_gossip::Events> {
+        self.receiver.set(receiver).ok()?;
+        self.arriving.lock().unwrap_or_else(PoisonError::into_inner).take()
+    }
+
+    /// The services of the agent.
+    pub(crate) fn own_services(&self) -> Vec<OwnService> {
+        self.receiver.get().map(|receiver| receiver.services()).unwrap_or_default()
+    }
+
+    fn seen(&self) -> MutexGuard<'_, Seen> {
+        // It is consistent after each step, so a panic elsewhere does no harm.
+        self.seen.lock().unwrap_or_else(PoisonError::into_inner)
+    }
+
+    /// Notes that this agent has heard of an event. Returns whether that is news.
+    pub(crate) fn hear(&self, id: Uuid) -> bool {
+        let heard = &mut self.seen().heard;
+        if heard.contains(&id) {
+            return false;
+        }
+        if heard.len() == HEARD_MAX {
+            heard.pop_front();
+        }
+        heard.push_back(id);
+        true
+    }
+
+    /// Hands an event that concerns this agent to its receiver, and lists it if that is wanted. If there are too many, the
+    /// oldest is forgotten.
+    pub(crate) fn take(&self, event: Event) {
+        if self.receiver.get().is_some_and(|receiver| !receiver.receive(&event)) {
+            return;
+        }
         {
-            let mut seen = self.seen.lock().unwrap_or_else(PoisonError::into_inner);
-            event.lamport_time = seen.back().map_or(2, |last| last.lamport_time + 1);
-            if seen.len() == EVENTS_MAX {
-                seen.pop_front();
+            let listed = &mut self.seen().listed;
+            if listed.len() == EVENTS_MAX {
+                listed.pop_front();
             }
-            seen.push_back(event);
+            listed.push_back(event);
         }
         self.news.send_modify(|_| ());
     }
 
-    /// The events of a name, or all if it is empty; oldest first.
+    /// The events with this name, or all if it is empty; oldest first.
     pub(crate) fn list(&self, name: &str) -> EventList {
-        let seen = self.seen.lock().unwrap_or_else(PoisonError::into_inner);
-        let events: Vec<Event> = seen.iter().filter(|event| name.is_empty() || event.name == name).cloned().collect();
+        let listed = &self.seen().listed;
+        let events: Vec<Event> = listed.iter().filter(|event| name.is_empty() || event.name == name).cloned().collect();
         EventList { index: events.last().map_or(1, |event| index_of(event.id)), events }
     }
 
@@ -92,24 +171,51 @@ impl Events {
 mod tests {
     use super::*;
 
-    #[test]
-    fn the_oldest_events_are_forgotten_and_times_rise() {
-        let events = Events::new();
-        for number in 0..300u128 {
-            events.push(Event {
-                id: Uuid::from_u128(number),
-                name: String::new(),
-                payload: Vec::new(),
-                node_filter: String::new(),
-                service_filter: String::new(),
-                tag_filter: String::new(),
-                lamport_time: 0,
-            });
+    fn event(number: u128, name: &str) -> Event {
+        Event {
+            id: Uuid::from_u128(number),
+            name: name.into(),
+            payload: Vec::new(),
+            node_filter: String::new(),
+            service_filter: String::new(),
+            tag_filter: String::new(),
+            lamport_time: 0,
         }
+    }
+
+    #[test]
+    fn the_oldest_events_are_forgotten_and_none_is_heard_twice() {
+        let events = Events::new(None);
+        for number in 0..600 {
+            assert!(events.hear(Uuid::from_u128(number)) && !events.hear(Uuid::from_u128(number)));
+            events.take(event(number, ""));
+        }
+        assert!(!events.hear(Uuid::from_u128(600 - HEARD_MAX as u128)));
         assert!(events.list("none").events.is_empty());
         let list = events.list("").events;
-        assert_eq!(list.len(), EVENTS_MAX);
-        assert_eq!(list[0].id, Uuid::from_u128(44));
-        assert!(list.windows(2).all(|pair| pair[0].lamport_time < pair[1].lamport_time));
+        assert_eq!((list.len(), list[0].id), (EVENTS_MAX, Uuid::from_u128(344)));
+    }
+
+    /// Has one service, and keeps events named `secret` to itself.
+    struct Receiver;
+
+    impl EventReceiver for Receiver {
+        fn services(&self) -> Vec<OwnService> {
+            vec![("web".into(), Vec::new())]
+        }
+
+        fn receive(&self, event: &Event) -> bool {
+            event.name != "secret"
+        }
+    }
+
+    #[test]
+    fn the_receiver_decides_what_is_listed() {
+        let events = Events::new(None);
+        assert!(events.begin(Arc::new(Receiver)).is_none() && events.own_services().len() == 1);
+        events.take(event(1, "secret"));
+        events.take(event(2, "open"));
+        let listed = events.list("").events;
+        assert_eq!(listed.iter().map(|event| &*event.name).collect::<Vec<_>>(), ["open"]);
     }
 }

@@ -1,35 +1,36 @@
-//! Handing a request to the leader, when this server may not answer it.
+//! Has a different server answer a request that this node can't.
 //!
-//! A request goes to the server that is thought to lead, in its wire form. That server answers it or says that it does
-//! not lead either; then the way is looked for again until [`Config::leader_wait_ms`](crate::Config) is over. A write is
-//! sent again only after an answer that it did not take place.
+//! A server forwards to the leader what only the leader may do, above all writes. A client agent forwards everything, to any server, which
+//! forwards it to the leader if necessary. If a server does not answer, or knows no leader, the next one is asked, until the node's patience is
+//! over. A write is sent again only if it certainly was not carried out.
 
+use std::sync::Arc;
 use std::time::Duration;
 
 use bytes::Bytes;
-use quorate_consensus::{Member, NodeId, ProposeError, TransportError};
-use tokio::time::Instant;
+use futures_util::future::BoxFuture;
+use quorate_consensus::{Member, NodeId, Outcome, ProposeError, TransportError};
+use tokio::time::{Instant, timeout, timeout_at};
 
-use crate::codec::FORMAT_FIRST;
 use crate::error::{ReadError, Refusal};
+use crate::freshness::Consistency;
 use crate::handle::Handle;
+use crate::leadership::leader_of;
 use crate::message;
-use crate::request::{Body, Reply, Request, Wait};
+use crate::peers::{Fault, Peers};
+use crate::request::{Archive, Body, Reply, Request, Wait};
+use crate::served::{Waiting, unexpected_reply};
 
-/// How much longer than it may wait there an answer may take on its way.
-const ON_THE_WAY: Duration = Duration::from_secs(10);
+/// After this, a server that should have answered is asked whether it is still there.
+const LATE: Duration = Duration::from_millis(250);
 
-/// A server that is thought to lead.
-pub(crate) type Leader = (NodeId, Member);
+/// A server with its identity.
+pub(crate) type Server = (NodeId, Member);
 
-/// The leader that should be asked instead, if this server's refusal was for not being it, and others can be asked.
-pub(crate) fn leader_to_ask(node: &Handle, request: &Request, refusal: &Refusal) -> Option<Leader> {
+/// The server to ask instead, if this node refused only because it is the wrong one, and can reach others.
+pub(crate) fn server_to_ask(node: &Handle, request: &Request, refusal: &Refusal) -> Option<Server> {
     node.peers()?;
-    // The state is streamed, which a reply in one piece can't be, and events are each agent's own.
-    if matches!(request.body, Body::Save(_) | Body::Fire { .. } | Body::Events(_)) {
-        return None;
-    }
-    // What only this server's own term may commit is nothing to a different leader.
+    // A proposal for this server's own term means nothing to a different leader.
     if matches!(&request.body, Body::Propose(proposal) if proposal.term.is_some()) {
         return None;
     }
@@ -40,112 +41,332 @@ pub(crate) fn leader_to_ask(node: &Handle, request: &Request, refusal: &Refusal)
     }
 }
 
-/// A request on its way to the leader.
+/// Has a stale question answered as the leader would. A server forwards it only because its own state is too old, and the receiver's
+/// may be older still.
+fn demand_newest(body: &mut Body) {
+    let consistency = match body {
+        Body::Ask(ask) => &mut ask.consistency,
+        Body::Txn(txn) => &mut txn.consistency,
+        Body::Save(consistency) => consistency,
+        _ => return,
+    };
+    if let Consistency::Stale(_) = consistency {
+        *consistency = Consistency::Default;
+    }
+}
+
+/// A request that a different server answers.
 pub(crate) struct Forwarded {
     node: Handle,
     request: Request,
-    leader: Leader,
-    started: Instant,
+    /// The server to ask next, if it is known.
+    server: Option<Server>,
 }
 
 impl Forwarded {
-    pub(crate) fn new(node: Handle, request: Request, leader: Leader) -> Self {
-        Self { node, request, leader, started: Instant::now() }
+    pub(crate) fn new(node: Handle, mut request: Request, server: Option<Server>) -> Self {
+        if node.is_server() {
+            demand_newest(&mut request.body);
+        }
+        Self { node, request, server }
     }
 
-    /// Sends it, perhaps to several servers one after the other, until one answers.
+    /// The same as [`reply`](Self::reply), for callers that it may call itself.
+    pub(crate) fn waiting(self) -> Waiting {
+        Box::pin(self.reply())
+    }
+
+    /// Sends it, if necessary to several servers in turn, until one answers.
     pub(crate) async fn reply(mut self) -> Result<Reply, Refusal> {
-        let patience = self.started + self.node.leader_wait();
-        let started = self.started;
+        if let Some(client) = self.node.client() {
+            client.admit()?;
+        }
+        let mut started = Instant::now();
         let until = self.wait().map(|wait| started + wait.at_most);
         loop {
+            let sent_at = Instant::now();
             if let (Some(wait), Some(until)) = (self.wait(), until) {
-                wait.at_most = until.saturating_duration_since(Instant::now());
+                wait.at_most = until.saturating_duration_since(sent_at);
             }
-            let refusal = match self.send().await {
-                Ok(reply) => return Ok(reply),
-                Err(refusal) => refusal,
+            // While nobody answers, a question is not worth waiting for a connection. A write is: it may just have got through.
+            let is_lost = self.node.leaderless_since().is_some() && !is_write(&self.request.body);
+            let give_up = is_lost.then(|| self.node.patience(started)).filter(|_| until.is_none());
+            let sent = match give_up {
+                Some(give_up) => timeout_at(give_up, self.send()).await.unwrap_or_else(|_| Err(unreachable(false))),
+                None => self.send().await,
             };
-            let next = match &refusal {
-                Refusal::NotRead(ReadError::NotLeader { leader }) => Some(leader.clone()),
-                Refusal::NotWritten(ProposeError::NotLeader { leader }) => leader.clone(),
-                Refusal::NotRead(ReadError::NoLeader) => None,
-                _ => return Err(refusal),
+            let Failure { refusal, fault } = match sent {
+                Ok(reply) => {
+                    self.node.contact_proved(&reply);
+                    if let Reply::Answered(answered) = &reply {
+                        self.node.shown().note(answered.answer.index);
+                    }
+                    return Ok(reply);
+                }
+                Err(failure) => failure,
             };
-            if Instant::now() >= patience {
+            let Some(next) = next_server(&refusal) else { return Err(refusal) };
+            self.node.contact_lost();
+            if fault != Fault::Unreachable && until.is_some() && sent_at.elapsed() >= self.node.leader_wait() {
+                // The question has waited at a server that was there until a moment ago.
+                started = Instant::now();
+            }
+            let patience = self.node.patience(started);
+            if Instant::now() >= patience && !self.node.leads() {
                 return Err(refusal);
             }
             self.node.next_try(patience).await;
-            match self.node.known_leader().or(next) {
-                // It may be this server by now.
-                Some((id, _)) if id == self.node.id() => return self.here().await,
-                Some(leader) => self.leader = leader,
-                None => {}
+            self.server = self.node.server_to_ask().or(next);
+            // The leader may be this server by now. Boxed, because that hardly ever happens.
+            if self.server.as_ref().is_some_and(|(id, _)| *id == self.node.id()) {
+                return Box::pin(self.here()).await;
             }
         }
     }
 
-    /// Answers it here after all.
+    /// Answers the request here after all.
     async fn here(self) -> Result<Reply, Refusal> {
-        Box::pin(self.node.serve_here(&self.request)).await.reply().await
+        self.node.serve_here(&self.request).await.reply().await
     }
 
-    /// Sends it once.
-    async fn send(&mut self) -> Result<Reply, Refusal> {
-        let at_most = self.wait().map_or(Duration::ZERO, |wait| wait.at_most) + ON_THE_WAY;
-        let Some(peers) = self.node.peers().cloned() else { return Err(ReadError::NoLeader.into()) };
-        let bytes = message::encode_request(&self.request, self.node.published().format())
-            .map_err(|error| Refusal::Other(error.to_string()))?;
-        let (to, member) = &self.leader;
-        let answer = peers.ask(*to, member, bytes, at_most).await;
-        match answer {
-            Ok(bytes) => message::decode_reply(&bytes).map_err(|error| Refusal::Other(error.to_string()))?,
-            // It never left this server.
-            Err(TransportError::Unreachable(_)) => Err(self.not_taken()),
-            Err(_) => Err(self.unknown()),
+    /// Sends the request once.
+    async fn send(&mut self) -> Result<Reply, Failure> {
+        let Some(server) = self.server.clone().or_else(|| self.node.server_to_ask()) else {
+            return Err(unreachable(is_write(&self.request.body)));
+        };
+        let sent = match self.reach(server.clone()).await {
+            Ok(server) => self.send_to(&server).await,
+            Err(failure) => Err(failure),
+        };
+        let has_failed = |failure: &Failure| {
+            next_server(&failure.refusal).is_some()
+                || matches!(
+                    failure.refusal,
+                    Refusal::NotWritten(ProposeError::Timeout { .. } | ProposeError::LeadershipLost)
+                )
+        };
+        if let (Some(peers), Err(failure)) = (self.node.peers(), &sent)
+            && has_failed(failure)
+        {
+            peers.avoid(server.0, failure.fault);
+        }
+        sent
+    }
+
+    /// The server to send it to, as soon as that is connected. A lost leader's machine may say nothing, and there may be a new one
+    /// before the attempt is over. A client agent would not learn of that, and its request waits for the connection anyway.
+    async fn reach(&self, mut server: Server) -> Result<Server, Failure> {
+        if !self.node.is_server() {
+            return Ok(server);
+        }
+        let is_write = is_write(&self.request.body);
+        let Some(peers) = self.node.peers() else { return Err(unreachable(is_write)) };
+        loop {
+            server = tokio::select! {
+                biased;
+                reached = peers.reach(server.0, &server.1) => return reached.map(|()| server).map_err(|_| unreachable(is_write)),
+                leader = self.node.other_leader(server.0) => leader,
+            };
+            if server.0 == self.node.id() {
+                return Err(unreachable(is_write));
+            }
         }
     }
 
-    /// The wait of a question that waits.
+    async fn send_to(&mut self, server: &Server) -> Result<Reply, Failure> {
+        if let Body::Save(_) = &self.request.body {
+            return self.node.fetch(server, &self.request).await;
+        }
+        if let Some(wait) = self.wait().copied() {
+            return self.node.send(server, &self.request, wait.at_most + self.node.request_timeout()).await;
+        }
+        let mut answer = self.node.send(server, &self.request, self.node.request_timeout());
+        if let Ok(answer) = timeout(LATE, &mut answer).await {
+            return answer;
+        }
+        let _doubt = self.node.peers().and_then(|peers| peers.doubt(server.0, &server.1));
+        answer.await
+    }
+
+    /// The wait of a blocking query.
     fn wait(&mut self) -> Option<&mut Wait> {
         match &mut self.request.body {
             Body::Ask(ask) => ask.wait.as_mut(),
             _ => None,
         }
     }
+}
 
-    fn is_write(&self) -> bool {
-        matches!(&self.request.body, Body::Propose(_)) || matches!(&self.request.body, Body::Txn(txn) if txn.writes)
-    }
+/// Why a request has no reply.
+pub(crate) struct Failure {
+    pub(crate) refusal: Refusal,
+    fault: Fault,
+}
 
-    /// It was not sent.
-    fn not_taken(&self) -> Refusal {
-        match self.is_write() {
-            true => ProposeError::NotLeader { leader: None }.into(),
-            false => ReadError::NoLeader.into(),
+impl Failure {
+    /// What a failed connection means for the request.
+    fn of(error: &TransportError, is_write: bool, started: Instant) -> Self {
+        match error {
+            TransportError::Unreachable(_) => unreachable(is_write),
+            _ if is_write => {
+                let waited_ms = started.elapsed().as_millis() as u64;
+                Self { refusal: ProposeError::Timeout { waited_ms }.into(), fault: Fault::Silent }
+            }
+            _ => Self { refusal: ReadError::NoLeader.into(), fault: Fault::Silent },
         }
     }
 
-    /// It was sent, and no answer came.
-    fn unknown(&self) -> Refusal {
-        match self.is_write() {
-            true => ProposeError::Timeout { waited_ms: self.started.elapsed().as_millis() as u64 }.into(),
-            false => ReadError::NoLeader.into(),
-        }
+    /// An answer that can't be used.
+    fn answered(refusal: Refusal) -> Self {
+        Self { refusal, fault: Fault::Refused }
+    }
+}
+
+/// The failure of a request that no server has got.
+fn unreachable(is_write: bool) -> Failure {
+    let refusal = if is_write { ProposeError::NotLeader { leader: None }.into() } else { ReadError::NoLeader.into() };
+    Failure { refusal, fault: Fault::Unreachable }
+}
+
+/// The reply in an answer.
+fn read(answer: &[u8]) -> Result<Reply, Failure> {
+    let reply = message::decode_reply(answer).unwrap_or_else(|error| Err(Refusal::Other(error.to_string())));
+    reply.map_err(Failure::answered)
+}
+
+/// What to do after a refusal: `None` if it is final. Otherwise a different server may answer; this one, if it is known.
+fn next_server(refusal: &Refusal) -> Option<Option<Server>> {
+    match refusal {
+        Refusal::NotRead(ReadError::NotLeader { leader }) => Some(Some(leader.clone())),
+        Refusal::NotWritten(ProposeError::NotLeader { leader }) => Some(leader.clone()),
+        Refusal::NotRead(ReadError::NoLeader | ReadError::Stopped(_))
+        | Refusal::NotWritten(ProposeError::Stopped { outcome: Outcome::Unchanged, .. }) => Some(None),
+        _ => None,
     }
 }
 
 impl Handle {
-    /// Answers the request of a different server, in wire form. Only by what this server may do itself: whether to try
-    /// elsewhere is for the one who sent it.
-    pub async fn serve_bytes(&self, request: &[u8]) -> Bytes {
-        let (reply, format) = match message::decode_request(request) {
-            Ok((request, format)) => (self.serve_here(&request).await.reply().await, format),
-            Err(error) => {
-                let text = format!("a server sent a request that can't be read: {error}");
-                (Err(Refusal::Other(text)), FORMAT_FIRST)
-            }
+    /// The server that may answer what this node can't: the leader, as far as this server knows, or any for a client agent.
+    pub(crate) fn server_to_ask(&self) -> Option<Server> {
+        match self.consensus() {
+            Some(consensus) => leader_of(&consensus.status().borrow()),
+            None => self.peers()?.server(),
+        }
+    }
+
+    /// Sends a request to a server and returns its answer. The future doesn't keep this node alive.
+    pub(crate) fn send(
+        &self,
+        to: &Server,
+        request: &Request,
+        at_most: Duration,
+    ) -> BoxFuture<'static, Result<Reply, Failure>> {
+        let is_write = is_write(&request.body);
+        let sent = self.encode(request).map(|(peers, bytes)| peers.ask(to.0, &to.1, bytes, at_most));
+        Box::pin(async move {
+            let started = Instant::now();
+            read(&sent?.await.map_err(|error| Failure::of(&error, is_write, started))?)
+        })
+    }
+
+    /// The same for an archive, whose pieces follow the answer.
+    async fn fetch(&self, from: &Server, request: &Request) -> Result<Reply, Failure> {
+        let started = Instant::now();
+        let (peers, bytes) = self.encode(request)?;
+        let fetched = peers.fetch(from.0, &from.1, bytes).await;
+        let (head, pieces) = fetched.map_err(|error| Failure::of(&error, false, started))?;
+        match read(&head)? {
+            Reply::Archive(archive) => Ok(Reply::Archive(Archive { pieces, ..archive })),
+            other => Err(Failure::answered(unexpected_reply(&other))),
+        }
+    }
+
+    /// A request as others read it, and the way to them.
+    fn encode(&self, request: &Request) -> Result<(&Arc<dyn Peers>, Bytes), Failure> {
+        let Some(peers) = self.peers() else { return Err(unreachable(false)) };
+        let bytes = message::encode_request(request, self.format());
+        let bytes = bytes.map_err(|error| Failure::answered(Refusal::Other(error.to_string())))?;
+        Ok((peers, bytes))
+    }
+
+    /// Answers an encoded request of a different node. A server's is never forwarded again: whether to try elsewhere is
+    /// up to the sender. A client agent's is, because it knows no leader.
+    pub async fn serve_bytes(&self, request: &[u8], from: Asker) -> Bytes {
+        let (request, format) = match self.read_request(request, from) {
+            Ok(read) => read,
+            Err(refusal) => return message::encode_reply(&Err(refusal), crate::codec::FORMAT_FIRST),
+        };
+        let node = self.for_others();
+        let reply = match from {
+            Asker::Server => node.serve_here(&request).await.reply().await,
+            Asker::Client(_) => node.serve(request).await.reply().await,
         };
         message::encode_reply(&reply, format)
+    }
+
+    /// Answers an encoded request for an archive: the reply, then the pieces.
+    pub async fn serve_archive(
+        &self,
+        request: &[u8],
+        from: Asker,
+    ) -> (Bytes, Option<tokio::sync::mpsc::Receiver<Bytes>>) {
+        let (request, format) = match self.read_request(request, from) {
+            Ok(read) => read,
+            Err(refusal) => return (message::encode_reply(&Err(refusal), crate::codec::FORMAT_FIRST), None),
+        };
+        match self.for_others().serve(request).await.reply().await {
+            Ok(Reply::Archive(archive)) => {
+                let (head, pieces) = archive.split();
+                (message::encode_reply(&Ok(Reply::Archive(head)), format), Some(pieces))
+            }
+            reply => (message::encode_reply(&reply, format), None),
+        }
+    }
+
+    fn read_request(&self, bytes: &[u8], from: Asker) -> Result<(Request, quorate_state::Format), Refusal> {
+        let read = message::decode_request(bytes);
+        let (mut request, format) =
+            read.map_err(|error| Refusal::Other(format!("a node sent a request that can't be read: {error}")))?;
+        if let Asker::Client(address) = from {
+            // What the host itself asked of its agent is charged to the host.
+            request.client.get_or_insert(address);
+        }
+        Ok((request, format))
+    }
+}
+
+/// Who sent an encoded request.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub enum Asker {
+    /// A server.
+    Server,
+    /// A client agent, at this address.
+    Client(std::net::IpAddr),
+}
+
+/// Whether it matters if a request is carried out twice.
+fn is_write(body: &Body) -> bool {
+    match body {
+        Body::Propose(_) | Body::Govern(_) => true,
+        Body::Txn(txn) => txn.writes,
+        _ => false,
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn a_server_forwards_no_stale_question_as_such() {
+        for (given, sent) in [
+            (Consistency::STALE, Consistency::Default),
+            (Consistency::Stale(Some(Duration::from_secs(1))), Consistency::Default),
+            (Consistency::Consistent, Consistency::Consistent),
+        ] {
+            let mut body = Body::Save(given);
+            demand_newest(&mut body);
+            assert!(matches!(body, Body::Save(consistency) if consistency == sent), "{given:?}");
+        }
     }
 }

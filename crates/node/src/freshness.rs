@@ -5,12 +5,12 @@ use std::time::Duration;
 /// How fresh an answer must be.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Hash)]
 pub enum Consistency {
-    /// The leader answers while it holds a lease that no other leader can hold.
+    /// The leader answers, as long as it holds a lease that no other leader can have.
     #[default]
     Default,
-    /// The leader answers after a majority confirmed that it still leads.
+    /// The leader answers after a majority has confirmed that it still leads.
     Consistent,
-    /// Any server answers from what it has, unless that is older than this; then the leader answers.
+    /// Any server answers from its own state, unless that is older than this; then the leader answers.
     Stale(Option<Duration>),
 }
 
@@ -24,13 +24,13 @@ impl Consistency {
 pub struct Freshness {
     /// Whether a leader is known.
     pub known_leader: bool,
-    /// How long ago the answering server heard from it, in milliseconds; 0 on the leader.
+    /// How long ago the answering server heard from the leader, in milliseconds; 0 on the leader itself.
     pub last_contact_ms: u64,
 }
 
 impl Freshness {
-    /// The leader itself answered.
+    /// For answers by the leader itself.
     pub const LEADER: Self = Self { known_leader: true, last_contact_ms: 0 };
-    /// Nothing was found out.
+    /// For answers of unknown freshness.
     pub const UNKNOWN: Self = Self { known_leader: false, last_contact_ms: 0 };
 }

@@ -1,12 +1,12 @@
-//! A table of what was asked for lately, bounded in bytes.
+//! A table of what was used recently, limited in bytes.
 //!
-//! An entry is young when it comes and when it is asked for. Once the young ones take half of the bound they are the old ones,
-//! and those that were old until then are forgotten.
+//! Entries are young when they are added or used. When the young ones take up half of the limit, they become the old
+//! ones, and the previous old ones are forgotten.
 
 use std::collections::HashMap;
 use std::hash::Hash;
 
-/// A table that forgets what is not asked for.
+/// A table that forgets what is not used.
 pub struct Generations<K, V> {
     bytes_max: usize,
     young: Generation<K, V>,
@@ -34,27 +34,27 @@ impl<K: Eq + Hash, V> Generation<K, V> {
 }
 
 impl<K: Eq + Hash, V> Generations<K, V> {
-    /// A table of at most about so many bytes; with 0 it keeps nothing.
+    /// A table of roughly this many bytes at most; with 0 it keeps nothing.
     pub fn new(bytes_max: usize) -> Self {
         Self { bytes_max, young: Generation::default(), old: Generation::default() }
     }
 
-    /// Whether an entry of this weight is taken: one that alone fills a generation would push out all others.
+    /// Whether an entry of this weight is kept. One that fills a generation on its own would push out all others.
     pub fn takes(&self, weight: usize) -> bool {
         weight < self.bytes_max / 4
     }
 
-    /// An entry.
+    /// An entry, which becomes young again.
     pub fn get(&mut self, key: &K) -> Option<&V> {
         if let Some((key, value, weight)) = self.old.remove(key) {
             self.insert(key, value, weight);
         }
-        // With the last one that came, all young ones may have become old.
+        // Adding the last entry may have made all young ones old.
         let found = self.young.entries.get(key).or_else(|| self.old.entries.get(key));
         found.map(|(value, _)| value)
     }
 
-    /// Puts an entry of this weight in, in place of one with the same key. One that is too heavy is not kept.
+    /// Adds an entry of this weight, replacing any with the same key. An entry that is too heavy is not kept.
     pub fn insert(&mut self, key: K, value: V, weight: usize) {
         self.remove(&key);
         if !self.takes(weight) {
@@ -67,13 +67,13 @@ impl<K: Eq + Hash, V> Generations<K, V> {
         }
     }
 
-    /// Takes an entry out.
+    /// Removes an entry.
     pub fn remove(&mut self, key: &K) -> Option<V> {
         let removed = self.young.remove(key).or_else(|| self.old.remove(key));
         removed.map(|(_, value, _)| value)
     }
 
-    /// How much all entries weigh.
+    /// The total weight of all entries.
     pub fn bytes(&self) -> usize {
         self.young.bytes + self.old.bytes
     }
@@ -84,7 +84,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn what_is_asked_for_stays_and_the_bound_holds() {
+    fn used_entries_stay_and_the_limit_holds() {
         const BYTES_MAX: usize = 100;
         let mut table = Generations::new(BYTES_MAX);
         table.insert(0, "hot", 10);

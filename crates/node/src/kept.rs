@@ -1,7 +1,7 @@
-//! Answers that are kept for the next asker, for as long as nothing that they depend on has changed.
+//! A cache of answers, each valid for as long as nothing that it depends on has changed.
 //!
-//! Each kept answer has a watch on its topics. As long as the watch is quiet the answer is that of this moment, and it
-//! takes one look-up to know so, however large the answer is. What nobody asks for is forgotten.
+//! Each cached answer has a watch on its topics. As long as the watch is quiet the answer is current, and checking that
+//! takes one look-up, however large the answer is. Answers that nobody asks for are forgotten.
 
 use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
 
@@ -10,19 +10,19 @@ use crate::generations::Generations;
 use crate::question::Indexed;
 use crate::watch::Watch;
 
-/// How much an answer counts for in addition to its question and its entries: watch and table.
+/// What an answer counts for besides its question and its entries: the watch and the place in the table.
 const ANSWER_BYTES: usize = 512;
 
-/// The table of kept answers.
-pub(crate) struct Kept(Mutex<Generations<Asked, Entry>>);
+/// The table of cached answers.
+pub(crate) struct AnswerCache(Mutex<Generations<Asked, Entry>>);
 
 struct Entry {
     answer: Arc<Indexed>,
     watch: Watch,
 }
 
-impl Kept {
-    /// A table of at most about so many bytes; with 0 it keeps nothing.
+impl AnswerCache {
+    /// A table of roughly this many bytes at most; with 0 it keeps nothing.
     pub(crate) fn new(bytes_max: usize) -> Self {
         Self(Mutex::new(Generations::new(bytes_max)))
     }
@@ -31,21 +31,22 @@ impl Kept {
         self.0.lock().unwrap_or_else(PoisonError::into_inner)
     }
 
-    /// The kept answer to a question, if nothing has touched it.
+    /// The cached answer to a question, if nothing has touched it.
     pub(crate) fn get(&self, asked: &Asked) -> Option<Arc<Indexed>> {
         let mut answers = self.lock();
         let entry = answers.get(asked)?;
         if entry.watch.is_quiet() {
             return Some(entry.answer.clone());
         }
-        // While a batch is being published, nobody knows yet whether it touches the answer.
+        // While a batch is being published, it is not known yet whether it touches the answer.
         if entry.watch.is_touched() {
             answers.remove(asked);
         }
         None
     }
 
-    /// Keeps an answer, unless it was touched since `watch` was begun, which was before it was made. Whether it is kept.
+    /// Caches an answer, unless it was touched since `watch` was registered, which must have been before the answer was
+    /// found. Returns whether it was cached.
     pub(crate) fn keep(&self, asked: Asked, answer: Arc<Indexed>, watch: Watch) -> bool {
         let weight = ANSWER_BYTES + asked.weight_bytes() + answer.weight_bytes();
         let mut answers = self.lock();
@@ -76,7 +77,7 @@ mod tests {
 
     #[test]
     fn an_answer_is_kept_until_it_is_touched() {
-        let (table, kept) = (WatchTable::new(10), Kept::new(1 << 20));
+        let (table, kept) = (WatchTable::new(10), AnswerCache::new(1 << 20));
         let keep = |prefix: &str| {
             let watch = table.register(&[Topic::KeysUnder(prefix.into())]).unwrap();
             kept.keep(asked(prefix), answer(), watch);
@@ -85,17 +86,19 @@ mod tests {
         keep("b/");
         assert!(kept.get(&asked("a/")).is_some() && kept.get(&asked("b/")).is_some());
         let token = Asked { caller: Caller::with_token("secret"), ..asked("a/") };
-        assert!(kept.get(&token).is_none(), "answers never cross callers");
-        table.publish(&Changes::of([Topic::Key("a/1".into())]), || ());
+        assert!(kept.get(&token).is_none(), "callers never share answers");
+        table.publish(&Changes::of([Topic::Key("a/1".into())]), || {
+            assert!(kept.get(&asked("b/")).is_none(), "it is not known yet what the change touches");
+        });
         assert!(kept.get(&asked("a/")).is_none() && kept.get(&asked("b/")).is_some());
         assert_eq!(table.count(), 1, "the watch of a forgotten answer is gone");
     }
 
     #[test]
-    fn the_bound_holds_and_what_is_asked_for_stays() {
+    fn the_limit_holds_and_used_answers_stay() {
         const ANSWERS: usize = 40;
         let answer_bytes = ANSWER_BYTES + asked("hot").weight_bytes();
-        let (table, kept) = (WatchTable::new(10_000), Kept::new(ANSWERS * answer_bytes));
+        let (table, kept) = (WatchTable::new(10_000), AnswerCache::new(ANSWERS * answer_bytes));
         let keep = |prefix: &str| {
             kept.keep(asked(prefix), answer(), table.register(&[Topic::KeysUnder(prefix.into())]).unwrap());
         };
@@ -109,16 +112,16 @@ mod tests {
     }
 
     #[test]
-    fn nothing_is_kept_with_a_bound_of_nothing() {
-        let (table, kept) = (WatchTable::new(10), Kept::new(0));
+    fn nothing_is_kept_with_a_limit_of_zero() {
+        let (table, kept) = (WatchTable::new(10), AnswerCache::new(0));
         kept.keep(asked("a"), answer(), table.register(&[Topic::Nodes]).unwrap());
         assert!(kept.get(&asked("a")).is_none() && table.count() == 0);
     }
 
     #[test]
-    fn long_questions_count_for_what_they_take() {
+    fn long_questions_count_with_their_size() {
         const BYTES_MAX: usize = 1 << 20;
-        let (table, kept) = (WatchTable::new(10_000), Kept::new(BYTES_MAX));
+        let (table, kept) = (WatchTable::new(10_000), AnswerCache::new(BYTES_MAX));
         let prefix = "x".repeat(64 << 10);
         for number in 0..100 {
             let prefix = format!("{prefix}{number}");

@@ -1,18 +1,21 @@
-//! Who leads, for those who act on a change of it.
+//! Who leads, and how the cluster is, as far as this node knows.
+
+use std::time::Duration;
 
 use quorate_consensus::{Member, NodeId, Role, Status};
 use tokio::sync::watch;
 
 use crate::handle::Handle;
+use crate::status::{ClusterHealth, Server, Status as NodeStatus};
 
-/// Who leads, as a server knows it.
+/// Who leads, as far as this server knows.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct Leadership {
-    /// The newest term that it knows.
+    /// The newest term that it knows of.
     pub term: u64,
-    /// The leader of that term, if it knows one.
+    /// The leader of that term, if known.
     pub leader: Option<(NodeId, Member)>,
-    /// Whether it leads itself. Its state may not hold all that was committed before it yet.
+    /// Whether this server leads. Its state may not include everything committed before yet.
     pub is_here: bool,
 }
 
@@ -28,7 +31,8 @@ impl LeadershipWatch {
         &self.seen
     }
 
-    /// Waits until it is somebody else, nobody, or the same in a new term. `None` once the node has stopped.
+    /// Waits until somebody else leads, nobody does, or the same server leads in a new term. `None` once the node has
+    /// stopped.
     pub async fn changed(&mut self) -> Option<&Leadership> {
         let seen = &self.seen;
         let is_news = |status: &Status| status.role == Role::Stopped || Leadership::of(status) != *seen;
@@ -41,18 +45,94 @@ impl LeadershipWatch {
     }
 }
 
+/// The current leader, as far as a server with this status knows.
+pub(crate) fn leader_of(status: &Status) -> Option<(NodeId, Member)> {
+    let leader = status.leader?;
+    Some((leader, status.members.members.get(&leader)?.clone()))
+}
+
 impl Leadership {
     fn of(status: &Status) -> Self {
-        let leader = status.leader.and_then(|id| Some((id, status.members.members.get(&id)?.clone())));
-        Self { term: status.term, leader, is_here: status.role == Role::Leader }
+        Self { term: status.term, leader: leader_of(status), is_here: status.role == Role::Leader }
     }
 }
 
 impl Handle {
-    /// Follows who leads.
-    pub fn leadership(&self) -> LeadershipWatch {
-        let mut status = self.consensus().status();
+    /// Follows who leads. `None` on a client agent, which does not know.
+    pub fn leadership(&self) -> Option<LeadershipWatch> {
+        let mut status = self.consensus()?.status();
         let seen = Leadership::of(&status.borrow_and_update());
-        LeadershipWatch { status, seen }
+        Some(LeadershipWatch { status, seen })
+    }
+
+    /// Waits until a different server leads than that one. A client agent never learns of that.
+    pub(crate) async fn other_leader(&self, than: NodeId) -> (NodeId, Member) {
+        let Some(mut leadership) = self.leadership() else { return std::future::pending().await };
+        loop {
+            if let Some(leader) = leadership.current().leader.as_ref().filter(|(id, _)| *id != than) {
+                return leader.clone();
+            }
+            if leadership.changed().await.is_none() {
+                return std::future::pending().await;
+            }
+        }
+    }
+
+    /// Whether this is a server without any log. It has nothing of its cluster yet.
+    pub(crate) fn has_no_log(&self) -> bool {
+        self.consensus().is_some_and(|consensus| consensus.progress().last_log.is_none())
+    }
+
+    /// This node's view of itself and the cluster.
+    pub fn status(&self) -> NodeStatus {
+        let status = self.consensus().map(|consensus| (consensus.status().borrow().clone(), consensus.progress()));
+        let (status, progress) = status.unwrap_or_default();
+        let server = |id: &NodeId, member: &Member| Server {
+            id: *id,
+            name: member.name.clone(),
+            address: member.address.clone(),
+            leader: status.leader == Some(*id),
+            voter: status.members.is_voter(*id),
+        };
+        NodeStatus {
+            id: self.id(),
+            name: self.name().to_owned(),
+            datacenter: self.datacenter().to_owned(),
+            role: status.role,
+            term: status.term,
+            format_newest: self.format_newest(),
+            servers: status.members.members.iter().map(|(id, member)| server(id, member)).collect(),
+            progress,
+            fatal: status.fatal.clone(),
+            disk_full: status.disk_full,
+        }
+    }
+
+    /// How the servers are together. Only the leader knows.
+    pub fn cluster_health(&self) -> Option<ClusterHealth> {
+        self.leads().then(|| ClusterHealth::of(&self.servers_health()))
+    }
+
+    /// How long ago this server was last sure who leads; zero on a leader. `None` if it never was, and on client agents.
+    pub fn last_contact(&self) -> Option<Duration> {
+        self.consensus()?.since_contact()
+    }
+
+    /// Whether this server leads with a majority behind it, or has heard from such a leader within the time after which it
+    /// would look for a new one. Never waits.
+    pub fn is_in_touch(&self) -> bool {
+        let Some(consensus) = self.consensus() else { return false };
+        let (role, leader) = {
+            let status = consensus.status();
+            let status = status.borrow();
+            (status.role, status.leader)
+        };
+        match role {
+            Role::Leader => self.leads(),
+            Role::Follower | Role::Learner => {
+                leader.is_some() && self.last_contact().is_some_and(|silence| silence < self.election_timeout())
+            }
+            Role::Candidate | Role::Stopped => false,
+        }
     }
 }

@@ -1,39 +1,55 @@
-//! A member of the cluster: joins consensus and state behind one [`Handle`].
+//! A member of the cluster: combines consensus and state behind one [`Handle`].
 //!
 //! Everything that can be asked is a [`Request`], and [`Handle::serve`] answers it. A write is encoded, proposed,
-//! committed, applied by one task, published, and only then answered; so a client that got an answer finds it in every later
-//! read of the same server. A read looks at the published state without a lock, after it made sure that the state is fresh
-//! enough for what was asked. A question that waits is parked on its own topics.
+//! committed, applied by a single task, published, and only then answered. So a client that got an answer finds its
+//! write in every later read from the same server. A read uses the published state without a lock, after making sure
+//! that it is as fresh as was asked for. A blocking query is parked on its own topics.
 //!
 //! **Invariants**
-//! - Nothing above this crate touches consensus, or the state but by a request or a [`View`].
+//! - Nothing above this crate touches consensus, and it reaches the state only through a request or a [`View`].
 //! - A watch is registered before its question is evaluated, and a batch is published before watches are woken.
 //! - A leader's duties are proposals like any other.
-//! - Answers are shared by everything that decides them, the caller included.
+//! - Answers are shared only if everything that decides them is equal, including the caller.
 
 mod application;
 pub mod archive;
+mod ask_pool;
 mod asked;
+mod client;
+mod client_answers;
 mod clocks;
+mod cluster;
 pub mod codec;
 mod config;
+mod coordinate_tasks;
+mod coordinates;
 mod error;
 mod evaluation;
+mod event_gossip;
 mod event_wait;
 mod events;
 mod forward;
 mod freshness;
 mod generations;
+mod govern;
 mod handle;
+#[cfg(feature = "sabotage")]
+mod inside;
 mod kept;
 mod leader;
 mod leadership;
+mod lost_leader;
+mod members;
 pub mod message;
 mod metrics;
+mod near;
 mod park;
 mod parked;
 mod peers;
+mod pool;
+mod positions;
 mod question;
+mod reads;
 mod request;
 mod restore;
 mod right;
@@ -41,34 +57,49 @@ mod right;
 mod sabotage;
 mod selection;
 mod serve;
+mod served;
+mod shown;
 mod start;
 mod status;
 mod turns;
 mod txn;
 mod view;
 mod watch;
+mod writes;
 
+pub use client::{RequestRate, Subject};
+pub use cluster::{Cluster, ClusterConfig, ClusterError, Joining, KeepCluster, NotJoined, start as start_cluster};
 pub use config::Config;
+pub use coordinates::CoordinateConfig;
 pub use error::{Outcome, ProposeError, ReadError, Refusal, RestoreError};
-pub use events::{Event, EventList};
+pub use events::{Event, EventList, EventReceiver, OwnService};
+pub use forward::Asker;
 pub use freshness::{Consistency, Freshness};
 pub use generations::Generations;
 pub use handle::Handle;
+#[cfg(feature = "sabotage")]
+pub use inside::Inside;
 pub use leader::{Duty, Leader};
 pub use leadership::{Leadership, LeadershipWatch};
+pub use members::{Member as PoolMember, Presence, Tags as PoolTags};
 pub use parked::WaitPlace;
-pub use peers::Peers;
+pub use peers::{Fault, Peers};
+pub use pool::{KeyRequest, PoolReply, PoolRequest, PoolStatistics};
 pub use question::{
     Answer, FilterText, HealthQuestion, Indexed, Instance, NodeEntries, NodeMeta, NodeServices, Question, TAGS_MAX,
     Tags, Wanted, bytes_of,
 };
-pub use request::{Answered, Archive, Ask, AskEvents, Body, Caller, Knowing, Proposal, Reply, Request, Wait};
-pub use restore::Restore;
+pub use quorate_consensus::recovery;
+pub use quorate_gossip::KeyReport;
+pub use request::{
+    Answered, Archive, Ask, AskEvents, Body, Caller, Govern, Proposal, Reply, Request, StatusFreshness, Wait,
+};
+pub use restore::{Restore, Restored};
 pub use right::{Access, Resource, Right};
 #[cfg(feature = "sabotage")]
 pub use sabotage::Sabotage;
-pub use serve::{Served, Waiting};
-pub use status::{Counts, Server, Status};
+pub use served::{Served, Waiting};
+pub use status::{ClusterHealth, Counts, Server, ServerHealth, Status};
 pub use turns::{Busy, Turn, Turns};
 pub use txn::{Txn, TxnAnswer};
 pub use view::View;

@@ -1,4 +1,4 @@
-//! What a node measures, under Consul's names where Consul measures the same.
+//! What a node measures. Metrics that Consul has too use its names.
 
 use std::collections::BTreeMap;
 use std::time::Duration;
@@ -10,29 +10,41 @@ use quorate_state::{KeyVerb, Operation, RestoreStep};
 pub(crate) struct Metrics {
     /// Proposals made on this server.
     pub(crate) proposals: Counter,
-    /// From a proposal to its answer, in milliseconds.
+    /// The time from a proposal to its response, in milliseconds.
     pub(crate) commit_time: Sample,
-    /// Sessions whose deadline this leader watches.
+    /// The time to confirm that a consistent read may be answered, in milliseconds.
+    pub(crate) consistent_read_time: Sample,
+    /// The time to end a session whose TTL passed, in milliseconds.
+    pub(crate) session_end_time: Sample,
+    /// The time to have old tombstones forgotten, in milliseconds.
+    pub(crate) reap_time: Sample,
+    /// The time until a new leader's state is known to be complete, in milliseconds.
+    pub(crate) barrier_time: Sample,
+    /// The time to make the catalog agree with the pool, in milliseconds.
+    pub(crate) reconcile_time: Sample,
+    /// The time to correct one member's entry, in milliseconds.
+    pub(crate) reconcile_member_time: Sample,
+    /// Sessions for which this leader keeps a deadline.
     pub(crate) session_deadlines: Gauge,
-    /// Waits for changes, of parked questions, kept answers and the node itself.
+    /// Watches of topics, by parked questions, cached answers and the node itself.
     pub(crate) watches: Gauge,
-    /// Requests that wait.
+    /// Requests that are waiting for a change.
     pub(crate) parked: Gauge,
-    /// How often a parked question was answered anew.
+    /// How often a parked question was evaluated again.
     pub(crate) parked_evaluated: Counter,
-    /// How often somebody who waited got news.
+    /// How often a waiting request got news.
     pub(crate) parked_woken: Counter,
-    /// Questions answered by an answer that was kept.
+    /// Questions answered from the cache.
     pub(crate) answers_hit: Counter,
-    /// Questions of the same kinds for which none was.
+    /// Questions of the same kinds that were not.
     pub(crate) answers_missed: Counter,
-    /// What it takes to apply one command, in milliseconds.
+    /// The time to apply one command, in milliseconds.
     apply_time: Sample,
-    /// The same by the kind of command.
+    /// The same by kind of command.
     kinds: Kinds,
 }
 
-/// The time that commands take to apply, by kind and, where Consul tells them apart, by what they do.
+/// How long commands take to apply: by kind and, where Consul distinguishes that, by what they do.
 struct Kinds {
     key: BTreeMap<&'static str, Sample>,
     txn: Sample,
@@ -42,6 +54,8 @@ struct Kinds {
     deregister: Sample,
     reap: Sample,
     restore: Sample,
+    coordinates: Sample,
+    autopilot: Sample,
 }
 
 /// The verbs that write a key.
@@ -52,6 +66,12 @@ impl Metrics {
         Self {
             proposals: registry.counter("consul.raft.apply"),
             commit_time: registry.sample("consul.raft.commitTime"),
+            consistent_read_time: registry.sample("consul.rpc.consistentRead"),
+            session_end_time: registry.sample("consul.session_ttl.invalidate"),
+            reap_time: registry.sample("consul.leader.reapTombstones"),
+            barrier_time: registry.sample("consul.leader.barrier"),
+            reconcile_time: registry.sample("consul.leader.reconcile"),
+            reconcile_member_time: registry.sample("consul.leader.reconcileMember"),
             session_deadlines: registry.gauge("consul.session_ttl.active"),
             watches: registry.gauge("quorate.watches.parked"),
             parked: registry.gauge("consul.rpc.queries_blocking"),
@@ -64,7 +84,7 @@ impl Metrics {
         }
     }
 
-    /// A command was applied.
+    /// Records that a command was applied.
     pub(crate) fn applied(&self, kind: Option<&Sample>, elapsed: Duration) {
         self.apply_time.record_duration(elapsed);
         if let Some(sample) = kind {
@@ -72,7 +92,7 @@ impl Metrics {
         }
     }
 
-    /// The measure of commands of this kind.
+    /// The metric for commands of this kind.
     pub(crate) fn kind_of(&self, operation: &Operation) -> Option<&Sample> {
         let kinds = &self.kinds;
         Some(match operation {
@@ -84,6 +104,8 @@ impl Metrics {
             Operation::Deregister(_) => &kinds.deregister,
             Operation::Reap(_) => &kinds.reap,
             Operation::Restore(RestoreStep::Commit { .. }) => &kinds.restore,
+            Operation::UpdateCoordinates(_) => &kinds.coordinates,
+            Operation::SetAutopilot(..) => &kinds.autopilot,
             Operation::Restore(_) | Operation::ActivateFormat(_) => return None,
         })
     }
@@ -101,11 +123,13 @@ impl Kinds {
             deregister: registry.sample("consul.fsm.deregister"),
             reap: by_operation("consul.fsm.tombstone", "reap"),
             restore: registry.sample("quorate.fsm.restore"),
+            coordinates: registry.sample("consul.fsm.coordinate.batch-update"),
+            autopilot: registry.sample("consul.fsm.autopilot"),
         }
     }
 }
 
-/// Consul's word for what is done with a key; empty for what only reads.
+/// Consul's word for what is done to a key; empty for verbs that only read.
 fn verb_word(verb: &KeyVerb) -> &'static str {
     match verb {
         KeyVerb::Set(_) => "set",

@@ -1,4 +1,4 @@
-//! Parking a question: one task for each that somebody waits for.
+//! Parking questions: one task for each question that somebody waits for.
 
 use std::net::IpAddr;
 use std::sync::Arc;
@@ -17,17 +17,18 @@ use crate::question::Indexed;
 use crate::request::Wait;
 use crate::watch::{TooManyWatches, Watch, Woken};
 
-/// How long a question is followed after its last waiter has left: longer than a client takes to ask again.
+/// How long a question is followed after its last waiter has left. That is longer than a client takes to ask again.
 const LINGER: Duration = Duration::from_secs(2);
 
-/// Parks a question, or finds that the asker's answer is old. The node's state must be as fresh as was asked for.
+/// Parks a question, or finds that the asker's answer is out of date. The node's state must already be as fresh as was
+/// asked for.
 pub(crate) async fn join(node: &Handle, client: Option<IpAddr>, asked: Asked, wait: Wait) -> Result<Joined, Refusal> {
     if let Some(entry) = node.parked().find(&asked) {
         return Ok(enter(node, client, entry, wait, None)?.unwrap_or(Joined::OldAndUnknown));
     }
     let evaluated = evaluation::ready(node, asked).await?;
     let charge = node.parked().charge(client, &evaluated)?;
-    // The watch comes first: what changes after it is either seen by the evaluation or wakes the watch.
+    // The watch comes first. Any later change is then either seen by the evaluation or wakes the watch.
     let (watch, topics) = watch(node, &evaluated)?;
     let (until, answer) = evaluation::answer(node, &evaluated).await?;
     if answer.index > wait.seen {
@@ -35,7 +36,7 @@ pub(crate) async fn join(node: &Handle, client: Option<IpAddr>, asked: Asked, wa
     }
     evaluation::prepare_to_compare(node, &answer).await;
     let mut entries = node.parked().lock();
-    // A different asker may have started to follow it while this one evaluated.
+    // Somebody else may have started following it during this evaluation.
     if let Some(entry) = entries.get(&evaluated.asked).cloned() {
         drop(entries);
         return Ok(enter(node, client, entry, wait, None)?.unwrap_or(Joined::Old(answer)));
@@ -55,7 +56,7 @@ fn watch(node: &Handle, evaluated: &Evaluated) -> Result<(Watch, Vec<Topic>), To
     let mut topics = evaluated.question().topics(&node.published());
     loop {
         let watch = node.watch(&topics)?;
-        // What it depends on may have become something else before the watch was there to see it.
+        // The topics may have changed before the watch was registered.
         let topics_now = evaluated.question().topics(&node.published());
         if topics_now == topics {
             return Ok((watch, topics));
@@ -97,10 +98,10 @@ impl Driver {
         }
     }
 
-    /// Finds the answer after a change. `false` if there is none: then nobody follows the question any more.
+    /// Finds the answer after a change. Returns false if there is none; then nobody follows the question any more.
     async fn evaluate(&mut self, woken: Woken) -> bool {
-        // If there is no room to watch anything else, the old topics are watched on: nothing that the answer depends on
-        // comes to be without touching one of them.
+        // If nothing more can be watched, the old topics still do: nothing that the answer depends on can appear
+        // without touching one of them.
         if self.entry.evaluated.question().topics(&self.node.published()) != self.topics
             && let Ok(watched) = watch(&self.node, &self.entry.evaluated)
         {
@@ -112,8 +113,8 @@ impl Driver {
                 self.entry.update(answer, until, woken);
                 true
             }
-            // It grew past what a filter may cost. Those who wait ask again and are refused. The entry does not know of this
-            // change, so nobody may join it.
+            // The answer has outgrown what a filter may cost. Waiting clients ask again and are refused. The entry
+            // doesn't know about this change, so nobody may join it any more.
             Err(_) => {
                 self.node.parked().abandon(&self.entry);
                 false

@@ -1,16 +1,18 @@
-//! Parked questions: who waits for a newer answer than the one it has.
+//! Parked questions: requests that wait for a newer answer than the one they have.
 //!
-//! There is one [`Entry`] for each distinct question that somebody waits for, and one driver for each entry: a task that
-//! sleeps until a change touches the question, evaluates it once for all who wait, and wakes those for whom there is news.
+//! There is one [`Entry`] for each distinct question that somebody waits for, and one driver for each entry. The driver
+//! is a task that sleeps until a change touches the question, evaluates it once for all waiters, and wakes those for
+//! whom there is news.
 //!
-//! **What is news.** An entry knows of its content since which index it has been the same ([`Content::since`]), and up to
-//! which index of the state that is certain ([`Content::until`]). Somebody whose index lies between has this very content:
-//! for it, only different content is news, so a change that touches the question without changing its answer (a filter
-//! hides it) wakes nobody. Somebody whose index is older has different content and is answered immediately. Somebody whose
-//! index is *newer* saw an answer of a server that is ahead of this one, and nobody here knows its content: it is answered
-//! as soon as the question's index passes its own, whatever the content is then.
+//! **What is news.** An entry knows since which index its content has been the same ([`Content::since`]), and up to
+//! which index of the state that is certain ([`Content::until`]).
+//! - A waiter whose index lies between the two has exactly this content, so only different content is news. A change
+//!   that touches the question without changing its answer (a filter hides it) wakes nobody.
+//! - A waiter with an older index has different content and is answered immediately.
+//! - A waiter with a *newer* index has an answer from a server that is ahead of this one, and nobody here knows its
+//!   content. It is answered as soon as the question's index is larger than its own, whatever the content is then.
 //!
-//! An entry outlives its last waiter a little, so that a client that asks again finds what was known.
+//! An entry outlives its last waiter by a moment, so that a client that asks again can continue with it.
 
 use std::collections::HashMap;
 use std::net::IpAddr;
@@ -28,7 +30,7 @@ use crate::question::Indexed;
 use crate::request::Wait;
 use crate::watch::{TooManyWatches, Woken};
 
-/// What a request that waits is charged with: its task, its connection and what is known of it. Measured: 3.7 kB.
+/// The memory that a waiting request is charged for: its task, its connection and its data. Measured: 3.7 kB.
 const WAIT_BYTES: usize = 4 << 10;
 
 /// The table of parked questions.
@@ -44,39 +46,39 @@ pub(crate) struct Entry {
     pub(crate) evaluated: Evaluated,
     pub(crate) waiters: AtomicUsize,
     content: Mutex<Content>,
-    /// Wakes all waiters when there is news, or when they are to look whether the node still leads.
+    /// Wakes all waiters when there is news, or when they should check whether the node still leads.
     news: Notify,
     /// Wakes the driver when the last waiter has left.
     pub(crate) deserted: Notify,
-    /// What the one who brought the question is charged with.
+    /// What the client that first asked the question is charged.
     _charge: Charge,
 }
 
 /// The answer as last evaluated.
 pub(crate) struct Content {
-    /// Tells two answers apart.
+    /// Differs between different answers.
     fingerprint: u64,
     /// The index since which the content has been the same.
     since: Index,
     /// The index of the newest state on which it was evaluated.
     until: Index,
-    /// How often the content became different.
+    /// How often the content has changed.
     generation: u64,
-    /// The last answer; kept only while somebody waits.
+    /// The last answer, kept only while somebody waits.
     answer: Option<Arc<Indexed>>,
     /// How often the whole state was replaced.
     replacements: u64,
-    /// How often waiters were woken to look around, without news.
+    /// How often waiters were woken without news.
     nudges: u64,
 }
 
-/// What joining those who wait came to.
+/// The result of joining the waiters of a question.
 pub(crate) enum Joined {
     /// The asker waits.
     Waiting(Waiter),
-    /// It has older content than this.
+    /// The asker's content is older than this answer.
     Old(Arc<Indexed>),
-    /// It has older content than there is; evaluate the question.
+    /// The asker's content is out of date, but there is no answer at hand: evaluate the question.
     OldAndUnknown,
 }
 
@@ -84,7 +86,7 @@ pub(crate) enum Joined {
 pub(crate) enum Ended {
     /// There is news.
     News(Arc<Indexed>),
-    /// The time is over, or the node has something to say of itself: answer with what there is, if it may answer.
+    /// The time is over, or the node's role changed. Answer with the current state, if this node may.
     Nothing,
 }
 
@@ -93,26 +95,26 @@ impl Parked {
         Self { account, waiters_max, waiters: Arc::default(), entries: Mutex::default() }
     }
 
-    /// Charges a client with what it takes to follow a question for it.
+    /// Charges a client for following a question on its behalf.
     pub(crate) fn charge(&self, client: Option<IpAddr>, evaluated: &Evaluated) -> Result<Charge, NoRoom> {
         let mut charge = self.account.open(client);
         charge.add(evaluated.weight_bytes())?;
         Ok(charge)
     }
 
-    /// How many wait.
+    /// How many requests are waiting.
     pub(crate) fn waiters(&self) -> usize {
         self.waiters.load(Ordering::Relaxed)
     }
 
-    /// Ends all waits: each is answered with what there is.
+    /// Ends all waits. Each is answered with the current state.
     pub(crate) fn nudge_all(&self) {
         for entry in self.lock().values() {
             entry.nudge();
         }
     }
 
-    /// Takes a place among all who wait, if there is one, for a client from this address.
+    /// Takes a place among all waiting requests for this client, if there is one left.
     pub(crate) fn take_place(&self, client: Option<IpAddr>) -> Result<WaitPlace, Refusal> {
         let mut charge = self.account.open(client);
         charge.add(WAIT_BYTES)?;
@@ -122,7 +124,7 @@ impl Parked {
     }
 
     pub(crate) fn lock(&self) -> MutexGuard<'_, HashMap<Asked, Arc<Entry>>> {
-        // The table is consistent between its statements; a panic elsewhere does not spoil it.
+        // The table is consistent between statements, so a panic elsewhere does no harm.
         self.entries.lock().unwrap_or_else(PoisonError::into_inner)
     }
 
@@ -130,7 +132,7 @@ impl Parked {
         self.lock().get(asked).cloned()
     }
 
-    /// Removes an entry unless somebody waits for it; whether it did.
+    /// Removes an entry unless somebody waits for it. Returns whether it was removed.
     pub(crate) fn forget(&self, entry: &Entry) -> bool {
         let mut entries = self.lock();
         let is_deserted = entry.waiters.load(Ordering::Acquire) == 0;
@@ -140,7 +142,7 @@ impl Parked {
         is_deserted
     }
 
-    /// Removes an entry whose answer is not known any more, and has those who wait ask again.
+    /// Removes an entry whose answer is no longer known, and makes its waiters ask again.
     pub(crate) fn abandon(&self, entry: &Entry) {
         self.lock().remove(&entry.evaluated.asked);
         entry.nudge();
@@ -172,13 +174,13 @@ impl Entry {
         self.content.lock().unwrap_or_else(PoisonError::into_inner)
     }
 
-    /// Has all who wait look around: they ask again.
+    /// Wakes all waiters without news, so that they ask again.
     pub(crate) fn nudge(&self) {
         self.content().nudges += 1;
         self.news.notify_waiters();
     }
 
-    /// Takes in an answer that was evaluated on the state of index `until`, and wakes those who wait.
+    /// Stores an answer that was evaluated on the state of index `until`, and wakes the waiters.
     pub(crate) fn update(&self, answer: Arc<Indexed>, until: Index, woken: Woken) {
         let fingerprint = answer.fingerprint();
         {
@@ -198,7 +200,7 @@ impl Entry {
     }
 }
 
-/// A place among all who wait, taken for as long as this lives.
+/// A place among all waiting requests, taken for as long as this lives.
 pub struct WaitPlace {
     waiters: Arc<AtomicUsize>,
     _charge: Charge,
@@ -210,7 +212,7 @@ impl Drop for WaitPlace {
     }
 }
 
-/// Membership among the waiters of an entry, for as long as this lives.
+/// Counts as a waiter of an entry for as long as this lives.
 struct Membership(Arc<Entry>);
 
 impl Membership {
@@ -225,7 +227,7 @@ impl Drop for Membership {
         let Self(entry) = self;
         if entry.waiters.fetch_sub(1, Ordering::AcqRel) == 1 {
             let mut content = entry.content();
-            // A new one may have come, and even have news, since the count was read.
+            // Since the count was read, a new waiter may have come, and even have got news.
             if entry.waiters.load(Ordering::Acquire) == 0 {
                 content.answer = None;
             }
@@ -238,28 +240,28 @@ impl Drop for Membership {
 /// The newest state that this server has.
 #[derive(Clone, Copy)]
 pub(crate) struct Newest {
-    /// Its index.
+    /// The index of that state.
     pub(crate) index: Index,
-    /// Whether this server leads, so that no server has given out a larger one.
+    /// Whether this server leads. If so, no server has given out a larger index.
     pub(crate) is_leaders: bool,
 }
 
-/// One who waits.
+/// A request that waits.
 pub(crate) struct Waiter {
     membership: Membership,
     _place: WaitPlace,
     deadline: Instant,
-    /// News of an index up to this one is none: the asker has seen it.
+    /// The asker has seen this index, so nothing up to it is news.
     seen: Index,
-    /// The generation of the content that it has; `None` if nobody here knows what it has.
+    /// The generation of the content that the asker has; `None` if nobody here knows.
     has: Option<u64>,
     replacements: u64,
     nudges: u64,
 }
 
 impl Waiter {
-    /// Joins those who wait. `None` if the asker's index is old: then its content is, too. `first` is the answer that the
-    /// entry was made with, which is the newest there is.
+    /// Joins the waiters of a question. `None` if the asker's index is old, and so its content, too. `first` is the
+    /// answer with which the entry was created, and the newest there is.
     pub(crate) fn enter(
         place: WaitPlace,
         entry: Arc<Entry>,
@@ -270,12 +272,12 @@ impl Waiter {
         let membership = Membership::of(entry);
         let content = membership.0.content();
         if wait.seen < content.since {
-            // What was found on an older state may lack what the asker has seen of this one.
+            // An answer found on an older state may lack something that the asker has already seen.
             let last = content.answer.as_ref().filter(|_| content.until == newest.index);
             return first.or(last).filter(|answer| answer.index > wait.seen).cloned().map(Joined::Old);
         }
-        // What the asker saw elsewhere may be ahead of this server. But an index that a leader has not given out was
-        // given out by nobody, and any change is news to a client that names one.
+        // The asker may have seen a newer state on a different server. But an index that the leader hasn't given out
+        // was never given out at all, and for a client that names one, any change is news.
         let seen = if newest.is_leaders { wait.seen.min(newest.index) } else { wait.seen };
         let has = (wait.seen <= content.until).then_some(content.generation);
         let (replacements, nudges) = (content.replacements, content.nudges);
@@ -284,12 +286,12 @@ impl Waiter {
         Some(Joined::Waiting(Self { membership, _place: place, deadline, seen, has, replacements, nudges }))
     }
 
-    /// What it asked.
+    /// The question.
     pub(crate) fn asked(&self) -> &Asked {
         &self.membership.0.evaluated.asked
     }
 
-    /// Waits for news, or for the end of the time.
+    /// Waits for news or until the time is over.
     pub(crate) async fn wait(&self) -> Ended {
         loop {
             let mut woken = std::pin::pin!(self.membership.0.news.notified());
@@ -310,7 +312,8 @@ impl Waiter {
         }
         let answer = content.answer.as_ref()?;
         let is_replaced = content.replacements != self.replacements;
-        let is_newer = self.has != Some(content.generation) && answer.index > self.seen;
-        (is_replaced || is_newer).then(|| Ended::News(answer.clone()))
+        let is_different = is_replaced || self.has != Some(content.generation);
+        // With a snapshot from the leader, this server may still be behind the one that the asker has its answer from.
+        (is_different && answer.index > self.seen).then(|| Ended::News(answer.clone()))
     }
 }

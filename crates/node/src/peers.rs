@@ -1,14 +1,33 @@
-//! The seam to other servers for the requests of clients.
+//! The seam through which requests reach other servers.
 
 use std::time::Duration;
 
 use bytes::Bytes;
 use quorate_consensus::{BoxFuture, Member, NodeId, TransportError};
+use quorate_state::Format;
+use tokio::sync::mpsc;
 
-/// Carries requests of clients to other servers.
+/// How a server has failed to do what it was asked. The ones that come first are worth asking again earlier.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
+pub enum Fault {
+    /// It refused, mostly because it knows no leader.
+    Refused,
+    /// It may have got the request, but has not answered.
+    Silent,
+    /// It certainly has not got the request.
+    Unreachable,
+}
+
+/// Carries requests to other servers.
 pub trait Peers: Send + Sync + 'static {
-    /// Sends a request in its wire form to `to`, who should hand it to [`Handle::serve_bytes`](crate::Handle::serve_bytes), and gives its answer. The
-    /// answer takes at most about `at_most`. An error says nothing of whether the request took effect.
+    /// Waits until a server is connected. An error is always [`TransportError::Unreachable`].
+    fn reach(&self, _to: NodeId, _member: &Member) -> BoxFuture<'static, Result<(), TransportError>> {
+        Box::pin(async { Ok(()) })
+    }
+
+    /// Sends an encoded request to `to`, where [`Handle::serve_bytes`](crate::Handle::serve_bytes) should process it,
+    /// and returns the answer. The answer takes at most about `at_most`. Only [`TransportError::Unreachable`] says that the request was
+    /// certainly not carried out.
     fn ask(
         &self,
         to: NodeId,
@@ -16,4 +35,27 @@ pub trait Peers: Send + Sync + 'static {
         request: Bytes,
         at_most: Duration,
     ) -> BoxFuture<'static, Result<Bytes, TransportError>>;
+
+    /// The same for a request whose answer is an archive: first the encoded reply, then the pieces of the archive.
+    /// [`Handle::serve_archive`](crate::Handle::serve_archive) makes them.
+    fn fetch(
+        &self,
+        to: NodeId,
+        member: &Member,
+        request: Bytes,
+    ) -> BoxFuture<'static, Result<(Bytes, mpsc::Receiver<Bytes>), TransportError>>;
+
+    /// A server for a client agent to ask. It stays the same one as long as that answers.
+    fn server(&self) -> Option<(NodeId, Member)>;
+
+    /// The newest format that all servers can read, for a client agent. Servers know that from their state.
+    fn format(&self) -> Format;
+
+    /// A server has failed. A different one may do better.
+    fn avoid(&self, server: NodeId, fault: Fault);
+
+    /// A server is late with an answer. As long as the returned value lives, whatever was sent to it fails as soon as it seems to be gone.
+    fn doubt(&self, _server: NodeId, _member: &Member) -> Option<Box<dyn Send>> {
+        None
+    }
 }

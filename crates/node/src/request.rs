@@ -11,13 +11,15 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use bytes::Bytes;
-use quorate_state::{Index, Operation, Response, Session, SessionId};
+use quorate_consensus::NodeId;
+use quorate_state::{Index, NodeCoordinate, Operation, Response, Session, SessionId};
 use tokio::sync::mpsc;
 
 use crate::events::{Event, EventList};
 use crate::freshness::{Consistency, Freshness};
+use crate::pool::{PoolReply, PoolRequest};
 use crate::question::{Indexed, Question};
-use crate::status::{Counts, Status};
+use crate::status::{Counts, ServerHealth, Status};
 use crate::txn::{Txn, TxnAnswer};
 
 /// Who asks. Answers are shared between requests of the same caller only.
@@ -81,23 +83,38 @@ pub enum Body {
     Ask(Ask),
     /// Gives a session its full time to live again. Answered by [`Reply::Session`].
     RenewSession(SessionId),
-    /// Fires a user event. Answered by [`Reply::Done`].
-    Fire {
-        /// The event.
-        event: Event,
-        /// Whether it is meant for this agent, too.
-        is_for_this_agent: bool,
-    },
+    /// Fires a user event, for all agents that its filters match. Answered by [`Reply::Done`].
+    Fire(Event),
     /// Lists the user events seen, and may wait for a new one. Answered by [`Reply::Events`].
     Events(AskEvents),
     /// Saves the whole state. Answered by [`Reply::Archive`].
     Save(Consistency),
     /// Who leads and who takes part. Answered by [`Reply::Status`].
-    Status(Knowing),
+    Status(StatusFreshness),
     /// How much there is of everything. Answered by [`Reply::Counts`].
     Counts,
     /// The datacenters that can be asked. Answered by [`Reply::Datacenters`].
     Datacenters,
+    /// Up to where a server must have applied the log before it may answer a read of this consistency. Servers ask the leader.
+    /// Answered by [`Reply::Position`].
+    Position(Consistency),
+    /// Changes which servers there are, or which one leads. Answered by [`Reply::Done`] when that has happened.
+    Govern(Govern),
+    /// How all servers are, as the leader sees it. Answered by [`Reply::Servers`].
+    Servers,
+    /// A node reports its network coordinate, which a server will write to the catalog together with others. Answered by [`Reply::Done`].
+    ReportCoordinate(NodeCoordinate),
+    /// What each agent answers by itself: its gossip pool. It is never sent. Answered by [`Reply::Pool`].
+    Pool(PoolRequest),
+}
+
+/// Changes which servers there are, or which one leads.
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub enum Govern {
+    /// Removes the server with this id, if there is one.
+    Remove(NodeId),
+    /// Hands leadership to this server, or to the one that is best prepared.
+    TransferLeadership(Option<NodeId>),
 }
 
 /// An operation to commit.
@@ -111,7 +128,7 @@ pub struct Proposal {
 }
 
 /// A question, and how to answer it.
-#[derive(Clone, Debug, PartialEq)]
+#[derive(Clone, Debug, PartialEq, Eq, Hash)]
 pub struct Ask {
     /// The question.
     pub question: Question,
@@ -119,10 +136,13 @@ pub struct Ask {
     pub consistency: Consistency,
     /// Waits for an answer newer than one that was seen. `None` answers immediately.
     pub wait: Option<Wait>,
+    /// Sorts a list of nodes, or of what is on them, by the estimated round-trip time from this node. Entries without a
+    /// coordinate come last. If this node has none, or doesn't exist, nothing is sorted.
+    pub near: Option<Box<str>>,
 }
 
 /// A wait for an answer that the asker does not have yet.
-#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+#[derive(Clone, Copy, Debug, PartialEq, Eq, Hash)]
 pub struct Wait {
     /// The index of the answer that the asker has; at least 1.
     pub seen: Index,
@@ -139,12 +159,12 @@ pub struct AskEvents {
     pub wait: Option<Wait>,
 }
 
-/// How a node knows what it says of the cluster.
+/// How fresh a node's status of the cluster must be.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub enum Knowing {
-    /// It says what it has heard.
+pub enum StatusFreshness {
+    /// Whatever the node knows now.
     Local,
-    /// It says so once its state is as fresh as this.
+    /// What it knows once its state is as fresh as this.
     After(Consistency),
 }
 
@@ -171,6 +191,12 @@ pub enum Reply {
     Counts(Counts),
     /// The datacenters.
     Datacenters(Vec<Box<str>>),
+    /// An index in the log.
+    Position(u64),
+    /// How all servers are.
+    Servers(Vec<ServerHealth>),
+    /// What the pool answered.
+    Pool(PoolReply),
 }
 
 /// The answer to a question.
@@ -195,4 +221,11 @@ pub struct Archive {
     pub freshness: Freshness,
     /// Its bytes.
     pub pieces: mpsc::Receiver<Bytes>,
+}
+
+impl Archive {
+    /// Everything but the bytes, and the bytes.
+    pub(crate) fn split(self) -> (Self, mpsc::Receiver<Bytes>) {
+        (Self { pieces: mpsc::channel(1).1, ..self }, self.pieces)
+    }
 }

@@ -1,43 +1,115 @@
-//! A restore under way: an archive that arrives in pieces becomes proposals, and takes effect with the last of them.
+//! Restores an archive that arrives in pieces. It becomes a series of proposals and takes effect with the last one.
 
+use std::collections::BTreeMap;
 use std::net::IpAddr;
 use std::time::Duration;
 
 use quorate_base::account::Charge;
-use quorate_state::{FORMAT_FIRST, Operation, Record, Response, RestoreStep};
+use quorate_state::{Index, Operation, Record, Response, RestoreStep};
 use tokio::time::Instant;
 use uuid::Uuid;
 
-use crate::archive::{ArchiveItem, ArchiveReader, RESTORE_BYTES_MAX};
+use crate::archive::{ArchiveError, ArchiveReader, Next, RECORD_BYTES, RESTORE_BYTES_MAX};
+use crate::codec::{self, FORMAT_NEWEST, Format};
 use crate::error::{Refusal, RestoreError};
 use crate::handle::Handle;
 use crate::request::{Body, Caller, Proposal, Reply, Request};
 
-/// How many bytes of records go into one proposal: small enough that other writes fit between, large enough that the log
-/// is not made of heads.
-const STEP_BYTES: usize = 256 << 10;
-
-/// A restore that goes on takes a step at least this often, if its client sends anything: well before the leader takes it for
-/// one that nobody goes on with.
+/// A restore takes a step at least this often while its client sends anything. That is well before the leader considers it
+/// abandoned.
 const STEP_INTERVAL_MAX: Duration = Duration::from_secs(20);
 
-/// A restore under way. Nothing of it is visible until [`Restore::finish`]; dropped before that, it is abandoned.
+/// A restore in progress. Nothing of it is visible before [`Restore::finish`]. If it is dropped before that, it is abandoned.
 pub struct Restore {
     handle: Handle,
     caller: Caller,
-    /// What its client is charged with: there is only one restore in the state at a time, so it counts in that share alone.
+    /// What its client is charged. The state holds only one restore at a time, so this counts towards the client's share only.
     charge: Charge,
     id: Uuid,
-    /// How much of the archive has come.
+    reading: Reading,
+    /// How much memory the records so far take, in bytes.
     bytes: u64,
-    reader: ArchiveReader,
-    batch: Vec<Record>,
-    batch_bytes: usize,
     steps: u64,
     /// When the last step was taken.
     stepped: Instant,
     /// Whether the state holds something of it.
     is_begun: bool,
+}
+
+/// The result of a restore.
+#[derive(Clone, Debug, Default, PartialEq, Eq)]
+pub struct Restored {
+    /// The last index in the archive.
+    pub index: Index,
+    /// How many entries of each kind Quorate has no place for yet.
+    pub left_out: BTreeMap<&'static str, u64>,
+}
+
+/// Reads the archive and collects records for the next step.
+#[derive(Default)]
+struct Reading {
+    archive: ArchiveReader,
+    /// Whether the beginning was read, so that this is indeed an archive.
+    is_archive: bool,
+    step: Vec<Record>,
+    step_bytes: usize,
+    restored: Restored,
+}
+
+/// Why reading stopped.
+enum StopReason {
+    /// The step is large enough.
+    Full,
+    /// More bytes must arrive first.
+    Starved,
+    /// The archive is complete and intact.
+    End,
+}
+
+impl Reading {
+    /// Reads what has arrived, up to a step of about this size.
+    fn read_on(&mut self, step_bytes: usize) -> Result<StopReason, ArchiveError> {
+        while self.step_bytes < step_bytes {
+            let records = self.step.len();
+            match self.archive.next(&mut self.step)? {
+                Next::Meta(meta) => {
+                    self.is_archive = true;
+                    self.restored.index = meta.index;
+                }
+                Next::Entry { bytes, left_out, .. } => {
+                    self.step_bytes += bytes + (self.step.len() - records) * RECORD_BYTES;
+                    if let Some(what) = left_out {
+                        *self.restored.left_out.entry(what).or_default() += 1;
+                    }
+                }
+                Next::Starved => return Ok(StopReason::Starved),
+                Next::End => return Ok(StopReason::End),
+            }
+        }
+        Ok(StopReason::Full)
+    }
+}
+
+impl Reading {
+    /// Leaves out what the active format can't express. Until the last server of a cluster is upgraded, nobody should be
+    /// kept from restoring the rest.
+    fn leave_out_since(&mut self, active: Format) {
+        /// What the client is told.
+        const TOO_NEW: &str = "entries that an older server of this cluster can't read";
+        if active >= FORMAT_NEWEST {
+            return;
+        }
+        let mut scratch = Vec::new();
+        let before = self.step.len();
+        self.step.retain(|record| {
+            scratch.clear();
+            codec::encode_record(record, active, &mut scratch).is_ok()
+        });
+        let left_out = (before - self.step.len()) as u64;
+        if left_out > 0 {
+            *self.restored.left_out.entry(TOO_NEW).or_default() += left_out;
+        }
+    }
 }
 
 impl Restore {
@@ -48,10 +120,8 @@ impl Restore {
             handle,
             caller,
             id,
+            reading: Reading::default(),
             bytes: 0,
-            reader: ArchiveReader::default(),
-            batch: Vec::new(),
-            batch_bytes: 0,
             steps: 0,
             stepped: Instant::now(),
             is_begun: false,
@@ -60,51 +130,56 @@ impl Restore {
 
     /// Takes the next bytes of the archive.
     pub async fn feed(&mut self, bytes: &[u8]) -> Result<(), RestoreError> {
-        self.bytes += bytes.len() as u64;
-        check_length(self.bytes)?;
-        self.charge.add_share(bytes.len()).map_err(Refusal::from)?;
-        self.reader.feed(bytes);
-        while let Some(item) = self.reader.next_item()? {
-            match item {
-                ArchiveItem::Header(_) => {
-                    self.is_begun = true;
-                    self.propose(RestoreStep::Begin(self.id)).await?;
-                }
-                ArchiveItem::Record(mut record, bytes) => {
-                    // Which format is active is up to this cluster; it may be an older one than the archive's.
-                    if let Record::Header(header) = &mut record {
-                        header.format = FORMAT_FIRST;
-                    }
-                    self.batch.push(record);
-                    self.batch_bytes += bytes;
-                    if self.batch_bytes >= STEP_BYTES {
-                        self.send_batch().await?;
-                    }
-                }
-            }
-        }
-        // A slow client's archive must not look like one that nobody goes on with.
+        self.reading.archive.feed(bytes);
+        self.read_on().await?;
+        // The restore of a slow client must not look abandoned.
         if self.is_begun && self.stepped.elapsed() >= STEP_INTERVAL_MAX {
-            self.send_batch().await?;
+            self.take_step().await?;
         }
         Ok(())
     }
 
-    /// The archive is complete: replaces the state by it.
-    pub async fn finish(&mut self) -> Result<(), RestoreError> {
-        std::mem::take(&mut self.reader).finish()?;
-        if !self.batch.is_empty() {
-            self.send_batch().await?;
-        }
+    /// Ends the archive, and replaces the state with it.
+    pub async fn finish(&mut self) -> Result<Restored, RestoreError> {
+        self.reading.archive.end_input();
+        self.read_on().await?;
+        self.take_step().await?;
         self.propose(RestoreStep::Commit { id: self.id, steps: self.steps }).await?;
         self.is_begun = false;
-        Ok(())
+        Ok(std::mem::take(&mut self.reading.restored))
     }
 
-    /// Takes a step with what there is, which may be nothing.
-    async fn send_batch(&mut self) -> Result<(), RestoreError> {
-        let records = std::mem::take(&mut self.batch);
-        self.batch_bytes = 0;
+    /// Reads what has arrived, on a different thread, because a few bytes may unpack to many.
+    async fn read_on(&mut self) -> Result<(), RestoreError> {
+        loop {
+            let mut reading = std::mem::take(&mut self.reading);
+            let step_bytes = self.handle.restore_step_bytes();
+            let read = move || {
+                let stopped = reading.read_on(step_bytes);
+                (reading, stopped)
+            };
+            let stopped;
+            (self.reading, stopped) = self.handle.host().offload(read).await.ok_or_else(Refusal::stopping)?;
+            let stopped = stopped?;
+            if self.reading.is_archive && !self.is_begun {
+                self.is_begun = true;
+                self.propose(RestoreStep::Begin(self.id)).await?;
+            }
+            match stopped {
+                StopReason::Full => self.take_step().await?,
+                StopReason::Starved | StopReason::End => return Ok(()),
+            }
+        }
+    }
+
+    /// Takes a step with the records so far, which may be none.
+    async fn take_step(&mut self) -> Result<(), RestoreError> {
+        self.reading.leave_out_since(self.handle.published().format());
+        let records = std::mem::take(&mut self.reading.step);
+        let bytes = std::mem::take(&mut self.reading.step_bytes);
+        self.bytes += bytes as u64;
+        check_size(self.bytes)?;
+        self.charge.add_share(bytes).map_err(Refusal::from)?;
         let number = self.steps;
         self.steps += 1;
         self.stepped = Instant::now();
@@ -124,13 +199,13 @@ impl Drop for Restore {
         let (handle, caller, id) = (self.handle.clone(), self.caller.clone(), self.id);
         self.handle.host().spawn(async move {
             if let Err(error) = propose(&handle, caller, RestoreStep::Abandon(id)).await {
-                tracing::warn!(restore = %id, %error, "a failed restore could not be cleared away; the leader will");
+                tracing::warn!(restore = %id, %error, "abandoning a failed restore did not work; the leader will do it");
             }
         });
     }
 }
 
-fn check_length(bytes: u64) -> Result<(), RestoreError> {
+fn check_size(bytes: u64) -> Result<(), RestoreError> {
     if bytes > RESTORE_BYTES_MAX { Err(RestoreError::TooLarge { limit: RESTORE_BYTES_MAX }) } else { Ok(()) }
 }
 
@@ -144,7 +219,7 @@ async fn propose(node: &Handle, caller: Caller, step: RestoreStep) -> Result<(),
 }
 
 impl Handle {
-    /// Starts to replace the state of a datacenter by an archive, which arrives in pieces: each is a request of its own.
+    /// Starts replacing the state of a datacenter with an archive that arrives in pieces.
     pub fn restore_archive(
         &self,
         datacenter: &str,
@@ -158,12 +233,48 @@ impl Handle {
 
 #[cfg(test)]
 mod tests {
+    use std::sync::Arc;
+
+    use quorate_archive::{ArchiveWriter, Contents};
+    use quorate_state::{KeyEntry, Stamp, State};
+
     use super::*;
 
+    const STEP_BYTES: usize = 512 << 10;
+
     #[test]
-    fn an_archive_has_a_longest_length() {
-        assert_eq!(check_length(RESTORE_BYTES_MAX), Ok(()));
-        let refused = check_length(RESTORE_BYTES_MAX + 1).expect_err("one byte more");
-        assert_eq!(refused.to_string(), "the archive has more than 4294967296 bytes, which is the limit for a restore");
+    fn a_step_is_limited_by_the_memory_that_its_records_take() {
+        let entry = KeyEntry { value: [].into(), flags: 0, session: None, lock_index: 0, stamp: Stamp::default() };
+        let entry = Arc::new(entry);
+        let records: Vec<_> = (0..5_000).map(|n| Record::Key((&*n.to_string()).into(), entry.clone())).collect();
+        let mut contents = Contents::new("dc1", 1);
+        contents.count(&records, &State::new());
+        assert!(contents.size() < STEP_BYTES as u64);
+        let mut archive = ArchiveWriter::begin(contents, 1, 0).expect("memory takes it");
+        archive.write(&records, &State::new()).expect("memory takes it");
+        let mut reading = Reading::default();
+        reading.archive.feed(&[archive.take(), archive.finish().expect("memory takes it")].concat());
+        assert!(matches!(reading.read_on(STEP_BYTES), Ok(StopReason::Full)));
+        assert!(reading.step.len() * RECORD_BYTES <= STEP_BYTES, "{} records", reading.step.len());
+    }
+
+    #[test]
+    fn while_a_cluster_is_upgraded_what_old_servers_cannot_read_is_left_out() {
+        let records = vec![Record::Tombstone("k".into(), 1), Record::Autopilot(Arc::default())];
+        let mut reading = Reading { step: records.clone(), ..Reading::default() };
+        reading.leave_out_since(FORMAT_NEWEST);
+        assert_eq!((&reading.step, reading.restored.left_out.len()), (&records, 0));
+        reading.leave_out_since(2);
+        assert_eq!((&reading.step[..], reading.restored.left_out.into_values().sum()), (&records[..1], 1));
+    }
+
+    #[test]
+    fn an_archive_has_a_largest_size() {
+        assert_eq!(check_size(RESTORE_BYTES_MAX), Ok(()));
+        let refused = check_size(RESTORE_BYTES_MAX + 1).expect_err("one byte more");
+        assert_eq!(
+            refused.to_string(),
+            "the snapshot takes more than 4294967296 bytes of memory, which is the limit for a restore"
+        );
     }
 }

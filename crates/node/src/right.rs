@@ -1,13 +1,14 @@
-//! The rights that requests need, in the terms of Consul's ACL rules.
+//! The rights that requests need, in terms of Consul's ACL rules.
 //!
-//! Nothing is refused yet: there are no tokens. A request names its right all the same, so that none comes to be without.
+//! There are no tokens yet, so nothing is refused. Requests name their rights all the same, so that none is forgotten.
 
 use quorate_state::{KeyOperation, KeyVerb, Operation};
 
+use crate::pool::{KeyRequest, PoolRequest};
 use crate::question::Question;
 use crate::request::Body;
 
-/// What a rule speaks of.
+/// What a rule is about.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum Resource {
     /// `acl`
@@ -30,51 +31,66 @@ pub enum Resource {
     Service,
     /// `session`
     Session,
-    /// `mesh`, with intentions
+    /// `mesh`, and intentions
     Mesh,
     /// `peering`
     Peering,
 }
 
-/// How far a right goes.
+/// What a right allows.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
 pub enum Access {
     /// `read`
     Read,
-    /// `list`, for keys alone: names under a prefix.
+    /// `list`, only for keys: the names under a prefix.
     List,
     /// `write`
     Write,
 }
 
-/// A right that a request needs.
+/// The right that a request needs.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum Right {
     /// None: anybody may ask.
     Nothing,
-    /// All of it is refused without this right.
+    /// Without this right the whole request is refused.
     To(Resource, Access),
-    /// Entries of the answer are left out without the right to each of them.
+    /// Entries that the caller has no right to are left out of the answer.
     Filtered(Resource),
-    /// Each step needs a right of its own.
+    /// Each step needs its own right.
     EachStep,
     /// A management token.
     Management,
 }
 
 impl Body {
-    /// The right that a caller needs for it.
+    /// The right that a caller needs for this request.
     pub fn right(&self) -> Right {
         match self {
             Self::Propose(proposal) => of_operation(&proposal.operation),
             Self::Txn(_) => Right::EachStep,
             Self::Ask(ask) => of_question(&ask.question),
             Self::RenewSession(_) => Right::To(Resource::Session, Access::Write),
-            Self::Fire { .. } => Right::To(Resource::Event, Access::Write),
+            Self::Fire(_) => Right::To(Resource::Event, Access::Write),
             Self::Events(_) => Right::Filtered(Resource::Event),
             Self::Save(_) => Right::Management,
-            Self::Status(_) | Self::Counts | Self::Datacenters => Right::Nothing,
+            Self::Status(_) | Self::Counts | Self::Datacenters | Self::Position(_) => Right::Nothing,
+            Self::Govern(_) => Right::To(Resource::Operator, Access::Write),
+            Self::Servers => Right::To(Resource::Operator, Access::Read),
+            Self::ReportCoordinate(_) => Right::To(Resource::Node, Access::Write),
+            Self::Pool(request) => of_pool(request),
         }
+    }
+}
+
+fn of_pool(request: &PoolRequest) -> Right {
+    match request {
+        PoolRequest::Members | PoolRequest::Member(_) => Right::Filtered(Resource::Node),
+        PoolRequest::Statistics => Right::To(Resource::Agent, Access::Read),
+        PoolRequest::Join(_) => Right::To(Resource::Agent, Access::Write),
+        PoolRequest::ForceLeave { .. } => Right::To(Resource::Operator, Access::Write),
+        PoolRequest::Keys { request: KeyRequest::List, .. } => Right::To(Resource::Keyring, Access::Read),
+        PoolRequest::Keys { .. } => Right::To(Resource::Keyring, Access::Write),
     }
 }
 
@@ -90,7 +106,10 @@ fn of_operation(operation: &Operation) -> Right {
             Right::To(Resource::Service, Access::Write)
         }
         Operation::Deregister(what) if !what.service_id.is_empty() => Right::To(Resource::Service, Access::Write),
-        Operation::Register(_) | Operation::Deregister(_) => Right::To(Resource::Node, Access::Write),
+        Operation::Register(_) | Operation::Deregister(_) | Operation::UpdateCoordinates(_) => {
+            Right::To(Resource::Node, Access::Write)
+        }
+        Operation::SetAutopilot(..) => Right::To(Resource::Operator, Access::Write),
         Operation::Reap(_) | Operation::Restore(_) | Operation::ActivateFormat(_) => Right::Management,
     }
 }
@@ -99,15 +118,19 @@ fn of_question(question: &Question) -> Right {
     match question {
         Question::Key(_) => Right::To(Resource::Key, Access::Read),
         Question::Keys(_) | Question::KeyNames { .. } => Right::Filtered(Resource::Key),
-        Question::Nodes { .. } => Right::Filtered(Resource::Node),
+        Question::Nodes { .. } | Question::NodesAt(_) | Question::Coordinates(_) => Right::Filtered(Resource::Node),
         Question::Services { .. }
         | Question::Instances { .. }
+        | Question::InstancesAt(_)
         | Question::Health(_)
         | Question::ServiceChecks { .. }
         | Question::ChecksIn { .. } => Right::Filtered(Resource::Service),
-        Question::NodeServices { .. } | Question::NodeChecks { .. } | Question::NodeEntries(_) => {
-            Right::To(Resource::Node, Access::Read)
-        }
+        Question::NodeServices { .. }
+        | Question::NodeChecks { .. }
+        | Question::NodeEntries(_)
+        | Question::NodeChange(_)
+        | Question::NodeCoordinate { .. } => Right::To(Resource::Node, Access::Read),
+        Question::Autopilot => Right::To(Resource::Operator, Access::Read),
         Question::Session(_) | Question::NodeSessions(_) | Question::Sessions => Right::Filtered(Resource::Session),
     }
 }

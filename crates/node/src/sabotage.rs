@@ -1,27 +1,57 @@
-//! Ways to break a node on purpose, so that the simulator can show that it would notice. Only built for it.
+//! Breaks nodes on purpose, so that the simulator can prove that it would notice. Only built for the simulator.
 
+use std::sync::OnceLock;
+use std::sync::atomic::{AtomicU64, Ordering};
+
+use quorate_consensus::{Application, Consensus, NodeId, Payload, Rpc, RpcError, RpcReply, VoteReply};
 use quorate_state::{Changes, Command, KeyOperation, KeyVerb, Operation, SessionReference, State, Topic};
 
-/// How a node is broken.
+use crate::codec;
+
+/// The ways in which nodes can be broken.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
 pub struct Sabotage {
-    /// It tells watchers only of some changes.
+    /// Watchers are notified of only some changes.
     pub forgets_watchers: bool,
-    /// It gives a lock to whoever asks.
+    /// Anyone who asks for a lock gets it.
     pub shares_locks: bool,
+    /// The state's clock jumps ahead whenever somebody asks for a lock.
+    pub hurries: bool,
+    /// Every server grants every vote.
+    pub grants_votes: bool,
+    /// A leader answers reads alone for as long as it believes that it leads.
+    pub trusts_leaders: bool,
+    /// This server receives different values from those that were written.
+    pub alters_entries_at: Option<NodeId>,
 }
 
-/// A node that is being broken.
+static HOW: OnceLock<Sabotage> = OnceLock::new();
+
+impl Sabotage {
+    /// Breaks all nodes of this process. Call this before the first one starts.
+    pub fn begin(self) {
+        HOW.get_or_init(|| self);
+    }
+
+    pub(crate) fn current() -> Self {
+        HOW.get().copied().unwrap_or_default()
+    }
+}
+
+/// The state of a node that may be broken.
 pub(crate) struct Running {
     how: Sabotage,
     batches: u64,
 }
 
-impl From<Sabotage> for Running {
-    fn from(how: Sabotage) -> Self {
-        Self { how, batches: 0 }
+impl Default for Running {
+    fn default() -> Self {
+        Self { how: Sabotage::current(), batches: 0 }
     }
 }
+
+/// How far the state's clock jumps, in milliseconds: longer than any lock delay in the simulator.
+const JUMP_MS: u64 = 5_000;
 
 impl Running {
     pub(crate) fn spoil_changes(&mut self, changes: &mut Changes) {
@@ -31,7 +61,13 @@ impl Running {
         }
     }
 
-    /// Before a lock is asked for, takes it from its holder.
+    pub(crate) fn spoil_command(&self, command: Command) -> Command {
+        let asks_for_lock = matches!(&command.operation, Operation::Key(KeyOperation { verb: KeyVerb::Lock(..), .. }));
+        let jump_ms = if self.how.hurries && asks_for_lock { JUMP_MS } else { 0 };
+        Command { now_ms: command.now_ms + jump_ms, ..command }
+    }
+
+    /// Takes a lock away from its holder just before somebody asks for it.
     pub(crate) fn spoil_state(&self, state: &mut State, index: u64, command: &Command, changes: &mut Changes) {
         let Operation::Key(KeyOperation { key, verb: KeyVerb::Lock(value, _) }) = &command.operation else { return };
         let holder = state.key(key.as_bytes()).and_then(|entry| entry.session);
@@ -39,6 +75,49 @@ impl Running {
             let verb = KeyVerb::Unlock(value.clone(), SessionReference(holder.to_string()));
             let operation = Operation::Key(KeyOperation { key: key.clone(), verb });
             state.apply(index, Command { now_ms: command.now_ms, operation }, changes);
+        }
+    }
+}
+
+/// One in this many values is altered.
+const ALTERED_EVERY: u64 = 20;
+
+/// Answers another server's request, or as good as that.
+pub(crate) async fn handle_rpc<A: Application>(
+    consensus: &Consensus<A>,
+    from: NodeId,
+    mut rpc: Rpc,
+) -> Result<RpcReply, RpcError> {
+    let how = Sabotage::current();
+    if how.alters_entries_at == Some(consensus.status().borrow().id) {
+        alter(&mut rpc);
+    }
+    let asked = match &rpc {
+        Rpc::Vote(request) | Rpc::PreVote(request) | Rpc::EarlyPreVote(request) => Some(request.vote),
+        _ => None,
+    };
+    let mut reply = consensus.handle(from, rpc).await?;
+    if let RpcReply::Vote(answer) | RpcReply::PreVote(answer) | RpcReply::EarlyPreVote(answer) = &mut reply
+        && let Some(vote) = asked.filter(|_| how.grants_votes)
+    {
+        *answer = VoteReply { vote, granted: true, last_log: None };
+    }
+    Ok(reply)
+}
+
+/// Alters some of the values that arrive.
+fn alter(rpc: &mut Rpc) {
+    static SEEN: AtomicU64 = AtomicU64::new(0);
+    let Rpc::AppendEntries(append) = rpc else { return };
+    for entry in &mut append.entries {
+        let Payload::Command(carried) = &mut entry.payload else { continue };
+        let Ok(mut command) = codec::decode_command(carried.bytes()) else { continue };
+        let format = carried.bytes()[0];
+        if let Operation::Key(KeyOperation { verb: KeyVerb::Set(value), .. }) = &mut command.operation
+            && SEEN.fetch_add(1, Ordering::Relaxed).is_multiple_of(ALTERED_EVERY)
+        {
+            value.flags += 1;
+            *carried = codec::encode_command(&command, format).expect("only a number changed").into();
         }
     }
 }

@@ -1,8 +1,8 @@
-//! What filters see of nodes, services and checks: their fields under the names of the filter language, which are those of
-//! Consul's Go types.
+//! What filters see of nodes, services and checks: their fields, named as in the filter language, which uses the names
+//! of Consul's Go types.
 //!
-//! A value shows its fields without being converted; only what is kept as JSON (a proxy's part) is read, and only when a
-//! filter looks at it.
+//! Fields are read in place, without conversion. Only the parts stored as JSON, such as a proxy's, have to be parsed,
+//! and only if a filter looks at them.
 
 use std::cell::OnceCell;
 use std::collections::BTreeMap;
@@ -18,7 +18,7 @@ pub(crate) struct NodeFields<'a> {
     datacenter: &'a str,
 }
 
-/// A node, for the lists of nodes.
+/// A node, as in lists of nodes.
 pub(crate) fn node<'a>(node: &'a Node, datacenter: &'a str) -> NodeFields<'a> {
     NodeFields { node, datacenter }
 }
@@ -46,7 +46,7 @@ pub(crate) struct ServiceFields<'a> {
     connect: OnceCell<Value>,
 }
 
-/// An instance of a service, as its node lists it.
+/// An instance of a service, as in the list of its node.
 pub(crate) fn service(service: &Service) -> ServiceFields<'_> {
     ServiceFields {
         service,
@@ -57,7 +57,7 @@ pub(crate) fn service(service: &Service) -> ServiceFields<'_> {
     }
 }
 
-/// A part that is kept as JSON; nothing if it is empty.
+/// A part stored as JSON; nothing if it is empty.
 fn kept<'a>(cell: &'a OnceCell<Value>, text: &str) -> Place<'a> {
     match cell.get_or_init(|| serde_json::from_str(text).unwrap_or_default()) {
         Value::Null => Place::Nothing,
@@ -87,13 +87,13 @@ impl Select for ServiceFields<'_> {
     }
 }
 
-/// An instance with its node, in one record.
+/// An instance and its node, in one record.
 pub(crate) struct InstanceFields<'a> {
     node: NodeFields<'a>,
     service: ServiceFields<'a>,
 }
 
-/// An instance with its node, for the lists of the catalog.
+/// An instance and its node, as in the lists of the catalog.
 pub(crate) fn instance<'a>(of: &'a Node, instance: &'a Service, datacenter: &'a str) -> InstanceFields<'a> {
     InstanceFields { node: node(of, datacenter), service: service(instance) }
 }
@@ -101,7 +101,8 @@ pub(crate) fn instance<'a>(of: &'a Node, instance: &'a Service, datacenter: &'a 
 impl Select for InstanceFields<'_> {
     fn field(&self, name: &'static str) -> Place<'_> {
         match name {
-            // As its registration spelled it; the node may have been written otherwise since.
+            // As it was spelt when the instance was registered. The node may have been registered with a different
+            // spelling since.
             "Node" => Place::Text(&self.service.service.node),
             "NodeMeta" => self.node.field("Meta"),
             "ServiceKind" => self.service.field("Kind"),
@@ -125,7 +126,7 @@ impl Select for InstanceFields<'_> {
 /// A check.
 pub(crate) struct CheckFields<'a>(&'a Check);
 
-/// A check, for the lists of checks.
+/// A check, as in lists of checks.
 pub(crate) fn check(check: &Check) -> CheckFields<'_> {
     CheckFields(check)
 }
@@ -152,14 +153,14 @@ impl Select for CheckFields<'_> {
     }
 }
 
-/// An instance with the checks that count for it.
+/// An instance with the checks that affect it.
 pub(crate) struct HealthFields<'a> {
     node: NodeFields<'a>,
     service: ServiceFields<'a>,
     checks: &'a [Arc<Check>],
 }
 
-/// An instance with the checks that count for it, for the lists of health.
+/// An instance with the checks that affect it, as in the lists of health.
 pub(crate) fn health<'a>(
     of: &'a Node,
     instance: &'a Service,

@@ -1,86 +1,43 @@
 //! The one way to a node's state: a request in, a reply out.
 //!
-//! In this order: is the datacenter this one, may the caller ask (once there are tokens), is this the server to answer,
-//! or does the leader; is the state fresh enough; then the answer. A question that waits is parked by [`crate::parked`];
-//! all that the wait costs is in its [`Waiting`].
+//! In this order: is the datacenter this one, may the caller ask (once there are tokens), is this the node to answer, or is
+//! it a different server; is the state fresh enough; then the answer. A question that waits is parked by [`crate::parked`];
+//! all that the wait costs is in its [`Waiting`] and in the parked question.
 
 use std::net::IpAddr;
 use std::sync::Arc;
 
 use quorate_consensus::ProposeError;
-use quorate_state::{Operation, Response};
+use quorate_state::{Index, Operation, Response};
 
 use crate::asked::Asked;
-use crate::error::Refusal;
+use crate::client_answers;
+use crate::error::{ReadError, Refusal};
 use crate::evaluation;
-use crate::forward::{self, Forwarded, Leader};
+use crate::forward::{self, Forwarded};
 use crate::freshness::{Consistency, Freshness};
 use crate::handle::Handle;
+use crate::near::nearest_first;
 use crate::park;
-use crate::parked::{Ended, Joined, WaitPlace, Waiter};
+use crate::parked::{Ended, Joined};
 use crate::question::Indexed;
-use crate::request::{Answered, Archive, Ask, AskEvents, Body, Knowing, Proposal, Reply, Request, Wait};
+use crate::request::{Answered, Archive, Ask, AskEvents, Body, Proposal, Reply, Request, StatusFreshness};
+use crate::served::Served;
 use crate::status::Counts;
 use crate::txn::{Txn, TxnAnswer};
 
-/// What becomes of a request.
-pub enum Served {
-    /// It is answered.
-    Now(Result<Reply, Refusal>),
-    /// The answer may take minutes.
-    Later(Waiting),
-}
-
-impl Served {
-    /// The reply, once it is there.
-    pub async fn reply(self) -> Result<Reply, Refusal> {
-        match self {
-            Self::Now(reply) => reply,
-            Self::Later(waiting) => waiting.reply().await,
-        }
-    }
-}
-
-/// A request that waits for its answer.
-pub struct Waiting(For);
-
-enum For {
-    News { node: Handle, consistency: Consistency, waiter: Waiter },
-    Events { node: Handle, client: Option<IpAddr>, ask: Box<AskEvents>, wait: Wait },
-    Leader { forwarded: Box<Forwarded>, _place: WaitPlace },
-}
-
-impl Waiting {
-    /// Waits for the reply. Dropping it ends the wait.
-    pub async fn reply(self) -> Result<Reply, Refusal> {
-        match self.0 {
-            For::News { node, consistency, waiter } => {
-                let ended = waiter.wait().await;
-                let asked = waiter.asked().clone();
-                drop(waiter);
-                // Boxed, so that the long wait before it takes no room for it.
-                Box::pin(node.answer_after_wait(asked, consistency, ended)).await
-            }
-            For::Events { node, client, ask, wait } => {
-                Ok(Reply::Events(node.wait_for_events(client, &ask, wait).await?))
-            }
-            For::Leader { forwarded, _place } => Box::pin(forwarded.reply()).await,
-        }
-    }
-}
-
 impl Handle {
-    /// Answers a request, here or at the leader.
+    /// Answers a request, here or by a different server.
     pub async fn serve(&self, request: Request) -> Served {
         let served = self.serve_here(&request).await;
-        match served {
-            Served::Now(Err(refusal)) => match forward::leader_to_ask(self, &request, &refusal) {
-                // Boxed, so that what is answered here takes no room for it.
-                Some(leader) => Box::pin(forward_to(self.clone(), request, leader)).await,
-                None => Served::Now(Err(refusal)),
-            },
-            served => served,
-        }
+        let Served::Now(Err(refusal)) = served else { return served };
+        let Some(server) = forward::server_to_ask(self, &request, &refusal) else {
+            return Served::Now(Err(refusal));
+        };
+        let waits = matches!(&request.body, Body::Ask(Ask { wait: Some(_), .. }));
+        // Boxed, so that what is answered here takes no room for it.
+        let forwarded = Forwarded::new(self.clone(), request, Some(server)).waiting();
+        if waits { Served::Later(forwarded) } else { Served::Now(forwarded.await) }
     }
 
     /// Answers a request by what this server knows and may do.
@@ -90,9 +47,14 @@ impl Handle {
         }
         // The one place where the caller's rights are checked, by `body.right()`, once there are tokens.
         match &request.body {
-            Body::Ask(ask) => self.ask(request, ask).await,
+            Body::Ask(ask) if !self.is_server() => Box::pin(client_answers::ask(self, request, ask)).await,
+            Body::Ask(ask) => match &ask.near {
+                None => self.ask(request, ask).await,
+                Some(near) => Box::pin(self.ask_near(request, ask, near)).await,
+            },
             Body::Events(ask) => self.ask_events(request.client, ask).await,
-            body => Served::Now(self.serve_now(body).await),
+            // Boxed, because a write takes much more room than a question.
+            body => Served::Now(Box::pin(self.serve_now(body)).await),
         }
     }
 
@@ -107,13 +69,11 @@ impl Handle {
             Body::Propose(Proposal { operation, term }) => Reply::Written(self.commit(operation, *term).await?),
             Body::Txn(txn) => Reply::Txn(self.transact(txn).await?),
             Body::RenewSession(id) => {
-                self.ready(Consistency::Default).await?;
+                self.lead_now().await?;
                 Reply::Session(self.renew_session(*id))
             }
-            Body::Fire { event, is_for_this_agent } => {
-                if *is_for_this_agent {
-                    self.events().push(event.clone());
-                }
+            Body::Fire(event) => {
+                self.fire(event).await?;
                 Reply::Done
             }
             Body::Save(consistency) => {
@@ -121,13 +81,31 @@ impl Handle {
                 let index = self.published().index().max(1);
                 Reply::Archive(Archive { index, freshness, pieces: self.save_archive() })
             }
-            Body::Status(Knowing::Local) => Reply::Status(Box::new(self.status())),
-            Body::Status(Knowing::After(consistency)) => {
+            Body::Status(StatusFreshness::Local) => Reply::Status(Box::new(self.status())),
+            Body::Status(StatusFreshness::After(consistency)) => {
                 self.ready(*consistency).await?;
                 Reply::Status(Box::new(self.status()))
             }
-            Body::Counts => Reply::Counts(self.counts().await?),
+            Body::Counts => {
+                self.ready(Consistency::STALE).await?;
+                Reply::Counts(self.counts().await?)
+            }
             Body::Datacenters => Reply::Datacenters(vec![self.datacenter().into()]),
+            Body::Position(consistency) => Reply::Position(self.position_as_leader(*consistency).await?),
+            Body::Govern(change) => {
+                self.govern(change).await?;
+                Reply::Done
+            }
+            Body::Servers => {
+                self.lead_now().await?;
+                Reply::Servers(self.servers_health().clone())
+            }
+            Body::ReportCoordinate(_) if !self.is_server() => return Err(client_answers::no_state(self).into()),
+            Body::ReportCoordinate(report) => {
+                self.reports().add(report.clone());
+                Reply::Done
+            }
+            Body::Pool(request) => Reply::Pool(self.ask_pool(request).await?),
             Body::Ask(_) | Body::Events(_) => return Err(Refusal::stopping()),
         })
     }
@@ -138,7 +116,7 @@ impl Handle {
         let state = self.snapshot();
         let has_many = state.service_tags().nth(MANY).is_some();
         let count = move || Counts::of(&state);
-        if has_many { self.host().elsewhere(count).await.ok_or_else(Refusal::stopping) } else { Ok(count()) }
+        if has_many { self.host().offload(count).await.ok_or_else(Refusal::stopping) } else { Ok(count()) }
     }
 
     async fn transact(&self, txn: &Txn) -> Result<TxnAnswer, Refusal> {
@@ -167,13 +145,10 @@ impl Handle {
     }
 
     async fn ask(&self, request: &Request, ask: &Ask) -> Served {
-        let Ask { question, consistency, wait } = ask;
-        let freshness = match self.ready_now(*consistency) {
-            Some(freshness) => freshness,
-            None => match self.ready(*consistency).await {
-                Ok(freshness) => freshness,
-                Err(error) => return Served::Now(Err(error.into())),
-            },
+        let Ask { question, consistency, wait, near: _ } = ask;
+        let freshness = match self.ready(*consistency).await {
+            Ok(freshness) => freshness,
+            Err(error) => return Served::Now(Err(error.into())),
         };
         let asked = Asked { caller: request.caller.clone(), question: question.clone() };
         let Some(wait) = *wait else {
@@ -181,7 +156,14 @@ impl Handle {
         };
         match park::join(self, request.client, asked.clone(), wait).await {
             Ok(Joined::Waiting(waiter)) => {
-                Served::Later(Waiting(For::News { node: self.clone(), consistency: *consistency, waiter }))
+                let (node, consistency) = (self.clone(), *consistency);
+                Served::Later(Box::pin(async move {
+                    let ended = waiter.wait().await;
+                    let asked = waiter.asked().clone();
+                    drop(waiter);
+                    // Boxed, so that the long wait before it takes no room for it.
+                    Box::pin(node.answer_after_wait(asked, consistency, wait.seen, ended)).await
+                }))
             }
             Ok(Joined::Old(answer)) => Served::Now(Ok(shared(answer, freshness))),
             Ok(Joined::OldAndUnknown) => Served::Now(self.answer(asked, freshness).await),
@@ -189,8 +171,23 @@ impl Handle {
         }
     }
 
+    /// Asks, and sorts the answer once it is there.
+    async fn ask_near(&self, request: &Request, ask: &Ask, near: &str) -> Served {
+        match self.ask(request, ask).await {
+            Served::Now(reply) => Served::Now(nearest_first(self, near, reply).await),
+            Served::Later(waiting) => {
+                let (node, near): (_, Box<str>) = (self.clone(), near.into());
+                Served::Later(Box::pin(async move {
+                    let reply = waiting.await;
+                    // Boxed, so that the long wait before it takes no room for it.
+                    Box::pin(nearest_first(&node, &near, reply)).await
+                }))
+            }
+        }
+    }
+
     /// The answer to a question as it is now.
-    async fn answer(&self, asked: Asked, freshness: Freshness) -> Result<Reply, Refusal> {
+    pub(crate) async fn answer(&self, asked: Asked, freshness: Freshness) -> Result<Reply, Refusal> {
         if !asked.question.is_kept() {
             let (_, answer) = evaluation::answer(self, &evaluation::ready(self, asked).await?).await?;
             return Ok(Reply::Answered(Answered { answer, freshness, is_shared: false, is_kept: false }));
@@ -212,8 +209,28 @@ impl Handle {
         Ok(Reply::Answered(Answered { answer, freshness, is_shared, is_kept: false }))
     }
 
-    async fn answer_after_wait(&self, asked: Asked, consistency: Consistency, ended: Ended) -> Result<Reply, Refusal> {
-        let freshness = self.ready(consistency).await?;
+    async fn answer_after_wait(
+        &self,
+        asked: Asked,
+        consistency: Consistency,
+        seen: Index,
+        ended: Ended,
+    ) -> Result<Reply, Refusal> {
+        // The client may have an answer from a server that is ahead of this one. A stale one must not go back behind it.
+        let is_behind = matches!(ended, Ended::Nothing) && self.published().index() < seen;
+        let consistency = match consistency {
+            Consistency::Stale(_) if is_behind => Consistency::Default,
+            given => given,
+        };
+        let freshness = match self.ready(consistency).await {
+            Ok(freshness) => freshness,
+            Err(ReadError::NotLeader { leader }) => {
+                let ask = Ask { question: asked.question, consistency, wait: None, near: None };
+                let request = Request { caller: asked.caller, ..Request::local(Body::Ask(ask)) };
+                return Forwarded::new(self.clone(), request, Some(leader)).waiting().await;
+            }
+            Err(error) => return Err(error.into()),
+        };
         match ended {
             // This one was made before a majority was asked, so it is made again after that.
             Ended::News(_) if consistency == Consistency::Consistent => self.answer(asked, freshness).await,
@@ -229,7 +246,10 @@ impl Handle {
         let list = self.events().list(&ask.name);
         match ask.wait {
             Some(wait) if wait.seen == list.index => {
-                Served::Later(Waiting(For::Events { node: self.clone(), client, ask: Box::new(ask.clone()), wait }))
+                let (node, ask) = (self.clone(), ask.clone());
+                Served::Later(Box::pin(
+                    async move { Ok(Reply::Events(node.wait_for_events(client, &ask, wait).await?)) },
+                ))
             }
             _ => Served::Now(Ok(Reply::Events(list))),
         }
@@ -245,21 +265,6 @@ impl Handle {
                 outcome: quorate_consensus::Outcome::Unknown,
             }),
         }
-    }
-}
-
-/// Has the leader answer.
-async fn forward_to(node: Handle, request: Request, leader: Leader) -> Served {
-    let is_long = matches!(&request.body, Body::Ask(ask) if ask.wait.is_some());
-    // A wait at the leader is one here, too.
-    let place = match is_long.then(|| node.parked().take_place(request.client)).transpose() {
-        Ok(place) => place,
-        Err(refusal) => return Served::Now(Err(refusal)),
-    };
-    let forwarded = Forwarded::new(node, request, leader);
-    match place {
-        Some(place) => Served::Later(Waiting(For::Leader { forwarded: Box::new(forwarded), _place: place })),
-        None => Served::Now(forwarded.reply().await),
     }
 }
 

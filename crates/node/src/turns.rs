@@ -1,32 +1,32 @@
-//! Turns at work that takes long: how much of it is done at once, and how many requests wait for theirs.
+//! Turns for expensive work: how much of it runs at once, and how many requests may wait.
 
 use std::sync::Arc;
 use std::sync::atomic::{AtomicUsize, Ordering};
 
 use tokio::sync::{OwnedSemaphorePermit, Semaphore};
 
-/// How many have their turn at once. More would take memory and be no faster.
+/// How many may run at once. More would take memory without being faster.
 const AT_ONCE: usize = 4;
 
-/// How many requests wait for their turn at most. If each takes a second, the last one waits for minutes, and its client
-/// has given up.
+/// How many requests may wait for their turn. If each takes a second, the last one waits for minutes, and by then its
+/// client has given up.
 const WAITING_MAX: usize = 1_024;
 
-/// Turns at one kind of work.
+/// Turns for one kind of work.
 pub struct Turns {
     free: Arc<Semaphore>,
     waiting: AtomicUsize,
 }
 
-/// A turn, for as long as this lives: it belongs to the work, which goes on when whoever asked for it has left. There is
-/// always one: nobody closes the semaphore.
+/// A turn, which lasts as long as this lives. It belongs to the work, which continues even if whoever asked for it has
+/// left. There is always a permit, because nobody closes the semaphore.
 #[derive(Debug)]
 pub struct Turn {
     _permit: Option<OwnedSemaphorePermit>,
 }
 
 impl Turn {
-    /// The work, which gives the turn back when it is done, or when it is dropped without having been begun.
+    /// Attaches the turn to `work`. It ends when the work is done, or when the work is dropped without having run.
     pub fn during<T>(self, work: impl FnOnce() -> T) -> impl FnOnce() -> T {
         move || {
             let result = work();
@@ -36,9 +36,9 @@ impl Turn {
     }
 }
 
-/// As many requests wait for their turn as may.
+/// Too many requests are waiting for their turn.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, thiserror::Error)]
-#[error("{limit} requests that take long are waiting already, which is the limit; try again later")]
+#[error("{limit} expensive requests are already waiting, which is the limit; try again later")]
 pub struct Busy {
     /// The limit.
     pub limit: usize,
@@ -51,13 +51,13 @@ impl Default for Turns {
 }
 
 impl Turns {
-    /// Waits for a request's turn, unless too many wait.
+    /// Waits for a turn, unless too many are waiting.
     pub async fn take(&self) -> Result<Turn, Busy> {
         let _place = Place::enter(&self.waiting)?;
         Ok(self.wait().await)
     }
 
-    /// The same for what can't be refused and has a bound of its own.
+    /// The same for work that can't be refused and is limited in a different way.
     pub async fn wait(&self) -> Turn {
         Turn { _permit: self.free.clone().acquire_owned().await.ok() }
     }
@@ -89,14 +89,14 @@ mod tests {
     use super::*;
 
     #[test]
-    fn those_who_wait_have_a_bound_and_leave_their_places() {
+    fn the_number_of_waiting_requests_is_limited_and_leaving_frees_a_place() {
         let turns = Turns::default();
         let mut cx = Context::from_waker(Waker::noop());
         let mut requests: Vec<Pin<Box<_>>> = (0..AT_ONCE + WAITING_MAX).map(|_| Box::pin(turns.take())).collect();
         let mut taken = Vec::new();
         for request in &mut requests {
             taken.extend(match request.as_mut().poll(&mut cx) {
-                Poll::Ready(turn) => Some(turn.expect("there is room")),
+                Poll::Ready(turn) => Some(turn.expect("there is a place")),
                 Poll::Pending => None,
             });
         }
@@ -104,6 +104,24 @@ mod tests {
         let mut more = Box::pin(turns.take());
         assert!(matches!(more.as_mut().poll(&mut cx), Poll::Ready(Err(Busy { limit: WAITING_MAX }))));
         drop(requests.pop());
-        assert!(Box::pin(turns.take()).as_mut().poll(&mut cx).is_pending(), "the place of one that left is free");
+        assert!(Box::pin(turns.take()).as_mut().poll(&mut cx).is_pending(), "leaving frees the place");
+    }
+
+    #[test]
+    fn a_turn_lasts_as_long_as_its_work() {
+        let turns = Turns::default();
+        let take = || match Box::pin(turns.wait()).as_mut().poll(&mut Context::from_waker(Waker::noop())) {
+            Poll::Ready(turn) => Some(turn),
+            Poll::Pending => None,
+        };
+        let work = take().expect("there is a turn").during(|| assert!(take().is_none(), "the turn lasts"));
+        let others: Vec<_> = std::iter::from_fn(take).collect();
+        assert_eq!(others.len(), AT_ONCE - 1, "work that has not started keeps its turn");
+        work();
+        assert!(take().is_some());
+        let work = take().expect("that turn has ended").during(|| ());
+        assert!(take().is_none());
+        drop(work);
+        assert!(take().is_some(), "dropping unstarted work ends its turn");
     }
 }

@@ -1,8 +1,8 @@
-//! Transactions as they are asked for: steps that the state knows, among some that nobody does.
+//! Transactions as clients send them, which may include steps that the state doesn't know.
 //!
-//! A client sends steps in one list, and is answered by their places in it. Some of them may be no steps at all: they lack
-//! what any verb needs, or name a verb that does not exist. Which of several errors it sees depends on the state, so all
-//! of them travel with the transaction.
+//! A client sends a list of steps, and errors refer to positions in that list. Some steps may be invalid: they lack
+//! something that every verb needs, or name a verb that doesn't exist. Which of several errors the client gets to see
+//! depends on the state, so all of them travel with the transaction.
 
 use quorate_state::{KeyVerb, Operation, State, TxnError, TxnOperation, TxnResult};
 
@@ -13,29 +13,29 @@ use crate::freshness::{Consistency, Freshness};
 pub struct Txn {
     /// The steps that the state knows.
     pub operations: Vec<TxnOperation>,
-    /// The place of each of them among all that were asked for.
+    /// The position of each of them in the client's list.
     pub places: Vec<usize>,
-    /// The errors of steps that lack what any verb needs.
+    /// The errors of steps that lack something that every verb needs.
     pub incomplete: Vec<TxnError>,
-    /// The errors of steps whose verb does not exist.
+    /// The errors of steps with an unknown verb.
     pub unknown_verbs: Vec<TxnError>,
-    /// Whether one of them changes something. A transaction that changes nothing takes no place in the log.
+    /// Whether any step writes. A transaction that only reads doesn't go through the log.
     pub writes: bool,
-    /// How fresh the answer must be if it changes nothing.
+    /// How fresh the answer must be if no step writes.
     pub consistency: Consistency,
 }
 
-/// What came of a transaction.
+/// The answer to a transaction.
 #[derive(Clone, Debug, PartialEq)]
 pub struct TxnAnswer {
-    /// What the steps gave back, or the errors of those that failed.
+    /// The results of the steps, or the errors of those that failed.
     pub outcome: Result<Vec<TxnResult>, Vec<TxnError>>,
-    /// For one that only reads: how fresh it is. `None` if it was refused before anything was looked up.
+    /// How fresh the answer is, if no step writes. `None` if the transaction was refused before anything was looked up.
     pub freshness: Option<Freshness>,
 }
 
 impl Txn {
-    /// Whether all that was asked for are steps.
+    /// Whether all steps of the client's list are valid.
     pub(crate) fn is_understood(&self) -> bool {
         self.incomplete.is_empty() && self.unknown_verbs.is_empty()
     }
@@ -45,16 +45,16 @@ impl Txn {
         Operation::Txn(self.operations.clone())
     }
 
-    /// Whether a step reads all of a tree, which may be large.
+    /// Whether a step reads a whole tree, which may be large.
     pub(crate) fn may_read_much(&self) -> bool {
         let is_tree =
             |step: &TxnOperation| matches!(step, TxnOperation::Key(operation) if operation.verb == KeyVerb::GetTree);
         self.operations.iter().any(is_tree)
     }
 
-    /// Answers one that only reads.
+    /// Answers a transaction that only reads.
     pub(crate) fn read(&self, state: &State, freshness: Freshness) -> TxnAnswer {
-        // What is refused before it is looked up says nothing of how fresh the answer is, as in Consul.
+        // As in Consul, a refusal without a look-up doesn't say how fresh it is.
         if !self.unacceptable(state).is_empty() {
             return TxnAnswer { outcome: Err(self.errors(state)), freshness: None };
         }
@@ -65,8 +65,8 @@ impl Txn {
         TxnAnswer { outcome, freshness: Some(freshness) }
     }
 
-    /// The errors for which one that writes is not proposed at all: some of what was asked for are no steps, or its
-    /// answer would be too large.
+    /// The errors for which a transaction that writes is not even proposed: some steps are invalid, or its answer would
+    /// be too large.
     pub(crate) fn errors_before(&self, state: &State) -> Vec<TxnError> {
         if !self.is_understood() {
             return self.errors(state);
@@ -87,7 +87,7 @@ impl Txn {
         errors
     }
 
-    /// The errors of steps that are none whatever the others are; with any of them, no step is tried.
+    /// The errors of steps that are invalid whatever the others do. If there are any, no step is tried.
     fn unacceptable(&self, state: &State) -> Vec<TxnError> {
         let mut errors = self.placed(state.unacceptable_in_txn(&self.operations));
         errors.extend(self.incomplete.iter().cloned());
@@ -95,7 +95,7 @@ impl Txn {
         errors
     }
 
-    /// Errors of `operations` with the places that the client knows.
+    /// Errors of `operations`, with positions in the client's list.
     fn placed(&self, errors: Vec<TxnError>) -> Vec<TxnError> {
         let placed = |error: TxnError| TxnError {
             operation: self.places.get(error.operation).copied().unwrap_or(error.operation),
@@ -124,7 +124,7 @@ mod tests {
     }
 
     #[test]
-    fn what_fails_is_reported_beside_unknown_verbs_and_by_its_place() {
+    fn failures_are_reported_together_with_unknown_verbs_and_by_position() {
         let txn = Txn {
             operations: vec![key("a", set()), key("b", KeyVerb::Get)],
             places: vec![1, 2],
@@ -135,7 +135,7 @@ mod tests {
     }
 
     #[test]
-    fn steps_that_are_none_hide_all_other_errors() {
+    fn invalid_steps_hide_all_other_errors() {
         let txn = Txn {
             operations: vec![key("", set())],
             places: vec![1],

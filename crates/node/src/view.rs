@@ -1,29 +1,80 @@
-//! The state as it may be shown to a caller, for those who find an answer by many small looks: DNS.
+//! The catalog as a caller may see it, for code that finds an answer through many small look-ups: DNS.
 //!
-//! A view is taken by the same rules as an answer: the state must be fresh enough, and what the caller may not see will
-//! not be in it. Unlike an answer it can't be sent, so a view is always of the server's own state.
+//! The same rules apply to a view as to an answer: it must be fresh enough, and anything the caller may not see will be left out. A server's view
+//! is its whole state. A client agent's has only what it knows of certain subjects; the others must be [added](Handle::complete) first.
 
+use std::net::IpAddr;
 use std::ops::Deref;
 use std::sync::Arc;
 
-use quorate_state::State;
+use quorate_state::{Index, State};
+use tokio::time::Instant;
 
-use crate::error::Refusal;
+use crate::client::{Known, Part, Subject};
+use crate::client_answers::learn;
+use crate::error::{ReadError, Refusal};
 use crate::freshness::{Consistency, Freshness};
 use crate::handle::Handle;
 use crate::request::Caller;
 
-/// The state of one moment, for one caller.
+/// The catalog at one moment, for one caller. Of a server it is the whole state; that of a client agent is empty except for what
+/// [`about_service`](Self::about_service) and the methods after it return.
 #[derive(Clone)]
 pub struct View {
     state: Arc<State>,
     freshness: Freshness,
+    parts: Option<Parts>,
+}
+
+/// What a client agent knows.
+#[derive(Clone)]
+struct Parts {
+    known: Arc<Known>,
+    /// Whether what was known before may be used.
+    is_fresh: bool,
+    /// What was added.
+    added: Vec<(Subject, Arc<Part>)>,
+}
+
+impl Parts {
+    fn get(&self, subject: &Subject) -> Option<&State> {
+        let added = self.added.iter().find(|(added, _)| added == subject).map(|(_, part)| part);
+        let known = || self.known.get(subject).filter(|_| self.is_fresh);
+        added.or_else(known).map(|part| &*part.state)
+    }
 }
 
 impl View {
     /// How fresh it is.
     pub fn freshness(&self) -> Freshness {
         self.freshness
+    }
+
+    /// A state that has everything about a service. `None` if that must be added first.
+    pub fn about_service(&self, name: &str) -> Option<&State> {
+        self.about(|| Subject::service(name))
+    }
+
+    /// A state that has a node, if it exists. `None` if that must be added first.
+    pub fn about_node(&self, name: &str) -> Option<&State> {
+        self.about(|| Subject::node(name))
+    }
+
+    /// A state that has the nodes and the instances at an address. `None` if that must be added first.
+    pub fn about_address(&self, address: IpAddr) -> Option<&State> {
+        self.about(|| Subject::Address(address))
+    }
+
+    fn about(&self, subject: impl FnOnce() -> Subject) -> Option<&State> {
+        match &self.parts {
+            None => Some(&self.state),
+            Some(parts) => parts.get(&subject()),
+        }
+    }
+
+    /// The largest index in it. It grows with each change.
+    pub fn index(&self) -> Index {
+        self.parts.as_ref().map_or(self.state.index(), |parts| parts.known.index)
     }
 }
 
@@ -36,20 +87,53 @@ impl Deref for View {
 }
 
 impl Handle {
-    /// What `caller` may see, if the state is fresh enough and it takes no wait to know so. Costs some nanoseconds.
+    /// What `caller` may see, or `None` if it takes waiting to know that the state is fresh enough. Costs some
+    /// nanoseconds.
     pub fn view_now(&self, caller: &Caller, consistency: Consistency) -> Option<View> {
+        if let Some(client) = self.client() {
+            let freshness = client.contact.freshness_within(consistency);
+            let parts = Parts { known: client.views.known(), is_fresh: freshness.is_some(), added: Vec::new() };
+            return Some(self.view_of(caller, freshness.unwrap_or(Freshness::LEADER), Some(parts)));
+        }
         let freshness = self.ready_now(consistency)?;
-        Some(self.view_of(caller, freshness))
+        Some(self.view_of(caller, freshness, None))
     }
 
-    /// The same, after a wait until the state is fresh enough.
+    /// The same, after waiting until the state is fresh enough.
     pub async fn view(&self, caller: &Caller, consistency: Consistency) -> Result<View, Refusal> {
-        let freshness = self.ready(consistency).await?;
-        Ok(self.view_of(caller, freshness))
+        if let Some(view) = self.view_now(caller, consistency) {
+            return Ok(view);
+        }
+        let deadline = self.patience(Instant::now());
+        loop {
+            match self.ready(consistency).await {
+                Ok(freshness) => return Ok(self.view_of(caller, freshness, None)),
+                // Only this server's own state will do, so it has to catch up.
+                Err(ReadError::NotLeader { .. }) if Instant::now() < deadline => self.next_try(deadline).await,
+                Err(error) => return Err(error.into()),
+            }
+        }
     }
 
-    /// The one place that will leave out what the caller has no right to.
-    fn view_of(&self, _caller: &Caller, freshness: Freshness) -> View {
-        View { state: self.snapshot(), freshness }
+    /// Adds subjects to a client agent's view, as a server knows them now.
+    pub async fn complete(
+        &self,
+        mut view: View,
+        consistency: Consistency,
+        subjects: Vec<Subject>,
+    ) -> Result<View, Refusal> {
+        if let Some(parts) = &mut view.parts {
+            let learnt = subjects.into_iter().map(async |subject| {
+                let part = learn(self, &subject, consistency).await?;
+                Ok::<_, Refusal>((subject, part))
+            });
+            parts.added.extend(futures_util::future::try_join_all(learnt).await?);
+        }
+        Ok(view)
+    }
+
+    /// The one place that will leave out anything the caller has no right to.
+    fn view_of(&self, _caller: &Caller, freshness: Freshness, parts: Option<Parts>) -> View {
+        View { state: self.snapshot(), freshness, parts }
     }
 }

@@ -1,7 +1,7 @@
-//! Who waits for what: the table of watches, and waking exactly those whose topics a batch touched.
+//! Who waits for what: the table of watches. It wakes exactly those whose topics a batch touched.
 //!
-//! A watch is registered before its question is evaluated, and a batch is published before the table hears of it. So
-//! either the evaluation saw the batch, or the batch finds the watch: no change is missed.
+//! A watch is registered before its question is evaluated, and a batch is published before the table learns about it.
+//! So either the evaluation sees the batch, or the batch finds the watch, and no change is missed.
 
 mod prefixes;
 mod signals;
@@ -17,20 +17,20 @@ use quorate_state::{Changes, Topic};
 use prefixes::Prefixes;
 use signals::{QUIET, REPLACED, Signal, Signals, TOUCHED};
 
-/// How many topics are looked up before the table is let go of for a moment.
+/// How many topics are looked up before the table is unlocked for a moment.
 const WOKEN_TOGETHER_MAX: usize = 1024;
 
 /// The table of watches of one node.
 pub(crate) struct WatchTable {
     watches_max: usize,
     inner: Mutex<Inner>,
-    /// Whether a batch is being published, and those it concerns may not have been woken yet.
+    /// Whether a batch is being published, so that some watches may not have been woken yet.
     is_publishing: AtomicBool,
 }
 
 #[derive(Default)]
 struct Inner {
-    /// All topics but prefixes.
+    /// All topics except prefixes.
     by_topic: HashMap<Topic, Signals>,
     prefixes: Prefixes,
     watches: usize,
@@ -41,13 +41,13 @@ struct Inner {
 /// Why a watch woke.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum Woken {
-    /// One of its topics was touched; its answer may have changed.
+    /// One of its topics was touched, so the answer may have changed.
     Touched,
-    /// The whole state was replaced; it is to be answered immediately.
+    /// The whole state was replaced, so the client must get an answer immediately.
     Replaced,
 }
 
-/// A registered wait for some topics. It ends when it is dropped.
+/// Watches some topics until it is dropped.
 pub struct Watch {
     table: Arc<WatchTable>,
     signal: Arc<Signal>,
@@ -57,7 +57,7 @@ pub struct Watch {
 
 /// There are as many watches as the node allows.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, thiserror::Error)]
-#[error("{limit} questions are parked already, which is the limit")]
+#[error("{limit} requests are already waiting for changes, which is the limit")]
 pub struct TooManyWatches {
     /// The limit.
     pub limit: usize,
@@ -69,11 +69,11 @@ impl WatchTable {
     }
 
     fn lock(&self) -> MutexGuard<'_, Inner> {
-        // The table is consistent between its statements; a panic elsewhere does not spoil it.
+        // The table is consistent between statements, so a panic elsewhere does no harm.
         self.inner.lock().unwrap_or_else(PoisonError::into_inner)
     }
 
-    /// Starts a watch of these topics.
+    /// Starts watching these topics.
     pub(crate) fn register(self: &Arc<Self>, topics: &[Topic]) -> Result<Watch, TooManyWatches> {
         let signal = Arc::new(Signal::default());
         let mut inner = self.lock();
@@ -89,8 +89,8 @@ impl WatchTable {
         Ok(Watch { table: self.clone(), signal, number, topics: topics.into() })
     }
 
-    /// Has `show` publish a batch, then wakes whoever waits for what it touched. Meanwhile no watch is quiet: a reader may
-    /// have seen the batch, and is not to be given an answer of before.
+    /// Calls `show` to publish a batch, then wakes whoever waits for what it touched. Until that is done no watch
+    /// counts as quiet: a reader may already have seen the batch, and must not be given an older answer.
     pub(crate) fn publish<T>(&self, changes: &Changes, show: impl FnOnce() -> T) -> T {
         self.is_publishing.store(true, Ordering::SeqCst);
         let shown = show();
@@ -105,7 +105,7 @@ impl WatchTable {
             return inner.each(|_, signals| signals.raise(REPLACED));
         }
         if changes.topics.len() > inner.by_topic.len() + inner.prefixes.count() {
-            // One command may touch a million keys, while few topics are watched.
+            // One command may touch a million keys, while only a few topics are watched.
             return inner.each(|topic, signals| {
                 if changes.touches(topic) {
                     signals.raise(TOUCHED);
@@ -115,7 +115,8 @@ impl WatchTable {
         drop(inner);
         let mut topics = changes.topics.iter();
         loop {
-            // Anew for each stretch: a watch that starts or ends meanwhile does not wait for all of a large change.
+            // Locked again for each chunk, so that nobody who starts or ends a watch has to wait for the whole of a
+            // large change.
             let inner = self.lock();
             let mut rest = WOKEN_TOGETHER_MAX;
             for topic in topics.by_ref().take(WOKEN_TOGETHER_MAX) {
@@ -169,7 +170,7 @@ impl Inner {
         }
     }
 
-    /// Looks at each topic that is watched.
+    /// Calls `look` for each watched topic.
     fn each(&self, mut look: impl FnMut(&Topic, &Signals)) {
         self.by_topic.iter().for_each(|(topic, signals)| look(topic, signals));
         self.prefixes.iter().for_each(|(prefix, signals)| look(&Topic::KeysUnder(prefix.clone()), signals));
@@ -177,7 +178,8 @@ impl Inner {
 }
 
 impl Watch {
-    /// Waits until a topic is touched; a touch since the last call counts. Safe to drop and call again.
+    /// Waits until a topic is touched, or returns immediately if that happened since the last call. Safe to cancel and call
+    /// again.
     pub async fn changed(&mut self) -> Woken {
         poll_fn(|context| {
             self.signal.waker.register(context.waker());
@@ -189,7 +191,7 @@ impl Watch {
         .await
     }
 
-    /// Whether a topic was touched since the last wait, and how; does not wait.
+    /// Whether a topic was touched since the last wait, and how. Does not wait.
     pub fn poll_now(&mut self) -> Option<Woken> {
         match self.signal.state.swap(QUIET, Ordering::AcqRel) {
             QUIET => None,
@@ -203,8 +205,8 @@ impl Watch {
         self.signal.state.load(Ordering::Acquire) != QUIET
     }
 
-    /// Whether no topic was touched since the last wait, not even by a batch that is being published now. The next wait still
-    /// reports it.
+    /// Whether no topic was touched since the last wait, not even by a batch that is just being published. The next
+    /// wait still reports any touch.
     pub(crate) fn is_quiet(&self) -> bool {
         !self.table.is_publishing.load(Ordering::SeqCst) && self.signal.state.load(Ordering::Acquire) == QUIET
     }
@@ -245,12 +247,12 @@ mod tests {
             table.wake(&touching(&[Topic::Key(key.into())]));
             assert_eq!(watch.poll_now().is_some(), wakes, "{prefix:?} {key:?}");
             table.wake(&touching(&[Topic::Key(key.into()), Topic::Nodes, Topic::Sessions]));
-            assert_eq!(watch.poll_now().is_some(), wakes, "{prefix:?} {key:?} among more topics than are watched");
+            assert_eq!(watch.poll_now().is_some(), wakes, "{prefix:?} {key:?} with more topics touched than watched");
         }
     }
 
     #[test]
-    fn a_replaced_state_wakes_all_and_outranks_a_touch() {
+    fn a_replaced_state_wakes_everyone_and_outranks_a_touch() {
         let table = WatchTable::new(10);
         let mut watch = table.register(&[Topic::Nodes]).unwrap();
         table.wake(&Changes::everything());
@@ -271,7 +273,7 @@ mod tests {
     }
 
     #[test]
-    fn the_table_is_bounded_and_empties_itself() {
+    fn the_table_is_limited_and_empties_itself() {
         let table = WatchTable::new(1);
         let watch = table.register(&[Topic::Nodes, Topic::KeysUnder("a".into())]).unwrap();
         assert!(matches!(table.register(&[Topic::Nodes]), Err(TooManyWatches { limit: 1 })));

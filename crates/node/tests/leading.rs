@@ -1,55 +1,53 @@
 //! What a server does while it leads, and how others follow who leads.
 
-#![allow(clippy::disallowed_methods, reason = "tests have a runtime of their own")]
+#![allow(clippy::disallowed_methods, reason = "tests have their own runtime")]
 
 use std::sync::Arc;
 use std::time::Duration;
 
-use quorate_base::metrics::Registry;
-use quorate_base::{Account, Host, MemoryDisk};
+use quorate_archive::{ArchiveWriter, Contents};
+use quorate_base::metrics::{Registry, Value};
+use quorate_base::{Host, MemoryDisk};
 use quorate_node::codec::{FORMAT_FIRST, FORMAT_NEWEST};
 use quorate_node::{
-    BoxFuture, Caller, Config, ConsensusConfig, Consistency, Duty, Handle, Leader, Leadership, Member, NodeId, Rpc,
-    RpcReply, Transport, TransportError, View,
+    Body, BoxFuture, Caller, Config, ConsensusConfig, Consistency, Duty, Handle, Leader, Leadership, NodeId, Request,
+    StatusFreshness, View,
 };
-use quorate_state::{KeyOperation, KeyValue, KeyVerb, Node, Operation, Registration};
+use quorate_state::{
+    Check, CheckStatus, KeyOperation, KeyValue, KeyVerb, Node, Operation, Record, Registration, Service, Session,
+    SessionBehavior, SessionId, Stamp,
+};
 
 const PATIENCE: Duration = Duration::from_secs(20);
+const OWN_ID: &str = "11111111-0000-4000-8000-000000000000";
 
-struct Alone;
+fn entries_of_a_server(node: &str) -> (Service, Check) {
+    let service = Service { node: node.into(), id: "consul".into(), name: "consul".into(), ..Service::default() };
+    let health = Check { node: node.into(), id: "serfHealth".into(), status: CheckStatus::Passing, ..Check::default() };
+    (service, health)
+}
 
-impl Transport for Alone {
-    fn call(&self, _: NodeId, _: &Member, _: Rpc) -> BoxFuture<'static, Result<RpcReply, TransportError>> {
-        Box::pin(std::future::ready(Err(TransportError::Unreachable("alone".to_owned()))))
+/// The configuration of a single server.
+fn config(format_newest: u8) -> Config {
+    let node = Node { id: OWN_ID.into(), name: "n1".into(), address: "127.0.0.1".into(), ..Node::default() };
+    let (service, health) = entries_of_a_server("n1");
+    Config {
+        consensus: Some(ConsensusConfig::new(NodeId::from_u128(1), "/raft")),
+        registration: Registration { node, skip_node_update: false, service: Some(service), checks: vec![health] },
+        format_newest,
+        ..Config::new(NodeId::from_u128(1), "n1", Registry::default())
     }
 }
 
-/// Starts a server on its own, with more duties than its own.
+/// Starts a single server with additional duties.
 async fn start(duties: Vec<Arc<dyn Duty>>, format_newest: u8) -> Handle {
-    let id = NodeId::from_u128(1);
-    let member = Member { name: "n1".into(), address: "127.0.0.1:8300".into() };
-    let node = Node { name: "n1".into(), address: "127.0.0.1".into(), ..Node::default() };
-    let metrics = Registry::default();
-    let config = Config {
-        consensus: ConsensusConfig::new(id, "/raft"),
-        name: "n1".into(),
-        datacenter: "dc1".into(),
-        version: "0.1.0".into(),
-        peers: None,
-        first_members: [(id, member)].into(),
-        registration: Registration { node, skip_node_update: false, service: None, checks: Vec::new() },
-        format_newest,
-        tombstone_ttl_ms: 900_000,
-        watches_max: 16,
-        account: Account::new(1 << 20, &metrics),
-        parked_max: 16,
-        kept_answer_bytes_max: 0,
-        leader_wait_ms: 7_000,
-        metrics,
-    };
+    start_as(config(format_newest), duties).await
+}
+
+async fn start_as(config: Config, duties: Vec<Arc<dyn Duty>>) -> Handle {
     let host = Host { disk: Arc::new(MemoryDisk::new(64 << 20)), ..Host::real() };
     host.disk.create_directory("/".as_ref()).unwrap();
-    Handle::start(config, duties, host, Arc::new(Alone)).await.unwrap()
+    Handle::start_alone(config, duties, host).await.unwrap()
 }
 
 fn state(node: &Handle) -> View {
@@ -65,7 +63,7 @@ async fn until(node: &Handle, what: &str, is_so: impl Fn(&View) -> bool) {
     tokio::time::timeout(PATIENCE, reached).await.unwrap_or_else(|_| panic!("{what}"));
 }
 
-/// Writes the term in which it is done.
+/// Writes the term in which the duty runs.
 struct WriteTerm;
 
 impl Duty for WriteTerm {
@@ -73,35 +71,121 @@ impl Duty for WriteTerm {
         Box::pin(async move {
             let value = KeyValue { value: leader.term().to_string().into_bytes().into(), flags: 0 };
             let write = KeyOperation { key: "term".into(), verb: KeyVerb::Set(value) };
-            leader.propose(&Operation::Key(write)).await.expect("it leads");
+            leader.propose(&Operation::Key(write)).await.expect("the server leads");
         })
     }
 }
 
 #[tokio::test]
-async fn duties_of_others_are_done_in_the_leaders_term() {
+async fn added_duties_run_in_the_leaders_term() {
     let node = start(vec![Arc::new(WriteTerm)], FORMAT_NEWEST).await;
-    until(&node, "the duty is done", |state| state.key(b"term").is_some()).await;
+    until(&node, "the duty has run", |state| state.key(b"term").is_some()).await;
     let written = state(&node).key(b"term").map(|entry| entry.value.to_vec());
     assert_eq!(written, Some(node.status().term.to_string().into_bytes()));
 }
 
 #[tokio::test]
-async fn the_newest_format_that_all_read_is_activated() {
+async fn the_newest_format_that_all_can_read_is_activated() {
     let node = start(Vec::new(), FORMAT_NEWEST).await;
     until(&node, "the newest format is active", |state| state.format() == FORMAT_NEWEST).await;
     let older = start(vec![Arc::new(WriteTerm)], FORMAT_FIRST).await;
-    until(&older, "it leads", |state| state.key(b"term").is_some()).await;
+    until(&older, "the server leads", |state| state.key(b"term").is_some()).await;
     assert_eq!(state(&older).format(), FORMAT_FIRST);
+}
+
+/// A session on a node, which lives by the node's health.
+fn session(id: SessionId, node: &str) -> Session {
+    Session {
+        id,
+        name: String::new(),
+        node: node.into(),
+        lock_delay_ns: 0,
+        behavior: SessionBehavior::Release,
+        ttl: String::new(),
+        ttl_ms: 0,
+        node_checks: Some(vec!["serfHealth".into()]),
+        checks: Vec::new(),
+        service_checks: None,
+        stamp: Stamp::default(),
+    }
+}
+
+/// How often something was timed.
+fn times(metrics: &Registry, name: &str) -> u64 {
+    let readings = metrics.read().readings;
+    let count = readings.iter().find_map(|reading| match &reading.value {
+        Value::Sample { count, .. } if reading.name.name == name => Some(*count),
+        _ => None,
+    });
+    count.unwrap_or_else(|| panic!("{name} is not measured"))
+}
+
+#[tokio::test]
+async fn a_leaders_work_is_timed() {
+    // Deleted keys are forgotten immediately.
+    let config = Config { tombstone_ttl_ms: 0, ..config(FORMAT_NEWEST) };
+    let metrics = config.metrics.clone();
+    let node = start_as(config, Vec::new()).await;
+    until(&node, "it has registered itself", |state| state.node("n1").is_some()).await;
+    let id = SessionId::new(uuid::Uuid::from_u128(7)).expect("it is not zero");
+    let short = Session { ttl: "1ms".into(), ttl_ms: 1, ..session(id, "n1") };
+    node.propose(Operation::SessionCreate(short)).await.unwrap();
+    for name in ["consul.leader.reapTombstones", "consul.session_ttl.invalidate"] {
+        until(&node, name, |_| times(&metrics, name) > 0).await;
+    }
+    for consistency in [Consistency::Consistent, Consistency::Default, Consistency::STALE] {
+        let status = Body::Status(StatusFreshness::After(consistency));
+        node.serve(Request::local(status)).await.reply().await.unwrap();
+    }
+    assert_eq!(times(&metrics, "consul.rpc.consistentRead"), 1);
+}
+
+/// What the server NAME had in its catalog, with a session that lives by its health.
+fn records_of_an_earlier_server(name: &str, session: SessionId) -> Vec<Record> {
+    let node =
+        Node { id: "an earlier server".into(), name: name.into(), address: "10.0.0.1".into(), ..Node::default() };
+    let (service, health) = entries_of_a_server(name);
+    vec![
+        Record::Node(node.into()),
+        Record::Service(service.into()),
+        Record::Check(health.into()),
+        Record::Session(self::session(session, name).into()),
+    ]
+}
+
+/// A server with the name n1 that has just restored these records, at index 900.
+async fn start_and_restore(records: &[Record]) -> Handle {
+    let mut builder = quorate_state::State::from_records();
+    records.iter().cloned().for_each(|record| builder.push(record));
+    let earlier = builder.finish();
+    let mut contents = Contents::new("dc1", 900);
+    contents.count(records, &earlier);
+    let mut archive = ArchiveWriter::begin(contents, 1, 0).unwrap();
+    archive.write(records, &earlier).unwrap();
+    let node = start(Vec::new(), FORMAT_NEWEST).await;
+    until(&node, "it has registered itself", |state| state.node("n1").is_some()).await;
+    let mut restore = node.restore_archive("", Caller::anonymous(), None).unwrap();
+    restore.feed(&archive.take()).await.unwrap();
+    restore.feed(&archive.finish().unwrap()).await.unwrap();
+    assert_eq!(restore.finish().await.unwrap().index, 900);
+    node
+}
+
+#[tokio::test]
+async fn a_server_takes_over_what_an_earlier_one_of_its_name_left_in_a_snapshot() {
+    let session = SessionId::new(uuid::Uuid::from_u128(7)).expect("it is not zero");
+    let node = start_and_restore(&records_of_an_earlier_server("n1", session)).await;
+    until(&node, "the entry is its own", |state| state.node("n1").is_some_and(|node| node.id == OWN_ID)).await;
+    assert!(state(&node).session(session).is_some() && state(&node).index() > 900);
 }
 
 #[tokio::test]
 async fn leadership_can_be_followed() {
     let node = start(Vec::new(), FORMAT_NEWEST).await;
-    let mut watch = node.leadership();
+    let mut watch = node.leadership().expect("it is a server");
     let follow = async {
         while !watch.current().is_here {
-            watch.changed().await.expect("it runs");
+            watch.changed().await.expect("the server is running");
         }
     };
     tokio::time::timeout(PATIENCE, follow).await.expect("the server leads");
@@ -109,5 +193,5 @@ async fn leadership_can_be_followed() {
     assert_eq!((term, leader.map(|(id, _)| id)), (node.status().term, Some(node.status().id)));
     node.shutdown().await;
     let end = async { while watch.changed().await.is_some() {} };
-    tokio::time::timeout(PATIENCE, end).await.expect("nobody follows a server that has stopped");
+    tokio::time::timeout(PATIENCE, end).await.expect("the watch ends with the server");
 }

@@ -1,23 +1,30 @@
-//! The agent: a server from its settings, until a signal or its own disk stops it.
+//! The agent: runs a server with its settings until a signal or its own disk stops it.
 //!
 //! One runtime thread runs consensus, the apply task and, unless `performance.http_thread` says otherwise, HTTP. The log and checks
 //! have a thread each, DNS has several, and long encodings go to the runtime's blocking threads. On one or two processors that
-//! costs two thirds of what a pool of threads does.
+//! costs two thirds of what a thread pool does.
 //!
 //! **Invariants**
-//! - Signals are listened to before anything is begun, and those that come earlier are held until then: none of them
-//!   kills the process. One to reload that comes during the start is obeyed behind it, one to stop at once.
-//! - Whoever started the agent is told that it is ready when nothing is left that could fail.
+//! - Signals are handled before anything is started, and earlier ones are held back until then, so none of them kills the process.
+//!   A reload that is requested during the start happens after it; a stop happens immediately.
+//! - The agent reports that it is ready only when nothing can fail any more.
 
+mod banner;
+mod cluster;
 mod data_directory;
+mod events;
 mod files;
 mod identity;
 mod listening;
 mod local;
+mod measure;
 mod notify;
 mod open_files;
+mod preflight;
+mod recovery;
 mod registration;
 pub(crate) mod reload;
+mod remote_exec;
 mod side_thread;
 mod signals;
 mod start;
@@ -25,29 +32,31 @@ mod telemetry;
 mod terms;
 mod watches;
 
-use std::sync::Arc;
-
 use anyhow::Context as _;
-use tokio::sync::{Notify, mpsc};
+use tokio::sync::{mpsc, oneshot};
 use tracing::{info, warn};
 
+pub(crate) use self::preflight::check;
+pub(crate) use self::recovery::Recovery;
 pub(crate) use self::signals::hold as hold_signals;
 use self::signals::{Signals, Stop};
 use self::start::Running;
 use crate::config::Configuration;
 use crate::logging::Log;
 
-/// How many requests to read the configuration again may wait; one past it is answered with an error.
+/// How many requests to reload may wait; any more are answered with an error.
 const RELOADS_WAITING: usize = 4;
+/// The same for requests to leave. The first one is enough.
+const LEAVES_WAITING: usize = 1;
 
-/// How long the end of the process waits for what runs on other threads.
+/// How long the end of the process waits for other threads.
 const EXIT_WAIT: std::time::Duration = std::time::Duration::from_secs(1);
 
-/// Runs the agent until it is told to stop.
+/// Runs the agent until it has to stop.
 pub(crate) fn run(configuration: Configuration, log: Log) -> anyhow::Result<()> {
     let runtime = tokio::runtime::Builder::new_current_thread().enable_all().build().context("runtime")?;
     let outcome = runtime.block_on(serve(configuration, log));
-    // What still runs on other threads looks up names or encodes for nobody.
+    // Other threads only look up names or encode answers that nobody waits for any more.
     runtime.shutdown_timeout(EXIT_WAIT);
     outcome
 }
@@ -55,8 +64,8 @@ pub(crate) fn run(configuration: Configuration, log: Log) -> anyhow::Result<()> 
 async fn serve(configuration: Configuration, log: Log) -> anyhow::Result<()> {
     let (reload, reloads) = mpsc::channel(RELOADS_WAITING);
     let mut signals = Signals::listen(reloads).context("signals")?;
-    let leave = Arc::new(Notify::new());
-    let program = local::Program { log: log.clone(), leave: leave.clone(), reload };
+    let (leave, mut leaves) = mpsc::channel(LEAVES_WAITING);
+    let program = local::Program { log: log.clone(), leave, reload };
     let started = tokio::select! {
         started = start::start(configuration, program) => Ok(started?),
         stop = signals.stop_at_once() => Err(stop),
@@ -64,45 +73,74 @@ async fn serve(configuration: Configuration, log: Log) -> anyhow::Result<()> {
     let mut running = match started {
         Ok(running) => running,
         Err(stop) => {
-            info!(signal = stop.name, "stopped during the start: nobody was served");
-            // Not by a return: that would wait for what still runs on other threads.
+            info!(signal = stop.name, "stopped during the start; nobody was served");
+            // A return would wait for other threads.
             log.flush();
             std::process::exit(if stop.is_in_order { 0 } else { stop.code_at_once });
         }
     };
-    notify::tell(notify::State::Ready).await;
-    let outcome = until_told(&mut running, &mut signals, &leave).await;
-    notify::tell(notify::State::Stopping).await;
-    let hurry = match outcome {
-        Ok(Some(quit)) => Some(quit),
-        _ => tokio::select! {
-            () = running.end_in_order() => None,
-            stop = signals.stop_at_once() => Some(stop),
-        },
+    notify::report(notify::State::Ready).await;
+    let end = until_stopped(&mut running, &mut signals, &mut leaves).await;
+    notify::report(notify::State::Stopping).await;
+    let (leaving, outcome) = match end {
+        End::Stopping => (None, Ok(())),
+        End::Leaving(askers) => (Some(askers), Ok(())),
+        End::Failed(problem) => (None, Err(problem)),
+        End::Immediately(stop) => end_at_once(running, stop, &log),
     };
-    // Its files go with it.
-    drop(running);
-    if let Some(stop) = hurry {
-        warn!(signal = stop.name, "ending at once, without waiting for clients; what was acknowledged is in the log");
-        log.flush();
-        std::process::exit(stop.code_at_once);
+    tokio::select! {
+        () = running.end_in_order(leaving) => {}
+        stop = signals.stop_at_once() => end_at_once(running, stop, &log),
     }
+    // This removes its files.
+    drop(running);
     info!("stopped");
-    outcome.map(drop)
+    outcome
 }
 
-/// Waits for a reason to stop: a signal that leaves no time is given back, and what nobody wanted is an error.
-async fn until_told(running: &mut Running, signals: &mut Signals, leave: &Notify) -> anyhow::Result<Option<Stop>> {
-    let node = running.node.clone();
+/// Ends the process without waiting for anybody.
+fn end_at_once(running: Running, stop: Stop, log: &Log) -> ! {
+    drop(running);
+    warn!(signal = stop.name, "ending immediately, without waiting for clients; all acknowledged writes are on disk");
+    log.flush();
+    std::process::exit(stop.code_at_once);
+}
+
+/// Those who wait until this agent has left. They hear it when this is dropped.
+type Askers = Vec<oneshot::Sender<()>>;
+
+/// How the agent ends.
+enum End {
+    /// It stops, and will come back.
+    Stopping,
+    /// It leaves the cluster for good.
+    Leaving(Askers),
+    /// Nobody asked for it.
+    Failed(anyhow::Error),
+    /// A signal that leaves no time.
+    Immediately(Stop),
+}
+
+/// Waits for a reason to stop.
+async fn until_stopped(
+    running: &mut Running,
+    signals: &mut Signals,
+    leaves: &mut mpsc::Receiver<oneshot::Sender<()>>,
+) -> End {
     tokio::select! {
-        reason = node.stopped() => Err(anyhow::anyhow!("the server stopped: {reason}")),
-        stop = signals.stop(&mut running.reloader) => {
-            info!(signal = stop.name, "stopping");
-            Ok((!stop.is_in_order).then_some(stop))
+        reason = running.node.stopped() => End::Failed(anyhow::anyhow!("the server stopped: {reason}")),
+        problem = running.cluster.not_joined() => End::Failed(problem.into()),
+        (stop, is_leaving) = signals.stop(&mut running.reloader) => {
+            info!(signal = stop.name, "{}", if is_leaving { "leaving" } else { "stopping" });
+            match stop.is_in_order {
+                true if is_leaving => End::Leaving(Vec::new()),
+                true => End::Stopping,
+                false => End::Immediately(stop),
+            }
         }
-        () = leave.notified() => {
-            info!("stopping, as a request asked");
-            Ok(None)
+        Some(asker) = leaves.recv() => {
+            info!("leaving, as requested over HTTP");
+            End::Leaving(vec![asker])
         }
     }
 }

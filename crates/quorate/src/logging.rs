@@ -1,8 +1,8 @@
-//! Logs: one line for each event on standard output, and in a file and in syslog (see [`sinks`]), in the form that Consul's
-//! logs have, so that what reads those reads these: `TIME [LEVEL] module: message: key=value`, or as JSON `@timestamp`,
-//! `@level`, `@module`, `@message` and the fields. Those who follow the log get the same lines ([`followers`]).
+//! Logs: one line for each event on standard output, and if configured in a file and in syslog (see [`sinks`]). Lines have the form
+//! of Consul's, so that programs which read those can read these: `TIME [LEVEL] module: message: key=value`, or in JSON
+//! `@timestamp`, `@level`, `@module`, `@message` and the fields. Those who follow the log get the same lines ([`followers`]).
 //!
-//! **Invariant:** logging never waits. A place that stalls loses lines ([`queue`]), counts them and says how many.
+//! **Invariant:** logging never waits. If a destination stalls, it loses lines ([`queue`]), and a later line says how many.
 
 use std::fmt::{Debug, Write as _};
 use std::sync::{Arc, PoisonError, RwLock};
@@ -53,15 +53,24 @@ pub(crate) fn start(settings: &LogSettings) -> Result<Log, String> {
     let output = Output { sinks: sinks.clone(), wanted: wanted.clone(), followers: followers.clone() };
     // It fails only if logging was started before, and then there is a log.
     let _ = tracing_subscriber::registry().with(filter).with(output).try_init();
+    sinks.connect_syslog();
     let log = Log { wanted, sinks, followers, lost };
     log.flush_on_panic();
     Ok(log)
 }
 
 impl Log {
-    /// Logs from another level up, from now on.
+    /// Changes the lowest level that is logged.
     pub(crate) fn set_level(&self, level: Level) {
         self.wanted.change(|readers| readers.own.level = level);
+    }
+
+    /// Prints text as it is on standard output. Nothing is printed if lines are JSON: a reader of those can't use it.
+    pub(crate) fn print(&self, text: &str) {
+        let is_json = self.wanted.readers.read().unwrap_or_else(PoisonError::into_inner).own.is_json;
+        if !is_json {
+            self.sinks.print(text);
+        }
     }
 
     /// Waits until all lines are written, but not for ever. Whatever ends the process does this last.
@@ -92,8 +101,8 @@ struct Readers {
     followers: Vec<Reader>,
 }
 
-/// What is wanted of all events. One filter lets pass what anybody wants, and each gets its own part behind it: filters for
-/// each reader would keep an event from one of them after `tracing::enabled!` has asked for another.
+/// Which events are wanted. One filter passes what anybody wants, and after it each reader gets its own part: with a filter for each
+/// reader, `tracing::enabled!` for one of them could hide an event from the others.
 struct Wanted {
     readers: RwLock<Readers>,
     filter: reload::Handle<Targets, Registry>,
@@ -109,7 +118,8 @@ impl Wanted {
     }
 }
 
-/// What is heard from a level up. Other crates than our own are from the level WARN up, unless everything is asked for.
+/// The events from a level up. Of other crates only errors count, unless more than usual is asked for: the Raft library warns of each
+/// message that doesn't arrive.
 fn targets(level: Level) -> Targets {
     Targets::new()
         .with_default(LevelFilter::from_level(level_of_others(level)))
@@ -120,7 +130,11 @@ fn targets(level: Level) -> Targets {
 const OWN: &str = "quorate";
 
 fn level_of_others(level: Level) -> Level {
-    if level == Level::TRACE { Level::TRACE } else { level.min(Level::WARN) }
+    match level {
+        Level::TRACE => Level::TRACE,
+        Level::DEBUG => Level::WARN,
+        _ => Level::ERROR,
+    }
 }
 
 impl Reader {
@@ -155,17 +169,17 @@ impl<S: Subscriber> Layer<S> for Output {
         if as_text || as_json {
             let line = |is_wanted: bool, is_json| if is_wanted { entry.line(is_json) } else { String::new() };
             let (text, json) = (line(as_text, false).into(), line(as_json, true).into());
-            self.followers.tell(Line { level, target, text, json });
+            self.followers.send(Line { level, target, text, json });
         }
     }
 }
 
-/// The level of what is said about lost lines.
+/// The level of the line about lost lines.
 const WARNS_OF_LOSS: Level = Level::WARN;
 
 /// What is said about lost lines.
 fn lost_message(count: u64) -> String {
-    format!("{count} lines of the log were lost here: they came faster than they were taken")
+    format!("{count} lines of the log were lost here: they could not be written in time")
 }
 
 /// The same as a line.
@@ -204,7 +218,9 @@ impl Entry<'_> {
         for (position, (name, value)) in self.fields.others.iter().enumerate() {
             let before = if position == 0 { ": " } else { " " };
             let value = match value {
-                Value::String(text) if !text.is_empty() && !text.contains([' ', '"', '\n', '=']) => text.clone(),
+                Value::String(text) if is_plain(text) => text.clone(),
+                // This escapes what a client could use to forge lines or to control a terminal.
+                Value::String(text) => format!("{text:?}"),
                 value => value.to_string(),
             };
             // Writing to a String can't fail.
@@ -267,13 +283,29 @@ impl Visit for Fields {
     }
 }
 
-/// `quorate_node::leader` is `node.leader`; the program itself is `agent`, as in Consul.
+/// Whether a value can stand in a line without quotes.
+fn is_plain(text: &str) -> bool {
+    !text.is_empty() && !text.contains(|c: char| c.is_control() || matches!(c, ' ' | '"' | '='))
+}
+
+/// Our crates, and what Consul calls the same parts.
+const MODULES: &[(&str, &str)] = &[
+    ("quorate", "agent"),
+    ("quorate_agent", "agent"),
+    ("quorate_base", "agent"),
+    ("quorate_consensus", "agent.server.raft"),
+    ("quorate_gossip", "agent.serf.lan"),
+    ("quorate_dns", "agent.dns"),
+    ("quorate_http", "agent.http"),
+    ("quorate_node", "agent.server"),
+    ("quorate_peer", "agent.peer"),
+];
+
+/// The module of a line. Programs wait for lines such as `agent: Synced node info`, so ours have the names of Consul's.
 fn module(target: &str) -> String {
-    match target.strip_prefix("quorate_") {
-        Some(own) => own.replace("::", "."),
-        None if target == "quorate" || target.starts_with("quorate::") => "agent".to_owned(),
-        None => target.replace("::", "."),
-    }
+    let name = target.split("::").next().unwrap_or(target);
+    let known = MODULES.iter().find(|(own, _)| *own == name);
+    known.map_or_else(|| target.replace("::", "."), |(_, consul)| (*consul).to_owned())
 }
 
 #[cfg(test)]
@@ -288,7 +320,7 @@ mod tests {
     #[test]
     fn lines_have_the_form_of_consuls() {
         let line = entry("2026-11-23T07:13:33.298Z", Level::INFO, "quorate_http::server").line(false);
-        assert_eq!(line, "2026-11-23T07:13:33.298Z [INFO]  http.server: listening: address=[::]:1 why=\"a b\"\n");
+        assert_eq!(line, "2026-11-23T07:13:33.298Z [INFO]  agent.http: listening: address=[::]:1 why=\"a b\"\n");
         let line = Entry { fields: Fields::default(), ..entry("T", Level::ERROR, "quorate::agent") }.line(false);
         assert_eq!(line, "T [ERROR] agent: \n");
         let line = entry("T", Level::WARN, "openraft::core").line(true);
@@ -298,6 +330,14 @@ mod tests {
                 .to_owned()
                 + "\n"
         );
+    }
+
+    #[test]
+    fn values_can_neither_forge_lines_nor_control_a_terminal() {
+        let others = vec![("a", "x\r\u{1b}[2K".into()), ("b", "\u{9b}1m".into()), ("c", "\u{7f}".into())];
+        let fields = Fields { message: "m".to_owned(), others };
+        let line = Entry { fields, ..entry("T", Level::INFO, "quorate_base::disk") }.line(false);
+        assert_eq!(line, "T [INFO]  agent: m: a=\"x\\r\\u{1b}[2K\" b=\"\\u{9b}1m\" c=\"\\u{7f}\"\n");
     }
 
     #[test]

@@ -1,6 +1,6 @@
-//! The two versions that are told.
+//! The two versions that are reported.
 
-/// The version of the Consul API that is served: what clients compare.
+/// The version of the Consul API that is served, which clients compare.
 pub(crate) const CONSUL_API: &str = "1.13.9";
 
 /// Quorate's own.

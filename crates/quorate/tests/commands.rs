@@ -1,15 +1,16 @@
-//! The binary's own commands, a day in the life of an agent.
+//! The commands of the binary, against a real agent.
 
 mod running;
 
 use std::io::BufReader;
+use std::os::unix::fs::PermissionsExt as _;
 use std::path::Path;
 use std::process::{Command, Stdio};
 use std::time::Duration;
 
 use nix::sys::signal::Signal;
 use running::commands::{run, text};
-use running::{Agent, QUORATE, Scratch, lines_up_to, signal};
+use running::{Agent, QUORATE, Scratch, lines_up_to, runs, signal, wait_until};
 
 #[test]
 fn under_the_name_of_consul_it_does_the_same() {
@@ -18,8 +19,13 @@ fn under_the_name_of_consul_it_does_the_same() {
     std::os::unix::fs::symlink(QUORATE, &consul).unwrap();
     for arguments in [&["version"][..], &["kv", "get", "-h"], &["kv", "get"], &["kv"], &[]] {
         let (ours, theirs) = (run(QUORATE, arguments), run(&consul, arguments));
-        assert_eq!((ours.status, ours.stdout, ours.stderr), (theirs.status, theirs.stdout, theirs.stderr));
+        // The help uses the name that it was called by.
+        let renamed = |output: &[u8]| text(output).replace("quorate ", "consul ");
+        let (output, errors) = (renamed(&ours.stdout), renamed(&ours.stderr));
+        assert_eq!((ours.status, output, errors), (theirs.status, text(&theirs.stdout), text(&theirs.stderr)));
     }
+    let help = text(&run(&consul, &["--help", "members"]).stdout);
+    assert!(help.contains("Usage: consul members"), "{help}");
     let version = text(&run(&consul, &["version"]).stdout);
     assert!(version.starts_with("Consul v1.13.9\nQuorate v"), "{version}");
 }
@@ -38,14 +44,17 @@ fn keys_move_from_one_server_to_another() {
     assert_eq!(to.tell(&["kv", "import", "-"], exported.as_bytes()), "Imported: config/limit\nImported: config/motd\n");
     assert_eq!(to.tell(&["kv", "export", "config/"], b""), exported);
     assert_eq!(to.tell(&["kv", "get", "config/motd"], b""), "<h\u{e9}llo>\n\n");
-    // What an answer of the API is made of, and names that the path of a URL would change.
+    // Keys in the format of the HTTP API, and names that the path of a URL would change.
     let raw = br#"[{"LockIndex":0,"Key":"raw//key","Flags":7,"Value":"YQ=="},{"Key":"raw/key","Value":"Yg=="}]"#;
     assert_eq!(to.tell(&["kv", "import", "-"], raw), "Imported: raw//key\nImported: raw/key\n");
     assert_eq!(to.tell(&["kv", "get", "-recurse", "raw/"], b""), "raw//key:a\nraw/key:b\n");
 
     let archive = scratch.path("state.snap");
+    // An attempt that was killed left this, readable by everybody.
+    scratch.file("state.snap.unverified", "");
     assert!(from.tell(&["snapshot", "save", &archive], b"").starts_with("Saved and verified snapshot to index "));
     assert!(!Path::new(&format!("{archive}.unverified")).exists());
+    assert_eq!(std::fs::metadata(&archive).unwrap().permissions().mode() & 0o777, 0o600);
     let inspected = from.tell(&["snapshot", "inspect", "-kvdetails", &archive], b"");
     assert!(inspected.contains("\n config/limit      1 ") && inspected.contains("\n KVS "), "{inspected}");
     to.tell(&["kv", "delete", "-recurse", "config/"], b"");
@@ -57,8 +66,68 @@ fn keys_move_from_one_server_to_another() {
     assert!(peers.contains("leader"), "{peers}");
 }
 
+/// An archive of Consul 1.13.9 with entries that Quorate has no place for yet.
+const CONSUL_ARCHIVE: &str = concat!(env!("CARGO_MANIFEST_DIR"), "/../archive/tests/consul-1.13.snap");
+
 #[test]
-fn a_slash_before_a_key_is_none_of_it() {
+fn what_a_snapshot_of_consul_loses_is_printed() {
+    let agent = Agent::start_in_memory(&[]);
+    let lost = "1 ACL tokens, 1 nodes, services and checks of peered clusters";
+    let inspected = agent.tell(&["snapshot", "inspect", CONSUL_ARCHIVE], b"");
+    assert!(inspected.ends_with(&format!("\n\n Not restored by Quorate yet: {lost}\n")), "{inspected}");
+    assert_eq!(
+        agent.tell(&["snapshot", "restore", CONSUL_ARCHIVE], b""),
+        format!("Restored snapshot\nNot restored, because Quorate does not support them yet: {lost}\n")
+    );
+    agent.tell(&["kv", "get", "none"], b"");
+}
+
+#[test]
+fn round_trip_times_are_estimated_from_coordinates() {
+    let agent = Agent::start_in_memory(&["-node=here"]);
+    for (node, segment, seconds) in [("here", "", 0.0), ("there", "", 0.0125), ("apart", "x", 1.0)] {
+        agent.ask("PUT", "/v1/catalog/register", &format!(r#"{{"Node":"{node}","SkipNodeUpdate":true}}"#));
+        let coordinate = format!(r#"{{"Vec":[{seconds},0,0,0,0,0,0,0]}}"#);
+        let update = format!(r#"{{"Node":"{node}","Segment":"{segment}","Coord":{coordinate}}}"#);
+        assert!(agent.ask("PUT", "/v1/coordinate/update", &update).starts_with("HTTP/1.1 200 OK"));
+    }
+    let estimated = |names: &str| format!("Estimated {names} rtt: 12.500 ms (using LAN coordinates)\n");
+    assert_eq!(agent.tell(&["rtt", "THERE"], b""), estimated("THERE <-> here"));
+    assert_eq!(agent.tell(&["rtt", "here", "there"], b""), estimated("here <-> there"));
+    let between_servers = "Estimated here.dc1 <-> here.dc1 rtt: 0.000 ms (using WAN coordinates)\n";
+    assert_eq!(agent.tell(&["rtt", "-wan", "here.dc1"], b""), between_servers);
+    for (line, said) in [
+        (&["rtt"][..], "One or two node names must be specified\n"),
+        (&["rtt", "a", "b", "c"], "One or two node names must be specified\n"),
+        (&["rtt", "nope"], "Could not find a coordinate for node \"nope\"\n"),
+        // They have no segment in common.
+        (&["rtt", "apart", "there"], "Could not find a coordinate for node \"apart\"\n"),
+        (&["rtt", "-wan", "here"], "Node names must be specified as <node name>.<datacenter> with -wan\n"),
+        (&["rtt", "-wan", "here.dc2"], "Could not find a coordinate for node \"here.dc2\"\n"),
+    ] {
+        assert_eq!(agent.outcome(line), (Some(1), String::new(), said.to_owned()), "{line:?}");
+    }
+}
+
+#[test]
+fn a_flag_changes_one_setting_of_autopilot() {
+    let agent = Agent::start_in_memory(&[]);
+    let autopilot = |arguments: &[&str]| agent.tell(&[&["operator", "autopilot"], arguments].concat(), b"");
+    let configuration = |quorum: u8, threshold: &str| {
+        format!(
+            "CleanupDeadServers = true\nLastContactThreshold = {threshold}\nMaxTrailingLogs = 250\n\
+             MinQuorum = {quorum}\nServerStabilizationTime = 10s\nRedundancyZoneTag = \"\"\n\
+             DisableUpgradeMigration = false\nUpgradeVersionTag = \"\"\n"
+        )
+    };
+    assert_eq!(autopilot(&["get-config"]), configuration(0, "200ms"));
+    assert_eq!(autopilot(&["set-config", "-min-quorum=3"]), "Configuration updated!\n");
+    assert_eq!(autopilot(&["set-config", "-last-contact-threshold", "90s"]), "Configuration updated!\n");
+    assert_eq!(autopilot(&["get-config", "-stale"]), configuration(3, "1m30s"));
+}
+
+#[test]
+fn a_slash_before_a_key_is_dropped() {
     let agent = Agent::start_in_memory(&[]);
     agent.tell(&["kv", "put", "wk", "x"], b"");
     let watched = agent.tell(&["watch", "-type=key", "-key=wk"], b"");
@@ -67,20 +136,70 @@ fn a_slash_before_a_key_is_none_of_it() {
         agent.tell(&["watch", "-type=keyprefix", "-prefix=/w"], b""),
         agent.tell(&["watch", "-type=keyprefix", "-prefix=w"], b"")
     );
-    assert_eq!(agent.tell(&["kv", "get", "//wk"], b""), "x\n");
-    assert_eq!(agent.outcome(&["kv", "get", "//x"]).2, "Error! No key exists at: /x\n");
+    assert_eq!(agent.tell(&["kv", "get", "/wk"], b""), "x\n");
+    assert_eq!(agent.outcome(&["kv", "get", "//wk"]).2, "Error! No key exists at: /wk\n");
     for (line, failed) in [
         (&["maint", "-enable", "-service=/x"][..], "Error enabling service maintenance"),
         (&["services", "deregister", "-id=/x"], "Error deregistering service \"\""),
     ] {
         let (code, _, said) = agent.outcome(line);
-        let unknown = "Unexpected response code: 404 (Unknown service ID \"x\".";
+        let unknown = "Unexpected response code: 404 (Unknown service ID \"/x\".";
         assert!(code == Some(1) && said.starts_with(&format!("{failed}: {unknown}")), "{said}");
     }
 }
 
+/// Servers redirect a path with an empty part, `.` or `..` to the clean one, which names a different key.
 #[test]
-fn a_command_whose_reader_is_gone_ends_in_order() {
+fn commands_act_on_the_key_that_they_are_given() {
+    let agent = Agent::start_in_memory(&[]);
+    for (odd, clean) in [("dd//x", "dd/x"), ("ee/./x", "ee/x"), ("ff/../x", "x"), ("g/..", "g"), (".", "..")] {
+        agent.tell(&["kv", "put", clean, "clean"], b"");
+        assert_eq!(agent.outcome(&["kv", "get", odd]).2, format!("Error! No key exists at: {odd}\n"));
+        assert_eq!(agent.tell(&["kv", "delete", odd], b""), format!("Success! Deleted key: {odd}\n"));
+        assert_eq!(agent.tell(&["kv", "get", clean], b""), "clean\n", "after {odd} was deleted");
+        agent.tell(&["kv", "put", odd, "odd"], b"");
+        let values = [odd, clean].map(|key| agent.tell(&["kv", "get", key], b""));
+        assert_eq!(values, ["odd\n", "clean\n"], "{odd}");
+    }
+}
+
+#[test]
+fn an_import_says_which_keys_were_refused() {
+    let agent = Agent::start_in_memory(&["-hcl=limits { kv_max_value_size = 600000 }"]);
+    // Too many keys and too much data for one transaction. The last value needs a request of its own.
+    let entry = |key: &str, bytes: usize| format!(r#"{{"key":"{key}","value":"{}"}}"#, "A".repeat(bytes / 3 * 4));
+    let mut entries: Vec<String> = (0..150).map(|number| entry(&format!("many/{number:03}"), 3)).collect();
+    entries.extend([entry("large/a", 300_000), entry("large/b", 599_997)]);
+    let json = |entries: &[String]| format!("[{}]", entries.join(","));
+    let output = agent.tell(&["kv", "import", "-"], json(&entries).as_bytes());
+    assert_eq!(output.lines().count(), 152);
+    assert!(output.ends_with("Imported: many/149\nImported: large/a\nImported: large/b\n"), "{output}");
+    assert_eq!(agent.tell(&["kv", "get", "large/b"], b"").len(), 599_998);
+    let with_mistakes = r#"[{"key":"","value":""},{"key":"fine","value":""},{"key":"","value":"YQ=="}]"#;
+    let refused = agent.outcome(&["kv", "import", with_mistakes]);
+    let said = "Error! Failed writing data for key : Must provide key\n".repeat(2);
+    assert_eq!(refused, (Some(1), "Imported: fine\n".to_owned(), said));
+}
+
+#[test]
+fn a_reload_prints_what_needs_a_restart() {
+    let scratch = Scratch::new("reload");
+    let file = scratch.file("agent.hcl", "");
+    let agent = Agent::start_in_memory(&[&format!("-config-file={file}")]);
+    let reloaded = |errors: &str| (Some(0), "Configuration reload triggered\n".to_owned(), errors.to_owned());
+    assert_eq!(agent.outcome(&["reload"]), reloaded(""));
+    scratch.file("agent.hcl", "log_level = \"warn\" datacenter = \"dc2\"");
+    assert_eq!(agent.outcome(&["reload"]), reloaded("Changes that need a restart: datacenter\n"));
+}
+
+#[test]
+fn a_gossip_key_has_32_random_bytes() {
+    let [one, other] = [(); 2].map(|()| text(&run(QUORATE, &["keygen"]).stdout));
+    assert!(one.len() == 45 && one.ends_with("=\n") && one != other, "{one}{other}");
+}
+
+#[test]
+fn a_command_whose_reader_is_gone_exits_cleanly() {
     let agent = Agent::start_in_memory(&[]);
     let full = || Stdio::from(std::fs::OpenOptions::new().write(true).open("/dev/full").unwrap());
     let closed = || Stdio::from(std::io::pipe().unwrap().1);
@@ -104,28 +223,28 @@ fn a_command_whose_reader_is_gone_ends_in_order() {
 }
 
 #[test]
-fn a_monitor_ends_with_the_agent_or_when_it_is_told_to() {
+fn a_monitor_ends_with_the_agent_or_by_a_signal() {
     let mut agent = Agent::start_in_memory(&[]);
     let monitor = |agent: &Agent| {
         let mut process = agent.spawn(&["monitor"], Stdio::piped(), Stdio::piped());
         let mut output = BufReader::new(process.stdout.take().unwrap());
         let (sender, first) = std::sync::mpsc::channel();
         std::thread::spawn(move || {
-            lines_up_to(&mut output, "the configuration was read again");
+            lines_up_to(&mut output, "configuration reloaded");
             let _ = sender.send(());
             let _ = std::io::copy(&mut output, &mut std::io::sink());
         });
-        // It follows from some moment on: it is told something until it tells that.
-        let told = (0..100).any(|_| {
+        // Nobody knows when it starts to follow the log, so something is logged until it prints that.
+        let printed = (0..100).any(|_| {
             agent.tell(&["reload"], b"");
             first.recv_timeout(Duration::from_millis(200)).is_ok()
         });
-        assert!(told, "the monitor told nothing");
+        assert!(printed, "the monitor printed nothing");
         process
     };
-    let mut told = monitor(&agent);
-    signal(&told, Signal::SIGTERM);
-    assert_eq!(told.wait().unwrap().code(), Some(0));
+    let mut signalled = monitor(&agent);
+    signal(&signalled, Signal::SIGTERM);
+    assert_eq!(signalled.wait().unwrap().code(), Some(0));
     let left = monitor(&agent);
     agent.process.kill().unwrap();
     agent.process.wait().unwrap();
@@ -135,7 +254,7 @@ fn a_monitor_ends_with_the_agent_or_when_it_is_told_to() {
 }
 
 #[test]
-fn what_a_command_line_leaves_out_is_not_waited_for() {
+fn mistakes_end_a_command_immediately() {
     let scratch = Scratch::new("flags");
     let agent = Agent::start_in_memory(&[]);
     for script in [&[][..], &["true"]] {
@@ -155,39 +274,41 @@ fn what_a_command_line_leaves_out_is_not_waited_for() {
     assert_eq!((code, said.as_str()), (Some(1), "Service registration requires arguments or -name, not both.\n"));
     assert_eq!(agent.tell(&["catalog", "services"], b""), "consul\n");
     let text_file = scratch.file("s.txt", "service { name = \"from-file\" }");
-    let passed_over = format!("{text_file}: passed over, since its name ends in neither .hcl nor .json\n");
-    assert_eq!(agent.outcome(&["services", "register", &text_file]), (Some(0), String::new(), passed_over));
+    let skipped = format!("{text_file}: skipped, because its name ends in neither .hcl nor .json\n");
+    assert_eq!(agent.outcome(&["services", "register", &text_file]), (Some(0), String::new(), skipped));
     let none = scratch.file("none.hcl", "");
     assert_eq!(agent.outcome(&["services", "register", &none]), (Some(0), String::new(), String::new()));
 }
 
 #[test]
-fn a_watch_runs_its_command_once_for_each_other_content() {
+fn everything_that_a_command_started_ends_with_its_watch() {
+    let scratch = Scratch::new("watch-started");
+    let agent = Agent::start_in_memory(&[]);
+    let script = scratch.sleeps_apart("process", "") + " wait";
+    let mut watch = agent.spawn(&["watch", "-type=key", "-key=k", &script], Stdio::null(), Stdio::null());
+    let process = scratch.lines("process", 1).remove(0);
+    assert!(runs(&process));
+    signal(&watch, Signal::SIGTERM);
+    assert!(watch.wait().unwrap().success());
+    wait_until("the end of what the command started", || !runs(&process));
+}
+
+#[test]
+fn a_watch_runs_its_command_once_for_each_change() {
     let scratch = Scratch::new("watch");
     let agent = Agent::start_in_memory(&[]);
-    let marks = scratch.0.join("marks");
     let mut watch = Command::new(QUORATE)
-        .args(["watch", "-type=key", "-key=k", &format!("cat >>{}", marks.display())])
+        .args(["watch", "-type=key", "-key=k", &format!("cat >>{}", scratch.path("marks"))])
         .env("CONSUL_HTTP_ADDR", agent.address())
         .spawn()
         .unwrap();
-    let lines = |count: usize| {
-        for _ in 0..1_000 {
-            let text = std::fs::read_to_string(&marks).unwrap_or_default();
-            if text.lines().count() >= count {
-                return text;
-            }
-            std::thread::sleep(Duration::from_millis(20));
-        }
-        panic!("no {count} lines");
-    };
-    assert_eq!(lines(1), "null\n");
+    assert_eq!(scratch.lines("marks", 1), ["null"]);
     agent.tell(&["kv", "put", "other", "x"], b"");
     agent.tell(&["kv", "put", "k", "one"], b"");
-    assert!(lines(2).contains("\"Value\":\"b25l\""));
+    assert!(scratch.lines("marks", 2)[1].contains("\"Value\":\"b25l\""));
     agent.tell(&["kv", "delete", "k"], b"");
-    let all = lines(3);
-    assert_eq!((all.lines().count(), all.lines().last()), (3, Some("null")));
+    let all = scratch.lines("marks", 3);
+    assert_eq!((all.len(), all[2].as_str()), (3, "null"));
     watch.kill().unwrap();
     watch.wait().unwrap();
     assert_eq!(agent.tell(&["watch", "-type=key", "-key=k"], b""), "null\n");

@@ -1,4 +1,5 @@
-//! How DNS is answered may change while the agent runs, without a socket being opened anew.
+//! The settings of DNS can change while the agent runs, without its sockets being opened again; and what agents ask
+//! recursors.
 
 mod running;
 
@@ -12,10 +13,10 @@ use running::{Agent, PATIENCE, Scratch, free_port, until};
 const A: u16 = 1;
 const SOA: u16 = 6;
 const TXT: u16 = 16;
-/// What the recursor of the test gives to everybody.
+/// The answer of the test's recursor to every question.
 const OUTSIDE: [u8; 4] = [192, 0, 2, 1];
 
-/// An agent with a file of configuration, and clients that stay.
+/// An agent with a configuration file, and clients that stay connected.
 struct Served {
     agent: Agent,
     file: PathBuf,
@@ -37,9 +38,7 @@ impl Served {
             &format!("-config-file={}", file.display()),
         ]);
         let address = SocketAddr::from(([127, 0, 0, 1], port));
-        let datagrams = UdpSocket::bind("127.0.0.1:0").unwrap();
-        datagrams.connect(address).unwrap();
-        datagrams.set_read_timeout(Some(PATIENCE)).unwrap();
+        let datagrams = datagrams_to(address);
         let connection = TcpStream::connect(address).unwrap();
         connection.set_read_timeout(Some(PATIENCE)).unwrap();
         let served = Self { agent, file, datagrams, connection, _scratch: scratch };
@@ -58,17 +57,14 @@ impl Served {
         assert!(came, "the agent did not register itself");
     }
 
-    /// Has the agent read another configuration, and gives the status line.
+    /// Makes the agent load a new configuration, and returns the status line.
     fn reload(&self, configuration: &str) -> String {
         std::fs::write(&self.file, configuration).unwrap();
         until(&mut self.agent.send("PUT", "/v1/agent/reload", ""), "HTTP/1.1").trim_end().to_owned()
     }
 
     fn ask(&self, name: &str) -> Answer {
-        self.datagrams.send(&query(name)).unwrap();
-        let mut buffer = [0; 512];
-        let length = self.datagrams.recv(&mut buffer).unwrap();
-        Answer::read(&buffer[..length])
+        ask(&self.datagrams, name)
     }
 
     fn ask_connection(&mut self, name: &str) -> Answer {
@@ -80,6 +76,20 @@ impl Served {
         self.connection.read_exact(&mut answer).unwrap();
         Answer::read(&answer)
     }
+}
+
+fn datagrams_to(address: SocketAddr) -> UdpSocket {
+    let datagrams = UdpSocket::bind("127.0.0.1:0").unwrap();
+    datagrams.connect(address).unwrap();
+    datagrams.set_read_timeout(Some(PATIENCE)).unwrap();
+    datagrams
+}
+
+fn ask(datagrams: &UdpSocket, name: &str) -> Answer {
+    datagrams.send(&query(name)).unwrap();
+    let mut buffer = [0; 512];
+    let length = datagrams.recv(&mut buffer).unwrap();
+    Answer::read(&buffer[..length])
 }
 
 fn query(name: &str) -> Vec<u8> {
@@ -98,7 +108,7 @@ fn query(name: &str) -> Vec<u8> {
 #[derive(Debug, PartialEq)]
 struct Answer {
     code: u8,
-    /// Type, time to keep and data of each record; the names of these answers are all pointers.
+    /// Type, time to live and data of each record; all names in these answers are pointers.
     records: Vec<(u16, u32, Vec<u8>)>,
 }
 
@@ -113,7 +123,7 @@ impl Answer {
         place += 5;
         let mut records = Vec::new();
         for _ in 0..count {
-            assert!(message[place] >= 0xc0, "a name that is no pointer");
+            assert!(message[place] >= 0xc0, "a name that is not a pointer");
             let ttl = u32::from(number(place + 6)) << 16 | u32::from(number(place + 8));
             let end = place + 12 + usize::from(number(place + 10));
             records.push((number(place + 2), ttl, message[place + 12..end].to_vec()));
@@ -175,10 +185,35 @@ fn a_reload_changes_how_dns_is_answered() {
     assert_eq!(served.ask("example.org"), outside);
     assert_eq!(served.ask_connection("example.org"), outside);
 
-    // A mistake changes nothing, and what is said no more is as it was at first.
+    // A mistake changes nothing, and a key that is left out has its default again.
     assert_eq!(served.reload("dns_config { node_ttl = \"soon\" }"), "HTTP/1.1 500 Internal Server Error");
     assert_eq!(served.ask("n1.node.moved").summary(), (NOERROR, vec![(A, 30)]));
     assert_eq!(served.reload(""), "HTTP/1.1 200 OK");
     assert_eq!(served.ask("n1.node.consul").summary(), (NOERROR, vec![(A, 0)]));
     assert_eq!(served.ask_connection("n1.node.moved").code, REFUSED);
+}
+
+#[test]
+fn a_client_agent_asks_recursors_for_names_of_addresses_that_no_server_knows() {
+    const SERVFAIL: u8 = 2;
+    let server = Agent::start_in_memory(&["-node=server"]);
+    let answer = server.ask("GET", "/v1/agent/members", "");
+    let members: serde_json::Value = serde_json::from_str(answer.split("\r\n\r\n").nth(1).unwrap()).unwrap();
+    let (scratch, port) = (Scratch::new("dns-client"), free_port());
+    let _client = Agent::start(&[
+        "-node=client",
+        "-bind=127.0.0.1",
+        &format!("-data-dir={}", scratch.0.display()),
+        &format!("-dns-port={port}"),
+        &format!("-recursor={}", recursor()),
+        &format!("-retry-join=127.0.0.1:{}", members[0]["Port"]),
+    ]);
+    let datagrams = datagrams_to(SocketAddr::from(([127, 0, 0, 1], port)));
+    let mut answer = ask(&datagrams, "9.9.9.9.in-addr.arpa");
+    while answer.code == SERVFAIL {
+        // It has not found the server yet.
+        std::thread::sleep(Duration::from_millis(5));
+        answer = ask(&datagrams, "9.9.9.9.in-addr.arpa");
+    }
+    assert_eq!(answer.records, [(A, 60, OUTSIDE.to_vec())]);
 }

@@ -1,4 +1,4 @@
-//! Where the real binary listens: HTTPS with its certificates, HTTP/2, sockets of the file system.
+//! The listeners of the real binary: HTTPS with its certificates, HTTP/2, Unix sockets.
 
 mod running;
 
@@ -9,7 +9,7 @@ use nix::sys::signal::Signal;
 use running::commands::{run, text};
 use running::{Agent, QUORATE, Scratch, free_port};
 
-/// Certificates for a test, made by openssl: of an authority, of a server at 127.0.0.1, of a client.
+/// Makes certificates with openssl: for an authority, a server at 127.0.0.1 and a client.
 fn certificates(scratch: &Scratch) -> bool {
     let script = r#"cd "$0" && openssl req -x509 -newkey ec -pkeyopt ec_paramgen_curve:P-256 -nodes -days 2 -subj /CN=ca \
         -keyout ca.key -out ca.pem && for name in server client; do
@@ -21,11 +21,24 @@ fn certificates(scratch: &Scratch) -> bool {
     made.is_ok_and(|made| made.success())
 }
 
+/// Reads the key `k` over HTTP/2, if curl is installed.
+fn read_over_http2(scratch: &Scratch, port: u16) {
+    let [ca, certificate, key] = ["ca.pem", "client.pem", "client.key"].map(|name| scratch.path(name));
+    let answer = Command::new("curl")
+        .args(["-si", "--http2", "--cacert", &ca, "--cert", &certificate, "--key", &key])
+        .arg(format!("https://127.0.0.1:{port}/v1/kv/k?raw"))
+        .output();
+    if let Ok(answer) = answer {
+        let answer = text(&answer.stdout);
+        assert!(answer.starts_with("HTTP/2 200") && answer.contains("x-own: yes") && answer.ends_with('v'), "{answer}");
+    }
+}
+
 #[test]
-fn https_and_sockets_are_served_and_certificates_are_replaced_in_service() {
+fn https_and_sockets_are_served_and_certificates_are_replaced_while_running() {
     let scratch = Scratch::new("tls");
     if !certificates(&scratch) {
-        eprintln!("openssl is not there to make certificates: nothing was tested");
+        eprintln!("openssl is not installed: nothing was tested");
         return;
     }
     let path = |name: &str| scratch.path(name);
@@ -66,29 +79,12 @@ fn https_and_sockets_are_served_and_certificates_are_replaced_in_service() {
     let blocked = run(QUORATE, &["kv", "get", "-http-addr", agent.address(), "blocked/x"]);
     assert!(text(&blocked.stderr).contains("403 (Endpoint is blocked by agent configuration)"));
 
-    // HTTP/2, where curl can speak it.
-    let curl = Command::new("curl")
-        .args([
-            "-si",
-            "--http2",
-            "--cacert",
-            &path("ca.pem"),
-            "--cert",
-            &path("client.pem"),
-            "--key",
-            &path("client.key"),
-        ])
-        .arg(format!("https://127.0.0.1:{port}/v1/kv/k?raw"))
-        .output();
-    if let Ok(answer) = curl {
-        let answer = text(&answer.stdout);
-        assert!(answer.starts_with("HTTP/2 200") && answer.contains("x-own: yes") && answer.ends_with('v'), "{answer}");
-    }
+    read_over_http2(&scratch, port);
 
-    // Another authority's certificates: the old ones no longer do after SIGHUP.
+    // Certificates of a different authority: after SIGHUP the old ones are refused.
     let old_ca = scratch.file("old.pem", &std::fs::read_to_string(path("ca.pem")).unwrap());
     assert!(certificates(&scratch));
-    let reloaded = agent.signal_and_wait(Signal::SIGHUP, "the configuration was read again");
+    let reloaded = agent.signal_and_wait(Signal::SIGHUP, "configuration reloaded");
     assert!(!reloaded.contains("next start"), "{reloaded}");
     assert_eq!(text(&ask(&[&https, &ca, &client[0], &client[1]]).stdout), "v\n");
     assert_eq!(ask(&[&https, &format!("-ca-file={old_ca}"), &client[0], &client[1]]).status.code(), Some(1));

@@ -1,11 +1,12 @@
-//! The real binary as an agent: what it streams, how it leaves, and what it knows after a restart.
+//! The real binary as an agent: what it streams, how it leaves, and what it remembers after a restart.
 
 mod running;
 
 use std::io::{BufRead as _, Read};
 use std::time::Duration;
 
-use running::{Agent, PATIENCE, Scratch, until};
+use running::requests::metric;
+use running::{Agent, PATIENCE, RUNNING, Scratch, until};
 
 #[test]
 fn the_log_is_followed_at_the_level_asked_for() {
@@ -14,15 +15,15 @@ fn the_log_is_followed_at_the_level_asked_for() {
     let mut json = agent.send("GET", "/v1/agent/monitor?loglevel=info&logjson", "");
     assert!(until(&mut debug, "HTTP/1.1").contains("200 OK"));
     assert!(until(&mut json, "HTTP/1.1").contains("200 OK"));
-    // The agent's own log has no requests at its level; who follows at debug sees them.
+    // The agent's own log is at INFO and has no requests. Followers at DEBUG see them.
     agent.ask("PUT", "/v1/kv/seen?token=secret", "x");
-    let line = until(&mut debug, "PUT /v1/kv/seen");
-    assert!(line.contains("[DEBUG] http.dispatch: answered: ") && line.contains("token=<hidden>"), "{line}");
+    let line = until(&mut debug, "/v1/kv/seen");
+    assert!(line.contains("[DEBUG] agent.http: ") && line.contains("token=<hidden>"), "{line}");
     agent.ask("PUT", "/v1/agent/check/register", r#"{"Name":"t","TTL":"1h"}"#);
     agent.ask("PUT", "/v1/agent/check/pass/t", "");
-    let line = until(&mut json, "\"check\":\"t\"");
+    let line = until(&mut json, "Check is now passing");
     let line: serde_json::Value = serde_json::from_str(&line).unwrap();
-    assert_eq!((&line["@level"], &line["check"], &line["status"]), (&"info".into(), &"t".into(), &"passing".into()));
+    assert_eq!((&line["@level"], &line["check"], &line["@module"]), (&"info".into(), &"t".into(), &"agent".into()));
 }
 
 #[test]
@@ -40,11 +41,11 @@ fn each_reader_of_the_log_gets_its_own_level_whatever_the_others_have() {
 }
 
 #[test]
-fn a_stream_in_which_nothing_happens_stays_open() {
+fn an_idle_stream_stays_open() {
     let agent = Agent::start(&["-dev"]);
     let mut log = agent.keep("GET", "/v1/agent/monitor?loglevel=info");
     until(&mut log, "HTTP/1.1 200 OK");
-    // A connection without a request leaves hyper after twice a tenth of a second.
+    // hyper closes a connection without a request after 200 ms.
     log.get_ref().set_read_timeout(Some(Duration::from_secs(1))).unwrap();
     while let Ok(read) = log.read(&mut [0; 1024]) {
         assert_ne!(read, 0, "the stream ended");
@@ -65,20 +66,36 @@ fn metrics_are_streamed() {
 }
 
 #[test]
-fn it_leaves_when_it_is_asked_to_and_says_what_it_can_not_do() {
+fn prometheus_reads_the_health_of_the_cluster_and_of_the_process() {
+    let agent = Agent::start_in_memory(&[]);
+    let value = |name: &str| metric(agent.address(), name);
+    assert_eq!([value("consul_autopilot_healthy"), value("consul_autopilot_failure_tolerance")], [1.0, 0.0]);
+    for name in ["start_time_seconds", "open_fds", "resident_memory_bytes", "virtual_memory_bytes", "threads"] {
+        assert!(value(&format!("process_{name}")) > 0.0, "{name}");
+    }
+    // A new process may have used less than a tick of the clock, and there may be no limit.
+    assert!(value("process_cpu_seconds_total") >= 0.0);
+    for name in ["process_max_fds", "process_virtual_memory_max_bytes"] {
+        assert!(value(name) == -1.0 || value(name) > 0.0, "{name}");
+    }
+}
+
+#[test]
+fn it_leaves_on_request_and_says_what_is_not_possible() {
     let mut agent = Agent::start(&["-dev"]);
-    for (target, text) in
-        [("/v1/agent/join/10.0.0.1", "there is nobody to join"), ("/v1/agent/force-leave/a", "there is nobody to join")]
-    {
+    for (target, reason) in [
+        ("/v1/agent/join/127.0.0.1:1", "127.0.0.1:1: can't join the pool"),
+        ("/v1/agent/force-leave/a", "No node found with name 'a'"),
+    ] {
         let answer = agent.ask("PUT", target, "");
-        assert!(answer.starts_with("HTTP/1.1 500 ") && answer.contains(text), "{answer}");
+        assert!(answer.starts_with("HTTP/1.1 500 ") && answer.contains(reason), "{answer}");
     }
     let mut follower = agent.send("GET", "/v1/agent/monitor", "");
     until(&mut follower, "200 OK");
     assert!(agent.ask("PUT", "/v1/agent/reload", "").starts_with("HTTP/1.1 200 OK"));
     assert!(agent.ask("PUT", "/v1/agent/leave", "").starts_with("HTTP/1.1 200 OK"));
     assert!(agent.process.wait().unwrap().success());
-    // Whoever follows the log does not hold it up, and reads to its end.
+    // A client that follows the log does not delay the end, and gets the last line.
     follower.read_to_string(&mut String::new()).unwrap();
 }
 
@@ -89,12 +106,13 @@ fn what_was_registered_is_there_after_a_kill() {
     let mut agent = Agent::start(&flags);
     let web = r#"{"Name":"web","Port":80,"Check":{"TTL":"1h"}}"#;
     assert!(agent.ask("PUT", "/v1/agent/service/register", web).starts_with("HTTP/1.1 200 OK"));
-    // What is answered is on disk: the kill comes at once.
+    // The agent answers only after the registration is on disk.
     agent.ask("PUT", "/v1/agent/check/warn/service:web?note=hm", "");
+    agent.ask("PUT", "/v1/kv/k", "v");
     agent.process.kill().unwrap();
     agent.process.wait().unwrap();
 
-    let agent = Agent::start(&flags);
+    let agent = Agent::start_until(&["[INFO]  agent: recovered the data: index=", " keys=1 ", RUNNING], &flags);
     let checks = agent.ask("GET", "/v1/agent/checks", "");
     assert!(checks.contains(r#""Status":"warning","Notes":"","Output":"hm","ServiceID":"web""#), "{checks}");
     assert!(agent.ask("GET", "/v1/agent/health/service/id/web", "").starts_with("HTTP/1.1 429 "));
@@ -103,7 +121,7 @@ fn what_was_registered_is_there_after_a_kill() {
 }
 
 #[test]
-fn services_of_a_file_come_change_and_go_by_reload() {
+fn a_reload_adds_changes_and_removes_services_of_files() {
     let directory = Scratch::new("reload");
     let file = directory.0.join("services.hcl");
     let web = |port: u16| {
@@ -129,10 +147,10 @@ fn services_of_a_file_come_change_and_go_by_reload() {
 }
 
 #[test]
-fn what_a_server_keeps_of_itself_is_back_soon_after_it_was_removed() {
+fn the_servers_own_entries_are_restored_soon_after_they_were_removed() {
     let agent = Agent::start(&["-dev", "-node=here"]);
     agent.ask("PUT", "/v1/agent/service/register", r#"{"Name":"web","Check":{"TTL":"1h"}}"#);
-    // The leader's own round comes after a minute, when nobody waits any more.
+    // The regular check comes only after a minute, which is too late for this test.
     for wiped in
         [r#"{"Node":"here"}"#, r#"{"Node":"here","CheckID":"serfHealth"}"#, r#"{"Node":"here","ServiceID":"consul"}"#]
     {
@@ -156,14 +174,14 @@ fn what_a_server_keeps_of_itself_is_back_soon_after_it_was_removed() {
 }
 
 #[test]
-fn what_is_too_large_for_the_catalog_is_named_in_the_log() {
+fn an_entry_that_is_too_large_for_the_catalog_is_logged() {
     let agent = Agent::start(&["-dev", "-node=here"]);
     let mut log = agent.send("GET", "/v1/agent/monitor?loglevel=warn", "");
     until(&mut log, "200 OK");
-    // As large as a request may be; its name is its id, too, and both with all around them are more than a command may be.
+    // As large as a request may be. The name is also the id, and together they are larger than a command may be.
     let name = "x".repeat((4 << 20) - r#"{"Name":""}"#.len());
     let answer = agent.ask("PUT", "/v1/agent/service/register", &format!(r#"{{"Name":"{name}"}}"#));
     assert!(answer.starts_with("HTTP/1.1 200 OK"), "{answer}");
-    let line = until(&mut log, "the catalog refused a service of this agent");
+    let line = until(&mut log, "the catalog refused a service");
     assert!(line.contains("service=xxx") && line.contains("and the limit is 8388608"));
 }

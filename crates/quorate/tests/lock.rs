@@ -1,14 +1,13 @@
-//! `quorate lock`: who holds it, how it is lost and given back, and how its flags are read.
+//! `quorate lock`: how locks are acquired, lost and released, and how its flags are parsed.
 
 mod running;
 
 use std::io::BufReader;
 use std::process::{Command, Stdio};
-use std::time::Duration;
 
 use nix::sys::signal::Signal;
 use running::commands::{run, text};
-use running::{Agent, PATIENCE, QUORATE, Scratch, lines_up_to, signal};
+use running::{Agent, QUORATE, Scratch, lines_up_to, runs, signal, wait_until};
 
 #[test]
 fn a_lock_ends_its_command_when_it_is_lost() {
@@ -16,29 +15,25 @@ fn a_lock_ends_its_command_when_it_is_lost() {
     let agent = Agent::start_in_memory(&[]);
     let marks = scratch.path("marks");
     let script = format!(
-        "exec 2>&-; trap 'echo told >>{marks}; exit 0' TERM; echo held >>{marks}; while :; do sleep 0.05; done"
+        "exec 2>&-; trap 'echo ended >>{marks}; exit 0' TERM; echo held >>{marks}; while :; do sleep 0.05; done"
     );
     let holder = agent.spawn(&["lock", "job", &script], Stdio::inherit(), Stdio::piped());
     let mark = |wanted: &str| {
-        let found = std::iter::repeat_with(|| {
-            std::thread::sleep(Duration::from_millis(20));
-            std::fs::read_to_string(&marks).unwrap_or_default()
-        });
-        let tries = PATIENCE.as_millis() / 20;
-        assert!(found.take(tries as usize).any(|marks| marks.contains(wanted)), "{wanted} was not reached");
+        let marks = || std::fs::read_to_string(&marks).unwrap_or_default();
+        wait_until(&format!("the command writes {wanted:?}"), || marks().contains(wanted));
     };
     mark("held");
     let impatient = run(QUORATE, &["lock", "-http-addr", agent.address(), "-try=100ms", "job", "true"]);
     assert_eq!(impatient.status.code(), Some(1));
-    // A semaphore can't be had there, and leaves nothing behind.
+    // A semaphore can't use the same key, and leaves nothing behind.
     let other = run(QUORATE, &["lock", "-http-addr", agent.address(), "-n=2", "job", "true"]);
     assert_eq!(other.status.code(), Some(1), "{}", text(&other.stderr));
     assert_eq!(agent.tell(&["kv", "get", "-keys", "job/"], b""), "job/.lock\n");
-    // Whoever takes the key away takes the lock.
+    // Deleting the key breaks the lock.
     agent.tell(&["kv", "delete", "job/.lock"], b"");
-    mark("told");
+    mark("ended");
     let ended = holder.wait_with_output().unwrap();
-    // As with Consul: what the command said of its end is what counts.
+    // As in Consul, the exit code of the command counts.
     assert_eq!((ended.status.code(), text(&ended.stderr).as_str()), (Some(0), ""));
     assert_eq!(agent.tell(&["kv", "get", "-keys", "job"], b""), "");
     assert_eq!(agent.tell(&["lock", "-n=2", "slots", "echo $CONSUL_LOCK_HELD"], b""), "true\n");
@@ -46,7 +41,24 @@ fn a_lock_ends_its_command_when_it_is_lost() {
 }
 
 #[test]
-fn a_lock_is_given_back_at_any_signal() {
+fn everything_that_a_command_started_ends_when_its_lock_is_lost() {
+    let scratch = Scratch::new("lock-started");
+    let agent = Agent::start_in_memory(&[]);
+    // One ends at SIGTERM, one has to be killed.
+    let willing = scratch.sleeps_apart("processes", "");
+    let unwilling = scratch.sleeps_apart("processes", "trap \"\" TERM;");
+    let script = format!("{willing} {unwilling} wait");
+    let mut holder = agent.spawn(&["lock", "job", &script], Stdio::null(), Stdio::null());
+    let processes = scratch.lines("processes", 2);
+    assert!(processes.iter().all(|process| runs(process)));
+    agent.tell(&["kv", "delete", "job/.lock"], b"");
+    assert!(holder.wait().unwrap().success());
+    // What is killed last may take a moment to end.
+    wait_until("the end of what the command started", || !processes.iter().any(|process| runs(process)));
+}
+
+#[test]
+fn a_lock_is_released_after_any_signal() {
     let agent = Agent::start_in_memory(&[]);
     let spawn = |arguments: &[&str]| {
         let arguments = [&["lock", "-verbose"], arguments].concat();
@@ -71,7 +83,7 @@ fn a_lock_is_given_back_at_any_signal() {
     assert_eq!(holder.status.code(), Some(0));
     assert_eq!(text(&holder.stderr), "Error running handler: exit status 7\n");
 
-    // No session is left, and each had a name that tells whose it is.
+    // No session is left, and each has a name that shows whose it is.
     let listed = "curl -sf http://$CONSUL_HTTP_ADDR/v1/session/list | grep '\"Name\"'";
     let (code, names, said) = agent.outcome(&["lock", "/named/", listed]);
     if Command::new("curl").arg("-V").output().is_ok() {
@@ -81,7 +93,7 @@ fn a_lock_is_given_back_at_any_signal() {
 }
 
 #[test]
-fn a_locks_flags_are_read_as_consul_reads_them() {
+fn flags_are_parsed_as_in_consul() {
     let agent = Agent::start_in_memory(&[]);
     let held = (Some(0), "true\n".to_owned(), String::new());
     let show = "echo $CONSUL_LOCK_HELD";
@@ -101,4 +113,7 @@ fn a_locks_flags_are_read_as_consul_reads_them() {
     assert_eq!(agent.outcome(&[&["lock"], &nothing[..]].concat()), (Some(0), String::new(), said.to_owned()));
     let coded = agent.outcome(&[&["lock", "-child-exit-code"], &nothing[..]].concat());
     assert_eq!(coded, (Some(2), String::new(), said.to_owned()));
+    let said = "Error starting handler: fork/exec /nowhere/program: no such file or directory\n";
+    let nowhere = agent.outcome(&["lock", "-shell=false", "p", "/nowhere/program"]);
+    assert_eq!(nowhere, (Some(0), String::new(), said.to_owned()));
 }

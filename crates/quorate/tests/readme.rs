@@ -1,73 +1,124 @@
-//! The README's tour, run as one block as somebody pastes it, with the built binary and on ports of its own.
+//! What the documents promise: the README's transcript and tour, run with the built binary on free ports, and the list of
+//! routes that are not served yet.
 
 mod running;
 
+use std::collections::BTreeSet;
 use std::path::Path;
-use std::process::{Command, Stdio};
+use std::process::{Command, Output, Stdio};
 
-use running::{QUORATE, Scratch, free_port};
+use running::{Agent, QUORATE, Scratch, free_port};
 
 const README: &str = include_str!("../../../README.md");
+const HTTP_API: &str = include_str!("../../../docs/compatibility/http-api.md");
+const ROUTES: &str = include_str!("../../http/src/routes/table.rs");
+
+/// The text between two others.
+fn between<'a>(text: &'a str, start: &str, end: &str) -> &'a str {
+    let (_, rest) = text.split_once(start).unwrap_or_else(|| panic!("{start:?} is missing"));
+    rest.split_once(end).unwrap_or_else(|| panic!("{end:?} is missing after {start:?}")).0
+}
 
 /// The shell blocks of the tour.
 fn tour() -> String {
-    let (_, behind) = README.split_once("## Five minutes\n").unwrap();
-    let (tour, _) = behind.split_once("\n## ").unwrap();
+    let tour = between(README, "## Five minutes\n", "\n## ");
     tour.split("```sh\n").skip(1).map(|block| block.split_once("```").unwrap().0).collect()
 }
 
-fn is_there(program: &str) -> bool {
+fn is_installed(program: &str) -> bool {
     Command::new(program).arg("-v").stdout(Stdio::null()).stderr(Stdio::null()).status().is_ok()
 }
 
-/// Replaces a part of the tour, which must be there.
-fn replaced(tour: &str, part: &str, by: &str) -> String {
-    assert!(tour.contains(part), "{part:?} is in the tour:\n{tour}");
-    tour.replace(part, by)
+/// Replaces a part of a script, which must be there.
+fn replaced(script: &str, part: &str, by: &str) -> String {
+    assert!(script.contains(part), "{part:?} is missing in:\n{script}");
+    script.replace(part, by)
+}
+
+/// Runs a script with the built binary in its path. One that hangs is ended after a minute.
+fn run(script: &str, scratch: &Scratch) -> Output {
+    let binaries = Path::new(QUORATE).parent().unwrap().display();
+    let path = format!("{binaries}:{}", std::env::var("PATH").unwrap());
+    let mut bash = Command::new("timeout");
+    bash.args(["60", "bash", "-c", script]).env("PATH", path).current_dir(&scratch.0).output().unwrap()
 }
 
 #[test]
-fn the_tour_runs_as_one_block() {
-    if !is_there("curl") {
-        eprintln!("curl is not there to take the tour with: nothing was tested");
+fn the_tour_runs_as_one_block_and_cleans_up() {
+    if !is_installed("curl") {
+        eprintln!("curl is not installed: the tour was not tested");
         return;
     }
     let scratch = Scratch::new("readme");
-    let binaries = Path::new(QUORATE).parent().unwrap().display().to_string();
-    let directory = scratch.0.display().to_string();
-    let (http, dns) = (free_port(), free_port());
+    let (http, dns, directory) = (free_port().to_string(), free_port().to_string(), scratch.path("tour"));
     let mut script = tour();
     for (part, by) in [
-        ("cargo build --release && export PATH=$PWD/target/release:$PATH", &format!("export PATH={binaries}:$PATH")),
-        ("quorate agent ", &format!("quorate agent -http-port={http} -dns-port={dns} ")),
-        ("localhost:8500", &format!("localhost:{http}")),
-        ("8600", &dns.to_string()),
-        ("/tmp/quorate", &format!("{directory}/quorate")),
+        ("cargo build --release && export PATH=$PWD/target/release:$PATH", ":"),
+        ("18500", &http),
+        ("18600", &dns),
+        ("18300", &free_port().to_string()),
+        ("18301", &free_port().to_string()),
+        ("/tmp/quorate-tour", &directory),
     ] {
         script = replaced(&script, part, by);
     }
-    if !is_there("dig") {
-        eprintln!("dig is not there: DNS was not asked");
-        let line = script.lines().find(|line| line.contains("dig ")).unwrap().to_owned();
-        script = replaced(&script, &line, "");
+    if !is_installed("dig") {
+        eprintln!("dig is not installed: DNS was not tested");
+        let line = script.lines().find(|line| line.starts_with("dig ")).unwrap().to_owned();
+        script = replaced(&script, &line, "echo 10.0.0.7");
     }
-    // Whatever fails ends it, and the agent ends with it.
-    let script = format!("set -eu -o pipefail\ntrap 'kill $(jobs -p) 2>/dev/null; wait' EXIT\n{script}");
-    let output = Command::new("timeout")
-        .args(["60", "bash", "-c", &script])
-        .env("CONSUL_HTTP_ADDR", format!("127.0.0.1:{http}"))
-        .current_dir(&scratch.0)
-        .output()
-        .unwrap();
-    let (said, complained) = (String::from_utf8_lossy(&output.stdout), String::from_utf8_lossy(&output.stderr));
-    assert!(output.status.success(), "{:?}\n{script}\n{said}\n{complained}", output.status);
-    // The parked query answers when it likes; what the other steps print stands in their order: the first value, both
-    // questions about the service, the lock, the archive.
-    assert!(said.contains("{\"colour\": \"green\"}"), "{said}");
-    let mut rest = &*said;
-    for words in ["\"blue\"}", "    \"Node\": \"shelf\"", "[{\"Node\":{", "\"Service\":\"web\"", "true", "Restored"] {
-        let (_, behind) =
-            rest.split_once(words).unwrap_or_else(|| panic!("{words} in order in:\n{said}\n{complained}"));
-        rest = behind;
+    // Any failure ends the script, and the agent with it.
+    let script = format!("set -eu -o pipefail\ntrap 'kill $(jobs -p) 2>/dev/null || :; wait' EXIT\n{script}");
+    let output = run(&script, &scratch);
+    let (printed, errors) = (String::from_utf8_lossy(&output.stdout), String::from_utf8_lossy(&output.stderr));
+    assert!(output.status.success(), "{:?}\n{script}\n{printed}\n{errors}", output.status);
+    assert!(!Path::new(&directory).exists(), "the tour left its directory");
+
+    // The blocking query may print at any time; everything else prints in the order of the steps.
+    assert!(printed.contains("green"), "{printed}");
+    let mut rest = &*printed;
+    for words in [
+        "blue",
+        "\"Node\": \"printer\"",
+        "10.0.0.7",
+        "passing",
+        "one machine at a time",
+        "Restored",
+        "consul_raft_apply",
+    ] {
+        rest = rest.split_once(words).unwrap_or_else(|| panic!("{words:?} in this order in:\n{printed}\n{errors}")).1;
     }
+}
+
+#[test]
+fn the_transcript_is_what_the_commands_print() {
+    if !is_installed("dig") {
+        eprintln!("dig is not installed: the transcript was not tested");
+        return;
+    }
+    let scratch = Scratch::new("transcript");
+    let dns = free_port().to_string();
+    let agent = Agent::start_in_memory(&["-node=laptop", &format!("-dns-port={dns}")]);
+    for step in between(README, "```console\n$ ", "```").split("\n$ ") {
+        let (command, expected) = step.split_once('\n').unwrap();
+        let command = command.replace("8600", &dns);
+        // The agent answers a registration a few milliseconds before the service is in the catalog.
+        let until_printed =
+            format!("export CONSUL_HTTP_ADDR={}; until {command} | grep .; do sleep 0.05; done", agent.address());
+        let output = run(&until_printed, &scratch);
+        assert_eq!(String::from_utf8_lossy(&output.stdout).trim_end(), expected.trim_end(), "{command}");
+    }
+}
+
+#[test]
+fn the_list_of_missing_routes_is_complete() {
+    let routes = ROUTES.split("\"/v1/").skip(1).filter_map(|entry| {
+        let (path, verbs) = entry.split_once('"')?;
+        verbs.split("\n];").next()?.contains("NOT_YET").then(|| format!("/v1/{path}"))
+    });
+    let listed = between(HTTP_API, "## Not served yet\n", "\nACLs:").split('`').filter(|text| text.starts_with("/v1/"));
+    // A name such as SERVICE stands for the rest of a path.
+    let listed = listed.map(|path| path.trim_end_matches(|letter: char| letter.is_ascii_uppercase()).to_owned());
+    let (routes, listed): (BTreeSet<_>, BTreeSet<_>) = (routes.collect(), listed.collect());
+    assert_eq!(routes, listed, "left: crates/http/src/routes/table.rs, right: docs/compatibility/http-api.md");
 }

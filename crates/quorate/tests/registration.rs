@@ -1,4 +1,4 @@
-//! The real binary takes what newer clients and files register with the agent, tells it to the catalog, and keeps it.
+//! The real binary accepts what newer clients and files register with the agent, syncs it to the catalog, and remembers it.
 
 mod running;
 
@@ -12,7 +12,7 @@ fn body(answer: &str) -> Value {
     serde_json::from_str(body).unwrap_or_else(|_| panic!("{answer}"))
 }
 
-/// Asks until the answer is so.
+/// Asks until the answer meets the condition.
 fn wait_for(agent: &Agent, target: &str, is_so: impl Fn(&Value) -> bool) -> Value {
     for _ in 0..500 {
         let value = body(&agent.ask("GET", target, ""));
@@ -25,7 +25,7 @@ fn wait_for(agent: &Agent, target: &str, is_so: impl Fn(&Value) -> bool) -> Valu
 }
 
 #[test]
-fn ports_locality_and_more_of_newer_clients_are_kept_and_told() {
+fn ports_locality_and_other_fields_of_newer_clients_are_kept_and_synced() {
     let directory = Scratch::new("newer");
     let file = directory.0.join("agent.hcl");
     let of_file = "service {\n name = \"db\"\n locality { region = \"eu\" zone = \"b\" }\n\
@@ -78,13 +78,13 @@ fn ports_locality_and_more_of_newer_clients_are_kept_and_told() {
         let there = wait_for(&agent, "/v1/health/service/db", |list| list[0].is_object());
         assert_eq!(there[0]["Service"]["Locality"]["Zone"], "b");
     }
-    // What it is told again is nothing new: the catalog's entry stays as it is.
+    // Registering the same again changes nothing in the catalog.
     let index =
         |agent: &Agent| body(&agent.ask("GET", "/v1/health/service/web", ""))[0]["Service"]["ModifyIndex"].clone();
     let before = index(&agent);
     agent.ask("PUT", "/v1/agent/service/register", &web.to_string());
-    agent.ask("PUT", "/v1/agent/service/register", r#"{"Name":"behind"}"#);
-    wait_for(&agent, "/v1/health/service/behind", |list| list[0].is_object());
+    agent.ask("PUT", "/v1/agent/service/register", r#"{"Name":"other"}"#);
+    wait_for(&agent, "/v1/health/service/other", |list| list[0].is_object());
     assert_eq!(index(&agent), before);
 }
 
@@ -108,7 +108,7 @@ fn ports_that_contradict_each_other_are_refused() {
 }
 
 #[test]
-fn tags_that_others_change_are_the_agents_too_where_they_may() {
+fn tags_that_others_may_change_are_adopted_by_the_agent() {
     let agent = Agent::start(&["-dev"]);
     for (name, may) in [("open", true), ("closed", false)] {
         let service = json!({"Name": name, "Tags": ["own"], "EnableTagOverride": may}).to_string();
@@ -122,7 +122,7 @@ fn tags_that_others_change_are_the_agents_too_where_they_may() {
         assert!(answer.ends_with("true") || answer.ends_with("true\n"), "{answer}");
         assert_eq!(body(&agent.ask("GET", &target, ""))[0]["Service"]["Tags"], json!(["theirs"]));
     }
-    // Their tags are told by the agent, and stay when it tells the catalog of the service again.
+    // The agent reports their tags, and keeps them when it syncs the service again.
     wait_for(&agent, "/v1/agent/service/open", |service| service["Tags"] == json!(["theirs"]));
     wait_for(&agent, "/v1/health/service/closed", |list| list[0]["Service"]["Tags"] == json!(["own"]));
     assert_eq!(body(&agent.ask("GET", "/v1/health/service/open", ""))[0]["Service"]["Tags"], json!(["theirs"]));

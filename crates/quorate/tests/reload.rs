@@ -1,4 +1,4 @@
-//! The real binary reads its configuration again: what holds at once, what is kept, and what refuses all of it.
+//! The real binary reloads its configuration: what takes effect immediately, what waits for a restart, and what is refused.
 
 mod running;
 
@@ -26,7 +26,7 @@ impl Configured {
         self.scratch.file("agent.hcl", text);
     }
 
-    /// Has this text take the place of the file; gives what the reload was answered.
+    /// Replaces the text of the file, reloads, and returns the answer.
     fn reload(&self, text: &str) -> String {
         self.write(text);
         self.agent.ask("PUT", "/v1/agent/reload", "")
@@ -40,7 +40,7 @@ impl Configured {
         self.agent.ask("PUT", target, body)
     }
 
-    /// Waits for an answer that is so.
+    /// Waits for an answer that meets the condition.
     fn wait_for(&self, target: &str, is_so: impl Fn(&str) -> bool) -> String {
         for _ in 0..1_000 {
             let answer = self.get(target);
@@ -58,7 +58,7 @@ fn status(answer: &str) -> &str {
 }
 
 #[test]
-fn limits_and_rules_hold_at_once_for_those_who_are_connected_too() {
+fn limits_and_rules_apply_immediately_to_open_connections_too() {
     let one = Configured::start("limits", "limits { kv_max_value_size = 10 }");
     assert_eq!(status(&one.put("/v1/kv/a", "12345678901")), "413");
     let answer = one.reload(
@@ -86,7 +86,7 @@ fn limits_and_rules_hold_at_once_for_those_who_are_connected_too() {
     assert_eq!(status(&one.get("/v1/event/list")), "403");
     let own = one.get("/v1/agent/self");
     assert!(own.contains("\"KVMaxValueSize\": 20,") && own.contains("\"TxnMaxReqLen\": 100,"), "{own}");
-    // The head may be as long as was said and 4 KiB more, as with Go's server.
+    // The head may be 4 KiB longer than configured, as with Go's server.
     assert_eq!(status(&one.get(&format!("/v1/kv/a?x={}", "y".repeat(10_000)))), "200");
     assert_eq!(status(&one.get(&format!("/v1/kv/a?x={}", "y".repeat(13_000)))), "431");
 
@@ -99,7 +99,7 @@ fn limits_and_rules_hold_at_once_for_those_who_are_connected_too() {
 }
 
 #[test]
-fn meta_data_of_the_node_reaches_the_catalog_and_checks_go_on() {
+fn metadata_of_the_node_reaches_the_catalog_and_checks_go_on() {
     let services = "service { name = \"web\" check { id = \"w\" ttl = \"1h\" } }\n";
     let one = Configured::start("meta", &format!("{services} node_meta {{ rack = \"1\" }}"));
     one.put("/v1/agent/check/pass/w?note=fine", "");
@@ -118,7 +118,7 @@ fn meta_data_of_the_node_reaches_the_catalog_and_checks_go_on() {
     assert!(own.contains("\"row\": \"b\""), "{own}");
     let checks = one.get("/v1/health/checks/web");
     assert!(checks.contains("\"Status\": \"passing\"") && index(&checks) == before, "{checks}");
-    // Output is thrown away from the next result on.
+    // From the next result on, output is discarded.
     one.put("/v1/agent/check/warn/w?note=gone", "");
     let checks = one.get("/v1/agent/checks");
     assert!(checks.contains("\"Status\": \"warning\"") && checks.contains("\"Output\": \"\""), "{checks}");
@@ -133,13 +133,16 @@ fn what_waits_for_a_restart_is_named() {
     let one = Configured::start("kept", "datacenter = \"dc1\"");
     let mut log = one.agent.send("GET", "/v1/agent/monitor?loglevel=warn", "");
     until(&mut log, "200 OK");
-    let changed = "datacenter = \"dc2\" ports { server = 7300 } limits { txn_max_ops = 1 kv_max_value_size = 20000000 } \
-                   retry_max = 3 enable_local_script_checks = true node_meta { a = \"b\" }";
+    let changed = "datacenter = \"dc2\" limits { txn_max_ops = 1 kv_max_value_size = 20000000 } \
+                   retry_max = 3 enable_local_script_checks = true node_meta { a = \"b\" } bootstrap = true";
     assert_eq!(status(&one.reload(changed)), "200");
-    let line = until(&mut log, "kept until a restart");
-    let keys = "kept until a restart: datacenter, enable_local_script_checks, limits.kv_max_value_size, ports.server";
+    let line = until(&mut log, "needs a restart");
+    let keys = "needs a restart: datacenter, enable_local_script_checks, limits.kv_max_value_size, retry_max";
     assert!(line.trim_end().ends_with(keys), "{line}");
-    // A value larger than the log files were made for is as before.
+    // Not even a restart applies these.
+    let line = until(&mut log, "only counts for a new cluster");
+    assert!(line.trim_end().ends_with("new cluster: bootstrap"), "{line}");
+    // A limit larger than the log files were made for keeps its old value.
     let own = one.get("/v1/agent/self");
     assert!(own.contains("\"KVMaxValueSize\": 524288,") && own.contains("\"Datacenter\": \"dc1\""), "{own}");
     assert_eq!(status(&one.reload("datacenter = \"dc1\" limits { kv_max_value_size = 8000000 }")), "200");
@@ -155,7 +158,7 @@ fn a_configuration_with_a_mistake_is_refused_whole() {
     let changes = "limits { kv_max_value_size = 20 } node_meta { rack = \"2\" } services { name = \"new\" }\n";
     let mistakes = [
         ("session_ttl_min = 5", "agent.hcl:2: \"session_ttl_min\" must be a duration"),
-        // What the agent would not take is told alike.
+        // What the agent would refuse is reported in the same way.
         (
             "check { name = \"c\" service_id = \"nobody\" ttl = \"1s\" }",
             "agent.hcl:2: \"check.service_id\": ServiceID \"nobody\" does not exist",
@@ -165,8 +168,8 @@ fn a_configuration_with_a_mistake_is_refused_whole() {
             "agent.hcl:2: \"services[1].check.args\": Scripts are disabled",
         ),
         (
-            "services { name = \"consul\" }",
-            "agent.hcl:2: \"services[1].name\": \"consul\" is kept by the server itself",
+            "services { name = \"s\" check { id = \"serfHealth\" ttl = \"1s\" } }",
+            "agent.hcl:2: \"services[1].check.id\": \"serfHealth\" ",
         ),
     ];
     for (mistake, sentence) in mistakes {
@@ -186,7 +189,7 @@ fn a_configuration_with_a_mistake_is_refused_whole() {
 }
 
 #[test]
-fn measurements_are_sent_to_whom_a_reload_names() {
+fn metrics_are_sent_where_a_reload_says() {
     let one = Configured::start("telemetry", "");
     let statsd = UdpSocket::bind("127.0.0.1:0").unwrap();
     statsd.set_read_timeout(Some(PATIENCE)).unwrap();
@@ -204,14 +207,14 @@ fn measurements_are_sent_to_whom_a_reload_names() {
 }
 
 #[test]
-fn a_reload_applies_what_may_change_and_tells_what_did_not() {
+fn a_reload_logs_what_was_applied_and_what_needs_a_restart() {
     let scratch = Scratch::new("reload-signal");
     let file = scratch.file("agent.hcl", "log_level = \"WARN\" datacenter = \"dc1\"");
     let agent = Agent::start_in_memory(&["-hcl=log_level=\"INFO\"", &format!("-config-file={file}")]);
     scratch.file("agent.hcl", "datacenter = \"dc2\" limits { http_max_conns_per_client = 1 }");
-    let said = agent.signal_and_wait(Signal::SIGHUP, "the configuration was read again");
-    assert!(said.contains("kept until a restart: datacenter\n"), "{said}");
-    assert!(!said.contains("http_max_conns_per_client"), "{said}");
+    let said = agent.signal_and_wait(Signal::SIGHUP, "configuration reloaded");
+    assert!(said.contains("needs a restart: datacenter\n"), "{said}");
+    assert!(said.contains("configuration reloaded: applied=limits.http_max_conns_per_client\n"), "{said}");
     let _held = TcpStream::connect(agent.address()).unwrap();
     let mut refused = String::new();
     let mut second = TcpStream::connect(agent.address()).unwrap();
@@ -224,9 +227,9 @@ fn a_reload_applies_what_may_change_and_tells_what_did_not() {
 }
 
 #[test]
-fn a_file_that_can_not_be_read_holds_up_the_reload_alone() {
+fn a_file_that_cannot_be_read_delays_only_the_reload() {
     let mut server = Configured::start("hangs", "");
-    // To open it is to wait for a writer, as on a file system that hangs.
+    // Opening it waits for a writer, as on a file system that hangs.
     let file = server.scratch.path("agent.hcl");
     std::fs::remove_file(&file).unwrap();
     assert!(std::process::Command::new("mkfifo").arg(&file).status().unwrap().success());
@@ -234,7 +237,7 @@ fn a_file_that_can_not_be_read_holds_up_the_reload_alone() {
     for _ in 0..20 {
         assert_eq!(status(&server.get("/v1/status/leader")), "200");
     }
-    // It has begun: a writer finds a reader.
+    // Opening it for writing succeeds only once the agent is reading, so the reload has begun.
     let mut writer = std::fs::OpenOptions::new().write(true).open(&file).unwrap();
     assert_eq!(status(&server.get("/v1/status/leader")), "200");
     server.agent.signal(Signal::SIGTERM);

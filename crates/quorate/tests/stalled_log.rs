@@ -7,17 +7,17 @@ use std::process::{Child, ChildStdout, Command, Stdio};
 use std::time::Duration;
 
 use nix::sys::signal::Signal;
-use running::requests::ask_at;
-use running::{PATIENCE, QUORATE, free_port, signal, until};
+use running::requests::{ask_at, metric};
+use running::{PATIENCE, QUORATE, free_port, ports_for_nodes, signal, until};
 
-/// How many requests are made while nobody reads, and how long their paths are: more than the pipe and the queue of the log take.
+/// How many requests are made while nobody reads, and how long their paths are: too much for the pipe and the queue.
 const REQUESTS: usize = 1_500;
 const PATH_BYTES: usize = 1_000;
 
-/// How often it is looked whether an agent has ended.
+/// How often the test looks whether an agent has ended.
 const POLL: Duration = Duration::from_millis(50);
 
-/// An agent that logs each request into a pipe, of which no more is read than its first lines.
+/// An agent that logs each request into a pipe from which only the first lines are read.
 struct Unread {
     process: Child,
     address: String,
@@ -29,13 +29,14 @@ impl Unread {
         let address = format!("127.0.0.1:{}", free_port());
         let port = address.rsplit(':').next().unwrap();
         let flags = ["agent", "-dev", "-log-level=DEBUG", "-dns-port=-1", &format!("-http-port={port}")];
-        let mut process = Command::new(QUORATE).args(flags).stdout(Stdio::piped()).spawn().unwrap();
+        let mut process =
+            Command::new(QUORATE).args(flags).args(ports_for_nodes()).stdout(Stdio::piped()).spawn().unwrap();
         let mut log = BufReader::new(process.stdout.take().unwrap());
-        until(&mut log, "the agent is running");
+        until(&mut log, "Consul agent running!");
         Self { process, address, log }
     }
 
-    /// Has more logged than is taken, and is answered all the while.
+    /// Causes more log lines than fit, and checks that every request is still answered.
     fn overflow(&self) {
         let path = format!("/v1/kv/{}", "x".repeat(PATH_BYTES));
         for _ in 0..REQUESTS {
@@ -43,7 +44,7 @@ impl Unread {
         }
     }
 
-    /// Its exit code, and all of its log that was not read yet.
+    /// Its exit code, and the rest of its log.
     fn end(mut self) -> (Option<i32>, String) {
         let mut said = String::new();
         self.log.read_to_string(&mut said).unwrap();
@@ -59,13 +60,10 @@ impl Drop for Unread {
 }
 
 #[test]
-fn a_pipe_that_nobody_reads_loses_lines_and_stops_nobody() {
+fn a_pipe_that_nobody_reads_loses_lines_and_delays_nobody() {
     let mut agent = Unread::start();
     agent.overflow();
-    let metrics = ask_at(&agent.address, "GET", "/v1/agent/metrics?format=prometheus");
-    let lost = metrics.lines().find_map(|line| line.strip_prefix("quorate_log_lines_lost "));
-    let lost: f64 = lost.expect("lost lines are counted").parse().unwrap();
-    assert!(lost > 0.0, "nothing was lost: {metrics}");
+    assert!(metric(&agent.address, "quorate_log_lines_lost") > 0.0, "nothing was lost");
     let line = until(&mut agent.log, "lines of the log were lost here");
     assert!(line.contains(" [WARN] "), "{line}");
 }
@@ -84,7 +82,7 @@ fn an_agent_ends_although_nobody_reads_its_log() {
 }
 
 #[test]
-fn the_last_lines_get_out() {
+fn the_last_lines_are_written() {
     let agent = Unread::start();
     signal(&agent.process, Signal::SIGTERM);
     let (code, said) = agent.end();

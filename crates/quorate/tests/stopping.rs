@@ -1,4 +1,4 @@
-//! The real binary ends by a signal: in good order, or at once where it must.
+//! The real binary is stopped by signals: gracefully, or immediately where it has to be.
 
 mod running;
 
@@ -10,14 +10,14 @@ use nix::sys::signal::Signal;
 use running::Agent;
 
 #[test]
-fn a_signal_ends_it_in_good_order() {
+fn a_signal_stops_it_gracefully() {
     assert!(Agent::start_in_memory(&[]).stop().success());
 }
 
 #[test]
-fn a_second_signal_ends_it_at_once() {
+fn a_second_signal_stops_it_immediately() {
     let mut agent = Agent::start_in_memory(&[]);
-    // A client in the midst of a request, for which a drain waits.
+    // A client in the middle of a request, for which the agent waits.
     let mut client = TcpStream::connect(agent.address()).unwrap();
     client.write_all(b"PUT /v1/kv/slow HTTP/1.1\r\nHost: x\r\nContent-Length: 4\r\n\r\nab").unwrap();
     std::thread::sleep(Duration::from_millis(300));
@@ -25,7 +25,7 @@ fn a_second_signal_ends_it_at_once() {
     std::thread::sleep(Duration::from_millis(300));
     assert!(agent.process.try_wait().unwrap().is_none(), "it did not wait for the client");
     agent.signal(Signal::SIGINT);
-    // The drain would take 5 s.
+    // Waiting would take 5 s.
     let mut polls = 0;
     let ended = loop {
         match agent.process.try_wait().unwrap() {
@@ -39,7 +39,7 @@ fn a_second_signal_ends_it_at_once() {
 }
 
 #[test]
-fn signals_that_mean_nothing_here_do_no_harm() {
+fn signals_without_a_meaning_here_do_no_harm() {
     let agent = Agent::start(&["-dev"]);
     agent.signal(Signal::SIGUSR1);
     agent.signal(Signal::SIGUSR2);
@@ -48,7 +48,7 @@ fn signals_that_mean_nothing_here_do_no_harm() {
 }
 
 #[test]
-fn sigquit_ends_it_at_once_without_a_core_file() {
+fn sigquit_stops_it_immediately_without_a_core_file() {
     let mut agent = Agent::start(&["-dev"]);
     agent.signal(Signal::SIGQUIT);
     assert_eq!(agent.process.wait().unwrap().code(), Some(2));

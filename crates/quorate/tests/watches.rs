@@ -1,4 +1,4 @@
-//! The real binary as an agent with watches in its configuration.
+//! Watches in the configuration of a real agent.
 
 mod running;
 
@@ -7,10 +7,7 @@ use std::net::TcpListener;
 use std::time::Duration;
 
 use nix::sys::signal::Signal;
-use running::{Agent, Scratch, until};
-
-/// How often a file is looked at before the test gives up.
-const LOOKS_MAX: usize = 1_500;
+use running::{Agent, Scratch, runs, until, wait_until};
 
 /// A directory with a configuration file and what handlers write.
 struct Place(Scratch);
@@ -28,23 +25,11 @@ impl Place {
         std::fs::read_to_string(self.path(name)).unwrap_or_default()
     }
 
-    /// Waits until a file has that many lines at least, and gives all it has.
     fn lines(&self, name: &str, count: usize) -> Vec<String> {
-        self.wait_for(&format!("{count} lines in {name}"), || self.read(name).lines().count() >= count);
-        self.read(name).lines().map(str::to_owned).collect()
+        self.0.lines(name, count)
     }
 
-    fn wait_for(&self, what: &str, is_so: impl Fn() -> bool) {
-        for _ in 0..LOOKS_MAX {
-            if is_so() {
-                return;
-            }
-            std::thread::sleep(Duration::from_millis(20));
-        }
-        panic!("never: {what}");
-    }
-
-    /// Makes these the watches of the configuration: the words of each that say what is watched, and its script.
+    /// Configures these watches: what each of them watches, and its script.
     fn configure(&self, watches: &[(&str, String)]) {
         let watches = watches.iter().map(|(what, script)| {
             let script = serde_json::to_string(script).unwrap();
@@ -64,7 +49,7 @@ impl Place {
     }
 }
 
-/// The line with a key that has this value, in base64.
+/// Whether a line shows a key with this value, in base64.
 fn has_value(line: &str, value: &str) -> bool {
     line.contains(&format!("\"Value\":\"{value}\""))
 }
@@ -74,14 +59,8 @@ fn reload(agent: &Agent) {
     assert!(answer.starts_with("HTTP/1.1 200 OK"), "{answer}");
 }
 
-/// Whether a process runs; one that has ended and waits for its parent does not.
-fn runs(id: &str) -> bool {
-    let stat = std::fs::read_to_string(format!("/proc/{}/stat", id.trim())).unwrap_or_default();
-    stat.rsplit_once(") ").is_some_and(|(_, state)| !state.starts_with('Z'))
-}
-
 #[test]
-fn a_script_runs_for_the_first_answer_and_then_for_other_content_alone() {
+fn a_script_runs_for_the_first_answer_and_then_for_changes_only() {
     let place = Place::new("script");
     let script = format!("echo \"index $CONSUL_INDEX\" >>{0}; cat >>{0}", place.path("out"));
     place.configure(&[("type = \"key\" key = \"k\"", script)]);
@@ -115,7 +94,7 @@ fn each_type_has_its_first_answer() {
     let watches: Vec<_> =
         words.iter().zip(types).map(|(words, (kind, ..))| (words.as_str(), place.appends_to(kind))).collect();
     place.configure(&watches);
-    // The old way to name a script: one line for a shell.
+    // The old way to configure a script: one line for a shell.
     let more =
         format!("{} {{ type = \"checks\" handler = \"tr -d ' ' >>'{}'\" }}]\n", "watches = [", place.path("old"));
     std::fs::write(place.path("more.hcl"), more).unwrap();
@@ -140,7 +119,7 @@ fn each_type_has_its_first_answer() {
 fn a_service_of_this_agent_is_watched_by_its_hash() {
     let place = Place::new("agent-service");
     let script = format!("echo \"index $CONSUL_INDEX\" >>{0}; cat >>{0}", place.path("out"));
-    // The service is known before the watch asks for the first time: it would ask again after 5 s otherwise.
+    // The service exists before the first query. Otherwise the watch would retry only after 5 s.
     let text = format!(
         "service {{ name = \"web\" port = 80 check {{ id = \"w\" ttl = \"1h\" }} }}\n\
          watches = [{{ type = \"agent_service\" service_id = \"web\" args = [\"sh\", \"-c\", {}] }}]\n",
@@ -152,17 +131,17 @@ fn a_service_of_this_agent_is_watched_by_its_hash() {
     let begin = "{\"ID\":\"web\",\"Service\":\"web\",\"Tags\":[],\"Meta\":{},\"Port\":80,";
     assert!(first[0] == "index 0" && first[1].starts_with(begin), "{first:?}");
     assert!(first[1].contains("\"ContentHash\":\"") && first[1].ends_with("\"Datacenter\":\"dc1\"}"), "{first:?}");
-    // Neither another service nor a check of this one is a change of it.
+    // A different service or a check of this one is no change.
     agent.ask("PUT", "/v1/agent/check/pass/w", "");
     agent.ask("PUT", "/v1/agent/service/register", r#"{"Name":"other"}"#);
     agent.ask("PUT", "/v1/agent/service/register", r#"{"Name":"web","Port":81}"#);
     let lines = place.lines("out", 4);
     assert!(lines.len() == 4 && lines[3].contains("\"Port\":81,"), "{lines:?}");
-    // It goes, and is asked for again after a while; as the same as before it is no news.
+    // The service disappears, and the watch retries after a while. If it comes back unchanged, the script does not run.
     let mut log = agent.send("GET", "/v1/agent/monitor?loglevel=warn", "");
     until(&mut log, "200 OK");
     agent.ask("PUT", "/v1/agent/service/deregister/web", "");
-    let line = until(&mut log, "a watch was not answered");
+    let line = until(&mut log, "a watch got no answer");
     assert!(line.contains("unknown service ID: web") && line.contains("wait=5s"), "{line}");
     agent.ask("PUT", "/v1/agent/service/register", r#"{"Name":"web","Port":82}"#);
     let lines = place.lines("out", 6);
@@ -170,7 +149,7 @@ fn a_service_of_this_agent_is_watched_by_its_hash() {
 }
 
 #[test]
-fn a_url_is_sent_the_content_with_its_index() {
+fn a_url_gets_the_content_with_its_index() {
     let place = Place::new("http");
     let listener = TcpListener::bind("127.0.0.1:0").unwrap();
     let address = listener.local_addr().unwrap();
@@ -215,7 +194,7 @@ fn a_url_is_sent_the_content_with_its_index() {
 }
 
 #[test]
-fn an_agent_that_serves_a_socket_alone_is_asked_there() {
+fn a_watch_uses_the_socket_if_the_agent_has_only_that() {
     let place = Place::new("socket");
     place.configure(&[("type = \"key\" key = \"k\"", place.appends_to("out"))]);
     let socket = format!("-hcl=addresses {{ http = \"unix://{}\" }}", place.path("http.sock"));
@@ -224,7 +203,7 @@ fn an_agent_that_serves_a_socket_alone_is_asked_there() {
 }
 
 #[test]
-fn a_change_during_a_run_is_one_more_run() {
+fn changes_during_a_run_cause_one_more_run() {
     let place = Place::new("overlap");
     let (out, go) = (place.path("out"), place.path("go"));
     let script = format!(
@@ -246,14 +225,14 @@ fn a_change_during_a_run_is_one_more_run() {
 }
 
 #[test]
-fn a_reload_leaves_alone_what_it_does_not_change() {
+fn a_reload_keeps_unchanged_watches() {
     let place = Place::new("reload");
     let (a, b) = ("type = \"key\" key = \"a\"", "type = \"key\" key = \"b\"");
     place.configure(&[(a, place.appends_to("a")), (b, place.appends_to("b"))]);
     let agent = place.start();
     place.lines("a", 1);
     place.lines("b", 1);
-    // The second is another one now, a third is new; the first moves in the file.
+    // The second one changes, a third is new, and the first moves in the file.
     place.configure(&[
         ("type = \"nodes\"", place.appends_to("nodes")),
         (b, place.appends_to("b2")),
@@ -277,9 +256,9 @@ fn a_reload_leaves_alone_what_it_does_not_change() {
 }
 
 #[test]
-fn what_a_handler_started_ends_with_its_watch_and_with_the_agent() {
+fn processes_of_a_handler_end_with_its_watch_and_with_the_agent() {
     let place = Place::new("end");
-    let script = |name: &str| format!("sleep 1000 & echo $! >{0}.new; mv {0}.new {0}; wait", place.path(name));
+    let script = |name: &str| place.0.sleeps_apart(name, "") + " wait";
     let (removed, kept) = (("type = \"key\" key = \"a\"", script("a")), ("type = \"key\" key = \"b\"", script("b")));
     place.configure(&[removed, kept.clone()]);
     let agent = place.start();
@@ -287,14 +266,25 @@ fn what_a_handler_started_ends_with_its_watch_and_with_the_agent() {
     assert!(runs(&a) && runs(&b));
     place.configure(&[kept]);
     agent.signal(Signal::SIGHUP);
-    place.wait_for("the end of what the removed watch started", || !runs(&a));
+    wait_until("the end of what the removed watch started", || !runs(&a));
     assert!(runs(&b));
     assert!(agent.stop().success());
     assert!(!runs(&b));
 }
 
 #[test]
-fn what_handlers_say_is_logged_up_to_a_bound_and_a_failure_is_not_the_end() {
+fn processes_of_a_handler_end_if_the_agent_is_killed() {
+    let place = Place::new("killed");
+    place.configure(&[("type = \"key\" key = \"k\"", place.0.sleeps_apart("process", "") + " wait")]);
+    let agent = place.start();
+    let process = place.lines("process", 1).remove(0);
+    assert!(runs(&process));
+    agent.signal(Signal::SIGKILL);
+    wait_until("the end of what the handler started", || !runs(&process));
+}
+
+#[test]
+fn output_of_handlers_is_logged_up_to_a_limit_and_failures_do_not_end_the_watch() {
     let place = Place::new("log");
     let script = "cat >/dev/null; head -c 10000 /dev/zero | tr '\\0' x; echo last >&2; exit 3".to_owned();
     place.configure(&[("type = \"key\" key = \"k\"", script)]);

@@ -1,4 +1,5 @@
-//! How long the commands take that touch much, and those that a restart replays by the million. One line each; Linux.
+//! Times the commands that touch a lot of data, and those that a restart replays by the million. Prints one line each;
+//! Linux only.
 //!
 //! `cargo run --release -p quorate-state --example commands [SESSIONS [SERVICES]]`
 
@@ -12,7 +13,7 @@ static ALLOCATOR: mimalloc::MiMalloc = mimalloc::MiMalloc;
 
 const SESSIONS_DEFAULT: u64 = 1_000_000;
 const SERVICES_DEFAULT: u64 = 100_000;
-/// Services on the one node whose own checks flip.
+/// Services on the one node whose own checks change status.
 const SERVICES_ON_A_NODE: u64 = 4_000;
 const FLIPS: u64 = 200;
 const LOCKS: u64 = 100_000;
@@ -28,7 +29,7 @@ fn main() {
     live_and_end(sessions);
 }
 
-/// A check of a node on which much runs.
+/// The check of a node that runs many services.
 fn flips() {
     let mut log = Log::new();
     log.apply(register("n", None, vec![check("n", "own", CheckStatus::Passing)]));
@@ -37,7 +38,7 @@ fn flips() {
     }
     log.publish();
     let status = |number: u64| if number.is_multiple_of(2) { CheckStatus::Critical } else { CheckStatus::Passing };
-    measured(&format!("check of a node with {SERVICES_ON_A_NODE} services flips"), FLIPS, || {
+    measured(&format!("check of a node with {SERVICES_ON_A_NODE} services changes status"), FLIPS, || {
         for number in 0..FLIPS {
             log.apply(register("n", None, vec![check("n", "own", status(number))]));
             log.publish();
@@ -94,7 +95,7 @@ fn locks() {
     log.publish();
     measured(&format!("session with {LOCKS} locks ended"), 1, || log.apply(Operation::SessionDestroy(session(1).id)));
     log.publish();
-    measured("its delays reaped", 1, || log.apply(Operation::Reap(u64::MAX)));
+    measured("its lock delays reaped", 1, || log.apply(Operation::Reap(u64::MAX)));
 }
 
 /// Many sessions on one node.
@@ -114,10 +115,10 @@ fn live_and_end(sessions: u64) {
     log.publish();
     measured("their node deregistered", 1, || log.apply(deregister("n")));
     measured("the old state dropped", 1, || log.publish());
-    measured("all forgotten", 1, || log.apply(Operation::Reap(u64::MAX)));
+    measured("all marks reaped", 1, || log.apply(Operation::Reap(u64::MAX)));
 }
 
-/// A log that is applied as it comes.
+/// Applies commands one by one, like a server.
 struct Log {
     state: State,
     published: State,
@@ -176,7 +177,7 @@ fn check(node: &str, id: &str, status: CheckStatus) -> Check {
 }
 
 fn session(number: u64) -> Session {
-    // Spread, as random ids are.
+    // Spread out, like random ids.
     let high = (number + 1).wrapping_mul(0x9E37_79B9_7F4A_7C15);
     Session {
         id: SessionId::new(uuid::Uuid::from_u64_pair(high, number + 1)).expect("not nil"),
@@ -201,7 +202,8 @@ fn measured<T>(what: &str, times: u64, work: impl FnOnce() -> T) -> T {
     result
 }
 
-/// The time that this, the only thread, has run. Unlike the time of day it does not count what others run meanwhile.
+/// The CPU time of this process, which has only one thread. Unlike wall time it doesn't count what others run
+/// meanwhile.
 fn cpu_ns() -> u64 {
     let schedstat = std::fs::read_to_string("/proc/self/schedstat").unwrap_or_default();
     schedstat.split(' ').next().and_then(|running| running.parse().ok()).unwrap_or(0)

@@ -1,4 +1,5 @@
-//! How the state fares with many keys: CPU time to build, bytes per key, CPU time of a write. One line each; Linux.
+//! How the state copes with many keys: CPU time to build it, bytes per key, CPU time of a write. Prints one line each;
+//! Linux only.
 //!
 //! `cargo run --release -p quorate-state --example scale [KEYS [shuffled]]`
 
@@ -21,7 +22,7 @@ fn main() {
     println!("{keys} keys of {} bytes, values of {VALUE_BYTES} bytes", key(0).as_bytes().len());
     let before = resident_bytes();
     let mut state = match std::env::args().nth(2).as_deref() {
-        Some("shuffled") => measured("set one by one in no order", keys, || fill(keys)),
+        Some("shuffled") => measured("set one by one in random order", keys, || fill(keys)),
         _ => measured("built from sorted records", keys, || build(keys)),
     };
     println!("{:>44}: {:.0} B", "resident per key", (resident_bytes() - before) as f64 / keys as f64);
@@ -80,7 +81,7 @@ fn build(keys: u64) -> State {
     builder.finish()
 }
 
-/// The same keys, but by commands whose order has nothing to do with theirs.
+/// The same keys, set by commands in random order.
 fn fill(keys: u64) -> State {
     let mut order: Vec<u64> = (0..keys).collect();
     let mut random = 0x9E37_79B9_7F4A_7C15_u64;
@@ -133,7 +134,7 @@ fn key_operation(key: Key, verb: KeyVerb) -> Operation {
     Operation::Key(KeyOperation { key, verb })
 }
 
-/// 35 bytes, spread over a thousand folders.
+/// A key of 35 bytes. There are a thousand keys per folder.
 fn key(number: u64) -> Key {
     Key::from(&*format!("service/{:04}/configuration/k{number:09}", number / 1000))
 }
@@ -146,13 +147,14 @@ fn measured<T>(what: &str, times: u64, work: impl FnOnce() -> T) -> T {
     result
 }
 
-/// The time that this, the only thread, has run. Unlike the time of day it does not count what others run meanwhile.
+/// The CPU time of this process, which has only one thread. Unlike wall time it doesn't count what others run
+/// meanwhile.
 fn cpu_ns() -> u64 {
     let schedstat = std::fs::read_to_string("/proc/self/schedstat").unwrap_or_default();
     schedstat.split(' ').next().and_then(|running| running.parse().ok()).unwrap_or(0)
 }
 
-/// What the kernel holds for this process.
+/// The memory that the kernel has given this process.
 fn resident_bytes() -> u64 {
     const PAGE_BYTES: u64 = 4096;
     let statm = std::fs::read_to_string("/proc/self/statm").unwrap_or_default();

@@ -1,15 +1,15 @@
-//! What can be asked of the state. A command is what the log carries.
+//! Everything that can be asked of the state. The log consists of commands.
 
 use uuid::Uuid;
 
 use crate::record::Record;
-use crate::{Check, Format, Index, Key, Node, Service, Session, SessionId};
+use crate::{Autopilot, Check, Format, Index, Key, Node, NodeCoordinate, Service, Session, SessionId};
 
 /// One entry of the log.
 #[derive(Clone, Debug, PartialEq)]
 pub struct Command {
-    /// When the leader proposed it, in milliseconds since the Unix epoch. The state's clock is the largest seen, so a
-    /// leader whose clock is behind holds it still and never turns it back.
+    /// When the leader proposed the command, in milliseconds since the Unix epoch. The state's clock is the largest
+    /// time seen so far. A leader whose clock is slow makes it stand still, but never turns it back.
     pub now_ms: u64,
     /// What to do.
     pub operation: Operation,
@@ -18,26 +18,36 @@ pub struct Command {
 /// What to do.
 #[derive(Clone, Debug, PartialEq)]
 pub enum Operation {
-    /// Write one key. Answers [`crate::Response::Flag`]: whether the condition held.
+    /// Write one key. Answered with [`crate::Response::Flag`]: whether the condition held.
     Key(KeyOperation),
-    /// All of it or nothing. Answers [`crate::Response::Txn`].
+    /// Carry out several operations, all of them or nothing. Answered with [`crate::Response::Txn`].
     Txn(Vec<TxnOperation>),
-    /// Create a session; its stamp is ignored. Answers [`crate::Response::Session`].
+    /// Create a session; its stamp is ignored. Answered with [`crate::Response::Session`].
     SessionCreate(Session),
-    /// End a session; no error if there is none. Answers [`crate::Response::Done`].
+    /// End a session; no error if there is none. Answered with [`crate::Response::Done`].
     SessionDestroy(SessionId),
-    /// Register a node, and on it a service and checks. Answers [`crate::Response::Done`].
+    /// Register a node, and optionally a service and checks on it. Answered with [`crate::Response::Done`].
     Register(Box<Registration>),
-    /// Remove a node, or one service or check of it. Answers [`crate::Response::Done`].
+    /// Remove a node, or one of its services or checks. Answered with [`crate::Response::Done`].
     Deregister(Deregistration),
-    /// Forget tombstones and dead marks up to this index. Answers [`crate::Response::Done`].
+    /// Forget tombstones and dead marks up to this index. Answered with [`crate::Response::Done`].
     Reap(Index),
-    /// Replace the whole state, in steps. Answers [`crate::Response::Done`].
+    /// Replace the whole state, in steps. Answered with [`crate::Response::Done`].
     Restore(RestoreStep),
-    /// Raise the active format to this one, which every server of the cluster knows. Since format 2; the command itself
-    /// is written in the format that it activates. Answers [`crate::Response::Done`].
+    /// Raise the active format to this one, which every server of the cluster knows. Exists since format 2; the command
+    /// itself is written in the format that it activates. Answered with [`crate::Response::Done`].
     ActivateFormat(Format),
+    /// Replace the network coordinates of nodes, at most [`COORDINATES_MAX`] of them; `modified` is ignored. Those of
+    /// unknown nodes are skipped: a node may send its first before it is in the catalog, and it sends more. Exists since
+    /// format 3. Answered with [`crate::Response::Done`].
+    UpdateCoordinates(Vec<NodeCoordinate>),
+    /// Set how autopilot looks after the servers; its stamp is ignored. With an index only if it was last changed there; 0
+    /// means that it was never set. Exists since format 3. Answered with [`crate::Response::Flag`]: whether that held.
+    SetAutopilot(Autopilot, Option<Index>),
 }
+
+/// The most coordinates in one command, so that applying it stays short. Consul has the same limit.
+pub const COORDINATES_MAX: usize = 128;
 
 /// One verb on one key, or on all keys under a prefix.
 #[derive(Clone, Debug, PartialEq, Eq)]
@@ -48,16 +58,16 @@ pub struct KeyOperation {
     pub verb: KeyVerb,
 }
 
-/// What to do with a key. The reads and the checks only make sense in a transaction.
+/// What to do with a key. The verbs that read or check are only for transactions.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub enum KeyVerb {
-    /// Write, whatever is there.
+    /// Write unconditionally.
     Set(KeyValue),
-    /// Write if the key was last changed at this index; 0: if there is none.
+    /// Write if the key was last changed at this index; 0 means that it must not exist.
     Cas(KeyValue, Index),
     /// Write and take the lock for the session.
     Lock(KeyValue, SessionReference),
-    /// Write and give the lock back.
+    /// Write and release the lock.
     Unlock(KeyValue, SessionReference),
     /// Delete.
     Delete,
@@ -65,9 +75,9 @@ pub enum KeyVerb {
     DeleteCas(Index),
     /// Delete all keys under the prefix.
     DeleteTree,
-    /// Read; fails if there is none.
+    /// Read; an error if the key doesn't exist.
     Get,
-    /// Read; an empty entry if there is none.
+    /// Read; an empty entry if the key doesn't exist.
     GetOrEmpty,
     /// Read all keys under the prefix.
     GetTree,
@@ -79,12 +89,12 @@ pub enum KeyVerb {
     CheckNotExists,
 }
 
-/// A session as a client names it: perhaps no UUID at all, which no session has.
+/// A session as a client names it. It may not even be a UUID, in which case no session matches.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct SessionReference(pub String);
 
 impl SessionReference {
-    /// The id, if the text is one in the form that sessions are given back in; the case does not matter.
+    /// The id, if the text is a UUID in the form that clients get their sessions in. Case does not matter.
     pub fn id(&self) -> Option<SessionId> {
         if self.0.len() != uuid::fmt::Hyphenated::LENGTH {
             return None;
@@ -98,7 +108,7 @@ impl SessionReference {
 pub struct KeyValue {
     /// The value.
     pub value: Box<[u8]>,
-    /// The client's number.
+    /// A number that means something to the client only.
     pub flags: u64,
 }
 
@@ -118,11 +128,11 @@ pub enum TxnOperation {
 /// What a transaction may do with a catalog entry.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum CatalogVerb {
-    /// Write, whatever is there.
+    /// Write unconditionally.
     Set,
-    /// Write if the entry was last changed at this index; 0: if there is none.
+    /// Write if the entry was last changed at this index; 0 means that it must not exist.
     Cas(Index),
-    /// Read; fails if there is none.
+    /// Read; an error if the entry doesn't exist.
     Get,
     /// Delete.
     Delete,
@@ -130,21 +140,21 @@ pub enum CatalogVerb {
     DeleteCas(Index),
 }
 
-/// A node with, perhaps, a service and checks.
+/// A node, optionally with a service and checks.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub struct Registration {
-    /// The node. Its stamp is ignored, as are those below.
+    /// The node. Its stamp is ignored, as are those of the service and the checks.
     pub node: Node,
-    /// Leave the node as it is if it exists already.
+    /// Leave the node as it is if it already exists.
     pub skip_node_update: bool,
     /// A service on it.
     pub service: Option<Service>,
-    /// Checks of it or of its services.
+    /// Checks of the node or of its services.
     pub checks: Vec<Check>,
 }
 
-/// What to remove: the service with its checks if one is named, else the check if one is named, else the node with all
-/// that is on it.
+/// What to remove: the service with its checks if one is named, otherwise the check if one is named, otherwise the node
+/// with everything on it.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub struct Deregistration {
     /// The node's name.
@@ -155,13 +165,13 @@ pub struct Deregistration {
     pub check_id: String,
 }
 
-/// A restore arrives in steps, since a state is larger than a log entry may be. Until the last step nothing is visible;
-/// a restore that is begun again, or by another, discards what came before.
+/// A restore arrives in steps, because a state is larger than a log entry may be. Nothing is visible until the last
+/// step. Starting a new restore discards an unfinished one.
 #[derive(Clone, Debug, PartialEq)]
 pub enum RestoreStep {
-    /// Start one.
+    /// Start a restore.
     Begin(Uuid),
-    /// Add records, numbered from 0; refused out of order.
+    /// Add records. Steps are numbered from 0 and refused out of order.
     Add {
         /// Which restore.
         id: Uuid,
@@ -170,13 +180,13 @@ pub enum RestoreStep {
         /// The records.
         records: Vec<Record>,
     },
-    /// Replace the state by what was added, if all `steps` of it came.
+    /// Replace the state with what was added, if all `steps` arrived.
     Commit {
         /// Which restore.
         id: Uuid,
         /// How many [`RestoreStep::Add`] there were.
         steps: u64,
     },
-    /// Forget it.
+    /// Give up this restore.
     Abandon(Uuid),
 }

@@ -1,22 +1,22 @@
-//! What a command does beside its answer: what it touches, and so whether it uses up its index.
+//! What a command does besides answering: what it touches, and so whether it uses up its index.
 
 use crate::tables::{Name, fold};
 use crate::topic::NodeChange;
 use crate::{Changes, Index, Key, State, Topic};
 
-/// The effects of a command while it is carried out.
+/// The effects of a command, collected while it is carried out.
 pub(crate) struct Effects {
-    /// The index that the command writes with.
+    /// The index with which the command writes.
     pub(crate) index: Index,
     keys: Vec<Key>,
     /// The topics that need a mark.
     touched: Vec<Topic>,
-    /// The nodes that changed for all services on them, which need no marks of their own.
+    /// The nodes with a change that affects all services on them. Those services need no marks of their own.
     nodes: Vec<(NodeChange, Name)>,
     replaced: bool,
 }
 
-/// How far the effects had come before a step.
+/// The number of effects before a step.
 #[derive(Clone, Copy)]
 struct Savepoint {
     keys: usize,
@@ -25,27 +25,27 @@ struct Savepoint {
 }
 
 impl Effects {
-    /// None yet.
+    /// No effects yet.
     pub(crate) fn new(index: Index) -> Self {
         Self { index, keys: Vec::new(), touched: Vec::new(), nodes: Vec::new(), replaced: false }
     }
 
-    /// A key was written or deleted.
+    /// Records that a key was written or deleted.
     pub(crate) fn key(&mut self, key: Key) {
         self.keys.push(key);
     }
 
-    /// Something else changed.
+    /// Records that something else changed.
     pub(crate) fn touch(&mut self, topic: Topic) {
         self.touched.push(topic);
     }
 
-    /// A node changed for all services on it.
+    /// Records a change of a node that affects all services on it.
     pub(crate) fn touch_services_on(&mut self, node: &str, change: NodeChange) {
         self.nodes.push((change, fold(node).into()));
     }
 
-    /// The whole state was replaced.
+    /// Records that the whole state was replaced.
     pub(crate) fn everything(&mut self) {
         self.replaced = true;
     }
@@ -59,7 +59,7 @@ impl Effects {
         Savepoint { keys: self.keys.len(), touched: self.touched.len(), nodes: self.nodes.len() }
     }
 
-    fn take_back(&mut self, to: Savepoint) {
+    fn roll_back(&mut self, to: Savepoint) {
         self.keys.truncate(to.keys);
         self.touched.truncate(to.touched);
         self.nodes.truncate(to.nodes);
@@ -67,7 +67,7 @@ impl Effects {
 }
 
 impl State {
-    /// Carries out a step entirely or not at all: if it fails, the state and the effects are as before.
+    /// Carries out a step entirely or not at all: if it fails, the state and the effects are as they were before.
     pub(crate) fn atomically<T, E>(
         &mut self,
         effects: &mut Effects,
@@ -77,12 +77,12 @@ impl State {
         let result = step(self, effects);
         if result.is_err() {
             *self = before;
-            effects.take_back(savepoint);
+            effects.roll_back(savepoint);
         }
         result
     }
 
-    /// Marks what a command touched, and reports it.
+    /// Marks what a command touched, and adds it to `changes`.
     pub(crate) fn settle(&mut self, effects: Effects, changes: &mut Changes) {
         changes.everything |= effects.replaced;
         if !effects.wrote() {
@@ -95,7 +95,7 @@ impl State {
         for topic in &touched {
             self.mark(topic, index);
         }
-        // Whoever has to look at everything again needs no list.
+        // If everything has to be looked at again, nobody needs a list.
         let is_listed = !changes.everything;
         if is_listed {
             changes.topics.extend(keys.into_iter().map(Topic::Key).chain(touched));
@@ -110,7 +110,7 @@ impl State {
         }
     }
 
-    /// Reports all services on a node as touched, once in a batch: those that come to it later touch themselves.
+    /// Reports all services on a node as touched, once per batch. Services added to it later report themselves.
     fn report_services_on(&self, change: NodeChange, node: Name, changes: &mut Changes) {
         if changes.reported.contains(&(change, node.clone())) {
             return;
@@ -130,7 +130,7 @@ mod tests {
     use super::*;
     use crate::{Check, CheckStatus, Command, Node, Operation, Registration, Service};
 
-    /// Many enough that a mark for each of them can't be missed.
+    /// Enough services that a mark for each of them can't be missed.
     const SERVICES: usize = 50;
 
     /// A node `n` with many services.
@@ -159,7 +159,7 @@ mod tests {
     }
 
     #[test]
-    fn a_check_of_a_node_changes_the_health_of_its_services_and_marks_none_of_them() {
+    fn a_check_of_a_node_changes_the_health_of_its_services_without_marking_them() {
         let mut state = crowded();
         flip(&mut state, 3, CheckStatus::Passing, &mut Changes::default());
         flip(&mut state, 4, CheckStatus::Critical, &mut Changes::default());
@@ -176,14 +176,14 @@ mod tests {
     }
 
     #[test]
-    fn services_of_a_node_whose_check_flips_are_reported_once_in_a_batch() {
+    fn services_on_a_node_whose_check_changes_are_reported_once_per_batch() {
         let mut state = crowded();
         let mut changes = Changes::default();
         let of_services =
             |changes: &Changes| changes.topics.iter().filter(|topic| matches!(topic, Topic::Health(_))).count();
         flip(&mut state, 3, CheckStatus::Passing, &mut changes);
         assert_eq!(of_services(&changes), SERVICES);
-        // Whatever has been reported is not gone through again.
+        // What was reported already is not visited again.
         changes.topics.clear();
         flip(&mut state, 4, CheckStatus::Critical, &mut changes);
         assert_eq!(of_services(&changes), 0);

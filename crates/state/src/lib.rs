@@ -1,15 +1,15 @@
 //! The replicated data: a [`Command`] in, a [`Response`] and the [`Changes`] out.
 //!
-//! Everything here is pure: no task, socket, file, clock or randomness. Times and random ids are part of the command, so
-//! that every server that applies the same log has the same state, byte for byte.
+//! Everything here is pure: no task, socket, file, clock or randomness. Times and random ids are part of the command,
+//! so all servers that apply the same log have the same state, byte for byte.
 //!
 //! **Invariants**
 //! - [`State::apply`] is total: it never fails and never panics. An unacceptable command gets [`Response::Refused`] and
 //!   changes nothing.
-//! - A command that changes nothing raises no index and is in no [`Changes`].
-//! - An index, once answered for a question, never goes back for the same question: not by deletes, not when tombstones
-//!   are forgotten, not by a restore.
-//! - A lock index only grows for the life of a key.
+//! - A command that changes nothing raises no index and does not appear in [`Changes`].
+//! - The index in the answers to one question never goes back: not after deletes, not when tombstones are forgotten,
+//!   not after a restore.
+//! - The lock index of a key only grows, for as long as the key exists.
 //! - Domain types carry no wire attributes; `http` and the log codec convert.
 
 mod apply;
@@ -32,5 +32,6 @@ pub use record::*;
 pub use records::StateBuilder;
 pub use response::*;
 pub use state::State;
+pub use tables::fold;
 pub use topic::*;
 pub use types::*;

@@ -1,9 +1,9 @@
 //! When each topic last changed.
 //!
-//! What carries its own last change needs no mark: keys have it in their entries and tombstones, and sessions in their
-//! stamp while they live. Nor does a change that counts for all services on a node mark each of them, of which there may be
-//! thousands: a node's stamp says when it changed, `own_checks` when its own checks did, and whoever asks about a
-//! service looks at the nodes that its instances are on.
+//! Things that carry their own last change need no mark. Keys have it in their entries and tombstones; live sessions,
+//! coordinates and autopilot's configuration have it in themselves. A change that affects all services on a node doesn't mark each of them either, since there
+//! may be thousands. Instead the node's stamp says when the node changed, and `own_checks` when its own checks did; a
+//! question about a service looks at the nodes of its instances.
 
 use crate::tables::{Name, Set, Table};
 use crate::{Index, Topic};
@@ -12,10 +12,10 @@ use crate::{Index, Topic};
 #[derive(Clone, Debug, Default)]
 pub(crate) struct Marks {
     changed: Table<Topic, Mark>,
-    /// Those topics of `changed` that no longer exist, by index, so that finding the oldest takes no search.
+    /// The topics in `changed` that no longer exist, by index, so that the oldest is found without a search.
     dead: Set<(Index, Topic)>,
-    /// When a check of the node itself last changed, by the node's name, folded. It counts for the health of all services
-    /// that are on the node now. Records carry it as marks of these.
+    /// When a check of the node itself last changed, by the node's folded name. It affects the health of all services
+    /// that are on the node now. In records it appears as marks of those services.
     own_checks: Table<Name, Index>,
 }
 
@@ -25,17 +25,17 @@ struct Mark {
     existence: Existence,
 }
 
-/// Whether what a topic stands for is there.
+/// Whether the thing that a topic stands for exists.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(crate) enum Existence {
-    /// It is; its mark is kept.
+    /// It exists, so its mark is kept.
     Present,
-    /// It is gone; its mark may be forgotten in time.
+    /// It is gone, so its mark may be forgotten in time.
     Gone,
 }
 
 impl Marks {
-    /// When a topic was last marked, unless that is forgotten.
+    /// When a topic was last marked, unless that was forgotten.
     pub(crate) fn get(&self, topic: &Topic) -> Option<Index> {
         self.changed.get(topic).map(|mark| mark.index)
     }
@@ -45,7 +45,7 @@ impl Marks {
         self.changed.iter().map(|(topic, mark)| (topic, mark.index))
     }
 
-    /// The topics that may be forgotten, the oldest first.
+    /// The topics that may be forgotten, oldest first.
     pub(crate) fn dead(&self) -> impl Iterator<Item = &(Index, Topic)> + use<'_> {
         self.dead.keys()
     }
@@ -53,25 +53,25 @@ impl Marks {
     /// Marks a topic.
     pub(crate) fn set(&mut self, topic: &Topic, index: Index, existence: Existence) {
         let old = self.changed.insert(topic.clone(), Mark { index, existence });
-        self.bury_no_more(topic, old);
+        self.unlist_dead(topic, old);
         if existence == Existence::Gone {
             self.dead.insert((index, topic.clone()), ());
         }
     }
 
-    /// Removes the mark of a topic that carries its last change itself from now on.
+    /// Removes the mark of a topic that carries its own last change from now on.
     pub(crate) fn remove(&mut self, topic: &Topic) {
         let old = self.changed.remove(topic);
-        self.bury_no_more(topic, old);
+        self.unlist_dead(topic, old);
     }
 
-    fn bury_no_more(&mut self, topic: &Topic, old: Option<Mark>) {
+    fn unlist_dead(&mut self, topic: &Topic, old: Option<Mark>) {
         if let Some(Mark { index, existence: Existence::Gone }) = old {
             self.dead.remove(&(index, topic.clone()));
         }
     }
 
-    /// Forgets the oldest mark of what is gone if it is not younger than `up_to`, and gives its index.
+    /// Forgets the oldest mark of something that is gone, unless it is newer than `up_to`. Returns its index.
     pub(crate) fn reap(&mut self, up_to: Index) -> Option<Index> {
         let (oldest, ()) = self.dead.first()?;
         let oldest = oldest.clone();
@@ -83,22 +83,22 @@ impl Marks {
         Some(oldest.0)
     }
 
-    /// When a check of the node itself last changed; 0 if that counts for nothing more.
+    /// When a check of the node itself last changed; 0 if no service is affected by it any more.
     pub(crate) fn own_checks(&self, node: &str) -> Index {
         self.own_checks.get(node).copied().unwrap_or(0)
     }
 
-    /// The nodes of which that is known.
+    /// The nodes whose own checks have changed, each with the index of the last change.
     pub(crate) fn nodes(&self) -> impl Iterator<Item = (&Name, Index)> + use<'_> {
         self.own_checks.iter().map(|(node, index)| (node, *index))
     }
 
-    /// A check of the node itself changed.
+    /// Records that a check of the node itself changed.
     pub(crate) fn set_own_checks(&mut self, node: &Name, index: Index) {
         self.own_checks.insert(node.clone(), index);
     }
 
-    /// A node is gone, and no service is left on it.
+    /// Forgets a node that is gone, after its last service.
     pub(crate) fn forget_node(&mut self, node: &str) {
         self.own_checks.remove(node);
     }

@@ -1,8 +1,8 @@
-//! Text in quotes the way Go's `%q` writes it, which the error texts that clients know use.
+//! Quotes text as Go's `%q` does, for the error texts that clients know.
 
 use std::fmt::Write;
 
-/// The bytes in double quotes. What can't be printed is escaped; what is no UTF-8 is escaped byte by byte.
+/// The bytes in double quotes. Unprintable characters are escaped, and invalid UTF-8 is escaped byte by byte.
 pub(crate) fn quote(bytes: impl AsRef<[u8]>) -> String {
     let mut out = String::from("\"");
     for chunk in bytes.as_ref().utf8_chunks() {

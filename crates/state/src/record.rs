@@ -1,16 +1,16 @@
-//! The state as a sequence of records: what a snapshot file and an archive hold.
+//! The state as a sequence of records, which is what snapshot files and archives hold.
 
 use std::sync::Arc;
 
 use uuid::Uuid;
 
-use crate::{Check, Index, Key, KeyEntry, Node, Service, Session, Topic};
+use crate::{Autopilot, Check, Index, Key, KeyEntry, Node, NodeCoordinate, Service, Session, Topic};
 
-/// One piece of the state. Any order of records builds the same state, but for services and sessions, which come after
-/// their node, and checks, which come after their node and service.
+/// One piece of the state. Records can be in any order, except that services, sessions and coordinates come after their
+/// node, and checks after their node and service.
 #[derive(Clone, Debug, PartialEq)]
 pub enum Record {
-    /// The state's own numbers.
+    /// The state's header.
     Header(Header),
     /// A key.
     Key(Key, Arc<KeyEntry>),
@@ -24,39 +24,43 @@ pub enum Record {
     Check(Arc<Check>),
     /// A session.
     Session(Arc<Session>),
-    /// A key that can't be acquired before this time, in the state's milliseconds.
+    /// A key that can't be locked before this time, in milliseconds of the state's clock.
     LockDelay(Key, u64),
-    /// The last change of a topic, whether it still exists or not.
+    /// The last change to a topic, whether or not it still exists.
     Mark(Topic, Index),
-    /// A restore has begun and so many steps of it came.
+    /// A restore has begun, and this many steps of it arrived.
     Staging(Uuid, u64),
     /// A record of the state that is being restored.
     Staged(Box<Record>),
+    /// A network coordinate of a node. Exists since format 3.
+    Coordinate(Arc<NodeCoordinate>),
+    /// How autopilot looks after the servers. Exists since format 3.
+    Autopilot(Arc<Autopilot>),
 }
 
-/// The number of a layout of commands and records on disks and wires. What a command or a record can hold grows with it.
+/// The number of an encoding of commands and records, on disk and between servers. Higher ones can express more.
 pub type Format = u8;
 
-/// The format that every Quorate reads, and that a cluster writes until all its servers read a newer one.
+/// The format that every Quorate reads. A cluster writes it until all its servers can read a newer one.
 pub const FORMAT_FIRST: Format = 1;
 
-/// The newest format that this Quorate reads and can write.
-pub const FORMAT_NEWEST: Format = 2;
+/// The newest format that this Quorate can read and write.
+pub const FORMAT_NEWEST: Format = 3;
 
-/// The state's own numbers.
+/// The state's header.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub struct Header {
     /// The largest index given out.
     pub index: Index,
-    /// What is added to a position in the log to get an index; grows when a restore brings larger indices.
+    /// Added to a position in the log to get an index. It grows when a restore brings larger indices.
     pub offset: u64,
-    /// The largest index that was forgotten: no answer about something absent is below it.
+    /// The largest index that was forgotten. Answers about anything absent have at least this index.
     pub floor: Index,
-    /// The index of the last restore: no answer at all is below it.
+    /// The index of the last restore. All answers have at least this index.
     pub restored: Index,
     /// The state's clock in milliseconds since the Unix epoch.
     pub clock_ms: u64,
-    /// The active format: what the leader writes commands in. It only grows.
+    /// The active format, in which the leader writes commands. It only ever goes up.
     pub format: Format,
 }
 

@@ -1,4 +1,4 @@
-//! The state as records, and back.
+//! Turns the state into records, and records into a state.
 
 use std::collections::BTreeMap;
 use std::sync::Arc;
@@ -7,7 +7,7 @@ use crate::apply::Staging;
 use crate::{Header, Index, Key, KeyEntry, Record, SessionId, State, Topic};
 
 impl State {
-    /// Everything, what is being restored included. Nodes come before what is on them.
+    /// All records, including those of an unfinished restore. Nodes come before what is on them.
     pub fn records(&self) -> impl Iterator<Item = Record> + '_ {
         let staging = self.staging.as_deref().into_iter().flat_map(|staging| {
             let begun = Record::Staging(staging.id, staging.steps);
@@ -16,21 +16,24 @@ impl State {
         self.own_records().chain(staging)
     }
 
-    /// Everything but what is being restored.
+    /// All records except those of an unfinished restore.
     fn own_records(&self) -> impl Iterator<Item = Record> + '_ {
-        let Self { header, keys, catalog, sessions, marks: _, staging: _ } = self;
+        let Self { header, keys, catalog, sessions, coordinates, autopilot, marks: _, staging: _ } = self;
         std::iter::once(Record::Header(*header))
             .chain(catalog.nodes().cloned().map(Record::Node))
             .chain(catalog.services().cloned().map(Record::Service))
             .chain(catalog.checks().cloned().map(Record::Check))
             .chain(sessions.iter().cloned().map(Record::Session))
+            .chain(coordinates.iter().cloned().map(Record::Coordinate))
+            .chain(autopilot.iter().cloned().map(Record::Autopilot))
             .chain(keys.entries().map(|(key, entry)| Record::Key(key.clone(), entry.clone())))
             .chain(keys.tombstones().map(|(key, index)| Record::Tombstone(key.clone(), *index)))
             .chain(keys.delays().map(|(key, until_ms)| Record::LockDelay(key.clone(), *until_ms)))
             .chain(self.marks_as_recorded().map(|(topic, index)| Record::Mark(topic, index)))
     }
 
-    /// The marks as records carry them: a service's health has the last change of the own checks of its nodes in it.
+    /// The marks as records carry them. There, the mark of a service's health includes changes to its nodes' own
+    /// checks.
     pub(crate) fn marks_as_recorded(&self) -> impl Iterator<Item = (Topic, Index)> + use<'_> {
         let newer = Arc::new(self.newer_health());
         let marks = {
@@ -41,7 +44,7 @@ impl State {
         marks.map(|(topic, index)| (topic.clone(), index)).chain(newer)
     }
 
-    /// The services whose health was last changed by the own checks of a node, and when.
+    /// The services whose health was last changed by a check of a node itself, and when.
     fn newer_health(&self) -> BTreeMap<Topic, Index> {
         let mut newer = BTreeMap::new();
         for (node, index) in self.marks.nodes() {
@@ -62,25 +65,25 @@ impl State {
     }
 }
 
-/// How many keys are gathered before they are put into the table at once.
+/// How many keys are collected before they are put into the table together.
 const KEYS_MAX: usize = 4096;
 
-/// Builds a state from its records. Total: a record without its parent is dropped, and a lock whose session is missing
-/// is released.
+/// Builds a state from its records. It accepts any records: one without its parent is dropped, and a lock whose session
+/// is missing is released.
 #[derive(Debug, Default)]
 pub struct StateBuilder {
     state: State,
-    /// Keys that came in growing order and are larger than any in the state.
+    /// Keys that arrived in ascending order and are larger than any in the state.
     keys: Vec<(Key, Arc<KeyEntry>)>,
-    /// The largest key put into the state.
+    /// The largest key so far.
     last: Option<Key>,
     marks: Vec<(Topic, Index)>,
-    /// The state that is being restored.
+    /// The state of an unfinished restore.
     staging: Option<Box<(Staging, StateBuilder)>>,
 }
 
 impl StateBuilder {
-    /// Goes on with a state that was paused.
+    /// Continues a state returned by [`Self::pause`].
     pub(crate) fn continuing(state: State) -> Self {
         let last = state.keys.last().cloned();
         Self { state, last, ..Self::default() }
@@ -88,7 +91,7 @@ impl StateBuilder {
 
     /// Adds a record.
     pub fn push(&mut self, record: Record) {
-        let State { header, keys, catalog, sessions, .. } = &mut self.state;
+        let State { header, keys, catalog, sessions, coordinates, autopilot, .. } = &mut self.state;
         header.index = header.index.max(carried_index(&record));
         match record {
             Record::Header(saved) => *header = Header { index: header.index, ..saved },
@@ -110,7 +113,7 @@ impl StateBuilder {
                 if catalog.node(&check.node).is_none() || (service.is_none() && !check.service_id.is_empty()) {
                     return;
                 }
-                // As when it was registered, one copy of a service's tags serves all its checks.
+                // All checks of a service share one copy of its tags, as they did when they were registered.
                 if let Some(service) = service.filter(|service| service.tags == check.service_tags)
                     && let Some(check) = Arc::get_mut(&mut check)
                 {
@@ -124,6 +127,12 @@ impl StateBuilder {
                     sessions.put(session);
                 }
             }
+            Record::Coordinate(coordinate) => {
+                if catalog.node(&coordinate.node).is_some() && coordinate.coordinate.is_valid() {
+                    coordinates.put(coordinate);
+                }
+            }
+            Record::Autopilot(saved) => *autopilot = Some(saved),
             Record::LockDelay(key, until_ms) => keys.delay(key, until_ms),
             Record::Mark(topic, index) => self.marks.push((topic, index)),
             Record::Staging(id, steps) => {
@@ -156,7 +165,7 @@ impl StateBuilder {
         self.state.keys.extend_sorted(keys);
     }
 
-    /// The state as far as it came; more may be added later.
+    /// The state so far. More records may be added later.
     pub(crate) fn pause(mut self) -> State {
         self.flush();
         for (topic, index) in std::mem::take(&mut self.marks) {
@@ -169,7 +178,7 @@ impl StateBuilder {
         self.state
     }
 
-    /// The state.
+    /// The finished state.
     pub fn finish(self) -> State {
         let mut state = self.pause();
         let orphans: Vec<(SessionId, Key)> =
@@ -184,17 +193,19 @@ impl StateBuilder {
     }
 }
 
-/// The largest index that a record carries, which the state it belongs to has given out.
+/// The largest index in a record. The state that it belongs to had reached that index.
 fn carried_index(record: &Record) -> Index {
     let stamp = match record {
         Record::Header(header) => return header.index.max(header.floor).max(header.restored),
         Record::Tombstone(_, index) | Record::Mark(_, index) => return *index,
+        Record::Coordinate(coordinate) => return coordinate.modified,
         Record::LockDelay(..) | Record::Staging(..) | Record::Staged(_) => return 0,
         Record::Key(_, entry) => entry.stamp,
         Record::Node(node) => node.stamp,
         Record::Service(service) => service.stamp,
         Record::Check(check) => check.stamp,
         Record::Session(session) => session.stamp,
+        Record::Autopilot(autopilot) => autopilot.stamp,
     };
     stamp.modified.max(stamp.created)
 }

@@ -1,4 +1,4 @@
-//! What the state answers to a command.
+//! What the state answers to commands.
 
 use std::sync::Arc;
 
@@ -8,22 +8,22 @@ use crate::{Check, Index, Key, KeyEntry, Node, Service, SessionId};
 /// The answer to a command.
 #[derive(Clone, Debug, PartialEq)]
 pub enum Response {
-    /// It is done.
+    /// The command was carried out.
     Done,
-    /// Whether a conditional write took place.
+    /// Whether a conditional write was carried out.
     Flag(bool),
     /// The session was created.
     Session(SessionId),
-    /// The transaction took place with these results, or failed with these errors and changed nothing.
+    /// The transaction was carried out with these results, or failed with these errors and changed nothing.
     Txn(Result<Vec<TxnResult>, Vec<TxnError>>),
-    /// The command was not acceptable; nothing changed.
+    /// The command was refused and changed nothing.
     Refused(Refusal),
 }
 
-/// What one step of a transaction gives back.
+/// The result of one step of a transaction.
 #[derive(Clone, Debug, PartialEq)]
 pub enum TxnResult {
-    /// A key with its entry. Writes give it back without its value.
+    /// A key with its entry. Results of writes leave out the value.
     Key(Key, Arc<KeyEntry>, ValueShown),
     /// A node.
     Node(Arc<Node>),
@@ -33,12 +33,12 @@ pub enum TxnResult {
     Check(Arc<Check>),
 }
 
-/// Whether a result carries the value.
+/// Whether a result includes the value.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum ValueShown {
-    /// It was read.
+    /// Yes, because the value was read.
     Yes,
-    /// It was written; the client has it.
+    /// No, because the value was written: the client knows it.
     No,
 }
 
@@ -47,22 +47,22 @@ pub enum ValueShown {
 pub struct TxnError {
     /// Which step, counted from 0.
     pub operation: usize,
-    /// Why, in the words that clients know.
+    /// Why, worded as clients expect.
     pub reason: String,
 }
 
-/// Why a command was not acceptable. The texts are those that Consul's clients match on.
+/// Why a command was refused. Clients match on these texts, which are Consul's.
 #[derive(Clone, Debug, PartialEq, Eq, thiserror::Error)]
 pub enum Refusal {
-    /// A lock verb named a session that there is none of.
+    /// A lock verb named a session that doesn't exist.
     #[error("invalid session {}", quote(.0))]
     InvalidSession(String),
-    /// Anything else: the message in the words that clients know.
+    /// Any other reason, worded as clients expect.
     #[error("{0}")]
     Invalid(String),
 }
 
-/// An answer with the index that the client waits beyond.
+/// An answer, with the index that a client passes to wait for the next change.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub struct Indexed<T> {
     /// At least 1.

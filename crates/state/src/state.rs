@@ -1,8 +1,8 @@
-//! The state: what there is, and what it says of itself.
+//! The state: its tables and its header.
 //!
-//! Some numbers and three families of tables, which keep their own indices ([`crate::tables`]); the marks keep when
-//! each topic last changed. Nothing here is ever locked: a reader holds a clone, and the one writer publishes a new
-//! clone when it is done with a batch.
+//! There are four families of tables, which keep their own indices ([`crate::tables`]), and the marks, which record when
+//! each topic last changed. Nothing here is ever locked: readers hold a clone, and the single writer publishes a
+//! new clone after each batch.
 
 use std::collections::BTreeMap;
 use std::sync::Arc;
@@ -11,23 +11,26 @@ use uuid::Uuid;
 
 use crate::apply::Staging;
 use crate::marks::Marks;
-use crate::tables::{Catalog, Keys, Sessions};
-use crate::{Format, Header, Index, Topic};
+use crate::tables::{Catalog, Coordinates, Keys, Sessions};
+use crate::{Autopilot, Format, Header, Index, Topic};
 
-/// The replicated data. A clone costs some twenty reference counts and shares all entries.
+/// The replicated data. Cloning it increments some twenty reference counts; all entries are shared.
 #[derive(Clone, Debug, Default)]
 pub struct State {
     pub(crate) header: Header,
     pub(crate) keys: Keys,
     pub(crate) catalog: Catalog,
     pub(crate) sessions: Sessions,
+    pub(crate) coordinates: Coordinates,
+    /// `None` until it is set; then the default holds.
+    pub(crate) autopilot: Option<Arc<Autopilot>>,
     pub(crate) marks: Marks,
-    /// What is being restored, unseen until it is whole.
+    /// The unfinished restore, which nobody sees until it is complete.
     pub(crate) staging: Option<Arc<Staging>>,
 }
 
-/// Two states are the same if their entries are and each topic changed last at the same index in both, however each
-/// remembers that.
+/// Two states are equal if their entries are, and if each topic last changed at the same index, however each state
+/// stores that.
 impl PartialEq for State {
     fn eq(&self, other: &Self) -> bool {
         let own = |state: &Self| -> BTreeMap<Topic, Index> { state.marks_as_recorded().collect() };
@@ -35,6 +38,8 @@ impl PartialEq for State {
             && self.keys == other.keys
             && self.catalog == other.catalog
             && self.sessions == other.sessions
+            && self.coordinates == other.coordinates
+            && self.autopilot == other.autopilot
             && self.staging == other.staging
             && self.marks.dead().eq(other.marks.dead())
             && own(self) == own(other)
@@ -57,12 +62,12 @@ impl State {
         self.header.clock_ms
     }
 
-    /// The restore that is under way, and how many steps it has come.
+    /// The restore in progress, and how many of its steps have arrived.
     pub fn restore_under_way(&self) -> Option<(Uuid, u64)> {
         self.staging.as_deref().map(|staging| (staging.id, staging.steps))
     }
 
-    /// The active format: what commands, and snapshots of this state, are written in.
+    /// The active format, in which commands and snapshots of this state are written.
     pub fn format(&self) -> Format {
         self.header.format
     }

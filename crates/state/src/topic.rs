@@ -1,7 +1,8 @@
-//! What a question depends on, and what a command touched.
+//! What an answer depends on, and what a command touches.
 //!
-//! A parked question waits for its topics; a command reports the topics that it touched. A topic may be touched without
-//! the answer being another one (a filter may hide the change): whoever waits evaluates again and compares.
+//! A blocking query waits for its topics, and a command reports the topics that it touched. A touched topic doesn't
+//! always mean a different answer, since a filter may hide the change. So whoever waits evaluates the question again
+//! and compares.
 
 use std::collections::BTreeSet;
 use std::sync::Arc;
@@ -9,31 +10,31 @@ use std::sync::Arc;
 use crate::tables::{Name, fold};
 use crate::{CheckStatus, Key, SessionId};
 
-/// Something that can change. Names of nodes and services are in lower case here, since they match without regard to
-/// case; use the constructors.
+/// Something that can change. The names of nodes and services are folded here, since they match regardless of case; use
+/// the constructors.
 #[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord, Hash)]
 pub enum Topic {
     /// One key.
     Key(Key),
-    /// All keys that start so. Only waited for; commands report [`Topic::Key`].
+    /// All keys with this prefix. Questions wait for this; commands report [`Topic::Key`].
     KeysUnder(Key),
     /// The list of nodes.
     Nodes,
-    /// One node or the services on it.
+    /// One node, or any service on it.
     Node(Arc<str>),
     /// The checks of one node and of the services on it.
     NodeChecks(Arc<str>),
-    /// The names of services and their tags.
+    /// The names of services, and their tags.
     Services,
-    /// Any instance of any service, for questions that choose among the instances of all services.
+    /// Any instance of any service, for questions that select from all instances.
     Instances,
     /// The instances of one service, and the nodes they run on.
     Service(Arc<str>),
-    /// The instances of one service, their nodes and all checks that count for them.
+    /// The instances of one service, their nodes, and all checks that affect them.
     Health(Arc<str>),
-    /// The checks in any state.
+    /// The checks with any status.
     Checks,
-    /// The checks in one state: those that entered it, left it or changed in it.
+    /// The checks with one status: any that get it, lose it, or change while having it.
     ChecksIn(CheckStatus),
     /// All sessions.
     Sessions,
@@ -41,10 +42,16 @@ pub enum Topic {
     NodeSessions(Arc<str>),
     /// One session.
     Session(SessionId),
+    /// The network coordinates of all nodes.
+    Coordinates,
+    /// The network coordinates of one node.
+    NodeCoordinate(Arc<str>),
+    /// How autopilot looks after the servers.
+    Autopilot,
 }
 
 impl Topic {
-    /// One node or the services on it.
+    /// One node, or any service on it.
     pub fn node(name: &str) -> Self {
         Self::Node(fold(name).into())
     }
@@ -68,14 +75,19 @@ impl Topic {
     pub fn node_sessions(name: &str) -> Self {
         Self::NodeSessions(fold(name).into())
     }
+
+    /// The network coordinates of one node.
+    pub fn node_coordinate(name: &str) -> Self {
+        Self::NodeCoordinate(fold(name).into())
+    }
 }
 
-/// What of a node changed that counts for every service on it.
+/// A change to a node that affects every service on it.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
 pub(crate) enum NodeChange {
-    /// Its name, address or metadata, which each answer about its services shows.
+    /// Its name, address or metadata, which appear in all answers about its services.
     Itself,
-    /// Its own checks, which each answer about their health shows.
+    /// Its own checks, which appear in all answers about the health of its services.
     Checks,
 }
 
@@ -84,9 +96,9 @@ pub(crate) enum NodeChange {
 pub struct Changes {
     /// The topics touched.
     pub topics: BTreeSet<Topic>,
-    /// The nodes whose services are in `topics` all of them already, and why.
+    /// The nodes whose services are all in `topics` already, and why.
     pub(crate) reported: BTreeSet<(NodeChange, Name)>,
-    /// The whole state was replaced: every question is to be answered at once.
+    /// The whole state was replaced, so every waiting question must be answered immediately.
     pub everything: bool,
 }
 
@@ -106,7 +118,7 @@ impl Changes {
         self.topics.is_empty() && !self.everything
     }
 
-    /// Whether those that wait for a topic are to look again.
+    /// Whether questions that wait for this topic must be evaluated again.
     pub fn touches(&self, topic: &Topic) -> bool {
         if self.everything {
             return true;

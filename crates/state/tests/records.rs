@@ -1,11 +1,12 @@
-//! Records that no sound state gives: building from them is total all the same.
+//! Damaged or contradictory records: a state can be built from them all the same.
 
 use std::sync::Arc;
 
+use quorate_base::Coordinate;
 use quorate_state::{
-    Changes, Check, Command, Deregistration, Header, KeyEntry, KeyOperation, KeyValue, KeyVerb, Node, Operation,
-    Record, Refusal, Response, RestoreStep, Service, Session, SessionBehavior, SessionId, SessionReference, Stamp,
-    State, Topic,
+    COORDINATES_MAX, Changes, Check, Command, Deregistration, Header, KeyEntry, KeyOperation, KeyValue, KeyVerb, Node,
+    NodeCoordinate, Operation, Record, Refusal, Response, RestoreStep, Service, Session, SessionBehavior, SessionId,
+    SessionReference, Stamp, State, Topic,
 };
 use uuid::Uuid;
 
@@ -42,8 +43,13 @@ fn session(id: SessionId, node: &str) -> Record {
     }))
 }
 
+fn coordinate(node: &str, height: f64) -> NodeCoordinate {
+    let coordinate = Coordinate { height, ..Coordinate::default() };
+    NodeCoordinate { node: node.into(), coordinate, ..NodeCoordinate::default() }
+}
+
 fn session_id() -> SessionId {
-    SessionId::new(Uuid::from_u128(1)).expect("not zero")
+    SessionId::new(Uuid::from_u128(1)).expect("not nil")
 }
 
 fn restore(state: &mut State, log_index: u64, step: RestoreStep) -> Response {
@@ -52,7 +58,7 @@ fn restore(state: &mut State, log_index: u64, step: RestoreStep) -> Response {
 }
 
 #[test]
-fn what_has_no_parent_is_dropped() {
+fn records_without_a_parent_are_dropped() {
     let service = Service { node: "none".into(), id: "a".into(), name: "a".into(), ..Service::default() };
     let check = Check { node: "none".into(), id: "c".into(), ..Check::default() };
     let of_a_missing_service = Check { node: "n".into(), id: "c".into(), service_id: "a".into(), ..Check::default() };
@@ -62,8 +68,11 @@ fn what_has_no_parent_is_dropped() {
         Record::Check(Arc::new(check)),
         Record::Check(Arc::new(of_a_missing_service)),
         session(session_id(), "none"),
+        Record::Coordinate(Arc::new(coordinate("none", 0.0))),
+        // It could not even be compared with itself.
+        Record::Coordinate(Arc::new(coordinate("n", f64::NAN))),
     ]);
-    assert_eq!(state.nodes().count(), 1);
+    assert_eq!((state.nodes().count(), state.coordinates().count()), (1, 0));
     assert_eq!(state.services().count() + state.checks().count() + state.sessions().count(), 0);
 }
 
@@ -78,7 +87,7 @@ fn a_lock_whose_session_is_missing_is_released() {
 }
 
 #[test]
-fn the_last_of_several_records_counts_and_a_key_needs_no_tombstone() {
+fn the_last_of_several_records_counts_and_a_key_removes_its_tombstone() {
     let tombstone = |name: &str| Record::Tombstone(name.into(), 9);
     let records = [tombstone("a"), key("b", "1", None), key("a", "1", None), key("b", "2", None), tombstone("b")];
     let state = build(records);
@@ -87,7 +96,7 @@ fn the_last_of_several_records_counts_and_a_key_needs_no_tombstone() {
 }
 
 #[test]
-fn of_two_nodes_that_claim_an_id_the_first_name_counts_while_it_is_there() {
+fn if_two_nodes_claim_one_id_the_first_name_has_it() {
     let claims = |name: &str| Node { name: name.into(), id: Uuid::from_u128(7).to_string(), ..Node::default() };
     let owner = |state: &State| state.node_by_id(&claims("").id).map(|node| node.name.clone());
     let mut state = build(["last", "first"].map(|name| Record::Node(Arc::new(claims(name)))));
@@ -99,7 +108,7 @@ fn of_two_nodes_that_claim_an_id_the_first_name_counts_while_it_is_there() {
 }
 
 #[test]
-fn the_index_is_that_of_the_largest_record_even_if_the_header_says_less() {
+fn the_index_is_at_least_that_of_the_newest_record() {
     let state = build([Record::Header(Header { index: 2, ..Header::default() }), node("n"), key("k", "v", None)]);
     assert_eq!(state.index(), STAMP.modified);
     let state = build([node("n"), Record::Mark(Topic::Nodes, 40), Record::Header(Header::default())]);
@@ -107,7 +116,7 @@ fn the_index_is_that_of_the_largest_record_even_if_the_header_says_less() {
 }
 
 #[test]
-fn keys_in_any_number_and_order_are_all_there() {
+fn keys_in_any_number_and_order_are_all_kept() {
     let name = |number: usize| format!("{number:06}");
     for count in [0, 1, 2, 15, 16, 17, 2047, 2048, 4095, 4096, 4097, 10_000] {
         let sorted = build((0..count).map(|number| key(&name(number), "v", None)));
@@ -127,14 +136,27 @@ fn a_restore_that_would_exhaust_the_indices_is_refused() {
     assert_eq!(restore(&mut state, 11, RestoreStep::Add { id, number: 0, records: vec![header] }), Response::Done);
     let Response::Refused(Refusal::Invalid(reason)) = restore(&mut state, 12, RestoreStep::Commit { id, steps: 1 })
     else {
-        panic!("it must be refused");
+        panic!("the restore must be refused");
     };
-    assert!(reason.contains("brings index 18446744073709551615"), "{reason}");
+    assert!(reason.contains("has index 18446744073709551615"), "{reason}");
     assert!(state.key(b"k").is_some());
 }
 
 #[test]
-fn numbers_that_can_not_grow_stay() {
+fn a_command_with_too_many_coordinates_is_refused() {
+    let mut state = build([node("n")]);
+    let mut update = |count| {
+        let operation = Operation::UpdateCoordinates(vec![coordinate("n", 0.0); count]);
+        state.apply(10, Command { now_ms: 0, operation }, &mut Changes::default())
+    };
+    let reason = "129 coordinates in one command exceed the limit of 128";
+    assert_eq!(update(COORDINATES_MAX + 1), Response::Refused(Refusal::Invalid(reason.into())));
+    assert_eq!(update(COORDINATES_MAX), Response::Done);
+    assert_eq!(state.coordinates().count(), 1);
+}
+
+#[test]
+fn numbers_that_cannot_grow_stay_the_same() {
     let entry = KeyEntry { value: Box::default(), flags: 0, session: None, lock_index: u64::MAX, stamp: STAMP };
     let header = Record::Header(Header { index: u64::MAX, clock_ms: u64::MAX, ..Header::default() });
     let mut state = build([
@@ -154,7 +176,7 @@ fn numbers_that_can_not_grow_stay() {
 }
 
 #[test]
-fn commands_that_change_much_are_known_as_long() {
+fn commands_that_change_many_entries_count_as_long() {
     let many = |count: u32| (0..count).map(|number| key(&format!("k/{number:05}"), "v", Some(session_id())));
     let delete_tree = |prefix: &str| Operation::Key(KeyOperation { key: prefix.into(), verb: KeyVerb::DeleteTree });
     let leave = || Operation::Deregister(Deregistration { node: "n".into(), ..Deregistration::default() });
@@ -173,20 +195,20 @@ fn commands_that_change_much_are_known_as_long() {
 }
 
 #[test]
-fn commands_that_change_much_together_are_known_as_long() {
+fn many_small_commands_together_count_as_long() {
     let many = (0..900).map(|number| key(&format!("k/{number:05}"), "v", None));
     let state = build(many);
     let delete_tree = || Operation::Key(KeyOperation { key: "k/".into(), verb: KeyVerb::DeleteTree });
     assert!(!state.is_long(&[delete_tree()]));
     assert!(state.is_long(&[delete_tree(), delete_tree()]));
-    let Record::Session(created) = session(session_id(), "n") else { panic!("it is a session") };
+    let Record::Session(created) = session(session_id(), "n") else { panic!("not a session") };
     let create = || Operation::SessionCreate((*created).clone());
     assert!(!state.is_long(&vec![create(); 100]));
     assert!(state.is_long(&vec![create(); 1_000]));
 }
 
 #[test]
-fn forgetting_many_sessions_that_have_ended_is_long() {
+fn forgetting_many_ended_sessions_counts_as_long() {
     let topic = |number: u32| Topic::Session(SessionId::new(Uuid::from_u128(u128::from(number) + 1)).expect("not nil"));
     let ended = |count: u32| build((0..count).map(|number| Record::Mark(topic(number), 5)));
     assert!(!ended(900).is_long(&[Operation::Reap(5)]));

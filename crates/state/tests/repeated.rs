@@ -1,4 +1,4 @@
-//! What many answers repeat is bounded, and there once in memory.
+//! Data that many answers repeat is limited in size, and stored only once.
 
 use std::sync::Arc;
 
@@ -22,7 +22,7 @@ fn check(number: usize) -> Check {
 }
 
 #[test]
-fn checks_share_the_tags_of_their_service_also_after_a_snapshot() {
+fn checks_share_the_tags_of_their_service_even_after_a_snapshot() {
     let mut state = State::new();
     let service = Some(service(vec!["a".to_owned(); 100]));
     let registration =
@@ -37,7 +37,7 @@ fn checks_share_the_tags_of_their_service_also_after_a_snapshot() {
     }
 }
 
-/// As read from a disk: nothing is shared with another record.
+/// As if read from disk: nothing is shared with other records.
 fn copied(record: quorate_state::Record) -> quorate_state::Record {
     match record {
         quorate_state::Record::Check(check) => {
@@ -49,10 +49,10 @@ fn copied(record: quorate_state::Record) -> quorate_state::Record {
 }
 
 #[test]
-fn tags_and_nodes_that_are_too_long_are_refused() {
+fn tags_and_node_data_that_are_too_long_are_refused() {
     let refusal = |registration: Registration| {
         let mut state = State::new();
-        assert_eq!(register(&mut state, 2, registration.clone()), Response::Done, "format 1 knows no bound");
+        assert_eq!(register(&mut state, 2, registration.clone()), Response::Done, "format 1 has no limit");
         let activate = Command { now_ms: 1, operation: Operation::ActivateFormat(2) };
         state.apply(3, activate, &mut Changes::default());
         match register(&mut state, 4, registration) {

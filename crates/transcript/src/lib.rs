@@ -1,27 +1,28 @@
-//! Tests that are text files: what went in, and beside it all that came out.
+//! Tests as text files: each input, followed by its full output.
 //!
-//! [`settle`] compares a file with what it should say now. With `UPDATE=1` in the environment it writes the file instead,
-//! and the change is read as a diff. Every such file of the workspace goes through it, whatever its form.
+//! [`settle`] compares a file with what it should say now. With `UPDATE=1` in the environment it writes the file
+//! instead, and the change is reviewed as a diff. Every such file in the workspace goes through it, whatever its
+//! format.
 //!
-//! [`play`] is the form of most: blocks of one command, indented lines that belong to it, and if the command has an output,
-//! a line of dashes and the output up to an empty line. Lines that begin with `#` are comments. [`transcripts`] makes a test
-//! of each file of a folder.
+//! [`play`] runs the most common format. A block is one command, the indented lines that belong to it and, if the
+//! command has output, a line of dashes and the output, up to an empty line. Lines that begin with `#` are comments.
+//! [`transcripts`] makes a test of each file in a folder.
 //!
-//! [`frozen`] is for files in a format that people's disks hold: such a fixture is written once and then read for ever.
+//! [`frozen`] is for files in a format that exists on people's disks: such a fixture is written once and read for ever.
 
 use std::path::{Path, PathBuf};
 
 const DASHES: &str = "----";
 
-/// The folder `tests/transcripts` of the crate with this manifest, where the files of [`transcripts`] are.
+/// The folder `tests/transcripts` of the crate with this manifest, which holds the files for [`transcripts`].
 pub fn folder(manifest_dir: &str) -> PathBuf {
     Path::new(manifest_dir).join("tests/transcripts")
 }
 
-/// Compares a file with what it should say, or writes it if `UPDATE` is set.
+/// Compares a file with what it should say now, or writes it if `UPDATE` is set.
 ///
 /// # Panics
-/// If they differ; the message names the first line that does, and has the new text whole.
+/// If they differ. The message names the first line that does, and contains the whole new text.
 pub fn settle(path: &Path, now: &str) {
     if std::env::var_os("UPDATE").is_some() {
         std::fs::write(path, now).unwrap_or_else(|error| panic!("{}: {error}", path.display()));
@@ -29,22 +30,22 @@ pub fn settle(path: &Path, now: &str) {
     }
     let before = std::fs::read_to_string(path).unwrap_or_else(|error| panic!("{}: {error}", path.display()));
     if let Some(difference) = difference(&before, now) {
-        panic!("{}:{difference}\n(UPDATE=1 writes what is found)\n\n{now}", path.display());
+        panic!("{}:{difference}\n(UPDATE=1 accepts the new text)\n\n{now}", path.display());
     }
 }
 
-/// Where a crate keeps the files of one version of its formats: what that version's own code wrote.
+/// The folder with fixtures of one version of a crate's formats, written by that version's own code.
 pub fn fixtures(manifest_dir: &str, version: u32) -> PathBuf {
     Path::new(manifest_dir).join(format!("fixtures/v{version}"))
 }
 
-/// Compares what is written now with a file that is never written again: people's disks hold the like.
+/// Compares what is written now with a fixture that never changes, because people's disks hold such files.
 ///
-/// With `FREEZE=1` in the environment, a file that is not there is written: that is how the fixtures of a new format come to
-/// be. One that is there is never overwritten.
+/// With `FREEZE=1` in the environment, a missing fixture is written: that is how a new format gets its own. An existing
+/// one is never overwritten.
 ///
 /// # Panics
-/// If they differ, or there is no file.
+/// If they differ, or there is no fixture.
 pub fn frozen(path: &Path, now: &[u8]) {
     if !path.exists() && std::env::var_os("FREEZE").is_some() {
         let folder = path.parent().unwrap_or(path);
@@ -52,11 +53,11 @@ pub fn frozen(path: &Path, now: &[u8]) {
         written.unwrap_or_else(|error| panic!("{}: {error}", path.display()));
     }
     let frozen = std::fs::read(path)
-        .unwrap_or_else(|error| panic!("{}: {error} (FREEZE=1 writes files that are missing)", path.display()));
+        .unwrap_or_else(|error| panic!("{}: {error} (FREEZE=1 writes missing fixtures)", path.display()));
     if let Some(at) = first_difference(&frozen, now) {
         panic!(
-            "{}: what is written differs from byte {at} on, so it could not be read by those who read this; a change of the \
-             format is a new version with fixtures of its own",
+            "{}: the output differs from byte {at} on, so programs that read this fixture could not read it; a changed \
+                 format needs a new version with its own fixtures",
             path.display()
         );
     }
@@ -82,7 +83,7 @@ pub fn contents(folder: &Path) -> Vec<(String, Vec<u8>)> {
     files
 }
 
-/// The first line in which two texts differ, and how.
+/// The first line that differs between two texts, and how.
 fn difference(before: &str, now: &str) -> Option<String> {
     if before == now {
         return None;
@@ -94,10 +95,10 @@ fn difference(before: &str, now: &str) -> Option<String> {
     })
 }
 
-/// Runs the commands of a transcript and settles what it says.
+/// Runs the commands of a transcript and settles the result.
 ///
-/// `run` is given a command and the lines that belong to it, without their indentation's line ends, and returns the output,
-/// each line ended; `None` for a command that has none.
+/// `run` gets a command and the indented lines that belong to it. It returns the output, with every line ended, or
+/// `None` for a command that has none.
 pub fn play(path: &Path, run: impl FnMut(&str, &[&str]) -> Option<String>) {
     let text = std::fs::read_to_string(path).unwrap_or_else(|error| panic!("{}: {error}", path.display()));
     settle(path, &replay(&text, run));
@@ -123,7 +124,7 @@ fn replay(text: &str, mut run: impl FnMut(&str, &[&str]) -> Option<String>) -> S
         let Some(output) = run(line, &more) else { continue };
         say(DASHES);
         output.lines().for_each(&mut say);
-        // What it said before.
+        // Skips the old output.
         if lines.next_if(|line| *line == DASHES).is_some() {
             while lines.next_if(|line| !line.is_empty()).is_some() {}
         }
@@ -142,8 +143,8 @@ pub fn files(folder: &Path) -> Vec<String> {
     files
 }
 
-/// `transcripts!(play: first, second)` makes a test of `tests/transcripts/first.txt` and of `second.txt`, which calls `play` with its
-/// path, and one that fails if there is a file that is not named.
+/// `transcripts!(play: first, second)` makes a test of `tests/transcripts/first.txt` and one of `second.txt`, each of
+/// which calls `play` with the path. One more test fails if a file is not listed.
 #[macro_export]
 macro_rules! transcripts {
     ($play:path: $($name:ident),* $(,)?) => {
@@ -154,7 +155,7 @@ macro_rules! transcripts {
             }
         )*
 
-        /// A file without a test would be a transcript that nobody reads.
+        /// Without a test, nobody would ever run the transcript.
         #[test]
         fn every_file_has_its_test() {
             let mut tests = vec![$(concat!(stringify!($name), ".txt")),*];
@@ -177,7 +178,7 @@ mod tests {
     }
 
     #[test]
-    fn output_stands_below_its_command() {
+    fn output_follows_its_command() {
         let text = "# a comment\nquiet\nadd\n  1\n  2\n";
         let played = "# a comment\nquiet\nadd\n  1\n  2\n----\n3\n";
         assert_eq!(replay(text, run), played);
@@ -185,7 +186,7 @@ mod tests {
     }
 
     #[test]
-    fn output_that_was_wrong_is_replaced() {
+    fn old_output_is_replaced() {
         assert_eq!(
             replay("add\n  1\n----\n2\n3\n\nnothing\n----\nsome\n", run),
             "add\n  1\n----\n1\n\nnothing\n----\n"
@@ -193,7 +194,7 @@ mod tests {
     }
 
     #[test]
-    fn bytes_differ_where_one_ends_as_well() {
+    fn bytes_differ_where_one_text_ends() {
         assert_eq!(first_difference(b"abc", b"abc"), None);
         assert_eq!(first_difference(b"abc", b"abd"), Some(2));
         assert_eq!(first_difference(b"abc", b"ab"), Some(2));
@@ -201,7 +202,7 @@ mod tests {
     }
 
     #[test]
-    fn a_difference_is_found_wherever_it_is() {
+    fn a_difference_is_found_on_any_line() {
         assert_eq!(difference("a\nb\n", "a\nb\n"), None);
         assert_eq!(difference("a\nb\n", "a\nc\n"), Some("2: expected \"b\", found \"c\"".to_owned()));
         assert_eq!(difference("a\nb\n", "a\n"), Some(" expected 2 lines and found 1".to_owned()));

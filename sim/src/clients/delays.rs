@@ -1,48 +1,49 @@
-//! Clients that measure lock delays. Each has a key of its own, so that nothing but the delay can refuse it.
+//! Clients that measure lock delays. Each has its own key, so only the delay can refuse a lock.
 //!
-//! A session takes the lock and ends; its successor tries once, at a time drawn to lie before or after the delay's end. It
-//! does not try again: what it was answered is what is judged.
+//! A session takes the lock and ends. Its successor tries once, at a random time before or after the end of the delay.
+//! It doesn't retry, because that one answer is what gets judged.
 
 use std::time::Duration;
 
-use quorate_state::{KeyOperation, KeyValue, KeyVerb, Operation, Response, SessionId, SessionReference};
+use quorate_state::{KeyOperation, KeyValue, KeyVerb, Operation, Response, Session, SessionId, SessionReference};
 use tokio::time::{Instant, sleep};
 
-use super::locks::create_session;
+use super::Router;
+use super::locks::{create, new_session};
 use super::router::Write;
-use super::{Accounts, Router};
 
-/// The longest delay that is measured, in milliseconds. Longer ones would mostly see a change of leader.
+/// The longest delay to measure, in milliseconds. Longer ones would mostly see a change of leader.
 const DELAY_MS_MAX: u64 = 2_000;
 
-/// One try to take a lock after its holder's session ended.
+/// One attempt to take a lock after its holder's session ended.
 #[derive(Clone, Copy, Debug)]
-pub struct DelayTry {
-    /// How long the lock was to be delayed.
+pub struct DelayedAttempt {
+    /// How long the lock was supposed to be delayed.
     pub delay: Duration,
-    /// When the session was asked to end, and when the answer came.
+    /// When the end of the session was requested, and when it was answered.
     pub ended: (Instant, Instant),
-    /// When the lock was asked for, and when the answer came.
+    /// When the lock was requested, and when that was answered.
     pub tried: (Instant, Instant),
-    /// Whether it was given.
+    /// Whether the lock was granted.
     pub acquired: bool,
 }
 
 /// Measures until asked to stop.
-pub async fn measure_delays(client: u64, mut router: Router, accounts: Accounts) {
-    while !accounts.stopped() {
-        measure(client, &mut router, &accounts).await;
-        router.rest(100).await;
+pub async fn measure_delays(client: u64, mut router: Router) {
+    while !router.accounts.stopped() {
+        measure(client, &mut router).await;
+        router.pause(100).await;
     }
 }
 
-/// One measurement; `None` if something else came between, of which nothing can be judged.
-async fn measure(client: u64, router: &mut Router, accounts: &Accounts) -> Option<()> {
+/// Takes one measurement; `None` if something went wrong, so that there is nothing to judge.
+async fn measure(client: u64, router: &mut Router) -> Option<()> {
     let delay = Duration::from_millis(router.random().u64(1..=DELAY_MS_MAX));
     let delay_ns = i64::try_from(delay.as_nanos()).ok()?;
     let key = format!("delay/{client}/{}", router.random().u32(..));
-    let holder = create_session(client, delay_ns, router).await?;
-    let successor = create_session(client, 0, router).await?;
+    let holder = Session { lock_delay_ns: delay_ns, ..new_session(client, router) };
+    let holder = create(holder, router).await?;
+    let successor = create(new_session(client, router), router).await?;
     if !lock(&key, holder, router).await? {
         return None;
     }
@@ -50,7 +51,7 @@ async fn measure(client: u64, router: &mut Router, accounts: &Accounts) -> Optio
     sleep(delay.mul_f64(router.random().f64() * 2.0)).await;
     let asked = Instant::now();
     let acquired = lock(&key, successor, router).await?;
-    accounts.lock().delays.push(DelayTry { delay, ended, tried: (asked, Instant::now()), acquired });
+    router.accounts.lock().delays.push(DelayedAttempt { delay, ended, tried: (asked, Instant::now()), acquired });
     answered(Operation::SessionDestroy(successor), router).await.map(drop)
 }
 
@@ -63,7 +64,7 @@ async fn lock(key: &str, session: SessionId, router: &mut Router) -> Option<bool
     }
 }
 
-/// When a write was asked for and when it was answered, if it was.
+/// When a write was requested and when it was answered, if it was.
 async fn answered(operation: Operation, router: &mut Router) -> Option<(Instant, Instant)> {
     let asked = Instant::now();
     match router.write(operation).await {

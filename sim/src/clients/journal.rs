@@ -2,16 +2,16 @@
 
 use quorate_state::{KeyOperation, KeyValue, KeyVerb, Operation, Response};
 
+use super::Router;
 use super::router::Write;
-use super::{Accounts, Router};
 
-/// Values of this length fill log segments within a run.
+/// Values of up to this length fill several log files in one run.
 const VALUE_BYTES: usize = 600;
 
 /// Writes until asked to stop.
-pub async fn write_journal(client: u64, mut router: Router, accounts: Accounts) {
+pub async fn write_journal(client: u64, mut router: Router) {
     for number in 0u64.. {
-        if accounts.stopped() {
+        if router.accounts.stopped() {
             return;
         }
         let key = format!("journal/{client}/{number}");
@@ -19,8 +19,8 @@ pub async fn write_journal(client: u64, mut router: Router, accounts: Accounts) 
         let verb = KeyVerb::Set(KeyValue { value: value.as_bytes().into(), flags: number });
         let operation = Operation::Key(KeyOperation { key: key.as_str().into(), verb });
         if router.write(operation).await == Write::Answered(Response::Flag(true)) {
-            accounts.lock().journal.insert(key, value);
+            router.accounts.lock().journal.insert(key, value);
         }
-        router.rest(80).await;
+        router.pause(80).await;
     }
 }

@@ -1,30 +1,30 @@
-//! Clients that read, write, compare and delete a few keys, and note each call and what came of it.
+//! Clients that read, write, compare and delete a few keys, and record each call with its result.
 
-use quorate_node::{Answer, Consistency, Question};
-use quorate_state::{KeyOperation, KeyValue, KeyVerb, Operation, Response};
+use quorate_node::{Answer, Body, Consistency, Question, Reply, Txn, TxnAnswer};
+use quorate_state::{KeyEntry, KeyOperation, KeyValue, KeyVerb, Operation, Response, TxnOperation, TxnResult};
 
-use super::router::Write;
-use super::{Accounts, Router};
+use super::Router;
+use super::router::{Sent, Write};
 
-/// The keys that clients compete for: few, so that calls overlap.
+/// How many keys the clients compete for: few, so that calls overlap.
 const KEYS: u64 = 4;
 
-/// A call and what came of it.
+/// A call and its result.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct Call {
-    /// Who called.
+    /// The client.
     pub client: u64,
     /// The key.
     pub key: String,
-    /// What was asked.
+    /// What was requested.
     pub kind: CallKind,
     /// The moment of the call.
     pub called: u64,
-    /// The moment of the answer, and the answer.
+    /// The moment of the answer, and the answer itself.
     pub result: Option<(u64, CallResult)>,
 }
 
-/// What was asked. Values are unique.
+/// What was requested. Values are unique.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub enum CallKind {
     /// Read.
@@ -33,26 +33,28 @@ pub enum CallKind {
     Put(u64),
     /// Write if last changed at this index.
     Cas(u64, u64),
+    /// Read, and write if the key exists, in one transaction.
+    Swap(u64),
     /// Delete.
     Delete,
 }
 
-/// What was answered.
+/// An answer.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub enum CallResult {
-    /// The value and when it was last changed, or that there is none.
+    /// The value and the index of its last change, or `None` if the key doesn't exist.
     Read(Option<(u64, u64)>),
-    /// Whether the write took place.
+    /// Whether the write was carried out.
     Written(bool),
-    /// No server took the call: it is as if it had not been made.
+    /// No server accepted the call, so it is as if it had never been made.
     Refused,
 }
 
 /// Uses registers until asked to stop.
-pub async fn use_registers(client: u64, mut router: Router, accounts: Accounts) {
+pub async fn use_registers(client: u64, mut router: Router) {
     let mut last_index = 0;
     for number in 1u64.. {
-        if accounts.stopped() {
+        if router.accounts.stopped() {
             return;
         }
         let key = format!("register/{}", router.random().u64(..KEYS));
@@ -60,68 +62,94 @@ pub async fn use_registers(client: u64, mut router: Router, accounts: Accounts) 
         let kind = match router.random().u8(..10) {
             0..4 => CallKind::Get,
             4..7 => CallKind::Put(value),
-            7..9 => CallKind::Cas(value, last_index),
+            7 => CallKind::Swap(value),
+            8 => CallKind::Cas(value, last_index),
             _ => CallKind::Delete,
         };
-        let call = call(client, &key, kind, &mut router, &accounts).await;
+        let call = call(client, &key, kind, &mut router).await;
         if let Some((_, CallResult::Read(Some((_, index))))) = call {
             last_index = index;
         }
-        router.rest(25).await;
+        router.pause(25).await;
     }
 }
 
-/// Reads all registers, until each was read.
-pub async fn read_at_the_end(client: u64, mut router: Router, accounts: Accounts) {
+/// Only reads registers, until asked to stop. A client that also writes soon waits at a leader that was cut off, and reads
+/// nothing there.
+pub async fn read_registers(client: u64, mut router: Router) {
+    while !router.accounts.stopped() {
+        let key = format!("register/{}", router.random().u64(..KEYS));
+        call(client, &key, CallKind::Get, &mut router).await;
+        router.pause(100).await;
+    }
+}
+
+/// Reads all registers, retrying until each was read.
+pub async fn read_at_the_end(client: u64, mut router: Router) {
     for key in (0..KEYS).map(|number| format!("register/{number}")) {
-        while call(client, &key, CallKind::Get, &mut router, &accounts).await.is_none() {
-            router.rest(100).await;
+        while call(client, &key, CallKind::Get, &mut router).await.is_none() {
+            router.pause(100).await;
         }
     }
 }
 
-async fn call(
-    client: u64,
-    key: &str,
-    kind: CallKind,
-    router: &mut Router,
-    accounts: &Accounts,
-) -> Option<(u64, CallResult)> {
-    let called = accounts.moment();
+async fn call(client: u64, key: &str, kind: CallKind, router: &mut Router) -> Option<(u64, CallResult)> {
+    let called = router.accounts.moment();
     let mut call = Call { client, key: key.to_owned(), kind, called, result: None };
-    // The place is taken before the answer: a call that never returns is on record too.
-    let place = {
-        let mut inner = accounts.lock();
+    // The call is recorded before the answer, so that calls that never return are included.
+    let position = {
+        let mut inner = router.accounts.lock();
         inner.calls.push(call.clone());
         inner.calls.len() - 1
     };
-    let value = |value: u64| KeyValue { value: value.to_be_bytes().into(), flags: 0 };
-    let verb = match &call.kind {
-        CallKind::Get => None,
-        CallKind::Put(number) => Some(KeyVerb::Set(value(*number))),
-        CallKind::Cas(number, index) => Some(KeyVerb::Cas(value(*number), *index)),
-        CallKind::Delete => Some(KeyVerb::Delete),
+    let result = match call.kind {
+        CallKind::Get => read(key, router).await.map(CallResult::Read),
+        CallKind::Put(number) => write(key, KeyVerb::Set(value(number)), router).await,
+        CallKind::Cas(number, index) => write(key, KeyVerb::Cas(value(number), index), router).await,
+        CallKind::Swap(number) => swap(key, number, router).await,
+        CallKind::Delete => write(key, KeyVerb::Delete, router).await,
     };
-    let result = match verb {
-        None => read(key, router).await.map(CallResult::Read),
-        Some(verb) => match router.write(Operation::Key(KeyOperation { key: key.into(), verb })).await {
-            Write::Answered(Response::Flag(done)) => Some(CallResult::Written(done)),
-            Write::Refused => Some(CallResult::Refused),
+    call.result = result.map(|result| (router.accounts.moment(), result));
+    router.accounts.lock().calls[position] = call.clone();
+    call.result
+}
+
+fn value(number: u64) -> KeyValue {
+    KeyValue { value: number.to_be_bytes().into(), flags: 0 }
+}
+
+/// The value and the index of its last change.
+fn content(entry: &KeyEntry) -> Option<(u64, u64)> {
+    Some((u64::from_be_bytes(entry.value[..].try_into().ok()?), entry.stamp.modified))
+}
+
+async fn write(key: &str, verb: KeyVerb, router: &mut Router) -> Option<CallResult> {
+    match router.write(Operation::Key(KeyOperation { key: key.into(), verb })).await {
+        Write::Answered(Response::Flag(done)) => Some(CallResult::Written(done)),
+        Write::Refused => Some(CallResult::Refused),
+        _ => None,
+    }
+}
+
+async fn swap(key: &str, number: u64, router: &mut Router) -> Option<CallResult> {
+    let step = |verb| TxnOperation::Key(KeyOperation { key: key.into(), verb });
+    let operations = vec![step(KeyVerb::Get), step(KeyVerb::Set(value(number)))];
+    let txn = Txn { operations, places: vec![0, 1], writes: true, ..Txn::default() };
+    match router.send(Body::Txn(txn)).await {
+        Sent::Answered(Reply::Txn(TxnAnswer { outcome: Ok(results), .. })) => match results.first() {
+            Some(TxnResult::Key(_, entry, _)) => Some(CallResult::Read(content(entry))),
             _ => None,
         },
-    };
-    call.result = result.map(|result| (accounts.moment(), result));
-    accounts.lock().calls[place] = call.clone();
-    call.result
+        // The key doesn't exist.
+        Sent::Answered(Reply::Txn(_)) => Some(CallResult::Read(None)),
+        Sent::Refused => Some(CallResult::Refused),
+        _ => None,
+    }
 }
 
 async fn read(key: &str, router: &mut Router) -> Option<Option<(u64, u64)>> {
     let consistency = if router.random().bool() { Consistency::Default } else { Consistency::Consistent };
     let answered = router.ask(Question::Key(key.into()), consistency).await?;
     let Answer::Key(entry) = &answered.answer.answer else { return None };
-    Some(
-        entry
-            .as_ref()
-            .and_then(|entry| Some((u64::from_be_bytes(entry.value[..].try_into().ok()?), entry.stamp.modified))),
-    )
+    Some(entry.as_ref().and_then(|entry| content(entry)))
 }

@@ -1,40 +1,79 @@
-//! A client that begins to restore an archive and goes away before it is whole. Nothing of it may ever show, or stay.
+//! Restores: those that are interrupted, of which nothing may ever become visible or stay, and a complete one.
 
+use std::fmt::Display;
 use std::time::Duration;
 
-use quorate_node::{Archive, Body, Caller, Consistency, Reply};
+use quorate_node::{Archive, Body, Caller, Consistency, Handle, Reply, Request};
+use quorate_state::{KeyOperation, KeyValue, KeyVerb, Operation};
 use tokio::time::{sleep, timeout};
 
-use super::{Accounts, Router};
+use super::Router;
 
-/// How long the client takes at most over one of them.
+/// How long a client spends on one restore that it interrupts.
 const PATIENCE: Duration = Duration::from_secs(4);
-/// The longest pause between two of them, in milliseconds.
+/// The longest pause between them, in milliseconds.
 const PAUSE_MS_MAX: u64 = 3_000;
+/// A key that is written after everything was saved. So it must not be there once that is restored.
+pub const UNDONE: &str = "undone";
 
-/// Begins restores until asked to stop.
-pub async fn interrupt_restores(mut router: Router, accounts: Accounts) {
-    while !accounts.stopped() {
-        router.rest(PAUSE_MS_MAX).await;
-        let _ = timeout(PATIENCE, Box::pin(interrupt_one(&mut router))).await;
+/// Starts restores and disappears halfway, until asked to stop.
+pub async fn interrupt_restores(mut router: Router) {
+    while !router.accounts.stopped() {
+        router.pause(PAUSE_MS_MAX).await;
+        if let Some(node) = router.pick() {
+            let random = router.random().fork();
+            let _ = timeout(PATIENCE, node.run(interrupt_one(node.handle.clone(), random))).await;
+        }
     }
 }
 
-/// Feeds a part of a server's own archive back to it; `None` if it gives none or takes none.
-async fn interrupt_one(router: &mut Router) -> Option<()> {
-    let server = router.pick()?;
-    let Ok(Reply::Archive(Archive { mut pieces, .. })) = server.serve(Body::Save(Consistency::STALE)).await else {
-        return None;
-    };
+/// Feeds part of a node's own archive back to it; `None` if the node doesn't provide one or doesn't accept it.
+async fn interrupt_one(node: Handle, mut random: fastrand::Rng) -> Option<()> {
+    let archive = save(&node, Consistency::STALE).await?;
+    let part = &archive[..random.usize(..archive.len().max(1))];
+    let mut restore = node.restore_archive("", Caller::anonymous(), None).ok()?;
+    for piece in part.chunks(random.usize(1_000..100_000)) {
+        restore.feed(piece).await.ok()?;
+    }
+    sleep(Duration::from_millis(random.u64(..1_000))).await;
+    Some(())
+}
+
+/// Saves everything and restores it, trying until that has worked.
+pub async fn restore_everything(mut router: Router) {
+    loop {
+        if let Some(node) = router.pick()
+            && let Some(Some(())) = node.run(undo(node.handle.clone())).await
+        {
+            return;
+        }
+        router.pause(100).await;
+    }
+}
+
+/// Writes something and undoes it by a restore; `None` if a step fails.
+async fn undo(node: Handle) -> Option<()> {
+    let change = |verb| Operation::Key(KeyOperation { key: UNDONE.into(), verb });
+    // An earlier attempt may have got this far.
+    noted(node.propose(change(KeyVerb::Delete)).await)?;
+    let archive = save(&node, Consistency::Consistent).await?;
+    noted(node.propose(change(KeyVerb::Set(KeyValue { value: Box::default(), flags: 0 }))).await)?;
+    let mut restore = noted(node.restore_archive("", Caller::anonymous(), None))?;
+    noted(restore.feed(&archive).await)?;
+    noted(restore.finish().await).map(drop)
+}
+
+/// What has worked. Why something has not is in the log.
+fn noted<T>(result: Result<T, impl Display>) -> Option<T> {
+    result.inspect_err(|error| tracing::debug!(%error, "a restore failed and will be retried")).ok()
+}
+
+async fn save(node: &Handle, consistency: Consistency) -> Option<Vec<u8>> {
+    let saved = node.serve(Request::local(Body::Save(consistency))).await.reply().await;
+    let Ok(Reply::Archive(Archive { mut pieces, .. })) = saved else { return None };
     let mut archive = Vec::new();
     while let Some(piece) = pieces.recv().await {
         archive.extend_from_slice(&piece);
     }
-    let part = &archive[..router.random().usize(..archive.len().max(1))];
-    let mut restore = server.handle.restore_archive("", Caller::anonymous(), None).ok()?;
-    for piece in part.chunks(router.random().usize(1_000..100_000)) {
-        restore.feed(piece).await.ok()?;
-    }
-    sleep(Duration::from_millis(router.random().u64(..1_000))).await;
-    Some(())
+    Some(archive)
 }

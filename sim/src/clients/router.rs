@@ -1,41 +1,53 @@
-//! How a client finds the server to talk to.
+//! How a client calls the cluster.
 
 use std::time::Duration;
 
-use quorate_node::{
-    Answered, Ask, Body, Consistency, NodeId, Outcome, Proposal, ProposeError, Question, ReadError, Refusal, Reply,
-    Request, Wait,
-};
+use quorate_node::{Answered, Ask, Body, Consistency, Outcome, Proposal, Question, Refusal, Reply, Request, Wait};
 use quorate_state::{Operation, Response};
 use tokio::time::{sleep, timeout};
 
-use crate::cluster::{Directory, Running};
+use super::Accounts;
+use crate::directory::{Directory, Node};
 
 /// How long a client waits for an answer.
-const PATIENCE: Duration = Duration::from_secs(4);
+pub(super) const PATIENCE: Duration = Duration::from_secs(4);
 
-/// A client's view of the cluster.
+/// A client's way to the cluster.
 pub struct Router {
-    directory: Directory,
+    pub(super) directory: Directory,
+    /// What all clients know together.
+    pub(super) accounts: Accounts,
     random: fastrand::Rng,
-    hint: Option<NodeId>,
 }
 
-/// What came of a write.
+/// The result of a write.
 #[derive(Clone, Debug, PartialEq)]
 pub enum Write {
-    /// The state's answer.
+    /// The state's response.
     Answered(Response),
-    /// It did not take place and never will.
+    /// The write was not carried out and won't be.
     Refused,
-    /// It may have taken place, or may yet.
+    /// The write may have been carried out, or still may be.
+    Unknown,
+}
+
+/// The result of any request.
+pub(super) enum Sent {
+    Answered(Reply),
+    Refused,
     Unknown,
 }
 
 impl Router {
-    /// A client that draws from `seed`.
-    pub fn new(directory: Directory, seed: u64) -> Self {
-        Self { directory, random: fastrand::Rng::with_seed(seed), hint: None }
+    /// A client whose random choices follow from `seed`.
+    pub fn new(directory: Directory, accounts: Accounts, seed: u64) -> Self {
+        Self { directory, accounts, random: fastrand::Rng::with_seed(seed) }
+    }
+
+    /// One for a call beside others.
+    pub(super) fn fork(&mut self) -> Self {
+        let (directory, accounts) = (self.directory.clone(), self.accounts.clone());
+        Self { directory, accounts, random: self.random.fork() }
     }
 
     /// The client's own randomness.
@@ -43,75 +55,61 @@ impl Router {
         &mut self.random
     }
 
-    /// Waits up to so long.
-    pub async fn rest(&mut self, ms_max: u64) {
+    /// Waits for a random time of up to `ms_max`.
+    pub async fn pause(&mut self, ms_max: u64) {
         sleep(Duration::from_millis(self.random.u64(1..=ms_max))).await;
     }
 
-    /// The server that a hint named, or any.
-    pub(super) fn pick(&mut self) -> Option<Running> {
-        let running = self.directory.get();
-        let hinted = running.iter().find(|running| Some(running.id) == self.hint).cloned();
-        hinted.or_else(|| self.random.choice(running))
+    /// Any running node.
+    pub(super) fn pick(&mut self) -> Option<Node> {
+        self.random.choice(self.directory.get())
     }
 
-    /// Writes, at one server, once. That server may hand it to the leader.
+    /// Sends a write to one node, once. That node may have others carry it out.
     pub async fn write(&mut self, operation: Operation) -> Write {
-        let Some(server) = self.pick() else { return Write::Refused };
-        let body = Body::Propose(Proposal { operation, term: None });
-        match timeout(PATIENCE, server.serve(body)).await {
-            Ok(Ok(Reply::Written(response))) => return Write::Answered(response),
-            Ok(Err(Refusal::NotWritten(error))) => {
-                self.follow(&server, &error);
-                if error.outcome() == Outcome::Unchanged {
-                    return Write::Refused;
-                }
+        match self.send(Body::Propose(Proposal { operation, term: None })).await {
+            Sent::Answered(Reply::Written(response)) => {
+                self.accounts.note_write();
+                Write::Answered(response)
             }
-            _ => self.hint = None,
+            Sent::Refused => Write::Refused,
+            _ => Write::Unknown,
         }
-        Write::Unknown
     }
 
-    /// Asks a question at one server, once; `None` if it can't answer.
+    /// Sends a request to one node, once.
+    pub(super) async fn send(&mut self, body: Body) -> Sent {
+        let Some(node) = self.pick() else { return Sent::Refused };
+        match timeout(PATIENCE, serve(&node, body)).await {
+            Ok(Some(Ok(reply))) => Sent::Answered(reply),
+            Ok(Some(Err(Refusal::NotWritten(error)))) if error.outcome() == Outcome::Unchanged => Sent::Refused,
+            _ => Sent::Unknown,
+        }
+    }
+
+    /// Sends a question to one node, once; `None` if there is no answer.
     pub async fn ask(&mut self, question: Question, consistency: Consistency) -> Option<Answered> {
-        let server = self.pick()?;
-        match timeout(PATIENCE, server.ask(question, consistency, None)).await {
-            // A machine without power shows nothing to anyone.
-            Ok(Ok(answered)) if self.directory.has(&server) => return Some(answered),
-            Ok(Err(Refusal::NotRead(ReadError::NotLeader { leader: (id, _) }))) if id != server.id => {
-                self.hint = Some(id);
-            }
-            _ => self.hint = None,
-        }
-        None
-    }
-
-    /// Goes to the leader that a refusal names, sometimes: the others must be able to hand requests on.
-    fn follow(&mut self, server: &Running, error: &ProposeError) {
-        self.hint = match error {
-            ProposeError::NotLeader { leader: Some((id, _)) } if *id != server.id => Some(*id),
-            _ => None,
-        };
+        let node = self.pick()?;
+        timeout(PATIENCE, ask(&node, question, consistency, None)).await.ok()??.ok()
     }
 }
 
-impl Running {
-    /// Has the server answer a request.
-    pub async fn serve(&self, body: Body) -> Result<Reply, Refusal> {
-        // Boxed: the compiler does not follow futures this deep into each other.
-        Box::pin(async { self.handle.serve(Request::local(body)).await.reply().await }).await
-    }
+/// Sends a request to a node. `None` if its machine crashes first.
+pub(super) async fn serve(node: &Node, body: Body) -> Option<Result<Reply, Refusal>> {
+    let handle = node.handle.clone();
+    node.run(async move { handle.serve(Request::local(body)).await.reply().await }).await
+}
 
-    /// Asks a question, and may wait for news.
-    pub async fn ask(
-        &self,
-        question: Question,
-        consistency: Consistency,
-        wait: Option<Wait>,
-    ) -> Result<Answered, Refusal> {
-        match self.serve(Body::Ask(Ask { question, consistency, wait })).await? {
-            Reply::Answered(answered) => Ok(answered),
-            other => Err(Refusal::Other(format!("a question was answered {other:?}"))),
-        }
-    }
+/// Asks a node a question, optionally waiting for news. `None` if its machine crashes first.
+pub async fn ask(
+    node: &Node,
+    question: Question,
+    consistency: Consistency,
+    wait: Option<Wait>,
+) -> Option<Result<Answered, Refusal>> {
+    let reply = serve(node, Body::Ask(Ask { question, consistency, wait, near: None })).await?;
+    Some(reply.and_then(|reply| match reply {
+        Reply::Answered(answered) => Ok(answered),
+        other => Err(Refusal::Other(format!("a question got the reply {other:?}"))),
+    }))
 }

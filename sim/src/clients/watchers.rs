@@ -1,23 +1,22 @@
-//! Clients that watch a prefix and remember what they were told last.
+//! Clients that watch a prefix and remember what they last saw.
 
 use std::sync::Arc;
 use std::time::Duration;
 
 use quorate_node::{Answer, Answered, Consistency, Question, Wait};
 use quorate_state::{Key, KeyEntry, State};
-use tokio::time::sleep;
 
-use super::{Accounts, Router, Watched};
-use crate::cluster::{Directory, Running};
+use super::{Accounts, Router, Watched, ask};
+use crate::directory::Node;
 
-/// Longer than any run: what a watch missed does not come to light by its end.
+/// Longer than any run, so a change that a watch missed isn't revealed by the end of the wait.
 const WAIT: Duration = Duration::from_secs(3600);
 
 fn seen<'a>(keys: impl Iterator<Item = (&'a Key, &'a Arc<KeyEntry>)>) -> Watched {
     keys.map(|(key, entry)| (String::from_utf8_lossy(key.as_bytes()).into_owned(), entry.stamp.modified)).collect()
 }
 
-/// What is there to be seen of a prefix.
+/// What can be seen of a prefix in this state.
 pub fn watched(state: &State, prefix: &str) -> Watched {
     seen(state.keys_under(prefix.as_bytes()))
 }
@@ -25,46 +24,29 @@ pub fn watched(state: &State, prefix: &str) -> Watched {
 fn answer_of(answered: &Answered) -> Watched {
     match &answered.answer.answer {
         Answer::Keys(keys) => seen(keys.iter().map(|(key, entry)| (key, entry))),
-        other => panic!("a question for keys was answered {other:?}"),
+        other => panic!("a question about keys got the answer {other:?}"),
     }
 }
 
-/// Watches until the run ends, at one server until that crashes.
-pub async fn watch(client: u64, prefix: String, directory: Directory, mut router: Router, accounts: Accounts) {
+/// Watches until the run ends, staying at one node until that crashes or has no answer.
+pub async fn watch(client: u64, prefix: String, mut router: Router) {
     let mut last = 0;
     loop {
-        if let Some(server) = router.random().choice(directory.get()) {
-            watch_at(&server, client, &prefix, &mut last, &directory, &accounts).await;
+        if let Some(node) = router.pick() {
+            watch_at(&node, client, &prefix, &mut last, &router.accounts).await;
         }
-        router.rest(100).await;
+        router.pause(100).await;
     }
 }
 
-async fn watch_at(
-    server: &Running,
-    client: u64,
-    prefix: &str,
-    last: &mut u64,
-    directory: &Directory,
-    accounts: &Accounts,
-) {
-    let ended = async {
-        while directory.has(server) {
-            sleep(Duration::from_millis(50)).await;
-        }
-    };
-    // Some watch what the server itself has, and some what the leader has, to whom their questions are handed.
+async fn watch_at(node: &Node, client: u64, prefix: &str, last: &mut u64, accounts: &Accounts) {
+    // Some watch whatever state the node knows, others what the leader answers for.
     let consistency = if client.is_multiple_of(2) { Consistency::STALE } else { Consistency::Default };
-    let ask = async {
-        loop {
-            let wait = (*last > 0).then_some(Wait { seen: *last, at_most: WAIT });
-            let Ok(answered) = server.ask(Question::Keys(prefix.into()), consistency, wait).await else { return };
-            *last = answered.answer.index;
-            accounts.lock().told.insert((client, prefix.to_owned()), answer_of(&answered));
-        }
-    };
-    tokio::select! {
-        () = ended => {}
-        () = ask => {}
+    loop {
+        let wait = (*last > 0).then_some(Wait { seen: *last, at_most: WAIT });
+        let Some(Ok(answered)) = ask(node, Question::Keys(prefix.into()), consistency, wait).await else { return };
+        *last = answered.answer.index;
+        accounts.note_index(format!("watcher {client} of {prefix:?}"), *last);
+        accounts.lock().last_seen.insert((client, prefix.to_owned()), answer_of(&answered));
     }
 }

@@ -1,19 +1,20 @@
-//! The account of a history that no order explains: the fewest answers that contradict each other.
+//! Explains why no order can explain a history: finds a minimal set of answers that contradict each other.
 //!
-//! Less is known at an earlier moment, and less with an answer forgotten; what cannot be explained with less cannot be
-//! explained with more. So the history is cut at the first moment at which it cannot be explained, and then answers are
-//! forgotten, many at once and then one by one, as long as it still cannot. What is left is the contradiction.
+//! Ignoring later events or some of the answers only makes a history easier to explain. So if the reduced history can't
+//! be explained, neither can the full one. The history is cut at the first moment at which it can't be explained. Then
+//! answers are dropped, many at a time and later one by one, as long as it remains inexplicable. What is left is the
+//! contradiction.
 
 use super::search::{Outcome, Seen, search};
 use super::{Model, Operation, Violation};
 
-/// The most steps for one question on the way; about a second.
+/// The most steps for one search along the way; about a second.
 const STEPS_MAX: u64 = 500_000;
 
-/// The most steps for the whole account; about a minute. What is left by then is told as it is.
+/// The most steps in total; about a minute. After that, whatever is left is reported as it is.
 const STEPS_MAX_OVERALL: u64 = 30_000_000;
 
-/// Tells which answers of an unexplainable history contradict each other.
+/// Finds which answers of an inexplicable history contradict each other.
 pub(super) fn find<M: Model>(model: &M, history: &[Operation<M::Call, M::Answer>]) -> Violation {
     let mut blame = Blame { model, steps_left: STEPS_MAX_OVERALL };
     let mut calls: Vec<&Operation<_, _>> = history.iter().collect();
@@ -27,7 +28,7 @@ pub(super) fn find<M: Model>(model: &M, history: &[Operation<M::Call, M::Answer>
         made.map(|operation| (operation, answered(operation).is_some_and(|at| at <= moment))).collect::<Vec<_>>()
     };
     let explained = moments.partition_point(|moment| !blame.is_unexplained(&known_at(*moment)));
-    // A question that took too long may have hidden the moment; then it is the last one.
+    // If a search took too long, it may have missed that moment; then the last one is used.
     let mut known = known_at(moments.get(explained).copied().unwrap_or(u64::MAX));
 
     let mut chunk = known.len().next_power_of_two();
@@ -37,11 +38,12 @@ pub(super) fn find<M: Model>(model: &M, history: &[Operation<M::Call, M::Answer>
         }
         chunk /= 2;
     }
-    let answers: Vec<_> = known.iter().filter(|(_, told)| *told).map(|(operation, _)| operation.to_string()).collect();
+    let answers: Vec<_> =
+        known.iter().filter(|(_, counts)| *counts).map(|(operation, _)| operation.to_string()).collect();
     Violation::NotLinearizable { others: known.len() - answers.len(), answers }
 }
 
-/// A call, and whether its answer is told.
+/// A call, and whether its answer is still taken into account.
 type Known<'a, M> = (&'a Operation<<M as Model>::Call, <M as Model>::Answer>, bool);
 
 struct Blame<'a, M> {
@@ -50,13 +52,13 @@ struct Blame<'a, M> {
 }
 
 impl<M: Model> Blame<'_, M> {
-    /// Whether it is certain that no order explains what is known.
+    /// Whether it is certain that no order explains the known answers.
     fn is_unexplained(&mut self, known: &[Known<'_, M>]) -> bool {
         let seen: Vec<Seen<'_, M>> = known
             .iter()
-            .map(|(operation, told)| {
+            .map(|(operation, counts)| {
                 let seen = Seen::new(operation);
-                if *told { seen } else { Seen { answer: None, ..seen } }
+                if *counts { seen } else { Seen { answer: None, ..seen } }
             })
             .collect();
         let (outcome, steps) = search(self.model, &seen, STEPS_MAX.min(self.steps_left));
@@ -64,16 +66,16 @@ impl<M: Model> Blame<'_, M> {
         outcome == Outcome::Unexplained
     }
 
-    /// Forgets the answers of some calls if nothing explains the others.
+    /// Drops the answers of some calls, if the others still can't be explained.
     fn forget(&mut self, known: &mut [Known<'_, M>], start: usize, count: usize) {
         let end = known.len().min(start + count);
-        let before: Vec<bool> = known[start..end].iter().map(|(_, told)| *told).collect();
+        let before: Vec<bool> = known[start..end].iter().map(|(_, counts)| *counts).collect();
         if !before.contains(&true) {
             return;
         }
-        known[start..end].iter_mut().for_each(|(_, told)| *told = false);
+        known[start..end].iter_mut().for_each(|(_, counts)| *counts = false);
         if !self.is_unexplained(known) {
-            known[start..end].iter_mut().zip(before).for_each(|((_, told), before)| *told = before);
+            known[start..end].iter_mut().zip(before).for_each(|((_, counts), before)| *counts = before);
         }
     }
 }

@@ -1,13 +1,13 @@
-//! A key with a lock: what sessions do to it as they come and go. Values are unique, so a value stands for the write
-//! that made it.
+//! A key with a lock, used by sessions that come and go. Values are unique, so each value identifies the write that
+//! made it.
 
 use super::{Effect, Model};
 
-/// One key, absent at first.
+/// One key, which doesn't exist at first.
 #[derive(Clone, Copy, Debug, Default)]
 pub struct Lock;
 
-/// What is asked of a key.
+/// A call on the key.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub enum LockCall {
     /// Read.
@@ -16,31 +16,36 @@ pub enum LockCall {
     Put(u64),
     /// Write this value and take the lock.
     Acquire {
-        /// What to write.
+        /// The value to write.
         value: u64,
-        /// For whom.
+        /// The session that takes the lock.
         session: u64,
     },
-    /// Write this value and give the lock back.
+    /// Write this value and release the lock.
     Release {
-        /// What to write.
+        /// The value to write.
         value: u64,
-        /// Who should have it.
+        /// The session that should hold the lock.
         session: u64,
     },
     /// Delete, whoever holds the lock.
     Delete,
-    /// The session ends and with it its hold. A session that ends by itself is a call without an answer, made when it
-    /// could first have happened.
-    SessionEnds(u64),
+    /// The session ends and releases the lock. If a session ends by itself, that is a call without an answer, made at
+    /// the earliest moment at which it could have ended.
+    SessionEnds {
+        /// The session.
+        session: u64,
+        /// Whether the key goes with the session that holds its lock.
+        deletes: bool,
+    },
 }
 
-/// What a key answers.
+/// The answer to a call.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub enum LockAnswer {
-    /// What is there, if anything is.
+    /// The key's entry, if it exists.
     Entry(Option<Entry>),
-    /// Whether the write took place, or the session's end was told.
+    /// Whether the write was carried out, or the end of the session acknowledged.
     Done(bool),
 }
 
@@ -51,17 +56,17 @@ pub struct Entry {
     pub value: u64,
     /// The session that holds the lock.
     pub holder: Option<u64>,
-    /// How often the lock was taken in the life of the key.
+    /// How often the lock was taken since the key was created.
     pub lock_index: u64,
 }
 
-/// A key between calls.
+/// The state of a key between calls.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Hash)]
 pub struct LockState {
     entry: Option<Entry>,
-    /// Whether a session has ended as the holder, so that its lock delay may refuse others.
+    /// Whether a session ended while holding the lock. If so, its lock delay may refuse others.
     delayed: bool,
-    /// The sessions that have ended, in order. They get no lock any more.
+    /// The sessions that have ended, in order. They can't take the lock any more.
     ended: Vec<u64>,
 }
 
@@ -86,14 +91,14 @@ impl Model for Lock {
                 after.entry = None;
                 LockAnswer::Done(true)
             }
-            // During a lock delay, and for an ended session, a refusal is right as well: nothing happens then.
+            // During a lock delay, and for an ended session, a refusal is also correct; then nothing changes.
             LockCall::Acquire { .. } if state.delayed && answer == Some(&LockAnswer::Done(false)) => {
                 return Some(after);
             }
             LockCall::Acquire { value, session } => LockAnswer::Done(after.acquire(value, session)),
             LockCall::Release { value, session } => LockAnswer::Done(after.release(value, session)),
-            LockCall::SessionEnds(session) => {
-                after.end(session);
+            LockCall::SessionEnds { session, deletes } => {
+                after.end(session, deletes);
                 LockAnswer::Done(true)
             }
         };
@@ -139,12 +144,12 @@ impl LockState {
         held.is_some()
     }
 
-    fn end(&mut self, session: u64) {
+    fn end(&mut self, session: u64, deletes: bool) {
         if let Err(place) = self.ended.binary_search(&session) {
             self.ended.insert(place, session);
         }
-        if let Some(entry) = self.entry.as_mut().filter(|entry| entry.holder == Some(session)) {
-            entry.holder = None;
+        if let Some(entry) = self.entry.filter(|entry| entry.holder == Some(session)) {
+            self.entry = (!deletes).then_some(Entry { holder: None, ..entry });
             self.delayed = true;
         }
     }

@@ -1,12 +1,12 @@
-//! Whether what clients saw can be explained by calls that take effect one at a time, each between its call and its
-//! answer.
+//! Checks whether clients' observations can be explained by calls that take effect one at a time, each between its call
+//! and its answer.
 //!
-//! A history holds the calls on one thing, say one key: things that do not depend on each other are checked one by one,
-//! which keeps each search short. [`search`] looks for an order that explains the answers; when there is none,
-//! [`contradiction`] finds the few answers that are to blame.
+//! A history contains the calls on one object, such as one key. Objects that don't depend on each other are checked
+//! separately, which keeps each search short. [`search`] looks for an order that explains the answers. If there is
+//! none, [`contradiction`] finds the few answers that are to blame.
 //!
-//! A call whose outcome is unknown may take effect at any time after it was made, or never: it has no answer to
-//! contradict and no end that others must wait for.
+//! A call whose outcome is unknown may take effect at any time after it was made, or never. It has no answer to
+//! contradict, and no end for others to wait for.
 
 mod contradiction;
 mod lock;
@@ -23,20 +23,20 @@ pub use register::{Expected, Register, RegisterAnswer, RegisterCall};
 
 use search::{Outcome, Seen};
 
-/// A thing that takes one call at a time.
+/// An object that handles one call at a time.
 pub trait Model {
-    /// What it is before each call.
+    /// Its state between calls.
     type State: Clone + Eq + Hash + Debug;
-    /// What is asked.
+    /// A call.
     type Call: Debug;
-    /// What is answered.
+    /// An answer.
     type Answer: Debug;
 
-    /// What it is at first.
+    /// The state at the beginning.
     fn initial(&self) -> Self::State;
-    /// What it is after a call, if the call may get this answer then; an unknown answer allows any.
+    /// The state after a call, if the call may get this answer in this state. An unknown answer allows any.
     fn step(&self, state: &Self::State, call: &Self::Call, answer: Option<&Self::Answer>) -> Option<Self::State>;
-    /// What is certain of a call's effect. The search is the shorter the more is.
+    /// What is certain about a call's effect. The more is known, the shorter the search.
     fn effect(&self, _call: &Self::Call) -> Effect {
         Effect::Depends
     }
@@ -45,24 +45,24 @@ pub trait Model {
 /// What a call does to the state.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum Effect {
-    /// Nothing, ever.
+    /// It never changes anything.
     Reads,
-    /// It leads to one state and one answer, whatever was before.
+    /// It always leads to the same state and the same answer, whatever was there before.
     Overwrites,
-    /// That depends.
+    /// It depends on the state.
     Depends,
 }
 
-/// A call as its client saw it. Moments only need an order; what happens at one moment happens at once.
+/// A call as its client saw it. Moments only need an order; events at the same moment overlap.
 #[derive(Clone, Debug)]
 pub struct Operation<C, A> {
-    /// Who called.
+    /// The client.
     pub client: u64,
-    /// When.
+    /// When it called.
     pub called: u64,
-    /// What was asked.
+    /// The call.
     pub call: C,
-    /// When the answer came, and what it was; none if the outcome is unknown.
+    /// When the answer came, and the answer itself; `None` if the outcome is unknown.
     pub answer: Option<(u64, A)>,
 }
 
@@ -79,24 +79,24 @@ impl<C: Debug, A: Debug> fmt::Display for Operation<C, A> {
 /// Why a history was not accepted.
 #[derive(Clone, Debug, PartialEq, Eq, thiserror::Error)]
 pub enum Violation {
-    /// No order of the calls explains these answers. Without any one of them there is an order (unless finding that out
-    /// took too long), and what the other calls were answered makes no difference.
+    /// No order of the calls explains these answers. Without any one of them there is an order, unless finding that out
+    /// took too long. The answers to all other calls make no difference.
     #[error(
-        "no order of the calls explains these answers, whatever the other {others} were answered:\n{}",
+        "no order of the calls explains these answers, whatever the other {others} calls returned:\n{}",
         answers.join("\n")
     )]
     NotLinearizable {
-        /// The answers that contradict each other, a line each, in the order of their calls.
+        /// The answers that contradict each other, one per line, in the order of their calls.
         answers: Vec<String>,
-        /// How many more calls were made until the last of these answers came.
+        /// How many other calls were made before the last of these answers came.
         others: usize,
     },
-    /// The search was longer than it may be.
-    #[error("the search ended after {0} steps without an answer")]
+    /// The search took too many steps.
+    #[error("the search was given up after {0} steps")]
     TooLong(u64),
 }
 
-/// The most steps of one search; about half a minute. Histories of a few clients take a few per call.
+/// The most steps of one search; about half a minute. Histories of a few clients need a few steps per call.
 const STEPS_MAX: u64 = 20_000_000;
 
 /// Looks for an order that explains a history.

@@ -1,12 +1,13 @@
-//! A key that is read, written, compared and deleted. Values are unique, so a value stands for the write that made it.
+//! A key that is read, written, compared and deleted. Values are unique, so each value identifies the write that made
+//! it.
 
 use super::{Effect, Model};
 
-/// One key, absent at first.
+/// One key, which doesn't exist at first.
 #[derive(Clone, Copy, Debug, Default)]
 pub struct Register;
 
-/// What is asked of a key.
+/// A call on the key.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub enum RegisterCall {
     /// Read.
@@ -15,6 +16,8 @@ pub enum RegisterCall {
     Put(u64),
     /// Write this value if the key is as expected.
     Cas(u64, Expected),
+    /// Read, and write this value if the key exists.
+    Swap(u64),
     /// Delete.
     Delete,
 }
@@ -22,20 +25,20 @@ pub enum RegisterCall {
 /// What a compare-and-set expects.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum Expected {
-    /// There is no such key.
+    /// The key doesn't exist.
     Absent,
     /// The key has the value of this write.
     Value(u64),
-    /// What this key never was.
+    /// Something that this key never was.
     Nothing,
 }
 
-/// What a key answers.
+/// The answer to a call.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub enum RegisterAnswer {
-    /// The value, if there is one.
+    /// The value, if the key exists.
     Value(Option<u64>),
-    /// Whether the write took place.
+    /// Whether the write was carried out.
     Written(bool),
 }
 
@@ -52,6 +55,7 @@ impl Model for Register {
         let (after, right) = match call {
             RegisterCall::Get => (*state, RegisterAnswer::Value(*state)),
             RegisterCall::Put(value) => (Some(*value), RegisterAnswer::Written(true)),
+            RegisterCall::Swap(value) => (state.and(Some(*value)), RegisterAnswer::Value(*state)),
             RegisterCall::Delete => (None, RegisterAnswer::Written(true)),
             RegisterCall::Cas(value, expected) => {
                 let met = match expected {
@@ -69,7 +73,7 @@ impl Model for Register {
         match call {
             RegisterCall::Get => Effect::Reads,
             RegisterCall::Put(_) | RegisterCall::Delete => Effect::Overwrites,
-            RegisterCall::Cas(..) => Effect::Depends,
+            RegisterCall::Cas(..) | RegisterCall::Swap(_) => Effect::Depends,
         }
     }
 }

@@ -1,13 +1,13 @@
-//! The search for an order: Wing and Gong's, with Lowe's memory.
+//! The search for an order: Wing and Gong's algorithm, with Lowe's cache.
 //!
-//! Take a call that no other call precedes, see whether the model allows its answer, go on from there, and come back
-//! when that leads nowhere. The same calls taken with the same state after them are never tried twice. The calls that
-//! may come next are those whose beginning comes before the first end in the list of beginnings and ends that are left;
-//! taking a call takes its own two out of the list, and going back puts them in again.
+//! Take a call that no other call must precede, check whether the model allows its answer, continue from there, and
+//! backtrack when that leads nowhere. The same set of calls leading to the same state is never tried twice. All
+//! remaining calls have a beginning and an end in a list of events. The calls that may come next are those that begin
+//! before the first end in that list. Taking a call removes its two events; backtracking puts them back.
 //!
-//! **Calls without an answer** are never left out of the candidates by an end, so each could be tried everywhere. But
-//! an order that explains a history with the fewest of them has each followed by a call that comes out differently
-//! because of it: otherwise it would do without. So only such orders are tried, and calls with an answer first.
+//! **Calls without an answer** have no end, so each could be tried everywhere. But in an order that explains a history
+//! with as few of them as possible, each is followed by a call whose outcome depends on it; otherwise the order would
+//! do without it. So only such orders are tried, and calls with an answer are tried first.
 
 use std::collections::HashSet;
 
@@ -27,18 +27,18 @@ impl<'a, M: Model> Seen<'a, M> {
     }
 }
 
-/// What a search found out.
+/// The result of a search.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(super) enum Outcome {
     /// There is an order.
     Explained,
     /// There is none.
     Unexplained,
-    /// It took more steps than allowed.
+    /// The search took more steps than allowed.
     TooLong,
 }
 
-/// Looks for an order; also tells how many steps that took.
+/// Looks for an order. Also returns how many steps that took.
 pub(super) fn search<M: Model>(model: &M, calls: &[Seen<'_, M>], steps_max: u64) -> (Outcome, u64) {
     let mut search = Search::new(model, calls);
     let mut candidate = search.first_candidate();
@@ -60,23 +60,23 @@ pub(super) fn search<M: Model>(model: &M, calls: &[Seen<'_, M>], steps_max: u64)
     (Outcome::Explained, steps)
 }
 
-/// A call that may come next, by where it is found.
+/// A call that may come next, and where it was found.
 #[derive(Clone, Copy)]
 enum Candidate {
-    /// By its beginning in the list of events.
+    /// The position of its beginning in the list of events.
     Answered(usize),
-    /// By its place among the calls without an answer.
+    /// Its position among the calls without an answer.
     Unanswered(usize),
 }
 
-/// Where the search is.
+/// A position in the search.
 #[derive(Clone, PartialEq, Eq, Hash)]
 struct Position<S> {
-    /// The calls taken, a bit each.
+    /// The calls taken, one bit each.
     taken: Vec<u64>,
-    /// What they lead to.
+    /// The state they lead to.
     state: S,
-    /// If the last call taken has no answer, the state before it: the next call must come out differently because of
+    /// If the last call taken has no answer, this is the state before it. The outcome of the next call must depend on
     /// it.
     unused: Option<S>,
 }
@@ -84,9 +84,9 @@ struct Position<S> {
 struct Search<'a, M: Model> {
     model: &'a M,
     calls: &'a [Seen<'a, M>],
-    /// The beginnings and ends of the calls with an answer that are not taken.
+    /// The beginnings and ends of the answered calls that are not taken yet.
     events: Events,
-    /// Where the events of a call are.
+    /// Where each call's events are.
     places: Vec<Option<(usize, usize)>>,
     /// The calls without an answer that could change something, by their moments.
     unanswered: Vec<usize>,
@@ -96,7 +96,7 @@ struct Search<'a, M: Model> {
     answers_left: usize,
 }
 
-/// A call taken, and what the position was before.
+/// A call that was taken, and the position before that.
 struct Choice<S> {
     candidate: Candidate,
     call: usize,
@@ -106,7 +106,7 @@ struct Choice<S> {
 
 impl<'a, M: Model> Search<'a, M> {
     fn new(model: &'a M, calls: &'a [Seen<'a, M>]) -> Self {
-        // At one moment beginnings come before ends: calls that touch overlap.
+        // At the same moment, beginnings come before ends: calls that touch count as overlapping.
         let mut timeline: Vec<(u64, bool, usize)> = Vec::new();
         for (number, call) in calls.iter().enumerate() {
             let Some((answered, _)) = call.answer else { continue };
@@ -151,10 +151,10 @@ impl<'a, M: Model> Search<'a, M> {
         }
     }
 
-    /// The call at a candidate's place or the next one behind it that may come next.
+    /// The candidate's call, or the next one that may come now.
     fn call(&self, candidate: &mut Candidate) -> Option<usize> {
         if let Candidate::Answered(place) = *candidate {
-            // Whatever begins behind an end cannot come before it.
+            // Nothing that begins after this end can come before it.
             if let Some(Event::Beginning(call)) = self.events.get(place) {
                 return Some(call);
             }
@@ -168,7 +168,7 @@ impl<'a, M: Model> Search<'a, M> {
         Some(*call)
     }
 
-    /// The first end that is left.
+    /// The first remaining end.
     fn horizon(&self) -> u64 {
         let mut place = self.events.first();
         while let Some(Event::Beginning(_)) = self.events.get(place) {
@@ -180,7 +180,7 @@ impl<'a, M: Model> Search<'a, M> {
         }
     }
 
-    /// Takes a call, if it may get its answer now and the search has not been where that leads.
+    /// Takes a call, if it may get its answer now and the search hasn't been in the resulting position before.
     fn take(&mut self, candidate: Candidate, number: usize) -> bool {
         let call = &self.calls[number];
         if self.position.unused.is_some() && self.model.effect(call.call) == Effect::Overwrites {
@@ -214,11 +214,11 @@ impl<'a, M: Model> Search<'a, M> {
         true
     }
 
-    /// Undoes the last choice and tells which it was.
+    /// Undoes the last choice and returns it.
     fn go_back(&mut self) -> Option<Candidate> {
         let Choice { candidate, call, state, unused } = self.path.pop()?;
         if let Some((beginning, end)) = self.places[call] {
-            // In the reverse order of taking out.
+            // In reverse order of their removal.
             self.events.put_in(end);
             self.events.put_in(beginning);
             self.answers_left += 1;
@@ -237,15 +237,16 @@ impl<'a, M: Model> Search<'a, M> {
     }
 }
 
-/// The beginning of a call, or the moment at which one ends.
+/// The beginning of a call, or the moment when one ends.
 #[derive(Clone, Copy)]
 enum Event {
     Beginning(usize),
     End(u64),
 }
 
-/// The events that are left, in the order of their moments: a list in which taking out and putting in again, last out
-/// first in, cost nothing. An event keeps its place in `events`; behind the last one the links close to a ring.
+/// The remaining events in order: a linked list in which removing and reinserting costs nothing, as long as the last
+/// one removed is reinserted first. An event keeps its position in `events`; after the last one, the links close to a
+/// ring.
 struct Events {
     events: Vec<Event>,
     next: Vec<usize>,

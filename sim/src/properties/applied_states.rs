@@ -1,52 +1,70 @@
-//! Applied states equal: two servers that are at the same index have the same state.
+//! Applied states are equal: two servers that have applied the same part of the log have the same state, in full.
 
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
 use std::hash::{DefaultHasher, Hash, Hasher};
+use std::sync::Arc;
 
+use quorate_consensus::LogId;
 use quorate_node::{NodeId, codec};
-use quorate_state::{FORMAT_FIRST, Header, Record, State};
+use quorate_state::State;
 
 use super::{Property, View};
 
 #[derive(Default)]
 pub(super) struct AppliedStates {
-    /// Who showed which state at each index first.
-    seen: BTreeMap<u64, (u64, NodeId)>,
-    last: BTreeMap<NodeId, u64>,
+    /// The first state seen after each entry.
+    seen: BTreeMap<LogId, Seen>,
+    last: BTreeMap<NodeId, LogId>,
+}
+
+struct Seen {
+    by: NodeId,
+    state: Arc<State>,
+    /// Computed once there is a second state to compare with.
+    digest: Option<u64>,
 }
 
 impl Property for AppliedStates {
     fn check(&mut self, view: &View<'_>) -> Result<(), String> {
         for server in view.servers {
-            let (id, index) = (server.status.id, server.state.index());
-            if self.last.insert(id, index) == Some(index) {
+            let Some(applied) = server.inside.applied else { continue };
+            let (id, state) = (server.id(), &server.inside.state);
+            if self.last.insert(id, applied) == Some(applied) {
                 continue;
             }
-            let digest = digest(&server.state);
-            let (first, by) = *self.seen.entry(index).or_insert((digest, id));
-            if first != digest {
-                return Err(format!("at index {index} the states of {by} and {id} differ"));
+            let Some(first) = self.seen.get_mut(&applied) else {
+                self.seen.insert(applied, Seen { by: id, state: state.clone(), digest: None });
+                continue;
+            };
+            if *first.digest.get_or_insert_with(|| digest(&first.state)) != digest(state) {
+                let difference = difference(&first.state, state);
+                return Err(format!(
+                    "after entry {applied}, {} and {id} have different states: {difference}",
+                    first.by
+                ));
             }
         }
         Ok(())
     }
 }
 
-/// A number for all that clients can see of a state. Commands that change nothing of it move its clock, its format and what is
-/// being restored, and forget what is dead, without a new index, so these are left out.
+/// A number for everything in a state. The order of its records doesn't matter.
 fn digest(state: &State) -> u64 {
-    let mut hasher = DefaultHasher::new();
     let mut bytes = Vec::new();
-    for record in state.records() {
-        let record = match record {
-            Record::Header(header) => Record::Header(Header { clock_ms: 0, floor: 0, format: FORMAT_FIRST, ..header }),
-            Record::Tombstone(..) | Record::Mark(..) | Record::LockDelay(..) => continue,
-            Record::Staging(..) | Record::Staged(_) => continue,
-            other => other,
-        };
+    let hashes = state.records().map(|record| {
         bytes.clear();
-        codec::encode_record(&record, codec::FORMAT_NEWEST, &mut bytes).expect("the newest format holds any record");
+        codec::encode_record(&record, codec::FORMAT_NEWEST, &mut bytes)
+            .expect("the newest format can express any record");
+        let mut hasher = DefaultHasher::new();
         bytes.hash(&mut hasher);
-    }
-    hasher.finish()
+        hasher.finish()
+    });
+    hashes.fold(0, u64::wrapping_add)
+}
+
+/// The records that only one of two states has.
+fn difference(one: &State, other: &State) -> String {
+    let records = |state: &State| state.records().map(|record| format!("{record:?}")).collect::<BTreeSet<_>>();
+    let (one, other) = (records(one), records(other));
+    format!("{:?} and {:?}", one.difference(&other).collect::<Vec<_>>(), other.difference(&one).collect::<Vec<_>>())
 }

@@ -1,5 +1,5 @@
-//! No server has anything in its state of a format that it does not read: the leader goes over to a newer one only when
-//! every member reads it.
+//! No server's state uses a format that the server can't read: the leader moves to a newer one only when every member
+//! can read it.
 
 use super::{Property, View};
 
@@ -9,7 +9,7 @@ pub(super) struct Formats;
 impl Property for Formats {
     fn check(&mut self, view: &View<'_>) -> Result<(), String> {
         for server in view.servers {
-            let (active, newest) = (server.state.format(), server.status.format_newest);
+            let (active, newest) = (server.inside.state.format(), server.status.format_newest);
             if active > newest {
                 return Err(format!("format {active} is active on {}, which reads {newest}", server.status.name));
             }

@@ -1,45 +1,73 @@
-//! What must hold after each step, one file each.
+//! What must hold after each step, with one file per property.
 //!
-//! A property looks at what the servers say of themselves and at the messages that were delivered since the last step.
-//! It remembers what it needs. What it says when it is violated is enough to know where to look.
+//! A property looks at what the servers report and at what they keep to themselves. It remembers whatever it needs. When
+//! it is violated, its message says enough to know where to look.
 
 mod acknowledged_writes;
 mod applied_states;
+mod committed_entries;
+mod complaints;
 mod formats;
-mod leader_completeness;
 mod lock_delays;
 mod lock_holders;
 mod log_matching;
 mod one_leader;
+mod only_forwards;
+mod progress;
 mod watches;
 
-use quorate_node::{NodeId, Rpc, Status};
+use quorate_consensus::{Entry, LogId};
+use quorate_node::{Inside, NodeId, Status};
+use tokio::time::Instant;
 
 use crate::clients::Accounts;
 
-/// What a step shows.
+/// What there is to see after a step.
 pub struct View<'a> {
-    /// The servers that run.
+    /// The running servers.
     pub servers: &'a [ServerView],
-    /// The messages delivered since the last step: from, to, message.
-    pub delivered: &'a [(NodeId, NodeId, Rpc)],
+    /// The number of servers in the cluster, including those that are down.
+    pub cluster_size: usize,
+    /// When a fault last began or ended.
+    pub disturbed: Instant,
     /// What the clients know.
     pub accounts: &'a Accounts,
-    /// Whether the run is over: all faults are mended, no client writes, and every server has applied everything.
+    /// Whether the run is over: all faults are repaired, no client writes, and every server has applied everything.
     pub settled: bool,
 }
 
-/// A server as a step shows it.
+/// A server after a step.
 pub struct ServerView {
-    /// What it says of itself.
+    /// How often its machine was started.
+    pub life: u64,
+    /// What it reports about itself.
     pub status: Status,
-    /// Its state.
-    pub state: quorate_node::View,
+    /// What else there is: its vote, its state, and its log from the last entry that was committed after the previous
+    /// step.
+    pub inside: Inside,
+}
+
+impl ServerView {
+    /// Its identity.
+    pub fn id(&self) -> NodeId {
+        self.status.id
+    }
+
+    /// Whether its log has an entry, or had it before that was replaced by a snapshot.
+    pub fn has(&self, id: LogId) -> bool {
+        self.status.progress.committed >= Some(id) || self.inside.entries.iter().any(|entry| entry.id == id)
+    }
+
+    /// The entries that it knows to be committed since the previous step.
+    pub fn newly_committed(&self) -> impl Iterator<Item = &Entry> {
+        let committed = self.status.progress.committed;
+        self.inside.entries.iter().filter(move |entry| Some(entry.id) <= committed)
+    }
 }
 
 /// Something that must hold.
 pub trait Property {
-    /// Says what is violated.
+    /// Returns an error that says what is violated.
     fn check(&mut self, view: &View<'_>) -> Result<(), String>;
 }
 
@@ -47,13 +75,17 @@ pub trait Property {
 pub fn all() -> Vec<(&'static str, Box<dyn Property>)> {
     vec![
         ("one-leader", Box::<one_leader::OneLeader>::default()),
+        ("only-forwards", Box::<only_forwards::OnlyForwards>::default()),
         ("log-matching", Box::<log_matching::LogMatching>::default()),
-        ("leader-completeness", Box::<leader_completeness::LeaderCompleteness>::default()),
+        ("committed-entries", Box::<committed_entries::CommittedEntries>::default()),
         ("applied-states", Box::<applied_states::AppliedStates>::default()),
+        ("progress", Box::<progress::Progress>::default()),
         ("formats", Box::<formats::Formats>::default()),
         ("acknowledged-writes", Box::<acknowledged_writes::AcknowledgedWrites>::default()),
         ("lock-delays", Box::<lock_delays::LockDelays>::default()),
         ("lock-holders", Box::<lock_holders::LockHolders>::default()),
+        ("sessions", Box::new(complaints::Complaints("sessions"))),
+        ("indexes", Box::new(complaints::Complaints("indexes"))),
         ("watches", Box::<watches::Watches>::default()),
     ]
 }

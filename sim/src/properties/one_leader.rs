@@ -1,8 +1,8 @@
-//! One leader per term: a term never has two servers that lead it.
+//! One leader per term: no term is ever led by two servers, whoever says so.
 
 use std::collections::BTreeMap;
 
-use quorate_node::{NodeId, Role, Rpc};
+use quorate_node::NodeId;
 
 use super::{Property, View};
 
@@ -11,24 +11,18 @@ pub(super) struct OneLeader {
     by_term: BTreeMap<u64, NodeId>,
 }
 
-impl OneLeader {
-    fn leads(&mut self, term: u64, id: NodeId) -> Result<(), String> {
-        match *self.by_term.entry(term).or_insert(id) {
-            first if first == id => Ok(()),
-            first => Err(format!("term {term} is led by {first} and by {id}")),
-        }
-    }
-}
-
 impl Property for OneLeader {
     fn check(&mut self, view: &View<'_>) -> Result<(), String> {
-        for (_, _, rpc) in view.delivered {
-            if let Rpc::AppendEntries(append) = rpc {
-                self.leads(append.vote.term, append.vote.node)?;
+        for server in view.servers {
+            let (status, vote) = (&server.status, server.inside.vote);
+            let known = status.leader().map(|leader| (status.term, leader.id));
+            let voted = vote.committed.then_some((vote.term, vote.node));
+            for (term, leader) in known.into_iter().chain(voted) {
+                let first = *self.by_term.entry(term).or_insert(leader);
+                if first != leader {
+                    return Err(format!("term {term} is led by {first} and by {leader}"));
+                }
             }
-        }
-        for server in view.servers.iter().filter(|server| server.status.role == Role::Leader) {
-            self.leads(server.status.term, server.status.id)?;
         }
         Ok(())
     }

@@ -1,4 +1,5 @@
-//! A watch never misses the last change: once the cluster has settled, what each watcher was told last is what is there.
+//! A watch never misses the last change: once the cluster has settled, what each watcher last saw is the current
+//! content.
 
 use super::{Property, View};
 use crate::clients::watched;
@@ -11,10 +12,10 @@ impl Property for Watches {
         let Some(server) = view.servers.first().filter(|_| view.settled) else {
             return Ok(());
         };
-        for (prefix, told) in view.accounts.told() {
-            let present = watched(&server.state, &prefix);
-            if told != present {
-                return Err(format!("a watcher of {prefix:?} was told {told:?} last, but there is {present:?}"));
+        for (prefix, last_seen) in view.accounts.last_seen() {
+            let present = watched(&server.inside.state, &prefix);
+            if last_seen != present {
+                return Err(format!("a watcher of {prefix:?} last saw {last_seen:?}, but the content is {present:?}"));
             }
         }
         Ok(())

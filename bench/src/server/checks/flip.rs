@@ -1,7 +1,8 @@
-//! Checks whose target begins to fail: how soon a watcher of the service hears of one, and what it takes when all do.
+//! Checks whose targets start to fail: how soon a watcher of the service finds out about one, and what it costs when
+//! all of them do.
 //!
-//! A check notices at its next run, so all of them flip over the length of an interval. Times count from the moment in
-//! which the target answered with the failure.
+//! A check notices at its next run, so it takes one interval until all have flipped. Times are measured from the moment
+//! when the target answered with the failure.
 
 use anyhow::{Context as _, Result, ensure};
 use serde_json::Value;
@@ -22,25 +23,25 @@ use crate::client::{Connection, Draft, Method};
 use crate::report::Figure;
 use crate::statistics::percentile;
 
-/// How many checks flip singly, each watched by a blocking query of its own.
+/// How many checks flip individually, each watched by its own blocking query.
 const WATCHED_MAX: u32 = 20;
-/// How long after an interval a failing check may stay unnoticed.
+/// How long after the end of an interval a failing check may remain unnoticed.
 const NOTICE_WAIT_MAX: Duration = Duration::from_secs(60);
 
-/// What the flips of one server took.
+/// The measurements of one server.
 pub(super) struct Flips {
-    /// From a failure to the answer of whoever watches that service.
+    /// From each failure to the answer that a watcher of the service gets.
     single: Vec<Duration>,
-    /// From the last failure to a catalog that shows all.
+    /// From the last failure until the catalog shows all of them.
     last_to_catalog: Duration,
-    /// Processor time from the first failure to that catalog: an interval of runs, and all flips.
+    /// Processor time from the first failure until then: one interval of runs, and all flips.
     cpu: Duration,
     log_entries: u64,
-    /// Of somebody who reads a key meanwhile.
+    /// The latencies of a client that reads a key in the meantime.
     pub(super) reads: Vec<Duration>,
 }
 
-/// Flips some checks singly and then all of them at once.
+/// Flips some checks individually, and then all of them at the same time.
 pub(super) async fn measure(subject: &Subject, population: &Population, target: &Target) -> Result<Flips> {
     let single = flip_singly(subject, population, target).await.context("checks that flip singly")?;
     (0..population.count).for_each(|check| target.set_failing(check, false));
@@ -55,7 +56,7 @@ pub(super) async fn measure(subject: &Subject, population: &Population, target: 
         let shown = population.await_catalog(subject, is_critical).await?;
         Ok(shown - last)
     };
-    let (reads, last_to_catalog) = paced::beside(subject, Ask::Get, all).await.context("all checks flip")?;
+    let (reads, last_to_catalog) = paced::during(subject, Ask::Get, all).await.context("all checks flip")?;
     Ok(Flips {
         single,
         last_to_catalog,
@@ -65,7 +66,7 @@ pub(super) async fn measure(subject: &Subject, population: &Population, target: 
     })
 }
 
-/// Waits until every check was answered with a failure; gives when the last was.
+/// Waits until every check has been answered with a failure, and returns when the last one was.
 async fn last_failure(count: u32, target: &Target) -> Result<Instant> {
     let deadline = Instant::now() + INTERVAL + NOTICE_WAIT_MAX;
     loop {
@@ -79,31 +80,31 @@ async fn last_failure(count: u32, target: &Target) -> Result<Instant> {
     }
 }
 
-/// Flips the first check of each of some names.
+/// Flips the first check of each of several service names.
 async fn flip_singly(subject: &Subject, population: &Population, target: &Target) -> Result<Vec<Duration>> {
     let watched: Vec<u32> = (0..population.names().min(WATCHED_MAX)).map(|group| group * CHECKS_OF_NAME).collect();
     let mut tasks = JoinSet::new();
     for &check in &watched {
         let mut watcher = Watcher::open(subject, check).await?;
-        // Once without a wait, for the index.
+        // The first request doesn't wait; it only gets the index.
         watcher.ask().await?;
         tasks.spawn(watcher.await_critical());
     }
     target.runs().clear();
     watched.iter().for_each(|&check| target.set_failing(check, true));
     let heard = tokio::time::timeout(INTERVAL + NOTICE_WAIT_MAX, join_all(&mut tasks)).await;
-    let heard = heard.context("a watcher heard nothing of its check")??;
+    let heard = heard.context("a watcher was not notified of its check")??;
     let failures = target.runs().first_failures(population.count);
     heard
         .into_iter()
         .map(|(check, at)| {
-            let failed = failures[check as usize].context("a check is critical that did not fail")?;
+            let failed = failures[check as usize].context("a check is critical although it did not fail")?;
             Ok(at.saturating_duration_since(failed))
         })
         .collect()
 }
 
-/// Somebody who waits for news of a service.
+/// A client that waits for changes to a service.
 struct Watcher {
     connection: Connection,
     draft: Draft,
@@ -135,7 +136,7 @@ impl Watcher {
     }
 }
 
-/// The figures of flips that came singly.
+/// The figures for individual flips.
 pub(super) fn single_figures(measured: &mut [Flips]) -> Vec<Figure> {
     let mut at = |fraction| -> Vec<f64> {
         measured.iter_mut().map(|flips| millis(percentile(&mut flips.single, fraction))).collect()
@@ -146,7 +147,7 @@ pub(super) fn single_figures(measured: &mut [Flips]) -> Vec<Figure> {
     ]
 }
 
-/// The figures of the flip of `count` checks.
+/// The figures for flipping `count` checks at the same time.
 pub(super) fn all_figures(measured: &[Flips], count: u32) -> Vec<Figure> {
     let each = |value: &dyn Fn(&Flips) -> f64| -> Vec<f64> { measured.iter().map(value).collect() };
     vec![

@@ -1,8 +1,8 @@
-//! Local checks on one agent: what registering, running and flipping ten thousand of them costs, and what a client that
-//! has nothing to do with them feels of it.
+//! Local checks on one agent: what it costs to register, run and flip ten thousand of them, and how much that slows
+//! down an unrelated client.
 //!
-//! HTTP checks go through everything: registration, steady state, flips and the restart. TCP checks, scripts and TTL
-//! checks follow, each on new servers. What HTTP and TCP checks ask runs in the bench ([`target`]).
+//! HTTP checks go through everything: registration, steady state, flips and a restart. TCP checks, scripts and TTL
+//! checks follow, each on new servers. The target of HTTP and TCP checks runs inside the bench ([`target`]).
 
 mod flip;
 mod paced;
@@ -32,13 +32,14 @@ use target::{Speaks, Target};
 const INTERVAL: Duration = Duration::from_secs(10);
 /// How much longer than an interval it takes until a new check has certainly run.
 const FIRST_RUNS_SLACK: Duration = Duration::from_secs(2);
-/// TCP and TTL checks are a fifth as many: what one costs does not depend on how many there are, but what Consul takes to
-/// register them grows with the square.
+/// There are a fifth as many TCP and TTL checks. The cost of each doesn't depend on their number, but the time that
+/// Consul takes to register them grows with its square.
 const OTHERS_DIVISOR: u32 = 5;
-/// Scripts are a tenth as many: a process costs a thousand times what a connection does, and nobody runs as many.
+/// There are a tenth as many scripts: a process costs a thousand times as much as a connection, and nobody runs as
+/// many.
 const SCRIPTS_DIVISOR: u32 = 10;
 
-/// How many checks, and for how long they are watched.
+/// How many checks to register, and how long to watch them.
 #[derive(Clone, Copy, Debug)]
 pub(crate) struct Plan {
     pub(crate) count: u32,
@@ -58,7 +59,7 @@ pub(crate) async fn measure(bench: &mut Bench, plan: Plan, root: &Path) -> Resul
     }
     if let Some(missing) = bench.subjects.iter().find(|subject| !subject.can_start()) {
         let role = missing.role();
-        let sentence = format!("Local checks are not measured: --{role}-start does not say how to start the {role}.");
+        let sentence = format!("Local checks are not measured: --{role}-start is needed to start the {role}.");
         return bench.report.skip(sentence);
     }
     measure_http(bench, plan).await.context("HTTP checks")?;
@@ -84,18 +85,18 @@ async fn measure_http(bench: &mut Bench, plan: Plan) -> Result<()> {
     let (mut without, mut registered) = (Vec::new(), Vec::new());
     for (subject, side) in bench.subjects.iter_mut().zip(&sides) {
         subject.renew().await?;
-        without.push(paced::beside(subject, Ask::Put, sleep(INTERVAL)).await?.0);
+        without.push(paced::during(subject, Ask::Put, sleep(INTERVAL)).await?.0);
         registered.push(register::measure(subject, &side.population).await?);
     }
     register::report(bench, &shown, plan.count, registered)?;
     watch_steady(bench, plan.steady, &shown, &sides).await?;
 
-    let mut beside = Vec::new();
+    let mut with_checks = Vec::new();
     for subject in &bench.subjects {
-        beside.push(paced::beside(subject, Ask::Put, sleep(INTERVAL)).await?.0);
+        with_checks.push(paced::during(subject, Ask::Put, sleep(INTERVAL)).await?.0);
     }
     bench.report.section("PUT at a steady pace, without checks", paced::figures(&mut without))?;
-    bench.report.section(format!("PUT at a steady pace, beside {shown}"), paced::figures(&mut beside))?;
+    bench.report.section(format!("PUT at a steady pace, with {shown}"), paced::figures(&mut with_checks))?;
     measure_flips(bench, &shown, &sides, &targets).await?;
     restart::measure(bench, &shown, sides[0].population.services()).await
 }
@@ -136,12 +137,12 @@ async fn measure_scripts(bench: &mut Bench, plan: Plan, root: &Path) -> Result<(
     watch_steady(bench, plan.steady, &format!("{} script checks", number(count.into())), &sides).await
 }
 
-/// What sees the runs of one server's checks.
+/// Something that sees the runs of one server's checks.
 trait Witness {
     fn runs(&self) -> &Runs;
 }
 
-/// `count` checks for each server; `check` defines the one with a number, to be seen by its server's witness.
+/// `count` checks for each server. `check` defines the one with a given number, so that its server's witness sees it.
 fn sides_of<W: Witness>(witnesses: &[W], count: u32, check: impl Fn(&W, u32) -> Value) -> Result<Vec<Side>> {
     let side = |witness: &W| {
         let population = Population::new(count, |number| check(witness, number))?;
@@ -150,7 +151,7 @@ fn sides_of<W: Witness>(witnesses: &[W], count: u32, check: impl Fn(&W, u32) -> 
     witnesses.iter().map(side).collect()
 }
 
-/// Registers checks on new servers.
+/// Registers the checks on new servers.
 async fn register_anew(bench: &mut Bench, sides: &[Side]) -> Result<()> {
     for (subject, side) in bench.subjects.iter_mut().zip(sides) {
         subject.renew().await?;
@@ -160,7 +161,7 @@ async fn register_anew(bench: &mut Bench, sides: &[Side]) -> Result<()> {
     Ok(())
 }
 
-/// Waits until all checks pass, and watches them.
+/// Waits until all checks pass, and then watches them.
 async fn watch_steady(bench: &mut Bench, length: Duration, shown: &str, sides: &[Side]) -> Result<()> {
     tokio::time::sleep(INTERVAL + FIRST_RUNS_SLACK).await;
     for (subject, side) in bench.subjects.iter().zip(sides) {

@@ -1,7 +1,7 @@
-//! Questions at a steady pace beside something else: what a client feels of it.
+//! Requests at a steady pace while something else is going on, to see how much that slows down a client.
 //!
-//! The pace does not slow down with the answers, as that of a closed loop would: whoever waited behind a slow answer is
-//! counted with the wait.
+//! Slow answers don't slow the pace down, as they would in a closed loop. So a request that has to wait because of a
+//! slow answer is measured including the wait.
 
 use anyhow::Result;
 use std::time::Duration;
@@ -15,10 +15,10 @@ use crate::client::{Connection, Draft, Method};
 use crate::report::Figure;
 use crate::statistics::percentile;
 
-/// The time from one question to the next: 200 in a second cost a server little.
+/// The time between requests. 200 per second cost a server little.
 const PACE: Duration = Duration::from_millis(5);
 
-/// What is asked.
+/// What to request.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(super) enum Ask {
     /// A key's value.
@@ -27,8 +27,8 @@ pub(super) enum Ask {
     Put,
 }
 
-/// Asks until `work` is done; gives how long each answer took, and what came of the work.
-pub(super) async fn beside<T>(
+/// Sends requests until `work` is done. Returns their latencies, and the result of the work.
+pub(super) async fn during<T>(
     subject: &Subject,
     ask: Ask,
     work: impl Future<Output = Result<T>>,
@@ -42,7 +42,7 @@ pub(super) async fn beside<T>(
             due += PACE;
             let late = Instant::now() > due;
             tokio::time::sleep_until(due).await;
-            // A timer wakes up to a millisecond late, which is not the server's doing.
+            // Timers wake up to a millisecond late, which is not the server's fault.
             let from = if late { due } else { Instant::now() };
             prepare(&mut draft, ask, &subject.keys);
             connection.exchange(&draft).await?.expect_ok()?;
@@ -56,7 +56,7 @@ pub(super) async fn beside<T>(
     Ok((latencies, done))
 }
 
-/// All questions are about one key: what differs is only what else the server does.
+/// All requests are about the same key, so that only the server's other work makes a difference.
 fn prepare(draft: &mut Draft, ask: Ask, keys: &KeySpace) {
     match ask {
         Ask::Get => {

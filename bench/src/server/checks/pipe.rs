@@ -1,5 +1,5 @@
-//! What script checks write to: a named pipe that the bench reads, with the number of a check in each line. So the runs of
-//! commands, which leave no other trace, are counted as well.
+//! What script checks write to: a named pipe that the bench reads, with the number of a check in each line. This way
+//! even the runs of commands can be counted, which leave no other trace.
 
 use anyhow::{Context, Result, ensure};
 use std::fs::{self, File};
@@ -10,23 +10,23 @@ use std::process::Command;
 use super::Witness;
 use super::runs::Runs;
 
-/// The line that ends the reader.
+/// This line ends the reader.
 const END: &str = "end";
 
-/// A named pipe; it goes when this is dropped.
+/// A named pipe, removed when this is dropped.
 pub(super) struct Pipe {
     path: PathBuf,
     runs: Runs,
 }
 
 impl Pipe {
-    /// Makes one below `root` and reads it.
+    /// Creates a pipe in `root` and starts reading it.
     pub(super) fn open(root: &Path, role: &str) -> Result<Self> {
         let path = root.join(format!("quorate-bench-{}-{role}.pipe", std::process::id()));
         let made = Command::new("mkfifo").arg(&path).status().context("mkfifo")?;
         ensure!(made.success(), "mkfifo {}: {made}", path.display());
         let pipe = Self { path, runs: Runs::default() };
-        // Open for writing too, so that it does not end whenever no script has it open.
+        // Also opened for writing, so that reading doesn't end whenever no script has it open.
         let file = File::options().read(true).write(true).open(&pipe.path)?;
         let runs = pipe.runs.clone();
         std::thread::Builder::new().name("pipe".into()).spawn(move || {
@@ -40,8 +40,8 @@ impl Pipe {
         Ok(pipe)
     }
 
-    /// The command of a check: a shell, since most scripts are one, that writes one line. Not where the pipe has gone: that
-    /// would make a file in its place.
+    /// The command of a check: a shell that writes one line, since most scripts run in a shell. If the pipe is gone it
+    /// writes nothing, because that would create a file.
     pub(super) fn command(&self, check: u32) -> [String; 3] {
         let path = self.path.display();
         ["/bin/sh".to_owned(), "-c".to_owned(), format!("test -p '{path}' && echo {check} > '{path}'")]
@@ -56,7 +56,7 @@ impl Witness for Pipe {
 
 impl Drop for Pipe {
     fn drop(&mut self) {
-        // Where this fails the thread waits on, which costs nothing and ends with the process.
+        // If this fails, the thread keeps waiting, which costs nothing, and ends with the process.
         let _ = fs::write(&self.path, format!("{END}\n"));
         let _ = fs::remove_file(&self.path);
     }

@@ -1,7 +1,7 @@
-//! Services with ten checks each, registered as a user would: through the agent's API, ten instances of a name.
+//! Services with ten checks each, registered through the agent's API, as a user would, with ten instances per name.
 //!
-//! Not ten thousand services with one check each, since for each registration Consul looks through all that it has: it
-//! took twelve minutes for half of them.
+//! Ten thousand services with one check each would take too long: for each registration, Consul goes through everything
+//! it has, and half of them took twelve minutes.
 
 use anyhow::{Context as _, Result, ensure};
 use serde_json::{Value, json};
@@ -14,22 +14,23 @@ use super::super::load::{Clients, Series, Workload};
 use super::super::subject::Subject;
 use crate::client::{Answer, Connection, Draft, Method};
 
-/// Clients that register at once.
+/// The number of clients that register at the same time.
 const CLIENTS: u32 = 8;
-/// How long a registration of all may take.
+/// How long it may take to register everything.
 const REGISTER_WAIT_MAX: Duration = Duration::from_secs(1800);
-/// How long the catalog may take to show what the agent knows already.
+/// How long the catalog may take to show what the agent already knows.
 const CATALOG_WAIT_MAX: Duration = Duration::from_secs(300);
-/// The pause between two looks at the same name: short against what is measured, long against what a look costs.
+/// The pause between two queries for the same name: short compared to what is measured, long compared to what a query
+/// costs.
 const LOOK_PAUSE: Duration = Duration::from_millis(20);
-/// Checks of a service.
+/// The number of checks per service.
 pub(super) const CHECKS_OF_SERVICE: u32 = 10;
-/// Instances of a name. A name is what is asked for when the catalog is looked at.
+/// The number of instances per name. The catalog is queried by name.
 const INSTANCES_OF_NAME: u32 = 10;
-/// Checks of all instances of a name.
+/// The number of checks of all instances with the same name.
 pub(super) const CHECKS_OF_NAME: u32 = CHECKS_OF_SERVICE * INSTANCES_OF_NAME;
 
-/// So many checks, and the services that they belong to.
+/// A number of checks, and the services they belong to.
 pub(super) struct Population {
     pub(super) count: u32,
     /// The registration of each service.
@@ -37,7 +38,7 @@ pub(super) struct Population {
 }
 
 impl Population {
-    /// `check` makes the definition of the check with a number.
+    /// `check` returns the definition of the check with a given number.
     pub(super) fn new(count: u32, check: impl Fn(u32) -> Value) -> Result<Self> {
         let check = |number: u32| {
             let mut check = check(number);
@@ -57,17 +58,17 @@ impl Population {
         Ok(Self { count, bodies: (0..count.div_ceil(CHECKS_OF_SERVICE)).map(body).collect::<Result<_, _>>()? })
     }
 
-    /// How many services there are.
+    /// The number of services.
     pub(super) fn services(&self) -> u32 {
         self.bodies.len() as u32
     }
 
-    /// How many names there are.
+    /// The number of service names.
     pub(super) fn names(&self) -> u32 {
         self.count.div_ceil(CHECKS_OF_NAME)
     }
 
-    /// Registers all; when it returns, the agent knows them.
+    /// Registers everything. When this returns, the agent knows all services.
     pub(super) async fn register(&self, subject: &Subject) -> Result<Series> {
         let register =
             |client| Register { bodies: self.bodies.clone(), share: Share { client, clients: CLIENTS }, position: 0 };
@@ -77,8 +78,8 @@ impl Population {
         Ok(series)
     }
 
-    /// Waits until the catalog has every instance of every name, and `is_so` of each of its entries.
-    pub(super) async fn await_catalog(&self, subject: &Subject, is_so: fn(&Value) -> bool) -> Result<Instant> {
+    /// Waits until the catalog has every instance of every name, and `accept` returns true for each entry.
+    pub(super) async fn await_catalog(&self, subject: &Subject, accept: fn(&Value) -> bool) -> Result<Instant> {
         let deadline = Instant::now() + CATALOG_WAIT_MAX;
         let mut connection = Connection::open(subject.address).await?;
         let mut draft = Draft::default();
@@ -89,11 +90,11 @@ impl Population {
                 let answer = connection.exchange(&draft).await?;
                 answer.expect_ok()?;
                 let entries: Vec<Value> = serde_json::from_slice(answer.body)?;
-                entries.iter().filter(|entry| is_so(entry)).count() != expected
+                entries.iter().filter(|entry| accept(entry)).count() != expected
             } {
                 ensure!(
                     Instant::now() < deadline,
-                    "the catalog is not as it should be after {CATALOG_WAIT_MAX:?}: {}",
+                    "the catalog is still not as expected after {CATALOG_WAIT_MAX:?}: {}",
                     draft.path
                 );
                 tokio::time::sleep(LOOK_PAUSE).await;
@@ -103,7 +104,7 @@ impl Population {
     }
 }
 
-/// The name of the services of a group.
+/// The name of the services in a group.
 pub(super) fn name(group: u32) -> String {
     format!("quorate-bench-checked-{group}")
 }
@@ -113,17 +114,17 @@ pub(super) fn service_id(number: u32) -> String {
     format!("quorate-bench-checked-{number:06}")
 }
 
-/// The id of its check.
+/// The id of a check.
 pub(super) fn check_id(number: u32) -> String {
     format!("quorate-bench-check-{number:06}")
 }
 
-/// Whether an entry of the health of a service is there at all.
+/// Accepts every entry: it is enough that the service is there.
 pub(super) fn is_there(_: &Value) -> bool {
     true
 }
 
-/// Whether all checks of an entry's service pass.
+/// Whether all checks of an entry's service are passing.
 pub(super) fn is_passing(entry: &Value) -> bool {
     statuses(entry).all(|status| status == "passing")
 }
@@ -133,12 +134,12 @@ pub(super) fn is_critical(entry: &Value) -> bool {
     statuses(entry).all(|status| status == "critical")
 }
 
-/// Whether a check of an entry's service is critical.
+/// Whether any check of an entry's service is critical.
 pub(super) fn has_critical(entry: &Value) -> bool {
     statuses(entry).any(|status| status == "critical")
 }
 
-/// The statuses of the checks of an entry's service; those of its node are not looked at.
+/// The statuses of the checks of an entry's service, without those of its node.
 fn statuses(entry: &Value) -> impl Iterator<Item = &Value> {
     let checks = entry["Checks"].as_array().into_iter().flatten();
     checks.filter(|check| check["ServiceID"] == entry["Service"]["ID"]).map(|check| &check["Status"])

@@ -1,4 +1,4 @@
-//! The restart of a server whose agent has kept many services: SIGKILL, start, and the time until it knows them again.
+//! Restarts a server whose agent has many services: SIGKILL, start, and the time until it knows them again.
 
 use anyhow::{Context as _, Result};
 use std::time::Duration;
@@ -8,14 +8,14 @@ use super::population::service_id;
 use crate::client::{Answer, Draft, Method};
 use crate::report::Figure;
 
-/// What an agent answers for a service that it does not know.
+/// An agent's answer for a service that it doesn't know.
 const UNKNOWN: u16 = 404;
 
-/// Restarts each server with so many services.
+/// Restarts each server with this many services.
 pub(super) async fn measure(bench: &mut Bench, shown: &str, services: u32) -> Result<()> {
     let mut draft = Draft::default();
     draft.start(Method::Get).path(format_args!("/v1/agent/health/service/id/{}", service_id(services - 1)));
-    // The health of a service that has just been taken up may be anything.
+    // A service that was only just loaded may have any status.
     let is_known = |answer: &Answer<'_>| Ok(answer.status != UNKNOWN);
     let mut times: Vec<Duration> = Vec::new();
     let mut cpu: Vec<Duration> = Vec::new();

@@ -1,23 +1,23 @@
-//! The runs of checks as their target saw them: how many, of which check, and how they lie in time.
+//! The runs of checks as their target saw them: how many, of which check, and how they are distributed over time.
 
 use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
 use std::time::Duration;
 use tokio::time::Instant;
 
-/// The slices of time in which runs are counted to tell whether they are spread or come in heaps.
+/// Runs are counted in slices of this length, to see whether they are spread out or bunched up.
 const BUCKET: Duration = Duration::from_millis(100);
 
 /// One run.
 #[derive(Clone, Copy, Debug)]
 pub(super) struct Run {
-    /// The number of the check; `None` where the target can't tell (a connection says nothing of who made it).
+    /// The number of the check; `None` if the target can't know it, because a connection doesn't say who opened it.
     pub(super) check: Option<u32>,
     pub(super) at: Instant,
-    /// Whether it was answered as a failure.
+    /// Whether the answer was a failure.
     pub(super) failed: bool,
 }
 
-/// The runs that a target saw; clones share them.
+/// The runs that a target saw. Clones share them.
 #[derive(Clone, Debug, Default)]
 pub(super) struct Runs(Arc<Mutex<Vec<Run>>>);
 
@@ -26,17 +26,17 @@ impl Runs {
         self.0.lock().unwrap_or_else(PoisonError::into_inner)
     }
 
-    /// Notes a run.
+    /// Records a run.
     pub(super) fn note(&self, check: Option<u32>, failed: bool) {
         self.lock().push(Run { check, at: Instant::now(), failed });
     }
 
-    /// Forgets what was seen so far.
+    /// Forgets all runs so far.
     pub(super) fn clear(&self) {
         self.lock().clear();
     }
 
-    /// How many runs there were.
+    /// The number of runs.
     #[cfg(test)]
     pub(super) fn count(&self) -> usize {
         self.lock().len()
@@ -53,7 +53,7 @@ impl Runs {
         firsts
     }
 
-    /// How the runs lie in the time from `start` on.
+    /// How the runs are distributed over the time from `start` on.
     pub(super) fn spread(&self, checks: u32, start: Instant, length: Duration) -> Spread {
         let mut buckets = vec![0_u32; (length.as_millis() / BUCKET.as_millis()).max(1) as usize];
         let mut of_check = vec![0_u32; checks as usize];
@@ -78,14 +78,14 @@ impl Runs {
     }
 }
 
-/// How runs lie in a stretch of time.
+/// How runs are distributed over a period.
 #[derive(Clone, Copy, Debug, PartialEq)]
 pub(super) struct Spread {
     pub(super) count: u32,
-    /// The runs of the check that had the fewest, and of the one that had the most. Both are 0 where no run names its check.
+    /// The runs of the check with the fewest, and of the one with the most. Both are 0 if runs don't name their check.
     pub(super) fewest: u32,
     pub(super) most: u32,
-    /// The fullest tenth of a second against the mean one.
+    /// The runs in the fullest tenth of a second, divided by the average.
     pub(super) peak: f64,
 }
 
@@ -99,7 +99,7 @@ mod tests {
         let start = Instant::now();
         let at = |ms| start + Duration::from_millis(ms);
         let run = |check, ms, failed| Run { check: Some(check), at: at(ms), failed };
-        // The last lies behind the end.
+        // The last one is after the end.
         *runs.lock() =
             vec![run(0, 0, false), run(1, 10, true), run(1, 350, true), run(0, 399, false), run(0, 400, true)];
         let spread = runs.spread(2, start, Duration::from_millis(400));

@@ -1,5 +1,6 @@
-//! Checks at work while nothing changes: what a run costs, whether all of them happen, spread over the interval, and what
-//! they write. Both servers run theirs at the same time, so that what else the machine does falls on both.
+//! Checks at work while nothing changes: what a run costs, whether all of them happen, how evenly they are spread over
+//! the interval, and what they write. Both servers run theirs at the same time, so that any other load on the machine
+//! affects both.
 
 use anyhow::{Context as _, Result};
 use std::time::Duration;
@@ -14,11 +15,11 @@ use super::{INTERVAL, Side};
 use crate::client::{Connection, Draft, Method};
 use crate::report::Figure;
 
-/// What one server's checks took.
+/// The measurements of one server's checks.
 pub(super) struct Steady {
     spread: Spread,
     cpu: Duration,
-    /// That of the programs that it ran.
+    /// Processor time of the programs that it ran.
     children_cpu: Duration,
     log_entries: u64,
     resident: u64,
@@ -42,7 +43,7 @@ pub(super) async fn measure(bench: &Bench, sides: &[Side], length: Duration) -> 
             spread: side.runs.spread(side.population.count, start, length),
             cpu: after[place].0 - before[place].0,
             children_cpu: after[place].1 - before[place].1,
-            // The write that asks is none of the checks'.
+            // The write that fetched the index doesn't belong to the checks.
             log_entries: log_index(subject).await? - indexes[place] - 1,
             resident: subject.process.memory()?.resident,
         });
@@ -50,7 +51,7 @@ pub(super) async fn measure(bench: &Bench, sides: &[Side], length: Duration) -> 
     Ok(measured)
 }
 
-/// The figures of `count` checks over `length`.
+/// The figures for `count` checks over `length`.
 pub(super) fn figures(measured: &[Steady], count: u32, length: Duration) -> Vec<Figure> {
     let each = |value: &dyn Fn(&Steady) -> f64| -> Vec<f64> { measured.iter().map(value).collect() };
     let wanted = f64::from(count) * length.as_secs_f64() / INTERVAL.as_secs_f64();
@@ -58,8 +59,9 @@ pub(super) fn figures(measured: &[Steady], count: u32, length: Duration) -> Vec<
     let mut figures = vec![
         Figure::new("CPU per run", "µs", &each(&|steady| of_run(steady.cpu, steady))).headline(),
         Figure::new("of a core", "", &each(&|steady| steady.cpu.as_secs_f64() / length.as_secs_f64())),
-        Figure::new("runs of those due", "", &each(&|steady| f64::from(steady.spread.count) / wanted)).headline(),
-        Figure::new("fullest 100 ms of the mean", "", &each(&|steady| steady.spread.peak)),
+        Figure::new("runs, compared to those due", "", &each(&|steady| f64::from(steady.spread.count) / wanted))
+            .headline(),
+        Figure::new("fullest 100 ms, compared to the mean", "", &each(&|steady| steady.spread.peak)),
         Figure::new("log entries", "", &each(&|steady| steady.log_entries as f64)).headline(),
         Figure::new("resident (RSS)", "MB", &each(&|steady| steady.resident as f64 / MEGABYTE)).headline(),
     ];
@@ -68,19 +70,19 @@ pub(super) fn figures(measured: &[Steady], count: u32, length: Duration) -> Vec<
         figures.push(Figure::new("CPU of the commands per run", "µs", &children));
     }
     if measured.iter().any(|steady| steady.spread.most > 0) {
-        figures.push(Figure::new("runs of a check, fewest", "", &each(&|steady| f64::from(steady.spread.fewest))));
-        figures.push(Figure::new("runs of a check, most", "", &each(&|steady| f64::from(steady.spread.most))));
+        figures.push(Figure::new("runs per check, fewest", "", &each(&|steady| f64::from(steady.spread.fewest))));
+        figures.push(Figure::new("runs per check, most", "", &each(&|steady| f64::from(steady.spread.most))));
     }
     figures
 }
 
-/// The index of a write that is made for it: what lies between two of them, others wrote.
+/// Makes a write and returns its index. Any indices between two such writes were used by others.
 pub(super) async fn log_index(subject: &Subject) -> Result<u64> {
     let mut connection = Connection::open(subject.address).await?;
     let mut draft = Draft::default();
     let key = subject.keys.key(0);
     draft.start(Method::Put).path(format_args!("/v1/kv/{key}/index"));
-    // Another value each time: a write that changes nothing need not be one.
+    // A different value each time, because a write that changes nothing may not use an index.
     let now = std::time::UNIX_EPOCH.elapsed()?.as_nanos();
     draft.body.extend_from_slice(now.to_string().as_bytes());
     connection.exchange(&draft).await?.expect_true()?;

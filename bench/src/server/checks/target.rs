@@ -1,8 +1,8 @@
-//! What HTTP and TCP checks ask: servers in the bench's own process, on a thread of their own, so that what they take is
-//! counted neither as the agent's nor held against those who measure beside them.
+//! The target of HTTP and TCP checks: servers in the bench's own process, on a separate thread. So their cost is not
+//! attributed to the agent, and they don't disturb the measurements.
 //!
-//! There is a listener for every [`CHECKS_PER_PORT`] checks, as on a host whose services have ports of their own; behind a
-//! single one a connection would soon find all local ports taken by connections that have just ended.
+//! There is one listener for every [`CHECKS_PER_PORT`] checks, as on a host where each service has its own port. With a
+//! single listener, connections that have just ended would soon occupy all local ports.
 
 use anyhow::{Context, Result};
 use std::net::SocketAddr;
@@ -17,13 +17,13 @@ use super::Witness;
 use super::runs::Runs;
 
 const CHECKS_PER_PORT: u32 = 500;
-/// The largest request that is read; those of checks take some 150 bytes.
+/// The largest request that is read. A check's request has about 150 bytes.
 const REQUEST_BYTES_MAX: usize = 1024;
 
 const PASSES: &[u8] = b"HTTP/1.1 200 OK\r\nContent-Length: 3\r\nConnection: close\r\n\r\nok\n";
 const FAILS: &[u8] = b"HTTP/1.1 503 Service Unavailable\r\nContent-Length: 4\r\nConnection: close\r\n\r\nbad\n";
 
-/// The running target; it ends when this is dropped.
+/// The running target. It ends when this is dropped.
 pub(super) struct Target {
     addresses: Vec<SocketAddr>,
     seen: Seen,
@@ -38,21 +38,22 @@ struct Seen {
     fails: Arc<[AtomicBool]>,
 }
 
-/// What is spoken on a connection.
+/// The protocol on a connection.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(super) enum Speaks {
     Http,
-    /// Nothing: to be connected to is all.
+    /// None: being able to connect is enough.
     Tcp,
 }
 
 impl Target {
-    /// Starts a target of `checks` checks.
+    /// Starts a target for this many checks.
     pub(super) fn start(checks: u32, speaks: Speaks) -> Result<Self> {
         let seen = Seen { runs: Runs::default(), fails: (0..checks).map(|_| AtomicBool::new(false)).collect() };
         let mut listeners = Vec::new();
         for _ in 0..checks.div_ceil(CHECKS_PER_PORT) {
-            let listener = std::net::TcpListener::bind("127.0.0.1:0").context("a port for the target of checks")?;
+            let listener =
+                std::net::TcpListener::bind("127.0.0.1:0").context("opening a port for the target of checks")?;
             listener.set_nonblocking(true)?;
             listeners.push(listener);
         }
@@ -63,8 +64,8 @@ impl Target {
         std::thread::Builder::new().name("target".into()).spawn(move || {
             runtime.block_on(async {
                 tokio::select! {
-                    result = serve(listeners, speaks, shared) => result.expect("a listener goes on"),
-                    // It is dropped, and never told anything.
+                    result = serve(listeners, speaks, shared) => result.expect("the listener keeps working"),
+                    // Resolves when the sender is dropped; nothing is ever sent.
                     _ = stopped => {}
                 }
             });
@@ -72,12 +73,12 @@ impl Target {
         Ok(Self { addresses, seen, _stop: stop })
     }
 
-    /// Where a check finds its target.
+    /// The address that a check should use.
     pub(super) fn address(&self, check: u32) -> SocketAddr {
         self.addresses[(check / CHECKS_PER_PORT) as usize]
     }
 
-    /// Has a check fail from now on, or pass again.
+    /// Makes a check fail from now on, or pass again.
     pub(super) fn set_failing(&self, check: u32, fails: bool) {
         self.seen.fails[check as usize].store(fails, Ordering::Relaxed);
     }
@@ -116,7 +117,7 @@ async fn accept(listener: TcpListener, speaks: Speaks, seen: Seen) -> Result<()>
     }
 }
 
-/// Answers one request. One that breaks off is no run.
+/// Answers one request. A request that breaks off doesn't count as a run.
 async fn answer(mut stream: TcpStream, seen: Seen) {
     let mut request = [0; REQUEST_BYTES_MAX];
     let mut filled = 0;
@@ -128,9 +129,9 @@ async fn answer(mut stream: TcpStream, seen: Seen) {
     }
     let Some(check) = check_of(&request[..filled]) else { return };
     let fails = seen.fails.get(check as usize).is_some_and(|fails| fails.load(Ordering::Relaxed));
-    // Noted before the answer: the agent can't have heard of a failure earlier.
+    // Recorded before the answer, so the agent can't have seen a failure earlier.
     seen.runs.note(Some(check), fails);
-    // A check that has gone meanwhile was a run all the same.
+    // Even if the check has hung up by now, this was a run.
     let _ = stream.write_all(if fails { FAILS } else { PASSES }).await;
 }
 

@@ -1,4 +1,4 @@
-//! Updates of TTL checks that say what they said before, as most do: what an application sends to say that it lives.
+//! Updates of TTL checks that repeat the last status, as most do: this is how applications report that they are alive.
 
 use anyhow::Result;
 use serde_json::json;
@@ -11,12 +11,12 @@ use super::steady::log_index;
 use crate::client::{Answer, Draft, Method};
 use crate::report::{Figure, number};
 
-/// Clients that update at once.
+/// The number of clients that send updates at the same time.
 const CLIENTS: u32 = 8;
 
-/// Measures updates among `count` TTL checks.
+/// Measures updates of `count` TTL checks.
 pub(super) async fn measure(bench: &mut Bench, count: u32) -> Result<()> {
-    // Long enough to expire never in a run.
+    // Long enough never to expire during a run.
     let population = Population::new(count, |_| json!({ "TTL": "1h", "Status": "passing" }))?;
     let mut before = Vec::new();
     for subject in &mut bench.subjects {
@@ -31,7 +31,7 @@ pub(super) async fn measure(bench: &mut Bench, count: u32) -> Result<()> {
     compare(bench, &name, CLIENTS, |_, client| Update::new(Share { client, clients: CLIENTS }, count)).await?;
     let mut entries = Vec::new();
     for (subject, before) in bench.subjects.iter().zip(before) {
-        // The first update of each check gives it its output, which may be told.
+        // The first update of each check sets its output, which may be written to the catalog.
         entries.push((log_index(subject).await? - before - 1) as f64);
     }
     let figures = vec![Figure::new("log entries", "", &entries).headline()];

@@ -1,18 +1,22 @@
-//! Connections that send what they like and throw away what they get.
+//! Connections that send arbitrary data and throw away the answers.
 
 use anyhow::{Context, Result, bail, ensure};
+use bytes::Bytes;
+use h2::SendStream;
+use std::future::poll_fn;
 use std::net::SocketAddr;
 use std::time::Duration;
 use tokio::io::{AsyncReadExt, AsyncWriteExt};
 use tokio::net::TcpStream;
+use tokio::task::JoinSet;
 use tokio::time::sleep;
 
-/// How much of an answer is read at once; and of a body sent.
+/// How much of an answer is read at a time, and how much of a body is sent at a time.
 const PIECE_BYTES: usize = 64 << 10;
 /// How much of a refusal is shown.
 const SHOWN_BYTES: usize = 400;
 
-/// Sends a request and reads its answer up to the end or to `bytes_max`, without keeping it. An answer other than 200 is an error.
+/// Sends a request and discards the answer, up to its end or to `bytes_max`. Any status except 200 is an error.
 pub(super) async fn ask_and_discard(address: SocketAddr, request: &[u8], bytes_max: u64) -> Result<()> {
     let mut stream = TcpStream::connect(address).await?;
     stream.write_all(request).await?;
@@ -29,34 +33,31 @@ pub(super) async fn ask_and_discard(address: SocketAddr, request: &[u8], bytes_m
     Ok(())
 }
 
-/// The head of a request with a body of so many bytes.
+/// The head of a request with a body of this length.
 pub(super) fn head(method: &str, path: &str, body_bytes: u64) -> Vec<u8> {
     format!("{method} {path} HTTP/1.1\r\nHost: bench\r\nContent-Length: {body_bytes}\r\n\r\n").into_bytes()
 }
 
-/// Announces a body, sends a part of it, and leaves it at that for a while.
-pub(super) async fn send_part(
-    address: SocketAddr,
-    head: Vec<u8>,
-    first: &[u8],
-    sent_bytes: u64,
-    hold: Duration,
-) -> Result<()> {
-    let mut stream = TcpStream::connect(address).await?;
-    stream.write_all(&head).await?;
-    stream.write_all(first).await?;
-    let piece = vec![b'x'; PIECE_BYTES];
-    let mut left = sent_bytes.saturating_sub(first.len() as u64);
-    while left > 0 {
-        let count = left.min(PIECE_BYTES as u64) as usize;
-        stream.write_all(&piece[..count]).await?;
-        left -= count as u64;
+/// Sends a head and part of the announced body, and then nothing for a while.
+pub(super) async fn send_part(address: SocketAddr, head: Vec<u8>, part: Bytes, hold: Duration) -> Result<()> {
+    let stream = TcpStream::connect(address).await?;
+    let (mut answer, mut request) = stream.into_split();
+    let sending = async {
+        request.write_all(&head).await?;
+        request.write_all(&part).await?;
+        sleep(hold).await;
+        Ok(())
+    };
+    let mut beginning = vec![0; SHOWN_BYTES];
+    tokio::select! {
+        // The request is unfinished, so any answer is a refusal.
+        count = answer.read(&mut beginning) => bail!("{}", String::from_utf8_lossy(&beginning[..count?])),
+        sent = sending => sent,
     }
-    sleep(hold).await;
-    Ok(())
 }
 
-/// The same for several HTTP/2 streams on one connection.
+/// The same on several HTTP/2 streams of one connection. If a stream is refused the others continue; the first refusal
+/// is returned.
 pub(super) async fn send_parts_on_streams(
     address: SocketAddr,
     path: &str,
@@ -65,40 +66,43 @@ pub(super) async fn send_parts_on_streams(
     hold: Duration,
 ) -> Result<()> {
     let stream = TcpStream::connect(address).await?;
-    let (client, connection) = h2::client::handshake(stream).await?;
+    let (mut client, connection) = h2::client::handshake(stream).await?;
     let sending = async {
-        let mut client = client.ready().await?;
-        let mut bodies = Vec::new();
+        let mut bodies = JoinSet::new();
         for _ in 0..streams {
+            client = client.ready().await?;
             let uri = format!("http://bench{path}");
             let request = http::Request::builder().method("PUT").uri(uri).body(()).context("a request")?;
             let (answer, body) = client.send_request(request, false)?;
-            bodies.push((answer, body, sent_bytes));
-            client = client.ready().await?;
-        }
-        // In turn, as far as the server lets each.
-        while bodies.iter().any(|(_, _, left)| *left > 0) {
-            let mut has_sent = false;
-            for (_, body, left) in bodies.iter_mut().filter(|(_, _, left)| *left > 0) {
-                body.reserve_capacity((*left).min(PIECE_BYTES));
-                let count = body.capacity().min(*left);
-                if count > 0 {
-                    body.send_data(vec![b'x'; count].into(), false)?;
-                    *left -= count;
-                    has_sent = true;
+            bodies.spawn(async move {
+                tokio::select! {
+                    answer = answer => bail!("{}", answer?.status()),
+                    sent = send_part_on_stream(body, sent_bytes, hold) => sent,
                 }
-            }
-            if !has_sent {
-                sleep(Duration::from_millis(5)).await;
-            } else {
-                tokio::task::yield_now().await;
-            }
+            });
         }
-        sleep(hold).await;
-        Ok(())
+        let mut refused = Ok(());
+        while let Some(done) = bodies.join_next().await {
+            refused = refused.and(done.context("a stream's task")?);
+        }
+        refused
     };
     tokio::select! {
         sent = sending => sent,
         ended = connection => bail!("the connection ended: {ended:?}"),
     }
+}
+
+/// Sends as fast as the server's flow control allows.
+async fn send_part_on_stream(mut body: SendStream<Bytes>, sent_bytes: usize, hold: Duration) -> Result<()> {
+    let mut left = sent_bytes;
+    while left > 0 {
+        body.reserve_capacity(left.min(PIECE_BYTES));
+        let capacity = poll_fn(|context| body.poll_capacity(context)).await.context("the stream has ended")??;
+        let count = capacity.min(left);
+        body.send_data(vec![b'x'; count].into(), false)?;
+        left -= count;
+    }
+    sleep(hold).await;
+    Ok(())
 }

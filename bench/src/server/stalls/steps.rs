@@ -1,4 +1,4 @@
-//! The large things that a server does.
+//! The heavy tasks for the server.
 
 use anyhow::{Context, Result, ensure};
 use serde_json::json;
@@ -13,23 +13,23 @@ use crate::server::keys::{KEY_PREFIX, KeySpace, LOAD_KEYS};
 use crate::server::put::draft_put;
 use crate::server::subject::Subject;
 
-/// How long a watched prefix changes, and how often.
+/// How long a watched prefix keeps changing, and how often.
 const WATCHED: Duration = Duration::from_secs(3);
 const CHANGE_PACE: Duration = Duration::from_millis(20);
-/// How often a node's check flips, and how long it rests between.
+/// How often a node's check changes status, and the pause between changes.
 const FLIPS: u32 = 10;
 const FLIP_PACE: Duration = Duration::from_millis(200);
-/// The node that the bench's services and sessions are on.
+/// The node that has the bench's services and sessions.
 const NODE: &str = "quorate-bench-node";
 
 impl Stalls {
-    /// A prefix with many keys: read, watched, saved, restored, deleted and forgotten.
+    /// A prefix with many keys: read, watched, saved, restored, deleted and reaped.
     pub(super) async fn keys(&mut self) -> Result<()> {
         let keys = KeySpace::new(LOAD_KEYS, self.sizes.keys);
         fill_keys(&self.subject, &keys).await.context("filling")?;
         self.subject.quiet().await?;
         let count = number(self.sizes.keys.into());
-        self.while_asking("nothing else".to_owned(), async |_| {
+        self.while_asking("no other work".to_owned(), async |_| {
             tokio::time::sleep(WATCHED).await;
             Ok(())
         })
@@ -64,7 +64,7 @@ impl Stalls {
         .await
     }
 
-    /// Many services of the local agent, listed.
+    /// Lists many services of the local agent.
     pub(super) async fn local_services(&mut self) -> Result<()> {
         self.subject.renew().await?;
         let count = self.sizes.services;
@@ -80,13 +80,13 @@ impl Stalls {
         self.while_asking(name, async |subject| get(subject, "/v1/agent/services").await).await
     }
 
-    /// A node with many services, each with a check, whose own check flips.
+    /// Changes the status of a node's check while the node has many services, each with its own check.
     pub(super) async fn node_check_flips(&mut self) -> Result<()> {
         self.subject.renew().await?;
         let count = self.sizes.node_services;
         send_numbered(&self.subject, count, catalog_service).await?;
         self.subject.quiet().await?;
-        let name = format!("a node check flips {FLIPS} times, {} services", number(count.into()));
+        let name = format!("a node's check changes status {FLIPS} times, {} services", number(count.into()));
         self.while_asking(name, async |subject| {
             for flip in 0..FLIPS {
                 let status = if flip % 2 == 0 { "critical" } else { "passing" };
@@ -100,7 +100,7 @@ impl Stalls {
         .await
     }
 
-    /// A node with many sessions: the server restarts, then the node goes.
+    /// A node with many sessions: restarts the server, then deregisters the node.
     pub(super) async fn sessions(&mut self) -> Result<()> {
         self.subject.renew().await?;
         let node = json!({ "Node": NODE, "Address": "10.0.0.1" }).to_string().into_bytes();
@@ -122,7 +122,7 @@ impl Stalls {
         .await
     }
 
-    /// Many services of the catalog: the server restarts.
+    /// Many services in the catalog: restarts the server.
     pub(super) async fn catalog_services(&mut self) -> Result<()> {
         self.subject.renew().await?;
         let count = self.sizes.services;
@@ -147,13 +147,13 @@ impl Stalls {
         let took = self.subject.time_restart(&draft, |answer: &Answer<'_>| Ok(answer.status == 200)).await?;
         let figures = vec![
             Figure::new("start to consistent read", "s", &[took.as_secs_f64()]).headline(),
-            Figure::new("the writes took", "s", &[filled.as_secs_f64()]).headline(),
+            Figure::new("time for the writes", "s", &[filled.as_secs_f64()]).headline(),
         ];
         self.report.section(name, figures)
     }
 }
 
-/// A service of one node, with a check of its own.
+/// A service of one node, with its own check.
 fn catalog_service(draft: &mut Draft, number: u32) {
     draft.start(Method::Put).path(format_args!("/v1/catalog/register"));
     let id = format!("web-{number}");
@@ -163,7 +163,7 @@ fn catalog_service(draft: &mut Draft, number: u32) {
     draft.body = body.to_string().into_bytes();
 }
 
-/// One request; gives the body of its answer.
+/// Sends one request and returns the body of the answer.
 async fn ask(subject: &Subject, method: Method, path: &str, body: Vec<u8>) -> Result<Vec<u8>> {
     let mut draft = Draft::default();
     draft.start(method).path(format_args!("{path}"));
@@ -180,8 +180,8 @@ async fn get(subject: &Subject, path: &str) -> Result<()> {
     Ok(())
 }
 
-/// Changes keys of a prefix while somebody waits for each change. The answers are short: what is weighed is to find out that
-/// there is one.
+/// Changes keys under a prefix while a client waits for each change. The answers are short, because what matters is the
+/// cost of noticing a change.
 async fn watch(subject: &Subject, keys: &KeySpace) -> Result<()> {
     let watching = async {
         let mut connection = Connection::open(subject.address).await?;

@@ -1,4 +1,4 @@
-//! What an agent takes up when it starts: what is kept on disk, under what configuration files define.
+//! What an agent registers when it starts: the definitions of configuration files, then what is on disk.
 
 use std::collections::HashSet;
 
@@ -12,11 +12,15 @@ use crate::machine::{Effect, StoreKey, TtlState, maintenance_of};
 use crate::store::Record;
 
 impl Agent {
-    /// Takes it all up.
+    /// Registers all of it.
     pub(super) fn restore(&self, records: Vec<Record>, services: Vec<ServiceDefinition>, checks: Vec<CheckDefinition>) {
         let by_file: HashSet<String> = services.iter().map(|service| service.service.id.clone()).collect();
         let of_services = services.iter().flat_map(|service| &service.checks);
         let checks_by_file: HashSet<String> = of_services.chain(&checks).map(|check| check.id.clone()).collect();
+        let registrations = records.iter().filter(|record| !matches!(record, Record::State { .. })).count();
+        if registrations > 0 {
+            tracing::info!(registrations, "restoring what clients had registered before the restart");
+        }
         let mut states = Vec::new();
         let mut of_checks = Vec::new();
         for record in records {
@@ -27,12 +31,12 @@ impl Agent {
             }
         }
         for (name, error) in self.replace_files(services, checks) {
-            tracing::error!(name, %error, "a definition from the configuration can't be taken");
+            tracing::error!(name, %error, "a definition in the configuration was refused");
         }
         for record in of_checks {
             self.restore_check(record, &checks_by_file);
         }
-        let wall_ms = self.0.host.wall.now_ms();
+        let wall_ms = self.inner.host.wall.now_ms();
         for record in states {
             let Record::State { id, status, output, expires_ms } = record else { continue };
             match expires_ms.saturating_sub(wall_ms) {
@@ -47,7 +51,7 @@ impl Agent {
 
     fn restore_service(&self, body: api::ServiceDefinition, by_file: &HashSet<String>) {
         let name = body.name.clone();
-        let taken = ServiceDefinition::try_from(body).map_err(AgentError::from).and_then(|definition| {
+        let restored = ServiceDefinition::try_from(body).map_err(AgentError::from).and_then(|definition| {
             let id = &definition.service.id;
             if by_file.contains(id) {
                 self.forget(StoreKey::Service(id.as_str().into()));
@@ -55,15 +59,15 @@ impl Agent {
             }
             self.act(|machine, now| machine.register_service(now, definition, Source::Api, false)).0
         });
-        if let Err(error) = taken {
-            tracing::warn!(name, %error, "a service that was registered before can't be taken up again");
+        if let Err(error) = restored {
+            tracing::warn!(name, %error, "a service that was registered before the restart was refused");
         }
     }
 
     fn restore_check(&self, record: Record, by_file: &HashSet<String>) {
-        let taken = match record {
+        let restored = match record {
             Record::Check { definition, is_of_service } => {
-                // Only now it has the id that it is known by.
+                // This sets the id of a check that was registered without one.
                 CheckDefinition::try_from(*definition).map_err(AgentError::from).and_then(|mut definition| {
                     if is_of_service {
                         convert::show_as_of_service(&mut definition);
@@ -84,8 +88,8 @@ impl Agent {
             }
             Record::Service(_) | Record::State { .. } => Ok(()),
         };
-        if let Err(error) = taken {
-            tracing::warn!(%error, "a check that was registered before can't be taken up again");
+        if let Err(error) = restored {
+            tracing::warn!(%error, "a check that was registered before the restart was refused");
         }
     }
 
@@ -100,15 +104,15 @@ impl Agent {
             self.forget(key);
             return Ok(());
         }
-        let taken = self.act(|machine, now| machine.restore_check(now, definition, is_of_service)).0;
-        if matches!(taken, Err(AgentError::NoService(_))) {
-            // Else it would come back with another service of that id.
+        let restored = self.act(|machine, now| machine.restore_check(now, definition, is_of_service)).0;
+        if matches!(restored, Err(AgentError::NoService(_))) {
+            // Otherwise it would return with the next service of that id.
             self.forget(key);
         }
-        taken
+        restored
     }
 
-    /// What is kept gives way to what a file defines, so that it does not come back when the file goes.
+    /// Removes a file whose definition a configuration file replaces, so that it doesn't return when that one is removed.
     fn forget(&self, key: StoreKey) {
         self.perform(Effect::Forget(key));
     }

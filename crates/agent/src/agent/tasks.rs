@@ -1,4 +1,4 @@
-//! The tasks of an agent: one for each run, and those that go on for as long as it does.
+//! The tasks of an agent: one for each run, and a few that last as long as the agent.
 
 use std::future::Future;
 use std::sync::Arc;
@@ -7,21 +7,23 @@ use std::time::Duration;
 
 use tokio::sync::oneshot;
 
-use super::Agent;
+use super::{Agent, Seen};
 use crate::definition::{Check, CheckDefinition};
 use crate::machine::Extent;
 
-/// How many writes to the catalog are under way at once; more share one sync of the servers' log.
+/// How many writes to the catalog are under way together. The servers' log syncs them together, too.
 const STEPS_AT_ONCE: usize = 16;
 
-/// How long to gather changes that others make to the own node before looking at them.
+/// How long to gather changes of this node by others before comparing entries.
 const REPAIR_DELAY: Duration = Duration::from_secs(1);
 
-/// How long to gather changes of a node that an alias stands for: one whose checks change all the time costs ten looks a
-/// second.
+/// The pause after waiting for a change of this node has failed.
+const WATCH_RETRY: Duration = Duration::from_secs(10);
+
+/// How long to gather changes of an alias's target. If its checks change all the time, this means ten lookups a second.
 const FOLLOW_DELAY: Duration = Duration::from_millis(100);
 
-/// The longest sleep of the driver, so that a sum of times never overflows.
+/// The longest sleep of [`Agent::drive`], so that adding it to a time can't overflow.
 const DRIVER_PAUSE_MS_MAX: u64 = 3_600_000;
 
 impl Agent {
@@ -29,10 +31,10 @@ impl Agent {
         let (cancel, cancelled) = oneshot::channel();
         self.cancels().insert(run, cancel);
         let agent = self.clone();
-        self.0.has_run.store(true, Ordering::Relaxed);
-        self.0.runs_host.spawn(async move {
+        self.inner.has_run.store(true, Ordering::Relaxed);
+        self.inner.runs_host.spawn(async move {
             let result = tokio::select! {
-                result = agent.0.runner.run(&check) => Some(result),
+                result = agent.inner.runner.run(&check) => Some(result),
                 _ = cancelled => None,
             };
             agent.cancels().remove(&run);
@@ -44,7 +46,7 @@ impl Agent {
         let (cancel, cancelled) = oneshot::channel();
         self.cancels().insert(run, cancel);
         let agent = self.clone();
-        self.0.host.spawn(async move {
+        self.inner.host.spawn(async move {
             tokio::select! {
                 () = agent.follow(run, &check, Duration::from_millis(interval_ms)) => {}
                 _ = cancelled => {}
@@ -53,33 +55,40 @@ impl Agent {
         });
     }
 
-    /// Looks at whom an alias stands for, and again whenever something changes there, for ever.
+    /// Looks up the target of an alias, and again after each change there, until it is cancelled.
     async fn follow(&self, run: u64, check: &CheckDefinition, interval: Duration) {
         let Check::Alias(alias) = &check.check else { return };
+        let catalog = &self.inner.catalog;
         loop {
-            // Asked for before the look, so that no change is missed.
-            let changed = self.0.catalog.changed(&alias.node);
-            let result = self.0.runner.run(check).await;
+            // Asked before the lookup, so that no change is missed.
+            let index = catalog.changed(&alias.node, 0).await;
+            let result = self.inner.runner.run(check).await;
             self.act(|machine, now| machine.followed(now, run, &check.id, result));
+            let changed = async {
+                let changed = catalog.changed(&alias.node, index?).await;
+                tokio::time::sleep(FOLLOW_DELAY).await;
+                changed
+            };
             tokio::select! {
-                () = changed => tokio::time::sleep(FOLLOW_DELAY).await,
+                Ok(_) = changed => {}
                 () = tokio::time::sleep(interval) => {}
             }
         }
     }
 
-    /// Repeats a step for ever: beside the rest of the program until a check runs, from then on where checks run. There
-    /// a comparison of ten thousand entries holds up checks alone, and an agent without checks does without that place.
+    /// Repeats a step for as long as the agent runs: on the program's own thread until the first check runs, and on that of the
+    /// checks from then on. There, comparing ten thousand entries delays only checks, and an agent without checks needs no
+    /// such thread.
     pub(super) fn repeat<F>(&self, step: impl Fn(Self) -> F + Send + 'static)
     where
         F: Future<Output = ()> + Send + 'static,
     {
         let agent = self.clone();
-        self.0.host.spawn(async move {
-            while !agent.0.has_run.load(Ordering::Relaxed) {
+        self.inner.host.spawn(async move {
+            while !agent.inner.has_run.load(Ordering::Relaxed) {
                 step(agent.clone()).await;
             }
-            agent.clone().0.runs_host.spawn(async move {
+            agent.clone().inner.runs_host.spawn(async move {
                 loop {
                     step(agent.clone()).await;
                 }
@@ -91,51 +100,78 @@ impl Agent {
     pub(super) async fn drive(self) {
         let next = self.look(|machine| {
             let next = machine.next_deadline().unwrap_or(u64::MAX);
-            // Under the lock: whoever sets an earlier deadline from another thread must find what is slept for.
-            self.0.driver_sleeps_until.store(next, Ordering::Relaxed);
+            // Under the lock, so that a thread that sets an earlier deadline sees this one.
+            self.inner.driver_sleeps_until.store(next, Ordering::Relaxed);
             next
         });
         let pause = Duration::from_millis(next.saturating_sub(self.now()).min(DRIVER_PAUSE_MS_MAX));
         tokio::select! {
             () = tokio::time::sleep(pause) => {}
-            () = self.0.wake_driver.notified() => {}
+            () = self.inner.wake_driver.notified() => {}
         }
         self.act(|machine, now| machine.handle_timeout(now));
     }
 
-    /// Brings the catalog in line by one comparison, if one is due, and some writes; waits for more to tell it if there
-    /// are none.
+    /// Makes a comparison with the catalog, if one is due, and some writes. If there is nothing to write, waits until there is.
     pub(super) async fn keep_catalog(self) {
         if let Some(extent) = self.act(|machine, _| machine.take_comparison()).0 {
             self.compare(extent).await;
         }
         let steps = self.act(|machine, _| machine.take_steps(STEPS_AT_ONCE)).0;
         if steps.is_empty() {
-            return self.0.wake_sync.notified().await;
+            self.recognise_own_changes().await;
+            return self.inner.wake_sync.notified().await;
         }
-        let told = futures_util::future::join_all(steps.iter().map(|step| self.0.catalog.tell(step))).await;
-        for (step, told) in steps.into_iter().zip(told) {
-            self.act(|machine, now| machine.step_ended(now, step, told));
+        self.inner.seen.send_modify(|seen| seen.is_writing = true);
+        let writes = steps.iter().map(|step| self.inner.catalog.write(step));
+        let outcomes = futures_util::future::join_all(writes).await;
+        for (step, outcome) in steps.into_iter().zip(outcomes) {
+            self.act(|machine, now| machine.step_ended(now, step, outcome));
+        }
+    }
+
+    /// Notes that the last changes of this node were the agent's own, so that it needn't look at them.
+    async fn recognise_own_changes(&self) {
+        if self.inner.seen.borrow().is_writing {
+            // If the index can't be found out, the entries will be compared.
+            let index = self.inner.catalog.changed(&self.inner.node_name, 0).await.unwrap_or_default();
+            self.inner.seen.send_modify(|seen| *seen = Seen { index: seen.index.max(index), is_writing: false });
         }
     }
 
     async fn compare(&self, extent: Extent) {
-        match self.0.catalog.view(&self.0.node_name).await {
-            Ok(view) => drop(self.act(|machine, _| machine.compare(&view, extent))),
+        match self.inner.catalog.view(&self.inner.node_name).await {
+            Ok(view) => {
+                self.inner.seen.send_modify(|seen| seen.index = seen.index.max(view.index));
+                self.act(|machine, _| machine.compare(&view, extent));
+            }
             Err(reason) => {
-                tracing::debug!(reason, "the catalog can't be looked at; it is tried again");
+                tracing::debug!(reason, "reading the catalog failed and will be retried");
                 self.act(|machine, now| machine.comparison_failed(now, extent, &reason));
             }
         }
     }
 
-    /// Has the own node's entries repaired when others change them, for ever.
+    /// Asks for a comparison whenever somebody else changes this node in the catalog.
     pub(super) async fn watch_catalog(self) {
+        let mut seen = self.inner.seen.subscribe();
+        let mut last = 0;
         loop {
-            let changed = self.0.catalog.changed(&self.0.node_name);
-            self.act(|machine, _| machine.compare_soon(Extent::Repair));
-            changed.await;
-            tokio::time::sleep(REPAIR_DELAY).await;
+            let changed = self.inner.catalog.changed(&self.inner.node_name, last).await;
+            // Nobody else's change can be told from the agent's own while it writes. The sender is in `self`, so this is never an error.
+            let known = seen.wait_for(|seen| !seen.is_writing).await.map_or(0, |seen| seen.index);
+            match changed {
+                Ok(index) if index <= known => last = known,
+                Ok(index) => {
+                    tokio::time::sleep(REPAIR_DELAY).await;
+                    // By now the entries may have been compared for a different reason.
+                    if seen.borrow().index < index {
+                        self.act(|machine, _| machine.compare_soon(Extent::Repair));
+                    }
+                    last = index;
+                }
+                Err(_) => tokio::time::sleep(WATCH_RETRY).await,
+            }
         }
     }
 }

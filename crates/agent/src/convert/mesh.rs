@@ -1,5 +1,5 @@
-//! The parts of a service that are for a mesh: what Consul 1.13.9 refuses of them, in its words, and what it fills in.
-//! All mistakes are told at once.
+//! The fields of a service that are for a mesh: validated as Consul 1.13.9 does, with its messages, and completed with its
+//! defaults. One error lists all mistakes.
 
 use std::collections::BTreeSet;
 
@@ -9,7 +9,7 @@ use quorate_api::proxy::{ConnectProxy, Expose, Upstream};
 use super::wrong;
 use crate::error::DefinitionError;
 
-/// Fills in the type of upstreams and refuses what makes no sense in a mesh, and a sidecar, which there is no mesh for.
+/// Fills in the type of upstreams, and refuses mistakes and sidecars, since there is no mesh yet.
 pub(super) fn complete(body: &mut api::ServiceDefinition) -> Result<(), DefinitionError> {
     let unreadable = |error: serde_json::Error| wrong(error.to_string());
     let connect = body.connect.part().map_err(unreadable)?;
@@ -70,7 +70,7 @@ fn errors(body: &api::ServiceDefinition, proxy: &ConnectProxy, is_native: bool) 
     errors
 }
 
-/// A gateway stands before no service of its own.
+/// A gateway has no service of its own, so it can't have these fields.
 fn add_of_gateway(kind: &str, proxy: &ConnectProxy, errors: &mut Vec<String>) {
     for (field, is_given) in [
         ("DestinationServiceName", !proxy.destination_service_name.is_empty()),
@@ -134,7 +134,7 @@ fn error_of(upstream: &Upstream) -> Option<String> {
     Some(error.to_owned())
 }
 
-/// What makes an upstream another than the others.
+/// What identifies the destination of an upstream.
 fn destination(upstream: &Upstream) -> String {
     let Upstream { destination_type, destination_name, destination_partition, destination_namespace, .. } = upstream;
     let (peer, datacenter) = (&upstream.destination_peer, upstream.datacenter.as_str());
@@ -144,7 +144,7 @@ fn destination(upstream: &Upstream) -> String {
     )
 }
 
-/// Where a proxy listens for an upstream.
+/// Where a proxy listens for an upstream's clients.
 fn place(upstream: &Upstream) -> Option<String> {
     match (&*upstream.local_bind_socket_path, &*upstream.local_bind_address, upstream.local_bind_port) {
         ("", _, 0) => None,
@@ -189,7 +189,7 @@ mod tests {
     }
 
     #[test]
-    fn upstreams_are_told_apart_and_complete() {
+    fn upstreams_must_be_complete_and_different() {
         for (upstreams, words) in [
             (
                 r#"{},{"DestinationName":"b"}"#,
@@ -209,7 +209,7 @@ mod tests {
     }
 
     #[test]
-    fn gateways_stand_before_nothing_of_their_own() {
+    fn gateways_have_no_service_of_their_own() {
         let json = r#"{"Name":"x","Kind":"mesh-gateway","Proxy":{"LocalServicePort":1,"Upstreams":[{}]}}"#;
         assert_eq!(
             service_error(json),

@@ -1,4 +1,4 @@
-//! Checks: when they run, what their results mean, and when a critical service is given up.
+//! Checks: when they run, how results change their status, and when a critical service is deregistered.
 
 use std::sync::Arc;
 use std::time::Duration;
@@ -7,16 +7,16 @@ use super::*;
 use crate::definition::{Check, OUTPUT_BYTES_MAX};
 use crate::error::AgentError;
 
-/// How often an alias of another node is looked up even if nothing changes there, unless its definition says: its thresholds
-/// count results.
+/// How often the target of an alias on a different node is looked up even if nothing changes there, unless the definition
+/// says. It matters because thresholds count results.
 const ALIAS_INTERVAL: Duration = Duration::from_secs(5);
 
-/// Room for what says that an output was cut.
-const CUT_TOLD_BYTES: usize = 100;
+/// Room for the line that says that an output was cut.
+const CUT_NOTE_BYTES: usize = 100;
 
 impl Machine {
-    /// Puts a check in place, with this status if it is a new one. One of that id keeps its status and what it said; one that
-    /// is the same goes on as it is.
+    /// Adds or replaces a check. A new one gets the status `first`, a replaced one keeps its status and output, and one with
+    /// the same definition goes on undisturbed.
     pub(super) fn put_check(
         &mut self,
         now: u64,
@@ -31,7 +31,7 @@ impl Machine {
         let mut gives_up = false;
         if let Some(entry) = self.checks.get_mut(&id) {
             if entry.source == Source::Api && source == Source::File {
-                // What a request had registered gives way, also on disk.
+                // The file replaces what a request had registered, also on disk.
                 self.effects.push_back(Effect::Forget(StoreKey::Check(id.clone())));
             }
             if *entry.definition == definition {
@@ -58,6 +58,7 @@ impl Machine {
             failures: 0,
             run: None,
             is_queued: false,
+            was_slow: false,
         };
         self.checks.insert(id.clone(), entry);
         self.checks_of.entry(definition.service_id.as_str().into()).or_default().insert(id.clone());
@@ -70,7 +71,8 @@ impl Machine {
         self.refresh_aliases(now, &definition.service_id);
     }
 
-    /// Whoever registers the same again is alive, as some clients tell in no other way: what waits for word begins anew.
+    /// Some clients register again instead of sending a heartbeat, so this restarts the time until a check expires or its
+    /// service is deregistered.
     fn is_registered_again(&mut self, now: u64, id: &Id) {
         let Some(entry) = self.checks.get(id) else { return };
         if let Check::Ttl(ttl) = entry.definition.check {
@@ -93,15 +95,15 @@ impl Machine {
             }
             Check::Alias(_) => self.follow(id, definition),
             _ => {
-                // Spread over the interval, so that checks which are registered together do not run together.
+                // Spread over the interval, so that checks registered together don't run together.
                 let delay = self.random.below(self.run_interval(definition));
                 self.timers.set(Timer::Run(id.clone()), now + delay);
             }
         }
     }
 
-    /// Has an alias of another node followed. That is a run without an end, which waits more than it works: it takes no place
-    /// from others.
+    /// Starts watching the target of an alias on a different node. This is a run without an end, but it mostly waits, so it
+    /// takes no other run's place.
     fn follow(&mut self, id: &Id, definition: &Arc<CheckDefinition>) {
         self.runs_started += 1;
         if let Some(entry) = self.checks.get_mut(id) {
@@ -111,7 +113,7 @@ impl Machine {
         self.emit(Effect::Follow { run: self.runs_started, check: definition.clone(), interval_ms });
     }
 
-    /// What whom an alias stands for says now, unless it is not followed by this run any more.
+    /// The health of an alias's target, as found by this run. Ignored if that run has been replaced.
     pub fn followed(&mut self, now: u64, run: u64, check: &str, result: RunResult) {
         let entry = self.checks.get_key_value(check).filter(|(_, entry)| entry.run == Some(run));
         if let Some(id) = entry.map(|(id, _)| id.clone()) {
@@ -127,7 +129,7 @@ impl Machine {
         ms(interval.max(self.settings.interval_min)).max(1)
     }
 
-    /// Takes a check out of everything but the table itself.
+    /// Removes a check from everything except the table of checks.
     fn unlink_check(&mut self, id: &Id) {
         let Some(entry) = self.checks.get(id) else { return };
         let definition = entry.definition.clone();
@@ -144,7 +146,7 @@ impl Machine {
         self.forget_check(id);
     }
 
-    /// Removes a check, if it is there.
+    /// Removes a check, if it exists.
     pub(super) fn remove_check(&mut self, now: u64, id: &Id) {
         self.unlink_check(id);
         let Some(entry) = self.checks.remove(id) else { return };
@@ -157,7 +159,7 @@ impl Machine {
         self.refresh_aliases(now, &entry.definition.service_id);
     }
 
-    /// A TTL check is told its status.
+    /// Takes a report for a TTL check.
     pub fn update_ttl(&mut self, now: u64, id: &str, status: CheckStatus, output: String) -> Result<(), AgentError> {
         let Some((id, entry)) = self.checks.get_key_value(id) else {
             return Err(AgentError::UnknownCheck(id.to_owned()));
@@ -174,18 +176,18 @@ impl Machine {
         Ok(())
     }
 
-    /// Gives a TTL check what it was told before a restart.
+    /// Gives a TTL check its last report from before a restart.
     pub fn restore_ttl(&mut self, now: u64, id: &str, state: TtlState) {
         let ttl = self.checks.get_key_value(id).map(|(id, entry)| (id.clone(), &entry.definition.check));
         if let Some((id, &Check::Ttl(ttl))) = ttl {
             self.timers.set(Timer::Ttl(id.clone()), now.saturating_add(state.left_ms.min(ms(ttl))));
-            self.set_status(now, &id, state.status, state.output);
+            self.restore_status(now, &id, state.status, state.output);
         } else {
             self.forget_state(id);
         }
     }
 
-    /// What a TTL check was told before a restart does not hold any more.
+    /// The last report of a TTL check has expired during a restart.
     pub fn forget_state(&mut self, id: &str) {
         self.emit(Effect::Forget(StoreKey::State(id.into())));
     }
@@ -196,15 +198,15 @@ impl Machine {
         const EXPIRED: &str = "TTL expired";
         let output = match entry.output.as_str() {
             "" => EXPIRED.to_owned(),
-            said if said.starts_with(EXPIRED) => said.to_owned(),
-            said => format!("{EXPIRED} (last output before timeout follows): {said}"),
+            last if last.starts_with(EXPIRED) => last.to_owned(),
+            last => format!("{EXPIRED} (last output before timeout follows): {last}"),
         };
         self.weigh(now, id, RunResult { status: CheckStatus::Critical, output });
         let is_critical = self.checks.get(id).is_some_and(|entry| entry.status == CheckStatus::Critical);
         if is_critical {
             self.emit(Effect::Forget(StoreKey::State(id.clone())));
         } else {
-            // Silence counts again, until it has often enough.
+            // The thresholds need more failures: each further time without a report is one.
             self.timers.set(Timer::Ttl(id.clone()), now.saturating_add(ms(ttl)));
         }
     }
@@ -213,44 +215,50 @@ impl Machine {
         let Some(entry) = self.checks.get_mut(id) else { return };
         if entry.run.is_none() && !entry.is_queued {
             entry.is_queued = true;
-            self.turns.wait(id.clone(), &entry.definition.check);
+            self.turns.wait(id.clone(), &entry.definition.check, entry.was_slow);
         }
     }
 
-    /// Starts runs that wait for their turn, as many as may be. Called after each event.
-    pub fn start_runs(&mut self) {
-        while let Some(id) = self.turns.next(&self.settings) {
-            // A check may have been removed or replaced while it waited.
-            let Some(entry) = self.checks.get_mut(&id).filter(|entry| entry.is_queued) else { continue };
+    /// Starts the runs whose turn it is. Called after each event.
+    pub fn start_runs(&mut self, now: u64) {
+        while let Some(turn) = self.turns.next(now, &self.settings) {
+            // The check may have been removed or replaced while it waited.
+            let Some(entry) = self.checks.get_mut(&turn.id).filter(|entry| entry.is_queued) else { continue };
             self.runs_started += 1;
-            self.turns.begin(self.runs_started, &entry.definition.check);
+            self.turns.begin(now, self.runs_started, &entry.definition.check, &turn);
             entry.is_queued = false;
             entry.run = Some(self.runs_started);
             let effect = Effect::Run { run: self.runs_started, check: entry.definition.clone() };
             self.emit(effect);
         }
+        match self.turns.next_free(&self.settings) {
+            Some(at) => self.timers.set(Timer::Turn, at),
+            None => self.timers.clear(&Timer::Turn),
+        }
     }
 
-    /// A run ended: with a result, or without one if it was cancelled.
+    /// A run has ended; there is no result if it was cancelled.
     pub fn run_ended(&mut self, now: u64, run: u64, check: &str, result: Option<RunResult>) {
-        self.turns.end(run);
+        let was_slow = self.turns.end(now, run);
         let entry = self.checks.get_key_value(check).filter(|(_, entry)| entry.run == Some(run));
         if let Some((id, definition)) = entry.map(|(id, entry)| (id.clone(), entry.definition.clone())) {
             let next = now + self.run_interval(&definition);
             self.timers.set(Timer::Run(id.clone()), next);
             if let Some(entry) = self.checks.get_mut(&id) {
                 entry.run = None;
+                entry.was_slow = was_slow;
             }
             if let Some(result) = result {
                 self.weigh(now, &id, result);
             }
         }
-        self.start_runs();
+        self.start_runs(now);
     }
 
-    /// Counts a result, and changes the status if there were enough of its kind in a row.
+    /// Counts a result, and changes the status if enough results in a row say so.
     fn weigh(&mut self, now: u64, id: &Id, result: RunResult) {
         let Some(entry) = self.checks.get_mut(id) else { return };
+        tracing::debug!(check = &**id, status = result.status.as_str(), output = result.output, "Check status updated");
         let thresholds = entry.definition.thresholds;
         let status = if result.status == CheckStatus::Critical {
             entry.successes = 0;
@@ -273,25 +281,32 @@ impl Machine {
         self.set_status(now, id, status, result.output);
     }
 
-    /// Gives a check its status and output, and decides when the catalog is told.
+    /// Sets the status and output of a check, and has a new status logged.
     pub(super) fn set_status(&mut self, now: u64, id: &Id, status: CheckStatus, output: String) {
+        if let Some(before) = self.checks.get(id).map(|entry| entry.status).filter(|before| *before != status) {
+            self.emit(Effect::StatusChanged { check: id.clone(), before, status });
+        }
+        self.restore_status(now, id, status, output);
+    }
+
+    /// Sets the status and output of a check, and decides when to write them to the catalog.
+    fn restore_status(&mut self, now: u64, id: &Id, status: CheckStatus, output: String) {
         let output = match self.settings.discard_check_output {
             true => String::new(),
-            // The run has cut it already, and its first line says so.
-            false if output.len() <= OUTPUT_BYTES_MAX + CUT_TOLD_BYTES => output,
+            // The run has cut it already, and says so in the first line.
+            false if output.len() <= OUTPUT_BYTES_MAX + CUT_NOTE_BYTES => output,
             false => cut(output, OUTPUT_BYTES_MAX),
         };
         let Some(entry) = self.checks.get_mut(id) else { return };
         let has_new_status = entry.status != status;
         if !has_new_status && entry.output == output {
-            // The first result may say what was there before.
+            // The first result may equal the initial status.
             return self.watch_critical(now, id);
         }
         entry.status = status;
         entry.output = output;
         let service_id = entry.definition.service_id.clone();
         if has_new_status {
-            tracing::info!(check = &**id, status = status.as_str(), "a check has another status");
             self.timers.clear(&Timer::Output(id.clone()));
             self.check_is_dirty(id);
         } else {
@@ -304,7 +319,7 @@ impl Machine {
     fn defer_output(&mut self, now: u64, id: &Id) {
         let interval = ms(self.settings.check_update_interval);
         if interval == 0 {
-            return self.check_is_dirty(id);
+            return self.output_is_dirty(id);
         }
         if self.timers.at(&Timer::Output(id.clone())).is_none() && !self.sync.dirty_checks.contains(id) {
             let delay = interval / 2 + self.random.below(interval);
@@ -312,8 +327,8 @@ impl Machine {
         }
     }
 
-    /// Starts or ends the time after which a critical service is given up. It starts with a result: one that nothing was heard
-    /// of yet is no failure.
+    /// Starts or stops the time after which a critical service is deregistered. It starts with a result: a check that has not
+    /// run yet has not failed.
     fn watch_critical(&mut self, now: u64, id: &Id) {
         let Some(entry) = self.checks.get(id) else { return };
         let timer = Timer::GiveUp(id.clone());
@@ -331,13 +346,17 @@ impl Machine {
     pub(super) fn give_up(&mut self, now: u64, id: &Id) {
         let Some(entry) = self.checks.get(id) else { return };
         let service = entry.definition.service_id.clone();
-        tracing::warn!(service, check = &**id, "a service was critical for too long and is deregistered");
-        // It is there, since a check of it is.
+        tracing::warn!(
+            service,
+            check = &**id,
+            "deregistering a service that was critical for longer than 'deregister_critical_service_after'"
+        );
+        // It exists, since it has a check.
         let _ = self.deregister_service(now, &service);
     }
 }
 
-/// Removes an id from a set in a map, and the set if it is empty then.
+/// Removes an id from a set in a map, and the set if that leaves it empty.
 fn remove_from(sets: &mut ChecksOf, key: &str, id: &Id) {
     if let Some(set) = sets.get_mut(key) {
         set.remove(id);
@@ -347,7 +366,7 @@ fn remove_from(sets: &mut ChecksOf, key: &str, id: &Id) {
     }
 }
 
-/// What a TTL check said, cut to what is kept of it; the end tells so, as in Consul.
+/// The output of a TTL check, cut to the limit; the end says so, as in Consul.
 fn cut(output: String, bytes_max: usize) -> String {
     if output.len() <= bytes_max {
         return output;

@@ -1,17 +1,23 @@
-//! Comparing all entries with what the catalog has of the own node.
+//! Comparing all entries with the catalog's.
 //!
-//! With steady changes of checks this happens once a second, for the agent's own writes touch its node too; so both sides are
-//! walked once, in the order of their ids, and nothing is copied of what is the same.
+//! While checks keep changing this happens every second, since the agent's own writes change its node too. So both sides are
+//! walked once, in the order of their ids, and nothing is copied for entries that are equal.
 
-use quorate_state::Check;
+use quorate_state::{Check, Node};
 
 use super::sync::Entry;
 use super::*;
 
 impl Machine {
-    /// Compares all entries with what the catalog has. What it refused is told again by the whole comparison alone.
+    /// Compares all entries with the catalog's. Only the full comparison retries entries that the catalog refused.
     pub fn compare(&mut self, view: &NodeView, extent: Extent) {
         self.sync.failures = 0;
+        self.sync.members = view.members;
+        let is_known = view.node.as_ref().is_some_and(|there| is_same_node(&self.settings.node, there));
+        self.sync.is_node_dirty |= !is_known;
+        if is_known {
+            self.sync.node_is_known();
+        }
         self.compare_services(view, extent);
         self.compare_checks(view, extent);
     }
@@ -20,10 +26,10 @@ impl Machine {
         let mut there: Vec<_> = view.services.iter().collect();
         there.sort_by(|one, other| one.id.cmp(&other.id));
         let mut there = there.into_iter().peekable();
-        let (mut other, mut strange, mut overridden) = (Vec::new(), Vec::new(), Vec::new());
+        let (mut different, mut unknown, mut overridden) = (Vec::new(), Vec::new(), Vec::new());
         for (id, here) in &self.services {
-            while let Some(stranger) = there.next_if(|there| *there.id < **id) {
-                strange.push(stranger);
+            while let Some(there) = there.next_if(|there| *there.id < **id) {
+                unknown.push(there);
             }
             let there = there.next_if(|there| *there.id == **id);
             if let Some(there) =
@@ -32,20 +38,20 @@ impl Machine {
                 overridden.push((id.clone(), there.tags.clone()));
             }
             if !there.is_some_and(|there| is_same_service(&here.service, there)) {
-                other.push(id.clone());
+                different.push(id.clone());
             }
         }
-        strange.extend(there);
+        unknown.extend(there);
         for (id, tags) in overridden {
             if let Some(entry) = self.services.get_mut(&id) {
                 entry.service.tags = tags;
             }
             self.emit(Effect::ServicesChanged);
         }
-        other.retain(|id| extent == Extent::All || !self.sync.is_refused(Entry::Service(id.clone())));
-        self.sync.dirty_services.extend(other);
+        different.retain(|id| extent == Extent::All || !self.sync.is_refused(Entry::Service(id.clone())));
+        self.sync.dirty_services.extend(different);
         if extent == Extent::All {
-            let gone = strange.into_iter().filter(|there| !self.settings.protected.contains(&there.id));
+            let gone = unknown.into_iter().filter(|there| !self.settings.protected.contains(&there.id));
             self.sync.gone_services.extend(gone.map(|there| Id::from(&*there.id)));
         }
     }
@@ -54,27 +60,27 @@ impl Machine {
         let mut there: Vec<_> = view.checks.iter().collect();
         there.sort_by(|one, other| one.id.cmp(&other.id));
         let mut there = there.into_iter().peekable();
-        let (mut other, mut strange) = (Vec::new(), Vec::new());
+        let (mut different, mut unknown) = (Vec::new(), Vec::new());
         for (id, here) in &self.checks {
-            while let Some(stranger) = there.next_if(|there| *there.id < **id) {
-                strange.push(stranger);
+            while let Some(there) = there.next_if(|there| *there.id < **id) {
+                unknown.push(there);
             }
             let there = there.next_if(|there| *there.id == **id);
             let waits_with_output = || self.timers.at(&Timer::Output(id.clone())).is_some();
-            let is_told = |there: &Check| here.output == there.output || waits_with_output();
-            if !there.is_some_and(|there| is_same_check(here, there) && is_told(there)) {
-                other.push(id.clone());
+            let has_output = |there: &Check| here.output == there.output || waits_with_output();
+            if !there.is_some_and(|there| is_same_check(here, there) && has_output(there)) {
+                different.push(id.clone());
             }
         }
-        strange.extend(there);
-        other.retain(|id| extent == Extent::All || !self.sync.is_refused(Entry::Check(id.clone())));
-        self.sync.dirty_checks.extend(other);
+        unknown.extend(there);
+        different.retain(|id| extent == Extent::All || !self.sync.is_refused(Entry::Check(id.clone())));
+        self.sync.dirty_checks.extend(different);
         if extent == Extent::All {
-            strange.into_iter().for_each(|there| self.remove_strange_check(there));
+            unknown.into_iter().for_each(|there| self.remove_unknown_check(there));
         }
     }
 
-    fn remove_strange_check(&mut self, there: &Check) {
+    fn remove_unknown_check(&mut self, there: &Check) {
         if self.settings.protected.contains(&there.id) {
             return;
         }
@@ -86,9 +92,19 @@ impl Machine {
     }
 }
 
-/// Whether the catalog has a service as it is here. Tags that others may change are theirs.
+/// Whether the catalog has what this node says about itself.
+fn is_same_node(here: &Node, there: &Node) -> bool {
+    // All fields are named, so that a new one can't be forgotten.
+    let Node { name: _, stamp: _, locality: _, id, address, tagged_addresses, meta } = there;
+    here.id.eq_ignore_ascii_case(id)
+        && here.address == *address
+        && here.tagged_addresses == *tagged_addresses
+        && here.meta == *meta
+}
+
+/// Whether the catalog has the same service. Tags that others may override don't count.
 fn is_same_service(here: &Service, there: &Service) -> bool {
-    // All fields are named, so that none that is added is forgotten.
+    // All fields are named, so that a new one can't be forgotten.
     let Service {
         node: _,
         stamp: _,

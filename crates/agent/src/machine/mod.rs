@@ -1,14 +1,14 @@
-//! The local state as a machine: fed with requests, results of runs and the time, drained of [`Effect`]s.
+//! The local state as a machine: it is fed requests, results of runs and the time, and gives [`Effect`]s.
 //!
-//! - `services`: what is registered and removed, and when that disturbs a check;
-//! - `checks`: when a check runs, what a result does to its status, and when a critical service is given up;
+//! - `services`: registering and removing;
+//! - `checks`: when a check runs, how results change its status, and when a critical service is deregistered;
 //! - `aliases`: checks that take over the health of others;
-//! - `sync`: what the catalog still has to be told;
-//! - `compare`: what of that a look at the catalog finds;
-//! - `turns`: how many runs may be under way, and who waits;
+//! - `sync`: what the catalog doesn't know yet;
+//! - `compare`: finding out by comparing everything;
+//! - `turns`: which checks may run, and which wait;
 //! - `timers`: the one table of deadlines.
 //!
-//! Times are milliseconds since the agent started. Whoever feeds the machine drains its effects afterwards and looks at
+//! Times are milliseconds since the agent started. After each call the caller takes the effects and looks at
 //! [`Machine::next_deadline`].
 
 mod aliases;
@@ -33,85 +33,94 @@ use turns::Turns;
 pub(crate) use aliases::health_of;
 pub use services::Changed;
 pub(crate) use services::maintenance_of;
-pub use sync::{Extent, NodeView, Step, Told};
+pub use sync::{Extent, NodeView, Outcome, Step};
 
 /// The id of a service or check.
 pub type Id = Arc<str>;
 
-/// What is to be done outside of the machine.
+/// Something to do outside of the machine.
 #[derive(Clone, Debug, PartialEq)]
 pub enum Effect {
-    /// Start a run of a check; its end is told with [`Machine::run_ended`].
+    /// Run a check, then call [`Machine::run_ended`].
     Run {
         /// The run, numbered from 1.
         run: u64,
-        /// What is to be done.
+        /// The check.
         check: Arc<CheckDefinition>,
     },
-    /// Look at whom an alias of another node stands for, again for each change there, until this is cancelled. What is found
-    /// is told with [`Machine::followed`].
+    /// Watch the node or service that an alias stands for on a different node, until this is cancelled. Call
+    /// [`Machine::followed`] with its health, initially and after each change.
     Follow {
         /// The run.
         run: u64,
         /// The alias.
         check: Arc<CheckDefinition>,
-        /// How long to wait for a change before looking again, in milliseconds.
+        /// The longest time between two looks if nothing changes, in milliseconds.
         interval_ms: u64,
     },
-    /// End a run whose result nobody wants any more. Its end is told all the same, but not that of following.
+    /// End a run whose result is no longer needed. [`Machine::run_ended`] is still called, except after `Follow`.
     Cancel {
         /// The run.
         run: u64,
     },
-    /// Keep on disk what a TTL check was told.
+    /// Store the report of a TTL check.
     KeepState(Id, TtlState),
-    /// Forget what is kept on disk of this.
+    /// Remove this file.
     Forget(StoreKey),
-    /// There is something for the catalog.
+    /// There is something to write to the catalog, or to compare.
     Sync,
-    /// A service changed; whoever waits for that looks again.
+    /// A service changed. Wake the requests that wait for this.
     ServicesChanged,
+    /// Log the new status of a check, with the client that caused it.
+    StatusChanged {
+        /// The check.
+        check: Id,
+        /// The old status.
+        before: CheckStatus,
+        /// The new status.
+        status: CheckStatus,
+    },
 }
 
-/// What is kept on disk, each in a file of its own.
+/// What a file on disk is about.
 #[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord)]
 pub enum StoreKey {
     /// The definition of a service.
     Service(Id),
-    /// The definition of a check that is no part of a service's.
+    /// The definition of a check.
     Check(Id),
-    /// What a TTL check was told.
+    /// The last report of a TTL check.
     State(Id),
 }
 
-/// What a TTL check was told.
+/// The last report of a TTL check.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct TtlState {
     /// Its status.
     pub status: CheckStatus,
-    /// What it said.
+    /// Its output.
     pub output: String,
-    /// For how long that holds from now, in milliseconds.
+    /// How long it remains valid, in milliseconds.
     pub left_ms: u64,
 }
 
-/// What came of a run.
+/// The result of a run.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct RunResult {
     /// The status that it found.
     pub status: CheckStatus,
-    /// What it said.
+    /// Its output.
     pub output: String,
 }
 
 /// A service as it is now.
 #[derive(Clone, Debug)]
 pub struct ServiceEntry {
-    /// The service; its tags are the catalog's where others may change them.
+    /// The service. With `EnableTagOverride`, its tags are the catalog's.
     pub service: Service,
     /// Where it came from.
     pub source: Source,
-    /// What a file defined, to be compared when files are read again. Of what came by requests nothing is kept twice.
+    /// The definition from a configuration file, to compare with at the next reload.
     of_file: Option<Box<ServiceDefinition>>,
 }
 
@@ -122,30 +131,32 @@ pub struct CheckEntry {
     pub definition: Arc<CheckDefinition>,
     /// Where it came from.
     pub source: Source,
-    /// Whether it came with the definition of its service.
+    /// Whether it was registered as part of its service.
     pub is_of_service: bool,
     /// Its status.
     pub status: CheckStatus,
-    /// What it last said.
+    /// Its last output.
     pub output: String,
-    /// How many results in a row did not fail.
+    /// The number of results in a row that were not critical.
     successes: u32,
-    /// How many results in a row failed.
+    /// The number of results in a row that were critical.
     failures: u32,
     /// The run that is under way.
     run: Option<u64>,
     /// Whether it waits for its turn to run.
     is_queued: bool,
+    /// Whether its last run was slow.
+    was_slow: bool,
 }
 
-/// Services by id. A copy costs nothing, and stays as it is.
+/// Services by id. Copies are cheap snapshots.
 pub type Services = OrdMap<Id, ServiceEntry>;
-/// Checks by id. A copy costs nothing, and stays as it is.
+/// Checks by id. Copies are cheap snapshots.
 pub type Checks = OrdMap<Id, CheckEntry>;
-/// The ids of checks by the service that they are about; those about the node under the empty id.
+/// The ids of checks by their service; those of the node have an empty one.
 type ChecksOf = OrdMap<Id, BTreeSet<Id>>;
 
-/// All services and checks at a moment, to look at without holding the machine up.
+/// A snapshot of all services and checks, to read without blocking the machine.
 #[derive(Clone, Default)]
 pub struct Entries {
     /// The services.
@@ -173,7 +184,7 @@ pub struct Machine {
     checks: Checks,
     /// The checks of each service.
     checks_of: ChecksOf,
-    /// The alias checks of each service of this node; those of the node itself under the empty id.
+    /// The alias checks that stand for each service of this node, or for the node itself under the empty id.
     aliases_of: ChecksOf,
     timers: Timers,
     turns: Turns,
@@ -184,7 +195,7 @@ pub struct Machine {
 }
 
 impl Machine {
-    /// An empty local state. Entries are compared with the catalog at once.
+    /// An empty local state. The first comparison with the catalog is due immediately.
     pub fn new(settings: Arc<Settings>, seed: u64) -> Self {
         let mut machine = Self {
             settings,
@@ -203,8 +214,12 @@ impl Machine {
         machine
     }
 
-    /// Goes by other settings from now on. The node's name stays.
+    /// Applies new settings, except for the node's name.
     pub fn set_settings(&mut self, settings: Arc<Settings>) {
+        if settings.node != self.settings.node {
+            self.sync.is_node_dirty = true;
+            self.emit(Effect::Sync);
+        }
         self.settings = settings;
     }
 
@@ -218,7 +233,7 @@ impl Machine {
         &self.checks
     }
 
-    /// All of them as they are now. Costs nothing.
+    /// A snapshot of both. This is cheap.
     pub fn entries(&self) -> Entries {
         Entries { services: self.services.clone(), checks: self.checks.clone(), checks_of: self.checks_of.clone() }
     }
@@ -227,35 +242,36 @@ impl Machine {
         checks_of(&self.checks, &self.checks_of, service_id)
     }
 
-    /// When [`Self::handle_timeout`] is wanted next.
+    /// When to call [`Self::handle_timeout`] next.
     pub fn next_deadline(&self) -> Option<u64> {
         self.timers.next()
     }
 
-    /// The next thing to do, in order.
+    /// The next effect, in order.
     pub fn take_effect(&mut self) -> Option<Effect> {
         self.effects.pop_front()
     }
 
-    /// Acts on every deadline that has come.
+    /// Handles every deadline that has come.
     pub fn handle_timeout(&mut self, now: u64) {
         while let Some(timer) = self.timers.take_due(now) {
             match timer {
                 Timer::Run(id) => self.run_is_due(&id),
                 Timer::Ttl(id) => self.ttl_expired(now, &id),
                 Timer::GiveUp(id) => self.give_up(now, &id),
-                Timer::Output(id) => self.check_is_dirty(&id),
+                Timer::Output(id) => self.output_is_dirty(&id),
                 Timer::FullSync => self.full_sync_is_due(now),
                 Timer::SyncRetry => self.retry_is_due(),
+                Timer::Turn => {}
             }
         }
-        self.start_runs();
+        self.start_runs(now);
     }
 
     fn emit(&mut self, effect: Effect) {
-        // Several in a row say no more than one.
-        let says_the_same = matches!(effect, Effect::Sync | Effect::ServicesChanged);
-        if !says_the_same || !self.effects.contains(&effect) {
+        // One of these is as good as several.
+        let is_signal = matches!(effect, Effect::Sync | Effect::ServicesChanged);
+        if !is_signal || !self.effects.contains(&effect) {
             self.effects.push_back(effect);
         }
     }

@@ -1,4 +1,4 @@
-//! Registering and removing. What is registered again unchanged is not disturbed.
+//! Registering and removing services and checks. Registering the same again disturbs nothing.
 
 use std::collections::BTreeSet;
 
@@ -11,7 +11,7 @@ const NODE_MAINTENANCE: &str = "_node_maintenance";
 const SERVICE_MAINTENANCE: &str = "_service_maintenance:";
 
 impl Machine {
-    /// Whether a service or check of this id may be registered at all.
+    /// Refuses ids of the server's own entries, and new entries beyond the limit.
     fn admit(&self, id: &str, is_new: bool, count: usize) -> Result<(), AgentError> {
         if self.settings.protected.iter().any(|protected| protected == id) {
             return Err(AgentError::Protected(id.to_owned()));
@@ -22,7 +22,7 @@ impl Machine {
         Ok(())
     }
 
-    /// Whether a check of this kind may run, by where it comes from.
+    /// Refuses scripts unless they are enabled for this source.
     fn admit_script(&self, check: &Check, source: Source) -> Result<(), AgentError> {
         let settings = &self.settings;
         if !check.is_script() || settings.enable_script_checks {
@@ -35,7 +35,7 @@ impl Machine {
         }
     }
 
-    /// Registers a service with its checks. Checks that it had before stay, unless `replace_checks`.
+    /// Registers a service with its checks. Checks that it already has stay, unless `replace_checks`.
     pub fn register_service(
         &mut self,
         now: u64,
@@ -52,10 +52,10 @@ impl Machine {
         if replace_checks {
             let named: BTreeSet<&str> = definition.checks.iter().map(|check| &*check.id).collect();
             let old: Vec<Id> = self.checks_of.get(&id).into_iter().flatten().cloned().collect();
-            // A file replaces only what came with the service; what requests added to it stays.
+            // A file replaces only checks that were part of the service's definition, not those that requests added.
             let is_replaced = |check: &Id| {
-                let came_with_it = self.checks.get(check).is_some_and(|entry| entry.is_of_service);
-                !named.contains(&**check) && (source == Source::Api || came_with_it)
+                let is_of_service = self.checks.get(check).is_some_and(|entry| entry.is_of_service);
+                !named.contains(&**check) && (source == Source::Api || is_of_service)
             };
             let replaced: Vec<Id> = old.into_iter().filter(is_replaced).collect();
             for check in replaced {
@@ -95,7 +95,7 @@ impl Machine {
         Ok(())
     }
 
-    /// Registers a check of the node, or of a service that is there.
+    /// Registers a check of the node or of an existing service.
     pub fn register_check(&mut self, now: u64, definition: CheckDefinition, source: Source) -> Result<(), AgentError> {
         self.admit_check(&definition, source)?;
         let first = definition.status.unwrap_or_default();
@@ -103,8 +103,8 @@ impl Machine {
         Ok(())
     }
 
-    /// Takes up again a check that a request had registered, alone or with its service. Whatever its definition says, it is
-    /// critical until it is heard of: what was not healthy when the agent stopped must not be found again meanwhile.
+    /// Restores a check that a client had registered, alone or with its service. It is critical until its first result,
+    /// whatever its definition says: a service that was unhealthy when the agent stopped must not appear healthy now.
     pub fn restore_check(
         &mut self,
         now: u64,
@@ -135,7 +135,7 @@ impl Machine {
         Ok(())
     }
 
-    /// Puts a service in maintenance, or takes it out. Doing so again changes nothing, not even the reason.
+    /// Turns maintenance mode of a service on (with a reason) or off. If it is on already, the old reason stays.
     pub fn service_maintenance(&mut self, now: u64, id: &str, reason: Option<&str>) -> Result<Changed, AgentError> {
         if !self.services.contains_key(id) {
             return Err(AgentError::UnknownService(id.to_owned()));
@@ -143,7 +143,7 @@ impl Machine {
         Ok(self.maintenance(now, maintenance_of(id), id, reason))
     }
 
-    /// Puts the node in maintenance, or takes it out.
+    /// Turns maintenance mode of the node on (with a reason) or off.
     pub fn node_maintenance(&mut self, now: u64, reason: Option<&str>) -> Changed {
         self.maintenance(now, NODE_MAINTENANCE.to_owned(), "", reason)
     }
@@ -164,7 +164,7 @@ impl Machine {
         }
     }
 
-    /// Why [`Self::replace_files`] would not take one of these, with its name; the first one found. Changes nothing.
+    /// The name of the first definition that [`Self::replace_files`] would refuse, and why. Changes nothing.
     pub fn refusal_of_files(
         &self,
         services: &[ServiceDefinition],
@@ -191,8 +191,8 @@ impl Machine {
         refused.next().map(|(name, error)| (name.clone(), error))
     }
 
-    /// Brings what files define in line with `services` and `checks`: adds, changes and removes without disturbing what
-    /// stayed the same or came by requests. Gives why single ones could not be taken.
+    /// Makes `services` and `checks` the only definitions from files: adds, changes and removes, without disturbing those that
+    /// are the same or that requests registered. Returns the names of refused ones, and why.
     pub fn replace_files(
         &mut self,
         now: u64,
@@ -207,7 +207,7 @@ impl Machine {
         let gone_checks: Vec<Id> =
             of_files.filter(|(id, _)| !named.contains(&***id)).map(|(id, _)| id.clone()).collect();
         for id in gone {
-            // It is there, since it was just found.
+            // It exists: it was just found.
             let _ = self.deregister_service(now, &id);
         }
         gone_checks.iter().for_each(|id| self.remove_check(now, id));
@@ -220,7 +220,7 @@ impl Machine {
             }
             let gives_way = self.services.get(&id).is_some_and(|entry| entry.source == Source::Api);
             match self.register_service(now, service, Source::File, true) {
-                // What a request had registered under this id gives way, also on disk.
+                // The file replaces what a request had registered under this id, also on disk.
                 Ok(()) if gives_way => self.emit(Effect::Forget(StoreKey::Service(id))),
                 Ok(()) => {}
                 Err(error) => refused.push((name, error)),
@@ -236,23 +236,23 @@ impl Machine {
     }
 }
 
-/// What maintenance did.
+/// What turning maintenance mode on or off changed.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub enum Changed {
-    /// This check stands for it now.
+    /// It is on now, and this is the check that stands for it.
     Added(Box<CheckDefinition>),
-    /// It is over.
+    /// It is off now.
     Removed,
-    /// It was so already.
+    /// Nothing: it already was as requested.
     Nothing,
 }
 
-/// The id of the check that stands for maintenance of a service.
+/// The id of the check that stands for a service's maintenance mode.
 pub(crate) fn maintenance_of(service_id: &str) -> String {
     format!("{SERVICE_MAINTENANCE}{service_id}")
 }
 
-/// The check that stands for maintenance.
+/// The check that stands for maintenance mode.
 pub(crate) fn maintenance_check(id: String, service_id: &str, reason: &str) -> CheckDefinition {
     let what = if service_id.is_empty() { "node" } else { "service" };
     let notes = match reason {

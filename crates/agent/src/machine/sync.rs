@@ -1,53 +1,64 @@
-//! What the catalog still has to be told, as sets of ids: *dirty* entries are to be written, *gone* ones to be removed.
+//! What the catalog doesn't know yet, as sets of ids: *dirty* entries are to be written, *gone* ones to be removed.
 //!
-//! A change of an entry puts it there at once. Beside that all entries are compared with the catalog: from time to time
-//! wholly, and, when somebody else wrote to the own node, to repair what that took away or changed. Entries that the agent
-//! does not know are removed by the whole comparison alone: who writes to the catalog from outside gets as much time as
-//! with Consul.
+//! Every change of an entry adds it to a set immediately. In addition, all entries are compared with the catalog, at regular
+//! intervals and whenever somebody else changes this node there. After such a change the agent only writes what is missing or
+//! different. Entries that it doesn't know are removed by the regular comparisons alone, so entries written to the catalog
+//! directly stay there as long as with Consul.
 //!
-//! When the catalog can't be reached, everything stays in the sets and is tried again after a pause that doubles. A step of
-//! several entries that is refused, or too large, is told again entry by entry, so that one can't hold up the others.
+//! If the catalog can't be reached, everything stays in the sets and is retried after a pause that doubles. A write of
+//! several entries that is refused, or too large, is retried entry by entry, so one of them can't hold up the others.
 
 use std::collections::BTreeMap;
 use std::sync::Arc;
 
-use quorate_state::{Check, Deregistration, Registration};
+use quorate_state::{Check, Deregistration, Index, Node, Registration};
 
 use super::*;
 
-/// Pauses after failures, in milliseconds: the first, and the longest.
+/// The first and the longest pause after a failure, in milliseconds.
 const PAUSE_MS_MIN: u64 = 500;
 const PAUSE_MS_MAX: u64 = 30_000;
 
-/// How many failures in a row are worth a word in the log: some 15 s of them.
-const FAILURES_WORTH_TELLING: u32 = 6;
+/// After how many failures in a row, some 15 s, the log gets a warning.
+const FAILURES_BEFORE_WARNING: u32 = 6;
 
-/// How many checks travel in one registration without their service.
+/// The most checks in one registration without their service.
 const CHECKS_IN_STEP_MAX: usize = 64;
 
-/// The bytes that the checks of a registration may have together, as counted by their texts: a small part of what the servers'
-/// log takes of one command, and with those that are told at the same time of what it takes at once. A check that is
-/// larger travels alone.
+/// The most bytes of checks in one registration, counting their texts. This is a small part of what one command may hold in
+/// the servers' log, so registrations sent at the same time fit as well. A larger check is sent alone.
 const STEP_BYTES_MAX: usize = 512 << 10;
 
-/// What a check has beside its texts, about.
+/// The approximate size of a check without its texts.
 const CHECK_BYTES: usize = 64;
+
+/// Up to this many members in the pool, all entries are compared at the usual interval. Each doubling adds one more. As in Consul, so that the
+/// servers of a large cluster have less to do for each agent.
+const MEMBERS_AT_USUAL_INTERVAL: usize = 128;
 
 /// The catalog's part of the machine.
 #[derive(Default)]
 pub(super) struct SyncState {
+    /// Whether the node's own information is to be written: its id, addresses and metadata.
+    pub(super) is_node_dirty: bool,
+    /// Whether the catalog has had this node's own information since the start.
+    is_node_known: bool,
+    /// How many members the pool had at the last comparison.
+    pub(super) members: usize,
     pub(super) dirty_services: BTreeSet<Id>,
     pub(super) dirty_checks: BTreeSet<Id>,
     pub(super) gone_services: BTreeSet<Id>,
     pub(super) gone_checks: BTreeSet<Id>,
-    /// The checks that the catalog removes with a service, by service, until it has: they are to be removed one by one if
-    /// the service comes back before.
-    went_with: BTreeMap<Id, BTreeSet<Id>>,
-    /// What was in a step that was refused.
-    troubles: BTreeMap<Entry, Trouble>,
+    /// Dirty checks of which only the output has changed. Writing them is not worth a line in the log.
+    output_only: BTreeSet<Id>,
+    /// The checks that the catalog removes with a service, by service, until it has done so. If the service comes back
+    /// before, they must be removed one by one.
+    removed_with: BTreeMap<Id, BTreeSet<Id>>,
+    /// What was in a write that was refused, and is sent alone now.
+    isolated: BTreeMap<Entry, Isolation>,
     /// The comparison that is due.
     due: Option<Extent>,
-    /// How often in a row the catalog could not be told.
+    /// How many writes or comparisons in a row have failed.
     pub(super) failures: u32,
     /// Whether a pause after a failure is under way.
     is_pausing: bool,
@@ -55,17 +66,17 @@ pub(super) struct SyncState {
     pub(super) is_evaluating: bool,
 }
 
-/// An entry of the own node.
+/// An entry of this node.
 #[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord)]
 pub(super) enum Entry {
     Service(Id),
     Check(Id),
 }
 
-/// Why an entry travels alone.
+/// Why an entry is sent alone.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-enum Trouble {
-    /// It was in a step that was refused, perhaps for another entry's sake.
+enum Isolation {
+    /// It was in a write that was refused, perhaps because of a different entry.
     Suspected,
     /// It was refused by itself.
     Refused,
@@ -74,15 +85,21 @@ enum Trouble {
 /// How far a comparison goes.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
 pub enum Extent {
-    /// Only what is missing in the catalog, or other there.
+    /// Writes what is missing or different in the catalog.
     Repair,
-    /// Also what is there and not here.
+    /// Also removes what the agent does not know.
     All,
 }
 
-/// What the catalog has of the own node.
+/// What the catalog has about this node.
 #[derive(Clone, Debug, Default)]
 pub struct NodeView {
+    /// The index of the last change to any of it.
+    pub index: Index,
+    /// How many members the pool has, this one included.
+    pub members: usize,
+    /// The node, if it is registered.
+    pub node: Option<Arc<Node>>,
     /// Its services.
     pub services: Vec<Arc<Service>>,
     /// Its checks.
@@ -92,21 +109,21 @@ pub struct NodeView {
 /// One write to the catalog.
 #[derive(Clone, Debug, PartialEq)]
 pub enum Step {
-    /// Write a service, or checks, or both.
+    /// Writes the node's own information; or a service, or checks, or both.
     Register(Box<Registration>),
-    /// Remove a service with its checks, or a check.
+    /// Removes a service with its checks, or a check.
     Deregister(Deregistration),
 }
 
-/// What came of a step.
+/// The outcome of a write.
 #[derive(Clone, Debug, PartialEq, Eq)]
-pub enum Told {
-    /// The catalog took it.
-    Taken,
-    /// The catalog refused it, or it is too large, and would be again: a single entry is left until it changes or all are
-    /// compared.
+pub enum Outcome {
+    /// The catalog has it.
+    Applied,
+    /// The catalog refused it, or it is too large, and a retry would end the same way. A single entry is left alone until
+    /// it changes or until the next full comparison.
     Refused(String),
-    /// The catalog could not be reached, or may not have taken it.
+    /// The catalog could not be reached, or may not have applied it.
     Failed(String),
 }
 
@@ -117,18 +134,27 @@ impl Machine {
     }
 
     pub(super) fn check_is_dirty(&mut self, id: &Id) {
+        self.sync.output_only.remove(id);
         self.sync.dirty_checks.insert(id.clone());
         self.emit(Effect::Sync);
     }
 
+    /// The output of a check has changed, but not its status.
+    pub(super) fn output_is_dirty(&mut self, id: &Id) {
+        if self.sync.dirty_checks.insert(id.clone()) {
+            self.sync.output_only.insert(id.clone());
+        }
+        self.emit(Effect::Sync);
+    }
+
     pub(super) fn full_sync_is_due(&mut self, now: u64) {
-        let interval = ms(self.settings.full_sync_interval);
+        let interval = ms(self.settings.full_sync_interval) * intervals(self.sync.members);
         let next = now.saturating_add(interval).saturating_add(self.random.below(interval));
         self.timers.set(Timer::FullSync, next);
         self.compare_soon(Extent::All);
     }
 
-    /// A comparison is wanted.
+    /// Asks for a comparison.
     pub fn compare_soon(&mut self, extent: Extent) {
         self.sync.due = self.sync.due.max(Some(extent));
         self.emit(Effect::Sync);
@@ -144,7 +170,7 @@ impl Machine {
         if self.sync.is_pausing { None } else { self.sync.due.take() }
     }
 
-    /// The catalog could not be looked at.
+    /// The catalog could not be read.
     pub fn comparison_failed(&mut self, now: u64, extent: Extent, reason: &str) {
         self.sync.due = self.sync.due.max(Some(extent));
         self.pause(now, reason);
@@ -154,8 +180,11 @@ impl Machine {
         if !self.sync.is_pausing {
             let pause = (PAUSE_MS_MIN << self.sync.failures.min(10)).min(PAUSE_MS_MAX);
             self.sync.failures = self.sync.failures.saturating_add(1);
-            if self.sync.failures == FAILURES_WORTH_TELLING {
-                tracing::warn!(reason, "the catalog could not be told for some time; it is tried again");
+            if self.sync.failures == FAILURES_BEFORE_WARNING {
+                tracing::warn!(
+                    reason,
+                    "the catalog can't be reached; changes of services and checks are kept and retried until it can"
+                );
             }
             self.sync.is_pausing = true;
             let at = now + pause / 2 + self.random.below(pause / 2);
@@ -163,7 +192,7 @@ impl Machine {
         }
     }
 
-    /// The next writes, at most so many; their entries leave the sets. None during a pause.
+    /// The next writes, at most `steps_max`; their entries leave the sets. There are none during a pause.
     pub fn take_steps(&mut self, steps_max: usize) -> Vec<Step> {
         let mut steps = Vec::new();
         if self.sync.is_pausing {
@@ -178,6 +207,10 @@ impl Machine {
     }
 
     fn take_step(&mut self) -> Option<Step> {
+        if std::mem::take(&mut self.sync.is_node_dirty) {
+            let node = self.settings.node.clone();
+            return Some(Step::Register(Box::new(Registration { node, ..Registration::default() })));
+        }
         let node = self.settings.node.name.clone();
         if let Some(id) = self.sync.gone_services.pop_first() {
             return Some(Step::Deregister(Deregistration {
@@ -201,7 +234,7 @@ impl Machine {
             }
         }
         let first = self.sync.dirty_checks.first()?.clone();
-        let fitting = match self.sync.travels_alone(Entry::Check(first.clone())) {
+        let fitting = match self.sync.is_sent_alone(Entry::Check(first.clone())) {
             true => Vec::new(),
             false => self.fitting(self.sync.dirty_checks.iter().take(CHECKS_IN_STEP_MAX), 0),
         };
@@ -209,19 +242,19 @@ impl Machine {
         Some(self.registration(None, checks))
     }
 
-    /// The checks that travel with a service, so that it is never there without them: as many as fit.
+    /// The checks that are registered together with a service, so that it never appears without them: as many as fit.
     fn checks_with(&self, id: &Id, service: &Service) -> Vec<Id> {
-        if self.sync.travels_alone(Entry::Service(id.clone())) {
+        if self.sync.is_sent_alone(Entry::Service(id.clone())) {
             return Vec::new();
         }
         let of_it = self.checks_of.get(id).into_iter().flatten();
         self.fitting(of_it.filter(|check| self.sync.dirty_checks.contains(*check)), service_bytes(service))
     }
 
-    /// Those of these checks that travel together, beside so many bytes.
+    /// The checks that fit into one registration that already has this many bytes.
     fn fitting<'a>(&self, checks: impl Iterator<Item = &'a Id>, mut bytes: usize) -> Vec<Id> {
         let mut fitting = Vec::new();
-        for id in checks.filter(|id| !self.sync.travels_alone(Entry::Check((*id).clone()))) {
+        for id in checks.filter(|id| !self.sync.is_sent_alone(Entry::Check((*id).clone()))) {
             bytes += self.checks.get(id).map_or(0, check_bytes);
             if bytes > STEP_BYTES_MAX {
                 break;
@@ -263,30 +296,32 @@ impl Machine {
         }
     }
 
-    /// What came of a step. One that failed goes back into the sets, unless its entries have changed sides since.
-    pub fn step_ended(&mut self, now: u64, step: Step, told: Told) {
-        match told {
-            Told::Taken => self.taken(step),
-            Told::Refused(reason) => self.refused(step, &reason),
-            Told::Failed(reason) => {
-                tracing::debug!(reason, "the catalog could not be told; it is tried again");
+    /// A write has ended. If it failed, its entries go back into the sets, unless they have been removed or added again
+    /// since.
+    pub fn step_ended(&mut self, now: u64, step: Step, outcome: Outcome) {
+        match outcome {
+            Outcome::Applied => self.applied(step),
+            Outcome::Refused(reason) => self.refused(step, &reason),
+            Outcome::Failed(reason) => {
+                tracing::debug!(reason, "a write to the catalog failed and will be retried");
                 self.put_back(step);
                 self.pause(now, &reason);
             }
         }
     }
 
-    fn taken(&mut self, step: Step) {
+    fn applied(&mut self, step: Step) {
         self.sync.failures = 0;
+        self.log_applied(&step);
         match step {
-            Step::Deregister(what) => drop(self.sync.went_with.remove(&*what.service_id)),
-            Step::Register(_) if self.sync.troubles.is_empty() => {}
+            Step::Deregister(what) => drop(self.sync.removed_with.remove(&*what.service_id)),
+            Step::Register(_) if self.sync.isolated.is_empty() => {}
             Step::Register(registration) => {
                 for entry in entries_of(&registration) {
-                    self.sync.troubles.remove(&entry);
+                    self.sync.isolated.remove(&entry);
                 }
                 let Some(service) = registration.service else { return };
-                // What was refused since its service was not there is told again.
+                // Checks that were refused because their service was missing are written now.
                 let of_it = self.checks_of.get(&*service.id).into_iter().flatten();
                 let refused: Vec<Id> =
                     of_it.filter(|id| self.sync.is_refused(Entry::Check((*id).clone()))).cloned().collect();
@@ -295,38 +330,68 @@ impl Machine {
         }
     }
 
+    /// Logs a write in Consul's words, since scripts wait for them. Checks that are written with their service have no line of
+    /// their own, as in Consul.
+    fn log_applied(&mut self, step: &Step) {
+        match step {
+            Step::Deregister(what) if what.service_id.is_empty() => {
+                tracing::info!(check = what.check_id, "Deregistered check");
+            }
+            Step::Deregister(what) => tracing::info!(service = what.service_id, "Deregistered service"),
+            Step::Register(registration) if is_of_node(registration) => {
+                self.sync.is_node_known = false;
+                self.sync.node_is_known();
+            }
+            Step::Register(registration) => {
+                if let Some(service) = &registration.service {
+                    tracing::info!(service = service.id, "Synced service");
+                }
+                for check in &registration.checks {
+                    if self.sync.output_only.remove(&*check.id) || registration.service.is_some() {
+                        tracing::debug!(check = check.id, "Synced check");
+                    } else {
+                        tracing::info!(check = check.id, "Synced check");
+                    }
+                }
+            }
+        }
+    }
+
     fn refused(&mut self, step: Step, reason: &str) {
         let mut entries = match &step {
+            Step::Register(registration) if is_of_node(registration) => {
+                let node = &registration.node.name;
+                return tracing::warn!(
+                    node,
+                    reason,
+                    "the catalog refused this node's own information; it will be retried"
+                );
+            }
             Step::Register(registration) => entries_of(registration),
             Step::Deregister(what) => {
-                tracing::warn!(
-                    service = what.service_id,
-                    check = what.check_id,
-                    reason,
-                    "the catalog refused to remove"
-                );
-                self.sync.went_with.remove(&*what.service_id);
+                let (service, check) = (&what.service_id, &what.check_id);
+                tracing::warn!(service, check, reason, "the catalog refused to remove an entry");
+                self.sync.removed_with.remove(&*what.service_id);
                 return;
             }
         };
         if entries.len() > 1 {
-            tracing::debug!(reason, "the catalog refused several entries at once; each is told by itself");
-            self.sync.troubles.extend(entries.into_iter().map(|entry| (entry, Trouble::Suspected)));
+            tracing::debug!(reason, "the catalog refused several entries together; retrying one by one");
+            self.sync.isolated.extend(entries.into_iter().map(|entry| (entry, Isolation::Suspected)));
             return self.put_back(step);
         }
         let Some(entry) = entries.pop() else { return };
         match &entry {
-            Entry::Service(id) => {
-                tracing::warn!(service = &**id, reason, "the catalog refused a service of this agent")
-            }
-            Entry::Check(id) => tracing::warn!(check = &**id, reason, "the catalog refused a check of this agent"),
+            Entry::Service(id) => tracing::warn!(service = &**id, reason, "the catalog refused a service"),
+            Entry::Check(id) => tracing::warn!(check = &**id, reason, "the catalog refused a check"),
         }
-        self.sync.troubles.insert(entry, Trouble::Refused);
+        self.sync.isolated.insert(entry, Isolation::Refused);
     }
 
     fn put_back(&mut self, step: Step) {
         match step {
             Step::Register(registration) => {
+                self.sync.is_node_dirty |= is_of_node(&registration);
                 for entry in entries_of(&registration) {
                     match entry {
                         Entry::Service(id) if self.services.contains_key(&id) => {
@@ -356,10 +421,10 @@ impl Machine {
         }
     }
 
-    /// A service is gone with its checks: the catalog removes them with it.
+    /// A service is gone with its checks, which the catalog removes with it.
     pub(super) fn service_is_gone(&mut self, id: &Id, checks: impl IntoIterator<Item = Id>) {
         self.sync.dirty_services.remove(id);
-        self.sync.troubles.remove(&Entry::Service(id.clone()));
+        self.sync.isolated.remove(&Entry::Service(id.clone()));
         self.sync.gone_services.insert(id.clone());
         for check in checks {
             self.check_goes_with(id, check);
@@ -367,14 +432,13 @@ impl Machine {
         self.emit(Effect::Sync);
     }
 
-    /// The catalog removes a check with a service.
+    /// The catalog removes this check with its service.
     pub(super) fn check_goes_with(&mut self, service: &Id, check: Id) {
         self.sync.gone_checks.remove(&check);
-        self.sync.went_with.entry(service.clone()).or_default().insert(check);
+        self.sync.removed_with.entry(service.clone()).or_default().insert(check);
     }
 
-    /// A service is there again. If the catalog was not told yet that it was gone, the checks that it had are to be removed
-    /// one by one.
+    /// A service is back. If the catalog still has the old one, that one's checks must be removed one by one.
     pub(super) fn service_is_back(&mut self, id: &Id) {
         if self.sync.gone_services.remove(id) {
             self.release_checks(id);
@@ -382,27 +446,45 @@ impl Machine {
     }
 
     fn release_checks(&mut self, service: &Id) {
-        let checks = self.sync.went_with.remove(service).unwrap_or_default();
+        let checks = self.sync.removed_with.remove(service).unwrap_or_default();
         let gone = checks.into_iter().filter(|check| !self.checks.contains_key(check));
         self.sync.gone_checks.extend(gone);
     }
 
-    /// A check is no more what it was.
+    /// A check was removed or replaced.
     pub(super) fn forget_check(&mut self, id: &Id) {
         self.sync.dirty_checks.remove(id);
-        self.sync.troubles.remove(&Entry::Check(id.clone()));
+        self.sync.output_only.remove(id);
+        self.sync.isolated.remove(&Entry::Check(id.clone()));
     }
 }
 
 impl SyncState {
-    fn travels_alone(&self, entry: Entry) -> bool {
-        self.troubles.contains_key(&entry)
+    fn is_sent_alone(&self, entry: Entry) -> bool {
+        self.isolated.contains_key(&entry)
     }
 
-    /// Whether the catalog refused an entry by itself.
+    /// Whether the catalog refused this entry by itself.
     pub(super) fn is_refused(&self, entry: Entry) -> bool {
-        self.troubles.get(&entry) == Some(&Trouble::Refused)
+        self.isolated.get(&entry) == Some(&Isolation::Refused)
     }
+
+    /// The catalog has this node's own information. Programs wait for this line of Consul's, even if a server has written it.
+    pub(super) fn node_is_known(&mut self) {
+        if !std::mem::replace(&mut self.is_node_known, true) {
+            tracing::info!("Synced node info");
+        }
+    }
+}
+
+/// Whether a registration writes the node's own information. The others leave that alone.
+fn is_of_node(registration: &Registration) -> bool {
+    !registration.skip_node_update
+}
+
+/// How many of the usual intervals there are between comparisons of all entries.
+fn intervals(members: usize) -> u64 {
+    1 + u64::from(members.div_ceil(MEMBERS_AT_USUAL_INTERVAL).max(1).next_power_of_two().ilog2())
 }
 
 fn entries_of(registration: &Registration) -> Vec<Entry> {
@@ -410,16 +492,27 @@ fn entries_of(registration: &Registration) -> Vec<Entry> {
     service.chain(registration.checks.iter().map(|check| Entry::Check(check.id.as_str().into()))).collect()
 }
 
-/// How many bytes a check takes in a registration, about.
+/// The approximate size of a check in a registration.
 fn check_bytes(entry: &CheckEntry) -> usize {
     let CheckDefinition { id, name, notes, service_id, .. } = &*entry.definition;
     CHECK_BYTES + entry.output.len() + [id, name, notes, service_id].map(String::len).iter().sum::<usize>()
 }
 
-/// How many bytes a service takes, about: what may be long of it.
+/// The approximate size of a service, counting the fields that may be long.
 fn service_bytes(service: &Service) -> usize {
     let tags: usize = service.tags.iter().map(String::len).sum();
     let meta: usize = service.meta.iter().map(|(key, value)| key.len() + value.len()).sum();
     let texts = [&service.proxy, &service.connect, &service.ports, &service.ai].map(String::len);
     tags + meta + texts.iter().sum::<usize>()
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn all_entries_are_compared_less_often_in_a_larger_cluster() {
+        let cases = [(0, 1), (1, 1), (128, 1), (129, 2), (256, 2), (257, 3), (1_000, 4), (10_000, 8)];
+        assert_eq!(cases.map(|(members, _)| (members, intervals(members))), cases);
+    }
 }

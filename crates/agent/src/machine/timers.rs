@@ -4,24 +4,26 @@ use std::collections::{BTreeMap, BTreeSet};
 
 use super::Id;
 
-/// What a deadline is for.
+/// What happens at a deadline.
 #[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord)]
 pub(super) enum Timer {
-    /// A check is to run.
+    /// A check is due to run.
     Run(Id),
-    /// Nothing was heard of a TTL check.
+    /// A TTL check has had no report for too long.
     Ttl(Id),
-    /// A check has been critical for so long that its service is given up.
+    /// A check has been critical for so long that its service is deregistered.
     GiveUp(Id),
-    /// A change of a check's output is to be told.
+    /// A changed output of a check is written to the catalog.
     Output(Id),
-    /// All entries are to be compared with the catalog.
+    /// All entries are compared with the catalog.
     FullSync,
-    /// The catalog may be tried again.
+    /// The pause after a failed write to the catalog is over.
     SyncRetry,
+    /// A run under way becomes slow, so a waiting check may start.
+    Turn,
 }
 
-/// Each timer at most once, with its time.
+/// The deadlines, at most one for each timer.
 #[derive(Default)]
 pub(super) struct Timers {
     in_order: BTreeSet<(u64, Timer)>,
@@ -29,7 +31,7 @@ pub(super) struct Timers {
 }
 
 impl Timers {
-    /// Sets a timer, in place of when it was set to before.
+    /// Sets a timer, replacing its previous deadline.
     pub(super) fn set(&mut self, timer: Timer, at: u64) {
         if let Some(before) = self.by_timer.insert(timer.clone(), at) {
             self.in_order.remove(&(before, timer.clone()));
@@ -37,24 +39,24 @@ impl Timers {
         self.in_order.insert((at, timer));
     }
 
-    /// Ends a timer, if it is set.
+    /// Stops a timer, if it is set.
     pub(super) fn clear(&mut self, timer: &Timer) {
         if let Some(at) = self.by_timer.remove(timer) {
             self.in_order.remove(&(at, timer.clone()));
         }
     }
 
-    /// When a timer is set to.
+    /// The deadline of a timer.
     pub(super) fn at(&self, timer: &Timer) -> Option<u64> {
         self.by_timer.get(timer).copied()
     }
 
-    /// The earliest time.
+    /// The earliest deadline.
     pub(super) fn next(&self) -> Option<u64> {
         self.in_order.first().map(|(at, _)| *at)
     }
 
-    /// Takes out a timer whose time has come.
+    /// Removes a timer whose deadline has come.
     pub(super) fn take_due(&mut self, now: u64) -> Option<Timer> {
         if self.next()? > now {
             return None;

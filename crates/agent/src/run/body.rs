@@ -1,4 +1,4 @@
-//! The body of an answer on its way in: unpacked if it is packed, its end kept, and no more of it taken than is allowed.
+//! Receives the body of an answer: decompresses it, keeps its end, and stops at a limit.
 
 use std::io::{self, Write as _};
 
@@ -6,34 +6,34 @@ use flate2::write::MultiGzDecoder;
 
 use super::output::Tail;
 
-/// What is taken of a body.
+/// What to do with a body.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub(super) enum Take {
-    /// Nothing: it is not looked at.
+pub(super) enum BodyMode {
+    /// Don't read it.
     Nothing,
-    /// What is sent.
+    /// Keep it as it is.
     AsItIs,
-    /// What gzip made what is sent from.
+    /// Decompress it with gzip.
     Unpacked,
 }
 
-/// A body as far as it has come.
+/// The part of a body that has arrived.
 pub(super) enum Body {
     AsItIs(Sink),
     Unpacked(Box<MultiGzDecoder<Sink>>),
 }
 
 impl Body {
-    /// Nothing yet; `bytes_max` bounds what is taken, unpacked, and `kept_max` what of it is kept.
-    pub(super) fn new(take: Take, bytes_max: usize, kept_max: usize) -> Self {
+    /// An empty one. It takes up to `bytes_max` bytes after decompression, and keeps the last `kept_max`.
+    pub(super) fn new(mode: BodyMode, bytes_max: usize, kept_max: usize) -> Self {
         let sink = Sink { tail: Tail::new(kept_max), left: bytes_max };
-        match take {
-            Take::Unpacked => Self::Unpacked(Box::new(MultiGzDecoder::new(sink))),
-            Take::Nothing | Take::AsItIs => Self::AsItIs(sink),
+        match mode {
+            BodyMode::Unpacked => Self::Unpacked(Box::new(MultiGzDecoder::new(sink))),
+            BodyMode::Nothing | BodyMode::AsItIs => Self::AsItIs(sink),
         }
     }
 
-    /// Takes what has come; an error if nothing behind it is of use: there is too much, or it is not packed as it was said.
+    /// Takes more of the body. An error means that the rest is useless: the body is too large, or not gzip as announced.
     pub(super) fn push(&mut self, bytes: &[u8]) -> io::Result<()> {
         match self {
             Self::AsItIs(sink) => sink.write_all(bytes),
@@ -41,12 +41,12 @@ impl Body {
         }
     }
 
-    /// The end of what has come.
+    /// The end of what has arrived.
     pub(super) fn into_tail(self) -> Tail {
         match self {
             Self::AsItIs(sink) => sink.tail,
             Self::Unpacked(mut decoder) => {
-                // A body that broke off is told as far as it can be unpacked.
+                // A truncated body counts as far as it can be decompressed.
                 let _ = decoder.flush();
                 std::mem::replace(&mut decoder.get_mut().tail, Tail::new(0))
             }
@@ -54,10 +54,10 @@ impl Body {
     }
 }
 
-/// Keeps the end of what is written to it, until it was too much.
+/// Keeps the end of what is written to it, and fails at the limit.
 pub(super) struct Sink {
     tail: Tail,
-    /// How many bytes may still come.
+    /// How many more bytes it takes.
     left: usize,
 }
 
@@ -91,26 +91,26 @@ mod tests {
     }
 
     #[test]
-    fn bodies_are_unpacked_as_far_as_they_come() {
+    fn truncated_bodies_are_decompressed_as_far_as_possible() {
         let packed = packed(b"zipped text");
-        let mut whole = Body::new(Take::Unpacked, 100, 4);
+        let mut whole = Body::new(BodyMode::Unpacked, 100, 4);
         packed.chunks(3).for_each(|chunk| whole.push(chunk).unwrap());
         assert_eq!(whole.into_tail().text(), "text");
-        let mut cut = Body::new(Take::Unpacked, 100, 100);
+        let mut cut = Body::new(BodyMode::Unpacked, 100, 100);
         cut.push(&packed[..packed.len() - 8]).unwrap();
         assert_eq!(cut.into_tail().text(), "zipped text");
-        let mut not_packed = Body::new(Take::Unpacked, 100, 100);
+        let mut not_packed = Body::new(BodyMode::Unpacked, 100, 100);
         assert!(not_packed.push(b"no gzip at all").is_err());
     }
 
     #[test]
-    fn more_than_may_come_is_not_taken() {
-        for take in [Take::AsItIs, Take::Unpacked] {
+    fn bodies_stop_at_the_limit() {
+        for mode in [BodyMode::AsItIs, BodyMode::Unpacked] {
             let text = vec![b'x'; 1 << 20];
-            let mut body = Body::new(take, 1000, 10);
-            let sent = if take == Take::Unpacked { packed(&text) } else { text };
-            assert!(body.push(&sent).is_err(), "{take:?}");
-            assert_eq!(body.into_tail().told(), "Captured 10 of 1000 bytes\n...\nxxxxxxxxxx");
+            let mut body = Body::new(mode, 1000, 10);
+            let sent = if mode == BodyMode::Unpacked { packed(&text) } else { text };
+            assert!(body.push(&sent).is_err(), "{mode:?}");
+            assert_eq!(body.into_tail().summary(), "Captured 10 of 1000 bytes\n...\nxxxxxxxxxx");
         }
     }
 }

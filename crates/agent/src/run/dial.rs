@@ -1,11 +1,11 @@
-//! Connecting, with the words that Go has for how it fails.
+//! Connecting, with Go's error messages.
 
 use std::io;
 use std::net::SocketAddr;
 
 use tokio::net::TcpStream;
 
-/// The protocol that an address is of; services have their ports by it.
+/// The protocol of an address. Named ports depend on it.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(super) enum Protocol {
     Tcp,
@@ -21,7 +21,7 @@ impl Protocol {
     }
 }
 
-/// Splits `host:port`; an IPv6 address stands in brackets.
+/// Splits `host:port`. An IPv6 address is in brackets.
 fn split(address: &str) -> Result<(&str, &str), String> {
     let missing = || format!("address {address}: missing port in address");
     let (host, port) = address.rsplit_once(':').ok_or_else(missing)?;
@@ -38,7 +38,7 @@ pub(super) fn host(address: &str) -> Result<&str, String> {
     split(address).map(|(host, _)| host)
 }
 
-/// The host and port of an address. A port may be the name of a service; none at all is 0.
+/// The host and port of an address. A port may be a service name; an empty one is 0.
 pub(super) fn host_and_port(protocol: Protocol, address: &str) -> Result<(&str, u16), String> {
     let (host, port) = split(address)?;
     let digits = port.strip_prefix(['-', '+']).unwrap_or(port);
@@ -53,7 +53,7 @@ pub(super) fn host_and_port(protocol: Protocol, address: &str) -> Result<(&str, 
     Ok((host, named.ok_or_else(|| format!("lookup {}/{port}: unknown port", protocol.word()))?))
 }
 
-/// The port of a service by the machine's list of them; of the most common also without one.
+/// The port of a service from `/etc/services`. The most common ones are known without it.
 fn named_port(protocol: Protocol, name: &str) -> Option<u16> {
     const KNOWN: [(&str, u16); 4] = [("http", 80), ("https", 443), ("domain", 53), ("ssh", 22)];
     let list = std::fs::read_to_string("/etc/services").unwrap_or_default();
@@ -61,7 +61,7 @@ fn named_port(protocol: Protocol, name: &str) -> Option<u16> {
     listed_port(&list, protocol, name).or(known.map(|(_, port)| *port))
 }
 
-/// Finds a line `name port/protocol aliases`; behind a `#` are comments.
+/// Finds a line `name port/protocol aliases`. Comments begin with `#`.
 fn listed_port(list: &str, protocol: Protocol, name: &str) -> Option<u16> {
     list.lines().find_map(|line| {
         let mut words = line.split('#').next()?.split_whitespace();
@@ -79,7 +79,7 @@ pub(super) async fn resolve(host: &str, port: u16) -> Result<Vec<SocketAddr>, St
     if found.is_empty() { Err(no_such_host()) } else { Ok(found) }
 }
 
-/// Connects to one of a host's addresses, tried in order.
+/// Connects to the first of a host's addresses that accepts.
 pub(super) async fn tcp(address: &str) -> Result<TcpStream, String> {
     let (host, port) = host_and_port(Protocol::Tcp, address).map_err(|problem| format!("dial tcp: {problem}"))?;
     let mut failure = String::new();
@@ -92,7 +92,7 @@ pub(super) async fn tcp(address: &str) -> Result<TcpStream, String> {
     Err(failure)
 }
 
-/// An error of the operating system in lower case and without its number, as Go writes it.
+/// An error of the operating system as Go writes it: in lower case and without its number.
 pub(super) fn words(error: &io::Error) -> String {
     match error.kind() {
         io::ErrorKind::ConnectionRefused => "connection refused".into(),
@@ -102,7 +102,7 @@ pub(super) fn words(error: &io::Error) -> String {
         io::ErrorKind::NotFound => "no such file or directory".into(),
         io::ErrorKind::PermissionDenied => "permission denied".into(),
         io::ErrorKind::UnexpectedEof => "unexpected EOF".into(),
-        // What the standard library refuses by itself, such as a NUL in a name; Go has the system's word for it.
+        // The standard library refuses some things itself, such as a NUL in a name; Go passes on the system's error.
         io::ErrorKind::InvalidInput => "invalid argument".into(),
         _ => {
             let text = error.to_string();
@@ -118,7 +118,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn addresses_are_taken_apart() {
+    fn addresses_are_split() {
         let tcp = |address| host_and_port(Protocol::Tcp, address);
         assert_eq!(tcp("a.b:80"), Ok(("a.b", 80)));
         assert_eq!(tcp("[::1]:80"), Ok(("::1", 80)));
@@ -150,7 +150,7 @@ mod tests {
     }
 
     #[test]
-    fn errors_of_the_system_are_told_without_their_number() {
+    fn system_errors_have_no_number() {
         assert_eq!(words(&io::Error::from_raw_os_error(8)), "exec format error");
         assert_eq!(words(&io::Error::from_raw_os_error(20)), "not a directory");
         assert_eq!(words(&io::Error::from(io::ErrorKind::InvalidInput)), "invalid argument");

@@ -1,7 +1,7 @@
-//! Docker: runs a command in a container through Docker's API over its Unix socket, and judges its exit code as a script's.
+//! Docker: runs a command in a container through the Docker API on its Unix socket. Exit codes mean the same as for scripts.
 //!
-//! Three requests: create an `exec`, start it and read its output to the end, ask for its exit code. The output comes in
-//! frames: `stream: 8 bit | 0: 24 | length: 32 | bytes`.
+//! There are three requests: create an `exec`, start it and read its output to the end, get its exit code. The output comes
+//! in frames: `stream: 8 bit | 0: 24 | length: 32 | bytes`.
 
 use std::path::Path;
 use std::time::Duration;
@@ -15,14 +15,14 @@ use serde::Deserialize;
 use serde_json::json;
 use tokio::net::UnixStream;
 
-use super::body::Take;
+use super::body::BodyMode;
 use super::exchange::Received;
 use super::output::Tail;
 use super::{critical, dial, exchange, go_text};
 use crate::definition::Docker;
 use crate::machine::RunResult;
 
-/// The largest answer that is read whole; the output of the command is bounded by the same, before it is cut.
+/// How many bytes of an answer are kept, the end of a command's output among them.
 const ANSWER_BYTES_MAX: usize = 1 << 20;
 
 pub(super) async fn run(socket: &Path, check: &Docker, timeout: Duration, bytes_max: usize) -> RunResult {
@@ -36,7 +36,7 @@ pub(super) async fn run(socket: &Path, check: &Docker, timeout: Duration, bytes_
 async fn exec(socket: &Path, check: &Docker, bytes_max: usize) -> Result<RunResult, String> {
     let container = &check.container;
     if container.is_empty() || !container.chars().all(|c| c.is_ascii_alphanumeric() || "_.-".contains(c)) {
-        return Err(format!("create exec failed for container {container}: it is no id or name of a container"));
+        return Err(format!("create exec failed for container {container}: that is not the id or name of a container"));
     }
     let body = json!({"AttachStdin": false, "AttachStdout": true, "AttachStderr": true, "Tty": false,
         "Cmd": check.arguments});
@@ -64,21 +64,21 @@ async fn exec(socket: &Path, check: &Docker, bytes_max: usize) -> Result<RunResu
         Some(1) => CheckStatus::Warning,
         _ => CheckStatus::Critical,
     };
-    Ok(RunResult { status, output: frames(&output, bytes_max).told() })
+    Ok(RunResult { status, output: frames(&output, bytes_max).summary() })
 }
 
-/// Makes one request over a connection of its own; an error status is an error that carries Docker's message.
+/// Makes one request on a new connection. An error status is returned as an error with Docker's message.
 async fn ask(socket: &Path, method: Method, path: &str, body: Option<serde_json::Value>) -> Result<Vec<u8>, String> {
     let stream = UnixStream::connect(socket).await;
     let stream = stream.map_err(|error| format!("dial unix {}: connect: {}", socket.display(), dial::words(&error)))?;
     let mut request = Request::new(Full::new(body.map(|body| Bytes::from(body.to_string())).unwrap_or_default()));
     *request.method_mut() = method;
-    *request.uri_mut() = path.parse().map_err(|_| format!("{path:?} is no path"))?;
+    *request.uri_mut() = path.parse().map_err(|_| format!("{path:?} is not a path"))?;
     request.headers_mut().insert(HOST, HeaderValue::from_static("docker"));
     request.headers_mut().insert(CONTENT_TYPE, HeaderValue::from_static("application/json"));
-    // A command may say any amount until its time is over; the end is kept.
+    // A command may print any amount until its time-out; the end is kept.
     let mut received = Received::new(usize::MAX, ANSWER_BYTES_MAX);
-    let exchanged = exchange::http1(stream, request, &mut received, |_| Take::AsItIs).await;
+    let exchanged = exchange::http1(stream, request, &mut received, |_| BodyMode::AsItIs).await;
     exchanged.map_err(|error| exchange::words(&error))?;
     let answer = received.head.take().ok_or("EOF")?;
     let tail = received.into_tail();
@@ -92,13 +92,13 @@ fn read<T: for<'de> Deserialize<'de>>(answer: &[u8]) -> Result<T, String> {
     serde_json::from_slice(answer).map_err(|error| format!("Docker's answer can't be read: {error}"))
 }
 
-/// The bytes inside of frames; what is not framed (its beginning may have been cut) is taken as it is.
+/// The bytes inside the frames. What is not framed, because its beginning was cut, is taken as it is.
 fn frames(output: &[u8], bytes_max: usize) -> Tail {
     let mut tail = Tail::new(bytes_max);
     let mut rest = output;
-    while let [0..=2, 0, 0, 0, a, b, c, d, behind @ ..] = rest {
+    while let [0..=2, 0, 0, 0, a, b, c, d, framed @ ..] = rest {
         let length = u32::from_be_bytes([*a, *b, *c, *d]) as usize;
-        let (bytes, after) = behind.split_at(length.min(behind.len()));
+        let (bytes, after) = framed.split_at(length.min(framed.len()));
         tail.push(bytes);
         rest = after;
     }
@@ -111,7 +111,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn output_comes_out_of_its_frames() {
+    fn output_is_taken_out_of_its_frames() {
         let framed = [1, 0, 0, 0, 0, 0, 0, 2, b'a', b'b', 2, 0, 0, 0, 0, 0, 0, 1, b'c'];
         assert_eq!(frames(&framed, 10).text(), "abc");
         assert_eq!(frames(&framed[..9], 10).text(), "a");

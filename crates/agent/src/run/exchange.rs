@@ -1,4 +1,4 @@
-//! One request over one connection by hyper, without a task of its own: the connection is driven beside the work.
+//! One request on one connection with hyper. The connection has no task of its own: it is polled together with the work.
 
 use std::error::Error as _;
 use std::future::Future;
@@ -13,29 +13,29 @@ use hyper::{Request, Response};
 use hyper_util::rt::TokioIo;
 use tokio::io::{AsyncRead, AsyncWrite};
 
-use super::body::{Body, Take};
+use super::body::{Body, BodyMode};
 use super::dial;
 use super::output::Tail;
 
-/// The most headers of an answer. hyper's own bound of 100 is below what some frameworks send.
+/// The most headers of an answer. Some frameworks send more than hyper's default of 100.
 const HEADERS_MAX: usize = 2048;
 /// The most bytes of an answer's head, headers included.
 const HEAD_BYTES_MAX: usize = 256 << 10;
 
-/// Drives a connection until the work is done.
-pub(super) async fn beside<T>(connection: impl Future, work: impl Future<Output = T>) -> T {
+/// Polls a connection until the work is done.
+pub(super) async fn while_connected<T>(connection: impl Future, work: impl Future<Output = T>) -> T {
     let (mut connection, mut work) = (pin!(connection), pin!(work));
     tokio::select! {
         biased;
         done = &mut work => done,
-        // The work sees for itself that the connection has ended.
+        // The work finds out by itself that the connection has ended.
         _ = &mut connection => work.await,
     }
 }
 
-/// What has come of an answer. It outlives the exchange, which may be cut off at any time.
+/// The part of an answer that has arrived. It outlives the exchange, which may be cut off at any time.
 pub(super) struct Received {
-    /// The head, once it is there.
+    /// The head, once it has arrived.
     pub(super) head: Option<Response<()>>,
     body: Body,
     bytes_max: usize,
@@ -43,9 +43,9 @@ pub(super) struct Received {
 }
 
 impl Received {
-    /// Nothing yet; `bytes_max` bounds what is read of a body, and `kept_max` what of it is kept.
+    /// An empty one. It reads up to `bytes_max` bytes of a body, and keeps the last `kept_max`.
     pub(super) fn new(bytes_max: usize, kept_max: usize) -> Self {
-        Self { head: None, body: Body::new(Take::Nothing, bytes_max, kept_max), bytes_max, kept_max }
+        Self { head: None, body: Body::new(BodyMode::Nothing, bytes_max, kept_max), bytes_max, kept_max }
     }
 
     /// The end of the body.
@@ -54,22 +54,28 @@ impl Received {
     }
 }
 
-/// Sends a request by HTTP/1.1. The head of the answer decides what is taken of its body.
+/// Sends a request by HTTP/1.1. `mode` decides by the head of the answer what to do with its body.
 pub(super) async fn http1(
     stream: impl AsyncRead + AsyncWrite + Unpin + Send + 'static,
     request: Request<Full<Bytes>>,
     received: &mut Received,
-    take: impl FnOnce(&Response<()>) -> Take,
+    mode: impl FnOnce(&Response<()>) -> BodyMode,
 ) -> Result<(), hyper::Error> {
     let mut builder = http1::Builder::new();
     builder.max_headers(HEADERS_MAX).max_header_size(HEAD_BYTES_MAX);
+    // Go's client accepts such headers, and a check is about the status. A connection has only one answer, so a header that
+    // others read differently can't hide a second one.
+    builder
+        .allow_obsolete_multiline_headers_in_responses(true)
+        .allow_spaces_after_header_name_in_responses(true)
+        .ignore_invalid_headers_in_responses(true);
     let (mut sender, connection) = builder.handshake(TokioIo::new(stream)).await?;
-    beside(connection, async {
+    while_connected(connection, async {
         let (head, body) = sender.send_request(request).await?.into_parts();
         let head = received.head.insert(Response::from_parts(head, ()));
-        let take = take(head);
-        received.body = Body::new(take, received.bytes_max, received.kept_max);
-        if take == Take::Nothing { Ok(()) } else { read(body, &mut received.body).await }
+        let mode = mode(head);
+        received.body = Body::new(mode, received.bytes_max, received.kept_max);
+        if mode == BodyMode::Nothing { Ok(()) } else { read(body, &mut received.body).await }
     })
     .await
 }
@@ -85,7 +91,7 @@ async fn read(mut from: Incoming, to: &mut Body) -> Result<(), hyper::Error> {
     Ok(())
 }
 
-/// Why an exchange failed, as Go's libraries say it.
+/// Why an exchange failed, in the words of Go's libraries.
 pub(super) fn words(error: &hyper::Error) -> String {
     if error.is_parse_too_large() {
         return format!("net/http: server response headers exceeded {HEAD_BYTES_MAX} bytes; aborted");
@@ -99,7 +105,7 @@ pub(super) fn words(error: &hyper::Error) -> String {
     }
 }
 
-/// The error of the operating system behind another, if it comes from there.
+/// The error of the operating system that caused this one, if any.
 fn io_error(error: &hyper::Error) -> Option<&io::Error> {
     let mut cause = error.source();
     while let Some(error) = cause {

@@ -1,6 +1,6 @@
-//! gRPC: asks the standard health service (`grpc.health.v1.Health/Check`) over HTTP/2 and passes if it answers SERVING.
+//! gRPC: calls the standard health service (`grpc.health.v1.Health/Check`) over HTTP/2, and passes if it answers SERVING.
 //!
-//! Request and answer have one field each, so their encoding is written here by hand:
+//! Request and answer have one field each, so they are encoded by hand:
 //!
 //! ```text
 //! message: compressed: 8 bit (0) | length: 32 | protobuf
@@ -19,12 +19,12 @@ use hyper_util::rt::TokioIo;
 use quorate_base::Host;
 use tokio::io::{AsyncRead, AsyncWrite};
 
-use super::tls::{Inside, TlsConfigs};
+use super::tls::{Alpn, TlsConfigs};
 use super::{critical, dial, exchange, passing};
 use crate::definition::Grpc;
 use crate::machine::RunResult;
 
-/// The largest answer: a byte or two are expected.
+/// The largest answer. A few bytes are expected.
 const ANSWER_BYTES_MAX: usize = 4096;
 
 pub(super) async fn run(tls: &TlsConfigs, host: &Host, check: &Grpc, timeout: Duration) -> RunResult {
@@ -49,7 +49,7 @@ async fn ask(tls: &TlsConfigs, host: &Host, check: &Grpc) -> Result<(), String> 
         Some(how) => {
             let name = dial::host(address)?;
             let stream = tls
-                .connect(stream, name, how, Inside::Http2)
+                .connect(stream, name, how, Alpn::Http2)
                 .await
                 .map_err(|problem| unavailable(&format!("authentication handshake failed: {problem}")))?;
             call(stream, "https", host, check).await
@@ -57,16 +57,16 @@ async fn ask(tls: &TlsConfigs, host: &Host, check: &Grpc) -> Result<(), String> 
     }
 }
 
-/// The connection broke, or the other end does not speak HTTP/2.
+/// The connection broke, or the server doesn't speak HTTP/2.
 fn broken(_: hyper::Error) -> String {
     "rpc error: code = Unavailable desc = connection closed".to_owned()
 }
 
-/// Starts hyper's tasks on the host.
+/// Runs hyper's tasks on the host.
 #[derive(Clone)]
-struct OnHost(Host);
+struct HostExecutor(Host);
 
-impl<F: Future<Output = ()> + Send + 'static> Executor<F> for OnHost {
+impl<F: Future<Output = ()> + Send + 'static> Executor<F> for HostExecutor {
     fn execute(&self, task: F) {
         self.0.spawn(task);
     }
@@ -79,9 +79,9 @@ async fn call(
     check: &Grpc,
 ) -> Result<(), String> {
     let (mut sender, connection) =
-        http2::handshake(OnHost(host.clone()), TokioIo::new(stream)).await.map_err(broken)?;
+        http2::handshake(HostExecutor(host.clone()), TokioIo::new(stream)).await.map_err(broken)?;
     let request = request(scheme, check)?;
-    exchange::beside(connection, async {
+    exchange::while_connected(connection, async {
         let (head, body) = sender.send_request(request).await.map_err(broken)?.into_parts();
         if !head.status.is_success() {
             return Err(format!(
@@ -100,7 +100,7 @@ async fn call(
             Some(HealthReply::Other(status)) => {
                 Err(format!("gRPC {} serving status: {}", check.endpoint, status_word(status)))
             }
-            None => Err("rpc error: code = Internal desc = the answer is no health response".to_owned()),
+            None => Err("rpc error: code = Internal desc = the answer is not a health response".to_owned()),
         }
     })
     .await
@@ -108,7 +108,7 @@ async fn call(
 
 fn request(scheme: &str, check: &Grpc) -> Result<Request<Full<Bytes>>, String> {
     let uri = format!("{scheme}://{}/grpc.health.v1.Health/Check", check.address());
-    let uri: Uri = uri.parse().map_err(|_| format!("{:?} is no address", check.address()))?;
+    let uri: Uri = uri.parse().map_err(|_| format!("{:?} is not an address", check.address()))?;
     let mut request = Request::new(Full::new(health_request(check.service())));
     *request.method_mut() = Method::POST;
     *request.uri_mut() = uri;
@@ -119,7 +119,7 @@ fn request(scheme: &str, check: &Grpc) -> Result<Request<Full<Bytes>>, String> {
     Ok(request)
 }
 
-/// Headers or trailers that carry a status other than OK are an error.
+/// Fails if headers or trailers have a status other than OK.
 fn refuse_error(headers: &HeaderMap) -> Result<(), String> {
     let text = |name: &str| headers.get(name).and_then(|value| value.to_str().ok());
     match text("grpc-status") {
@@ -130,7 +130,7 @@ fn refuse_error(headers: &HeaderMap) -> Result<(), String> {
     }
 }
 
-/// What gRPC calls its status codes.
+/// The name of a gRPC status code.
 fn code_word(number: &str) -> &str {
     const WORDS: [&str; 17] = [
         "OK",
@@ -154,7 +154,7 @@ fn code_word(number: &str) -> &str {
     number.parse().ok().and_then(|at: usize| WORDS.get(at).copied()).unwrap_or(number)
 }
 
-/// What the health service calls a status.
+/// The name of a serving status.
 fn status_word(status: u64) -> String {
     match status {
         0 => "UNKNOWN".to_owned(),
@@ -182,16 +182,16 @@ fn health_request(service: &str) -> Bytes {
     framed.into()
 }
 
-/// What a health service answered.
+/// The answer of a health service.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum HealthReply {
-    /// It serves.
+    /// SERVING.
     Serving,
-    /// Anything else, by its number.
+    /// Any other status, by its number.
     Other(u64),
 }
 
-/// Reads the framed answer of a health service; `None` if it is none. Fields that are not known are passed over.
+/// Reads the framed answer of a health service; `None` if it isn't one. Unknown fields are skipped.
 pub fn read_health_reply(body: &[u8]) -> Option<HealthReply> {
     let (head, message) = body.split_at_checked(5)?;
     let length = u32::from_be_bytes([head[1], head[2], head[3], head[4]]) as usize;
@@ -220,7 +220,7 @@ pub fn read_health_reply(body: &[u8]) -> Option<HealthReply> {
     Some(if status == 1 { HealthReply::Serving } else { HealthReply::Other(status) })
 }
 
-/// A number of seven bits to a byte.
+/// Reads a number with seven bits per byte.
 fn take_number(rest: &mut &[u8]) -> Option<u64> {
     let mut number = 0;
     for shift in (0..64).step_by(7) {

@@ -1,4 +1,4 @@
-//! H2PING: opens an HTTP/2 connection and passes if a PING comes back. The few frames that takes are written by hand:
+//! H2PING: opens an HTTP/2 connection and passes if a PING is answered. The few frames that this takes are written by hand:
 //!
 //! ```text
 //! length: 24 bit | type: 8 | flags: 8 | stream: 32 | payload
@@ -12,7 +12,7 @@ use tokio::net::TcpStream;
 use tokio::time::{Instant, timeout_at};
 use tokio_rustls::client::TlsStream;
 
-use super::tls::{Inside, TlsConfigs};
+use super::tls::{Alpn, TlsConfigs};
 use super::{critical, dial, passing};
 use crate::definition::H2Ping;
 use crate::machine::RunResult;
@@ -23,30 +23,30 @@ const PING: u8 = 6;
 const GO_AWAY: u8 = 7;
 const ACK: u8 = 1;
 const PING_PAYLOAD: [u8; 8] = *b"quorate.";
-/// The largest payload that may be sent to one who said nothing about it.
+/// The largest payload that HTTP/2 allows without a different setting.
 const PAYLOAD_BYTES_MAX: usize = 16_384;
 
 pub(super) async fn run(tls: &TlsConfigs, ping: &H2Ping, timeout: Duration) -> RunResult {
     let deadline = Instant::now() + timeout;
-    match timeout_at(deadline, dialled(tls, ping)).await {
-        Ok(Ok(Dialled::Plain(stream))) => exchanged(deadline, stream).await,
-        Ok(Ok(Dialled::Tls(stream))) => exchanged(deadline, *stream).await,
+    match timeout_at(deadline, connect(tls, ping)).await {
+        Ok(Ok(PingStream::Plain(stream))) => exchanged(deadline, stream).await,
+        Ok(Ok(PingStream::Tls(stream))) => exchanged(deadline, *stream).await,
         Ok(Err(problem)) => critical(format!("Failed to dial to {}: {problem}", ping.address)),
         Err(_) => critical(format!("Failed to dial to {}: context deadline exceeded", ping.address)),
     }
 }
 
-/// A connection that HTTP/2 can be spoken over.
-enum Dialled {
+/// A connection to speak HTTP/2 on.
+enum PingStream {
     Plain(TcpStream),
     Tls(Box<TlsStream<TcpStream>>),
 }
 
-async fn dialled(tls: &TlsConfigs, ping: &H2Ping) -> Result<Dialled, String> {
+async fn connect(tls: &TlsConfigs, ping: &H2Ping) -> Result<PingStream, String> {
     let stream = dial::tcp(&ping.address).await?;
-    let Some(how) = &ping.tls else { return Ok(Dialled::Plain(stream)) };
+    let Some(how) = &ping.tls else { return Ok(PingStream::Plain(stream)) };
     let host = dial::host(&ping.address)?;
-    Ok(Dialled::Tls(Box::new(tls.connect(stream, host, how, Inside::Http2).await?)))
+    Ok(PingStream::Tls(Box::new(tls.connect(stream, host, how, Alpn::Http2).await?)))
 }
 
 async fn exchanged(deadline: Instant, stream: impl AsyncRead + AsyncWrite + Unpin) -> RunResult {
@@ -82,7 +82,7 @@ async fn exchange(mut stream: impl AsyncRead + AsyncWrite + Unpin) -> io::Result
 }
 
 fn frame(kind: u8, flags: u8, payload: &[u8]) -> Vec<u8> {
-    // All of ours are short.
+    // All payloads sent here are short.
     let mut frame = vec![0, 0, payload.len() as u8, kind, flags, 0, 0, 0, 0];
     frame.extend_from_slice(payload);
     frame

@@ -1,8 +1,8 @@
-//! HTTP: asks a URL. 2xx passes, 429 warns, anything else is critical. Each run takes a connection of its own, since one
-//! that is kept would not notice that new ones are refused.
+//! HTTP: requests a URL. 2xx passes, 429 warns, anything else is critical. Each run opens a new connection, since an old one
+//! would not show that the server refuses new ones.
 //!
-//! The head of the answer decides. Of the body as much is told as comes in the time given; that it is slow, endless or
-//! broken does not matter, as in Consul.
+//! The status decides. The output has the part of the body that arrives before the time-out; as in Consul, it doesn't matter
+//! if the body is slow, endless or broken.
 
 mod hop;
 
@@ -16,19 +16,19 @@ use quorate_state::CheckStatus;
 use tokio::time::{Instant, timeout_at};
 
 use self::hop::Hop;
-use super::body::Take;
+use super::body::BodyMode;
 use super::exchange::{self, Received};
 use super::output::Tail;
-use super::tls::{Inside, NO_TLS, TlsConfigs};
+use super::tls::{Alpn, NO_TLS, TlsConfigs};
 use super::url::{self, Url};
 use super::{critical, dial};
 use crate::definition::Http;
 use crate::machine::RunResult;
 
-/// How many requests are made, redirects included, as in Go.
+/// The most requests of one run, including redirects, as in Go.
 const REQUESTS_MAX: usize = 10;
-/// How much of a body is read, unpacked. An answer about health has far less; one without end is not followed for the
-/// whole of the time-out.
+/// How many bytes of a body are read, after decompression. Answers about health are far shorter; this ends the reading of
+/// endless ones.
 const BODY_BYTES_MAX: usize = 16 << 20;
 const TIMED_OUT: &str = "context deadline exceeded (Client.Timeout exceeded while awaiting headers)";
 
@@ -51,34 +51,34 @@ pub(super) async fn run(tls: &TlsConfigs, check: &Http, timeout: Duration, bytes
     }
 }
 
-/// Sends requests that are no checks, the way checks are sent.
+/// Sends requests the way HTTP checks do, for other uses.
 #[derive(Default)]
 pub struct Sender(TlsConfigs);
 
 impl Sender {
-    /// Sends a request and gives the status of the answer and the end of its body; an error in Go's words if there is none.
+    /// Sends a request. Returns the status and the end of the body, or an error in Go's words if there is no answer.
     pub async fn send(&self, request: &Http, timeout: Duration, bytes_max: usize) -> Result<(u16, Tail), String> {
         let (answer, tail) = follow(&self.0, request, timeout, bytes_max).await?;
         Ok((answer.status().as_u16(), tail))
     }
 }
 
-/// The words that the server put behind its status.
+/// The reason phrase of an answer.
 fn reason(answer: &Response<()>) -> Cow<'_, str> {
     match answer.extensions().get::<ReasonPhrase>() {
         Some(own) => String::from_utf8_lossy(own.as_bytes()),
-        // hyper keeps none that is the usual one.
+        // hyper drops the usual ones.
         None => answer.status().canonical_reason().unwrap_or_default().into(),
     }
 }
 
-/// A method as Go's errors begin: `Get`.
+/// The method as it begins Go's errors: `Get`.
 fn verb(method: &str) -> String {
     let (first, rest) = method.split_at_checked(1).unwrap_or((method, ""));
     first.to_owned() + &rest.to_ascii_lowercase()
 }
 
-/// Asks, and asks on where it is told to.
+/// Sends the request, and follows redirects.
 async fn follow(
     tls: &TlsConfigs,
     check: &Http,
@@ -112,40 +112,40 @@ async fn follow(
     }
 }
 
-/// Where an answer sends on to, if that is followed.
+/// The target of a redirect, if it is followed.
 fn location(check: &Http, head: &Response<()>) -> Option<String> {
     let leads_on = check.follow_redirects && matches!(head.status().as_u16(), 301..=303 | 307 | 308);
     let location = head.headers().get(LOCATION).filter(|_| leads_on)?;
     Some(String::from_utf8_lossy(location.as_bytes()).into_owned()).filter(|location| !location.is_empty())
 }
 
-/// What is taken of the body behind a head.
-fn taken(hop: &Hop<'_>, head: &Response<()>) -> Take {
+/// What to do with the body that follows a head.
+fn body_mode(hop: &Hop<'_>, head: &Response<()>) -> BodyMode {
     let is_packed = || head.headers().get(CONTENT_ENCODING).is_some_and(|value| value.as_bytes() == b"gzip");
     match location(hop.check, head) {
-        Some(_) => Take::Nothing,
-        None if hop.accepts_gzip() && is_packed() => Take::Unpacked,
-        None => Take::AsItIs,
+        Some(_) => BodyMode::Nothing,
+        None if hop.accepts_gzip() && is_packed() => BodyMode::Unpacked,
+        None => BodyMode::AsItIs,
     }
 }
 
-/// What a check makes of the bytes that a server answers with, as in a run but for the connection: the status with the end of
-/// the body, or with the URL that it sends on to. For the fuzzer.
+/// Reads an answer from bytes, the way a run does from a connection. Returns the status with the end of the body, or with the
+/// URL of a redirect. For the fuzzer.
 pub async fn read_http_answer(answer: Vec<u8>) -> Result<(u16, String), String> {
     const KEPT_MAX: usize = 4096;
     let check = Http { method: "GET".to_owned(), follow_redirects: true, ..Http::default() };
     let hop = Hop::first(&check, Url::parse("http://user:secret@server.test:81/a/b?c")?);
     let mut received = Received::new(BODY_BYTES_MAX, KEPT_MAX);
     let stream = tokio::io::join(std::io::Cursor::new(answer), tokio::io::sink());
-    let answered = exchange::http1(stream, hop.request()?, &mut received, |head| taken(&hop, head)).await;
+    let answered = exchange::http1(stream, hop.request()?, &mut received, |head| body_mode(&hop, head)).await;
     let Some(head) = received.head.take() else {
         return Err(answered.err().map(|error| exchange::words(&error)).unwrap_or_default());
     };
-    let told = match location(&check, &head) {
+    let text = match location(&check, &head) {
         Some(location) => hop.next(&location, head.status())?.url.to_string(),
         None => received.into_tail().text(),
     };
-    Ok((head.status().as_u16(), told))
+    Ok((head.status().as_u16(), text))
 }
 
 async fn ask(tls: &TlsConfigs, hop: &Hop<'_>, received: &mut Received) -> Result<(), String> {
@@ -158,17 +158,17 @@ async fn ask(tls: &TlsConfigs, hop: &Hop<'_>, received: &mut Received) -> Result
         return Err("http: no Host in request URL".to_owned());
     }
     let request = hop.request()?;
-    let take = |head: &Response<()>| taken(hop, head);
+    let mode = |head: &Response<()>| body_mode(hop, head);
     let stream = dial::tcp(&hop.url.address(default_port)).await?;
     let answered = if default_port == 80 {
-        exchange::http1(stream, request, received, take).await
+        exchange::http1(stream, request, received, mode).await
     } else {
-        let stream = tls.connect(stream, hop.url.host_name(), &hop.check.tls, Inside::Anything).await;
+        let stream = tls.connect(stream, hop.url.host_name(), &hop.check.tls, Alpn::Anything).await;
         let stream = stream.map_err(|problem| match &*problem {
             NO_TLS => "http: server gave HTTP response to HTTPS client".to_owned(),
             _ => problem,
         })?;
-        exchange::http1(stream, request, received, take).await
+        exchange::http1(stream, request, received, mode).await
     };
     answered.map_err(|error| exchange::words(&error))
 }

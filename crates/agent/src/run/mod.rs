@@ -1,18 +1,21 @@
-//! One run of a check: what it does to find a status, bounded in time and in what it keeps.
+//! One run of a check: finding its status, with bounds on the time and on the output that is kept.
 //!
-//! Each kind has a file. All of them give a [`RunResult`], never an error: what went wrong is the output of a critical
-//! check, in the words that Go's libraries have for it where Consul's users know those. A run that is dropped leaves
-//! nothing behind: sockets close, and the process group of a script is killed.
+//! Each kind has a file. All of them return a [`RunResult`], never an error: what went wrong is the output of a critical
+//! check, in the words of Go's libraries where Consul's users know them. A run that is dropped leaves nothing behind: its
+//! sockets close, and its script is killed with all descendants.
 
 mod body;
+mod descendants;
 mod dial;
 mod docker;
 mod exchange;
 mod grpc;
+mod guard;
 mod h2ping;
 mod http;
 mod os_service;
 mod output;
+mod running;
 mod script;
 mod tcp;
 mod tls;
@@ -32,27 +35,37 @@ use crate::machine::{RunResult, health_of};
 use crate::settings::Settings;
 
 pub use grpc::{HealthReply, read_health_reply};
+pub use guard::{GUARD_COMMAND, Guard, guard_scripts};
 pub use http::{Sender, read_http_answer};
-pub use output::Tail;
+pub use output::{Tail, output_pipe};
+pub use running::Running;
 
-/// What runs have in common.
+/// Runs checks.
 pub struct Runner {
     settings: ArcSwap<Settings>,
+    /// Ends scripts if the agent is killed.
+    guard: Option<Arc<Guard>>,
     host: Host,
     catalog: Arc<dyn Catalog>,
     tls: tls::TlsConfigs,
 }
 
-/// How much longer than its time-out a run may take to notice that it is over.
+/// How long after its time-out a run may take to report it, before it is cut off.
 const CUT_AFTER: Duration = Duration::from_secs(1);
 
 impl Runner {
-    /// A runner; `catalog` is asked for aliases of other nodes.
+    /// A runner that asks `catalog` about aliases of other nodes.
     pub fn new(settings: Arc<Settings>, host: Host, catalog: Arc<dyn Catalog>) -> Self {
-        Self { settings: ArcSwap::new(settings), host, catalog, tls: tls::TlsConfigs::default() }
+        let guard = settings.is_guarded.then(Arc::default);
+        Self { settings: ArcSwap::new(settings), guard, host, catalog, tls: tls::TlsConfigs::default() }
     }
 
-    /// Goes by other settings in the runs to come.
+    /// What ends scripts if the agent is killed, for others that run some.
+    pub fn guard(&self) -> Option<Arc<Guard>> {
+        self.guard.clone()
+    }
+
+    /// Applies new settings to future runs.
     pub fn set_settings(&self, settings: Arc<Settings>) {
         self.settings.store(settings);
     }
@@ -61,7 +74,7 @@ impl Runner {
     pub async fn run(&self, definition: &CheckDefinition) -> RunResult {
         let timeout = definition.run_timeout();
         let run = self.run_kind(definition, timeout);
-        // Boxed, since the largest kind would make every run as large.
+        // Boxed, so that a run takes the memory of its own kind only, not of the largest.
         match tokio::time::timeout(timeout + CUT_AFTER, Box::pin(run)).await {
             Ok(result) => result,
             Err(_) => critical(format!("Timed out ({}) running check", go_text(timeout))),
@@ -72,7 +85,7 @@ impl Runner {
         let settings = self.settings.load_full();
         let bytes_max = definition.output_bytes_max(settings.check_output_bytes_max);
         match &definition.check {
-            Check::Script(script) => script::run(script, timeout, bytes_max).await,
+            Check::Script(script) => script::run(self.guard.as_ref(), script, timeout, bytes_max).await,
             Check::Http(http) => http::run(&self.tls, http, timeout, bytes_max).await,
             Check::Tcp(target) => tcp::run(&self.tls, target, timeout).await,
             Check::Udp(address) => udp::run(address, timeout).await,
@@ -80,8 +93,8 @@ impl Runner {
             Check::H2Ping(ping) => h2ping::run(&self.tls, ping, timeout).await,
             Check::Docker(docker) => docker::run(&settings.docker_socket, docker, timeout, bytes_max).await,
             Check::Alias(alias) => self.look_up(alias).await,
-            Check::OsService(name) => os_service::run(name, timeout, bytes_max).await,
-            // These do not run; the machine never asks for it.
+            Check::OsService(name) => os_service::run(self.guard.as_ref(), name, timeout, bytes_max).await,
+            // The machine never runs these.
             Check::Ttl(_) | Check::Maintenance => critical("this kind of check does not run"),
         }
     }

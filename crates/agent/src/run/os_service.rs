@@ -1,28 +1,30 @@
-//! Services of the operating system: asks systemd for the state of a unit, through `systemctl`, which is there wherever
-//! systemd is. Active passes; a unit on its way from one state to another warns; any other is critical.
+//! Services of the operating system: asks `systemctl` for the state of a unit. An active unit passes, one that is starting,
+//! stopping or reloading warns, and any other is critical.
 
+use std::sync::Arc;
 use std::time::Duration;
 
 use quorate_state::CheckStatus;
 
+use super::guard::Guard;
 use super::{critical, script};
 use crate::definition::Script;
 use crate::machine::RunResult;
 
-pub(super) async fn run(name: &str, timeout: Duration, bytes_max: usize) -> RunResult {
+pub(super) async fn run(guard: Option<&Arc<Guard>>, name: &str, timeout: Duration, bytes_max: usize) -> RunResult {
     if name.starts_with('-') {
-        return critical(format!("{name:?} is no name of a service"));
+        return critical(format!("{name:?} is not the name of a service"));
     }
     let properties = "--property=LoadState,ActiveState,SubState";
     let arguments = ["systemctl", "show", "--no-pager", properties, "--", name].map(str::to_owned).into();
-    let shown = script::run(&Script { arguments }, timeout, bytes_max).await;
+    let shown = script::run(guard, &Script { arguments }, timeout, bytes_max).await;
     if shown.status != CheckStatus::Passing {
         return critical(format!("OS service {name:?} can't be looked up: {}", shown.output.trim_end()));
     }
     judge(name, &shown.output)
 }
 
-/// What the properties of a unit say of it.
+/// The status that follows from a unit's properties.
 fn judge(name: &str, properties: &str) -> RunResult {
     let value = |property: &str| {
         let mut lines = properties.lines().filter_map(|line| line.split_once('='));

@@ -1,21 +1,23 @@
-//! The end of an output: what is kept of one that may be larger than it is worth.
+//! The end of an output, which is what is kept of a long one.
 
 use std::collections::VecDeque;
 use std::future::Future;
 use std::io;
+use std::os::fd::OwnedFd;
 
 use tokio::net::unix::pipe::Receiver;
+use tokio::process::Command;
 
 /// The last bytes of an output.
 pub struct Tail {
     bytes: VecDeque<u8>,
     bytes_max: usize,
-    /// How many there were in all.
+    /// How many bytes there were in total.
     total: u64,
 }
 
 impl Tail {
-    /// Nothing yet, and never more than so many bytes.
+    /// An empty one that keeps up to `bytes_max` bytes.
     pub fn new(bytes_max: usize) -> Self {
         Self { bytes: VecDeque::new(), bytes_max, total: 0 }
     }
@@ -28,19 +30,19 @@ impl Tail {
         self.bytes.extend(kept);
     }
 
-    /// What is kept, as it is.
+    /// The kept bytes.
     pub(super) fn into_bytes(self) -> Vec<u8> {
         self.bytes.into()
     }
 
-    /// What is kept; bytes that are no text read as U+FFFD.
+    /// The kept bytes as text; invalid ones become U+FFFD.
     pub(super) fn text(&self) -> String {
         let (front, back) = self.bytes.as_slices();
         String::from_utf8_lossy(&[front, back].concat()).into_owned()
     }
 
-    /// The same, with a line before it that says so if it is not all.
-    pub fn told(&self) -> String {
+    /// The same, after a line that says how much was cut, if anything was.
+    pub fn summary(&self) -> String {
         if self.total <= self.bytes_max as u64 {
             return self.text();
         }
@@ -49,8 +51,8 @@ impl Tail {
 }
 
 impl Tail {
-    /// Reads a command's output until the command itself ends. Children that it left behind may hold the pipe open; they
-    /// are their own affair.
+    /// Reads a command's output until the command itself ends. Children that it left running may hold the pipe open; they
+    /// are ignored.
     pub async fn read_until<T>(
         &mut self,
         ended: impl Future<Output = io::Result<T>>,
@@ -74,10 +76,17 @@ impl Tail {
     }
 }
 
-/// How much output is read at once, so that one that never stops does not keep the time-out waiting.
+/// Sends standard output and standard error of a command to one pipe, for [`Tail::read_until`].
+pub fn output_pipe(command: &mut Command) -> io::Result<Receiver> {
+    let (reader, writer) = io::pipe()?;
+    command.stdout(writer.try_clone()?).stderr(writer);
+    Receiver::from_owned_fd(OwnedFd::from(reader))
+}
+
+/// The most reads in a row, so that an endless output can't delay the time-out.
 const READS_AT_ONCE: usize = 16;
 
-/// Reads what is there; whether there may be more.
+/// Reads what is available. Returns whether more may follow.
 fn read_ready(pipe: &Receiver, buffer: &mut [u8], tail: &mut Tail) -> bool {
     for _ in 0..READS_AT_ONCE {
         match pipe.try_read(buffer) {
@@ -89,7 +98,7 @@ fn read_ready(pipe: &Receiver, buffer: &mut [u8], tail: &mut Tail) -> bool {
     true
 }
 
-/// Reads what a command left in the pipe: at most what a pipe holds, for a child of it may go on writing.
+/// Reads what a command left in the pipe, but no more than a pipe holds: a child may still be writing.
 fn read_rest(pipe: &Receiver, buffer: &mut [u8], tail: &mut Tail) {
     const PIPE_BYTES: usize = 64 << 10;
     let mut left = PIPE_BYTES;
@@ -109,9 +118,9 @@ mod tests {
     fn the_end_is_kept() {
         let mut tail = Tail::new(4);
         tail.push(b"ab");
-        assert_eq!(tail.told(), "ab");
+        assert_eq!(tail.summary(), "ab");
         tail.push(b"cde");
-        assert_eq!(tail.told(), "Captured 4 of 5 bytes\n...\nbcde");
+        assert_eq!(tail.summary(), "Captured 4 of 5 bytes\n...\nbcde");
         tail.push(b"0123456789");
         assert_eq!((tail.text(), tail.total), ("6789".to_owned(), 15));
     }

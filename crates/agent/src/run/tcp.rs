@@ -1,8 +1,8 @@
-//! TCP: passes if a connection is made, and with it the TLS handshake where one is asked for.
+//! TCP: passes if it can connect and, if requested, complete a TLS handshake.
 
 use std::time::Duration;
 
-use super::tls::{Inside, TlsConfigs};
+use super::tls::{Alpn, TlsConfigs};
 use super::{critical, dial, passing};
 use crate::definition::Target;
 use crate::machine::RunResult;
@@ -13,7 +13,7 @@ pub(super) async fn run(tls: &TlsConfigs, target: &Target, timeout: Duration) ->
         let stream = dial::tcp(address).await?;
         let Some(how) = &target.tls else { return Ok(format!("TCP connect {address}: Success")) };
         let host = dial::host(address)?;
-        tls.connect(stream, host, how, Inside::Anything).await?;
+        tls.connect(stream, host, how, Alpn::Anything).await?;
         Ok::<_, String>(format!("TCP+TLS connect {address}: Success"))
     };
     match tokio::time::timeout(timeout, work).await {

@@ -1,4 +1,4 @@
-//! TLS for checks: the configurations, made once and shared, and the handshake.
+//! TLS for checks: shared configurations, and the handshake.
 
 use std::sync::{Arc, OnceLock};
 
@@ -13,79 +13,88 @@ use tokio_rustls::client::TlsStream;
 
 use crate::definition::Tls;
 
-/// What is to be spoken inside of TLS.
+/// The protocol to negotiate in the TLS handshake.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub(super) enum Inside {
-    /// Nothing is said of it.
+pub(super) enum Alpn {
+    /// None is negotiated.
     Anything,
     /// HTTP/2.
     Http2,
 }
 
-/// The configurations. The machine's root certificates are read when they are first needed.
+/// The configurations, made when they are first needed. One that verifies reads the machine's root certificates.
 #[derive(Default)]
 pub(crate) struct TlsConfigs {
-    /// By what is inside, then by whether certificates are verified.
+    /// By protocol, then by whether certificates are accepted without verifying.
     made: [[OnceLock<Arc<ClientConfig>>; 2]; 2],
 }
 
 impl TlsConfigs {
-    fn get(&self, inside: Inside, skip_verify: bool) -> Arc<ClientConfig> {
-        let slot = &self.made[usize::from(inside == Inside::Http2)][usize::from(skip_verify)];
+    fn get(&self, alpn: Alpn, skip_verify: bool) -> Arc<ClientConfig> {
+        let slot = &self.made[usize::from(alpn == Alpn::Http2)][usize::from(skip_verify)];
         let trust = || if skip_verify { Trust::Anybody } else { Trust::These(roots()) };
-        slot.get_or_init(|| Arc::new(config(inside, trust()))).clone()
+        slot.get_or_init(|| Arc::new(config(alpn, trust()))).clone()
     }
 
-    /// Makes a handshake with whoever is at the other end, who is called `host` unless the check says otherwise.
+    /// Makes a handshake with a server whose name is `host`, unless the check names a different one.
     pub(super) async fn connect(
         &self,
         stream: TcpStream,
         host: &str,
         tls: &Tls,
-        inside: Inside,
+        alpn: Alpn,
     ) -> Result<TlsStream<TcpStream>, String> {
         let name = if tls.server_name.is_empty() { host } else { &tls.server_name };
-        let name = ServerName::try_from(name.to_owned()).map_err(|_| format!("tls: {name:?} is no server name"))?;
-        let connector = TlsConnector::from(self.get(inside, tls.skip_verify));
+        let name = ServerName::try_from(name.to_owned()).map_err(|_| format!("tls: {name:?} is not a server name"))?;
+        let connector = TlsConnector::from(self.get(alpn, tls.skip_verify));
         connector.connect(name, stream).await.map_err(|error| words(&error))
     }
 }
 
+/// Explains a refused handshake: the server's alert doesn't say what it lacks.
+const OFFERED: &str = "this agent offers TLS 1.2 and 1.3 with ECDHE and AES-GCM or ChaCha20-Poly1305, and the server may \
+                       support none of these";
+
 fn words(error: &std::io::Error) -> String {
+    use rustls::AlertDescription::{HandshakeFailure, InsufficientSecurity, ProtocolVersion};
     match error.get_ref().and_then(|inner| inner.downcast_ref()) {
+        Some(
+            error @ (rustls::Error::PeerIncompatible(_)
+            | rustls::Error::AlertReceived(HandshakeFailure | InsufficientSecurity | ProtocolVersion)),
+        ) => format!("{} ({OFFERED})", tls_words(error)),
         Some(error) => tls_words(error),
         None => super::dial::words(error),
     }
 }
 
-/// Whose certificates are taken.
+/// Which certificates are accepted.
 enum Trust {
     Anybody,
     These(RootCertStore),
 }
 
-fn config(inside: Inside, trust: Trust) -> ClientConfig {
+fn config(alpn: Alpn, trust: Trust) -> ClientConfig {
     let provider = Arc::new(ring::default_provider());
     let builder = ClientConfig::builder_with_provider(provider.clone());
-    // The provider has suites for each of the versions that are on by default.
+    // This can't fail: the provider supports all versions that are on by default.
     let builder = builder.with_protocol_versions(rustls::DEFAULT_VERSIONS).unwrap_or_else(|_| ClientConfig::builder());
     let builder = match trust {
         Trust::Anybody => builder.dangerous().with_custom_certificate_verifier(Arc::new(AnyCertificate::new(provider))),
         Trust::These(roots) => trusting(builder, provider, roots),
     };
     let mut config = builder.with_no_client_auth();
-    if inside == Inside::Http2 {
+    if alpn == Alpn::Http2 {
         config.alpn_protocols = vec![b"h2".to_vec()];
     }
     config
 }
 
-/// The certificates that the machine trusts.
+/// The machine's root certificates.
 fn roots() -> RootCertStore {
     let mut roots = RootCertStore::empty();
     let found = rustls_native_certs::load_native_certs();
     for error in &found.errors {
-        tracing::warn!(%error, "some of the machine's root certificates can't be read");
+        tracing::warn!(%error, "can't read some of the machine's root certificates");
     }
     roots.add_parsable_certificates(found.certs);
     roots
@@ -94,11 +103,75 @@ fn roots() -> RootCertStore {
 #[cfg(test)]
 mod tests {
     use rcgen::{BasicConstraints, CertificateParams, IsCa, KeyPair};
+    use rustls::pki_types::pem::PemObject as _;
     use rustls::pki_types::{CertificateDer, PrivatePkcs8KeyDer};
+    use rustls::sign::{CertifiedKey, Signer, SigningKey, SingleCertAndKey};
+    use rustls::{ServerConfig, SignatureAlgorithm, SignatureScheme};
+    use tokio::io::AsyncWriteExt as _;
 
     use super::*;
 
-    /// What comes of a handshake with a server that has this certificate, where this one is trusted.
+    /// The outcome of a handshake.
+    async fn shake_hands(client: ClientConfig, server: ServerConfig, name: &str) -> String {
+        let (here, there) = tokio::io::duplex(1 << 16);
+        let name = ServerName::try_from(name.to_owned()).unwrap();
+        let (connector, acceptor) =
+            (TlsConnector::from(Arc::new(client)), tokio_rustls::TlsAcceptor::from(Arc::new(server)));
+        let (connected, _) = tokio::join!(connector.connect(name, here), acceptor.accept(there));
+        connected.map_or_else(|error| words(&error), |_| "trusted".to_owned())
+    }
+
+    /// A P-521 key. The provider can't sign with one, so its signatures are zeroes.
+    #[derive(Debug)]
+    struct P521;
+
+    impl SigningKey for P521 {
+        fn choose_scheme(&self, offered: &[SignatureScheme]) -> Option<Box<dyn Signer>> {
+            offered.contains(&self.scheme()).then(|| Box::new(Self) as Box<dyn Signer>)
+        }
+
+        fn algorithm(&self) -> SignatureAlgorithm {
+            SignatureAlgorithm::ECDSA
+        }
+    }
+
+    impl Signer for P521 {
+        fn sign(&self, _: &[u8]) -> Result<Vec<u8>, rustls::Error> {
+            Ok(vec![0; 139])
+        }
+
+        fn scheme(&self) -> SignatureScheme {
+            SignatureScheme::ECDSA_NISTP521_SHA512
+        }
+    }
+
+    #[tokio::test]
+    async fn any_certificate_is_accepted_without_verification() {
+        // openssl x509 -req -signkey: version 1, with a P-521 key.
+        let old = CertificateDer::from_pem_slice(include_bytes!("../../testdata/x509-v1-p521.pem")).unwrap();
+        for version in [&rustls::version::TLS12, &rustls::version::TLS13] {
+            let key = CertifiedKey::new(vec![old.clone()], Arc::new(P521));
+            let server = ServerConfig::builder_with_provider(Arc::new(ring::default_provider()))
+                .with_protocol_versions(&[version])
+                .unwrap()
+                .with_no_client_auth()
+                .with_cert_resolver(Arc::new(SingleCertAndKey::from(key)));
+            let outcome = shake_hands(config(Alpn::Anything, Trust::Anybody), server, "x").await;
+            assert_eq!(outcome, "trusted", "{version:?}");
+        }
+    }
+
+    #[tokio::test]
+    async fn a_refused_handshake_says_what_was_offered() {
+        let (here, mut there) = tokio::io::duplex(1 << 16);
+        // What a server sends that has only older suites: a fatal alert, number 40.
+        there.write_all(&[21, 3, 3, 0, 2, 2, 40]).await.unwrap();
+        let connector = TlsConnector::from(Arc::new(config(Alpn::Anything, Trust::Anybody)));
+        let error = connector.connect(ServerName::try_from("x").unwrap(), here).await.unwrap_err();
+        assert_eq!(words(&error), format!("remote error: tls: handshake failure ({OFFERED})"));
+    }
+
+    /// The outcome of a handshake with a server that has this certificate, if `trusted` is.
     async fn handshake(
         of: (&CertificateDer<'static>, &KeyPair),
         trusted: &CertificateDer<'static>,
@@ -111,15 +184,10 @@ mod tests {
         let server = server.with_no_client_auth().with_single_cert(vec![of.0.clone()], key.into()).unwrap();
         let mut roots = RootCertStore::empty();
         roots.add(trusted.clone()).unwrap();
-        let connector = TlsConnector::from(Arc::new(config(Inside::Anything, Trust::These(roots))));
-        let (here, there) = tokio::io::duplex(1 << 16);
-        let name = ServerName::try_from(name.to_owned()).unwrap();
-        let acceptor = tokio_rustls::TlsAcceptor::from(Arc::new(server));
-        let (connected, _) = tokio::join!(connector.connect(name, here), acceptor.accept(there));
-        connected.map_or_else(|error| words(&error), |_| "trusted".to_owned())
+        shake_hands(config(Alpn::Anything, Trust::These(roots)), server, name).await
     }
 
-    /// An authority's own certificate, for `localhost`, as `openssl req -x509` makes it.
+    /// A CA's own certificate, for `localhost`, as `openssl req -x509` makes it.
     fn authority() -> (CertificateDer<'static>, KeyPair) {
         let mut params = CertificateParams::new(["localhost".to_owned()]).unwrap();
         params.is_ca = IsCa::Ca(BasicConstraints::Unconstrained);
@@ -128,7 +196,7 @@ mod tests {
     }
 
     #[tokio::test]
-    async fn the_certificate_that_is_trusted_may_be_the_servers_own() {
+    async fn a_server_may_have_the_trusted_certificate_itself() {
         let ((own, key), (other, _)) = (authority(), authority());
         assert_eq!(handshake((&own, &key), &own, "localhost").await, "trusted");
         let words = handshake((&own, &key), &own, "elsewhere").await;

@@ -1,5 +1,5 @@
-//! UDP: sends an empty datagram and passes unless somebody objects in the time given: an answer, or silence, will do. So
-//! it tells a closed port on a reachable host from an open one, and nothing more. Consul waits for an answer without end.
+//! UDP: sends an empty datagram, and passes if there is an answer or none at all before the time-out. So it only detects a
+//! closed port on a reachable host. Consul would wait for an answer without end.
 
 use std::net::{Ipv4Addr, Ipv6Addr, SocketAddr};
 use std::time::Duration;

@@ -1,9 +1,11 @@
-//! URLs as Go's `net/url` reads them, since definitions were written for that: lenient in paths and queries, strict in
-//! hosts, with its words for what is wrong. References are resolved after RFC 3986.
+//! URLs as Go's `net/url` parses them, since definitions were written for it: lenient about paths and queries, strict about
+//! hosts, and with the same errors. References are resolved by RFC 3986.
 //!
-//! What is shown of a URL never has its password: outputs go into the catalog, where everybody reads them.
+//! URLs are shown without their password, since outputs are in the catalog, where everybody can read them.
 
 use std::fmt;
+
+use quorate_api::client::unescaped;
 
 /// A URL, or a reference to one: then it has no scheme, and perhaps no host.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
@@ -11,7 +13,7 @@ pub(super) struct Url {
     /// In lower case.
     pub(super) scheme: String,
     user: Option<User>,
-    /// The host with the port behind it, if it has one; an IPv6 address stands in brackets.
+    /// The host, and the port if there is one. An IPv6 address is in brackets.
     pub(super) host: String,
     /// Escaped.
     path: String,
@@ -30,7 +32,7 @@ struct User {
 }
 
 impl Url {
-    /// Reads a URL or a reference to one.
+    /// Parses a URL or a reference.
     pub(super) fn parse(text: &str) -> Result<Self, String> {
         if text.bytes().any(|byte| byte.is_ascii_control()) {
             return Err("net/url: invalid control character in URL".into());
@@ -44,8 +46,8 @@ impl Url {
             return Err("first path segment in URL cannot contain colon".into());
         }
         let (mut user, mut host) = (None, String::new());
-        if let Some(behind) = rest.strip_prefix("//") {
-            let (authority, path) = behind.split_at(behind.find('/').unwrap_or(behind.len()));
+        if let Some(after) = rest.strip_prefix("//") {
+            let (authority, path) = after.split_at(after.find('/').unwrap_or(after.len()));
             (user, host) = read_authority(authority)?;
             rest = path;
         }
@@ -60,7 +62,7 @@ impl Url {
         })
     }
 
-    /// Where a reference leads that was found here.
+    /// Resolves a reference found at this URL.
     pub(super) fn join(&self, reference: &str) -> Result<Self, String> {
         let mut to = Self::parse(reference)?;
         let is_elsewhere = !to.scheme.is_empty() || !to.host.is_empty();
@@ -86,7 +88,7 @@ impl Url {
         Ok(to)
     }
 
-    /// What a request asks this host for: a path that begins with a slash, and the query.
+    /// The target of a request: the path, with a slash in front, and the query.
     pub(super) fn target(&self) -> String {
         let slash = if self.path.starts_with('/') { "" } else { "/" };
         match &self.query {
@@ -109,7 +111,7 @@ impl Url {
         }
     }
 
-    /// User and password as HTTP's Basic scheme joins them.
+    /// User and password, joined as for HTTP's Basic scheme.
     pub(super) fn login(&self) -> Option<Vec<u8>> {
         let user = self.user.as_ref()?;
         let mut login = unescaped(&user.name);
@@ -118,7 +120,7 @@ impl Url {
         Some(login)
     }
 
-    /// The URL as the next server may know that it was asked: without user and fragment.
+    /// The URL for the `Referer` header of the next request: without user and fragment.
     pub(super) fn referrer(&self) -> String {
         Self { user: None, fragment: None, ..self.clone() }.to_string()
     }
@@ -148,7 +150,7 @@ impl fmt::Display for Url {
     }
 }
 
-/// A text that is meant to be a URL, as it was written but for the password.
+/// A text that should be a URL, as it was written but without the password.
 pub(super) fn shown(text: &str) -> String {
     let hidden = || {
         let start = text.find("//")? + "//".len();
@@ -160,9 +162,9 @@ pub(super) fn shown(text: &str) -> String {
     hidden().unwrap_or_else(|| text.to_owned())
 }
 
-/// The part before the first such character, and the part behind it if there is one.
+/// The part before the first `mark`, and the part after it if there is one.
 fn split_off(text: &str, mark: char) -> (&str, Option<&str>) {
-    text.split_once(mark).map_or((text, None), |(before, behind)| (before, Some(behind)))
+    text.split_once(mark).map_or((text, None), |(before, after)| (before, Some(after)))
 }
 
 fn split_scheme(text: &str) -> Result<(&str, &str), String> {
@@ -208,7 +210,7 @@ fn read_host(host: &str) -> Result<String, String> {
     Ok(format!("{name}{port}"))
 }
 
-/// A host and what stands behind it: nothing, or a port with its colon.
+/// The host, and the port with its colon if there is one.
 fn split_port(host: &str) -> (&str, &str) {
     let colon = match host.rfind(']') {
         Some(bracket) => bracket + 1,
@@ -228,28 +230,7 @@ fn refuse_bad_escapes(text: &str) -> Result<(), String> {
     Ok(())
 }
 
-/// The bytes that a text stands for whose escapes are right.
-fn unescaped(text: &str) -> Vec<u8> {
-    let digit = |byte: &u8| char::from(*byte).to_digit(16).and_then(|digit| u8::try_from(digit).ok());
-    let mut bytes = Vec::with_capacity(text.len());
-    let mut rest = text.as_bytes();
-    while let [first, behind @ ..] = rest {
-        let pair = behind.first().and_then(digit).zip(behind.get(1).and_then(digit));
-        match pair.filter(|_| *first == b'%') {
-            Some((high, low)) => {
-                bytes.push(high << 4 | low);
-                rest = &behind[2..];
-            }
-            None => {
-                bytes.push(*first);
-                rest = behind;
-            }
-        }
-    }
-    bytes
-}
-
-/// A text with everything escaped that has to be; what is escaped already stays so.
+/// Escapes what must be escaped. What already is stays the same.
 fn escaped(text: &str, may_stay: fn(u8) -> bool) -> String {
     let mut escaped = String::with_capacity(text.len());
     for byte in text.bytes() {
@@ -265,12 +246,12 @@ fn is_of_path(byte: u8) -> bool {
     byte.is_ascii_alphanumeric() || b"-_.~!$&'()*+,;=:@/%[]".contains(&byte)
 }
 
-/// Go sends a query as it is, spaces and all, and then no server understands it. What must not stand there is escaped.
+/// Go sends a query as it is, even with spaces, which no server understands. Here, invalid characters are escaped.
 fn is_of_query(byte: u8) -> bool {
     byte.is_ascii_graphic() && !b"\"<>#".contains(&byte)
 }
 
-/// A path without `.` and `..`.
+/// Resolves `.` and `..` in a path.
 fn without_dots(path: &str) -> String {
     let mut kept: Vec<&str> = Vec::new();
     let mut ends_in_folder = false;
@@ -317,7 +298,7 @@ mod tests {
     }
 
     #[test]
-    fn targets_and_addresses_are_taken_from_it() {
+    fn urls_give_targets_and_addresses() {
         for (url, target, address) in [
             ("http://h", "/", "h:80"),
             ("http://h:?x=1", "/?x=1", "h:80"),
@@ -335,7 +316,7 @@ mod tests {
     }
 
     #[test]
-    fn what_is_no_url_is_refused_in_the_words_of_go() {
+    fn invalid_urls_get_the_errors_of_go() {
         for (url, words) in [
             ("http://h:abc/", "invalid port \":abc\" after host"),
             ("http://[::1", "missing ']' in host"),
@@ -353,7 +334,7 @@ mod tests {
     }
 
     #[test]
-    fn whatever_is_taken_can_be_asked_for() {
+    fn every_accepted_url_gives_a_valid_target() {
         let pieces =
             ["http://", "/", "..", "?", "#", "%41", "%", ":", "@", "[", "]", "\u{e9}", " ", "a", "1", "\\", "\"", "^"];
         let from = Url::parse("http://h/b/c").unwrap();

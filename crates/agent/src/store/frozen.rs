@@ -1,5 +1,4 @@
-//! The files of version 1: read for ever, and written as they were until there is a version 2. `fixtures/v1` was written by
-//! this crate's own code.
+//! The files of each version, which are read forever. `fixtures` holds what the code of each version wrote.
 
 use std::path::Path;
 use std::sync::Arc;
@@ -54,24 +53,94 @@ fn records() -> Vec<(StoreKey, Record)> {
 }
 
 #[test]
-fn files_are_written_as_ever() {
-    let folder = fixtures(env!("CARGO_MANIFEST_DIR"), 1);
+fn files_of_the_newest_version_do_not_change() {
+    let folder = fixtures(env!("CARGO_MANIFEST_DIR"), 2);
     for (key, record) in records() {
         frozen(&folder.join(file_name(&key)), &record.encode());
     }
     assert_eq!(contents(&folder).len(), records().len());
 }
 
-#[test]
-fn the_files_of_version_1_are_read() {
-    let host = Host { disk: Arc::new(MemoryDisk::default()), ..Host::real() };
-    let directory = Path::new("/data/local");
-    for (name, bytes) in contents(&fixtures(env!("CARGO_MANIFEST_DIR"), 1)) {
-        host.disk.open(&directory.join(name), OpenMode::CreateNew).unwrap().write_at(&bytes, 0).unwrap();
+/// An agent's directory on a disk in memory.
+struct Directory(Host);
+
+impl Directory {
+    const PATH: &str = "/data/agent";
+
+    fn new(files: Vec<(String, Vec<u8>)>) -> Self {
+        let directory = Self(Host { disk: Arc::new(MemoryDisk::default()), ..Host::real() });
+        files.iter().for_each(|(name, bytes)| directory.write(name, bytes));
+        directory
     }
-    let (_, read) = Store::open(host, directory).unwrap();
-    assert_eq!(read.len(), records().len());
-    for (key, record) in records() {
-        assert!(read.contains(&record), "{}: {read:#?}", file_name(&key));
+
+    fn write(&self, name: &str, bytes: &[u8]) {
+        let file = self.0.disk.open(&Path::new(Self::PATH).join(name), OpenMode::Replace).unwrap();
+        file.write_at(bytes, 0).unwrap();
+    }
+
+    fn read(&self, name: &str) -> Vec<u8> {
+        super::read(&self.0, &Path::new(Self::PATH).join(name)).unwrap()
+    }
+
+    fn names(&self) -> Vec<String> {
+        self.0.disk.list(Path::new(Self::PATH)).unwrap()
+    }
+
+    fn open(&self) -> (Store, Vec<Record>) {
+        Store::open(self.0.clone(), Path::new(Self::PATH)).unwrap()
+    }
+}
+
+#[test]
+fn files_of_all_versions_are_read() {
+    for version in [1, 2] {
+        let (_, read) = Directory::new(contents(&fixtures(env!("CARGO_MANIFEST_DIR"), version))).open();
+        assert_eq!(read.len(), records().len());
+        for (key, record) in records() {
+            assert!(read.contains(&record), "{}: {read:#?}", file_name(&key));
+        }
+    }
+}
+
+#[tokio::test]
+async fn files_without_a_checksum_get_one() {
+    let directory = Directory::new(contents(&fixtures(env!("CARGO_MANIFEST_DIR"), 1)));
+    let (store, _) = directory.open();
+    tokio::select! {
+        () = store.run() => {}
+        () = store.settle() => {}
+    }
+    for (key, record) in records().into_iter().filter(|(key, _)| !matches!(key, StoreKey::State(_))) {
+        assert_eq!(directory.read(&file_name(&key)), record.encode());
+    }
+}
+
+#[test]
+fn damaged_files_are_kept_under_another_name() {
+    let files: Vec<_> = records().into_iter().map(|(key, record)| (file_name(&key), record.encode())).collect();
+    let directory = Directory::new(files.clone());
+    let (name, intact) = &files[0];
+    let mut damaged = intact.clone();
+    damaged[intact.len() / 2] ^= 1;
+    for time in 1..3 {
+        directory.write(name, &damaged);
+        let (_, read) = directory.open();
+        assert_eq!(read.len(), files.len() - 1);
+        let kept = directory.names().into_iter().filter(|name| name.ends_with(DAMAGED)).collect::<Vec<_>>();
+        assert_eq!(kept.len(), time);
+        assert!(kept.iter().all(|name| directory.read(name) == damaged) && !directory.names().contains(name));
+    }
+}
+
+#[test]
+fn damaged_reports_are_removed() {
+    let (key, report) = records().pop().unwrap();
+    let (name, mut bytes) = (file_name(&key), report.encode());
+    bytes[20] ^= 1;
+    // After a power failure a file may be empty or full of zeroes.
+    for damaged in [bytes, Vec::new(), vec![0; 100]] {
+        let directory = Directory::new(vec![(name.clone(), damaged)]);
+        assert_eq!(directory.open().1, Vec::new());
+        assert_eq!(directory.names(), Vec::<String>::new());
     }
 }

@@ -1,13 +1,17 @@
-//! Files: one for each service and check that a request registered and for what each TTL check was told.
+//! The agent's files: one for each service and check that a client registered, and one for the last report of each TTL
+//! check.
 //!
-//! A file is written beside its name and renamed; so whatever happens to the process, it is there as it was before or as it
-//! was to be. Definitions are synced as well, with their directory, before whoever registered them is answered. What a TTL
-//! check was told is not: it comes so often that syncs would hold up everything, it holds for a short time, and what was told
-//! in the last seconds before a loss of power may be missing then: such a check is critical until it is told again, or
-//! what it was told before. The two wait in queues of their own ([`queue`]), so neither holds up the other.
+//! A file is written under a temporary name and renamed, so after a crash it is either the old one or the new one.
+//! Definitions are synced, with their directory, before the client gets its answer. Reports of TTL checks are not synced:
+//! they come so often that syncing would slow everything down, and they soon expire. After a power failure the reports of
+//! the last seconds may be lost; such a check is critical, or has its previous status, until the next report. The two kinds
+//! have separate queues ([`queue`]), so neither delays the other.
 //!
-//! **Bounds.** A queue has at most one entry for each file, and there are no more of those than entries of the agent.
-//! A file that can't be read is left where it is, with a warning.
+//! **Damage.** Each file ends in a checksum. A damaged definition is renamed to `NAME.damaged` and logged; its registration
+//! is missing until a client repeats it. A damaged report is logged and removed, since the next one replaces it. Definitions
+//! of the first version have no checksum and are written anew at the start.
+//!
+//! **Bounds.** A queue has at most one entry per file, and there are no more files than services, checks and TTL checks.
 
 #[cfg(test)]
 mod frozen;
@@ -22,15 +26,18 @@ use quorate_base::{Host, OpenMode};
 use crate::machine::StoreKey;
 pub(crate) use queue::Receipt;
 use queue::{Durability, Queue};
-pub use record::{Record, Spoiled};
+pub use record::{Record, Unusable};
 
-/// The largest file that is read: a registration as HTTP lets it in, with room for how it is written.
+/// The largest file that is read: the largest registration that HTTP accepts, with room for its encoding.
 const FILE_BYTES_MAX: u64 = 16 << 20;
 
-/// Marks a file that was not finished.
+/// Ends the name of a file that is still being written.
 const UNFINISHED: &str = ".new";
 
-/// The beginnings of the files' names.
+/// Follows the name of a damaged file.
+const DAMAGED: &str = ".damaged";
+
+/// What file names begin with.
 const SERVICE: &str = "service";
 const CHECK: &str = "check";
 const STATE: &str = "state";
@@ -42,29 +49,52 @@ pub(crate) struct Store {
 }
 
 impl Store {
-    /// Opens the directory and reads what is kept there.
+    /// Opens the directory and reads its files.
     pub(crate) fn open(host: Host, directory: &Path) -> io::Result<(Self, Vec<Record>)> {
         host.disk.create_directory(directory)?;
+        let definitions = Queue::new(host.clone(), directory, Durability::PowerLoss);
         let mut records = Vec::new();
-        for name in host.disk.list(directory)? {
-            let path = directory.join(&name);
+        let names = host.disk.list(directory)?;
+        for name in &names {
+            let path = directory.join(name);
             if name.ends_with(UNFINISHED) {
                 host.disk.remove(&path)?;
                 continue;
             }
-            match load(&host, &path) {
-                Ok(record) => records.push(record),
-                // A loss of power left it so.
-                Err(Unread::Spoiled(Spoiled::Form(_))) if name.starts_with(STATE) => host.disk.remove(&path)?,
-                Err(reason) => tracing::warn!(file = %path.display(), %reason, "a file of the agent is passed over"),
+            if name.ends_with(DAMAGED) {
+                continue;
+            }
+            let bytes = match read(&host, &path) {
+                Ok(bytes) => bytes,
+                Err(error) => {
+                    not_restored(&path, &error);
+                    continue;
+                }
+            };
+            let is_state = name.starts_with(STATE);
+            match Record::decode(&bytes) {
+                Ok(record) => {
+                    if !is_state && !record::is_sealed(&bytes) {
+                        // Nobody waits for it: the old file is good until then.
+                        drop(definitions.put(name.clone(), Some(record.encode())));
+                    }
+                    records.push(record);
+                }
+                Err(Unusable::Damaged(reason)) if is_state => {
+                    tracing::warn!(file = %path.display(), reason, "the last report of a TTL check is damaged and ignored");
+                    host.disk.remove(&path)?;
+                }
+                Err(Unusable::Damaged(reason)) => {
+                    set_aside(&host, &path, &directory.join(free_name(&names, name)), &reason)
+                }
+                Err(reason) => not_restored(&path, &reason),
             }
         }
-        let definitions = Queue::new(host.clone(), directory, Durability::PowerLoss);
         let states = Queue::new(host, directory, Durability::Kill);
         Ok((Self { definitions, states }, records))
     }
 
-    /// Asks for a file to be written, or removed.
+    /// Writes a file, or removes it if there is no content.
     pub(crate) fn put(&self, key: &StoreKey, content: Option<Vec<u8>>) -> Receipt {
         let queue = match key {
             StoreKey::Service(_) | StoreKey::Check(_) => &self.definitions,
@@ -73,29 +103,16 @@ impl Store {
         queue.put(file_name(key), content)
     }
 
-    /// Waits until all that was asked for so far was tried.
+    /// Waits until every write requested so far was attempted.
     pub(crate) async fn settle(&self) {
         self.definitions.settle().await;
         self.states.settle().await;
     }
 
-    /// Writes what is asked for, for ever.
+    /// Does the writes, for as long as the agent runs.
     pub(crate) async fn run(&self) {
         futures_util::future::join(self.definitions.run(), self.states.run()).await;
     }
-}
-
-/// Why a file is not taken up.
-#[derive(Debug, thiserror::Error)]
-enum Unread {
-    #[error(transparent)]
-    Io(#[from] io::Error),
-    #[error(transparent)]
-    Spoiled(#[from] Spoiled),
-}
-
-fn load(host: &Host, path: &Path) -> Result<Record, Unread> {
-    Ok(Record::decode(&read(host, path)?)?)
 }
 
 fn read(host: &Host, path: &Path) -> io::Result<Vec<u8>> {
@@ -109,7 +126,39 @@ fn read(host: &Host, path: &Path) -> io::Result<Vec<u8>> {
     Ok(bytes)
 }
 
-/// A name that any id fits into: its kind, and a hash of the id, since ids may be long and hold slashes.
+fn not_restored(path: &Path, reason: &dyn std::fmt::Display) {
+    tracing::warn!(file = %path.display(), %reason, "a registration was not restored: its file can't be used");
+}
+
+/// Renames a damaged file, so that the next registration does not overwrite it.
+fn set_aside(host: &Host, path: &Path, kept_as: &Path, reason: &str) {
+    let file = path.display();
+    match host.disk.rename(path, kept_as) {
+        Ok(()) => tracing::error!(
+            %file,
+            kept_as = %kept_as.display(),
+            reason,
+            "a registration was not restored: its file is damaged; register it again"
+        ),
+        Err(error) => tracing::error!(
+            %file,
+            reason,
+            %error,
+            "a registration was not restored: its file is damaged and can't be renamed; register it again"
+        ),
+    }
+}
+
+/// A name for a damaged file that none of `names` has.
+fn free_name(names: &[String], name: &str) -> String {
+    let mut free = format!("{name}{DAMAGED}");
+    while names.contains(&free) {
+        free.push_str(DAMAGED);
+    }
+    free
+}
+
+/// A file name for any id: the kind, and a hash of the id, since ids may be long and contain slashes.
 fn file_name(key: &StoreKey) -> String {
     let (kind, id) = match key {
         StoreKey::Service(id) => (SERVICE, id),

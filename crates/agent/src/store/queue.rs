@@ -1,8 +1,8 @@
-//! What is to be written, and whoever waits for it.
+//! Files that are waiting to be written, and the requests that wait for them.
 //!
-//! A later write of a file takes the place of an earlier one that still waits. Batches are taken in the order in which files
-//! were first asked for, and written away from the runtime's thread. One file that can't be written does not keep another:
-//! it is told to whoever waits for it and tried again later, until it is written or something else is to be.
+//! A later write of a file replaces an earlier one that is still waiting. Files are written in batches, in the order of their
+//! first request, on a thread for blocking work. If a file can't be written, the others still are: the requests that wait for
+//! it get an error, and it is retried until it is written or replaced.
 
 use std::collections::{BTreeMap, HashMap};
 use std::io;
@@ -15,56 +15,56 @@ use tokio::sync::{Notify, oneshot, watch};
 
 use super::UNFINISHED;
 
-/// How many files are written in one go: few enough that nobody waits long behind those that came before.
+/// The most files in a batch: few enough that the next batch doesn't wait long.
 const BATCH_FILES_MAX: usize = 256;
 
-/// How long after a failure what could not be written is tried again.
+/// The pause before failed writes are retried.
 const RETRY_DELAY: Duration = Duration::from_secs(5);
 
-/// What a file survives once it is written.
+/// What a written file survives.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(super) enum Durability {
-    /// Also the loss of power.
+    /// A power failure as well.
     PowerLoss,
     /// The end of the process, however it ends.
     Kill,
 }
 
-/// Word of one write: that it was made, or why it could not be.
+/// The outcome of a write: an error says why it failed.
 pub(crate) struct Receipt(oneshot::Receiver<Result<(), String>>);
 
 impl Receipt {
-    /// Waits for it.
+    /// Waits for the outcome.
     pub(crate) async fn received(self) -> Result<(), String> {
         self.0.await.unwrap_or_else(|_| Err("the agent has stopped".to_owned()))
     }
 }
 
-/// The files of one durability, in one directory.
+/// The files of one durability in a directory.
 pub(super) struct Queue {
     host: Host,
     directory: PathBuf,
     durability: Durability,
     waiting: Mutex<Waiting>,
     wake: Notify,
-    /// All writes up to this one were tried.
-    tried: watch::Sender<u64>,
+    /// All writes up to this number were attempted.
+    attempted: watch::Sender<u64>,
 }
 
 #[derive(Default)]
 struct Waiting {
-    /// What each file is to hold. There are no more than entries of the agent.
+    /// The next write of each file. There are no more of them than entries of the agent.
     files: HashMap<String, Write>,
-    /// The files in their order.
+    /// The files in the order of their first request.
     order: BTreeMap<u64, String>,
-    /// What could not be written and is tried again.
+    /// Writes that failed and will be retried.
     failed: HashMap<String, Option<Vec<u8>>>,
-    /// How many writes were ever asked for.
-    asked: u64,
+    /// How many writes were ever requested.
+    requested: u64,
 }
 
 struct Write {
-    /// What the file is to hold; `None` removes it.
+    /// The new content; `None` removes the file.
     content: Option<Vec<u8>>,
     waiters: Vec<oneshot::Sender<Result<(), String>>>,
 }
@@ -79,11 +79,11 @@ impl Queue {
             durability,
             waiting: Mutex::default(),
             wake: Notify::new(),
-            tried: watch::Sender::new(0),
+            attempted: watch::Sender::new(0),
         }
     }
 
-    /// Asks for a file to be written, or removed.
+    /// Requests a write, or a removal if there is no content.
     pub(super) fn put(&self, name: String, content: Option<Vec<u8>>) -> Receipt {
         let (waiter, receipt) = oneshot::channel();
         let mut waiting = self.waiting();
@@ -93,14 +93,14 @@ impl Queue {
         Receipt(receipt)
     }
 
-    /// Waits until all that was asked for so far was tried.
+    /// Waits until every write requested so far was attempted.
     pub(super) async fn settle(&self) {
-        let asked = self.waiting().asked;
-        // It fails only if the queue is gone, and its writer with it.
-        let _ = self.tried.subscribe().wait_for(|tried| *tried >= asked).await;
+        let requested = self.waiting().requested;
+        // This fails only if the queue no longer exists.
+        let _ = self.attempted.subscribe().wait_for(|attempted| *attempted >= requested).await;
     }
 
-    /// Writes what is asked for, for ever.
+    /// Does the writes, for as long as the agent runs.
     pub(super) async fn run(&self) {
         loop {
             let batch = self.waiting().take();
@@ -112,22 +112,22 @@ impl Queue {
                 }
                 continue;
             }
-            let written = self.write_elsewhere(batch).await;
+            let written = self.write_batch(batch).await;
             self.conclude(written);
         }
     }
 
-    async fn write_elsewhere(&self, batch: Batch) -> Vec<(String, Write, io::Result<()>)> {
+    async fn write_batch(&self, batch: Batch) -> Vec<(String, Write, io::Result<()>)> {
         let (host, directory, durability) = (self.host.clone(), self.directory.clone(), self.durability);
         let (sender, receiver) = oneshot::channel();
         self.host.tasks.spawn_blocking(Box::new(move || {
-            // Nobody waits only when the process ends.
+            // This fails only if the process is ending.
             let _ = sender.send(write(&host, &directory, durability, batch));
         }));
         receiver.await.unwrap_or_default()
     }
 
-    /// Answers whoever waits, and keeps what failed.
+    /// Reports the outcomes to the requests that wait, and keeps failed writes.
     fn conclude(&self, written: Vec<(String, Write, io::Result<()>)>) {
         let mut first_error = None;
         let mut failed = 0;
@@ -135,7 +135,7 @@ impl Queue {
         for (name, write, outcome) in written {
             let outcome = outcome.map_err(|error| error.to_string());
             for waiter in write.waiters {
-                // Not everybody who asks waits.
+                // Not every request waits.
                 let _ = waiter.send(outcome.clone());
             }
             let Err(error) = outcome else { continue };
@@ -146,21 +146,21 @@ impl Queue {
             }
         }
         if let Some(error) = first_error {
-            tracing::error!(failed, error, "files of the agent could not be written; they are tried again");
+            tracing::error!(failed, error, "can't write the agent's files; will retry");
         }
-        let tried = waiting.order.keys().next().map_or(waiting.asked, |next| next - 1);
-        self.tried.send_replace(tried);
+        let attempted = waiting.order.keys().next().map_or(waiting.requested, |next| next - 1);
+        self.attempted.send_replace(attempted);
     }
 
     fn waiting(&self) -> MutexGuard<'_, Waiting> {
-        // It is whole between its methods; a panic elsewhere does not spoil it.
+        // It is consistent between its methods, so a panic elsewhere does no harm.
         self.waiting.lock().unwrap_or_else(PoisonError::into_inner)
     }
 }
 
 impl Waiting {
     fn put(&mut self, name: String, content: Option<Vec<u8>>, waiter: Option<oneshot::Sender<Result<(), String>>>) {
-        self.asked += 1;
+        self.requested += 1;
         match self.files.get_mut(&name) {
             Some(write) => {
                 write.content = content;
@@ -168,13 +168,13 @@ impl Waiting {
                 write.waiters.extend(waiter);
             }
             None => {
-                self.order.insert(self.asked, name.clone());
+                self.order.insert(self.requested, name.clone());
                 self.files.insert(name, Write { content, waiters: waiter.into_iter().collect() });
             }
         }
     }
 
-    /// The files that have waited for longest.
+    /// The next batch: the files that have waited the longest.
     fn take(&mut self) -> Batch {
         let mut batch = Vec::new();
         while batch.len() < BATCH_FILES_MAX
@@ -185,7 +185,7 @@ impl Waiting {
         batch
     }
 
-    /// What failed is asked for again.
+    /// Requests the failed writes again.
     fn retry(&mut self) {
         for (name, content) in std::mem::take(&mut self.failed) {
             self.put(name, content, None);
@@ -220,7 +220,7 @@ fn replace(host: &Host, directory: &Path, name: &str, content: &[u8], durability
     });
     let renamed = written.and_then(|()| host.disk.rename(&unfinished, &directory.join(name)));
     if renamed.is_err() {
-        // It may hold room that others need. If that fails too, the next start removes it.
+        // It takes up space. If removing it fails as well, the next start does.
         let _ = host.disk.remove(&unfinished);
     }
     renamed

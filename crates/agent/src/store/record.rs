@@ -1,23 +1,34 @@
-//! What is kept of each service, check and TTL state, as JSON in a file of its own:
+//! What a file keeps: a service, a check, a maintenance mode, or the last report of a TTL check, as JSON.
 //!
 //! ```text
-//! {"version":1,"kind":"service","definition":{"Name":"web",...}}
-//! {"version":1,"kind":"check","is_of_service":false,"definition":{"Name":"disk",...}}
-//! {"version":1,"kind":"maintenance","service_id":"web","notes":"why"}
-//! {"version":1,"kind":"state","id":"disk","status":"passing","output":"fine","expires_ms":1795420220999}
+//! {"version":2,"kind":"service","definition":{"Name":"web",...},"crc32c":"0a1b2c3d"}
+//! {"version":2,"kind":"check","definition":{"Name":"disk",...},"is_of_service":false,"crc32c":...}
+//! {"version":2,"kind":"maintenance","service_id":"web","notes":"why","crc32c":...}
+//! {"version":2,"kind":"state","id":"disk","status":"passing","output":"fine","expires_ms":1795420220999,"crc32c":...}
 //! ```
 //!
-//! Definitions are as requests give them and are read the same way, so a newer agent checks them by its own rules.
+//! The checksum covers every byte before `,"crc32c"`. Version 1 is the same without it.
+//!
+//! Definitions are stored as clients send them and read the same way, so a newer agent applies its own rules to them.
 
 use quorate_api as api;
 use quorate_api::go_json;
+use quorate_base::framing::checksum;
 use quorate_state::CheckStatus;
 use serde::{Deserialize, Serialize};
 
-/// The version of the form. A file of another one is left alone.
-const VERSION: u32 = 1;
+/// The version that is written.
+const VERSION: u32 = 2;
 
-/// Something that is kept.
+/// The version without a checksum.
+const UNSEALED: u32 = 1;
+
+/// What stands before the eight hexadecimal digits of the checksum, and after them.
+const SEAL: &[u8] = b",\"crc32c\":\"";
+const SEAL_END: &[u8] = b"\"}";
+const DIGITS: usize = 8;
+
+/// The content of a file.
 #[derive(Clone, Debug, PartialEq)]
 pub enum Record {
     /// A service.
@@ -26,38 +37,41 @@ pub enum Record {
     Check {
         /// The check.
         definition: Box<api::AgentCheckDefinition>,
-        /// Whether it came with the definition of its service.
+        /// Whether it was registered as part of its service.
         is_of_service: bool,
     },
-    /// Maintenance of a service, or of the node for the empty id, with its reason.
+    /// Maintenance mode of a service, or of the node if the id is empty.
     Maintenance {
         /// The service.
         service_id: String,
-        /// Why.
+        /// The reason given.
         notes: String,
     },
-    /// What a TTL check was told.
+    /// The last report of a TTL check.
     State {
         /// The check.
         id: String,
         /// Its status.
         status: CheckStatus,
-        /// What it said.
+        /// Its output.
         output: String,
-        /// Until when that holds, in milliseconds since the Unix epoch.
+        /// When the report expires, in milliseconds since the Unix epoch.
         expires_ms: u64,
     },
 }
 
-/// Why a file can't be read.
+/// Why a file can't be used.
 #[derive(Clone, Debug, PartialEq, Eq, thiserror::Error)]
-pub enum Spoiled {
-    /// It is no JSON, or not of this form.
-    #[error("it is not of the form that agents write: {0}")]
-    Form(String),
-    /// It was written by another version.
-    #[error("it has the version {0}, and this agent reads version {VERSION}")]
-    Version(u32),
+pub enum Unusable {
+    /// Its bytes are not those that were written.
+    #[error("it is damaged: {0}")]
+    Damaged(String),
+    /// The bytes are intact, but this agent does not accept the definition.
+    #[error("{0}")]
+    Refused(String),
+    /// A newer agent wrote it.
+    #[error("it has format {0}; this agent reads formats up to {VERSION}")]
+    Newer(u32),
 }
 
 #[derive(Serialize, Deserialize)]
@@ -77,9 +91,9 @@ enum Content {
 }
 
 impl Record {
-    /// The content of a file.
+    /// The bytes of its file.
     pub fn encode(&self) -> Vec<u8> {
-        // What is written here always is JSON.
+        // These types always serialize.
         let value = |definition: Result<serde_json::Value, serde_json::Error>| Box::new(definition.unwrap_or_default());
         let content = match self {
             Self::Service(definition) => Content::Service { definition: value(serde_json::to_value(definition)) },
@@ -96,64 +110,107 @@ impl Record {
                 expires_ms: *expires_ms,
             },
         };
-        serde_json::to_vec(&File { version: VERSION, content }).unwrap_or_default()
+        let mut bytes = serde_json::to_vec(&File { version: VERSION, content }).unwrap_or_default();
+        // The closing brace, which follows the checksum.
+        bytes.pop();
+        let digits = format!("{:08x}", checksum(&bytes));
+        [&bytes, SEAL, digits.as_bytes(), SEAL_END].concat()
     }
 
-    /// Reads the content of a file.
-    pub fn decode(bytes: &[u8]) -> Result<Self, Spoiled> {
-        let form = |error: &dyn std::fmt::Display| Spoiled::Form(error.to_string());
+    /// Reads the bytes of a file of any version up to this one.
+    pub fn decode(bytes: &[u8]) -> Result<Self, Unusable> {
         #[derive(Deserialize)]
         struct Version {
             version: u32,
         }
-        let Version { version } = serde_json::from_slice(bytes).map_err(|error| form(&error))?;
-        if version != VERSION {
-            return Err(Spoiled::Version(version));
+        let damaged = |error: &dyn std::fmt::Display| Unusable::Damaged(error.to_string());
+        let is_sealed = is_sealed(bytes);
+        let Version { version } = serde_json::from_slice(bytes).map_err(|error| damaged(&error))?;
+        match version {
+            UNSEALED if !is_sealed => Self::read(bytes).map_err(|error| damaged(&error)),
+            _ if !is_sealed => Err(damaged(&"the checksum does not match")),
+            VERSION => Self::read(bytes).map_err(|error| Unusable::Refused(error.to_string())),
+            newer => Err(Unusable::Newer(newer)),
         }
-        let file: File = serde_json::from_slice(bytes).map_err(|error| form(&error))?;
+    }
+
+    fn read(bytes: &[u8]) -> Result<Self, Box<dyn std::error::Error>> {
         let text = |value: &serde_json::Value| value.to_string().into_bytes();
+        let file: File = serde_json::from_slice(bytes)?;
         Ok(match file.content {
-            Content::Service { definition } => {
-                Self::Service(Box::new(go_json::from_slice(&text(&definition)).map_err(|error| form(&error))?))
-            }
+            Content::Service { definition } => Self::Service(Box::new(go_json::from_slice(&text(&definition))?)),
             Content::Check { definition, is_of_service } => {
-                let definition = go_json::from_slice(&text(&definition)).map_err(|error| form(&error))?;
-                Self::Check { definition: Box::new(definition), is_of_service }
+                Self::Check { definition: Box::new(go_json::from_slice(&text(&definition))?), is_of_service }
             }
             Content::Maintenance { service_id, notes } => Self::Maintenance { service_id, notes },
             Content::State { id, status, output, expires_ms } => {
-                let status = CheckStatus::from_word(&status).ok_or_else(|| form(&"unknown status"))?;
+                let status = CheckStatus::from_word(&status).ok_or("unknown status")?;
                 Self::State { id, status, output, expires_ms }
             }
         })
     }
 }
 
+/// Whether a file ends in the checksum of what precedes it.
+pub(super) fn is_sealed(bytes: &[u8]) -> bool {
+    let Some(rest) = bytes.strip_suffix(SEAL_END) else { return false };
+    let Some((rest, digits)) = rest.split_at_checked(rest.len().saturating_sub(DIGITS)) else { return false };
+    rest.strip_suffix(SEAL).is_some_and(|content| format!("{:08x}", checksum(content)).as_bytes() == digits)
+}
+
 #[cfg(test)]
 mod tests {
     use super::*;
 
-    #[test]
-    fn what_is_written_is_read_again() {
-        let service = go_json::from_slice(br#"{"Name":"web","Check":{"TTL":"5s"},"Tags":["a"]}"#).unwrap();
+    fn records() -> [Record; 4] {
+        let service = go_json::from_slice(br#"{"Name":"web","Check":{"TTL":"5s"},"Tags":["a"],"Port":80}"#).unwrap();
         let check = go_json::from_slice(br#"{"Name":"c","Args":["x"],"Interval":"5s"}"#).unwrap();
-        for record in [
+        [
             Record::Service(Box::new(service)),
             Record::Check { definition: Box::new(check), is_of_service: true },
             Record::Maintenance { service_id: "web".into(), notes: "why".into() },
             Record::State { id: "c".into(), status: CheckStatus::Warning, output: "\u{1}".into(), expires_ms: 5 },
-        ] {
+        ]
+    }
+
+    #[test]
+    fn records_survive_a_round_trip() {
+        for record in records() {
             assert_eq!(Record::decode(&record.encode()), Ok(record));
         }
     }
 
     #[test]
-    fn spoiled_files_say_why() {
-        assert_eq!(Record::decode(br#"{"version":2,"kind":"x"}"#), Err(Spoiled::Version(2)));
-        for bytes in
-            [&b""[..], b"{}", b"null", br#"{"version":1,"kind":"check","is_of_service":true,"definition":{"Bogus":1}}"#]
-        {
-            assert!(matches!(Record::decode(bytes), Err(Spoiled::Form(_))), "{bytes:?}");
+    fn every_flipped_bit_is_found() {
+        for record in records() {
+            let written = record.encode();
+            for bit in 0..written.len() * 8 {
+                let mut bytes = written.clone();
+                bytes[bit / 8] ^= 1 << (bit % 8);
+                let read = Record::decode(&bytes);
+                assert!(matches!(read, Err(Unusable::Damaged(_))), "{}: {read:?}", String::from_utf8_lossy(&bytes));
+            }
         }
+    }
+
+    #[test]
+    fn files_that_are_cut_short_are_damaged() {
+        for record in records() {
+            let written = record.encode();
+            for length in 0..written.len() {
+                assert!(matches!(Record::decode(&written[..length]), Err(Unusable::Damaged(_))), "{length}");
+            }
+        }
+    }
+
+    #[test]
+    fn what_is_intact_but_unusable_is_not_called_damaged() {
+        let sealed = |text: &str| {
+            let content = text.strip_suffix('}').unwrap();
+            format!("{content},\"crc32c\":\"{:08x}\"}}", checksum(content.as_bytes())).into_bytes()
+        };
+        assert_eq!(Record::decode(&sealed(r#"{"version":3,"kind":"x"}"#)), Err(Unusable::Newer(3)));
+        let unknown = sealed(r#"{"version":2,"kind":"check","is_of_service":true,"definition":{"Bogus":1}}"#);
+        assert!(matches!(Record::decode(&unknown), Err(Unusable::Refused(_))));
     }
 }

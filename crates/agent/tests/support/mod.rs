@@ -1,4 +1,4 @@
-//! What the integration tests share: definitions from JSON, and a catalog in memory.
+//! Shared by the integration tests: definitions from JSON, and a catalog in memory.
 
 #![allow(dead_code, reason = "each test program uses a part of it")]
 
@@ -8,22 +8,22 @@ use std::sync::{Arc, Mutex};
 use std::time::Duration;
 
 use quorate_agent::catalog::{AliasView, BoxFuture, Catalog};
-use quorate_agent::machine::{NodeView, Step, Told};
+use quorate_agent::machine::{NodeView, Outcome, Step};
 use quorate_agent::{Alias, CheckDefinition};
 use quorate_api::{AgentCheckDefinition, ServiceDefinition, go_json};
-use quorate_state::{Check, CheckStatus, Service};
+use quorate_state::{Check, CheckStatus, Index, Node, Service};
 use tokio::net::TcpListener;
 use tokio::sync::watch;
 
-/// Nothing that a test waits for takes this long.
+/// Longer than anything that a test waits for.
 pub(crate) const PATIENCE: Duration = Duration::from_secs(20);
 
-/// An address that nobody listens on.
-pub(crate) async fn nobody() -> SocketAddr {
+/// An address without a listener.
+pub(crate) async fn closed_port() -> SocketAddr {
     TcpListener::bind("127.0.0.1:0").await.unwrap().local_addr().unwrap()
 }
 
-/// A check as a request gives it.
+/// A check from the body of a request.
 pub(crate) fn check(json: &str) -> AgentCheckDefinition {
     go_json::from_slice(json.as_bytes()).expect("a definition")
 }
@@ -33,20 +33,24 @@ pub(crate) fn runnable(json: &str) -> CheckDefinition {
     CheckDefinition::try_from(check(json)).expect("a valid definition")
 }
 
-/// A service as a request gives it.
+/// A service from the body of a request.
 pub(crate) fn service(json: &str) -> ServiceDefinition {
     go_json::from_slice(json.as_bytes()).expect("a definition")
 }
 
-/// What a catalog in memory holds.
+/// The content of a catalog in memory.
 #[derive(Default)]
 pub(crate) struct Held {
     pub(crate) services: BTreeMap<String, Service>,
     pub(crate) checks: BTreeMap<String, Check>,
     /// Whether it can't be reached.
     pub(crate) is_away: bool,
-    /// How many writes it took.
+    /// The node, as it was last written.
+    pub(crate) node: Option<Node>,
+    /// How many writes it has applied.
     pub(crate) writes: usize,
+    /// How often all entries were read.
+    pub(crate) views: usize,
 }
 
 /// A catalog in memory.
@@ -58,19 +62,24 @@ pub(crate) struct Memory {
 
 impl Default for Memory {
     fn default() -> Self {
-        Self { held: Arc::default(), changed: watch::Sender::new(0) }
+        Self { held: Arc::default(), changed: watch::Sender::new(1) }
     }
 }
 
 impl Memory {
-    /// Looks at it, or changes it as others would, who are heard of.
+    /// Reads it, or changes it as others would. Waiting agents see the change.
     pub(crate) fn with<T>(&self, f: impl FnOnce(&mut Held) -> T) -> T {
         let result = f(&mut self.held.lock().expect("no test panics with it"));
         self.changed.send_modify(|changes| *changes += 1);
         result
     }
 
-    /// Waits until it is as wanted.
+    /// Reads it.
+    pub(crate) fn look<T>(&self, f: impl FnOnce(&Held) -> T) -> T {
+        f(&self.held.lock().expect("no test panics with it"))
+    }
+
+    /// Waits until its content is as wanted.
     pub(crate) async fn until(&self, what: &str, wanted: impl Fn(&Held) -> bool) {
         let mut changed = self.changed.subscribe();
         let reached = async {
@@ -84,7 +93,7 @@ impl Memory {
         tokio::time::timeout(PATIENCE, reached).await.unwrap_or_else(|_| panic!("never reached: {what}"));
     }
 
-    /// The status of a check that it has.
+    /// The status of a check.
     pub(crate) fn status(held: &Held, id: &str) -> Option<CheckStatus> {
         held.checks.get(id).map(|check| check.status)
     }
@@ -92,10 +101,14 @@ impl Memory {
 
 impl Catalog for Memory {
     fn view(&self, _: &str) -> BoxFuture<Result<NodeView, String>> {
-        let held = self.held.lock().expect("no test panics with it");
+        let mut held = self.held.lock().expect("no test panics with it");
+        held.views += 1;
         let view = match held.is_away {
             true => Err("it is away".to_owned()),
             false => Ok(NodeView {
+                index: *self.changed.borrow(),
+                members: 1,
+                node: held.node.clone().map(Arc::new),
                 services: held.services.values().cloned().map(Arc::new).collect(),
                 checks: held.checks.values().cloned().map(Arc::new).collect(),
             }),
@@ -103,14 +116,17 @@ impl Catalog for Memory {
         Box::pin(std::future::ready(view))
     }
 
-    fn tell(&self, step: &Step) -> BoxFuture<Told> {
-        let told = self.with(|held| {
+    fn write(&self, step: &Step) -> BoxFuture<Outcome> {
+        let outcome = self.with(|held| {
             if held.is_away {
-                return Told::Failed("it is away".into());
+                return Outcome::Failed("it is away".into());
             }
             held.writes += 1;
             match step {
                 Step::Register(registration) => {
+                    if !registration.skip_node_update {
+                        held.node = Some(registration.node.clone());
+                    }
                     let service = registration.service.clone();
                     held.services.extend(service.map(|service| (service.id.clone(), service)));
                     held.checks.extend(registration.checks.iter().map(|check| (check.id.clone(), check.clone())));
@@ -121,16 +137,16 @@ impl Catalog for Memory {
                     held.checks.retain(|_, check| check.service_id != what.service_id);
                 }
             }
-            Told::Taken
+            Outcome::Applied
         });
-        Box::pin(std::future::ready(told))
+        Box::pin(std::future::ready(outcome))
     }
 
-    fn changed(&self, _: &str) -> BoxFuture<()> {
+    fn changed(&self, _: &str, seen: Index) -> BoxFuture<Result<Index, String>> {
         let mut changed = self.changed.subscribe();
-        Box::pin(async move {
-            let _ = changed.changed().await;
-        })
+        Box::pin(
+            async move { changed.wait_for(|index| *index > seen).await.map(|index| *index).map_err(|_| "gone".into()) },
+        )
     }
 
     fn health(&self, alias: &Alias) -> BoxFuture<Result<AliasView, String>> {

@@ -1,25 +1,27 @@
-//! The machine on its stage: commands, a clock, and a catalog in memory.
+//! The machine on a stage: with commands, a clock, and a catalog in memory.
 
 use std::collections::BTreeMap;
 use std::fmt::Write;
 use std::sync::Arc;
 use std::time::Duration;
 
-use quorate_agent::machine::{Effect, Extent, Machine, NodeView, RunResult, Step, StoreKey, Told, TtlState};
+use quorate_agent::machine::{Effect, Extent, Machine, NodeView, Outcome, RunResult, Step, StoreKey, TtlState};
 use quorate_agent::{AgentError, CheckDefinition, ServiceDefinition, Settings, Source};
 use quorate_api::{definition, go_json};
 use quorate_state::{Check, CheckStatus, Node, Service};
 
-/// The machine with what is around it.
+/// The machine and its surroundings.
 pub(crate) struct Stage {
     machine: Machine,
     now: u64,
     shown_deadline: Option<u64>,
+    node: Node,
+    members: usize,
     services: BTreeMap<String, Service>,
     checks: BTreeMap<String, Check>,
-    /// Steps that were sent and not answered yet.
+    /// Writes that were sent and not answered yet.
     sent: Vec<Step>,
-    /// The id that the catalog wants nothing of.
+    /// The id that the catalog refuses.
     unwanted: String,
 }
 
@@ -34,8 +36,9 @@ fn settings() -> Settings {
         node: Node { name: "here".into(), address: "10.0.0.1".into(), ..Node::default() },
         protected: vec!["consul".into(), "serfHealth".into()],
         enable_local_script_checks: true,
-        commands_max: 2,
-        connections_max: 2,
+        // Two quick ones and six slow ones.
+        commands_max: 8,
+        connections_max: 8,
         entries_max: 100,
         ..Settings::default()
     }
@@ -46,6 +49,8 @@ type Answer = Result<String, AgentError>;
 impl Stage {
     fn with(settings: Settings) -> Self {
         let mut stage = Self {
+            node: settings.node.clone(),
+            members: 1,
             machine: Machine::new(Arc::new(settings), 7),
             now: 0,
             shown_deadline: None,
@@ -54,13 +59,13 @@ impl Stage {
             sent: Vec::new(),
             unwanted: String::new(),
         };
-        // The first comparison finds an empty catalog and has nothing to say.
+        // The first comparison finds an empty catalog and nothing to write.
         stage.machine.handle_timeout(0);
         stage.run("sync", "");
         stage
     }
 
-    /// Runs a command and gives all that came of it.
+    /// Runs a command and returns everything that it caused.
     pub(crate) fn run(&mut self, line: &str, more: &str) -> String {
         let mut out = String::new();
         let words: Vec<&str> = line.split(' ').collect();
@@ -69,7 +74,7 @@ impl Stage {
             Ok(text) => out.push_str(&format!("{text}\n")),
             Err(error) => out.push_str(&format!("error: {error}\n")),
         }
-        self.machine.start_runs();
+        self.machine.start_runs(self.now);
         while let Some(effect) = self.machine.take_effect() {
             let _infallible = writeln!(out, "{}", shown(&effect));
         }
@@ -159,11 +164,11 @@ impl Stage {
             }
             ["answer", how] => {
                 for step in std::mem::take(&mut self.sent) {
-                    let told = match *how {
-                        "failed" => Told::Failed("no leader".into()),
-                        _ => self.take(&step),
+                    let outcome = match *how {
+                        "failed" => Outcome::Failed("no leader".into()),
+                        _ => self.apply(&step),
                     };
-                    self.machine.step_ended(now, step, told);
+                    self.machine.step_ended(now, step, outcome);
                 }
                 ok()
             }
@@ -176,7 +181,7 @@ impl Stage {
         }
     }
 
-    /// Starts anew with other settings: `update_interval=0 discard scripts`.
+    /// Starts over with different settings: `update_interval=0 discard scripts`.
     fn settings(&mut self, words: &[&str]) -> Answer {
         let mut changed = settings();
         for word in words {
@@ -238,7 +243,7 @@ impl Stage {
         if lines.is_empty() { "empty".to_owned() } else { lines.join("\n") }
     }
 
-    /// Lets the machine tell the catalog all it has to, until it has no more or one step fails.
+    /// Lets the machine write to the catalog until there is no more to write or one write fails.
     fn sync(&mut self, how: &[&str], out: &mut String) -> Answer {
         let fails = how.contains(&"failing");
         if let Some(extent) = self.machine.take_comparison() {
@@ -248,6 +253,9 @@ impl Stage {
                 return ok();
             }
             let view = NodeView {
+                index: 1,
+                members: self.members,
+                node: Some(Arc::new(self.node.clone())),
                 services: self.services.values().cloned().map(Arc::new).collect(),
                 checks: self.checks.values().cloned().map(Arc::new).collect(),
             };
@@ -257,25 +265,28 @@ impl Stage {
             let steps = self.machine.take_steps(1);
             let Some(step) = steps.into_iter().next() else { return ok() };
             let _infallible = writeln!(out, "{}", shown_step(&step));
-            let told = match (fails, how.contains(&"refusing")) {
-                (true, _) => Told::Failed("no leader".into()),
-                (_, true) => Told::Refused("not wanted".into()),
-                _ => self.take(&step),
+            let outcome = match (fails, how.contains(&"refusing")) {
+                (true, _) => Outcome::Failed("no leader".into()),
+                (_, true) => Outcome::Refused("not wanted".into()),
+                _ => self.apply(&step),
             };
-            self.machine.step_ended(self.now, step, told);
+            self.machine.step_ended(self.now, step, outcome);
         }
     }
 
-    fn take(&mut self, step: &Step) -> Told {
+    fn apply(&mut self, step: &Step) -> Outcome {
         match step {
             Step::Register(registration) => {
-                assert!(registration.skip_node_update && registration.node.name == "here");
+                assert_eq!(registration.node.name, "here");
+                if !registration.skip_node_update {
+                    self.node = registration.node.clone();
+                }
                 let names_it = |id: &str| id == self.unwanted;
                 let service = registration.service.as_ref();
                 if service.is_some_and(|service| names_it(&service.id))
                     || registration.checks.iter().any(|check| names_it(&check.id))
                 {
-                    return Told::Refused("not wanted".into());
+                    return Outcome::Refused("not wanted".into());
                 }
                 let service = registration.service.clone();
                 self.services.extend(service.map(|service| (service.id.clone(), service)));
@@ -287,10 +298,10 @@ impl Stage {
                 self.checks.retain(|_, check| check.service_id != what.service_id);
             }
         }
-        Told::Taken
+        Outcome::Applied
     }
 
-    /// What others do to the own node in the catalog.
+    /// Changes of this node by others.
     fn tamper(&mut self, what: &[&str]) -> Answer {
         match what {
             ["wipe"] => {
@@ -311,6 +322,8 @@ impl Stage {
                 let tags = tags.iter().map(|tag| (*tag).to_owned()).collect();
                 self.services.get_mut(*id).expect("a service").tags = tags;
             }
+            ["node", address] => self.node.address = (*address).to_owned(),
+            ["members", count] => self.members = number(count) as usize,
             ["unwanted", id] => self.unwanted = (*id).to_owned(),
             ["wanted"] => self.unwanted.clear(),
             ["output", id, output] => self.checks.get_mut(*id).expect("a check").output = (*output).to_owned(),
@@ -346,7 +359,7 @@ fn reason_of(words: &[&str]) -> Option<String> {
     words.strip_prefix(&["on"]).map(|reason| reason.join(" "))
 }
 
-/// An output, or what can be shown of a long one.
+/// An output, abbreviated if it is long.
 fn brief(output: &str) -> String {
     match output.len() {
         0..=200 => output.to_owned(),
@@ -366,15 +379,21 @@ fn shown(effect: &Effect) -> String {
         Effect::Forget(StoreKey::Service(id)) => format!("forget service {id}"),
         Effect::Forget(StoreKey::Check(id)) => format!("forget check {id}"),
         Effect::Forget(StoreKey::State(id)) => format!("forget the state of {id}"),
-        Effect::Sync => "there is something for the catalog".to_owned(),
+        Effect::Sync => "sync the catalog".to_owned(),
         Effect::ServicesChanged => "services changed".to_owned(),
+        Effect::StatusChanged { check, before, status } => {
+            format!("{check} was {}, is {}", before.as_str(), status.as_str())
+        }
     }
 }
 
 fn shown_step(step: &Step) -> String {
     match step {
         Step::Register(registration) => {
-            let mut line = "tell".to_owned();
+            let mut line = "write".to_owned();
+            if !registration.skip_node_update {
+                line.push_str(&format!(" node {} {}", registration.node.name, registration.node.address));
+            }
             if let Some(service) = &registration.service {
                 line.push_str(&format!(" service {} {:?}", service.id, service.tags));
             }

@@ -1,7 +1,7 @@
-//! Transcripts: text files of commands to the machine, each with the whole output it brings.
+//! Transcripts: text files of commands to the machine, each followed by its complete output.
 //!
-//! Indented lines are JSON as requests and files give it. The output is the answer, the effects in their order, and the
-//! next deadline if it is another one. A catalog in memory takes what `sync` tells it.
+//! Indented lines are JSON, as in requests and files. The output is the answer, the effects in order, and the next deadline
+//! if that has changed. `sync` writes to a catalog in memory.
 //!
 //! `UPDATE=1 cargo test -p quorate-agent --test transcripts` writes the output into the files; read the diff.
 

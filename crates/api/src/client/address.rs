@@ -1,4 +1,4 @@
-//! Where a server is: `host:port`, `http://host:port`, `https://host:port/prefix`, or `unix:///path/of/a/socket`.
+//! The address of a server: `host:port`, `http://host:port`, `https://host:port/prefix`, or `unix:///path/of/a/socket`.
 
 use std::str::FromStr;
 
@@ -13,12 +13,12 @@ pub struct Address {
 }
 
 impl Address {
-    /// Whether TLS is spoken there.
+    /// Whether the server speaks TLS.
     pub fn is_tls(&self) -> bool {
         self.is_tls
     }
 
-    /// The same host and port, where TLS is spoken.
+    /// The same host and port, with TLS.
     #[must_use]
     pub fn with_tls(self) -> Self {
         let is_tls = self.socket.is_none();
@@ -41,11 +41,11 @@ impl Address {
         format!("{scheme}://{}{}{path_and_query}", self.host_and_port, self.path_prefix)
     }
 
-    /// The URL that a redirect leads to; none if it leads away from this server, whom alone the token is for.
+    /// The URL that a redirect leads to. `None` if it leads to a different server, which must not get the token.
     pub(super) fn redirected(&self, location: &str) -> Option<String> {
         let own = Self { path_prefix: String::new(), ..self.clone() };
         if location.starts_with('/') && !location.starts_with("//") {
-            // A server behind a proxy does not know the prefix, unless the proxy has put it there.
+            // A server behind a proxy does not know the prefix, unless the proxy has added it.
             let has_prefix = location.starts_with(&format!("{}/", self.path_prefix));
             return Some(if has_prefix { own.url(location) } else { self.url(location) });
         }
@@ -54,7 +54,7 @@ impl Address {
 }
 
 impl Default for Address {
-    /// Where an agent listens that was told nothing else.
+    /// The default address of an agent.
     fn default() -> Self {
         Self { host_and_port: "127.0.0.1:8500".to_owned(), path_prefix: String::new(), is_tls: false, socket: None }
     }
@@ -71,7 +71,7 @@ impl FromStr for Address {
             Some(("https", rest)) => (true, rest),
             Some(("unix", "")) => return refused("the path of the socket is missing"),
             Some(("unix", path)) => {
-                // The host is for the header alone.
+                // The host is used only in the header.
                 return Ok(Self {
                     host_and_port: "localhost".to_owned(),
                     socket: Some(path.to_owned()),
@@ -84,21 +84,21 @@ impl FromStr for Address {
         if authority.is_empty() {
             return refused("the host is missing");
         }
-        // A port alone is one of this machine, as in Go.
+        // A port without a host is on this machine, as in Go.
         let authority = if authority.starts_with(':') { format!("127.0.0.1{authority}") } else { authority.to_owned() };
         let path = path.trim_end_matches('/');
         let path_prefix = if path.is_empty() { String::new() } else { format!("/{path}") };
         let address = Self { host_and_port: authority, path_prefix, is_tls, socket: None };
         match hyper::Uri::try_from(address.url("/")) {
             Ok(_) => Ok(address),
-            Err(_) => refused("it is no host and port"),
+            Err(_) => refused("it is not a host and port"),
         }
     }
 }
 
-/// Why a text is no address.
+/// Why a text is not an address.
 #[derive(Clone, Debug, PartialEq, Eq, thiserror::Error)]
-#[error("{address:?} is no address of an HTTP API: {problem}")]
+#[error("{address:?} is not the address of an HTTP API: {problem}")]
 pub struct AddressError {
     address: String,
     problem: &'static str,
@@ -109,7 +109,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn all_forms_name_the_same_server() {
+    fn all_address_forms_are_understood() {
         for (text, url) in [
             ("127.0.0.1:8500", "http://127.0.0.1:8500/v1/x"),
             ("http://127.0.0.1:8500", "http://127.0.0.1:8500/v1/x"),
@@ -137,15 +137,15 @@ mod tests {
     }
 
     #[test]
-    fn what_is_not_served_is_refused_with_a_sentence() {
+    fn invalid_addresses_are_explained() {
         for (text, message) in [
             (
                 "ftp://a",
-                "\"ftp://a\" is no address of an HTTP API: unknown protocol scheme; use http://, https:// or unix://",
+                "\"ftp://a\" is not the address of an HTTP API: unknown protocol scheme; use http://, https:// or unix://",
             ),
-            ("unix://", "\"unix://\" is no address of an HTTP API: the path of the socket is missing"),
-            ("http://", "\"http://\" is no address of an HTTP API: the host is missing"),
-            ("a b", "\"a b\" is no address of an HTTP API: it is no host and port"),
+            ("unix://", "\"unix://\" is not the address of an HTTP API: the path of the socket is missing"),
+            ("http://", "\"http://\" is not the address of an HTTP API: the host is missing"),
+            ("a b", "\"a b\" is not the address of an HTTP API: it is not a host and port"),
         ] {
             assert_eq!(text.parse::<Address>().unwrap_err().to_string(), message);
         }

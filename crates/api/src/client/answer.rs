@@ -1,15 +1,15 @@
-//! What a read gives back beside its value.
+//! What a read returns besides its value.
 
 use std::time::Duration;
 
 use hyper::HeaderMap;
 
-/// A value with what the server's headers say of it.
+/// A value, with what the headers say about it.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub struct Answer<T> {
     /// The value.
     pub value: T,
-    /// The index to wait beyond for a change; 0 if the server gave none.
+    /// The index for waiting for the next change; 0 if the server gave none.
     pub index: u64,
     /// Whether the server knows a leader.
     pub known_leader: bool,
@@ -18,7 +18,7 @@ pub struct Answer<T> {
 }
 
 impl<T> Answer<T> {
-    /// The same answer with another value.
+    /// The same answer with a converted value.
     pub fn map<U>(self, convert: impl FnOnce(T) -> U) -> Answer<U> {
         let Self { value, index, known_leader, last_contact } = self;
         Answer { value: convert(value), index, known_leader, last_contact }

@@ -20,37 +20,37 @@ use super::query::Target;
 use super::tls::{Tls, TlsError, TlsSettings};
 use super::{Address, Answer, Error, Query};
 
-/// Idle connections that are kept. A client has few requests under way at once; more than these are opened as needed.
+/// How many idle connections are kept. A client has few concurrent requests; more connections are opened as needed.
 const IDLE_CONNECTIONS_MAX: usize = 4;
 
 /// How long an idle connection is kept. Servers and proxies close theirs after a minute or more.
 const IDLE_CONNECTION_LIFE: Duration = Duration::from_secs(30);
 
-/// How long a connection may take to open.
+/// How long connecting may take.
 const CONNECT_TIMEOUT: Duration = Duration::from_secs(10);
 
-/// How long a read waits for a change if it does not say; the API's default.
+/// How long a blocking read waits if it does not say; the API's default.
 const WAIT_DEFAULT: Duration = Duration::from_secs(5 * 60);
 
-/// The largest answer that is read into memory: 1 GiB. Snapshots are not; they are streamed.
+/// The largest answer that is read into memory: 1 GiB. Snapshots are streamed instead.
 const ANSWER_BYTES_MAX: usize = 1 << 30;
 
 /// How many redirects are followed for one request, as in Go.
 const REDIRECTS_MAX: usize = 10;
 
-/// The body of a request on its way.
+/// The body of a request.
 type Body = BoxBody<Bytes, std::io::Error>;
 
 /// What a request carries.
 pub(super) enum Content {
-    /// Bytes, which can be sent once more to where a redirect leads.
+    /// Bytes, which can be sent again after a redirect.
     Whole(Bytes),
-    /// What can be read only once.
+    /// Something that can be read only once.
     Stream(Body),
 }
 
 impl Content {
-    /// The same once more, if it can be.
+    /// A copy for sending it again, if that is possible.
     fn again(&self) -> Option<Self> {
         match self {
             Self::Whole(bytes) => Some(Self::Whole(bytes.clone())),
@@ -66,7 +66,7 @@ impl Content {
     }
 }
 
-/// What a client says of itself with each request.
+/// What a client sends with each request.
 #[derive(Clone, Default, PartialEq, Eq)]
 pub struct ClientSettings {
     /// The token; empty for none.
@@ -77,14 +77,15 @@ pub struct ClientSettings {
     pub namespace: String,
     /// The partition to ask; empty for none.
     pub partition: String,
-    /// The user and the password for a proxy in between.
+    /// User and password for a proxy in between.
     pub basic_auth: Option<(String, String)>,
-    /// How long to wait for an answer to begin, beside the time that a read asks the server to wait; without it, for ever.
+    /// How long to wait for an answer to start, on top of the time that a read asks the server to wait; forever if
+    /// absent.
     pub timeout: Option<Duration>,
 }
 
 impl std::fmt::Debug for ClientSettings {
-    /// Without the secrets.
+    /// Leaves out the secrets.
     fn fmt(&self, f: &mut std::fmt::Formatter<'_>) -> std::fmt::Result {
         f.debug_struct("ClientSettings")
             .field("datacenter", &self.datacenter)
@@ -109,13 +110,14 @@ impl Client {
         Self::with_settings(address, ClientSettings::default())
     }
 
-    /// A client. It connects with its first request. An address with `https` trusts whom the machine trusts.
+    /// A client with settings. It connects with its first request. With `https`, it trusts the machine's certificate
+    /// authorities.
     pub fn with_settings(address: Address, settings: ClientSettings) -> Self {
         let tls = if address.is_tls() { Tls::new(&TlsSettings::default()).ok() } else { None };
         Self::connecting(address, settings, tls)
     }
 
-    /// A client that speaks TLS by these settings, if its address asks for TLS.
+    /// A client with these TLS settings, which are used if the address asks for TLS.
     pub fn with_tls(address: Address, settings: ClientSettings, tls: &TlsSettings) -> Result<Self, TlsError> {
         let tls = if address.is_tls() { Some(Tls::new(tls)?) } else { None };
         Ok(Self::connecting(address, settings, tls))
@@ -141,14 +143,14 @@ impl Client {
         &self.address
     }
 
-    /// Sends a request and gives the answer's head, whatever its status, and what was asked. `wait` is how long the server
-    /// may take beside the client's own timeout.
+    /// Sends a request and returns its URL and the head of the answer, whatever its status. `wait` is how long the server
+    /// may take on top of the client's own timeout.
     ///
-    /// A redirect to the same server is followed, as Go's client does: a server sends one for a path that is not clean, such
-    /// as that of a key with a slash before it.
+    /// A redirect is followed if it leads to the same server and names the same thing. One that names something else is an
+    /// error: the client would read or change a different key than the one it was asked for.
     pub(super) async fn send(
         &self,
-        mut method: Method,
+        method: Method,
         target: Target,
         mut body: Option<(&'static str, Content)>,
         wait: Duration,
@@ -160,7 +162,7 @@ impl Client {
             .parameter_if(!settings.partition.is_empty(), "partition", &settings.partition);
         let mut url = self.address.url(target.as_str());
         for _ in 0..=REDIRECTS_MAX {
-            // The body once more, if it can be sent once more; that none was sent can be repeated, too.
+            // The body for the next request, if it can be sent again.
             let again = match &body {
                 None => Some(None),
                 Some((content_type, content)) => content.again().map(|content| Some((*content_type, content))),
@@ -170,12 +172,14 @@ impl Client {
             let Some(next) = location.and_then(|location| self.address.redirected(location)) else {
                 return Ok((url, response));
             };
-            body = match (response.status().as_u16(), again) {
+            let status = response.status().as_u16();
+            if matches!(status, 301..=303 | 307 | 308) && !target.is_named_by(&next) {
+                return Err(Error::Redirect { url, location: next });
+            }
+            body = match (status, again) {
                 (307 | 308, Some(again)) => again,
-                (301..=303, _) => {
-                    method = Method::GET;
-                    None
-                }
+                // These turn any other method into GET: a write would seem to succeed and change nothing.
+                (301..=303, Some(again)) if method == Method::GET => again,
                 _ => return Ok((url, response)),
             };
             url = next;
@@ -214,7 +218,7 @@ impl Client {
         let refused = |problem: String| Error::Request { url: url.to_owned(), problem };
         let mut request = Request::builder().method(method).uri(url);
         let header = |what: &str, text: &str| {
-            let unfit = |_| refused(format!("{what} has a character that no header can carry"));
+            let unfit = |_| refused(format!("{what} contains a character that is not allowed in a header"));
             let mut value = HeaderValue::from_str(text).map_err(unfit)?;
             value.set_sensitive(true);
             Ok::<_, Error>(value)
@@ -272,7 +276,7 @@ impl Client {
         Ok((url, status, headers, body))
     }
 
-    /// Sends a body and gives the answer's, if it is one of success.
+    /// Sends a body and returns that of the answer, unless it is an error.
     pub(super) async fn write(
         &self,
         method: Method,
@@ -304,11 +308,11 @@ pub(super) fn wait_of(query: &Query) -> Duration {
         return Duration::ZERO;
     }
     let wait = query.wait.unwrap_or(WAIT_DEFAULT);
-    // The server adds up to a sixteenth, so that not all come back at once.
+    // The server adds up to a sixteenth, so that clients don't all come back together.
     wait + wait / 16
 }
 
-/// A body of JSON.
+/// A JSON body.
 pub(super) fn json(url: &str, value: &impl serde::Serialize) -> Result<(&'static str, Content), Error> {
     let text =
         serde_json::to_vec(value).map_err(|error| Error::Answer { url: url.to_owned(), problem: error.to_string() })?;
@@ -332,7 +336,7 @@ pub(super) fn decode<T: DeserializeOwned>(url: &str, body: &[u8]) -> Result<T, E
     serde_json::from_slice(body).map_err(|error| Error::Answer { url: url.to_owned(), problem: error.to_string() })
 }
 
-/// An answer of failure as an error.
+/// Converts a failed answer to an error.
 pub(super) fn refused(status: StatusCode, body: &[u8]) -> Error {
     Error::Status { status: status.as_u16(), body: String::from_utf8_lossy(body).trim().to_owned() }
 }

@@ -1,4 +1,4 @@
-//! How a client reaches its server: TCP, TLS on it, or a Unix socket.
+//! How a client reaches its server: TCP, TLS on top of it, or a Unix socket.
 
 use std::future::Future;
 use std::io;
@@ -28,7 +28,7 @@ pub(super) struct Connector {
     pub(super) socket: Option<PathBuf>,
 }
 
-/// A connection of any kind.
+/// Any kind of connection.
 pub(super) struct Wire(Box<dyn Duplex>);
 
 /// Both directions of a stream.
@@ -65,16 +65,16 @@ impl Service<Uri> for Connector {
     }
 }
 
-/// An error with the path of the socket that it is about: the URL does not tell it.
+/// Adds the path of the socket to an error, since the URL does not contain it.
 fn named(path: &Path, error: &io::Error) -> io::Error {
     io::Error::new(error.kind(), format!("{}: {error}", path.display()))
 }
 
-/// What a server that speaks no TLS is to TLS is an invalid message; to whoever asks it is another scheme.
+/// Explains the error from a server that does not speak TLS: for TLS, its answer is an invalid message.
 fn in_the_clear(error: io::Error) -> io::Error {
     match error.get_ref().and_then(|inner| inner.downcast_ref()) {
         Some(rustls::Error::InvalidMessage(InvalidMessage::InvalidContentType)) => {
-            io::Error::new(error.kind(), "the server does not speak TLS there: its address may begin with http://")
+            io::Error::new(error.kind(), "the server does not speak TLS there: its address may start with http://")
         }
         _ => error,
     }

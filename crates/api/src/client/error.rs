@@ -5,55 +5,63 @@ use super::{AddressError, tls_words};
 /// Why a request failed, and whether the server may have acted on it.
 #[derive(Debug, thiserror::Error)]
 pub enum Error {
-    /// The address is none.
+    /// The address is invalid.
     #[error(transparent)]
     Address(#[from] AddressError),
-    /// The server answered with an error. Whether it changed something is for its text to say.
+    /// The server answered with an error. Its text has to say whether anything changed.
     #[error("Unexpected response code: {status} ({body})")]
     Status {
         /// The HTTP status.
         status: u16,
-        /// What it said, without spaces around it.
+        /// The body, trimmed.
         body: String,
     },
-    /// It is none that can be sent.
+    /// The request can't be sent.
     #[error("{url}: the request can't be sent: {problem}")]
     Request {
-        /// What was to be asked.
+        /// The URL.
         url: String,
-        /// What is wrong with it.
+        /// What is wrong.
         problem: String,
     },
-    /// There is no connection; the server never saw the request.
+    /// There is no connection, so the server never saw the request.
     #[error("{url}: {}", innermost(.source.as_ref()))]
     Connect {
-        /// What was asked.
+        /// The URL.
         url: String,
-        /// Why not.
+        /// The reason.
         source: Box<dyn std::error::Error + Send + Sync>,
     },
-    /// The connection failed on the way; the server may have acted.
+    /// The connection failed during the request; the server may have acted.
     #[error("{url}: {}", innermost(.source.as_ref()))]
     Transport {
-        /// What was asked.
+        /// The URL.
         url: String,
-        /// What happened.
+        /// The reason.
         source: Box<dyn std::error::Error + Send + Sync>,
     },
     /// No answer came in time; the server may have acted.
     #[error("{url}: no answer within {limit:?}")]
     Timeout {
-        /// What was asked.
+        /// The URL.
         url: String,
-        /// How long it was waited for.
+        /// How long the client waited.
         limit: std::time::Duration,
     },
-    /// The answer is not what this route answers.
+    /// The server redirects the request to something else, such as the key `a/b` for `a//b`. Nothing was read or changed.
+    #[error("{url}: the server redirects this to {location}, which names something else; nothing was done")]
+    Redirect {
+        /// The URL.
+        url: String,
+        /// Where the server redirects to.
+        location: String,
+    },
+    /// The answer is not of the form that this route has.
     #[error("{url}: the answer can't be read: {problem}")]
     Answer {
-        /// What was asked.
+        /// The URL.
         url: String,
-        /// What is wrong with it.
+        /// What is wrong.
         problem: String,
     },
 }
@@ -68,7 +76,7 @@ impl Error {
     }
 }
 
-/// The error at the bottom, which says what happened; those above only say who met it.
+/// The innermost error, which says what happened. The outer ones only say who noticed.
 fn innermost(error: &(dyn std::error::Error + Send + Sync + 'static)) -> String {
     let mut innermost: &dyn std::error::Error = error;
     while let Some(source) = innermost.source() {

@@ -1,4 +1,4 @@
-//! An async client of any server of the Consul API.
+//! An async client for any server with Consul's API.
 //!
 //! ```no_run
 //! # async fn example() -> Result<(), quorate_api::client::Error> {
@@ -10,8 +10,8 @@
 //! # let _ = changed; Ok(()) }
 //! ```
 //!
-//! Connections are kept open and shared by all clones of a client. A request that fails is not repeated: whether a write
-//! took place is then unknown, and only the caller knows whether repeating it is harmless.
+//! Connections are kept open and shared by all clones of a client. Failed requests are not repeated: the write may have
+//! taken place, and only the caller knows whether repeating it does harm.
 
 mod address;
 mod answer;
@@ -32,7 +32,7 @@ pub use answer::Answer;
 pub use any_certificate::AnyCertificate;
 pub use connection::{Client, ClientSettings};
 pub use error::Error;
-pub use query::{Consistency, Delete, PutCondition, Query, Write};
+pub use query::{Consistency, Delete, KeyChange, PutCondition, Query, RaftMember, Write, unescaped};
 pub use raw::{RawAnswer, RawStream};
 pub use snapshot::SnapshotStream;
 pub use tls::{TlsError, TlsSettings};

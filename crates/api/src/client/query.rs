@@ -1,49 +1,51 @@
-//! What a request asks beside its subject.
+//! The options of a request.
 
 use std::fmt::Write as _;
 use std::time::Duration;
 
-/// Who may answer a read.
+/// Which server may answer a read.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
 pub enum Consistency {
-    /// The leader, by its lease.
+    /// The leader, relying on its lease.
     #[default]
     Default,
-    /// Any server, with a state of some age.
+    /// Any server, possibly with older data.
     Stale,
-    /// The leader, after asking the others whether it still leads.
+    /// The leader, after confirming with the others that it still leads.
     Consistent,
 }
 
 /// The options of a read.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub struct Query {
-    /// Who may answer.
+    /// Which server may answer.
     pub consistency: Consistency,
-    /// Wait until the answer's index is above this; 0 answers at once.
+    /// Wait until the index of the answer exceeds this; 0 to be answered immediately.
     pub index: u64,
-    /// Wait until the answer's hash is another one than this, on routes that have one in place of an index; empty answers
-    /// at once.
+    /// Wait until the hash of the answer differs from this, on routes that use a hash instead of an index; empty to be
+    /// answered immediately.
     pub hash: String,
-    /// How long to wait at most; the server's default if absent.
+    /// The longest wait; the server's default if absent.
     pub wait: Option<Duration>,
-    /// Only what this expression selects; empty for everything.
+    /// Only results that match this expression; empty for all.
     pub filter: String,
-    /// Only nodes with these meta data.
+    /// Only nodes with this metadata.
     pub node_meta: Vec<(String, String)>,
+    /// Sort by the estimated round-trip time from this node; `_agent` for the agent's own, empty for the usual order.
+    pub near: String,
 }
 
-/// What must hold for a write to a key to take place.
+/// The condition for writing a key.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub enum PutCondition {
     /// Nothing.
     #[default]
     None,
-    /// The key was last changed at this index; 0: there is no such key.
+    /// The key was last changed at this index; 0 means that it does not exist.
     Cas(u64),
-    /// The session can take the lock.
+    /// The session can acquire the lock.
     Acquire(String),
-    /// The session holds the lock, and gives it back.
+    /// The session holds the lock, and releases it.
     Release(String),
 }
 
@@ -52,7 +54,7 @@ pub enum PutCondition {
 pub struct Write {
     /// A number for the client's own use.
     pub flags: u64,
-    /// What must hold.
+    /// The condition.
     pub condition: PutCondition,
 }
 
@@ -67,7 +69,27 @@ pub enum Delete {
     Recurse,
 }
 
-/// The path and query of a URL as they are put together.
+/// A member of the consensus group, by one of its names.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub enum RaftMember<'a> {
+    /// Its id.
+    Id(&'a str),
+    /// Its address, with the port.
+    Address(&'a str),
+}
+
+/// What to do with a key that encrypts gossip.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub enum KeyChange {
+    /// All members can read what is encrypted with it.
+    Install,
+    /// All members encrypt with it.
+    Use,
+    /// All members forget it.
+    Remove,
+}
+
+/// The path and query of a URL under construction.
 #[derive(Clone, Debug)]
 pub(super) struct Target {
     text: String,
@@ -80,10 +102,34 @@ impl Target {
         Self { text: path.to_owned(), has_query: false }
     }
 
-    /// Appends text to the path, with the escapes that it needs. A `/` stays one.
+    /// Appends text to the path, escaped as necessary. A `/` stays as it is, except where the path would not be clean:
+    /// servers redirect `/v1/kv/a//b` to `/v1/kv/a/b`, which is a different key, and do the same for parts named `.`
+    /// and `..`.
     pub(super) fn path(mut self, text: &str) -> Self {
-        escape(&mut self.text, text, b"-._~/$&+,:;=@");
+        for (number, part) in text.split('/').enumerate() {
+            if number > 0 {
+                self.text.push_str(if self.text.ends_with('/') { "%2F" } else { "/" });
+            }
+            match part {
+                "." => self.text.push_str("%2E"),
+                ".." => self.text.push_str("%2E%2E"),
+                _ => escape(&mut self.text, part, b"-._~$&+,:;=@"),
+            }
+        }
         self
+    }
+
+    /// Whether the URL of a redirect still asks for the same thing. Some servers decode a path before cleaning it, so
+    /// escapes don't help there. The URL may have the prefix of a proxy before the path. The parameters must be the same:
+    /// without `cas`, a write would no longer have a condition.
+    pub(super) fn is_named_by(&self, location: &str) -> bool {
+        let parts = |url: &str| {
+            let url = url.split('#').next().unwrap_or_default();
+            let (path, parameters) = url.split_once('?').unwrap_or((url, ""));
+            (unescaped(path), unescaped(parameters))
+        };
+        let ((path, parameters), (own_path, own_parameters)) = (parts(location), parts(&self.text));
+        path.ends_with(&own_path) && parameters == own_parameters
     }
 
     pub(super) fn parameter(mut self, name: &str, value: &str) -> Self {
@@ -110,7 +156,8 @@ impl Target {
             .parameter_if(query.index != 0, "index", &query.index.to_string())
             .parameter_if(!query.hash.is_empty(), "hash", &query.hash)
             .parameter_if(query.wait.is_some(), "wait", &format!("{wait_ms}ms"))
-            .parameter_if(!query.filter.is_empty(), "filter", &query.filter);
+            .parameter_if(!query.filter.is_empty(), "filter", &query.filter)
+            .parameter_if(!query.near.is_empty(), "near", &query.near);
         query
             .node_meta
             .iter()
@@ -122,7 +169,7 @@ impl Target {
     }
 }
 
-/// Appends `text`; bytes other than letters, digits and `plain` become percent escapes.
+/// Appends `text`; all bytes except letters, digits and `plain` are percent-encoded.
 fn escape(to: &mut String, text: &str, plain: &[u8]) {
     for byte in text.bytes() {
         if byte.is_ascii_alphanumeric() || plain.contains(&byte) {
@@ -134,9 +181,59 @@ fn escape(to: &mut String, text: &str, plain: &[u8]) {
     }
 }
 
+/// Decodes the percent escapes of a text. What is not a valid escape stays as it is.
+pub fn unescaped(text: &str) -> Vec<u8> {
+    let digit = |byte: &u8| char::from(*byte).to_digit(16).and_then(|digit| u8::try_from(digit).ok());
+    let mut bytes = Vec::with_capacity(text.len());
+    let mut rest = text.as_bytes();
+    while let [first, after @ ..] = rest {
+        let pair = after.first().and_then(digit).zip(after.get(1).and_then(digit));
+        match pair.filter(|_| *first == b'%') {
+            Some((high, low)) => {
+                bytes.push(high << 4 | low);
+                rest = &after[2..];
+            }
+            None => {
+                bytes.push(*first);
+                rest = after;
+            }
+        }
+    }
+    bytes
+}
+
 #[cfg(test)]
 mod tests {
     use super::*;
+
+    #[test]
+    fn a_path_is_clean_whatever_it_names() {
+        for (name, path) in [
+            ("a/b/", "/v1/kv/a/b/"),
+            ("a//b", "/v1/kv/a/%2Fb"),
+            ("/a", "/v1/kv/%2Fa"),
+            ("a///", "/v1/kv/a/%2F/"),
+            ("./../...", "/v1/kv/%2E/%2E%2E/..."),
+        ] {
+            let target = Target::new("/v1/kv/").path(name);
+            assert_eq!(target.as_str(), path, "{name}");
+            assert_eq!(unescaped(path), format!("/v1/kv/{name}").into_bytes());
+        }
+    }
+
+    #[test]
+    fn a_redirect_must_name_the_same() {
+        let target = Target::new("/v1/kv/").path("a//b%").parameter("raw", "");
+        for (location, is_same) in [
+            ("http://h/v1/kv/a%2F%2fb%25?raw=", true),
+            ("http://h/consul/v1/kv/a//b%?raw=#top", true),
+            ("http://h/v1/kv/a//b%25", false),
+            ("http://h/v1/kv/a/b%25?raw=", false),
+            ("http://h/login?next=/v1/kv/a//b%25", false),
+        ] {
+            assert_eq!(target.is_named_by(location), is_same, "{location}");
+        }
+    }
 
     #[test]
     fn paths_and_parameters_are_escaped() {
@@ -147,11 +244,12 @@ mod tests {
             wait: Some(Duration::from_millis(1500)),
             filter: "Node == \"a&b\"".to_owned(),
             node_meta: vec![("k".to_owned(), "v w".to_owned())],
+            near: "_agent".to_owned(),
         };
         let target = Target::new("/v1/kv/").path("a b/?#%é:@").query(&query);
         assert_eq!(
             target.as_str(),
-            "/v1/kv/a%20b/%3F%23%25%C3%A9:@?stale=&index=7&hash=1f&wait=1500ms&filter=Node%20%3D%3D%20%22a%26b%22&node-meta=k%3Av%20w"
+            "/v1/kv/a%20b/%3F%23%25%C3%A9:@?stale=&index=7&hash=1f&wait=1500ms&filter=Node%20%3D%3D%20%22a%26b%22&near=_agent&node-meta=k%3Av%20w"
         );
     }
 }

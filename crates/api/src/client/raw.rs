@@ -1,4 +1,4 @@
-//! Any route, without types: for programs that show what a server answers.
+//! Any route, without types, for programs that show the server's answers.
 
 use std::time::Duration;
 
@@ -11,21 +11,21 @@ use super::connection::{Content, read_all, refused, wait_of};
 use super::query::Target;
 use super::{Client, Error, Query};
 
-/// An answer as it came.
+/// An unparsed answer.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct RawAnswer {
     /// The HTTP status.
     pub status: u16,
-    /// The index to wait beyond; 0 if the route has none.
+    /// The index for waiting for the next change; 0 if the route has none.
     pub index: u64,
-    /// The hash to wait for another one of; empty if the route has none.
+    /// The hash for waiting for the next change; empty if the route has none.
     pub hash: String,
     /// The body.
     pub body: Bytes,
 }
 
 impl RawAnswer {
-    /// The body of an answer of success; an error for any other.
+    /// The body, or an error if the request failed.
     pub fn success(self) -> Result<Bytes, Error> {
         match self.status {
             200 => Ok(self.body),
@@ -34,14 +34,14 @@ impl RawAnswer {
     }
 }
 
-/// An answer that comes in pieces.
+/// An answer that arrives in pieces.
 pub struct RawStream {
     url: String,
     response: Response<Incoming>,
 }
 
 impl RawStream {
-    /// The next piece; none at the end.
+    /// The next piece; `None` at the end.
     pub async fn chunk(&mut self) -> Result<Option<Bytes>, Error> {
         while let Some(frame) = self.response.frame().await {
             let frame = frame.map_err(|error| Error::Transport { url: self.url.clone(), source: error.into() })?;
@@ -74,7 +74,7 @@ impl Client {
         raw(&url, response).await
     }
 
-    /// Reads any route whose answer does not end.
+    /// Reads a route whose answer does not end.
     pub async fn raw_stream(&self, path: &str, parameters: &[(&str, &str)]) -> Result<RawStream, Error> {
         let target = target(path, parameters, &Query::default());
         let (url, response) = self.send(Method::GET, target, None, Duration::ZERO).await?;

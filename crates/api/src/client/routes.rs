@@ -9,13 +9,17 @@ use serde::de::IgnoredAny;
 
 use super::connection::{Content, decode, json, read_all, refused};
 use super::query::Target;
-use super::{Answer, Client, Delete, Error, PutCondition, Query, Write};
+use super::{Answer, Client, Delete, Error, KeyChange, PutCondition, Query, RaftMember, Write};
 use crate::{
-    AgentSelf, CatalogService, Deregistration, HealthCheck, HealthEntry, KvPair, Member, Node, NodeServices,
-    RaftConfiguration, Registration, Session, SessionCreate, SessionCreated, TxnOperation, TxnResponse, UserEvent,
+    AgentSelf, AutopilotConfiguration, AutopilotState, CatalogService, CoordinateUpdate, DatacenterCoordinates,
+    Deregistration, HealthCheck, HealthEntry, Keyring, KeyringRequest, KvPair, LeaderTransfer, Member, Node,
+    NodeCoordinate, NodeServices, RaftConfiguration, Registration, Session, SessionCreate, SessionCreated,
+    TxnOperation, TxnResponse, UserEvent,
 };
 
 const OCTETS: &str = "application/octet-stream";
+const KEYRING: &str = "/v1/operator/keyring";
+const AUTOPILOT: &str = "/v1/operator/autopilot/configuration";
 
 /// Keys and values.
 impl Client {
@@ -31,7 +35,7 @@ impl Client {
         Ok(self.read(target, query).await?.map(Option::unwrap_or_default))
     }
 
-    /// The names of all keys that begin with `prefix`; up to the next separator, unless that is empty.
+    /// The names of all keys that begin with `prefix`, cut after the next separator unless that is empty.
     pub async fn kv_keys(&self, prefix: &str, separator: &str, query: &Query) -> Result<Answer<Vec<String>>, Error> {
         let target = Target::new("/v1/kv/").path(prefix).parameter("keys", "");
         let target = target.parameter_if(!separator.is_empty(), "separator", separator);
@@ -63,7 +67,7 @@ impl Client {
         Ok(is_true(&self.write(Method::DELETE, target, None).await?))
     }
 
-    /// All of the operations or none. A transaction that fails is an answer with errors, not an error.
+    /// Applies all operations or none. A failed transaction is returned as an answer with errors.
     pub async fn txn(&self, operations: &[TxnOperation], query: &Query) -> Result<TxnResponse<'static>, Error> {
         let target = Target::new("/v1/txn").query(query);
         let body = json("/v1/txn", &operations)?;
@@ -79,7 +83,7 @@ impl Client {
 
 /// Sessions.
 impl Client {
-    /// Creates a session and gives its id.
+    /// Creates a session and returns its id.
     pub async fn session_create(&self, session: &SessionCreate) -> Result<String, Error> {
         let created: SessionCreated<'static> = self.call(Target::new("/v1/session/create"), Some(session)).await?;
         Ok(created.id.into_owned())
@@ -91,7 +95,7 @@ impl Client {
         Ok(())
     }
 
-    /// Starts a session's time-to-live anew; `None` if there is no such session.
+    /// Renews a session's time-to-live; `None` if there is no such session.
     pub async fn session_renew(&self, id: &str) -> Result<Option<Session<'static>>, Error> {
         let target = Target::new("/v1/session/renew/").path(id);
         match self.call::<Vec<Session<'static>>>(target, None::<&()>).await {
@@ -119,21 +123,21 @@ impl Client {
     }
 }
 
-/// The catalog and the health of what is in it.
+/// The catalog and its health.
 impl Client {
-    /// Registers a node, and on it a service and checks.
+    /// Registers a node, optionally with a service and checks.
     pub async fn catalog_register(&self, registration: &Registration) -> Result<(), Error> {
         self.call::<IgnoredAny>(Target::new("/v1/catalog/register"), Some(registration)).await?;
         Ok(())
     }
 
-    /// Removes a node, or one service or check of it.
+    /// Removes a node, or one of its services or checks.
     pub async fn catalog_deregister(&self, deregistration: &Deregistration) -> Result<(), Error> {
         self.call::<IgnoredAny>(Target::new("/v1/catalog/deregister"), Some(deregistration)).await?;
         Ok(())
     }
 
-    /// The datacenters that are known.
+    /// All known datacenters.
     pub async fn catalog_datacenters(&self) -> Result<Vec<String>, Error> {
         let answer = self.read_present(Target::new("/v1/catalog/datacenters"), &Query::default()).await?;
         Ok(answer.value)
@@ -172,7 +176,7 @@ impl Client {
         self.read_present(Target::new("/v1/health/service/").path(name), query).await
     }
 
-    /// The instances of a service none of whose checks is warning or critical.
+    /// The instances of a service with neither warning nor critical checks.
     pub async fn health_service_passing(
         &self,
         name: &str,
@@ -197,9 +201,39 @@ impl Client {
     }
 }
 
-/// Events, the agent and the group of servers.
+/// Network coordinates.
 impl Client {
-    /// Fires an event and gives it back with its id.
+    /// The coordinates of all nodes; more than one for a node that is in several segments.
+    pub async fn coordinate_nodes(&self, query: &Query) -> Result<Answer<Vec<NodeCoordinate<'static>>>, Error> {
+        self.read_present(Target::new("/v1/coordinate/nodes"), query).await
+    }
+
+    /// The coordinates of a node; none if it is unknown or has none yet.
+    pub async fn coordinate_node(
+        &self,
+        node: &str,
+        query: &Query,
+    ) -> Result<Answer<Vec<NodeCoordinate<'static>>>, Error> {
+        let target = Target::new("/v1/coordinate/node/").path(node);
+        Ok(self.read(target, query).await?.map(Option::unwrap_or_default))
+    }
+
+    /// The coordinates of the servers of all datacenters.
+    pub async fn coordinate_datacenters(&self) -> Result<Vec<DatacenterCoordinates<'static>>, Error> {
+        Ok(self.read_present(Target::new("/v1/coordinate/datacenters"), &Query::default()).await?.value)
+    }
+
+    /// Replaces the coordinate of a node. Agents do that for their own.
+    pub async fn coordinate_update(&self, update: &CoordinateUpdate) -> Result<(), Error> {
+        let body = json("/v1/coordinate/update", update)?;
+        self.write(Method::PUT, Target::new("/v1/coordinate/update"), Some(body)).await?;
+        Ok(())
+    }
+}
+
+/// Events, the agent and the servers.
+impl Client {
+    /// Fires an event and returns it with its id.
     pub async fn event_fire(&self, event: &UserEvent<'_>) -> Result<UserEvent<'static>, Error> {
         let target = Target::new("/v1/event/fire/").path(&event.name);
         let target = target
@@ -212,12 +246,12 @@ impl Client {
         decode(&url, &self.write(Method::PUT, target, payload).await?)
     }
 
-    /// The last events that the agent saw, of one name unless it is empty.
+    /// The latest events that the agent saw, optionally with this name.
     pub async fn event_list(&self, name: &str, query: &Query) -> Result<Answer<Vec<UserEvent<'static>>>, Error> {
         self.read_present(Target::new("/v1/event/list").parameter_if(!name.is_empty(), "name", name), query).await
     }
 
-    /// The agent about itself.
+    /// The agent's description of itself.
     pub async fn agent_self(&self) -> Result<AgentSelf<'static>, Error> {
         Ok(self.read_present(Target::new("/v1/agent/self"), &Query::default()).await?.value)
     }
@@ -241,9 +275,66 @@ impl Client {
     pub async fn raft_configuration(&self, query: &Query) -> Result<RaftConfiguration<'static>, Error> {
         Ok(self.read_present(Target::new("/v1/operator/raft/configuration"), query).await?.value)
     }
+
+    /// Removes a server from the consensus group, by its id or its address.
+    pub async fn raft_remove(&self, server: RaftMember<'_>) -> Result<(), Error> {
+        let (name, value) = match server {
+            RaftMember::Id(id) => ("id", id),
+            RaftMember::Address(address) => ("address", address),
+        };
+        let target = Target::new("/v1/operator/raft/peer").parameter(name, value);
+        self.write(Method::DELETE, target, None).await.map(drop)
+    }
+
+    /// Hands leadership to this server, or, without an id, to the one that is best prepared.
+    pub async fn raft_transfer_leader(&self, id: &str) -> Result<LeaderTransfer, Error> {
+        let target = Target::new("/v1/operator/raft/transfer-leader").parameter_if(!id.is_empty(), "id", id);
+        let url = self.address().url(target.as_str());
+        decode(&url, &self.write(Method::POST, target, None).await?)
+    }
+
+    /// The servers, as autopilot sees them.
+    pub async fn autopilot_state(&self, query: &Query) -> Result<AutopilotState<'static>, Error> {
+        Ok(self.read_present(Target::new("/v1/operator/autopilot/state"), query).await?.value)
+    }
+
+    /// The keys that encrypt gossip. Each answer of a member comes directly and through `relay_factor` others.
+    pub async fn keyring(&self, relay_factor: u8) -> Result<Vec<Keyring<'static>>, Error> {
+        let target = Target::new(KEYRING).parameter("relay-factor", &relay_factor.to_string());
+        Ok(self.read_present(target, &Query::default()).await?.value)
+    }
+
+    /// Changes the keys that encrypt gossip, on all members.
+    pub async fn keyring_change(&self, change: KeyChange, key: &str, relay_factor: u8) -> Result<(), Error> {
+        let method = match change {
+            KeyChange::Install => Method::POST,
+            KeyChange::Use => Method::PUT,
+            KeyChange::Remove => Method::DELETE,
+        };
+        let target = Target::new(KEYRING).parameter("relay-factor", &relay_factor.to_string());
+        let body = json(KEYRING, &KeyringRequest { key: key.to_owned() })?;
+        self.write(method, target, Some(body)).await.map(drop)
+    }
+
+    /// How autopilot looks after the servers.
+    pub async fn autopilot_configuration(&self, query: &Query) -> Result<AutopilotConfiguration<'static>, Error> {
+        Ok(self.read_present(Target::new(AUTOPILOT), query).await?.value)
+    }
+
+    /// Changes that.
+    pub async fn autopilot_configure(&self, configuration: &AutopilotConfiguration<'_>) -> Result<(), Error> {
+        self.call::<bool>(Target::new(AUTOPILOT), Some(configuration)).await?;
+        Ok(())
+    }
+
+    /// Changes it if it was last changed at its `modify_index`; false if not.
+    pub async fn autopilot_configure_cas(&self, configuration: &AutopilotConfiguration<'_>) -> Result<bool, Error> {
+        let target = Target::new(AUTOPILOT).parameter("cas", &configuration.modify_index.to_string());
+        self.call(target, Some(configuration)).await
+    }
 }
 
-/// Consul's own client looks for the word anywhere in the body.
+/// Like Consul's own client, looks for the word anywhere in the body.
 fn is_true(body: &[u8]) -> bool {
     body.windows(4).any(|window| window == b"true")
 }

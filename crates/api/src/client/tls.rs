@@ -1,4 +1,4 @@
-//! TLS as a client speaks it: whom it trusts, who it is, and what the server must be called.
+//! TLS on the client's side: whom it trusts, its own certificate, and the expected name of the server.
 
 use std::path::{Path, PathBuf};
 use std::sync::Arc;
@@ -12,7 +12,7 @@ use tokio_rustls::TlsConnector;
 use super::any_certificate::AnyCertificate;
 use super::trusted::trusting;
 
-/// What a client needs for TLS. The default trusts the authorities that the machine trusts.
+/// The TLS settings of a client. By default it trusts the machine's certificate authorities.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub struct TlsSettings {
     /// The authorities to trust, PEM.
@@ -21,20 +21,20 @@ pub struct TlsSettings {
     pub authority_directory: Option<PathBuf>,
     /// The client's certificate, PEM.
     pub certificate_file: Option<PathBuf>,
-    /// The key of that, PEM.
+    /// Its key, PEM.
     pub key_file: Option<PathBuf>,
-    /// The name to expect in the server's certificate; by default that of the address.
+    /// The expected name in the server's certificate; by default the host in the address.
     pub server_name: Option<String>,
-    /// Whether any certificate is taken, whoever issued it. The connection is then private to nobody.
+    /// Whether any certificate is accepted. Then anybody in between can read and change what is sent.
     pub is_unverified: bool,
 }
 
-/// Why TLS can't be spoken.
+/// Why TLS can't be used.
 #[derive(Debug, thiserror::Error)]
 #[error("{0}")]
 pub struct TlsError(String);
 
-/// TLS, ready to be spoken.
+/// TLS, ready for use.
 pub(super) struct Tls {
     config: Arc<ClientConfig>,
     pub(super) server_name: Option<String>,
@@ -59,7 +59,7 @@ impl Tls {
             }
             (None, None) => builder.with_no_client_auth(),
             _ => {
-                return Err(TlsError("a client's certificate and its key are given together or not at all".to_owned()));
+                return Err(TlsError("a client certificate needs its key, and a key its certificate".to_owned()));
             }
         };
         Ok(Self { config: Arc::new(config), server_name: settings.server_name.clone() })
@@ -73,7 +73,7 @@ impl Tls {
 fn authorities(settings: &TlsSettings) -> Result<RootCertStore, TlsError> {
     let mut roots = RootCertStore::empty();
     if settings.authority_file.is_none() && settings.authority_directory.is_none() {
-        // Some of a machine's certificates may be out of date or odd; the others count.
+        // Some of a machine's certificates may be outdated or malformed; the others are used.
         roots.add_parsable_certificates(rustls_native_certs::load_native_certs().certs);
         return Ok(roots);
     }
@@ -94,7 +94,7 @@ fn authorities(settings: &TlsSettings) -> Result<RootCertStore, TlsError> {
 fn certificates(file: &Path) -> Result<Vec<CertificateDer<'static>>, TlsError> {
     let read = CertificateDer::pem_file_iter(file).map_err(|error| wrong(file, error))?;
     let certificates: Vec<_> = read.collect::<Result<_, _>>().map_err(|error| wrong(file, error))?;
-    if certificates.is_empty() { Err(wrong(file, "there is no certificate in it")) } else { Ok(certificates) }
+    if certificates.is_empty() { Err(wrong(file, "it contains no certificate")) } else { Ok(certificates) }
 }
 
 fn wrong(file: &Path, problem: impl std::fmt::Display) -> TlsError {

@@ -1,12 +1,12 @@
-//! Why TLS is not spoken, in the words of Go: those of rustls show how its types are written in Rust.
+//! TLS errors in Go's words: those of rustls contain the names of Rust types.
 
 use rustls::CertificateError;
 use rustls::pki_types::ServerName;
 
-/// What is told when the other end does not speak TLS at all.
+/// The error if the other side does not speak TLS.
 pub const NO_TLS: &str = "tls: first record does not look like a TLS handshake";
 
-/// An error in words.
+/// Describes an error.
 pub fn tls_words(error: &rustls::Error) -> String {
     match error {
         rustls::Error::InvalidMessage(_) => NO_TLS.to_owned(),
@@ -19,7 +19,7 @@ pub fn tls_words(error: &rustls::Error) -> String {
     }
 }
 
-/// An alert in words: rustls has its name in one, `HandshakeFailure`.
+/// Describes an alert. rustls has its name as one word, such as `HandshakeFailure`.
 fn alert_words(alert: rustls::AlertDescription) -> String {
     let mut words = String::new();
     for letter in format!("{alert:?}").chars() {
@@ -31,10 +31,15 @@ fn alert_words(alert: rustls::AlertDescription) -> String {
     words
 }
 
-/// Why a certificate is not taken, as Go says it where that needs no times, which would differ from run to run.
+/// Why a certificate is refused, in Go's words but without times, which would differ between runs.
 fn certificate_words(reason: &CertificateError) -> String {
     match reason {
-        // What webpki has no name for in rustls is foremost an authority's certificate which is not itself trusted.
+        CertificateError::Other(other)
+            if matches!(other.0.downcast_ref(), Some(webpki::Error::UnsupportedCertVersion)) =>
+        {
+            "x509: certificate is older than version 3 and can't be verified".to_owned()
+        }
+        // Errors that rustls has no name for mostly concern an authority's certificate that is not trusted itself.
         CertificateError::UnknownIssuer | CertificateError::Other(_) => {
             "x509: certificate signed by unknown authority".to_owned()
         }
@@ -57,7 +62,7 @@ fn certificate_words(reason: &CertificateError) -> String {
     }
 }
 
-/// A certificate is of other names than the one that was meant. The names come as `DnsName("a")` and `IpAddress(1.2.3.4)`.
+/// The certificate is for different names. They have the form `DnsName("a")` or `IpAddress(1.2.3.4)`.
 fn name_words(expected: &ServerName<'_>, presented: &[String]) -> String {
     let expected_text = expected.to_str();
     let is_address = matches!(expected, ServerName::IpAddress(_));
@@ -79,12 +84,19 @@ mod tests {
     use super::*;
 
     #[test]
-    fn alerts_are_told_in_words() {
+    fn alerts_are_spelled_out() {
         assert_eq!(alert_words(rustls::AlertDescription::HandshakeFailure), "handshake failure");
     }
 
     #[test]
-    fn a_wrong_name_is_told_as_go_tells_it() {
+    fn old_certificates_are_not_blamed_on_their_authority() {
+        let old = rustls::OtherError(std::sync::Arc::new(webpki::Error::UnsupportedCertVersion));
+        let words = certificate_words(&CertificateError::Other(old));
+        assert_eq!(words, "x509: certificate is older than version 3 and can't be verified");
+    }
+
+    #[test]
+    fn a_wrong_name_is_reported_as_in_go() {
         let two = [r#"DnsName("a.b")"#, "IpAddress(1.2.3.4)", r#"DnsName("*.c")"#];
         for (expected, presented, words) in [
             ("x.y", &two[..], "certificate is valid for a.b, *.c, not x.y"),

@@ -1,4 +1,4 @@
-//! For clients and checks that verify whom they talk to.
+//! For clients and checks that verify the server.
 
 use std::sync::Arc;
 
@@ -12,16 +12,16 @@ use rustls::{
     WantsVerifier, client::WantsClientCert,
 };
 
-/// Takes certificates that an authority vouches for, and those of the authorities themselves: a server may have the very
-/// certificate that its clients are told to trust, as `openssl req -x509` makes it. rustls alone takes no certificate of an
-/// authority from a server; Go does.
+/// Accepts certificates issued by a trusted authority, and the certificates of the authorities themselves. A server may
+/// use the very certificate that its clients are configured to trust, as made by `openssl req -x509`. Go accepts that; rustls
+/// alone does not.
 #[derive(Debug)]
 struct Trusted {
     authorities: Arc<RootCertStore>,
     webpki: Arc<WebPkiServerVerifier>,
 }
 
-/// Goes on with a configuration that trusts these authorities.
+/// Completes a configuration that trusts these authorities.
 pub fn trusting(
     builder: ConfigBuilder<ClientConfig, WantsVerifier>,
     provider: Arc<CryptoProvider>,
@@ -30,13 +30,13 @@ pub fn trusting(
     let authorities = Arc::new(authorities);
     match WebPkiServerVerifier::builder_with_provider(authorities.clone(), provider).build() {
         Ok(webpki) => builder.dangerous().with_custom_certificate_verifier(Arc::new(Trusted { authorities, webpki })),
-        // There are no authorities, so nobody is trusted.
+        // Without authorities, nobody is trusted.
         Err(_) => builder.with_root_certificates(authorities),
     }
 }
 
 impl Trusted {
-    /// Whether a certificate has an authority's name and key.
+    /// Whether a certificate has the name and key of an authority.
     fn is_authority(&self, certificate: &CertificateDer<'_>) -> bool {
         let as_authority = webpki::anchor_from_trusted_cert(certificate);
         as_authority.is_ok_and(|own| self.authorities.roots.contains(&own))
@@ -54,7 +54,7 @@ impl ServerCertVerifier for Trusted {
     ) -> Result<ServerCertVerified, rustls::Error> {
         let verified = self.webpki.verify_server_cert(certificate, intermediates, name, ocsp_response, now);
         match verified {
-            // webpki looks at this behind the time of the certificate and before the name in it.
+            // webpki checks this after the certificate's validity and before its name.
             Err(error) if is_of_authority(&error) && self.is_authority(certificate) => {
                 rustls::client::verify_server_name(&ParsedCertificate::try_from(certificate)?, name)?;
                 Ok(ServerCertVerified::assertion())
@@ -86,7 +86,7 @@ impl ServerCertVerifier for Trusted {
     }
 }
 
-/// Whether a certificate was refused for being one of an authority.
+/// Whether a certificate was refused because it is an authority's.
 fn is_of_authority(error: &rustls::Error) -> bool {
     let rustls::Error::InvalidCertificate(CertificateError::Other(other)) = error else { return false };
     matches!(other.0.downcast_ref(), Some(webpki::Error::CaUsedAsEndEntity))

@@ -1,4 +1,4 @@
-//! The serde deserializer over one checked JSON value.
+//! The serde deserializer for one JSON value whose syntax was checked.
 
 use serde::de::{DeserializeSeed, Deserializer, MapAccess, SeqAccess, Visitor};
 
@@ -9,23 +9,23 @@ use super::{Error, names, probe, scan};
 pub(super) struct Decoder<'a> {
     body: &'a [u8],
     at: usize,
-    /// The containers on the way to here, outermost first.
+    /// The containers around the current value, outermost first.
     frames: Vec<Frame>,
-    /// Whether unknown keys are passed over here.
+    /// Whether unknown keys are ignored here.
     is_loose: bool,
-    /// The Go type of the value at a position, where its visitor does not tell.
+    /// The Go type of the value at a position, where its visitor does not reveal it.
     named: Option<(usize, &'static str)>,
     /// How many more bytes the elements of lists and maps may take.
     room: usize,
 }
 
-/// How much memory the elements of all lists and maps of a body may take. In a list of checks, two bytes of text stand for
-/// hundreds in memory; what clients of Consul send takes less than its text.
+/// How much memory the elements of all lists and maps in a body may take. In a list of checks, two bytes of text can
+/// become hundreds in memory; real bodies take less memory than text.
 const ROOM_BYTES: usize = 64 << 20;
-/// The same for each byte of a body, if that is more: what is imported from a file may be long.
+/// The same per byte of a body, if that allows more: bodies imported from a file may be long.
 const ROOM_PER_BYTE: usize = 16;
 
-/// A container and the field of it that is being read.
+/// A container, and its field that is being read.
 struct Frame {
     container: &'static str,
     field: &'static str,
@@ -40,7 +40,7 @@ impl<'a> Decoder<'a> {
         Self { body: value, at: 0, frames: Vec::new(), is_loose: false, named: None, room: room(value) }
     }
 
-    /// Takes room for an element of a list or a map.
+    /// Counts an element of a list or a map.
     fn take_room<T>(&mut self) -> Result<(), Error> {
         match self.room.checked_sub(size_of::<T>()) {
             Some(rest) => self.room = rest,
@@ -58,7 +58,7 @@ impl<'a> Decoder<'a> {
         self.body.get(self.at).copied().unwrap_or(b' ')
     }
 
-    /// The next byte that is not space.
+    /// The next byte that is not a space.
     fn skip_spaces(&mut self) -> u8 {
         while matches!(self.peek(), b' ' | b'\t' | b'\r' | b'\n') && self.at < self.body.len() {
             self.at += 1;
@@ -66,14 +66,14 @@ impl<'a> Decoder<'a> {
         self.peek()
     }
 
-    /// Steps over the value here and gives its text.
+    /// Skips the value here and returns its text.
     fn take_value(&mut self) -> Result<&'a [u8], Error> {
         let start = self.at;
         self.at = scan::end_of_value(self.body, start)?;
         Ok(&self.body[start..self.at])
     }
 
-    /// Steps over `null`, if it is here.
+    /// Skips `null`, if it is here.
     fn take_null(&mut self) -> bool {
         let is_null = self.peek() == b'n';
         if is_null {
@@ -87,14 +87,14 @@ impl<'a> Decoder<'a> {
         Ok(unescaped(&text[1..text.len() - 1]))
     }
 
-    /// The value here is not of the wanted type.
+    /// The value here does not have the expected type.
     fn mismatch(&self, wanted: &str) -> Error {
         self.mismatch_of(kind(self.peek()), wanted)
     }
 
     fn mismatch_of(&self, found: &str, wanted: &str) -> Error {
         let wanted = self.named.filter(|(at, _)| *at == self.at).map_or(wanted, |(_, name)| name);
-        // What Go decodes by an own `UnmarshalJSON` is told under the last container before the first of these.
+        // For types with their own `UnmarshalJSON`, Go names the last container before the first of them.
         let ends = |frame: &Frame| frame.container.starts_with("struct {");
         let own = self.frames.iter().skip(1).position(ends).map_or(self.frames.len(), |after_first| after_first + 1);
         let Some(last) = self.frames[..own].last() else {
@@ -106,7 +106,7 @@ impl<'a> Decoder<'a> {
         Error::new(format!("json: cannot unmarshal {found} into Go struct field {container}.{path} of type {wanted}"))
     }
 
-    /// The text of a number, or of none for null.
+    /// The text of a number; `None` for null.
     fn take_number(&mut self, wanted: &str) -> Result<Option<&'a str>, Error> {
         match self.peek() {
             b'n' => {
@@ -123,7 +123,7 @@ impl<'a> Decoder<'a> {
         }
     }
 
-    /// A number as Go's `strconv` parses it for that type; zero for null.
+    /// A number, parsed like Go's `strconv` for that type; zero for null.
     fn parse_number<N: std::str::FromStr + Default>(&mut self, wanted: &str) -> Result<N, Error> {
         let Some(text) = self.take_number(wanted)? else { return Ok(N::default()) };
         let number = text.parse().map_err(|_| self.mismatch_of(&format!("number {text}"), wanted))?;
@@ -137,7 +137,7 @@ impl<'a> Decoder<'a> {
             self.at += text.len();
             return visitor.visit_u64(number);
         }
-        // Not the negative zero, which only a float has.
+        // Only floats have a negative zero.
         if let Some(number) = text.parse().ok().filter(|number| *number != 0) {
             self.at += text.len();
             return visitor.visit_i64(number);
@@ -152,7 +152,7 @@ impl<'a> Decoder<'a> {
     }
 }
 
-/// What Go calls the value that begins with this byte.
+/// Go's name for a value that begins with this byte.
 fn kind(first: u8) -> &'static str {
     match first {
         b'{' => "object",
@@ -195,6 +195,10 @@ impl<'de> Deserializer<'de> for &mut Decoder<'_> {
 
     fn deserialize_u64<V: Visitor<'de>>(self, visitor: V) -> Result<V::Value, Error> {
         visitor.visit_u64(self.parse_number("uint64")?)
+    }
+
+    fn deserialize_f64<V: Visitor<'de>>(self, visitor: V) -> Result<V::Value, Error> {
+        self.any_number(visitor)
     }
 
     fn deserialize_u8<V: Visitor<'de>>(self, visitor: V) -> Result<V::Value, Error> {
@@ -291,15 +295,15 @@ impl<'de> Deserializer<'de> for &mut Decoder<'_> {
     }
 
     serde::forward_to_deserialize_any! {
-        i8 i16 i32 i128 u16 u32 u128 f32 f64 char unit unit_struct tuple tuple_struct enum identifier
+        i8 i16 i32 i128 u16 u32 u128 f32 char unit unit_struct tuple tuple_struct enum identifier
     }
 }
 
 impl Decoder<'_> {
-    /// The fields that the object here gives, each once, with the positions of their values; steps over the object.
+    /// The fields that the object here contains, each once, with the positions of their values. Skips the object.
     fn members(&mut self, fields: &'static [&'static str]) -> Result<Vec<Member>, Error> {
         let mut members: Vec<Member> = Vec::new();
-        // The first ends the reading, so there is no need to note more: a body can have very many.
+        // The first unknown key is an error, so there is no need to note more. A body may contain a great many.
         let mut has_unknown = false;
         self.at += 1;
         while self.skip_spaces() != b'}' {
@@ -332,7 +336,7 @@ impl Decoder<'_> {
         Ok(members)
     }
 
-    /// Of a field that is given in several spellings the newest counts that says something.
+    /// If a field is given in several spellings, the newest one that is not empty counts.
     fn drop_older_spellings(&self, members: &mut Vec<Member>) {
         if !members.iter().any(|member| names::age(member.field) > 0) {
             return;
@@ -346,25 +350,25 @@ impl Decoder<'_> {
         });
     }
 
-    /// Whether the value at a position is what Go has where nothing is given.
+    /// Whether the value at a position is the one that Go has if nothing is given.
     fn is_zero(&self, at: usize) -> bool {
         let end = scan::end_of_value(self.body, at).unwrap_or(at);
         let is_space = |byte: &u8| matches!(byte, b' ' | b'\t' | b'\r' | b'\n');
         let value: Vec<u8> = self.body[at..end].iter().copied().filter(|byte| !is_space(byte)).take(6).collect();
-        // A text of spaces is one.
+        // Spaces count as empty.
         let is_text = self.body.get(at + 1).is_some_and(is_space) && value == b"\"\"";
         !is_text && [&b"null"[..], b"false", b"0", b"\"\"", b"[]", b"{}"].contains(&&*value)
     }
 }
 
-/// A field that an object gives, with the position of its value.
+/// A field of an object, with the position of its value.
 struct Member {
     field: &'static str,
     at: usize,
 }
 
-/// Stands for a key that no field has; its position is that of the key. It is an error only when its turn comes, since of
-/// several errors in a body the first counts.
+/// Stands for an unknown key, with the position of the key. It becomes an error only when it is reached: of several
+/// errors in a body, the first is reported.
 const UNKNOWN: &str = "";
 
 /// The members of an object that is read as a container.
@@ -444,7 +448,7 @@ impl<'de> MapAccess<'de> for Map<'_, '_> {
 }
 
 impl Decoder<'_> {
-    /// Steps to the next element, or over the closing bracket.
+    /// Moves to the next element, or past the closing bracket.
     fn has_ended(&mut self, closing: u8, is_first: &mut bool) -> bool {
         let next = self.skip_spaces();
         if next == closing {

@@ -1,20 +1,21 @@
 //! JSON as Go's `encoding/json` reads it, since clients of Consul rely on what that accepts.
 //!
-//! - Keys match fields without regard to case; of a key given twice the last counts.
+//! - Keys match fields regardless of case; if a key is repeated, the last one counts.
 //! - `null` is the zero value of any field.
-//! - Text behind the first value is passed over.
-//! - An unknown key is an error; in the few types where Consul passes it over, it is not.
-//! - Bytes that are not UTF-8, and surrogates without their other half, become U+FFFD.
-//! - Errors have Go's words, naming Go's types, because clients show and sometimes match them.
+//! - Text after the first value is ignored.
+//! - Unknown keys are errors, except in the few types where Consul ignores them.
+//! - Invalid UTF-8, and surrogates without their other half, become U+FFFD.
+//! - Errors have Go's words and name Go's types, because clients show and sometimes match them.
 //!
 //! [`from_slice`] first checks the syntax of the first value (`scan`), then runs a serde deserializer over it
-//! (`decode`). What serde can't know is carried by the names of the types: a container is renamed to its Go type
-//! (`structs.RegisterRequest`); a type that Go decodes by its own `UnmarshalJSON` is renamed to the anonymous type used
-//! there (`struct { *structs.Alias }`), with ` loose` behind it if that passes unknown keys over. The names of types that
-//! are not containers are found by asking the visitor what it would have liked (`probe`), but for the few in `names`.
+//! (`decode`). Type names carry what serde can't know. A container is renamed to its Go type
+//! (`structs.RegisterRequest`). A type with its own `UnmarshalJSON` in Go is renamed to the anonymous type used there
+//! (`struct { *structs.Alias }`), followed by ` loose` if it ignores unknown keys. The names of other types are found
+//! by asking the visitor what it expects (`probe`), except for the few in `names`.
 //!
-//! **Left out:** matching of keys by Unicode's folds beyond ASCII; nesting deeper than `scan::DEPTH_MAX`; Go's names for types
-//! inside the proxy part of a service; and, of several errors in one body, Go's choice where it is not the first.
+//! **Left out:** matching of keys by Unicode case folding beyond ASCII; nesting deeper than `scan::DEPTH_MAX`; Go's
+//! names for types inside the proxy part of a service; and, if a body has several errors, Go's choice where it is not
+//! the first.
 
 mod decode;
 mod names;
@@ -24,7 +25,7 @@ mod text;
 
 use serde::de::DeserializeOwned;
 
-/// Reads the first JSON value in `body`.
+/// Parses the first JSON value in `body`.
 pub fn from_slice<T: DeserializeOwned>(body: &[u8]) -> Result<T, Error> {
     let value = scan::first_value(body)?;
     T::deserialize(&mut decode::Decoder::new(value))
@@ -38,7 +39,7 @@ pub struct Error {
 }
 
 impl Error {
-    /// The key that no field has, if that is why.
+    /// The unknown key, if that is the reason.
     pub fn unknown_field(&self) -> Option<&str> {
         self.unknown_field.as_deref()
     }
@@ -66,7 +67,7 @@ impl serde::de::Error for Error {
     }
 }
 
-/// A text in double quotes, as Go's `%q` writes it.
+/// A string in double quotes, as Go's `%q` writes it.
 fn quoted(text: &str) -> String {
     let mut quoted = String::with_capacity(text.len() + 2);
     quoted.push('"');
@@ -77,7 +78,7 @@ fn quoted(text: &str) -> String {
     quoted
 }
 
-/// Appends one character of a quoted text.
+/// Appends one character of a quoted string.
 fn push_quoted(quoted: &mut String, c: char) {
     match c {
         '"' => quoted.push_str("\\\""),

@@ -1,12 +1,13 @@
-//! What Go calls things that serde can't name: named types that are not containers, and embedded fields.
+//! Go's names for what serde can't name: named types that are not containers, and embedded fields.
 
-/// The Go type of a field, where it is not what the Rust type says.
+/// The Go type of a field, where the Rust type does not reveal it.
 pub(super) fn type_of_field(container: &str, field: &str) -> Option<&'static str> {
     let name = match (container, field) {
         ("structs.RegisterRequest", "ID") => "types.NodeID",
         ("structs.RegisterRequest", "Checks") => "structs.HealthChecks",
         ("structs.NodeService", "Kind") => "structs.ServiceKind",
         ("structs.MeshGatewayConfig", "Mode") => "structs.MeshGatewayMode",
+        ("api.AutopilotConfiguration", "MinQuorum") => "uint",
         ("api.AgentService", "Kind") => "api.ServiceKind",
         ("api.KVTxnOp", "Verb") => "api.KVOp",
         ("api.NodeTxnOp", "Verb") => "api.NodeOp",
@@ -35,7 +36,7 @@ fn type_of_checked_field(container: &str, field: &str) -> Option<&'static str> {
     }
 }
 
-/// How old a spelling of a field is: 0 for the one that the field is called by.
+/// The age of a spelling of a field: 0 for the current one.
 pub(super) fn age(field: &str) -> u8 {
     match field {
         "Args" => 1,
@@ -44,7 +45,7 @@ pub(super) fn age(field: &str) -> u8 {
     }
 }
 
-/// Whether two spellings are of one field.
+/// Whether two spellings belong to the same field.
 pub(super) fn are_one_field(one: &str, other: &str) -> bool {
     fn letters(field: &str) -> impl Iterator<Item = u8> + '_ {
         let field = if field == "Args" { "ScriptArgs" } else { field };
@@ -53,13 +54,13 @@ pub(super) fn are_one_field(one: &str, other: &str) -> bool {
     letters(one).eq(letters(other))
 }
 
-/// The path of a field below its container: Go names the types that are embedded on the way.
+/// The path of a field below its container. Go includes the names of embedded types.
 pub(super) fn path_of_field(container: &str, field: &str) -> String {
     if field == "Args" && container.starts_with("struct {") {
         return "args".to_owned();
     }
     let embedded = match field {
-        // These and the older spellings stand beside the embedded type.
+        // These and the older spellings are next to the embedded type, not in it.
         "Address" if container == "struct { Address string; *structs.Alias }" => None,
         _ if container.starts_with("struct {") => (!field.contains('_')).then_some("Alias"),
         "CreateIndex" | "ModifyIndex" if container.starts_with("structs.") => Some("RaftIndex"),

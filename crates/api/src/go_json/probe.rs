@@ -1,8 +1,8 @@
-//! Finds the Go name of a type by offering its visitor a value and noting what it asks for.
+//! Finds the Go name of a type by offering a value to its visitor and watching what it asks for.
 
 use serde::de::{DeserializeSeed, Deserializer, Error, MapAccess, SeqAccess, Visitor};
 
-/// The name of the list type that this visitor makes.
+/// The name of the list type that this visitor produces.
 pub(super) fn list_type<'de, V: Visitor<'de>>(visitor: V) -> String {
     match visitor.visit_seq(Elements) {
         Ok(_) => "[]interface {}".to_owned(),
@@ -10,7 +10,7 @@ pub(super) fn list_type<'de, V: Visitor<'de>>(visitor: V) -> String {
     }
 }
 
-/// The name of the map type that this visitor makes.
+/// The name of the map type that this visitor produces.
 pub(super) fn map_type<'de, V: Visitor<'de>>(visitor: V) -> String {
     match visitor.visit_map(Elements) {
         Ok(_) => "map[string]interface {}".to_owned(),
@@ -18,12 +18,12 @@ pub(super) fn map_type<'de, V: Visitor<'de>>(visitor: V) -> String {
     }
 }
 
-/// The name of a container without what serde needs to know of it.
+/// The name of a container, without the additions for serde.
 pub(super) fn container_type(name: &str) -> &str {
     name.trim_end_matches(" loose")
 }
 
-/// The probe's result travels as an error: nothing is ever made.
+/// The result is returned as an error, since no value is ever produced.
 #[derive(Debug)]
 struct Asked(String);
 
@@ -41,7 +41,7 @@ impl Error for Asked {
     }
 }
 
-/// A list or map whose first element tells its type.
+/// A list or map whose first element reveals its type.
 struct Elements;
 
 impl<'de> SeqAccess<'de> for Elements {
@@ -66,7 +66,7 @@ impl<'de> MapAccess<'de> for Elements {
 
 struct Probe;
 
-/// Answers each listed question with the Go type that it asks for.
+/// Answers each listed request with the corresponding Go type.
 macro_rules! asks_for {
     ($($method:ident => $name:literal,)*) => {
         $(fn $method<V: Visitor<'de>>(self, _: V) -> Result<V::Value, Asked> {

@@ -1,12 +1,12 @@
-//! Finds the end of the first JSON value, with Go's words for what is wrong on the way.
+//! Finds the end of the first JSON value, and reports syntax errors in Go's words.
 
 use super::{Error, push_quoted};
 
-/// How deep lists and objects may be nested. No body of the API needs more than eight; Go's own bound is 10,000, which a
-/// recursive reader can't offer.
+/// How deeply lists and objects may be nested. No body in the API needs more than eight levels. Go allows 10,000, which
+/// is too much for a recursive parser.
 pub(super) const DEPTH_MAX: usize = 128;
 
-/// The first value of `body`, from its first byte to its last, checked to be JSON.
+/// The first value in `body`, from its first byte to its last. Its syntax is checked.
 pub(super) fn first_value(body: &[u8]) -> Result<&[u8], Error> {
     let mut scanner = Scanner { body, at: 0 };
     scanner.skip_spaces();
@@ -18,7 +18,7 @@ pub(super) fn first_value(body: &[u8]) -> Result<&[u8], Error> {
     Ok(&body[start..scanner.at])
 }
 
-/// The value that begins at `at` ends before the returned position. The body must have been checked.
+/// The position after the value that begins at `at`. The syntax must have been checked.
 pub(super) fn end_of_value(body: &[u8], at: usize) -> Result<usize, Error> {
     let mut scanner = Scanner { body, at };
     scanner.value(0)?;
@@ -47,22 +47,22 @@ impl Scanner<'_> {
 
     fn object(&mut self, depth: usize) -> Result<(), Error> {
         self.enter(depth)?;
-        if self.peek_behind_spaces()? == b'}' {
+        if self.peek_after_spaces()? == b'}' {
             self.at += 1;
             return Ok(());
         }
         loop {
-            if self.peek_behind_spaces()? != b'"' {
+            if self.peek_after_spaces()? != b'"' {
                 return Err(self.unexpected("looking for beginning of object key string"));
             }
             self.string()?;
-            if self.peek_behind_spaces()? != b':' {
+            if self.peek_after_spaces()? != b':' {
                 return Err(self.unexpected("after object key"));
             }
             self.at += 1;
-            self.peek_behind_spaces()?;
+            self.peek_after_spaces()?;
             self.value(depth)?;
-            match self.peek_behind_spaces()? {
+            match self.peek_after_spaces()? {
                 b',' => self.at += 1,
                 b'}' => break,
                 _ => return Err(self.unexpected("after object key:value pair")),
@@ -74,14 +74,14 @@ impl Scanner<'_> {
 
     fn list(&mut self, depth: usize) -> Result<(), Error> {
         self.enter(depth)?;
-        if self.peek_behind_spaces()? == b']' {
+        if self.peek_after_spaces()? == b']' {
             self.at += 1;
             return Ok(());
         }
         loop {
-            self.peek_behind_spaces()?;
+            self.peek_after_spaces()?;
             self.value(depth)?;
-            match self.peek_behind_spaces()? {
+            match self.peek_after_spaces()? {
                 b',' => self.at += 1,
                 b']' => break,
                 _ => return Err(self.unexpected("after array element")),
@@ -91,7 +91,7 @@ impl Scanner<'_> {
         Ok(())
     }
 
-    /// Steps over the opening bracket.
+    /// Skips the opening bracket.
     fn enter(&mut self, depth: usize) -> Result<(), Error> {
         if depth > DEPTH_MAX {
             return Err(Error::new("exceeded max depth"));
@@ -131,7 +131,7 @@ impl Scanner<'_> {
         Ok(())
     }
 
-    /// A number may be the last thing in the body, unlike any other unfinished value.
+    /// Unlike other values, a number may end with the body.
     fn number(&mut self) -> Result<(), Error> {
         if self.next_is(b"-") {
             self.at += 1;
@@ -185,7 +185,7 @@ impl Scanner<'_> {
         self.body.get(self.at).copied().ok_or_else(|| Error::new("unexpected EOF"))
     }
 
-    fn peek_behind_spaces(&mut self) -> Result<u8, Error> {
+    fn peek_after_spaces(&mut self) -> Result<u8, Error> {
         self.skip_spaces();
         self.peek()
     }
@@ -200,7 +200,7 @@ impl Scanner<'_> {
         }
     }
 
-    /// What is wrong with the next byte. Go shows a byte as the character of that number.
+    /// The error for the next byte. Go shows a byte as the character with that number.
     fn unexpected(&self, context: &str) -> Error {
         let mut message = "invalid character '".to_owned();
         match self.body.get(self.at).copied().unwrap_or(b' ') {

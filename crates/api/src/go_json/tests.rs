@@ -1,10 +1,12 @@
-//! What is read, and the words for what is not. The messages are those of Consul 1.13.9 for the same bodies.
+//! What is accepted, and the errors for the rest. The messages are those of Consul 1.13.9 for the same bodies.
 
 use proptest::prelude::*;
 
 use super::{Error, from_slice};
 use crate::catalog::{Deregistration, Registration, TextMap};
+use crate::coordinate::CoordinateUpdate;
 use crate::definition::AgentCheckDefinition;
+use crate::operator::AutopilotConfiguration;
 use crate::session::{LockDelay, SessionCreate};
 use crate::txn::TxnOperations;
 
@@ -23,7 +25,7 @@ fn keys_match_without_regard_to_case_and_the_last_counts() {
 }
 
 #[test]
-fn a_short_text_does_not_become_a_gigabyte() {
+fn a_short_body_does_not_become_a_gigabyte() {
     let checks = |count: usize| format!(r#"{{"Checks":[{{}}{}]}}"#, ",{}".repeat(count - 1));
     assert_eq!(from_slice::<Registration>(checks(10_000).as_bytes()).unwrap().checks.len(), 10_000);
     let full = "its lists take more than 67108864 bytes of memory, which is the limit";
@@ -31,7 +33,7 @@ fn a_short_text_does_not_become_a_gigabyte() {
 }
 
 #[test]
-fn of_two_spellings_the_newer_counts_that_says_something() {
+fn the_newer_spelling_wins_unless_it_is_empty() {
     let read = |body: &str| from_slice::<AgentCheckDefinition>(body.as_bytes()).unwrap();
     for body in [
         r#"{"ScriptArgs":["new"],"Args":["a"],"script_args":["b"]}"#,
@@ -48,7 +50,7 @@ fn of_two_spellings_the_newer_counts_that_says_something() {
 }
 
 #[test]
-fn null_is_the_zero_of_everything() {
+fn null_means_the_zero_value() {
     let body: Registration = from_slice(
         br#"{"Node":null,"NodeMeta":null,"SkipNodeUpdate":null,"Checks":[null],
             "Service":{"Port":null,"Tags":null,"Weights":null,"Meta":{"a":null},"Proxy":null}}"#,
@@ -80,7 +82,7 @@ fn durations_are_texts_or_numbers() {
 }
 
 #[test]
-fn parts_that_are_kept_come_back_in_consuls_form() {
+fn kept_parts_are_written_as_consul_writes_them() {
     let body: Registration = from_slice(
         br#"{"Service":{"Connect":{"native":true},"Proxy":{"destination_service_name":"x","Config":{"b":[1,null],"a":2.5},
             "Upstreams":[{"destination_name":"db"}]}}}"#,
@@ -98,7 +100,30 @@ fn parts_that_are_kept_come_back_in_consuls_form() {
 }
 
 #[test]
-fn texts_are_unescaped_and_mended() {
+fn mistakes_in_coordinates_and_settings_are_reported_in_gos_words() {
+    let of_coordinate = "json: cannot unmarshal";
+    for (vec, message) in [
+        (r#""x""#, "string into Go struct field Coordinate.Coord.Vec of type []float64"),
+        (r#"["x"]"#, "string into Go struct field Coordinate.Coord.Vec of type float64"),
+        ("[1e999]", "number 1e999 into Go struct field Coordinate.Coord.Vec of type float64"),
+    ] {
+        let said = refusal::<CoordinateUpdate>(&format!(r#"{{"Coord":{{"Vec":{vec}}}}}"#));
+        assert_eq!(said, format!("{of_coordinate} {message}"));
+    }
+    for (body, message) in [
+        (
+            r#"{"MinQuorum":-1}"#,
+            "json: cannot unmarshal number -1 into Go struct field AutopilotConfiguration.MinQuorum of type uint",
+        ),
+        (r#"{"LastContactThreshold":"x"}"#, r#"time: invalid duration "x""#),
+        ("[]", "json: cannot unmarshal array into Go value of type api.AutopilotConfiguration"),
+    ] {
+        assert_eq!(refusal::<AutopilotConfiguration<'static>>(body), message);
+    }
+}
+
+#[test]
+fn strings_are_unescaped_and_repaired() {
     let node = |text: &[u8]| {
         let body = [br#"{"Node":""#, text, br#""}"#].concat();
         from_slice::<Registration>(&body).unwrap().node
@@ -252,8 +277,8 @@ fn operations_of_transactions_are_read() {
 }
 
 #[test]
-fn very_many_keys_take_no_longer_than_others() {
-    // Quadratic in the keys, this would take minutes.
+fn many_keys_are_decoded_in_linear_time() {
+    // In quadratic time this would take minutes.
     let unknown = "\"x\":1,".repeat(200_000);
     let known = "\"Node\":\"n\",".repeat(200_000);
     let body = format!("{{{unknown}{known}\"Address\":\"a\"}}");
@@ -263,12 +288,12 @@ fn very_many_keys_take_no_longer_than_others() {
 }
 
 #[test]
-fn the_negative_zero_is_one() {
+fn the_negative_zero_keeps_its_sign() {
     let read = from_slice::<serde_json::Value>(b"[-0, 0, -1]").unwrap();
     assert_eq!(serde_json::to_string(&read).unwrap(), "[-0.0,0,-1]");
 }
 
-/// Any JSON value, some levels deep.
+/// Any JSON value, a few levels deep.
 fn any_json() -> impl Strategy<Value = serde_json::Value> {
     let leaf = prop_oneof![
         Just(serde_json::Value::Null),
@@ -297,7 +322,7 @@ proptest! {
         let ours = from_slice::<serde_json::Value>(text.as_bytes());
         match serde_json::Deserializer::from_str(&text).into_iter::<serde_json::Value>().next() {
             Some(Ok(value)) => prop_assert_eq!(ours.unwrap(), value),
-            // Others look one byte further: Go takes the value in front of what is no JSON.
+            // Others look one byte further: Go accepts a valid value followed by garbage.
             Some(Err(_)) if ours.is_ok() => prop_assert!(text.trim_start().len() > 1),
             Some(Err(_)) | None => prop_assert!(ours.is_err()),
         }

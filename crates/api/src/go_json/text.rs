@@ -1,6 +1,6 @@
-//! The characters of a JSON string, with U+FFFD for what is none, as Go has it.
+//! The characters of a JSON string, with U+FFFD for invalid ones, as in Go.
 
-/// What stands between the quotes, unescaped. The text must have been checked.
+/// The text between the quotes, unescaped. Its syntax must have been checked.
 pub(super) fn unescaped(text: &[u8]) -> String {
     let mut unescaped = String::with_capacity(text.len());
     let mut rest = text;
@@ -12,18 +12,18 @@ pub(super) fn unescaped(text: &[u8]) -> String {
     unescaped
 }
 
-/// Each byte that is not part of a character becomes one U+FFFD.
+/// Each invalid byte becomes one U+FFFD.
 fn push_bytes(unescaped: &mut String, mut bytes: &[u8]) {
     while let Err(error) = std::str::from_utf8(bytes) {
-        let (valid, behind) = bytes.split_at(error.valid_up_to());
+        let (valid, after) = bytes.split_at(error.valid_up_to());
         unescaped.push_str(&String::from_utf8_lossy(valid));
         unescaped.push(char::REPLACEMENT_CHARACTER);
-        bytes = &behind[1..];
+        bytes = &after[1..];
     }
     unescaped.push_str(&String::from_utf8_lossy(bytes));
 }
 
-/// Takes what stands behind a backslash; gives what follows.
+/// Reads what follows a backslash, and returns the rest.
 fn push_escape<'a>(unescaped: &mut String, escape: &'a [u8]) -> &'a [u8] {
     let Some((code, rest)) = escape.split_first() else { return escape };
     let plain = match code {
@@ -39,7 +39,7 @@ fn push_escape<'a>(unescaped: &mut String, escape: &'a [u8]) -> &'a [u8] {
     rest
 }
 
-/// Takes one UTF-16 unit, or two where they are halves of one character.
+/// Reads one UTF-16 unit, or both halves of a surrogate pair.
 fn push_unit<'a>(unescaped: &mut String, digits: &'a [u8]) -> &'a [u8] {
     let Some(first) = unit(digits) else { return digits };
     let rest = &digits[4..];

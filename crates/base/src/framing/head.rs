@@ -1,26 +1,26 @@
-//! How a file begins, in every version of its format:
+//! How every file begins, whatever the version of its format:
 //!
 //! ```text
 //! magic    8 bytes
 //! version  u32 LE
-//! frame              the file's fields; its context are the 12 bytes before it
+//! frame              the file's fields; its context is the 12 bytes before it
 //! ```
-//! The version decides what the fields and everything after them mean. It counts once the frame proves it: damage never
-//! passes for a newer version.
+//! The version decides what the fields and everything after them mean. It is believed only once the frame's checksum
+//! confirms it, so damage never passes for a newer version.
 
 use super::{Broken, FRAME_HEAD_BYTES, Framing};
 
-/// Magic and version.
+/// The magic and the version.
 pub const PREFIX_BYTES: usize = 12;
 
-/// What a file of one kind begins with.
+/// How files of one kind begin.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub struct FileKind {
-    /// Its first bytes.
+    /// The first bytes of each.
     pub magic: [u8; 8],
-    /// The newest version that this program reads. The first is 1.
+    /// The newest version that this program reads. Versions start at 1.
     pub newest_version: u32,
-    /// The longest fields that are believed.
+    /// A head that claims longer fields than this is refused.
     pub fields_bytes_max: usize,
 }
 
@@ -29,30 +29,30 @@ pub struct FileKind {
 pub struct Head<'a> {
     /// The version of the file.
     pub version: u32,
-    /// What is in the head.
+    /// The content of the head.
     pub fields: &'a [u8],
-    /// What it takes.
+    /// The length of the whole head.
     pub bytes: usize,
-    /// The checksum over it.
+    /// The checksum of the head.
     pub checksum: u32,
 }
 
 /// Why a head can't be used.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, thiserror::Error)]
 pub enum BadHead {
-    /// It is of something else.
+    /// The file is of some other kind.
     #[error("it does not begin with its mark")]
     Foreign,
-    /// It was written in a version that this program does not read.
+    /// The file was written in a version that this program does not read.
     #[error("it is of version {0}")]
     Version(u32),
-    /// It is not what was written.
+    /// The head is damaged or incomplete.
     #[error(transparent)]
     Broken(#[from] Broken),
 }
 
 impl FileKind {
-    /// What a head with fields of this length takes.
+    /// The length of a head whose fields have this length.
     pub const fn head_bytes(fields_bytes: usize) -> usize {
         PREFIX_BYTES + FRAME_HEAD_BYTES + fields_bytes
     }
@@ -61,7 +61,7 @@ impl FileKind {
         Framing::new(self.fields_bytes_max).in_context(prefix)
     }
 
-    /// Appends a head to `out`; gives its checksum.
+    /// Appends a head to `out` and returns its checksum.
     ///
     /// # Panics
     /// If the fields are longer than the bound.
@@ -73,7 +73,7 @@ impl FileKind {
         framing.put(fields, out)
     }
 
-    /// What the head takes at the front of `bytes`, if there are enough of them to tell.
+    /// The length of the head at the front of `bytes`, once enough of it is there to tell.
     pub fn announced_bytes(&self, bytes: &[u8]) -> Result<usize, BadHead> {
         if !self.magic.starts_with(&bytes[..bytes.len().min(self.magic.len())]) {
             return Err(BadHead::Foreign);
@@ -110,7 +110,7 @@ mod tests {
     }
 
     #[test]
-    fn a_head_comes_back_and_its_reader_sees_the_version() {
+    fn a_head_is_read_back_with_its_version() {
         for version in [1, 2] {
             let bytes = head(version);
             let read = KIND.read_head(&bytes).unwrap();

@@ -1,4 +1,4 @@
-//! How bytes are framed wherever they outlive a process: the log, the mark beside it, snapshot files and archives.
+//! How bytes are framed wherever they outlive a process: in the log, the mark next to it, snapshot files and archives.
 //!
 //! ```text
 //! length    u32 LE   of the payload
@@ -6,18 +6,18 @@
 //! payload
 //! padding            zeroes up to the framing's alignment
 //! ```
-//! The *context* is what both sides know and nobody stores: where the frame is, or all that came before it. A frame found
-//! in a different context never passes for one of this.
+//! The *context* is something both sides know and nobody stores: the frame's position, or everything that came before
+//! it. A frame that turns up in a different context fails its checksum.
 //!
-//! [`head`] is how a file begins, [`stream`] a file of records. Readers take bytes that a disk or a client gave: none
-//! panics, looks past the length that it finds, or believes a length above its bound.
+//! [`head`] is how a file begins, [`stream`] a file of records. Readers take bytes from a disk or a client, so none of
+//! them panics, reads past the length it finds, or believes a length above its limit.
 
 pub mod head;
 pub mod stream;
 
 use std::ops::Range;
 
-/// What precedes each payload.
+/// The length and checksum that precede each payload.
 pub const FRAME_HEAD_BYTES: usize = 8;
 
 /// The checksum of these bytes.
@@ -25,7 +25,7 @@ pub fn checksum(bytes: &[u8]) -> u32 {
     crc32c::crc32c(bytes)
 }
 
-/// One way to frame, in one context.
+/// A way to frame payloads, in one context.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub struct Framing {
     /// The checksum of the context.
@@ -37,61 +37,61 @@ pub struct Framing {
 /// A frame that was read.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub struct Frame<'a> {
-    /// What it holds.
+    /// Its content.
     pub payload: &'a [u8],
-    /// What it takes, head and padding included.
+    /// The length of the whole frame, head and padding included.
     pub bytes: usize,
-    /// Its checksum, which can be the context of the frame after it.
+    /// Its checksum, which can serve as the context of the next frame.
     pub checksum: u32,
 }
 
 /// Why there is no frame.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, thiserror::Error)]
 pub enum Broken {
-    /// The bytes end before it does.
+    /// The bytes end before the frame does.
     #[error("it ends early")]
     Torn,
     /// These bytes were never written as a frame in this context.
     #[error("the checksum does not match")]
     Damaged,
-    /// Its length is above the bound, so nothing is set aside for it.
+    /// The length is above the limit, so no memory is set aside for it.
     #[error("a length of {bytes} bytes, more than the {limit} allowed")]
     TooLarge {
         /// The length.
         bytes: usize,
-        /// The bound.
+        /// The limit.
         limit: usize,
     },
 }
 
 impl Framing {
-    /// Frames with payloads up to this length, without a context and not padded.
+    /// Frames with payloads of up to this length, without context or padding.
     pub const fn new(payload_bytes_max: usize) -> Self {
         Self { context: 0, alignment: 1, payload_bytes_max }
     }
 
-    /// The same, with each frame padded to a multiple of this.
+    /// The same, with each frame padded to a multiple of `alignment`.
     pub const fn aligned(self, alignment: usize) -> Self {
         Self { alignment, ..self }
     }
 
-    /// The same in the context of these bytes.
+    /// The same, in the context of these bytes.
     pub fn in_context(self, context: &[u8]) -> Self {
         Self { context: checksum(context), ..self }
     }
 
-    /// The same in the context of all that this checksum covers: a chain, in which no frame can be missing, come twice or
-    /// stand elsewhere.
+    /// The same, in the context of everything that this checksum covers. Frames linked this way form a chain in which
+    /// none can be missing, repeated or moved.
     pub const fn after(self, checksum: u32) -> Self {
         Self { context: checksum, ..self }
     }
 
-    /// What a frame with such a payload takes.
+    /// The length of a frame with a payload of this length.
     pub const fn frame_bytes(&self, payload_bytes: usize) -> usize {
         (FRAME_HEAD_BYTES + payload_bytes).next_multiple_of(self.alignment)
     }
 
-    /// What the frame takes that begins so, whether or not the rest of it is valid.
+    /// The length of the frame that begins with this head, whether or not the rest of it is valid.
     pub fn announced_bytes(&self, head: &[u8; FRAME_HEAD_BYTES]) -> Result<usize, Broken> {
         let [a, b, c, d, ..] = *head;
         let bytes = u32::from_le_bytes([a, b, c, d]) as usize;
@@ -101,20 +101,23 @@ impl Framing {
         Ok(self.frame_bytes(bytes))
     }
 
-    /// Begins a frame at the end of `out`; its payload is then appended. Gives the place for [`Self::end`].
+    /// Begins a frame at the end of `out`; append the payload next. Returns the position to pass to [`Self::end`].
     pub fn begin(&self, out: &mut Vec<u8>) -> usize {
         let start = out.len();
         out.extend_from_slice(&[0; FRAME_HEAD_BYTES]);
         start
     }
 
-    /// Ends the frame that began at `start`; gives its checksum.
+    /// Ends the frame that began at `start` and returns its checksum.
     ///
     /// # Panics
-    /// If the payload is longer than the bound: what would be written could not be read.
+    /// If the payload is longer than the limit: nobody could read it back.
     pub fn end(&self, out: &mut Vec<u8>, start: usize) -> u32 {
         let payload_bytes = out.len() - start - FRAME_HEAD_BYTES;
-        assert!(payload_bytes <= self.payload_bytes_max, "{payload_bytes} bytes are no payload of this framing");
+        assert!(
+            payload_bytes <= self.payload_bytes_max,
+            "a payload of {payload_bytes} bytes is too long for this framing"
+        );
         out.resize(start + self.frame_bytes(payload_bytes), 0);
         let frame = &mut out[start..];
         frame[..4].copy_from_slice(&(payload_bytes as u32).to_le_bytes());
@@ -123,7 +126,7 @@ impl Framing {
         checksum
     }
 
-    /// Appends a frame with this payload to `out`; gives its checksum.
+    /// Appends a frame with this payload to `out` and returns its checksum.
     ///
     /// # Panics
     /// As [`Self::end`].
@@ -146,7 +149,7 @@ impl Framing {
         Ok(Frame { payload: &frame[payload], bytes: frame.len(), checksum })
     }
 
-    /// Over a whole frame but for its own four bytes.
+    /// The checksum of a whole frame, except for the four bytes that hold it.
     fn checksum(&self, frame: &[u8]) -> u32 {
         let with_length = crc32c::crc32c_append(self.context, &frame[..4]);
         crc32c::crc32c_append(with_length, &frame[FRAME_HEAD_BYTES..])
@@ -166,12 +169,12 @@ mod tests {
     }
 
     #[test]
-    fn a_frame_comes_back_and_only_in_its_context() {
+    fn a_frame_is_read_back_only_in_its_context() {
         for length in [0, 1, 7, 8, 100] {
             let payload = vec![7; length];
             let bytes = framed(&payload);
             assert_eq!(bytes.len(), FRAMING.frame_bytes(length));
-            let more = [&bytes[..], b"behind"].concat();
+            let more = [&bytes[..], b"after"].concat();
             let frame = FRAMING.read(&more).unwrap();
             assert_eq!((frame.payload, frame.bytes), (&payload[..], bytes.len()));
             assert_eq!(FRAMING.in_context(b"elsewhere").read(&bytes), Err(Broken::Damaged));
@@ -180,7 +183,7 @@ mod tests {
     }
 
     #[test]
-    fn every_changed_bit_and_every_cut_is_noticed() {
+    fn every_flipped_bit_and_every_cut_is_noticed() {
         let bytes = framed(b"a payload");
         for length in 0..bytes.len() {
             assert_eq!(FRAMING.read(&bytes[..length]), Err(Broken::Torn));
@@ -193,19 +196,19 @@ mod tests {
     }
 
     #[test]
-    fn a_length_above_the_bound_is_not_waited_for() {
+    fn a_length_above_the_limit_is_refused_immediately() {
         let too_large = Broken::TooLarge { bytes: 101, limit: 100 };
         assert_eq!(FRAMING.read(&[101, 0, 0, 0, 0, 0, 0, 0]), Err(too_large));
         assert_eq!(FRAMING.announced_bytes(&[101, 0, 0, 0, 0, 0, 0, 0]), Err(too_large));
     }
 
     #[test]
-    #[should_panic = "no payload of this framing"]
-    fn what_could_not_be_read_is_not_written() {
+    #[should_panic = "is too long for this framing"]
+    fn a_payload_too_long_to_read_back_is_not_written() {
         framed(&[0; 101]);
     }
 
-    /// The published check value: files must not depend on which crate computes it.
+    /// The published check value. Files must not depend on which crate computes the checksum.
     #[test]
     fn the_checksum_is_crc_32c() {
         assert_eq!(checksum(b"123456789"), 0xe306_9283);

@@ -5,25 +5,25 @@
 //! frame*               1 and the record
 //! frame                0: the end
 //! ```
-//! Each frame's context is all that came before it, so its checksum goes on from that of the frame before, and the last
-//! one is the checksum of the file. A file without its end was cut short; one that goes on after it is damaged.
+//! Each frame's context is everything before it, so checksums build on one another and the last one covers the whole
+//! file. A file without its end frame was cut short; one that continues after it is damaged.
 
 use std::ops::Range;
 
 use super::head::{BadHead, FileKind, Head};
 use super::{Broken, Framing};
 
-/// What a frame's payload begins with.
+/// The first byte of a payload says what the frame is.
 const KIND_BYTES: usize = 1;
 const KIND_END: u8 = 0;
 const KIND_RECORD: u8 = 1;
 
-/// A kind of file with records.
+/// A kind of file made of records.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub struct StreamKind {
-    /// How it begins.
+    /// How such a file begins.
     pub file: FileKind,
-    /// The longest record.
+    /// The length of the longest record.
     pub record_bytes_max: usize,
 }
 
@@ -33,9 +33,9 @@ impl StreamKind {
     }
 }
 
-/// Writes such a file to whatever takes its bytes.
+/// Writes such a file into buffers that the caller passes on.
 pub struct StreamWriter {
-    /// In the context of all that was written.
+    /// In the context of everything written so far.
     framing: Framing,
     checksum: u32,
 }
@@ -47,10 +47,10 @@ impl StreamWriter {
         Self { framing: kind.framing().after(checksum), checksum }
     }
 
-    /// Appends the record that `encode` appends to what it is given. If that fails, `out` is as it was.
+    /// Appends a record, which `encode` appends to the buffer it is given. If that fails, `out` is left as it was.
     ///
     /// # Panics
-    /// If the record is longer than its kind of file allows.
+    /// If the record is longer than this kind of file allows.
     pub fn record<E>(
         &mut self,
         out: &mut Vec<u8>,
@@ -66,7 +66,7 @@ impl StreamWriter {
         Ok(())
     }
 
-    /// Appends the end; gives the checksum of the file.
+    /// Appends the end frame and returns the checksum of the file.
     pub fn finish(mut self, out: &mut Vec<u8>) -> u32 {
         let start = self.framing.begin(out);
         out.push(KIND_END);
@@ -83,29 +83,29 @@ impl StreamWriter {
 /// A part of such a file.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum Part<'a> {
-    /// Its head, always the first.
+    /// The head, which always comes first.
     Head {
         /// The version of the file.
         version: u32,
-        /// What is in the head.
+        /// The content of the head.
         fields: &'a [u8],
     },
     /// A record.
     Record(&'a [u8]),
-    /// Its end, with the checksum of the whole.
+    /// The end, with the checksum of the whole file.
     End(u32),
 }
 
-/// Why bytes are no such file.
+/// Why bytes can't be read as such a file.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, thiserror::Error)]
 pub enum Unreadable {
-    /// It is something else.
+    /// The file is of some other kind.
     #[error("it does not begin with its mark")]
     Foreign,
-    /// It was written in a version that this program does not read.
+    /// The file was written in a version that this program does not read.
     #[error("it is of version {0}")]
     Version(u32),
-    /// It is not what was written.
+    /// The file was changed after it was written.
     #[error("it is damaged at byte {offset}: {what}")]
     Damaged {
         /// Where the damaged part begins.
@@ -113,39 +113,39 @@ pub enum Unreadable {
         /// What is wrong with it.
         what: Damage,
     },
-    /// It ends early, after so many bytes.
+    /// The file ends after this many bytes, before its end frame.
     #[error("it is cut short after {0} bytes")]
     CutShort(u64),
 }
 
-/// What is wrong with a part.
+/// What is wrong with a damaged part.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, thiserror::Error)]
 pub enum Damage {
-    /// Its frame.
+    /// The frame itself is damaged.
     #[error(transparent)]
     Frame(#[from] Broken),
-    /// A frame that is neither a record nor the end.
+    /// The frame is neither a record nor the end.
     #[error("a part of unknown kind")]
     Kind,
-    /// The file goes on.
+    /// There are more bytes after the end.
     #[error("there are bytes after its end")]
     Trailing,
 }
 
-/// Reads such a file as it arrives: feed it bytes, take parts. It holds what was fed and not yet taken.
+/// Reads such a file as it arrives: feed it bytes, take parts. It holds on to what was fed until it is taken.
 pub struct StreamReader {
     kind: StreamKind,
-    /// `fed[consumed..]` is still to be read.
+    /// `fed[consumed..]` is yet to be read.
     fed: Vec<u8>,
     consumed: usize,
-    /// Where `fed` begins in the file.
+    /// The offset of `fed` in the file.
     base: u64,
-    /// Where the part begins that was taken last.
+    /// The offset of the part taken last.
     part_offset: u64,
-    /// The record that was taken last, in `fed`.
+    /// The record taken last, as a range of `fed`.
     record: Range<usize>,
     place: Place,
-    /// In the context of all that was read.
+    /// In the context of everything read so far.
     framing: Framing,
 }
 
@@ -157,7 +157,7 @@ enum Place {
 }
 
 impl StreamReader {
-    /// A reader of a file of this kind.
+    /// A reader for a file of this kind.
     pub fn new(kind: StreamKind) -> Self {
         let framing = kind.framing();
         Self { kind, fed: Vec::new(), consumed: 0, base: 0, part_offset: 0, record: 0..0, place: Place::Head, framing }
@@ -168,7 +168,7 @@ impl StreamReader {
         self.feed_with(|fed| fed.extend_from_slice(bytes));
     }
 
-    /// Has the next bytes of the file appended by `append`.
+    /// Lets `append` add the next bytes of the file.
     pub fn feed_with<T>(&mut self, append: impl FnOnce(&mut Vec<u8>) -> T) -> T {
         self.record = 0..0;
         self.fed.drain(..self.consumed);
@@ -177,17 +177,17 @@ impl StreamReader {
         append(&mut self.fed)
     }
 
-    /// How much of the file was fed so far.
+    /// How many bytes of the file were fed so far.
     pub fn fed_bytes(&self) -> u64 {
         self.base + self.fed.len() as u64
     }
 
-    /// Where the part begins that was taken last.
+    /// The offset in the file of the part taken last.
     pub fn part_offset(&self) -> u64 {
         self.part_offset
     }
 
-    /// Whether [`Self::next_part`] has something to say before more bytes come.
+    /// Whether [`Self::next_part`] can return a part or an error without more bytes.
     pub fn is_ready(&self) -> bool {
         let rest = self.rest();
         let announced = match self.place {
@@ -204,7 +204,7 @@ impl StreamReader {
         }
     }
 
-    /// The next part; `None` if more bytes are needed first, or all are read.
+    /// The next part; `None` if it needs more bytes, or everything is read.
     pub fn next_part(&mut self) -> Result<Option<Part<'_>>, Unreadable> {
         let taken = match self.place {
             Place::Head => self.take_head()?,
@@ -219,12 +219,12 @@ impl StreamReader {
         }))
     }
 
-    /// The record that was taken last, until more is fed.
+    /// The record taken last. Gone once more is fed.
     pub fn record(&self) -> &[u8] {
         &self.fed[self.record.clone()]
     }
 
-    /// Call when there are no more bytes: an error unless the file came whole.
+    /// Call this when there are no more bytes. It fails unless the file was complete.
     pub fn finish(&self) -> Result<(), Unreadable> {
         if self.place == Place::Done { Ok(()) } else { Err(Unreadable::CutShort(self.fed_bytes())) }
     }
@@ -237,7 +237,7 @@ impl StreamReader {
         Unreadable::Damaged { offset: self.base + self.consumed as u64, what: what.into() }
     }
 
-    /// Moves on past a part of this length, whose checksum is the context of what follows.
+    /// Moves past a part of this length. Its checksum becomes the context of the next one.
     fn pass(&mut self, bytes: usize, checksum: u32) {
         self.part_offset = self.base + self.consumed as u64;
         self.consumed += bytes;
@@ -314,7 +314,7 @@ mod tests {
         (out, checksum)
     }
 
-    /// Reads a file that arrives in pieces; gives its records and its checksum.
+    /// Reads a file that arrives in pieces; returns its records and its checksum.
     fn read(bytes: &[u8], piece: usize) -> Result<(Vec<Vec<u8>>, u32), Unreadable> {
         let mut reader = StreamReader::new(KIND);
         let (mut records, mut checksum) = (Vec::new(), 0);
@@ -337,7 +337,7 @@ mod tests {
     }
 
     #[test]
-    fn a_file_comes_back_in_pieces_of_any_size() {
+    fn a_file_is_read_back_in_pieces_of_any_size() {
         let (bytes, checksum) = file(&[b"one", b"", &[7; 100]]);
         for piece in 1..60 {
             let (records, read_checksum) = read(&bytes, piece).unwrap();
@@ -347,7 +347,7 @@ mod tests {
     }
 
     #[test]
-    fn any_cut_any_changed_bit_and_any_more_is_noticed() {
+    fn every_cut_flipped_bit_and_trailing_byte_is_noticed() {
         let (bytes, _) = file(&[b"one", b"two"]);
         for length in 0..bytes.len() {
             assert_eq!(read(&bytes[..length], 7), Err(Unreadable::CutShort(length as u64)));
@@ -363,7 +363,7 @@ mod tests {
     }
 
     #[test]
-    fn a_record_that_is_missing_comes_twice_or_stands_elsewhere_is_noticed() {
+    fn missing_repeated_and_moved_records_are_noticed() {
         let (bytes, _) = file(&[b"one", b"two"]);
         let head = FileKind::head_bytes(6);
         let (first, second) = (&bytes[head..head + 12], &bytes[head + 12..head + 24]);
@@ -375,7 +375,7 @@ mod tests {
     }
 
     #[test]
-    fn a_record_that_can_not_be_encoded_leaves_no_trace() {
+    fn a_record_that_cannot_be_encoded_leaves_no_trace() {
         let (bytes, _) = file(&[b"one"]);
         let mut out = Vec::new();
         let mut writer = StreamWriter::begin(&KIND, 1, b"fields", &mut out);

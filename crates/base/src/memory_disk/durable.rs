@@ -1,4 +1,4 @@
-//! What of a disk survives a crash: what was synced, and of the rest any part in any order.
+//! What survives a crash of a disk: everything that was synced, and any part of the rest, in any order.
 
 use std::collections::BTreeMap;
 use std::path::{Path, PathBuf};
@@ -8,10 +8,10 @@ use super::lock;
 use super::pages::Pages;
 use crate::dice::Dice;
 
-/// The durable side of a file, shared by the names that it has.
+/// The durable side of a file, shared by all its names.
 pub(super) type SharedCopy = Arc<Mutex<DurableCopy>>;
 
-/// What is durable of a file, and what is written since.
+/// The durable content of a file, and what was written since.
 #[derive(Default)]
 pub(super) struct DurableCopy {
     content: Pages,
@@ -33,7 +33,7 @@ impl DurableCopy {
         self.unsynced.push(change);
     }
 
-    /// Makes all changes durable, in their order.
+    /// Makes all changes durable, in order.
     pub(super) fn sync(&mut self) {
         for change in std::mem::take(&mut self.unsynced) {
             match change {
@@ -43,7 +43,7 @@ impl DurableCopy {
         }
     }
 
-    /// Any subset of the changes becomes durable, in any order and torn at any byte; the others are lost for good.
+    /// Makes any subset of the changes durable, in any order and torn at any byte. The others are lost for good.
     pub(super) fn tear(&mut self, dice: &mut Dice) {
         while !self.unsynced.is_empty() {
             let next = dice.below(self.unsynced.len());
@@ -59,7 +59,7 @@ impl DurableCopy {
                             (from, from + dice.below(bytes.len() - from + 1))
                         }
                     };
-                    // A part of no length makes no file longer.
+                    // An empty write must not extend the file.
                     if from < to {
                         self.content.write(&bytes[from..to], offset + from as u64);
                     }
@@ -77,19 +77,19 @@ impl DurableCopy {
     }
 }
 
-/// The names of a disk that can crash.
+/// The names on a disk that can crash.
 #[derive(Default)]
 pub(super) struct DurableNames {
     pub(super) names: BTreeMap<PathBuf, SharedCopy>,
-    /// Changed since their directory was last synced, in order.
+    /// Changes since their directories were last synced, in order.
     unsynced: Vec<NameChange>,
 }
 
-/// A change of a name, made as a whole or not at all.
+/// A change of a name. It survives a crash whole or not at all.
 pub(super) struct NameChange {
     pub(super) path: PathBuf,
     pub(super) to: Option<SharedCopy>,
-    /// The other half of a rename.
+    /// The old name, if this is a rename.
     pub(super) from: Option<PathBuf>,
 }
 
@@ -118,7 +118,7 @@ impl DurableNames {
         here.into_iter().for_each(|change| change.apply(&mut self.names));
     }
 
-    /// What names and contents a crash leaves.
+    /// The names and contents that a crash leaves.
     pub(super) fn crash(&mut self, dice: &mut Dice, lies: bool) -> BTreeMap<PathBuf, Pages> {
         for change in std::mem::take(&mut self.unsynced) {
             if !lies && dice.below(2) == 0 {

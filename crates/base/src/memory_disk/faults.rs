@@ -1,4 +1,4 @@
-//! What goes wrong on purpose, or slowly.
+//! Faults injected on purpose, and operations held up.
 
 use std::io;
 use std::path::Path;
@@ -6,13 +6,13 @@ use std::sync::{Arc, Condvar, Mutex};
 
 use super::lock;
 
-/// What is asked of a disk.
+/// An operation on a disk.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
 #[allow(missing_docs, reason = "they are the methods of `Disk` and `File`")]
 pub enum Operation {
-    /// Of a file that is there.
+    /// Opens an existing file.
     Open,
-    /// Of a file that is not there, or is emptied.
+    /// Creates a file, or empties one.
     Create,
     Rename,
     Remove,
@@ -29,18 +29,18 @@ pub enum Operation {
 }
 
 impl Operation {
-    /// Whether it changes what is on the disk, or how much of it is durable.
+    /// Whether the operation changes what is on the disk, or how much of it is durable.
     pub(super) fn is_change(self) -> bool {
         use Operation::*;
         matches!(self, Create | Rename | Remove | SyncDirectory | Write | SetLength | Reserve | Sync)
     }
 }
 
-/// Is asked before each operation, with the path under which the file was opened, and holds no lock then: it may count,
-/// wait, or have the operation fail.
+/// Called before each operation with the path by which the file was opened. No lock is held, so the hook may count,
+/// wait, or make the operation fail.
 pub type Hook = Arc<dyn Fn(Operation, &Path) -> io::Result<()> + Send + Sync>;
 
-/// Holds threads up for as long as it is closed.
+/// Blocks threads for as long as it is closed.
 #[derive(Default)]
 pub struct Gate {
     state: Mutex<GateState>,
@@ -50,31 +50,31 @@ pub struct Gate {
 #[derive(Default)]
 struct GateState {
     closed: bool,
-    /// How many are held up.
+    /// How many threads are blocked.
     held: usize,
-    /// How many may pass all the same.
+    /// How many may pass although the gate is closed.
     passes: usize,
 }
 
 impl Gate {
-    /// Operations wait from now on.
+    /// Operations block from now on.
     pub fn close(&self) {
         lock(&self.state).closed = true;
     }
 
-    /// All that wait go on.
+    /// Lets all blocked operations continue.
     pub fn open(&self) {
         lock(&self.state).closed = false;
         self.changed.notify_all();
     }
 
-    /// One that waits goes on, or the next one that comes.
+    /// Lets one operation pass: one that is blocked, or else the next to come.
     pub fn let_one_pass(&self) {
         lock(&self.state).passes += 1;
         self.changed.notify_all();
     }
 
-    /// Waits until somebody is held up.
+    /// Waits until an operation is blocked.
     pub fn await_held(&self) {
         let mut state = lock(&self.state);
         while state.held == 0 {

@@ -1,4 +1,4 @@
-//! A file on the disk, and one that somebody opened.
+//! A file on the disk, and an open handle to one.
 
 use std::io;
 use std::path::PathBuf;
@@ -10,11 +10,11 @@ use super::pages::Pages;
 use super::{MemoryDisk, Space, Tree, lock};
 use crate::disk::File;
 
-/// What a file holds, as everybody reads it.
+/// The content of a file, as everybody reads it.
 pub(super) struct MemoryFile {
     space: Arc<Space>,
     content: Mutex<Pages>,
-    /// What of it survives a crash, on a disk that can.
+    /// The part that survives a crash, on a disk that can crash.
     durable: Option<SharedCopy>,
 }
 
@@ -32,7 +32,7 @@ impl MemoryFile {
         lock(&self.content).clone()
     }
 
-    /// Holds this from now on, durably.
+    /// Replaces the content, durably.
     pub(super) fn replace(&self, content: Pages) {
         let mut present = lock(&self.content);
         self.space.give_back(present.length());
@@ -87,7 +87,7 @@ pub(super) struct OpenFile {
     pub(super) file: Arc<MemoryFile>,
     /// The name by which it was opened.
     pub(super) path: PathBuf,
-    /// The life of the disk's host in which it was.
+    /// The life of the host in which it was opened; each crash begins a new one.
     pub(super) life: u64,
 }
 
@@ -129,7 +129,7 @@ impl File for OpenFile {
         let tree = &mut *tree;
         let Some(durable) = self.file.durable.as_ref().filter(|_| !tree.lies) else { return Ok(()) };
         if std::mem::take(&mut tree.sync_fails_next) {
-            // As in a kernel that drops its dirty pages: what is lost now is not found out by another sync.
+            // Like a kernel that drops its dirty pages: the next sync won't report that they are lost.
             lock(durable).tear(&mut tree.dice);
             return Err(io::Error::other("injected: the sync failed"));
         }

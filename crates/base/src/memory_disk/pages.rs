@@ -1,15 +1,15 @@
-//! The content of one file, of which only pages that hold something take memory.
+//! The content of one file. Only pages that hold something take memory.
 
 use std::collections::BTreeMap;
 
-/// The unit in which memory is taken. Small enough that a short file wastes little.
+/// Memory is allocated in units of this size, small enough that a short file wastes little.
 pub(super) const PAGE_BYTES: usize = 16 << 10;
 
 /// A file's bytes.
 #[derive(Clone, Default)]
 pub(super) struct Pages {
     length: u64,
-    /// By number; one that was never written with anything but zeroes is absent.
+    /// By page number. Pages that were only ever written with zeroes are absent.
     pages: BTreeMap<u64, Box<[u8]>>,
 }
 
@@ -34,7 +34,7 @@ impl Pages {
         self.length
     }
 
-    /// Cuts or grows (with zeroes).
+    /// Truncates, or extends with zeroes.
     pub(super) fn set_length(&mut self, length: u64) {
         if length < self.length {
             self.pages.split_off(&length.div_ceil(PAGE_BYTES as u64));
@@ -46,7 +46,7 @@ impl Pages {
         self.length = length;
     }
 
-    /// Reads up to `buffer.len()` bytes; gives how many there are.
+    /// Reads up to `buffer.len()` bytes and returns how many there were.
     pub(super) fn read(&self, buffer: &mut [u8], offset: u64) -> usize {
         let available = self.length.saturating_sub(offset).min(buffer.len() as u64) as usize;
         let mut done = 0;
@@ -61,7 +61,7 @@ impl Pages {
         available
     }
 
-    /// Writes, and grows if needed.
+    /// Writes, extending the file if needed.
     pub(super) fn write(&mut self, bytes: &[u8], offset: u64) {
         self.length = self.length.max(offset + bytes.len() as u64);
         let mut done = 0;
@@ -76,7 +76,7 @@ impl Pages {
         }
     }
 
-    /// All of it.
+    /// The whole content.
     pub(super) fn to_vec(&self) -> Vec<u8> {
         let mut bytes = vec![0; self.length as usize];
         self.read(&mut bytes, 0);

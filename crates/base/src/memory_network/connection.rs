@@ -1,10 +1,10 @@
 //! A connection: the streams at its two ends, and the task that carries bytes between them.
 //!
 //! Written bytes wait in a send buffer, travel in pieces, and wait in a receive buffer until they are read. So a writer
-//! waits for a slow reader, and neither end learns what the other did before a message could get there.
+//! has to wait for a slow reader, and neither end learns what the other did before a message could arrive.
 //!
-//! A connection is reset when a machine crashes, when bytes reach an end that is closed, and when an end is closed with
-//! unread bytes. The reset takes as long as any message. What the other end has not read by then is lost.
+//! A connection is reset when a machine crashes, when bytes reach a closed end, and when an end is closed with unread
+//! bytes. The reset takes as long as any message. Whatever the other end has not read by then is lost.
 
 use std::io;
 use std::pin::Pin;
@@ -30,10 +30,10 @@ const SHORT_PIECE_EVERY: usize = 8;
 /// The longest short piece: it splits headers and lengths, so that readers must cope with parts of them.
 const SHORT_PIECE_BYTES_MAX: usize = 16;
 
-/// What is known about one end, by its stream and by the network.
+/// What both the stream and the network know about one end.
 struct End {
     life: Life,
-    /// Set when the connection was reset, or is to be reset because of this end.
+    /// Set when the connection was reset, or must be reset because of this end.
     is_reset: AtomicBool,
 }
 
@@ -48,7 +48,7 @@ impl End {
     }
 }
 
-/// The network's side of an end: it reads what the stream writes, and writes what the stream is to read.
+/// The network's side of an end. It reads what the stream writes, and writes what the stream will read.
 struct Wire {
     end: Arc<End>,
     pipe: DuplexStream,
@@ -86,7 +86,7 @@ async fn carry(network: MemoryNetwork, Wire { end: one, pipe }: Wire, Wire { end
         one.reset();
         other.reset();
     }
-    // The pipes are dropped here, which wakes everyone who waits on a stream.
+    // Dropping the pipes here wakes everyone who waits on a stream.
 }
 
 impl MemoryNetwork {

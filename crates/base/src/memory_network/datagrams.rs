@@ -1,4 +1,4 @@
-//! Datagrams: each copy is delivered, or lost, by itself.
+//! Datagrams. Each copy is delivered or lost on its own.
 
 use std::io;
 use std::net::SocketAddr;
@@ -15,8 +15,7 @@ use crate::network::Datagrams;
 
 /// The longest datagram: the limit of UDP over IPv4.
 const DATAGRAM_BYTES_MAX: usize = 65_507;
-/// How many datagrams of one machine are in flight at a time. Further ones are lost, as in a switch whose queue is
-/// full.
+/// How many datagrams of one machine are in flight at a time. Any more are lost, as in a switch whose queue is full.
 pub(super) const DATAGRAMS_IN_FLIGHT_MAX: usize = 1_024;
 
 /// A socket for datagrams.

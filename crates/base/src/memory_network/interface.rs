@@ -17,14 +17,14 @@ use super::machine::Machine;
 use super::{MemoryNetwork, RESEND_AFTER};
 use crate::network::{Accepted, Datagrams, Listener, Network, Stream};
 
-/// How long an unanswered connection request is repeated: as long as Linux does by default.
+/// How long an unanswered connection request is repeated: Linux's default.
 const CONNECT_TIMEOUT: Duration = Duration::from_secs(127);
 
-/// See the module. It belongs to one life of the machine.
+/// See the module's description. An interface belongs to one life of the machine.
 pub(super) struct Interface {
     network: MemoryNetwork,
     life: Life,
-    /// A permit for each further datagram that may be in flight.
+    /// One permit for each datagram that may still be sent into flight.
     in_flight: Arc<Semaphore>,
 }
 
@@ -63,7 +63,7 @@ impl Interface {
         }
     }
 
-    /// The answer to a connection request that reaches `to`. `None` if there is none: the machine is off or busy.
+    /// The answer to a connection request that reaches `to`; `None` if the machine is off or busy and doesn't answer.
     fn answer_of(&self, to: SocketAddr) -> Option<io::Result<MemoryStream>> {
         let mut inner = self.network.lock();
         let source = inner.machines.get_mut(&self.life.address)?.next_source();

@@ -42,5 +42,5 @@ impl Life {
 
 /// The error of every socket whose machine is off.
 pub(super) fn no_power() -> io::Error {
-    io::Error::other("the power is gone")
+    io::Error::other("the power is off")
 }

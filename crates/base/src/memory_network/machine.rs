@@ -1,4 +1,4 @@
-//! A running machine as the network sees it: its open ports.
+//! A running machine as the network sees it: a set of open ports.
 
 use std::collections::BTreeMap;
 use std::io;
@@ -12,11 +12,11 @@ use tokio::sync::{mpsc, watch};
 use super::life::Life;
 use crate::network::Accepted;
 
-/// How many streams wait to be accepted at one port. Further requests get no answer and are repeated.
+/// How many streams may wait to be accepted at one port. Further requests get no answer and are repeated.
 const STREAMS_WAITING_MAX: usize = 128;
-/// How many datagrams wait to be received at one port. Further ones are lost.
+/// How many datagrams may wait to be received at one port. Any more are lost.
 const DATAGRAMS_WAITING_MAX: usize = 128;
-/// The ports for those who ask for any free one.
+/// The ports to choose from when a caller asks for any free one.
 const FREE_PORTS: RangeInclusive<u16> = 49_152..=65_535;
 
 /// The bytes of a datagram and the address it comes from.
@@ -31,7 +31,7 @@ pub(super) struct Machine {
     _end: watch::Sender<()>,
     listeners: Ports<Accepted>,
     datagrams: Ports<Datagram>,
-    /// The port from which the next stream is opened.
+    /// The port from which the next stream will be opened.
     next_source: u16,
 }
 
@@ -43,12 +43,12 @@ impl Machine {
         (machine, life)
     }
 
-    /// Its life, if it still has power.
+    /// This life of the machine, if it still has power.
     pub(super) fn life(&self) -> Option<&Life> {
         Some(&self.life).filter(|life| life.is_on())
     }
 
-    /// The address from which a new stream is opened. All others are used before one is used again.
+    /// The address from which to open a new stream. Ports are reused only after all others were used.
     pub(super) fn next_source(&mut self) -> SocketAddr {
         let port = self.next_source;
         self.next_source = port.checked_add(1).unwrap_or(*FREE_PORTS.start());
@@ -63,15 +63,15 @@ impl Machine {
         open(&mut self.datagrams, port, DATAGRAMS_WAITING_MAX)
     }
 
-    /// Takes a stream to the listener at a port.
+    /// Hands streams to the listener at a port.
     pub(super) fn listener(&self, port: u16) -> Option<&mpsc::Sender<Accepted>> {
         self.listeners.get(&port)
     }
 
-    /// Delivers a datagram, unless nobody is bound to the port or too many wait there.
+    /// Delivers a datagram, unless nobody is bound to the port or too many are waiting there.
     pub(super) fn deliver(&self, port: u16, datagram: Datagram) {
         if let Some(socket) = self.datagrams.get(&port) {
-            // An error is the loss of the datagram.
+            // An error means that the datagram is lost.
             let _ = socket.try_send(datagram);
         }
     }

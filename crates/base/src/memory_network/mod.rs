@@ -1,12 +1,12 @@
-//! A network in memory, with many machines on it: for tests and for the simulator.
+//! A network in memory with many machines on it, for tests and for the simulator.
 //!
 //! It keeps exactly what [`crate::network`] promises and breaks everything else, as its seed and its [`Weather`]
 //! decide:
 //! - every message is delayed. Datagrams are lost, repeated and reordered; what a stream loses is sent again, which
 //!   takes longer;
-//! - each direction between two machines can be [cut](MemoryNetwork::cut). Datagrams are lost there. A stream needs
-//!   both directions: it stands still, and goes on once they are [mended](MemoryNetwork::mend);
-//! - a [crash](MemoryNetwork::crash) ends all sockets of a machine. The other end of each of its streams is reset, as
+//! - each direction between two machines can be [cut](MemoryNetwork::cut). Datagrams in that direction are lost. A
+//!   stream needs both directions: it stalls, and continues once they are [mended](MemoryNetwork::mend);
+//! - a [crash](MemoryNetwork::crash) ends all sockets of a machine. The other end of each of its streams is reset as
 //!   soon as a message can get there.
 //!
 //! The network runs in tasks of its own on the current tokio runtime and keeps time by tokio's clock. On one thread
@@ -33,18 +33,17 @@ use machine::Machine;
 use rules::Rules;
 pub use rules::Weather;
 
-/// The network. Clones are the same one. All sockets end when the last clone and the last machine's [`Network`] are
-/// dropped.
+/// The network. Clones share it. All sockets end when the last clone and the last machine's [`Network`] are dropped.
 #[derive(Clone)]
 pub struct MemoryNetwork(Arc<Mutex<Inner>>);
 
 struct Inner {
     rules: Rules,
-    /// The machines that run.
+    /// The machines that are running.
     machines: BTreeMap<IpAddr, Machine>,
 }
 
-/// How long a connection waits before it sends again what was lost: Linux waits at least this long.
+/// How long a connection waits before it resends what was lost: the shortest wait on Linux.
 const RESEND_AFTER: Duration = Duration::from_millis(200);
 
 impl MemoryNetwork {
@@ -53,7 +52,7 @@ impl MemoryNetwork {
         Self(Arc::new(Mutex::new(Inner { rules: Rules::new(seed), machines: BTreeMap::new() })))
     }
 
-    /// Starts a machine, and ends the one that had this address. The machine sends nothing once `powered` is false; the
+    /// Starts a machine, ending any earlier one at this address. The machine sends nothing once `powered` is false; the
     /// others notice when it [crashes](Self::crash).
     pub fn switch_on(&self, address: IpAddr, powered: Arc<AtomicBool>) -> Arc<dyn Network> {
         let (machine, life) = Machine::new(address, powered);
@@ -61,7 +60,7 @@ impl MemoryNetwork {
         Arc::new(Interface::new(self.clone(), life))
     }
 
-    /// Ends a machine, and all its sockets with it.
+    /// Ends a machine and all its sockets.
     pub fn crash(&self, address: IpAddr) {
         self.lock().machines.remove(&address);
     }
@@ -82,35 +81,35 @@ impl MemoryNetwork {
     }
 
     fn lock(&self) -> MutexGuard<'_, Inner> {
-        // No invariant spans a panic here: each change is made in one go.
+        // No invariant spans a panic here: each change is made in one step.
         self.0.lock().unwrap_or_else(PoisonError::into_inner)
     }
 }
 
-/// The rules, also for a simulator that delivers messages without sockets.
+/// How messages travel.
 impl MemoryNetwork {
-    /// The delay of each copy of a datagram that is sent now; empty if it is lost.
-    pub fn datagram_delays(&self) -> Vec<Duration> {
+    /// The delays of all copies of a datagram sent now; empty if it is lost.
+    fn datagram_delays(&self) -> Vec<Duration> {
         self.lock().rules.delays()
     }
 
-    /// The delay of bytes that are sent now on a connection.
-    pub fn stream_delay(&self) -> Duration {
+    /// The delay of bytes sent now on a connection.
+    fn stream_delay(&self) -> Duration {
         self.datagram_delays().first().copied().unwrap_or(RESEND_AFTER)
     }
 
     /// Whether this direction is cut.
-    pub fn is_cut(&self, from: IpAddr, to: IpAddr) -> bool {
+    fn is_cut(&self, from: IpAddr, to: IpAddr) -> bool {
         self.lock().rules.cut.contains(&(from, to))
     }
 
-    /// Whether either direction is cut, so that connections between the two carry nothing.
+    /// Whether either direction is cut, in which case connections between the two carry nothing.
     pub fn is_cut_either_way(&self, one: IpAddr, other: IpAddr) -> bool {
         let cut = &self.lock().rules.cut;
         cut.contains(&(one, other)) || cut.contains(&(other, one))
     }
 
-    /// Waits as long as bytes on a connection take, until they get through.
+    /// Waits until bytes sent now on a connection get through.
     async fn transmit(&self, from: IpAddr, to: IpAddr) {
         sleep(self.stream_delay()).await;
         while self.is_cut_either_way(from, to) {

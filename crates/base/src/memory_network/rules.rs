@@ -8,7 +8,7 @@ use std::time::Duration;
 use crate::dice::Dice;
 
 /// How bad the network is.
-#[derive(Clone, Copy, Debug)]
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub struct Weather {
     /// How many of a thousand messages are lost.
     pub lost_per_mille: u32,
@@ -25,7 +25,7 @@ impl Weather {
     pub const FAIR: Self = Self { lost_per_mille: 0, repeated_per_mille: 0, slow_per_mille: 0, slow_ms: 0 };
 }
 
-/// The delay of a message that is not slow, in microseconds: typical of one data centre, and varied enough that
+/// The delay of a message that is not slow, in microseconds. It is typical of one data centre, and varied enough that
 /// messages sent together arrive in any order.
 const USUAL_DELAY_US: Range<usize> = 50..3_000;
 
@@ -42,7 +42,7 @@ impl Rules {
         Self { dice: Dice(seed), weather: Weather::FAIR, cut: BTreeSet::new() }
     }
 
-    /// The delay of each copy of a message that is sent now; empty if it is lost.
+    /// The delays of all copies of a message sent now; empty if it is lost.
     pub(super) fn delays(&mut self) -> Vec<Duration> {
         let is_lost = self.happens(self.weather.lost_per_mille);
         let copies = if is_lost { 0 } else { 1 + usize::from(self.happens(self.weather.repeated_per_mille)) };

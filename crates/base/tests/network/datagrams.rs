@@ -39,14 +39,14 @@ async fn numbers_through(weather: Weather) -> Vec<u32> {
 }
 
 #[tokio::test(start_paused = true)]
-async fn in_fair_weather_all_arrive() {
+async fn in_fair_weather_all_datagrams_arrive() {
     let started = Instant::now();
     assert_eq!(numbers_through(Weather::FAIR).await, (0..500).collect::<Vec<_>>());
     assert!(started.elapsed() > Duration::from_millis(500 * 5));
 }
 
 #[tokio::test(start_paused = true)]
-async fn bad_weather_loses_repeats_and_reorders_them() {
+async fn bad_weather_loses_repeats_and_reorders_datagrams() {
     let lossy = numbers_through(Weather { lost_per_mille: 200, ..Weather::FAIR }).await;
     assert!((350..450).contains(&lossy.len()) && lossy.is_sorted(), "{}", lossy.len());
 
@@ -62,12 +62,12 @@ async fn bad_weather_loses_repeats_and_reorders_them() {
 }
 
 #[tokio::test(start_paused = true)]
-async fn the_same_seed_is_the_same_run() {
+async fn the_same_seed_gives_the_same_run() {
     assert_eq!(numbers_through(STORM).await, numbers_through(STORM).await);
 }
 
 #[tokio::test(start_paused = true)]
-async fn a_cut_loses_them_in_one_direction() {
+async fn a_cut_loses_datagrams_in_one_direction() {
     let (network, one, two) = two_machines();
     let (client, server) = (one.bind(CLIENT).unwrap(), two.bind(SERVER).unwrap());
     network.cut(address(1), address(2));
@@ -80,7 +80,7 @@ async fn a_cut_loses_them_in_one_direction() {
 }
 
 #[tokio::test(start_paused = true)]
-async fn they_are_lost_when_nobody_is_bound() {
+async fn datagrams_are_lost_when_nobody_is_bound() {
     let (_, one, two) = two_machines();
     let client = one.bind(CLIENT).unwrap();
     send_numbers(&*client, 0..3).await;
@@ -90,7 +90,7 @@ async fn they_are_lost_when_nobody_is_bound() {
 }
 
 #[tokio::test(start_paused = true)]
-async fn they_are_lost_when_too_many_wait_to_be_received() {
+async fn datagrams_are_lost_when_too_many_wait_to_be_received() {
     let (_, one, two) = two_machines();
     let (client, server) = (one.bind(CLIENT).unwrap(), two.bind(SERVER).unwrap());
     send_numbers(&*client, 0..500).await;
@@ -98,10 +98,10 @@ async fn they_are_lost_when_too_many_wait_to_be_received() {
 }
 
 #[tokio::test(start_paused = true)]
-async fn they_are_lost_when_too_many_are_in_flight() {
+async fn datagrams_are_lost_when_too_many_are_in_flight() {
     let (_, one, two) = two_machines();
     let client = one.bind(CLIENT).unwrap();
-    // So many receivers that none of them runs out of room.
+    // Enough receivers that none of them runs out of room.
     let servers: Vec<_> = (1..=20).map(|port| two.bind(SocketAddr::new(address(2), port)).unwrap()).collect();
     for _ in 0..100 {
         for server in &servers {
@@ -116,7 +116,7 @@ async fn they_are_lost_when_too_many_are_in_flight() {
 }
 
 #[tokio::test(start_paused = true)]
-async fn their_size_has_a_limit() {
+async fn a_datagram_has_a_largest_size() {
     let (_, one, two) = two_machines();
     let (client, server) = (one.bind(CLIENT).unwrap(), two.bind(SERVER).unwrap());
     assert!(client.send_to(&[0; 65_508], SERVER).await.is_err());

@@ -34,7 +34,7 @@ async fn a_machine_that_is_off_does_not_answer() {
 }
 
 #[tokio::test(start_paused = true)]
-async fn a_bounded_number_of_streams_waits_to_be_accepted() {
+async fn a_limited_number_of_streams_waits_to_be_accepted() {
     let (_, one, two) = two_machines();
     let mut listener = two.listen(SERVER).unwrap();
     let mut streams = Vec::new();
@@ -51,8 +51,8 @@ async fn a_port_has_one_owner_at_a_time() {
     let (_, one, two) = two_machines();
     let listener = two.listen(SERVER).unwrap();
     assert_eq!(kind(two.listen(SERVER)), Some(ErrorKind::AddrInUse));
-    assert!(two.bind(SERVER).is_ok(), "datagrams have ports of their own");
-    assert_eq!(kind(one.listen(SERVER)), Some(ErrorKind::AddrNotAvailable), "the address of another machine");
+    assert!(two.bind(SERVER).is_ok(), "datagrams have their own ports");
+    assert_eq!(kind(one.listen(SERVER)), Some(ErrorKind::AddrNotAvailable), "a different machine's address");
     drop(listener);
     assert!(two.listen(SERVER).is_ok());
 }
@@ -82,7 +82,7 @@ async fn a_reset_waits_for_a_cut_to_be_mended_and_discards_unread_bytes() {
     network.cut(address(1), address(2));
     network.crash(address(2));
     sleep(A_WHILE).await;
-    client.write_all(b"nothing is known of the crash").await.unwrap();
+    client.write_all(b"sent before the crash is noticed").await.unwrap();
     network.mend();
     sleep(A_WHILE).await;
     assert_eq!(read_error(&mut client).await, Some(ErrorKind::ConnectionReset));
@@ -109,7 +109,7 @@ async fn a_crash_ends_all_sockets_and_a_restarted_machine_opens_new_ones() {
 }
 
 #[tokio::test(start_paused = true)]
-async fn without_power_nothing_is_sent_and_no_stream_ends_in_order() {
+async fn without_power_nothing_is_sent_and_no_stream_ends_cleanly() {
     let (network, one, _) = two_machines();
     let powered = Arc::new(AtomicBool::new(true));
     let two = network.switch_on(address(2), powered.clone());
@@ -119,7 +119,7 @@ async fn without_power_nothing_is_sent_and_no_stream_ends_in_order() {
     powered.store(false, Ordering::Release);
     assert!(far.write_all(b"ghost").await.is_err());
     drop(far);
-    assert_eq!(read_error(&mut near).await, Some(ErrorKind::ConnectionReset), "not an orderly end");
+    assert_eq!(read_error(&mut near).await, Some(ErrorKind::ConnectionReset), "not a clean end");
     assert_eq!(kind(one.connect(SERVER).await), Some(ErrorKind::TimedOut));
 }
 
@@ -149,7 +149,7 @@ async fn a_cancelled_connect_closes_the_accepted_stream() {
     let mut listener = two.listen(SERVER).unwrap();
     let accept = async {
         let accepted = listener.accept().await.unwrap().0;
-        // So that the answer does not get back.
+        // Keeps the answer from getting back.
         network.cut(address(2), address(1));
         accepted
     };

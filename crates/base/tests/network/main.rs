@@ -1,4 +1,5 @@
-//! Each rule of the network in memory, on a paused clock. One conversation runs over it and over the system's sockets.
+//! Each rule of the network in memory, on a paused clock. One conversation runs both over it and over the system's
+//! sockets.
 
 mod datagrams;
 mod ends;
@@ -33,7 +34,7 @@ fn two_machines() -> (MemoryNetwork, Arc<dyn Network>, Arc<dyn Network>) {
     (network, one, two)
 }
 
-/// A stream between two machines: both ends.
+/// Both ends of a stream between two machines.
 async fn connected() -> (MemoryNetwork, Box<dyn Stream>, Box<dyn Stream>) {
     let (network, one, two) = two_machines();
     let mut listener = two.listen(SERVER).unwrap();
@@ -45,7 +46,7 @@ fn kind<T>(result: io::Result<T>) -> Option<io::ErrorKind> {
     result.err().map(|error| error.kind())
 }
 
-/// A question and its answer over a stream, and a datagram.
+/// A question and its answer over a stream, then a datagram.
 async fn converse(client: &dyn Network, server: &dyn Network, at: IpAddr) {
     let mut listener = server.listen(SocketAddr::new(at, 0)).unwrap();
     let to = listener.local_address().unwrap();

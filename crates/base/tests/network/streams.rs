@@ -68,7 +68,7 @@ async fn one_direction_can_end_before_the_other() {
 }
 
 #[tokio::test(start_paused = true)]
-async fn a_stream_stands_still_while_it_is_cut() {
+async fn a_stream_stalls_while_it_is_cut() {
     for (from, to) in [(1, 2), (2, 1)] {
         let (network, mut client, mut server) = connected().await;
         network.cut(address(from), address(to));

@@ -1,4 +1,4 @@
-//! Where entries are found: the newest in memory, all others by a sparse table of places in the files.
+//! Finds entries: the newest ones in memory, the others through a sparse table of positions in the files.
 
 use std::collections::VecDeque;
 use std::sync::Arc;
@@ -6,10 +6,10 @@ use std::sync::Arc;
 use crate::log::segment::Segment;
 use crate::protocol::{Entry, Payload};
 
-/// What an entry costs in memory beside its command.
+/// The memory that an entry takes besides its command.
 const ENTRY_OVERHEAD_BYTES: usize = size_of::<Entry>();
 
-/// The newest entries, in order and without a gap: at least all that are not yet durable.
+/// The newest entries, in order and without gaps. All entries that are not durable yet are among them.
 #[derive(Default)]
 pub(crate) struct Tail {
     entries: VecDeque<Entry>,
@@ -17,7 +17,7 @@ pub(crate) struct Tail {
 }
 
 impl Tail {
-    /// The index of its first entry.
+    /// The index of the first entry.
     pub(crate) fn first(&self) -> Option<u64> {
         self.entries.front().map(|entry| entry.id.index)
     }
@@ -29,7 +29,7 @@ impl Tail {
         self.entries.push_back(entry);
     }
 
-    /// The entries in `[from, to)` that are here.
+    /// The entries in `[from, to)` that are in the tail.
     pub(crate) fn range(&self, from: u64, to: u64) -> impl Iterator<Item = &Entry> {
         let first = self.first().unwrap_or(from);
         let position = |index: u64| (index.saturating_sub(first) as usize).min(self.entries.len());
@@ -50,7 +50,8 @@ impl Tail {
         }
     }
 
-    /// Drops the oldest entries until `bytes_max` holds, but none that is newer than `durable`, and keeps the last.
+    /// Drops the oldest entries until at most `bytes_max` are left, but never one newer than `durable`, nor the last
+    /// one.
     pub(crate) fn shrink(&mut self, bytes_max: usize, durable: Option<u64>) {
         while self.bytes > bytes_max
             && self.entries.len() > 1
@@ -67,7 +68,7 @@ impl Tail {
     }
 }
 
-/// About how much memory an entry takes.
+/// Roughly how much memory an entry takes.
 pub(crate) fn cost(entry: &Entry) -> usize {
     let payload = match &entry.payload {
         Payload::Blank => 0,
@@ -77,25 +78,24 @@ pub(crate) fn cost(entry: &Entry) -> usize {
     ENTRY_OVERHEAD_BYTES + payload
 }
 
-/// A stretch of entries that follow one another in one file, up to the next run's first.
+/// A run of consecutive entries in one file. It ends where the next run begins.
 #[derive(Clone)]
 pub(crate) struct Run {
     /// The index of its first entry.
     pub(crate) first: u64,
     /// The file.
     pub(crate) segment: Arc<Segment>,
-    /// Where in the file the first entry's record begins.
+    /// Where the first entry's record begins in the file.
     pub(crate) offset: u64,
-    /// How many bytes of log, over all files, come before it: see [`Runs::bytes_after`].
+    /// How many bytes of log there are before it, in all files: see [`Runs::bytes_after`].
     pub(crate) stream: u64,
 }
 
-/// The table of runs, by index. A new one begins with each file, after each truncation, and every
-/// [`RUN_BYTES`].
+/// The table of runs, by index. A new run begins with each file, after each truncation, and every [`RUN_BYTES`].
 #[derive(Default)]
 pub(crate) struct Runs(VecDeque<Run>);
 
-/// How far apart the places are: what is read in vain to reach an entry.
+/// The distance between runs. On average, half of this is read needlessly to reach an entry.
 pub(crate) const RUN_BYTES: u64 = 64 << 10;
 
 impl Runs {
@@ -123,22 +123,23 @@ impl Runs {
         }
     }
 
-    /// Forgets the entries up to `index`. A run is kept for as long as it holds a newer one.
+    /// Forgets the entries up to `index`. A run stays as long as it holds a newer entry.
     pub(crate) fn drop_to(&mut self, index: u64) {
         while self.0.get(1).is_some_and(|second| second.first <= index.saturating_add(1)) {
             self.0.pop_front();
         }
     }
 
-    /// How many of `total` bytes of log were written after the entry at `index`, to within a run.
+    /// How many of `total` bytes of log were written after the entry at `index`, accurate to one run.
     pub(crate) fn bytes_after(&self, index: Option<u64>, total: u64) -> u64 {
-        // An entry before the first run is one that was purged.
+        // An entry before the first run was purged.
         let located = index.and_then(|index| self.locate(index)).map(|(run, _)| run);
         located.or(self.0.front()).map_or(0, |run| total.saturating_sub(run.stream))
     }
 
-    /// The oldest entry that may stay if at most `bytes_max` bytes of log, of `total`, are to be kept up to the entry at
-    /// `upto`, which is included: the one after it if none may. To within a run, and never more.
+    /// The oldest entry that may stay if at most `bytes_max` bytes of log, of `total`, are to be kept up to and
+    /// including the entry at `upto`. If none may, it is the entry after that. Accurate to one run, and never too
+    /// generous.
     pub(crate) fn first_within(&self, upto: u64, bytes_max: u64, total: u64) -> u64 {
         let after = self.0.partition_point(|run| run.first <= upto);
         let end = self.0.get(after).map_or(total, |run| run.stream);
@@ -161,7 +162,7 @@ mod tests {
     }
 
     #[test]
-    fn the_tail_gives_what_it_has() {
+    fn the_tail_returns_what_it_has() {
         let mut tail = Tail::default();
         assert_eq!(indexes(&tail, 0, 9), []);
         (5..10).for_each(|index| tail.push(entry(index)));
@@ -176,7 +177,7 @@ mod tests {
     }
 
     #[test]
-    fn the_tail_keeps_what_is_not_durable_and_the_last() {
+    fn the_tail_keeps_the_last_entry_and_those_not_yet_durable() {
         let mut tail = Tail::default();
         (5..10).for_each(|index| tail.push(entry(index)));
         tail.shrink(0, None);
@@ -197,7 +198,7 @@ mod tests {
     }
 
     #[test]
-    fn what_is_kept_behind_an_entry_is_bounded_in_bytes() {
+    fn the_log_kept_before_an_entry_is_limited_in_bytes() {
         let mut runs = Runs::default();
         assert_eq!(runs.first_within(7, 100, 0), 8);
         [(5, 0), (10, 1000), (15, 1100), (20, 2000)]
@@ -213,7 +214,7 @@ mod tests {
     }
 
     #[test]
-    fn what_was_written_after_a_purged_entry_is_all_that_is_there() {
+    fn after_a_purged_entry_the_whole_log_counts() {
         let mut runs = Runs::default();
         assert_eq!(runs.bytes_after(Some(4), 500), 0);
         runs.push(run(5, 300));

@@ -1,13 +1,13 @@
-//! What is known to be durable, written beside the log: a lower bound that survives when the end of the log does not.
+//! A lower bound on what is durable, written next to the log. It survives even if the end of the log doesn't.
 //!
-//! The log alone cannot tell a torn tail from an end that was cut off later: both are records that are not there. So after
-//! each batch was synced, where it *began* is written into a file of its own, in place and without a sync. Unsynced it may be
-//! older than the truth after a loss of power, and never newer. Everything before that place had been durable, because a
-//! batch begins only after the one before it was synced; at a start the log must reach it. The batch itself is not vouched
-//! for: it counts as torn if it is not whole.
+//! From the log alone, a torn tail looks the same as an end that was cut off later: in both cases records are missing.
+//! So after each batch is synced, the position where it *began* is written to a separate file, in place and without a
+//! sync. After a power failure this mark may therefore be older than the truth, but never newer. Everything before that
+//! position is durable, because a batch begins only after the previous one was synced; at startup the log must reach
+//! it. The mark does not vouch for the batch itself: if that is incomplete, it counts as torn.
 //!
-//! A file that is absent or not whole vouches for nothing. One of a newer version does, and this program does not know for
-//! what: the start is refused.
+//! A missing or incomplete mark vouches for nothing. A mark of a newer version vouches for something that this program
+//! can't know, so the start is refused.
 
 use std::io;
 use std::path::{Path, PathBuf};
@@ -35,22 +35,22 @@ const KIND: FileKind = FileKind {
 /// The file's length.
 const BYTES: usize = FileKind::head_bytes(24);
 
-/// Disks write a sector whole, so no version's mark is longer.
+/// Disks write a sector as a whole, so the mark fits into one in every version.
 const SECTOR_BYTES: usize = 512;
 
-/// A place up to which the log had been durable.
+/// A position before which the log is durable.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(crate) struct Mark {
     /// The log file.
     pub(crate) sequence: u64,
-    /// The file's salt.
+    /// The salt of that file.
     pub(crate) salt: u64,
-    /// How much of it, from its beginning. The files before it had been durable as a whole.
+    /// The position in the file. All earlier files are durable as a whole.
     pub(crate) offset: u64,
 }
 
 impl Mark {
-    /// The place at `offset` in this file.
+    /// The mark for `offset` in this file.
     pub(crate) fn new(segment: &Segment, offset: u64) -> Self {
         Self { sequence: segment.sequence, salt: segment.salt, offset }
     }
@@ -65,7 +65,7 @@ impl Mark {
         out
     }
 
-    /// The mark in these bytes, if they are one; an error if a newer version wrote it.
+    /// The mark in these bytes, or `None` if there is no valid one. `Err` has the version if it is a newer one.
     fn decode(bytes: &[u8]) -> Result<Option<Self>, u32> {
         let head = match KIND.read_head(bytes) {
             Ok(head) => head,
@@ -100,7 +100,7 @@ pub(crate) struct Marker {
 }
 
 impl Marker {
-    /// Opens the file, making it if there is none, so that to write a mark later takes no room and no sync.
+    /// Opens the file, creating it if necessary, so that writing a mark later needs no space and no sync.
     pub(crate) fn open(disk: &dyn Disk, directory: &Path) -> io::Result<Self> {
         let path = directory.join(NAME);
         let file = match disk.open(&path, OpenMode::Edit) {
@@ -117,11 +117,12 @@ impl Marker {
         Ok(Self { path, file: Some(file) })
     }
 
-    /// Notes that all up to this place is durable. An older mark is true as well, so failures end nothing but the marking.
+    /// Records that everything before this position is durable. An older mark is still true, so a failure only ends the
+    /// updates.
     pub(crate) fn set(&mut self, mark: Mark) {
         let Some(file) = &self.file else { return };
         if let Err(error) = file.write_at(&mark.encode(), 0) {
-            tracing::warn!("{} is no longer kept up to date: {error}", self.path.display());
+            tracing::warn!("{} is no longer updated: {error}", self.path.display());
             self.file = None;
         }
     }
@@ -132,7 +133,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn a_mark_comes_back_and_no_changed_one_does() {
+    fn a_mark_is_read_back_and_a_damaged_one_is_not() {
         let mark = Mark { sequence: 7, salt: u64::MAX, offset: 4096 };
         let bytes = mark.encode();
         assert_eq!((bytes.len(), Mark::decode(&bytes)), (BYTES, Ok(Some(mark))));

@@ -1,21 +1,21 @@
-//! The Raft log: entries, votes and marks in one append-only stream of records over a row of files.
+//! The Raft log: entries, votes and marks in one append-only stream of records, spread over a sequence of files.
 //!
-//! Nothing that was written is ever overwritten: a truncation and a purge are records themselves, so after a crash the
-//! stream, read from its oldest file, tells the whole state. A vote, an entry and a truncation share the same order, the
-//! same writer and the same syncs. `docs/internals/log-format.md` draws the bytes.
+//! Nothing is ever overwritten. Truncations and purges are records, too, so after a crash the stream, read from its
+//! oldest file, yields the whole state. Votes, entries and truncations share one order, one writer and the same syncs.
+//! `docs/internals/log-format.md` draws the bytes.
 //!
 //! Who does what:
-//! - [`Log`] takes jobs, in order, and answers reads: the newest entries from memory ([`index::Tail`]), older ones from
-//!   the files by a sparse table ([`index::Runs`]).
+//! - [`Log`] accepts jobs in order and answers reads: the newest entries from memory ([`index::Tail`]), older ones from
+//!   the files through a sparse table ([`index::Runs`]).
 //! - [`writer::Writer`] turns jobs into records, on the caller's task or on a thread ([`queue`]).
-//! - [`space::Space`] promises room ahead, so that what was accepted can be written.
-//! - [`mark`] notes beside the log how much of it is durable, so that a loss of its end is noticed.
-//! - [`recover`] reads the files at start and tells a torn tail from damage.
+//! - [`space::Space`] reserves room in advance, so that whatever is accepted can be written.
+//! - [`mark`] records next to the log how much of it is durable, so that a lost end is noticed.
+//! - [`recover`] reads the files at startup, and distinguishes a torn tail from damage.
 //!
 //! Invariants:
-//! - An entry leaves memory only when it is durable and its place is in the table.
-//! - A batch is written only after the one before it was synced.
-//! - After a failed write or sync, nothing is written ever again by this process.
+//! - An entry leaves memory only when it is durable and its position is in the table.
+//! - A batch is written only after the previous one was synced.
+//! - After a failed write or sync, this process never writes again.
 
 mod index;
 mod mark;
@@ -43,14 +43,15 @@ use crate::error::{LogError, StartError};
 use crate::log::index::{Runs, Tail};
 use crate::log::queue::Queue;
 pub(crate) use crate::log::record::{command_bytes, entry_bytes as record_bytes};
+pub(crate) use crate::log::recover::inspect;
 use crate::log::segment::Segment;
-pub(crate) use crate::log::space::{Promise, Room, Space};
+pub(crate) use crate::log::space::{Reservation, Room, Space};
 pub(crate) use crate::log::writer::Completion;
 use crate::log::writer::{Change, Job, VACATED_TO_BYTES, Writer};
 use crate::metrics::LogMetrics;
 use crate::protocol::{Entry, LogId, Vote};
 
-/// How a log is kept.
+/// The settings of a log.
 #[derive(Clone)]
 pub(crate) struct LogConfig {
     /// See `Config::directory`.
@@ -61,25 +62,25 @@ pub(crate) struct LogConfig {
     pub(crate) tail_bytes_max: usize,
     /// See `Config::log_writer`.
     pub(crate) writer: LogWriter,
-    /// Where measurements go.
+    /// Where metrics go.
     pub(crate) metrics: LogMetrics,
 }
 
-/// What is in the log.
+/// What the log contains.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
 pub(crate) struct LogSummary {
-    /// The last entry no longer there.
+    /// The last entry that was purged.
     pub(crate) purged: Option<LogId>,
-    /// The last entry; the purged one if there is none after it.
+    /// The last entry, or the last purged one if there is none after it.
     pub(crate) last: Option<LogId>,
-    /// What is known to be committed.
+    /// The last entry known to be committed.
     pub(crate) committed: Option<LogId>,
     /// The server's vote.
     pub(crate) vote: Option<Vote>,
 }
 
-/// The log. Clones are the same one; with the last of them its thread ends, if it has one, and what was not durable by then
-/// may be lost.
+/// The log. Clones share it. When the last one is dropped, the log's thread ends, if there is one, and anything not
+/// durable by then may be lost.
 #[derive(Clone)]
 pub(crate) struct Log {
     shared: Arc<Shared>,
@@ -92,43 +93,44 @@ pub(crate) struct Shared {
     state: Mutex<State>,
     queue: Arc<Queue>,
     space: Arc<Space>,
-    /// What a snapshot takes, 0 if that is not known yet: log files leave as much of the disk free, because only a snapshot
-    /// makes room again.
+    /// The size of a snapshot; 0 if it is not known yet. Log files leave that much of the disk free, because only a
+    /// snapshot can make room again.
     snapshot_bytes: AtomicU64,
 }
 
-/// The log as readers see it: every job handed in is already part of it.
+/// The log as readers see it. It includes every job that was submitted.
 #[derive(Default)]
 struct State {
     summary: LogSummary,
     tail: Tail,
     runs: Runs,
-    /// Raised by each truncation, so that news of older entries cannot speak for newer ones with the same index.
+    /// Incremented by each truncation, so that a late report about old entries is not taken to be about new ones with
+    /// the same index.
     generation: u64,
     /// The last entry of this generation that is durable and in the table.
     durable: Option<u64>,
-    /// How many bytes of log were written, over all files.
+    /// How many bytes of log were written, in all files.
     stream: u64,
-    /// Why nothing is written any more.
+    /// Why the log has stopped writing, if it has.
     failed: Option<Arc<str>>,
 }
 
-/// What is kept back for Raft's own records when commands fill the log: some thousands of votes in a file of the usual
-/// size.
+/// How much is kept free for Raft's own records when commands fill the log. In a file of the usual size that is enough
+/// for a few thousand votes.
 fn headroom_bytes(segment_bytes: u64) -> u64 {
     (segment_bytes / 64).clamp(4 << 10, 256 << 10)
 }
 
-/// The smallest file that is prepared on a disk that is nearly full. The largest command takes an eighth of a usual file, and
-/// fits in with the headroom.
+/// The smallest file to prepare on a disk that is nearly full. The largest command takes an eighth of a usual file, so
+/// it fits, with the headroom.
 fn smallest_bytes(segment_bytes: u64) -> u64 {
     segment_bytes / 4
 }
 
-/// What is missing for the next log file, for clients and for the log of events.
+/// Why the next log file can't be created, for clients and for the server's own log.
 fn shortage(error: &io::Error, needed_bytes: u64) -> String {
     if is_file_shortage(error) {
-        "too many files are open for the next log file to be made".to_owned()
+        "too many files are open to create the next log file".to_owned()
     } else if error.kind() == io::ErrorKind::QuotaExceeded {
         format!("the disk quota is used up: the next log file needs {needed_bytes} bytes")
     } else {
@@ -137,8 +139,8 @@ fn shortage(error: &io::Error, needed_bytes: u64) -> String {
 }
 
 impl Log {
-    /// Opens the log in a directory, making it if there is none. `accept` looks at what was found before anything in the
-    /// directory is changed, and may refuse it. Blocking: it reads all that is there.
+    /// Opens the log in a directory, creating it if there is none. `accept` sees what was found before anything in the
+    /// directory is changed, and may refuse it. Blocking: it reads the whole log.
     pub(crate) fn open(
         host: Host,
         config: LogConfig,
@@ -151,6 +153,7 @@ impl Log {
         let mut writer =
             Writer::new(host.clone(), config.directory.clone(), config.segment_bytes, space.clone(), (resume, marker));
         writer.sync_time = config.metrics.sync.clone();
+        writer.use_up_small_next(smallest_bytes(config.segment_bytes));
         let queue = Arc::new(Queue::new(config.writer, writer));
         let shared = Arc::new(Shared {
             host,
@@ -161,7 +164,7 @@ impl Log {
             snapshot_bytes: AtomicU64::new(0),
         });
         shared.measure_files(&shared.queue.writer());
-        if !matches!(shared.config.writer, LogWriter::Inline) {
+        if shared.config.writer == LogWriter::Thread {
             queue::start_thread(&shared)?;
         }
         Ok(Self { shared })
@@ -172,17 +175,17 @@ impl Log {
         self.shared.state().summary
     }
 
-    /// Why nothing is written any more, if so.
+    /// Why the log has stopped writing, if it has.
     pub(crate) fn failure(&self) -> Option<Arc<str>> {
         self.shared.state().failed.clone()
     }
 
-    /// Where room for entries is promised.
+    /// Reserves room for entries.
     pub(crate) fn space(&self) -> &Arc<Space> {
         &self.shared.space
     }
 
-    /// Adds entries that follow the last. They can be read at once; `done` is told when they are durable.
+    /// Appends entries. They can be read immediately; `done` is called when they are durable.
     pub(crate) fn append(&self, entries: Vec<Entry>, done: Completion) -> io::Result<()> {
         let mut state = self.shared.state();
         let mut last = state.summary.last;
@@ -200,18 +203,18 @@ impl Log {
         Ok(())
     }
 
-    /// Replaces the server's vote. `done` is told when it is durable.
+    /// Replaces the server's vote. `done` is called when it is durable.
     pub(crate) fn save_vote(&self, vote: Vote, done: Completion) {
         self.shared.state().summary.vote = Some(vote);
         self.shared.submit(Job::Vote(vote, done));
     }
 
-    /// Notes what is committed. It becomes durable with the next entries: lost, it only lengthens a start.
+    /// Records what is committed. This becomes durable with the next entries; losing it only slows down the next start.
     pub(crate) fn save_committed(&self, committed: Option<LogId>) {
         self.shared.state().summary.committed = committed;
     }
 
-    /// Voids the entries after `after`, all of them if none. `done` is told when that is durable.
+    /// Voids the entries after `after`, or all of them if it is `None`. `done` is called when that is durable.
     pub(crate) fn truncate_after(&self, after: Option<LogId>, done: Completion) {
         let mut state = self.shared.state();
         let from = after.map_or(0, |id| id.index + 1);
@@ -231,8 +234,8 @@ impl Log {
         self.shared.submit(Job::Truncate(after, done));
     }
 
-    /// Drops the entries up to `upto`, which a durable snapshot covers; also beyond the last entry, whose successor is then
-    /// the one after `upto`.
+    /// Drops the entries up to `upto`, which a durable snapshot covers. `upto` may lie beyond the last entry; then the
+    /// next entry is the one after `upto`.
     pub(crate) fn purge(&self, upto: LogId) {
         let mut state = self.shared.state();
         if state.summary.purged >= Some(upto) {
@@ -250,51 +253,52 @@ impl Log {
         self.shared.submit(Job::Purge(upto));
     }
 
-    /// Makes everything durable and marks the log as closed in order, so that the next start takes any damage for damage.
+    /// Makes everything durable and marks the log as closed, so that the next start recognises any damage as damage.
     pub(crate) fn close(&self, done: Completion) {
         self.shared.submit(Job::Close(done));
     }
 
-    /// How many bytes of log were written after the entry at `index`, roughly.
+    /// Roughly how many bytes of log were written after the entry at `index`.
     pub(crate) fn bytes_after(&self, index: Option<u64>) -> u64 {
         let state = self.shared.state();
         state.runs.bytes_after(index, state.stream)
     }
 
-    /// The oldest entry that may stay so that at most `bytes_max` bytes of log are kept up to the entry at `upto`.
+    /// The oldest entry that may stay if at most `bytes_max` bytes of log are to be kept up to the entry at `upto`.
     pub(crate) fn first_within(&self, upto: u64, bytes_max: u64) -> u64 {
         let state = self.shared.state();
         state.runs.first_within(upto, bytes_max, state.stream)
     }
 
-    /// Tells what the newest snapshot takes.
+    /// Sets the size of the newest snapshot.
     pub(crate) fn set_snapshot_bytes(&self, bytes: u64) {
         self.shared.snapshot_bytes.store(bytes, Ordering::Relaxed);
     }
 
-    /// Whether commands are refused for want of room and no file before the one being written could go: then only it can, once
-    /// none of its entries is needed.
+    /// Whether commands are refused for lack of room and all older files are gone already. Then only the current file
+    /// can make room, once none of its entries is needed.
     pub(crate) fn is_stuck(&self) -> bool {
         self.shared.space.is_full() && self.shared.space.waits_for_disk()
     }
 
-    /// Leaves the file being written for a very small one, if none of its entries is needed any more.
+    /// Replaces the current file by a very small one, if none of its entries is needed any more.
     pub(crate) fn vacate(&self) {
         self.shared.submit(Job::Vacate);
     }
 
-    /// Whether a snapshot up to `applied` would let a file go that one up to `covered` does not. Blocking.
+    /// Whether a snapshot up to `applied` would let a file be removed that a snapshot up to `covered` does not.
+    /// Blocking.
     pub(crate) fn has_file_within(&self, covered: Option<u64>, applied: u64) -> bool {
         self.shared.queue.writer().has_file_within(covered, applied)
     }
 
-    /// The entries in `[from, to)` that the log has, in order and without a gap: about `bytes_max` of them, at least one
-    /// if there is one. Blocking, if [`Self::read_recent`] gives none.
+    /// The entries in `[from, to)` that the log has, in order and without gaps. Returns about `bytes_max` bytes of
+    /// them, and at least one entry if there is any. Blocking, unless [`Self::read_recent`] returns them.
     pub(crate) fn read(&self, from: u64, to: u64, bytes_max: usize) -> io::Result<Vec<Entry>> {
         self.shared.read(from, to, bytes_max)
     }
 
-    /// What [`Self::read`] gives, if all of it is in memory.
+    /// The result of [`Self::read`], if all of it is in memory.
     pub(crate) fn read_recent(&self, from: u64, to: u64, bytes_max: usize) -> Option<Vec<Entry>> {
         let state = self.shared.state();
         let (from, end) = state.bounds(from, to);
@@ -306,8 +310,8 @@ impl Log {
         })
     }
 
-    /// Does what the log needs done beside writing: removes old files, prepares the next one. `retry` also after a full
-    /// disk. Blocking.
+    /// Does the log's housekeeping: removes old files and prepares the next one. With `retry`, tries that even if the
+    /// disk was full before. Blocking.
     pub(crate) fn do_chores(&self, retry: bool) {
         let freed = self.shared.remove_garbage();
         self.shared.prepare_next(retry || freed);
@@ -315,18 +319,18 @@ impl Log {
         self.shared.config.metrics.disk_full.set(f64::from(u8::from(self.shared.space.waits_for_disk())));
     }
 
-    /// Whether [`Self::do_chores`] has something to do, and whether it waits for room on the disk.
+    /// Whether the log is waiting for space on the disk.
     pub(crate) fn waits_for_disk(&self) -> bool {
         self.shared.space.waits_for_disk()
     }
 
-    /// The same log, without keeping it open.
+    /// A reference that does not keep the log open.
     pub(crate) fn downgrade(&self) -> WeakLog {
         WeakLog(Arc::downgrade(&self.shared))
     }
 }
 
-/// A log that may be gone.
+/// A log that may have been closed.
 pub(crate) struct WeakLog(Weak<Shared>);
 
 impl WeakLog {
@@ -336,7 +340,7 @@ impl WeakLog {
     }
 }
 
-/// A batch that was written, or not, and whose askers wait to be told.
+/// A batch that was written, or not, with callers yet to be notified.
 #[must_use]
 struct Finished {
     jobs: Vec<Job>,
@@ -344,7 +348,7 @@ struct Finished {
 }
 
 impl Finished {
-    fn tell(self) {
+    fn notify(self) {
         for job in self.jobs {
             match &self.failure {
                 None => job.complete(),
@@ -362,11 +366,11 @@ impl Drop for Shared {
 
 impl Shared {
     fn state(&self) -> MutexGuard<'_, State> {
-        // Whoever panics while holding it leaves the server stopped anyway.
+        // A panic while holding the lock stops the server anyway.
         self.state.lock().unwrap_or_else(PoisonError::into_inner)
     }
 
-    /// Hands a job to the writer, or tells its asker that nothing is written any more.
+    /// Passes a job to the writer, or fails it if nothing is written any more.
     fn submit(self: &Arc<Self>, job: Job) {
         if let Some(failure) = &self.state().failed {
             return job.refuse(failure);
@@ -375,7 +379,8 @@ impl Shared {
         self.queue.push(self, job);
     }
 
-    /// Writes a batch. Called with the writer's lock held, by whoever does the writing, who then tells the askers.
+    /// Writes a batch. Whoever does the writing calls this with the writer's lock held, and notifies the callers
+    /// afterwards.
     fn write(&self, writer: &mut Writer, jobs: Vec<Job>) -> Finished {
         let committed = {
             let state = self.state();
@@ -400,13 +405,13 @@ impl Shared {
             }
             Err(error) => {
                 let reason = format!("writing the log {} failed: {error}", writer.active.path.display());
-                tracing::error!("{reason}; nothing is written any more");
+                tracing::error!("{reason}; this server stops writing for good");
                 Finished { jobs, failure: Some(self.fail(reason)) }
             }
         }
     }
 
-    /// Makes what a batch changed visible to readers.
+    /// Makes the changes of a batch visible to readers.
     fn publish(&self, changes: Vec<Change>, stream: u64) {
         let mut state = self.state();
         state.stream = stream;
@@ -423,7 +428,7 @@ impl Shared {
         state.tail.shrink(self.config.tail_bytes_max, durable);
     }
 
-    /// Tells how many files there are, and their size.
+    /// Reports the number and total size of the files.
     fn measure_files(&self, writer: &Writer) {
         let files = writer.sealed.iter().map(|(segment, _)| segment).chain(&writer.garbage).chain([&writer.active]);
         let next = self.space.next_capacity();
@@ -432,55 +437,55 @@ impl Shared {
         self.config.metrics.bytes.set((bytes + next.unwrap_or(0)) as f64);
     }
 
-    /// Stops all writing, for good.
+    /// Stops all writing for good.
     fn fail(&self, reason: String) -> Arc<str> {
         self.state().failed.get_or_insert_with(|| reason.into()).clone()
     }
 
-    /// Prepares the next file if it is time.
+    /// Prepares the next file if one is needed.
     fn prepare_next(&self, retry: bool) {
         let Some(sequence) = self.space.begin_prepare(retry) else { return };
         let disk = &*self.host.disk;
         let directory = &self.config.directory;
         let prepared = self.prepare_largest(sequence);
-        let taken =
-            prepared.and_then(|segment| self.space.prepared(segment, |segment| segment.name_it(disk, directory)));
+        let taken = prepared
+            .and_then(|segment| self.space.prepared(segment, |segment| segment.rename_into_place(disk, directory)));
         match taken {
             Ok(None) => {}
             Ok(Some(unwanted)) => {
-                // The writer made its own. What cannot be removed now is removed at the next start.
+                // The writer has created its own. If this one can't be removed now, the next start removes it.
                 let _ = disk.remove(&unwanted.path);
             }
-            // Not now: the chores ask again.
+            // Not possible now; the housekeeping will retry.
             Err(error) if is_shortage(&error) => {
                 self.space.prepare_failed(sequence, shortage(&error, smallest_bytes(self.config.segment_bytes)));
             }
             Err(error) => {
                 let reason = format!("preparing a log file in {} failed: {error}", directory.display());
-                tracing::error!("{reason}; nothing is written any more");
+                tracing::error!("{reason}; this server stops writing for good");
                 self.fail(reason);
                 self.space.give_up(sequence);
             }
         }
     }
 
-    /// Whether the disk has room left for a snapshot, which may be a quarter larger than the last one, and for the file that
-    /// takes the place of one that is vacated.
+    /// Whether the disk still has room for a snapshot, which may be a quarter larger than the last one, and for the
+    /// small file that replaces one that is vacated.
     fn check_spare(&self) -> io::Result<()> {
         let snapshot = match self.snapshot_bytes.load(Ordering::Relaxed) {
-            // A state is hardly larger than the log that made it.
+            // A state is hardly larger than the log that created it.
             0 => self.state().stream.min(smallest_bytes(self.config.segment_bytes)),
             known => known + known / 4,
         };
         let disk = &*self.host.disk;
-        // Should it stay after a crash, it counts as an unfinished snapshot and is removed.
+        // If this file outlives a crash, it looks like an unfinished snapshot and is removed.
         let path = self.config.directory.join(format!("{:016x}.part", self.host.random.number()));
         let reserved = disk.open(&path, OpenMode::CreateNew)?.reserve(snapshot + VACATED_TO_BYTES);
         disk.remove(&path)?;
         reserved
     }
 
-    /// Prepares a file of the usual size or, if the disk has no room for it, the largest half or quarter that it has.
+    /// Prepares a file of the usual size or, if the disk has no room for that, one half or a quarter as large.
     fn prepare_largest(&self, sequence: u64) -> io::Result<Segment> {
         let mut capacity = self.config.segment_bytes;
         loop {
@@ -489,7 +494,7 @@ impl Shared {
             let prepared = prepared.and_then(|segment| match self.check_spare() {
                 Ok(()) => Ok(segment),
                 Err(error) => {
-                    // Best effort: what stays is removed at the next start.
+                    // Best effort: whatever stays is removed at the next start.
                     let _ = self.host.disk.remove(&segment.path);
                     Err(error)
                 }
@@ -508,20 +513,20 @@ impl Shared {
         }
     }
 
-    /// Removes the files that hold nothing but purged entries, and tells whether there were any. Oldest first, and each for
-    /// good before the next, so that a crash leaves no gap between those that stay.
+    /// Removes the files that contain only purged entries, and returns whether there were any. The oldest goes first,
+    /// and each durably before the next, so that a crash leaves no gap between the remaining ones.
     fn remove_garbage(&self) -> bool {
         let mut removed_any = false;
         loop {
             let oldest = self.queue.writer().garbage.front().map(|segment| segment.path.clone());
             let Some(path) = oldest else { return removed_any };
             let removed = match self.host.disk.remove(&path) {
-                // The last attempt came as far as this.
+                // The last attempt got this far.
                 Err(error) if error.kind() == io::ErrorKind::NotFound => Ok(()),
                 removed => removed,
             };
             if let Err(error) = removed.and_then(|()| self.host.disk.sync_directory(&self.config.directory)) {
-                tracing::warn!("removing the old log {} failed, to be tried again: {error}", path.display());
+                tracing::warn!("removing the old log {} failed and will be retried: {error}", path.display());
                 return removed_any;
             }
             let mut writer = self.queue.writer();
@@ -541,7 +546,8 @@ impl Shared {
                 let (first, end) = state.bounds(next, to);
                 let was_cut = *generation.get_or_insert(state.generation) != state.generation;
                 if was_cut || (first > next && !taken.entries.is_empty()) {
-                    // It was cut meanwhile, or what follows what was read is gone: begin again with what it is now.
+                    // The log has since been truncated, or the entries that follow are gone. Starts over with the log
+                    // as it is now.
                     (generation, taken, next) = (None, Taken::new(bytes_max), from);
                     continue;
                 }
@@ -550,7 +556,7 @@ impl Shared {
                     taken.take_recent(&state, next, end);
                     return Ok(taken.entries);
                 }
-                let missing = || io::Error::other(format!("the log has no place for entry {next}"));
+                let missing = || io::Error::other(format!("entry {next} is missing from the log's index"));
                 let (run, until) = state.runs.locate(next).ok_or_else(missing)?;
                 let tail_first = state.tail.first().unwrap_or(end);
                 (run.clone(), until.unwrap_or(end).min(end).min(tail_first))
@@ -565,22 +571,22 @@ impl Shared {
 }
 
 impl State {
-    /// `[from, to)`, cut to what the log has.
+    /// `[from, to)`, limited to what the log has.
     fn bounds(&self, from: u64, to: u64) -> (u64, u64) {
         let LogSummary { purged, last, .. } = self.summary;
-        // A log that was never purged begins with its first entry, wherever that is.
+        // A log that was never purged begins with its first entry, whatever its index.
         let first = [self.runs.first(), self.tail.first()].into_iter().flatten().min();
         let first = purged.map(|id| id.index + 1).or(first).unwrap_or(0);
         (from.max(first), to.min(last.map_or(0, |id| id.index + 1)))
     }
 
-    /// Whether the entry at `index`, if there is one, and all after it are in memory.
+    /// Whether the entry at `index` and all after it are in memory.
     fn is_recent(&self, index: u64) -> bool {
         self.tail.first().is_some_and(|first| first <= index)
     }
 }
 
-/// Entries that were read, up to a size.
+/// Entries that were read, up to a total size.
 struct Taken {
     entries: Vec<Entry>,
     bytes: usize,
@@ -592,7 +598,7 @@ impl Taken {
         Self { entries: Vec::new(), bytes: 0, bytes_max }
     }
 
-    /// Whether they are enough: one always is taken.
+    /// Whether there are enough entries. At least one is always taken.
     fn is_full(&self) -> bool {
         self.bytes >= self.bytes_max && !self.entries.is_empty()
     }

@@ -1,7 +1,8 @@
-//! How jobs reach the writer: on the caller's own task, or by a thread that takes all that gathered during the last sync.
+//! How jobs reach the writer: on the caller's own task, or through a thread that takes everything that arrived during
+//! the last sync.
 //!
-//! The thread costs each batch two changes of thread and lets the caller go on meanwhile. The caller's own task costs neither
-//! and lets nothing go on, which suits the simulator alone.
+//! The thread costs two context switches per batch, but the caller can carry on in the meantime. The simulator has no
+//! threads. There the caller's own task writes, which blocks everything else, or the host does what the thread would.
 
 use std::sync::{Arc, Condvar, Mutex, MutexGuard, PoisonError, Weak};
 
@@ -10,11 +11,11 @@ use crate::error::StartError;
 use crate::log::Shared;
 use crate::log::writer::{Job, Writer};
 
-/// The most room that the jobs of one batch take, so that neither the buffer nor the wait grows without bound. A single
-/// larger job is a batch of its own.
+/// The most log space that the jobs of one batch take, which limits both the buffer and the wait. A larger job is a
+/// batch of its own.
 const BATCH_BYTES_MAX: u64 = 8 << 20;
 
-/// The jobs that wait, and the writer.
+/// The waiting jobs, and the writer.
 pub(crate) struct Queue {
     mode: LogWriter,
     waiting: Mutex<Waiting>,
@@ -25,8 +26,10 @@ pub(crate) struct Queue {
 #[derive(Default)]
 struct Waiting {
     jobs: Vec<Job>,
-    /// No more jobs come.
+    /// No more jobs will come.
     stopped: bool,
+    /// Whether the host is writing a batch, or about to.
+    is_offloaded: bool,
 }
 
 impl Queue {
@@ -38,33 +41,40 @@ impl Queue {
         self.waiting.lock().unwrap_or_else(PoisonError::into_inner)
     }
 
-    /// The writer, once whoever has it is done.
+    /// The writer, once nobody else is using it.
     pub(crate) fn writer(&self) -> MutexGuard<'_, Writer> {
-        // A panic while writing leaves the writer as it was before the batch or after it; the log has failed then.
+        // After a panic while writing, the writer is as it was before or after the batch, and the log has failed.
         self.writer.lock().unwrap_or_else(PoisonError::into_inner)
     }
 
-    /// Ends the thread once it has written what waits.
+    /// Ends the thread once it has written all waiting jobs.
     pub(crate) fn stop(&self) {
         self.waiting().stopped = true;
         self.filled.notify_all();
     }
 
-    /// Takes a job, and does it right away if there is no thread for it.
-    pub(crate) fn push(&self, shared: &Shared, job: Job) {
+    /// Accepts a job, and carries it out right away if nobody else does.
+    pub(crate) fn push(&self, shared: &Arc<Shared>, job: Job) {
         match self.mode {
             LogWriter::Inline => {
                 let finished = shared.write(&mut self.writer(), vec![job]);
-                finished.tell();
+                finished.notify();
             }
             LogWriter::Thread => {
                 self.waiting().jobs.push(job);
                 self.filled.notify_one();
             }
+            LogWriter::Offload => {
+                let mut waiting = self.waiting();
+                waiting.jobs.push(job);
+                if !std::mem::replace(&mut waiting.is_offloaded, true) {
+                    offload(shared.clone());
+                }
+            }
         }
     }
 
-    /// Waits for jobs and takes as many as make a batch; `None` once there are none and no more come.
+    /// Waits for jobs and takes up to a batch; `None` if there are none and no more will come.
     fn take(&self) -> Option<Vec<Job>> {
         let mut waiting = self.waiting();
         while waiting.jobs.is_empty() {
@@ -83,7 +93,24 @@ impl Queue {
     }
 }
 
-/// Starts the thread that writes. It holds the log only while it writes, and ends when the log is gone.
+/// Has the host write a batch of what is waiting, and then the next one.
+fn offload(shared: Arc<Shared>) {
+    let tasks = shared.host.tasks.clone();
+    tasks.spawn_blocking(Box::new(move || {
+        let queue = &shared.queue;
+        if let Some(jobs) = queue.take() {
+            let finished = shared.write(&mut queue.writer(), jobs);
+            finished.notify();
+        }
+        let mut waiting = queue.waiting();
+        waiting.is_offloaded = !waiting.jobs.is_empty();
+        if waiting.is_offloaded {
+            offload(shared.clone());
+        }
+    }));
+}
+
+/// Starts the thread that writes. It keeps the log open only while writing, and ends when the log is gone.
 pub(crate) fn start_thread(shared: &Arc<Shared>) -> Result<(), StartError> {
     let queue = shared.queue.clone();
     let shared: Weak<Shared> = Arc::downgrade(shared);
@@ -91,8 +118,8 @@ pub(crate) fn start_thread(shared: &Arc<Shared>) -> Result<(), StartError> {
         while let Some(jobs) = queue.take() {
             let Some(shared) = shared.upgrade() else { return };
             let finished = shared.write(&mut queue.writer(), jobs);
-            // Told last: an asker may come back with more at once, and finds the writer free.
-            finished.tell();
+            // Callers are notified last: they may submit more right away, and then the writer is free.
+            finished.notify();
         }
     };
     let spawned = std::thread::Builder::new().name("log".to_owned()).spawn(run);

@@ -1,11 +1,12 @@
 //! One record of the log, in bytes. `docs/internals/log-format.md` draws it.
 //!
-//! A record is a frame whose context is its file's salt and its own offset, so bytes left over from another file, another
-//! place or another life of the disk block never pass for a record, and no client can write a value that does.
+//! A record is a frame whose context is its file's salt and its own offset. So bytes left over from a different file, a
+//! different position or an earlier use of the disk block never pass for a record, and no client can write a value that
+//! does.
 //!
-//! Every record says where its batch began. A batch is written only after the one before it was synced, so a valid
-//! record proves that every byte before its batch's start had been durable: this is how recovery tells a torn tail from
-//! damage.
+//! Every record says where its batch began. A batch is written only after the previous one was synced, so a valid
+//! record proves that every byte before the start of its batch had been durable. That is how recovery tells a torn tail
+//! from damage.
 
 use bytes::Bytes;
 use quorate_base::framing::{Broken, FRAME_HEAD_BYTES, Framing};
@@ -16,18 +17,18 @@ use crate::protocol::{Command, Entry, LogId, Payload, Vote};
 /// The fixed part of each record: the frame's head and the fields.
 pub(crate) const HEADER_BYTES: usize = FRAME_HEAD_BYTES + FIELDS_BYTES;
 
-/// What precedes the body in a record's frame.
+/// The fields, which come before the body in a record's frame.
 const FIELDS_BYTES: usize = 24;
 
 /// Records begin at multiples of this.
 pub(crate) const ALIGNMENT: usize = 8;
 
-/// The longest body: `Config` lets no command be longer than an eighth of a file, whose offsets have 32 bits.
+/// The longest body. `Config` limits commands to an eighth of a file, and offsets in a file have 32 bits.
 const BODY_BYTES_MAX: usize = (u32::MAX / 8) as usize;
 
 const FRAMING: Framing = Framing::new(FIELDS_BYTES + BODY_BYTES_MAX).aligned(ALIGNMENT);
 
-/// In each header, so that a search for records skips nearly everything else without a checksum.
+/// In every header, so that a search for records can skip nearly everything else without computing a checksum.
 const MARK: u16 = 0x9a57;
 
 const KIND_BLANK: u8 = 1;
@@ -40,36 +41,36 @@ const KIND_COMMITTED: u8 = 7;
 const KIND_START: u8 = 8;
 const KIND_CLOSED: u8 = 9;
 
-/// The record's log id is present.
+/// The record has a log id.
 const FLAG_ID: u8 = 1;
-/// The vote is that of an elected leader.
+/// The vote is an elected leader's.
 const FLAG_COMMITTED: u8 = 2;
 
-/// What a record says.
+/// The content of a record.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub enum Record {
     /// An entry was appended.
     Entry(Entry),
-    /// The server's vote is this.
+    /// The server's vote changed.
     Vote(Vote),
-    /// All entries after this one are void; all of them, if none.
+    /// All entries after this one are void; if `None`, all entries.
     Truncate(Option<LogId>),
     /// The entries up to this one are in a snapshot and no longer needed.
     Purge(LogId),
     /// The entries up to this one are known to be committed.
     Committed(LogId),
-    /// The file begins: the log's last entry and the end of the file before at that moment.
+    /// The first record of a file. It describes the end of the log when the file was started.
     Start {
         /// The last entry before this file.
         last: Option<LogId>,
-        /// Where the file before ends.
+        /// Where the previous file ends.
         previous_end: u64,
     },
-    /// The log was closed in order: everything before is durable.
+    /// The log was closed properly: everything before this is durable.
     Closed,
 }
 
-/// Where a record is, which its checksum covers.
+/// The position of a record, which its checksum covers.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub struct Place {
     /// The file's salt.
@@ -90,24 +91,24 @@ impl Place {
 /// A record that was read.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct Decoded {
-    /// What it says.
+    /// The content.
     pub record: Record,
-    /// Where its batch began: everything before had been synced when it was written.
+    /// Where its batch began. Everything before that had been synced when the record was written.
     pub batch_start: u64,
-    /// How many bytes it takes, padding included.
+    /// The length in bytes, including padding.
     pub length: usize,
 }
 
-/// Why there is no record.
+/// Why there is no valid record.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum Invalid {
-    /// Zeroes: nothing was written here.
+    /// Only zeroes: nothing was written here.
     Empty,
     /// The bytes end before the record does.
     Short,
-    /// These bytes were never written as a record at this place.
+    /// These bytes were never written as a record at this position.
     Checksum,
-    /// They were, but their content makes no sense to this program.
+    /// The checksum is right, but this program doesn't understand the content.
     Content,
 }
 
@@ -120,12 +121,12 @@ impl From<Broken> for Invalid {
     }
 }
 
-/// The space that an entry with this command takes.
+/// The log space that an entry with this command takes.
 pub(crate) fn command_bytes(command: &Command) -> u64 {
     padded(command.bytes().len())
 }
 
-/// The space that an entry takes.
+/// The log space that an entry takes.
 pub(crate) fn entry_bytes(entry: &Entry) -> u64 {
     let body = match &entry.payload {
         Payload::Blank => 0,
@@ -139,18 +140,18 @@ pub(crate) fn entry_bytes(entry: &Entry) -> u64 {
     padded(body)
 }
 
-/// The space that a record with a body of this length takes.
+/// The log space that a record with a body of this length takes.
 pub(crate) fn padded(body: usize) -> u64 {
     FRAMING.frame_bytes(FIELDS_BYTES + body) as u64
 }
 
-/// The length of the record that begins with `header`, padding included, whether or not the rest of it is valid.
+/// The length of the record that begins with `header`, including padding, whether or not the rest of it is valid.
 pub(crate) fn length_of(header: &[u8; HEADER_BYTES]) -> Result<u64, Invalid> {
     let head = header.first_chunk().ok_or(Invalid::Short)?;
     Ok(FRAMING.announced_bytes(head)? as u64)
 }
 
-/// Writes `record` to the end of `out`, for `place`, as part of a batch that began at `batch_start`.
+/// Appends `record` to `out`, for `place`, as part of a batch that began at `batch_start`.
 pub fn encode(record: &Record, place: Place, batch_start: u64, out: &mut Vec<u8>) {
     let framing = place.framing();
     let start = framing.begin(out);
@@ -198,15 +199,15 @@ pub fn encode(record: &Record, place: Place, batch_start: u64, out: &mut Vec<u8>
     framing.end(out, start);
 }
 
-/// Whether `header` could begin a record whose batch began after `offset`: a cheap test that a search makes before it
-/// computes a checksum.
+/// Whether `header` could begin a record whose batch began after `offset`. This is a cheap test before computing a
+/// checksum.
 pub(crate) fn may_prove(header: &[u8; HEADER_BYTES], offset: u64) -> bool {
     let batch = u32::from_le_bytes([header[12], header[13], header[14], header[15]]);
     u16::from_le_bytes([header[10], header[11]]) == MARK && u64::from(batch) * ALIGNMENT as u64 > offset
 }
 
-/// Reads the record at the front of `bytes`, which were found at `place`. Never panics, whatever the bytes; never looks
-/// past the length that it finds.
+/// Reads the record at the front of `bytes`, which were found at `place`. Whatever the bytes are, it never panics and
+/// never reads past the length it finds.
 pub fn decode(bytes: &[u8], place: Place) -> Result<Decoded, Invalid> {
     let header: &[u8; HEADER_BYTES] = bytes.first_chunk().ok_or(Invalid::Short)?;
     if header.iter().all(|byte| *byte == 0) {
@@ -296,7 +297,7 @@ mod tests {
 
     proptest! {
         #[test]
-        fn a_record_comes_back_and_only_from_its_place(record in record(), salt: u64, slot in 0..1000u64, batch in 0..1000u64) {
+        fn a_record_is_read_back_only_from_its_place(record in record(), salt: u64, slot in 0..1000u64, batch in 0..1000u64) {
             let place = Place { salt, offset: slot * 8 };
             let mut bytes = Vec::new();
             encode(&record, place, batch * 8, &mut bytes);
@@ -312,7 +313,7 @@ mod tests {
         }
 
         #[test]
-        fn a_changed_bit_is_noticed(record in record(), bit: proptest::sample::Index) {
+        fn a_flipped_bit_is_noticed(record in record(), bit: proptest::sample::Index) {
             let place = Place { salt: 7, offset: 64 };
             let mut bytes = Vec::new();
             encode(&record, place, 64, &mut bytes);
@@ -322,7 +323,7 @@ mod tests {
         }
 
         #[test]
-        fn any_bytes_are_taken_without_a_panic(bytes in proptest::collection::vec(any::<u8>(), 0..200)) {
+        fn no_bytes_cause_a_panic(bytes in proptest::collection::vec(any::<u8>(), 0..200)) {
             let _ = decode(&bytes, Place { salt: 0, offset: 0 });
         }
     }

@@ -1,17 +1,19 @@
-//! Reading the log's files: all of them at start, and stretches of them for entries that memory no longer holds.
+//! Reads the log's files: all of them at startup, and parts of them for entries that are no longer in memory.
 //!
-//! Two things can be wrong with a record. It may be *torn*: the process died between writing and syncing it, nobody was
-//! ever told that it is there, and it is cut off with all that follows. Or it may be *damaged*: it had been durable, others
-//! count on it, and going on without it could undo what was acknowledged; the server must not start.
+//! Two things can be wrong with a record. It may be *torn*: the process died between writing and syncing it, so it was
+//! never acknowledged, and it is cut off with everything after it. Or it may be *damaged*: it had been durable, other
+//! servers rely on it, and continuing without it could undo something that was acknowledged. Then the server must not
+//! start.
 //!
-//! They are told apart by proof. Each record says where its batch began, and a batch is written only after all before it
-//! was synced. So bytes are proven to have been durable when any valid record exists whose batch began after them, in the
-//! same file or in a later one; and where the mark beside the log says so (see [`mark`]), which holds when the end of the log
-//! is gone as a whole. Without such proof they belong to the last batch, which may be torn. What this cannot see is damage
-//! to the very last batch of a log that was not closed in order: it looks like a torn one.
+//! Proof tells the two apart. Each record says where its batch began, and a batch is written only after everything
+//! before it was synced. So bytes must have been durable if there is any valid record whose batch began after them, in
+//! the same file or a later one. They must also have been durable if the mark next to the log says so (see [`mark`]),
+//! which works even if the whole end of the log is gone. Without such proof they belong to the last batch, which may be
+//! torn. One kind of damage goes unnoticed: if the log was not closed properly, damage to its very last batch looks
+//! like a torn one.
 //!
-//! A file is made in its full length before it gets its name, so a shorter one was cut by someone else. If all that is known
-//! to have been durable is there, it is given its length again, and a warning says so.
+//! A file gets its name only once it has its full length, so a file that is shorter was cut by someone else. If
+//! everything known to have been durable is there, the file is extended to its full length again, with a warning.
 
 use std::collections::VecDeque;
 use std::io;
@@ -29,30 +31,30 @@ use crate::log::record::{self, Decoded, HEADER_BYTES as RECORD_HEADER_BYTES, Inv
 use crate::log::segment::{self, BadHeader, HEADER_BYTES, Header, Segment};
 use crate::log::writer::Resume;
 use crate::log::{LogConfig, LogSummary, State};
-use crate::protocol::{Entry, LogId};
+use crate::protocol::{Entry, LogId, Membership, Payload};
 
 /// How much of a file is read at a time.
 const READ_BYTES: usize = 1 << 20;
 
-/// The first file of a new log is at most this long, so that a server that stores little takes little.
+/// The first file of a new log is at most this long, so that a server that stores little takes little space.
 const FIRST_SEGMENT_BYTES: u64 = 4 << 20;
 
 /// A log that was read.
 pub(crate) struct Recovered {
-    /// What readers see.
+    /// The state for readers.
     pub(crate) state: State,
-    /// Where the writer goes on.
+    /// Where the writer continues.
     pub(crate) resume: Resume,
-    /// A prepared file that nothing was written to.
+    /// A prepared file that nothing was written to yet.
     pub(crate) next: Option<Arc<Segment>>,
-    /// The sequence number of the file after the one being written.
+    /// The sequence number of the file after the current one.
     pub(crate) next_sequence: u64,
-    /// Where the writer notes what is durable.
+    /// Records what is durable.
     pub(crate) marker: Marker,
 }
 
-/// Reads the log in a directory. Once `accept` and the mark have taken what it holds, cuts a torn tail off, removes unfinished
-/// files and makes the first file of a log that has none; until then nothing is changed.
+/// Reads the log in a directory. Once `accept` and the mark have approved what was found, cuts off a torn tail, removes
+/// unfinished files, and creates the first file if there is none. Until then nothing is changed.
 pub(crate) fn recover(
     host: &Host,
     config: &LogConfig,
@@ -72,23 +74,45 @@ pub(crate) fn recover(
     for unfinished in names.iter().filter(|name| segment::is_unfinished(name)) {
         disk.remove(&config.directory.join(unfinished)).map_err(at_directory)?;
     }
+    for superfluous in replay.superfluous.drain(..) {
+        disk.remove(&superfluous.path).map_err(at_directory)?;
+    }
     if replay.active.is_none() {
         let capacity = config.segment_bytes.min(FIRST_SEGMENT_BYTES);
         let header = Header { sequence: 0, capacity, salt: host.random.number() };
         let first = Segment::prepare(disk, &config.directory, header, true)
-            .and_then(|segment| segment.name_it(disk, &config.directory))
+            .and_then(|segment| segment.rename_into_place(disk, &config.directory))
             .map_err(at_directory)?;
         replay.read(vec![first])?;
     }
     replay.cut_torn_tail()?;
     replay.lengthen()?;
+    replay.sync()?;
     replay.finish(Marker::open(disk, &config.directory).map_err(at_directory)?)
+}
+
+/// Reads the log in a directory as [`recover`] does, without changing anything. Also returns the newest membership in
+/// it, committed or not.
+pub(crate) fn inspect(
+    host: &Host,
+    config: &LogConfig,
+) -> Result<(LogSummary, Option<(LogId, Membership)>), StartError> {
+    let disk = &*host.disk;
+    let at_directory = |source| StartError::Io { path: config.directory.display().to_string(), source };
+    let names = disk.list(&config.directory).map_err(at_directory)?;
+    let mut replay = Replay::new(config.tail_bytes_max);
+    replay.read(open_segments(disk, config, &names)?)?;
+    if let Some(mark) = mark::read(disk, &config.directory)? {
+        replay.check_mark(mark, &config.directory)?;
+    }
+    let summary = replay.summary();
+    Ok((summary, replay.memberships.pop()))
 }
 
 /// Opens the log files, oldest first, and checks that none is missing.
 fn open_segments(disk: &dyn Disk, config: &LogConfig, names: &[String]) -> Result<Vec<Segment>, StartError> {
     let mut segments: Vec<Segment> = Vec::new();
-    // Names are of equal length, so their order is that of their numbers.
+    // All names have the same length, so they sort by number.
     for name in names {
         let Some(sequence) = segment::sequence_of(name) else { continue };
         if let Some(before) = segments.last()
@@ -111,14 +135,14 @@ fn open_segment(disk: &dyn Disk, config: &LogConfig, name: &str, sequence: u64) 
     let read = read_available(&*file, &mut header, 0).map_err(at_file)?;
     let damaged = |what: &str| LogError::Damaged { file: file_name.clone(), offset: 0, what: what.to_owned() };
     if read < header.len() {
-        return Err(damaged(&format!("the file has {read} bytes, less than its header")).into());
+        return Err(damaged(&format!("the file has only {read} bytes, less than its header")).into());
     }
     match segment::decode_header(&header[..read]) {
         Ok(Header { sequence: own, capacity, salt }) if own == sequence => {
-            // A file that was cut short reads as zeroes behind its end; the records and the mark tell what is missing.
+            // A truncated file reads as zeroes past its end. The records and the mark show what is missing.
             Ok(Segment { file, sequence, capacity, salt, path })
         }
-        Ok(_) => Err(damaged("its header belongs to another file").into()),
+        Ok(_) => Err(damaged("its header belongs to a different file").into()),
         Err(BadHeader::Damaged) => Err(damaged("the file's header").into()),
         Err(BadHeader::Version(version)) => {
             Err(LogError::Version { file: file_name, version, newest: segment::VERSION }.into())
@@ -126,21 +150,25 @@ fn open_segment(disk: &dyn Disk, config: &LogConfig, name: &str, sequence: u64) 
     }
 }
 
-/// The state that the records tell, so far.
+/// The state so far, rebuilt from the records.
 struct Replay {
     state: State,
     tail_bytes_max: usize,
-    /// The last file read, and where it ends.
+    /// The last file read, and where its records end.
     active: Option<Arc<Segment>>,
     end: u64,
     sealed: VecDeque<(Arc<Segment>, Option<LogId>)>,
-    /// A prepared file that holds nothing.
+    /// A prepared file that is still empty.
     next: Option<Arc<Segment>>,
+    /// Files prepared after that one, and not needed.
+    superfluous: Vec<Arc<Segment>>,
     since_run: Option<u64>,
-    /// A torn tail, to be cut off: the file, and from where to where.
+    /// A torn tail to be cut off: the file and the range.
     torn: Option<(Arc<Segment>, Range<u64>)>,
-    /// Files that are shorter than they were made, and their lengths.
+    /// Files that are shorter than they were created, and their lengths.
     shortened: Vec<(Arc<Segment>, u64)>,
+    /// The memberships in the log, oldest first.
+    memberships: Vec<(LogId, Membership)>,
 }
 
 impl Replay {
@@ -152,9 +180,11 @@ impl Replay {
             end: 0,
             sealed: VecDeque::new(),
             next: None,
+            superfluous: Vec::new(),
             since_run: None,
             torn: None,
             shortened: Vec::new(),
+            memberships: Vec::new(),
         }
     }
 
@@ -167,9 +197,12 @@ impl Replay {
                 self.shortened.push((segment.clone(), length));
             }
         }
-        // A file is prepared while the one before it is written, so at most the last one holds nothing.
-        if segments.len() > 1 {
-            self.next = pop_unused(&mut segments)?;
+        // Usually there is at most one. There are two if the first was just about to be used when the second was
+        // prepared.
+        while segments.len() > 1
+            && let Some(unused) = pop_unused(&mut segments)?
+        {
+            self.superfluous.extend(self.next.replace(unused));
         }
         let count = segments.len();
         for (position, segment) in segments.into_iter().enumerate() {
@@ -178,7 +211,7 @@ impl Replay {
         Ok(())
     }
 
-    /// The log must reach the place up to which it had been durable.
+    /// Checks that the log reaches the position before which it had been durable.
     fn check_mark(&self, mark: Mark, directory: &Path) -> Result<(), LogError> {
         let newest = self.next.as_ref().or(self.active.as_ref());
         let Some(newest) = newest.filter(|newest| newest.sequence >= mark.sequence) else {
@@ -187,26 +220,26 @@ impl Replay {
         };
         let (segment, end) = match &self.active {
             Some(active) if active.sequence == mark.sequence => (active, self.end),
-            // Prepared and not used, or its first batch was torn.
+            // Prepared but not used yet, or its first batch was torn.
             _ if newest.sequence == mark.sequence => (newest, HEADER_BYTES),
-            // What begins after it counts on it.
+            // A later file exists, and its first record was checked against the end of this one.
             _ => return Ok(()),
         };
         if segment.salt != mark.salt {
-            return Err(damaged(segment, 0, format!("it is not the file that {} speaks of", mark::NAME)));
+            return Err(damaged(segment, 0, format!("it is not the file that {} refers to", mark::NAME)));
         }
         if end < mark.offset {
             let shortened = self.shortened.iter().find(|(shortened, _)| Arc::ptr_eq(shortened, segment));
             let cut = shortened.map_or_else(String::new, |(_, length)| {
-                format!("the file has {length} bytes and was made with {}; ", segment.capacity)
+                format!("the file has {length} bytes but was created with {}; ", segment.capacity)
             });
-            let what = format!("{cut}its records end here, and had been durable up to byte {}", mark.offset);
+            let what = format!("{cut}its records end here, but they had been durable up to byte {}", mark.offset);
             return Err(damaged(segment, end, what));
         }
         Ok(())
     }
 
-    /// Gives shortened files their length again, so that what is written to them finds its room.
+    /// Extends truncated files to their full length, so that there is room for what will be written to them.
     fn lengthen(&mut self) -> Result<(), StartError> {
         for (segment, length) in self.shortened.drain(..) {
             let grown = segment.file.reserve(segment.capacity).and_then(|()| segment.file.sync());
@@ -215,22 +248,29 @@ impl Replay {
                 file = %segment.path.display(),
                 bytes = length,
                 missing_bytes = segment.capacity - length,
-                "a log file had been cut short, which no crash does; all that is known to have been durable is there, so it \
-                 was given its length again"
+                "a log file had been truncated, which no crash does; everything known to have been durable is still there, so \
+                 the file was extended to its full length again"
             );
         }
         Ok(())
     }
 
-    /// What is in the log, as far as it was read.
+    /// Makes durable what was read. A process that was killed may have left records that were written but never synced,
+    /// and the next file may rely on them.
+    fn sync(&self) -> Result<(), StartError> {
+        let Some(active) = &self.active else { return Ok(()) };
+        active.file.sync().map_err(|error| io_error(active, error))
+    }
+
+    /// What the log contains, as far as it was read.
     fn summary(&self) -> LogSummary {
         let summary = self.state.summary;
-        // What is committed may have been noted in the same batch as entries that were torn off.
+        // The last batch may have recorded a commit of entries that were torn off.
         LogSummary { committed: summary.committed.min(summary.last), ..summary }
     }
 
-    /// Overwrites what was being written when the process ended. The bytes must go: a later record of just the right
-    /// length would join what is behind them to the log again.
+    /// Overwrites whatever was being written when the process ended. The bytes must go: otherwise a later record of
+    /// just the right length would connect the ones after them to the log again.
     fn cut_torn_tail(&mut self) -> Result<(), StartError> {
         let Some((segment, torn)) = self.torn.take() else { return Ok(()) };
         let cut = write_zeroes(&*segment.file, torn.start, torn.end).and_then(|()| segment.file.sync());
@@ -239,7 +279,7 @@ impl Replay {
             file = %segment.path.display(),
             offset = torn.start,
             bytes = torn.end - torn.start,
-            "cut a torn tail off the log: it was being written when the process ended, and nobody was told of it"
+            "cut a torn tail off the log: it was being written when the process ended, and had not been acknowledged"
         );
         Ok(())
     }
@@ -261,33 +301,35 @@ impl Replay {
         }
     }
 
-    /// A file after the first begins by telling where the one before ended: were its last records lost without a trace,
-    /// this is what notices.
+    /// Each file after the first begins by saying where the previous one ended. That reveals the loss of its last
+    /// records if there is no other trace of it.
     fn check_start(&mut self, segment: &Segment, record: &Record, previous_end: u64) -> Result<(), LogError> {
         let first = self.end == HEADER_BYTES;
         match record {
             Record::Start { last, previous_end: expected } if first => {
                 let Some((previous, previous_last)) = self.sealed.back() else {
-                    // Files before this one were removed because all their entries were purged.
+                    // Earlier files were removed because all their entries had been purged.
                     self.state.summary.purged = *last;
                     self.state.summary.last = *last;
                     return Ok(());
                 };
                 if *expected != previous_end || *last != *previous_last {
-                    let what = format!("the file after it counts on it up to byte {expected}");
+                    let what = format!("the next file relies on it up to byte {expected}");
                     return Err(damaged(previous, previous_end, what));
                 }
                 Ok(())
             }
-            Record::Start { .. } => Err(damaged(segment, self.end, "a file's first record within a file".to_owned())),
-            _ if first && segment.sequence > 0 => {
-                Err(damaged(segment, self.end, "the file does not begin with its first record".to_owned()))
-            }
+            Record::Start { .. } => Err(damaged(segment, self.end, "a record that may only begin a file".to_owned())),
+            _ if first && segment.sequence > 0 => Err(damaged(
+                segment,
+                self.end,
+                "the file does not begin with the record that begins every file".to_owned(),
+            )),
             _ => Ok(()),
         }
     }
 
-    /// What a segment's first unreadable place means.
+    /// Decides what the first unreadable position in a segment means.
     fn end_segment(
         &mut self,
         segment: &Arc<Segment>,
@@ -298,7 +340,7 @@ impl Replay {
         let at = self.end;
         let in_file = |error| io_error(segment, error);
         if invalid == Invalid::Content {
-            return Err(damaged(segment, at, "a record that makes no sense".to_owned()).into());
+            return Err(damaged(segment, at, "a record that this program does not understand".to_owned()).into());
         }
         let clean = match invalid {
             Invalid::Empty | Invalid::Short => written_end(segment, at).map_err(in_file)? == at,
@@ -308,19 +350,20 @@ impl Replay {
             return Ok(());
         }
         if !newest {
-            return Err(damaged(segment, at, "bytes that are no record, before the end of the log".to_owned()).into());
+            return Err(damaged(segment, at, "invalid bytes before the end of the log".to_owned()).into());
         }
         let search = search(segment, at).map_err(in_file)?;
         if let Some(proof) = search.proof {
-            let what = format!("bytes that are no record; the one at byte {proof} was written after they were durable");
+            let what = format!("invalid bytes; the record at byte {proof} was written after they had become durable");
             return Err(damaged(segment, at, what).into());
         }
         self.torn = Some((segment.clone(), at..search.written_end));
         if at == HEADER_BYTES
             && let Some((previous, _)) = self.sealed.pop_back()
         {
-            // Nothing is left of the file's first batch, so the one before it is the last one again.
-            self.next = self.active.replace(previous);
+            // Nothing is left of this file's first batch, so the previous file is the last one again.
+            let next = self.active.replace(previous);
+            self.superfluous.extend(std::mem::replace(&mut self.next, next));
             self.end = previous_end;
         }
         Ok(())
@@ -333,7 +376,7 @@ impl Replay {
         match record {
             Record::Entry(entry) => {
                 if summary.last.is_some_and(|last| last.index + 1 != entry.id.index) {
-                    let what = format!("entry {}, which does not follow the one before", entry.id);
+                    let what = format!("entry {}, which does not follow the previous one", entry.id);
                     return Err(damaged(segment, offset, what));
                 }
                 self.apply_entry(segment, entry, offset);
@@ -347,6 +390,7 @@ impl Replay {
                 self.state.tail.cut_from(from);
                 self.state.runs.cut_from(from);
                 self.since_run = None;
+                self.memberships.retain(|(id, _)| id.index < from);
             }
             Record::Purge(id) => {
                 summary.purged = summary.purged.max(Some(id));
@@ -375,6 +419,9 @@ impl Replay {
         }
         summary.last = Some(entry.id);
         let index = entry.id.index;
+        if let Payload::Membership(membership) = &entry.payload {
+            self.memberships.push((entry.id, membership.clone()));
+        }
         tail.push(entry);
         tail.shrink(self.tail_bytes_max, Some(index));
     }
@@ -399,9 +446,9 @@ impl Replay {
     }
 }
 
-/// What is behind an unreadable place.
+/// What follows an unreadable position.
 struct Search {
-    /// A valid record whose batch began after the place, if there is one.
+    /// A valid record whose batch began after the position, if there is one.
     proof: Option<u64>,
     /// The end of the last byte that is not zero.
     written_end: u64,
@@ -433,14 +480,14 @@ fn io_error(segment: &Segment, source: io::Error) -> StartError {
     StartError::Io { path: segment.path.display().to_string(), source }
 }
 
-/// Takes the last file off if nothing was ever written to it.
+/// Removes the last file from the list if nothing was ever written to it.
 fn pop_unused(segments: &mut Vec<Arc<Segment>>) -> Result<Option<Arc<Segment>>, StartError> {
     let Some(last) = segments.last() else { return Ok(None) };
     let unused = written_end(last, HEADER_BYTES).map_err(|error| io_error(last, error))? == HEADER_BYTES;
     Ok(if unused { segments.pop() } else { None })
 }
 
-/// The end of a file's last byte from `start` on that is not zero; `start` if there is none.
+/// The end of the last non-zero byte from `start` on; `start` if there is none.
 fn written_end(segment: &Segment, start: u64) -> io::Result<u64> {
     let mut buffer = vec![0; READ_BYTES];
     let (mut at, mut written) = (start, start);
@@ -458,7 +505,7 @@ fn written_end(segment: &Segment, start: u64) -> io::Result<u64> {
     Ok(written)
 }
 
-/// The end of the last byte that is not zero. Looks at 64 bytes at a time, which the compiler makes a few instructions.
+/// The end of the last non-zero byte. Checks 64 bytes at a time, which compiles to a few instructions.
 fn nonzero_end(bytes: &[u8]) -> Option<usize> {
     let chunk = bytes.chunks(64).rposition(|chunk| chunk.iter().fold(0, |any, byte| any | byte) != 0)?;
     let within = bytes[chunk * 64..].iter().take(64).rposition(|byte| *byte != 0)?;
@@ -477,7 +524,7 @@ fn read_available(file: &dyn File, buffer: &mut [u8], offset: u64) -> io::Result
     Ok(done)
 }
 
-/// A moving window over a file's records.
+/// A sliding window over a file's records.
 struct Window<'a> {
     segment: &'a Segment,
     /// Where the window begins.
@@ -500,14 +547,14 @@ impl<'a> Window<'a> {
             Err(invalid) => return Ok(Err(invalid)),
         };
         if offset + length > self.segment.capacity {
-            // No record reaches behind the end of its file: this was never written as one.
+            // No record extends past the end of its file, so this is not one.
             return Ok(Err(Invalid::Checksum));
         }
         let place = self.segment.place(offset);
         Ok(record::decode(self.get(offset, length)?, place))
     }
 
-    /// `length` bytes from `offset`, or what there is of them.
+    /// `length` bytes from `offset`, or as many as there are.
     fn get(&mut self, offset: u64, length: u64) -> io::Result<&[u8]> {
         let end = (offset + length).min(self.segment.capacity);
         let window_end = self.start + self.bytes.len() as u64;
@@ -525,10 +572,11 @@ impl<'a> Window<'a> {
     }
 }
 
-/// Gives the entries in `[from, to)` of a run to `take`, in order, for as long as it says so; at least the first.
+/// Passes the entries in `[from, to)` of a run to `take`, in order, until it returns false. The first one is always
+/// passed.
 pub(crate) fn read_run(run: &Run, from: u64, to: u64, take: &mut dyn FnMut(Entry) -> bool) -> io::Result<()> {
     let mut window = Window::new(&run.segment);
-    // Runs are short: what is wanted is near the beginning.
+    // Runs are short, so the wanted entry is near the beginning.
     window.read_bytes = 2 * RUN_BYTES as usize;
     let mut offset = run.offset;
     let mut next = run.first;
@@ -541,7 +589,7 @@ pub(crate) fn read_run(run: &Run, from: u64, to: u64, take: &mut dyn FnMut(Entry
         let Record::Entry(entry) = decoded.record else { continue };
         if entry.id.index != next {
             let path = run.segment.path.display();
-            let what = format!("log {path} has entry {} at byte {offset}, and {next} was expected", entry.id);
+            let what = format!("log {path} has entry {} at byte {offset} where {next} was expected", entry.id);
             return Err(io::Error::new(io::ErrorKind::InvalidData, what));
         }
         next += 1;

@@ -1,4 +1,4 @@
-//! One file of the log: a header that never changes, and room for records, reserved before the file gets its name.
+//! One file of the log: a header that never changes, and space for records, reserved before the file gets its name.
 
 use std::io;
 use std::path::{Path, PathBuf};
@@ -17,18 +17,18 @@ pub(crate) const HEADER_BYTES: u64 = 64;
 /// The version of the format. A reader refuses a newer one.
 pub(crate) const VERSION: u32 = 1;
 
-/// How each log file begins. The fields fill the header up, with zeroes after them.
+/// How each log file begins. The fields fill up the header, padded with zeroes.
 const KIND: FileKind = FileKind { magic: *b"QRLOG\r\n\0", newest_version: VERSION, fields_bytes_max: FIELDS_BYTES };
 
 const FIELDS_BYTES: usize = HEADER_BYTES as usize - FileKind::head_bytes(0);
 
 /// An open log file.
 pub(crate) struct Segment {
-    /// Its bytes.
+    /// The file itself.
     pub(crate) file: Arc<dyn File>,
-    /// Its place among the files: one more than that of the file before.
+    /// Its number: one more than the previous file's.
     pub(crate) sequence: u64,
-    /// How long it may become; all of it is reserved.
+    /// Its largest length. All of it is reserved.
     pub(crate) capacity: u64,
     /// A random number of its own, part of each record's checksum.
     pub(crate) salt: u64,
@@ -47,12 +47,12 @@ pub struct Header {
     pub salt: u64,
 }
 
-/// Why a header cannot be used.
+/// Why a header can't be used.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum BadHeader {
-    /// It is not what was written.
+    /// The header is damaged.
     Damaged,
-    /// It was written in this newer version of the format.
+    /// The file was written in this newer version of the format.
     Version(u32),
 }
 
@@ -61,13 +61,13 @@ pub(crate) fn name(sequence: u64) -> String {
     format!("{sequence:016x}.log")
 }
 
-/// The sequence number in a log file's name, if it is one.
+/// The sequence number in a log file's name; `None` for any other name.
 pub(crate) fn sequence_of(name: &str) -> Option<u64> {
     let digits = name.strip_suffix(".log")?;
     (digits.len() == 16).then(|| u64::from_str_radix(digits, 16).ok())?
 }
 
-/// Whether this is the name that a file has while it is being prepared: see [`Segment::prepare`].
+/// Whether this is the name of a file that is being prepared: see [`Segment::prepare`].
 pub(crate) fn is_unfinished(name: &str) -> bool {
     let numbers = name.strip_suffix(".new").and_then(|stem| stem.split_once('.'));
     let is_number = |digits: &str| digits.len() == 16 && digits.bytes().all(|byte| byte.is_ascii_hexdigit());
@@ -102,8 +102,8 @@ pub fn decode_header(bytes: &[u8]) -> Result<Header, BadHeader> {
 }
 
 impl Segment {
-    /// Makes a file under a name of its own, with all its space reserved and zeroed, durable but for its name: see
-    /// [`Segment::name_it`]. `StorageFull` if there is no room; nothing is left behind then.
+    /// Creates a file under a temporary name, with all its space reserved and zeroed. Everything but the name is
+    /// durable; see [`Segment::rename_into_place`]. `StorageFull` if there is no room, in which case nothing is left behind.
     pub(crate) fn prepare(disk: &dyn Disk, directory: &Path, header: Header, zero: bool) -> io::Result<Self> {
         let path = directory.join(format!("{:016x}.{:016x}.new", header.sequence, header.salt));
         let file = disk.open(&path, OpenMode::CreateNew)?;
@@ -113,7 +113,7 @@ impl Segment {
             .and_then(|()| file.write_at(&encode_header(header), 0))
             .and_then(|()| file.sync());
         if let Err(error) = filled {
-            // Best effort: what stays is removed at the next start.
+            // Best effort: whatever stays is removed at the next start.
             let _ = disk.remove(&path);
             return Err(error);
         }
@@ -121,22 +121,22 @@ impl Segment {
         Ok(Self { file, sequence, capacity, salt, path })
     }
 
-    /// Gives a prepared file its name in the log, durably. On failure it is removed, so that its room is not missing at the
-    /// next attempt.
-    pub(crate) fn name_it(mut self, disk: &dyn Disk, directory: &Path) -> io::Result<Self> {
+    /// Durably renames a prepared file to its name in the log. If that fails the file is removed, so that the next
+    /// attempt has its space.
+    pub(crate) fn rename_into_place(mut self, disk: &dyn Disk, directory: &Path) -> io::Result<Self> {
         let unnamed = std::mem::replace(&mut self.path, directory.join(name(self.sequence)));
         let named = disk.rename(&unnamed, &self.path).map_err(|error| (&unnamed, error));
         match named.and_then(|()| disk.sync_directory(directory).map_err(|error| (&self.path, error))) {
             Ok(()) => Ok(self),
             Err((present, error)) => {
-                // Best effort: should it stay, the next start takes it for a prepared one or removes it.
+                // Best effort: if it stays, the next start uses it as a prepared file or removes it.
                 let _ = disk.remove(present);
                 Err(error)
             }
         }
     }
 
-    /// Where a record at `offset` is.
+    /// The place of a record at `offset`, for its checksum.
     pub(crate) fn place(&self, offset: u64) -> Place {
         Place { salt: self.salt, offset }
     }
@@ -147,7 +147,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn a_header_comes_back_and_changes_are_noticed() {
+    fn a_header_is_read_back_and_changes_are_noticed() {
         let header = Header { sequence: 3, capacity: 1 << 20, salt: 99 };
         let bytes = encode_header(header);
         assert_eq!(bytes.len() as u64, HEADER_BYTES);
@@ -161,14 +161,14 @@ mod tests {
     }
 
     #[test]
-    fn a_newer_version_is_not_taken_for_damage() {
+    fn a_newer_version_is_not_mistaken_for_damage() {
         let mut bytes = Vec::new();
         KIND.put_head(2, &[0; FIELDS_BYTES], &mut bytes);
         assert_eq!(decode_header(&bytes), Err(BadHeader::Version(2)));
     }
 
     #[test]
-    fn names_carry_sequence_numbers() {
+    fn names_contain_sequence_numbers() {
         assert_eq!(name(0x1f), "000000000000001f.log");
         assert_eq!(sequence_of("000000000000001f.log"), Some(0x1f));
         for other in ["1f.log", "000000000000001f.log.new", "00000000000000zz.log", "lock"] {

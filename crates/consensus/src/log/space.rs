@@ -1,9 +1,9 @@
-//! Room for the log, taken before it is needed.
+//! Room for the log, reserved before it is needed.
 //!
-//! A write that meets a full disk cannot be taken back, and a log that could not be written is the end of the server. So
-//! every command is promised its room before the Raft library sees it: in what is left of the file being written or, once
-//! the next file stands ready with all its space reserved, in that one. A disk without room for a next file turns new
-//! commands away while reads, elections and heartbeats go on in the headroom.
+//! A write can't be undone when it hits a full disk, and a server whose log can't be written is finished. So room is
+//! reserved for every command before the Raft library sees it: in the rest of the current file or, once the next file
+//! is ready with all its space, in that one. If the disk has no room for a next file, new commands are refused, while
+//! reads, elections and heartbeats continue in the headroom.
 
 use std::sync::atomic::{AtomicBool, Ordering};
 use std::sync::{Arc, Condvar, Mutex, MutexGuard, PoisonError};
@@ -12,52 +12,52 @@ use tokio::sync::Notify;
 
 use crate::log::segment::{HEADER_BYTES, Segment};
 
-/// What each promise takes beside its records: the note of what is committed that ends a batch.
+/// What each reservation takes besides its records: the record of what is committed, which ends a batch.
 pub(crate) const BATCH_OVERHEAD_BYTES: u64 = 32;
 
-/// What a new file begins with: header and opening records.
+/// What a new file begins with: the header and the first records.
 const FILE_OVERHEAD_BYTES: u64 = HEADER_BYTES + 256;
 
-/// The ledger of room.
+/// Keeps account of the log's room.
 pub(crate) struct Space {
     ledger: Mutex<Ledger>,
-    /// Set while commands are turned away for want of room.
+    /// Set while commands are refused for lack of room.
     full: AtomicBool,
-    /// Tells those who wait for room that there may be some.
+    /// Notifies those who wait for room that there may be some.
     freed: Notify,
-    /// Tells the writer that [`Next::Naming`] is over.
+    /// Notifies the writer that [`Next::Naming`] is over.
     named: Condvar,
-    /// Wakes whoever prepares the next file.
+    /// Wakes the task that prepares the next file.
     wanted: Arc<Notify>,
-    /// Kept for what Raft itself must write: votes, memberships, a leader's first entry, truncations.
+    /// Reserved for Raft's own records: votes, memberships, a leader's first entry, truncations.
     headroom: u64,
 }
 
 struct Ledger {
-    /// What is left of the file being written.
+    /// What is left of the current file.
     active: u64,
     /// The file after it.
     next: Next,
-    /// The sequence number that the file after it gets.
+    /// The sequence number for the next file.
     next_sequence: u64,
-    /// Promised to commands that may still come.
-    promised: u64,
-    /// Handed to the writer and not yet written.
+    /// Reserved for commands that are yet to come.
+    reserved: u64,
+    /// Passed to the writer and not written yet.
     queued: u64,
-    /// Whether someone was told to wait for room.
+    /// Whether anyone was told to wait for room.
     awaited: bool,
-    /// Why the next file can't be made, since it first couldn't and until it could.
+    /// Why the next file can't be created. Set from the first failure until it works again.
     shortage: Option<Arc<str>>,
 }
 
-/// The file after the one being written.
+/// The file after the current one.
 enum Next {
-    /// Not begun.
+    /// Not started.
     Absent,
-    /// Being prepared somewhere.
+    /// Being prepared on some thread.
     Preparing,
-    /// Being given its name, or made by the writer. That touches the disk, so it is done without the ledger's lock, which
-    /// every proposal takes; a proposal that needs the next file waits until it is over.
+    /// Being given its name, or being created by the writer. That touches the disk, so it happens without the ledger's
+    /// lock, which every proposal takes. Proposals that need the next file wait until it is over.
     Naming {
         /// Whether the disk had no room for it before.
         was_full: bool,
@@ -68,27 +68,27 @@ enum Next {
     Full,
 }
 
-/// The answer to a wish for room.
+/// The result of asking for room.
 pub(crate) enum Room {
-    /// It is there until the promise is dropped.
-    Promised(Promise),
-    /// A next file is being prepared: ask again when [`Space::freed`] tells.
-    Soon,
-    /// The disk has none.
+    /// The room is reserved until this is dropped.
+    Reserved(Reservation),
+    /// The next file is being prepared: ask again when [`Space::freed`] notifies.
+    Pending,
+    /// The disk has no room.
     Full,
 }
 
-/// Room set aside. Dropping it gives back what was not used.
-pub(crate) struct Promise {
+/// Reserved room. Dropping it releases whatever was not used.
+pub(crate) struct Reservation {
     space: Arc<Space>,
     bytes: u64,
 }
 
-impl Drop for Promise {
+impl Drop for Reservation {
     fn drop(&mut self) {
         let mut ledger = self.space.ledger();
-        ledger.promised -= self.bytes;
-        self.space.tell(ledger);
+        ledger.reserved -= self.bytes;
+        self.space.notify_waiting(ledger);
     }
 }
 
@@ -100,7 +100,7 @@ impl Space {
                 active,
                 next,
                 next_sequence,
-                promised: 0,
+                reserved: 0,
                 queued: 0,
                 awaited: false,
                 shortage: None,
@@ -114,32 +114,32 @@ impl Space {
     }
 
     fn ledger(&self) -> MutexGuard<'_, Ledger> {
-        // Each change is a single step, so a panic elsewhere leaves no half-made one.
+        // Each change is a single step, so a panic elsewhere leaves none half done.
         self.ledger.lock().unwrap_or_else(PoisonError::into_inner)
     }
 
-    /// Whether commands are turned away for want of room.
+    /// Whether commands are refused for lack of room.
     pub(crate) fn is_full(&self) -> bool {
         self.full.load(Ordering::Relaxed)
     }
 
-    /// Wakes whoever prepares files.
+    /// Wakes the task that prepares files.
     pub(crate) fn wanted(&self) -> Arc<Notify> {
         self.wanted.clone()
     }
 
-    /// Tells that there may be room now, or that there is surely none.
+    /// Notifies when there may be room, or when there certainly is none.
     pub(crate) fn freed(&self) -> &Notify {
         &self.freed
     }
 
-    /// Asks for room for `bytes` of records.
-    pub(crate) fn promise(self: &Arc<Self>, bytes: u64) -> Room {
+    /// Tries to reserve room for `bytes` of records.
+    pub(crate) fn reserve(self: &Arc<Self>, bytes: u64) -> Room {
         let bytes = bytes + BATCH_OVERHEAD_BYTES;
         let mut ledger = self.ledger();
         if ledger.room(self.headroom) >= bytes {
-            ledger.promised += bytes;
-            return Room::Promised(Promise { space: self.clone(), bytes });
+            ledger.reserved += bytes;
+            return Room::Reserved(Reservation { space: self.clone(), bytes });
         }
         if matches!(ledger.next, Next::Full) {
             self.full.store(true, Ordering::Relaxed);
@@ -149,11 +149,11 @@ impl Space {
             self.wanted.notify_one();
         }
         ledger.awaited = true;
-        Room::Soon
+        Room::Pending
     }
 
-    /// Gives the ledger back after a change that may have made room, and wakes those who wait for it.
-    fn tell(&self, mut ledger: MutexGuard<'_, Ledger>) {
+    /// Releases the ledger after a change that may have made room, and wakes those who wait for it.
+    fn notify_waiting(&self, mut ledger: MutexGuard<'_, Ledger>) {
         let awaited = std::mem::take(&mut ledger.awaited);
         drop(ledger);
         if awaited {
@@ -161,12 +161,12 @@ impl Space {
         }
     }
 
-    /// Records that were handed to the writer.
+    /// Counts records that were passed to the writer.
     pub(crate) fn queue(&self, bytes: u64) {
         self.ledger().queued += bytes;
     }
 
-    /// The writer wrote `queued` of the records handed to it, and `active` bytes of its file are left.
+    /// The writer wrote `queued` bytes of the records passed to it, and its file has `active` bytes left.
     pub(crate) fn wrote(&self, queued: u64, active: u64, capacity: u64) {
         let mut ledger = self.ledger();
         ledger.queued -= queued;
@@ -174,10 +174,11 @@ impl Space {
         if active < capacity / 2 && matches!(ledger.next, Next::Absent) {
             self.wanted.notify_one();
         }
-        self.tell(ledger);
+        self.notify_waiting(ledger);
     }
 
-    /// Whether a next file should be prepared now, and under which sequence number. `retry` also after a full disk.
+    /// The sequence number of the next file, if one should be prepared now. With `retry`, also if the disk was full
+    /// before.
     pub(crate) fn begin_prepare(&self, retry: bool) -> Option<u64> {
         let mut ledger = self.ledger();
         let begin = match ledger.next {
@@ -192,7 +193,8 @@ impl Space {
         Some(ledger.next_sequence)
     }
 
-    /// The next file can't be made now, for want of room or of what else may come back. Logged when it begins.
+    /// The next file can't be created now, because the disk is full or something else ran out for the time being.
+    /// Logged only the first time.
     pub(crate) fn prepare_failed(&self, sequence: u64, shortage: String) {
         let mut ledger = self.ledger();
         if ledger.is_awaited(sequence) {
@@ -200,29 +202,29 @@ impl Space {
         }
         if ledger.shortage.is_none() {
             tracing::warn!(
-                "{shortage}; writes are refused once the present one is full, until that is over; reads go on"
+                "{shortage}; once the current one is full, writes are refused until there is room again; reads still work"
             );
         }
         ledger.shortage = Some(shortage.into());
-        self.tell(ledger);
+        self.notify_waiting(ledger);
     }
 
-    /// Nothing is prepared any more, because nothing is written.
+    /// Nothing is prepared any more, because nothing is written any more.
     pub(crate) fn give_up(&self, sequence: u64) {
         let mut ledger = self.ledger();
         if ledger.is_awaited(sequence) {
             ledger.next = Next::Full;
         }
-        self.tell(ledger);
+        self.notify_waiting(ledger);
     }
 
-    /// Why there is no room for more commands, if that is known.
+    /// Why there is no room for more commands, if known.
     pub(crate) fn shortage(&self) -> Option<Arc<str>> {
         self.ledger().shortage.clone()
     }
 
-    /// Takes the prepared file in, unless the writer could not wait for it. `name` gives it its name; the writer makes no
-    /// other of the same name meanwhile. Gives back an unwanted file.
+    /// Accepts a prepared file, unless the writer could not wait for it; then the file is returned. `name` gives the
+    /// file its name, and meanwhile the writer creates none with the same name.
     pub(crate) fn prepared<E>(
         &self,
         segment: Segment,
@@ -237,19 +239,19 @@ impl Space {
         let named = name(segment);
         let mut ledger = self.ledger();
         self.named.notify_all();
-        // After an error it still counts as being prepared: the caller says what becomes of that.
+        // After an error the file still counts as being prepared, and the caller decides what happens next.
         ledger.next = Next::Preparing;
         ledger.next = Next::Ready(Arc::new(named?));
         self.full.store(false, Ordering::Relaxed);
         if ledger.shortage.take().is_some() {
-            tracing::info!("there is room for the next log file again; writes go on");
+            tracing::info!("there is room for the next log file again; writes are accepted");
         }
-        self.tell(ledger);
+        self.notify_waiting(ledger);
         Ok(None)
     }
 
-    /// The writer needs a next file although none can be prepared: the one that `make` makes under the sequence number that it
-    /// is given. `None` if one is being prepared or ready after all. On failure nothing changes.
+    /// For a writer that needs a next file when none can be prepared: `make` creates one with the sequence number it is
+    /// given. `None` if one is being prepared or is ready after all. If it fails, nothing changes.
     pub(crate) fn make_next<E>(&self, make: impl FnOnce(u64) -> Result<Segment, E>) -> Result<Option<Arc<Segment>>, E> {
         let mut ledger = self.ledger();
         if !matches!(ledger.next, Next::Full) {
@@ -265,8 +267,8 @@ impl Space {
             ledger.next_sequence += 1;
             ledger.next = Next::Absent;
         }
-        // Those that wait ask again.
-        self.tell(ledger);
+        // Those who wait ask again.
+        self.notify_waiting(ledger);
         made.map(|segment| Some(Arc::new(segment)))
     }
 
@@ -278,12 +280,13 @@ impl Space {
         }
     }
 
-    /// Whether the disk had no room for the next file when it was last asked.
+    /// Whether the disk had no room for the next file the last time it was tried.
     pub(crate) fn waits_for_disk(&self) -> bool {
         matches!(self.ledger().next, Next::Full | Next::Naming { was_full: true })
     }
 
-    /// The writer needs the next file now: the prepared one, or the sequence number for one that it makes itself.
+    /// For a writer that needs the next file now: the prepared one, or else the sequence number for one that it creates
+    /// itself.
     pub(crate) fn take_next(&self) -> Result<Arc<Segment>, u64> {
         let being_named = |ledger: &mut Ledger| matches!(ledger.next, Next::Naming { .. });
         let ledger = self.named.wait_while(self.ledger(), being_named);
@@ -302,13 +305,13 @@ impl Ledger {
         matches!(self.next, Next::Preparing) && self.next_sequence == sequence
     }
 
-    /// What can still be promised. With a next file at hand its whole length counts and nothing of the present one: how
-    /// much of that is left over at the change depends on the records' lengths.
+    /// How much can still be reserved. If the next file is ready, its whole length counts and none of the current file
+    /// does, because how much of that will be left over depends on the lengths of the records.
     fn room(&self, headroom: u64) -> u64 {
         let guaranteed = match &self.next {
             Next::Ready(segment) => self.active.max(segment.capacity - FILE_OVERHEAD_BYTES),
             Next::Absent | Next::Preparing | Next::Naming { .. } | Next::Full => self.active,
         };
-        guaranteed.saturating_sub(self.promised + self.queued + headroom)
+        guaranteed.saturating_sub(self.reserved + self.queued + headroom)
     }
 }

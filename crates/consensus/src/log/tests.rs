@@ -1,4 +1,4 @@
-//! The log against a disk that keeps nothing it did not promise.
+//! The log on a disk that keeps only what it promised.
 
 use std::path::{Path, PathBuf};
 use std::sync::{Arc, Mutex};
@@ -36,16 +36,16 @@ fn vote(term: u64) -> Vote {
     Vote { term, node: NodeId::from_u128(u128::from(term) + 7), committed: term.is_multiple_of(2) }
 }
 
-/// A completion, and what it was told.
-fn told() -> (Completion, Arc<Mutex<Option<bool>>>) {
+/// A completion, and the result that it received.
+fn completion() -> (Completion, Arc<Mutex<Option<bool>>>) {
     let result = Arc::new(Mutex::new(None));
     let there = result.clone();
     (Box::new(move |outcome: io::Result<()>| *there.lock().unwrap() = Some(outcome.is_ok())), result)
 }
 
 fn append(log: &Log, entries: Vec<Entry>) -> bool {
-    let (done, result) = told();
-    log.append(entries, done).is_ok() && result.lock().unwrap().expect("inline tells at once")
+    let (done, result) = completion();
+    log.append(entries, done).is_ok() && result.lock().unwrap().expect("inline completes immediately")
 }
 
 fn all(log: &Log) -> Vec<Entry> {
@@ -53,12 +53,12 @@ fn all(log: &Log) -> Vec<Entry> {
 }
 
 fn close(log: Log) {
-    let (done, result) = told();
+    let (done, result) = completion();
     log.close(done);
     assert_eq!(*result.lock().unwrap(), Some(true));
 }
 
-/// What a log should hold.
+/// What the log should contain.
 #[derive(Clone, Debug, Default, PartialEq)]
 struct Model {
     purged: Option<LogId>,
@@ -74,7 +74,7 @@ impl Model {
         for pair in entries.windows(2) {
             assert_eq!(pair[0].id.index + 1, pair[1].id.index);
         }
-        // A few of them alone, wherever they are.
+        // Some entries alone, wherever they are.
         for entry in entries.iter().step_by(1 + entries.len() / 4) {
             assert_eq!(log.read(entry.id.index, entry.id.index + 1, 0).unwrap(), std::slice::from_ref(entry));
         }
@@ -119,7 +119,7 @@ fn op() -> impl Strategy<Value = Op> {
     ]
 }
 
-/// Runs operations on a log and on its model, and compares them after each.
+/// Runs operations on a log and on a model of it, and compares the two after each.
 struct Run {
     disk: MemoryDisk,
     log: Log,
@@ -141,22 +141,22 @@ impl Run {
             Op::Append { count, size, new_term } => self.append(*count, *size, *new_term),
             Op::Vote => {
                 self.term += 1;
-                let (done, _) = told();
+                let (done, _) = completion();
                 self.log.save_vote(vote(self.term), done);
                 self.model.vote = Some(vote(self.term));
             }
             Op::Truncate { back } => {
                 let kept = self.model.entries.len().saturating_sub(*back);
                 let after = kept.checked_sub(1).map(|at| self.model.entries[at].id).or(self.model.purged);
-                self.log.truncate_after(after, told().0);
+                self.log.truncate_after(after, completion().0);
                 self.model.truncate(after);
-                // Another leader's entries take the place of the cut ones.
+                // A new leader's entries replace the truncated ones.
                 self.term += 1;
             }
             Op::Purge { ahead, beyond } => self.purge(*ahead, *beyond),
             Op::Chores => self.log.do_chores(true),
             Op::Close => {
-                let (done, _) = told();
+                let (done, _) = completion();
                 self.log.close(done);
                 self.reopen();
             }
@@ -167,7 +167,7 @@ impl Run {
             }
         }
         if !self.disk.has_power() {
-            self.come_back(before);
+            self.recover(before);
         }
         assert_eq!(Model::of(&self.log), self.model);
     }
@@ -197,8 +197,9 @@ impl Run {
         }
     }
 
-    /// The power was lost during an operation: what had been before it is there, and of it any beginning.
-    fn come_back(&mut self, before: Model) {
+    /// The power failed during an operation. Everything before it must be there, and perhaps the beginning of its
+    /// changes.
+    fn recover(&mut self, before: Model) {
         self.disk.set_seed(self.crash.take().unwrap_or(1));
         self.disk.crash();
         self.log = open(&self.disk).unwrap();
@@ -217,13 +218,13 @@ impl Run {
 
 proptest! {
     #[test]
-    fn what_was_acknowledged_survives_any_crash(ops in proptest::collection::vec(op(), 1..40)) {
+    fn acknowledged_entries_survive_any_crash(ops in proptest::collection::vec(op(), 1..40)) {
         let mut run = Run::new();
         for op in &ops {
             run.step(op);
         }
-        // And an orderly end keeps everything.
-        let (done, _) = told();
+        // A proper close keeps everything.
+        let (done, _) = completion();
         run.log.close(done);
         if !run.disk.has_power() {
             return Ok(());
@@ -233,7 +234,7 @@ proptest! {
     }
 }
 
-/// A log with three batches; gives the disk, the file and where each batch begins and the last ends.
+/// A log with three batches. Returns the disk, the file, and where each batch begins and the last one ends.
 fn three_batches() -> (MemoryDisk, PathBuf, Vec<usize>) {
     let disk = MemoryDisk::simulated(0);
     let log = open(&disk).unwrap();
@@ -260,7 +261,7 @@ fn the_last_batch_torn_at_each_byte_leaves_what_came_before() {
         let length = all(&log).len();
         assert!((6..=9).contains(&length), "cut at {cut}: {length}");
         assert_eq!(length == 9, whole[cut..bounds[3]].iter().all(|byte| *byte == 0));
-        // The log goes on after it, and a second start finds all of it.
+        // The log continues from there, and a second start finds all of it.
         assert!(append(&log, vec![entry(2, length as u64, 20)]));
         let expected = all(&log);
         drop(log);
@@ -269,16 +270,16 @@ fn the_last_batch_torn_at_each_byte_leaves_what_came_before() {
 }
 
 #[test]
-fn a_torn_batch_whose_middle_is_missing_never_comes_back() {
+fn a_torn_batch_with_a_missing_middle_never_reappears() {
     let (disk, path, bounds) = three_batches();
     let mut torn = disk.bytes(&path).unwrap();
-    // The first record of the last batch is lost, those behind it are whole.
+    // The first record of the last batch is lost, and those after it are intact.
     let record = (bounds[3] - bounds[2]) / 3;
     torn[bounds[2]..bounds[2] + record].fill(0);
     disk.set_bytes(&path, torn);
     let log = open(&disk).unwrap();
     assert_eq!(all(&log).len(), 6);
-    // A record of the same length takes its place; those that were behind it must not join the log.
+    // A record of the same length replaces it. Those after it must not become part of the log.
     assert!(append(&log, vec![entry(2, 6, 20)]));
     drop(log);
     let entries = all(&open(&disk).unwrap());
@@ -286,7 +287,7 @@ fn a_torn_batch_whose_middle_is_missing_never_comes_back() {
 }
 
 #[test]
-fn damage_before_the_last_batch_refuses_to_start_and_names_the_place() {
+fn damage_before_the_last_batch_prevents_a_start_and_is_located() {
     let (disk, path, bounds) = three_batches();
     let whole = disk.bytes(&path).unwrap();
     for byte in 0..bounds[2] {
@@ -303,7 +304,7 @@ fn damage_before_the_last_batch_refuses_to_start_and_names_the_place() {
 }
 
 #[test]
-fn zeroed_sectors_before_the_last_batch_are_damage_too() {
+fn zeroed_sectors_before_the_last_batch_count_as_damage() {
     let (disk, path, bounds) = three_batches();
     for bound in bounds.windows(2).take(2) {
         let copy = disk.copy();
@@ -315,7 +316,7 @@ fn zeroed_sectors_before_the_last_batch_are_damage_too() {
 }
 
 #[test]
-fn after_an_orderly_end_damage_to_the_last_batch_is_seen() {
+fn after_a_proper_close_damage_to_the_last_batch_is_noticed() {
     let (disk, path, bounds) = three_batches();
     close(open(&disk).unwrap());
     let whole = disk.bytes(&path).unwrap();
@@ -342,13 +343,13 @@ fn several_files() -> (MemoryDisk, Vec<Entry>) {
 }
 
 #[test]
-fn a_log_of_several_files_comes_back() {
+fn a_log_of_several_files_is_read_back() {
     let (disk, entries) = several_files();
     assert_eq!(all(&open(&disk).unwrap()), entries);
 }
 
 #[test]
-fn damage_in_an_earlier_file_and_a_missing_file_refuse_to_start() {
+fn damage_in_an_earlier_file_and_a_missing_file_prevent_a_start() {
     let (disk, _) = several_files();
     let paths = disk.paths(".log");
     let whole = disk.bytes(&paths[1]).unwrap();
@@ -367,7 +368,7 @@ fn damage_in_an_earlier_file_and_a_missing_file_refuse_to_start() {
 }
 
 #[test]
-fn purged_files_are_removed_and_the_rest_comes_back() {
+fn purged_files_are_removed_and_the_rest_is_read_back() {
     let (disk, entries) = several_files();
     let log = open(&disk).unwrap();
     let before = disk.paths(".log").len();
@@ -388,26 +389,26 @@ fn a_failed_sync_ends_all_writing_for_good() {
     let log = open(&disk).unwrap();
     assert!(append(&log, vec![entry(1, 0, 10)]));
     disk.set_hook(|operation, _| match operation {
-        Operation::Sync => Err(io::Error::other("the disk said no")),
+        Operation::Sync => Err(io::Error::other("the disk failed")),
         _ => Ok(()),
     });
     assert!(!append(&log, vec![entry(1, 1, 10)]));
-    assert!(log.failure().unwrap().contains("the disk said no"));
-    // The disk is well again, as it seems; what it lost nobody knows, so nothing is written.
+    assert!(log.failure().unwrap().contains("the disk failed"));
+    // The disk seems to work again. But nobody knows what it lost, so nothing is written.
     disk.mend();
     assert!(!append(&log, vec![entry(1, 2, 10)]));
 }
 
 #[test]
-fn a_full_disk_turns_promises_away_and_raft_still_has_its_headroom() {
+fn on_a_full_disk_nothing_can_be_reserved_and_raft_keeps_its_headroom() {
     let disk = MemoryDisk::simulated(0);
     let log = open(&disk).unwrap();
     disk.set_capacity(disk.used_bytes());
     let mut index = 0;
     loop {
-        match log.space().promise(1032) {
-            Room::Promised(_promise) => assert!(append(&log, vec![entry(1, index, 1000)])),
-            Room::Soon => log.do_chores(false),
+        match log.space().reserve(1032) {
+            Room::Reserved(_reservation) => assert!(append(&log, vec![entry(1, index, 1000)])),
+            Room::Pending => log.do_chores(false),
             Room::Full => break,
         }
         index += 1;
@@ -415,31 +416,103 @@ fn a_full_disk_turns_promises_away_and_raft_still_has_its_headroom() {
     assert!(index > 40, "the first file was used");
     assert!(log.space().is_full());
     for term in 2..40 {
-        let (done, result) = told();
+        let (done, result) = completion();
         log.save_vote(vote(term), done);
         assert_eq!(*result.lock().unwrap(), Some(true));
     }
     disk.set_capacity(u64::MAX);
     log.do_chores(true);
     assert!(!log.space().is_full());
-    assert!(matches!(log.space().promise(1032), Room::Promised(_)));
+    assert!(matches!(log.space().reserve(1032), Room::Reserved(_)));
     assert_eq!(Model::of(&open(&disk.copy()).unwrap()), Model::of(&log));
 }
 
 #[test]
-fn promises_under_way_count() {
-    let log = open(&MemoryDisk::simulated(0)).unwrap();
-    let mut promises = Vec::new();
-    while let Room::Promised(promise) = log.space().promise(1000) {
-        promises.push(promise);
+fn a_small_next_file_left_by_a_dead_process_is_used_up() {
+    let disk = MemoryDisk::simulated(0);
+    let log = open(&disk).unwrap();
+    assert!(append(&log, vec![entry(1, 0, SEGMENT_BYTES as usize - 1000)]));
+    let expected = Model::of(&log);
+    close(log);
+    // The small file that the writer creates on a full disk.
+    let header = segment::Header { sequence: 1, capacity: VACATED_TO_BYTES, salt: 5 };
+    let directory = &config(0).directory;
+    let small = Segment::prepare(&*disk.host().disk, directory, header, false).unwrap();
+    small.rename_into_place(&*disk.host().disk, directory).unwrap();
+    for _ in 0..2 {
+        let log = open(&disk).unwrap();
+        assert_eq!(Model::of(&log), expected);
+        log.do_chores(false);
+        assert!(matches!(log.space().reserve(SEGMENT_BYTES / 8), Room::Reserved(_)));
     }
-    assert!(promises.len() < SEGMENT_BYTES as usize / 1000);
-    promises.pop();
-    assert!(matches!(log.space().promise(1000), Room::Promised(_)));
+    let log = open(&disk).unwrap();
+    for index in 1..100 {
+        log.do_chores(false);
+        assert!(append(&log, vec![entry(1, index, 2000)]));
+    }
+    let expected = Model::of(&log);
+    disk.crash();
+    assert_eq!(Model::of(&open(&disk).unwrap()), expected);
 }
 
 #[test]
-fn the_thread_writes_what_it_is_given_in_order() {
+fn a_dead_process_may_leave_two_prepared_files() {
+    let disk = MemoryDisk::simulated(0);
+    let log = open(&disk).unwrap();
+    log.do_chores(false);
+    // The first is about to be used, so a second is prepared.
+    let first = log.space().take_next().unwrap();
+    log.do_chores(false);
+    drop((first, log));
+    assert_eq!(disk.paths(".log").len(), 3);
+    let log = open(&disk).unwrap();
+    assert_eq!(disk.paths(".log").len(), 2);
+    for index in 0..100 {
+        assert!(append(&log, vec![entry(1, index, 2000)]));
+    }
+    let expected = Model::of(&log);
+    disk.crash();
+    assert_eq!(Model::of(&open(&disk).unwrap()), expected);
+}
+
+#[test]
+fn unsynced_records_of_a_killed_process_are_durable_before_the_next_file_relies_on_them() {
+    for seed in 0..10 {
+        let disk = MemoryDisk::simulated(seed);
+        let log = open(&disk).unwrap();
+        log.do_chores(false);
+        assert!(append(&log, vec![entry(1, 0, 10)]));
+        disk.set_hook(|operation, _| match operation {
+            Operation::Sync => Err(io::Error::other("killed")),
+            _ => Ok(()),
+        });
+        assert!(!append(&log, vec![entry(1, 1, 5000)]));
+        drop(log);
+        disk.mend();
+        let log = open(&disk).unwrap();
+        assert_eq!(all(&log).len(), 2, "the system still has it in its cache");
+        // This goes to the next file right away.
+        assert!(append(&log, vec![entry(1, 2, SEGMENT_BYTES as usize - 1000)]));
+        let expected = Model::of(&log);
+        disk.crash();
+        assert_eq!(Model::of(&open(&disk).unwrap()), expected);
+    }
+}
+
+#[test]
+fn reservations_in_progress_count() {
+    let log = open(&MemoryDisk::simulated(0)).unwrap();
+    let mut reservations = Vec::new();
+    while let Room::Reserved(reservation) = log.space().reserve(1000) {
+        reservations.push(reservation);
+    }
+    assert!(reservations.len() < SEGMENT_BYTES as usize / 1000);
+    reservations.pop();
+    assert!(matches!(log.space().reserve(1000), Room::Reserved(_)));
+}
+
+#[test]
+fn the_thread_writes_jobs_in_order() {
     let disk = MemoryDisk::simulated(0);
     let log = Log::open(disk.host(), LogConfig { writer: LogWriter::Thread, ..config(500) }, |_| Ok(())).unwrap();
     let (sender, receiver) = std::sync::mpsc::channel();
@@ -447,10 +520,10 @@ fn the_thread_writes_what_it_is_given_in_order() {
         let sender = sender.clone();
         log.append(vec![entry(1, index, 100)], Box::new(move |done| sender.send((index, done.is_ok())).unwrap()))
             .unwrap();
-        assert_eq!(log.read(index, index + 1, 0).unwrap().len(), 1, "readable at once");
+        assert_eq!(log.read(index, index + 1, 0).unwrap().len(), 1, "readable immediately");
     }
-    let told: Vec<(u64, bool)> = receiver.iter().take(300).collect();
-    assert_eq!(told, (0..300).map(|index| (index, true)).collect::<Vec<_>>());
+    let received: Vec<(u64, bool)> = receiver.iter().take(300).collect();
+    assert_eq!(received, (0..300).map(|index| (index, true)).collect::<Vec<_>>());
     let expected = Model::of(&log);
     drop(log);
     disk.set_seed(1);
@@ -459,7 +532,7 @@ fn the_thread_writes_what_it_is_given_in_order() {
 }
 
 #[test]
-fn news_of_cut_entries_does_not_speak_for_those_in_their_place() {
+fn a_late_sync_of_truncated_entries_does_not_vouch_for_their_replacements() {
     let disk = MemoryDisk::simulated(0);
     let log = Log::open(disk.host(), LogConfig { writer: LogWriter::Thread, ..config(0) }, |_| Ok(())).unwrap();
     let (sender, receiver) = std::sync::mpsc::channel();
@@ -469,7 +542,7 @@ fn news_of_cut_entries_does_not_speak_for_those_in_their_place() {
     };
     log.append((0..10).map(|index| entry(1, index, 50)).collect(), tell("first")).unwrap();
     assert_eq!(receiver.recv().unwrap(), ("first", true));
-    // While a batch is being synced, its entries are cut off and others take their place.
+    // While a batch is being synced, its entries are truncated and replaced by others.
     let gate = Arc::new(Gate::default());
     let held = gate.clone();
     disk.set_hook(move |operation, _| {
@@ -485,7 +558,7 @@ fn news_of_cut_entries_does_not_speak_for_those_in_their_place() {
     log.append((5..15).map(|index| entry(2, index, 60)).collect(), tell("new")).unwrap();
     gate.let_one_pass();
     assert_eq!(receiver.recv().unwrap(), ("old", true));
-    // The old ones are durable now, the new ones may not be: they must be read as they are.
+    // Now the old ones are durable, but the new ones may not be. They must be read as the new ones.
     let expected: Vec<Entry> =
         (0..5).map(|index| entry(1, index, 50)).chain((5..15).map(|index| entry(2, index, 60))).collect();
     assert_eq!(all(&log), expected);
@@ -503,7 +576,7 @@ fn a_lost_vote_at_the_end_of_an_earlier_file_is_noticed() {
     let mut term = 0;
     while !disk.paths(".log").contains(&second) {
         term += 1;
-        log.save_vote(vote(term), told().0);
+        log.save_vote(vote(term), completion().0);
     }
     drop(log);
     // The last vote of the first file vanishes without leaving a torn record.
@@ -529,7 +602,7 @@ fn a_log_that_is_not_accepted_is_left_as_it_is() {
     let refused = Log::open(disk.host(), config(2000), |_| Err(refusal()));
     assert!(matches!(refused, Err(StartError::Log(LogError::Gap { .. }))));
     assert_eq!((disk.paths(""), disk.bytes(&path).unwrap()), (names, torn));
-    // Nor is a log made where there is none.
+    // Nor is a log created where there is none.
     let empty = MemoryDisk::simulated(0);
     assert!(Log::open(empty.host(), config(2000), |_| Err(refusal())).is_err());
     assert_eq!(empty.paths("").len(), 0);
@@ -537,10 +610,10 @@ fn a_log_that_is_not_accepted_is_left_as_it_is() {
     assert_eq!(disk.paths(""), [path, Path::new("/data").join(mark::NAME)]);
 }
 
-/// `EMFILE`, `ENFILE` and `EDQUOT` of Linux.
+/// `EMFILE`, `ENFILE` and `EDQUOT` on Linux.
 const SHORTAGES: [i32; 3] = [24, 23, 122];
 
-/// Each opening of a new file or a directory fails with this error of the operating system.
+/// Makes every opening of a new file or a directory fail with this error.
 fn fail_opens(errno: i32) -> impl Fn(Operation, &Path) -> io::Result<()> {
     move |operation, _| match operation {
         Operation::Create | Operation::SyncDirectory => Err(io::Error::from_raw_os_error(errno)),
@@ -549,16 +622,16 @@ fn fail_opens(errno: i32) -> impl Fn(Operation, &Path) -> io::Result<()> {
 }
 
 #[test]
-fn want_of_files_or_quota_is_waited_out_like_a_full_disk() {
+fn running_out_of_files_or_quota_is_waited_out_like_a_full_disk() {
     for errno in SHORTAGES {
         let disk = MemoryDisk::simulated(0);
         let log = open(&disk).unwrap();
         disk.set_hook(fail_opens(errno));
         let mut index = 0;
         loop {
-            match log.space().promise(1032) {
-                Room::Promised(_promise) => assert!(append(&log, vec![entry(1, index, 1000)])),
-                Room::Soon => log.do_chores(false),
+            match log.space().reserve(1032) {
+                Room::Reserved(_reservation) => assert!(append(&log, vec![entry(1, index, 1000)])),
+                Room::Pending => log.do_chores(false),
                 Room::Full => break,
             }
             index += 1;
@@ -566,13 +639,13 @@ fn want_of_files_or_quota_is_waited_out_like_a_full_disk() {
         assert_eq!(log.failure(), None, "{errno}");
         disk.mend();
         log.do_chores(true);
-        assert!(matches!(log.space().promise(1032), Room::Promised(_)));
+        assert!(matches!(log.space().reserve(1032), Room::Reserved(_)));
         assert_eq!(Model::of(&open(&disk.copy()).unwrap()), Model::of(&log));
     }
 }
 
 #[test]
-fn a_directory_that_cannot_be_opened_leaves_no_half_made_file_and_no_garbage() {
+fn a_directory_that_cannot_be_opened_leaves_no_unfinished_file_and_no_garbage() {
     let (disk, entries) = several_files();
     let log = open(&disk).unwrap();
     let before = disk.paths("").len();
@@ -584,16 +657,16 @@ fn a_directory_that_cannot_be_opened_leaves_no_half_made_file_and_no_garbage() {
     assert_eq!(log.failure(), None);
     assert!(disk.paths("").len() < before - 1, "{:?}", disk.paths(""));
     assert_eq!(Model::of(&open(&disk.copy()).unwrap()), Model::of(&log));
-    // A file that has its name and not for sure is taken back, with its room.
+    // A file whose new name may not be durable is removed, which frees its space.
     let header = segment::Header { sequence: 99, capacity: SEGMENT_BYTES, salt: 1 };
     let prepared = Segment::prepare(&disk, Path::new("/data"), header, false).unwrap();
     disk.set_hook(fail_opens(SHORTAGES[0]));
-    assert!(prepared.name_it(&disk, Path::new("/data")).is_err());
+    assert!(prepared.rename_into_place(&disk, Path::new("/data")).is_err());
     assert!(!disk.paths("").iter().any(|path| path.to_string_lossy().contains("0000000000000063")));
 }
 
 #[test]
-fn a_log_cut_short_within_its_last_batch_or_behind_it_is_a_torn_one() {
+fn a_log_truncated_within_or_after_its_last_batch_counts_as_torn() {
     let (disk, path, bounds) = three_batches();
     let whole = disk.bytes(&path).unwrap();
     for length in (bounds[2]..bounds[3] + 50).chain([whole.len() - 1, whole.len() - 4096]) {
@@ -602,7 +675,7 @@ fn a_log_cut_short_within_its_last_batch_or_behind_it_is_a_torn_one() {
         let log = open(&copy).unwrap();
         let found = all(&log).len();
         assert_eq!(found, if length >= bounds[3] { 9 } else { found.clamp(6, 8) }, "cut at {length}");
-        // It has its length again, and goes on.
+        // The file has its full length again, and the log continues.
         assert_eq!(copy.bytes(&path).unwrap().len(), whole.len());
         assert!(append(&log, vec![entry(2, found as u64, 20)]));
         assert_eq!(all(&open(&copy).unwrap()).len(), found + 1);
@@ -610,7 +683,7 @@ fn a_log_cut_short_within_its_last_batch_or_behind_it_is_a_torn_one() {
 }
 
 #[test]
-fn a_log_cut_short_before_its_last_batch_is_refused_and_left_as_it_is() {
+fn a_log_truncated_before_its_last_batch_is_refused_and_left_as_it_is() {
     let (disk, path, bounds) = three_batches();
     let whole = disk.bytes(&path).unwrap();
     for length in 0..bounds[2] {
@@ -624,9 +697,9 @@ fn a_log_cut_short_before_its_last_batch_is_refused_and_left_as_it_is() {
                 Err(refused @ StartError::Log(LogError::Damaged { .. })) => {
                     let text = refused.to_string();
                     assert!(text.contains(&path.display().to_string()) && text.contains("backup"), "{text}");
-                    assert!(!cut || text.contains(&format!("has {length} bytes")), "{text}");
+                    assert!(!cut || text.contains(&format!(" {length} bytes")), "{text}");
                 }
-                // Only the zeroes are missing that fill up a record.
+                // Only the zeroes that pad a record are missing.
                 Ok(log) => assert!(!cut && all(&log).len() >= 6, "cut at {length}"),
                 Err(error) => panic!("cut at {length}: {error}"),
             }
@@ -638,7 +711,7 @@ fn a_log_cut_short_before_its_last_batch_is_refused_and_left_as_it_is() {
 }
 
 #[test]
-fn a_last_log_file_that_is_gone_is_noticed() {
+fn a_missing_last_log_file_is_noticed() {
     let (disk, _) = several_files();
     let used = disk.paths(".log").len() - 1;
     for lost in 1..=used + 1 {
@@ -646,12 +719,12 @@ fn a_last_log_file_that_is_gone_is_noticed() {
         let paths = copy.paths(".log");
         paths[paths.len() - lost..].iter().for_each(|path| copy.lose(path));
         let opened = open(&copy);
-        // The very last one may have been prepared only.
+        // The very last one may have been prepared but not used.
         if lost > 1 || opened.is_err() {
             assert!(matches!(opened, Err(StartError::Log(LogError::Missing { .. }))), "{lost}");
         }
     }
-    // Without the mark nothing tells, as in a log of an older release.
+    // Without the mark nothing shows the loss, as in a log of an older release.
     disk.lose(&Path::new("/data").join(mark::NAME));
     let last = disk.paths(".log").pop().unwrap();
     disk.lose(&last);
@@ -659,7 +732,7 @@ fn a_last_log_file_that_is_gone_is_noticed() {
 }
 
 #[test]
-fn a_mark_of_a_newer_version_is_not_passed_over() {
+fn a_mark_of_a_newer_version_is_not_ignored() {
     let disk = MemoryDisk::simulated(0);
     drop(open(&disk).unwrap());
     let mut newer = Vec::new();
@@ -671,11 +744,11 @@ fn a_mark_of_a_newer_version_is_not_passed_over() {
     assert!(refused.to_string().contains("/data/durable"), "{refused}");
 }
 
-/// Keeps the level of each event of this thread, with its message.
+/// Records the level and message of each event on this thread.
 #[derive(Clone, Default)]
-struct Heard(Arc<Mutex<Vec<(tracing::Level, String)>>>);
+struct Events(Arc<Mutex<Vec<(tracing::Level, String)>>>);
 
-impl tracing::field::Visit for Heard {
+impl tracing::field::Visit for Events {
     fn record_debug(&mut self, field: &tracing::field::Field, value: &dyn std::fmt::Debug) {
         if field.name() == "message"
             && let Some(last) = self.0.lock().unwrap().last_mut()
@@ -685,7 +758,7 @@ impl tracing::field::Visit for Heard {
     }
 }
 
-impl tracing::Subscriber for Heard {
+impl tracing::Subscriber for Events {
     fn enabled(&self, _: &tracing::Metadata<'_>) -> bool {
         true
     }
@@ -709,10 +782,13 @@ impl tracing::Subscriber for Heard {
 }
 
 #[test]
-fn a_full_disk_is_told_when_it_begins_and_when_it_ends_and_how_much_it_lacks() {
+fn a_full_disk_is_logged_when_it_begins_and_ends_with_the_space_needed() {
     let disk = MemoryDisk::simulated(0);
     let log = open(&disk).unwrap();
-    let heard = Heard::default();
+    let heard = Events::default();
+    // With only one subscriber, an event that a different test's thread reaches first would count as one that nobody
+    // hears.
+    let _second = tracing::Dispatch::new(Events::default());
     tracing::subscriber::with_default(heard.clone(), || {
         for _ in 0..2 {
             disk.set_capacity(disk.used_bytes());
@@ -722,7 +798,7 @@ fn a_full_disk_is_told_when_it_begins_and_when_it_ends_and_how_much_it_lacks() {
             disk.set_capacity(u64::MAX);
             log.do_chores(true);
             assert_eq!(log.space().shortage(), None);
-            // The prepared file is used up, and another is needed.
+            // The prepared file is used up, and the next one is needed.
             let mut index = all(&log).len() as u64;
             let before = disk.paths(".log").len();
             while disk.paths(".log").len() == before && log.space().begin_prepare(false).is_none() {

@@ -1,8 +1,8 @@
-//! The one who writes: turns jobs into records, a batch at a time, and syncs once per batch.
+//! The writer: turns jobs into records, a batch at a time, and syncs once per batch.
 //!
-//! The order of the file is the order of the jobs. A batch is written with one call and synced with one; only then are the
-//! jobs' askers told and the places of the entries published. A batch never begins before the one before it was synced:
-//! recovery relies on it. After any failure nothing is written ever again.
+//! The file has the same order as the jobs. A batch takes one write and one sync; only then are the callers notified
+//! and the positions of the entries published. A batch never begins before the previous one was synced: recovery relies
+//! on that. After any failure nothing is ever written again.
 
 use std::collections::VecDeque;
 use std::io;
@@ -21,48 +21,49 @@ use crate::log::segment::{self, HEADER_BYTES, Segment};
 use crate::log::space::{BATCH_OVERHEAD_BYTES, Space};
 use crate::protocol::{Entry, LogId, Vote};
 
-/// What a job's asker is told, once.
+/// Called once with the outcome of a job.
 pub(crate) type Completion = Box<dyn FnOnce(io::Result<()>) + Send>;
 
 /// Something to be made durable.
 pub(crate) enum Job {
-    /// Entries that follow the last.
+    /// Appends entries after the last one.
     Append {
         /// The entries.
         entries: Vec<Entry>,
-        /// Which generation of the log they belong to: see `State::generation`.
+        /// The generation of the log that they belong to: see `State::generation`.
         generation: u64,
-        /// Told when they are durable.
+        /// Called when they are durable.
         done: Completion,
     },
     /// The server's vote.
     Vote(Vote, Completion),
-    /// The end of all entries after this one.
+    /// Voids all entries after this one.
     Truncate(Option<LogId>, Completion),
     /// The entries up to this one are no longer needed.
     Purge(LogId),
-    /// The disk is full and no entry of the file being written is needed: go on in a small one, so that this can go.
+    /// The disk is full and no entry in the current file is needed. Continue in a small file, so that this one can be
+    /// removed.
     Vacate,
-    /// The end of the log's use by this process.
+    /// This process stops using the log.
     Close(Completion),
 }
 
 impl Job {
-    /// Tells the asker that it is done.
+    /// Reports success to the caller.
     pub(crate) fn complete(self) {
         if let Self::Append { done, .. } | Self::Vote(_, done) | Self::Truncate(_, done) | Self::Close(done) = self {
             done(Ok(()));
         }
     }
 
-    /// Tells the asker that it will not be done.
+    /// Reports to the caller that the job won't be done.
     pub(crate) fn refuse(self, failure: &str) {
         if let Self::Append { done, .. } | Self::Vote(_, done) | Self::Truncate(_, done) | Self::Close(done) = self {
             done(Err(io::Error::other(failure.to_owned())));
         }
     }
 
-    /// How many entries it brings.
+    /// How many entries it adds.
     pub(crate) fn entries(&self) -> usize {
         match self {
             Self::Append { entries, .. } => entries.len(),
@@ -70,7 +71,7 @@ impl Job {
         }
     }
 
-    /// The room that its records take.
+    /// The log space that its records take.
     pub(crate) fn bytes(&self) -> u64 {
         match self {
             Self::Append { entries, .. } => entries.iter().map(record::entry_bytes).sum(),
@@ -81,47 +82,47 @@ impl Job {
     }
 }
 
-/// What a batch changed in the table of places, in order.
+/// A change that a batch made to the table of positions.
 pub(crate) enum Change {
-    /// A run begins.
+    /// A new run begins.
     Run(Run),
     /// The entries from this index on are void.
     CutFrom(u64),
-    /// The entries up to this one are gone.
+    /// The entries up to this one were purged.
     DropTo(u64),
     /// The entries of this generation up to this index are durable.
     Durable(u64, u64),
 }
 
-/// Where the writer stands.
+/// The writer, and its position in the log.
 pub(crate) struct Writer {
     host: Host,
     directory: PathBuf,
     segment_bytes: u64,
     space: Arc<Space>,
-    /// Where is noted what is durable.
+    /// Records what is durable.
     marker: Marker,
-    /// The file being written.
+    /// The current file.
     pub(crate) active: Arc<Segment>,
-    /// Where its next batch begins.
+    /// Where the next batch begins in it.
     pub(crate) end: u64,
     /// The files before it, oldest first, each with its last entry.
     pub(crate) sealed: VecDeque<(Arc<Segment>, Option<LogId>)>,
-    /// The last entry, as the written records tell it.
+    /// The last entry, according to the records written so far.
     pub(crate) last: Option<LogId>,
-    /// The vote, likewise.
+    /// The vote, according to the same records.
     pub(crate) vote: Option<Vote>,
-    /// The purge, likewise.
+    /// The last purge, according to the same records.
     pub(crate) purged: Option<LogId>,
-    /// What is committed, likewise.
+    /// What is committed, according to the same records.
     pub(crate) committed: Option<LogId>,
-    /// How many bytes of log were written, over all files.
+    /// How many bytes of log were written, in all files.
     pub(crate) stream: u64,
-    /// How many of them since the last run began; `None` begins one.
+    /// How many of them since the last run began; `None` starts a new run.
     pub(crate) since_run: Option<u64>,
-    /// Files whose entries are all purged, to be removed.
+    /// Files with only purged entries, to be removed.
     pub(crate) garbage: VecDeque<Arc<Segment>>,
-    /// The batch: records not yet written, and when its first byte is in the file.
+    /// The records of the batch that are not written yet, and where the batch begins in the file.
     buffer: Vec<u8>,
     batch_start: u64,
     changes: Vec<Change>,
@@ -129,13 +130,13 @@ pub(crate) struct Writer {
     pub(crate) sync_time: Sample,
 }
 
-/// The buffer is given back to the allocator past this length.
+/// A buffer larger than this is returned to the allocator.
 const BUFFER_KEPT_BYTES: usize = 1 << 20;
 
-/// The file that takes the place of one that is vacated: its opening records, and some votes beside.
+/// The size of the file that replaces a vacated one. It holds the first records and a few votes.
 pub(crate) const VACATED_TO_BYTES: u64 = 4096;
 
-/// Where a recovered log goes on.
+/// Where a recovered log continues.
 pub(crate) struct Resume {
     pub(crate) active: Arc<Segment>,
     pub(crate) end: u64,
@@ -179,7 +180,19 @@ impl Writer {
         }
     }
 
-    /// Makes the jobs durable, and what is `committed` with them. Gives what changed in the table of places.
+    /// Moves on to the next file if that is smaller than `smallest`. The writer creates such a file when the disk is
+    /// full, and its process may die before writing to it. Left as the next file, it would have no room for any
+    /// command, and no other file would follow.
+    pub(crate) fn use_up_small_next(&mut self, smallest: u64) {
+        if self.space.next_capacity().is_some_and(|capacity| capacity < smallest)
+            && let Ok(next) = self.space.take_next()
+        {
+            self.continue_in(next);
+            self.space.wrote(0, self.active.capacity - self.position(), self.active.capacity);
+        }
+    }
+
+    /// Makes the jobs durable, together with `committed`. Returns the changes to the table of positions.
     pub(crate) fn write(&mut self, jobs: &[Job], committed: Option<LogId>) -> io::Result<Vec<Change>> {
         self.batch_start = self.end;
         for job in jobs {
@@ -223,7 +236,7 @@ impl Writer {
                 if self.last.is_none_or(|last| last.index <= id.index) {
                     self.last = Some(*id);
                     self.since_run = None;
-                    // A place that is kept keeps its file open, and so the room on the disk.
+                    // A run that stays in the table keeps its file open, and so its space on the disk.
                     self.changes.push(Change::CutFrom(0));
                 }
                 self.changes.push(Change::DropTo(id.index));
@@ -247,14 +260,14 @@ impl Writer {
             self.changes.push(Change::Run(run));
             self.since_run = Some(0);
         }
-        // The entry's command is shared, not copied, until it is in the buffer.
+        // The entry shares its command, which is copied only into the buffer.
         self.encode(&Record::Entry(entry.clone()));
         self.last = Some(entry.id);
         Ok(())
     }
 
     fn put(&mut self, record: &Record) -> io::Result<()> {
-        // No record but an entry has a body longer than a node's id.
+        // Only entries have a body longer than a node's id.
         self.make_room(record::padded(16))?;
         self.encode(record);
         Ok(())
@@ -273,23 +286,23 @@ impl Writer {
         self.since_run = self.since_run.map(|since| since + written);
     }
 
-    /// Goes on in the next file if `bytes` do not fit in this one.
+    /// Moves on to the next file if `bytes` don't fit into this one.
     fn make_room(&mut self, bytes: u64) -> io::Result<()> {
         if self.position() + bytes <= self.active.capacity {
             return Ok(());
         }
-        // All of this file is durable before the first byte of the next is written: recovery relies on it.
+        // All of this file must be durable before the first byte of the next one is written: recovery relies on that.
         self.flush()?;
         let next = match self.space.take_next() {
             Ok(segment) => segment,
             Err(sequence) => Arc::new(self.make_segment(sequence, bytes)?),
         };
-        self.go_on_in(next);
+        self.continue_in(next);
         Ok(())
     }
 
-    /// Begins the next file. All of the one before must be durable.
-    fn go_on_in(&mut self, next: Arc<Segment>) {
+    /// Begins the next file. Everything in the previous one must be durable.
+    fn continue_in(&mut self, next: Arc<Segment>) {
         let previous = std::mem::replace(&mut self.active, next);
         let previous_end = std::mem::replace(&mut self.end, HEADER_BYTES);
         self.sealed.push_back((previous, self.last));
@@ -303,8 +316,8 @@ impl Writer {
         }
     }
 
-    /// Goes on in the smallest file that takes what a file begins with, if that lets the present one go. If there is no room
-    /// for that either, nothing changes.
+    /// Moves on to the smallest possible file, if that allows the current one to be removed. If there is no room even
+    /// for that, nothing changes.
     fn vacate(&mut self) -> io::Result<()> {
         if self.purged < self.last || self.active.capacity <= VACATED_TO_BYTES {
             return Ok(());
@@ -313,12 +326,12 @@ impl Writer {
         let make = |sequence| {
             let header = segment::Header { sequence, capacity: VACATED_TO_BYTES, salt: self.host.random.number() };
             Segment::prepare(&*self.host.disk, &self.directory, header, false)?
-                .name_it(&*self.host.disk, &self.directory)
+                .rename_into_place(&*self.host.disk, &self.directory)
         };
         match self.space.make_next(make) {
             Ok(None) => Ok(()),
             Ok(Some(next)) => {
-                self.go_on_in(next);
+                self.continue_in(next);
                 Ok(())
             }
             Err(error) if is_shortage(&error) => Ok(()),
@@ -326,8 +339,8 @@ impl Writer {
         }
     }
 
-    /// Makes the next file at once: none is ready, because the records at hand had no promised room or the disk is slow.
-    /// If the disk is full, the smallest file that can take them.
+    /// Creates the next file right now, because none is ready: either these records had no reserved room, or the disk
+    /// is slow. If the disk is full, the file is just large enough for the records.
     fn make_segment(&self, sequence: u64, bytes: u64) -> io::Result<Segment> {
         let smallest = (HEADER_BYTES + bytes + 16 * BATCH_OVERHEAD_BYTES).next_multiple_of(4096);
         let make = |capacity| {
@@ -338,10 +351,10 @@ impl Writer {
             Err(error) if is_shortage(&error) => make(smallest),
             other => other,
         };
-        made?.name_it(&*self.host.disk, &self.directory)
+        made?.rename_into_place(&*self.host.disk, &self.directory)
     }
 
-    /// Writes and syncs what is in the buffer.
+    /// Writes and syncs the buffer.
     fn flush(&mut self) -> io::Result<()> {
         if self.buffer.is_empty() {
             return Ok(());
@@ -358,12 +371,12 @@ impl Writer {
         Ok(())
     }
 
-    /// Whether a file could go if the entries from the one after `covered` up to `applied` were purged.
+    /// Whether a file could be removed if the entries after `covered` and up to `applied` were purged.
     pub(crate) fn has_file_within(&self, covered: Option<u64>, applied: u64) -> bool {
         self.sealed.iter().any(|(_, last)| last.is_some_and(|last| Some(last.index) > covered && last.index <= applied))
     }
 
-    /// Sets aside the files that hold nothing but purged entries. What follows them is durable.
+    /// Collects the files with only purged entries. Everything after them is durable.
     fn collect_garbage(&mut self) {
         while self
             .sealed

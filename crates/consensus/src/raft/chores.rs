@@ -1,6 +1,6 @@
-//! What goes on beside the requests: files prepared and removed, snapshots asked for, the status told.
+//! Everything that happens besides requests: preparing and removing files, asking for snapshots, reporting the status.
 //!
-//! Each is a task of the host, which ends when the last handle is gone or the server is shut down.
+//! Each chore is a task of the host. It ends when the last handle is gone or the server is shut down.
 
 use std::sync::Arc;
 use std::time::Duration;
@@ -9,33 +9,26 @@ use openraft::ServerState;
 use openraft::async_runtime::WatchReceiver as _;
 use openraft::rt::Instant as _;
 use tokio::sync::{Notify, watch};
-use tokio::time::Instant;
 
-use crate::application::Application;
 use crate::log::WeakLog;
 use crate::metrics::RoleCounter;
+use crate::promise::Promise;
 use crate::raft::convert;
 use crate::raft::state_machine::{Machine, StateMachine};
 use crate::raft::type_config::TypeConfig;
-use crate::status::{Progress, Role, Status};
+use crate::status::{Progress, Removal, Role, Status};
 
-/// How often a full disk is asked again for room.
+/// How often to retry when the disk is full.
 const DISK_FULL_RETRY: Duration = Duration::from_secs(1);
 
-/// openraft's handle, for an application.
-pub(crate) type Raft<A> = openraft::Raft<TypeConfig<<A as Application>::Response>, StateMachine<A>>;
+/// openraft's handle, for our types.
+pub(crate) type Raft = openraft::Raft<TypeConfig, StateMachine>;
 
 /// Ends the chores when it changes or its sender is gone.
 pub(crate) type Stop = watch::Receiver<bool>;
 
-/// Prepares and removes log files when the log asks for it, and asks a full disk again.
-pub(crate) async fn keep_log<A: Application>(
-    raft: Raft<A>,
-    machine: Arc<Machine<A>>,
-    log: WeakLog,
-    poke: Arc<Notify>,
-    mut stop: Stop,
-) {
+/// Prepares and removes log files when the log needs it, and retries when the disk is full.
+pub(crate) async fn keep_log(raft: Raft, machine: Arc<Machine>, log: WeakLog, poke: Arc<Notify>, mut stop: Stop) {
     let Some(wanted) = log.upgrade().map(|log| log.space().wanted()) else { return };
     loop {
         let waits = log.upgrade().is_some_and(|log| log.waits_for_disk());
@@ -45,7 +38,7 @@ pub(crate) async fn keep_log<A: Application>(
             () = tokio::time::sleep(DISK_FULL_RETRY), if waits => true,
         };
         let Some(log) = log.upgrade() else { return };
-        // An error is the log's own: it has failed then, or tries again.
+        // Errors are the log's own business: it has failed, or it will retry.
         let look = machine.blocking(move || {
             log.do_chores(retry);
             Ok((log.waits_for_disk(), log.failure().is_some()))
@@ -55,14 +48,14 @@ pub(crate) async fn keep_log<A: Application>(
             machine.shorten_due.notify_one();
         }
         if failed {
-            // openraft would find out at its next write, and lead or follow until then.
+            // Otherwise openraft would notice only at its next write, and would lead or follow until then.
             let _ = raft.shutdown().await;
         }
         poke.notify_one();
     }
 }
 
-/// How much log stays before a snapshot's end: see `Config`.
+/// How much log from before a snapshot to keep: see `Config`.
 pub(crate) struct Kept {
     /// `Config::log_kept_entries`.
     pub(crate) entries_max: u64,
@@ -70,18 +63,13 @@ pub(crate) struct Kept {
     pub(crate) bytes_max: u64,
 }
 
-/// How long to wait for openraft to take note of a snapshot that was taken.
+/// How long to wait until openraft has noticed a snapshot.
 const SNAPSHOT_NOTED: Duration = Duration::from_secs(1);
 
-/// Drops entries that a snapshot covers: all but those kept for followers that are a little behind, and all of them if
-/// there is no follower or the disk is full. On a full disk also has a snapshot taken if that lets a log file go.
-pub(crate) async fn shorten_log<A: Application>(
-    raft: Raft<A>,
-    machine: Arc<Machine<A>>,
-    log: WeakLog,
-    kept: Kept,
-    mut stop: Stop,
-) {
+/// Drops entries that a snapshot covers, except those kept for followers that are slightly behind. If there is no
+/// follower, or the disk is full, it drops all of them. On a full disk it also asks for a snapshot if that allows a log
+/// file to be removed.
+pub(crate) async fn shorten_log(raft: Raft, machine: Arc<Machine>, log: WeakLog, kept: Kept, mut stop: Stop) {
     loop {
         tokio::select! {
             _ = stop.changed() => return,
@@ -97,7 +85,7 @@ pub(crate) async fn shorten_log<A: Application>(
             } else {
                 log.first_within(covered, kept.bytes_max).max(covered.saturating_sub(kept.entries_max) + 1)
             };
-            // openraft keeps what it is sending to a follower until that is over.
+            // openraft keeps the entries that it is sending to a follower until it is done.
             if first > 0 && raft.trigger().purge_log(first - 1).await.is_err() {
                 return;
             }
@@ -117,8 +105,8 @@ pub(crate) async fn shorten_log<A: Application>(
     }
 }
 
-/// Waits until openraft knows of the snapshot up to `covered`: before that it does not purge by it.
-async fn await_snapshot_noted<A: Application>(raft: &Raft<A>, covered: Option<u64>) {
+/// Waits until openraft knows about the snapshot up to `covered`. Before that it won't purge the entries.
+async fn await_snapshot_noted(raft: &Raft, covered: Option<u64>) {
     let mut data = raft.data_metrics();
     let noted = async {
         while data.borrow_watched().snapshot.as_ref().map(|id| id.index) < covered {
@@ -127,19 +115,19 @@ async fn await_snapshot_noted<A: Application>(raft: &Raft<A>, covered: Option<u6
             }
         }
     };
-    // If it takes longer, the next snapshot or the next look at the full disk sees to it.
+    // If it takes longer, the next snapshot or the next retry on a full disk takes care of it.
     let _ = tokio::time::timeout(SNAPSHOT_NOTED, noted).await;
 }
 
-/// Whether this server has no follower.
-fn is_alone<A: Application>(raft: &Raft<A>) -> bool {
+/// Whether this server has no followers.
+fn is_alone(raft: &Raft) -> bool {
     let metrics = raft.metrics();
     let metrics = metrics.borrow_watched();
     metrics.membership_config.membership().nodes().count() <= 1
 }
 
-/// Has snapshots taken when the log has grown enough.
-pub(crate) async fn take_snapshots<A: Application>(raft: Raft<A>, machine: Arc<Machine<A>>, mut stop: Stop) {
+/// Asks for a snapshot whenever the log has grown enough.
+pub(crate) async fn take_snapshots(raft: Raft, machine: Arc<Machine>, mut stop: Stop) {
     loop {
         tokio::select! {
             _ = stop.changed() => return,
@@ -151,24 +139,25 @@ pub(crate) async fn take_snapshots<A: Application>(raft: Raft<A>, machine: Arc<M
     }
 }
 
-/// What a status has from elsewhere than openraft.
+/// The parts of a status that openraft doesn't know.
 #[derive(Default)]
 pub(crate) struct View {
-    /// When a follower last heard from its leader.
-    pub(crate) contact: Option<Instant>,
-    /// Why the log or the application stopped, if one did.
+    /// Why the log or the application stopped, if one of them did.
     pub(crate) failure: Option<String>,
-    /// Whether it was the application, at what it cannot read.
+    /// Whether the application stopped because of a command that it can't read.
     pub(crate) unreadable: bool,
-    /// Whether the disk has no room.
+    /// Whether the disk is full.
     pub(crate) disk_full: bool,
+    /// What the server knows about its own removal.
+    pub(crate) removal: Arc<Removal>,
 }
 
-/// Tells the status: what matters at once, positions after at most `interval`.
-pub(crate) async fn tell_status<A: Application>(
-    raft: Raft<A>,
+/// Publishes the status: important changes immediately, positions after at most `interval`.
+pub(crate) async fn report_status(
+    raft: Raft,
     view: impl Fn() -> View + Send,
-    (told, mut roles): (watch::Sender<Status>, RoleCounter),
+    promise: Arc<Promise>,
+    (reporter, mut roles): (watch::Sender<Status>, RoleCounter),
     poke: Arc<Notify>,
     interval: Duration,
     mut stop: Stop,
@@ -180,16 +169,19 @@ pub(crate) async fn tell_status<A: Application>(
         let mut status = status(&raft, view());
         if ended && status.role != Role::Stopped {
             status.role = Role::Stopped;
-            status.fatal = Some("the consensus task ended without saying why".to_owned());
+            status.fatal = Some("the consensus task ended without giving a reason".to_owned());
         }
-        roles.see(&status);
+        roles.observe(&status, since_majority(&raft));
+        if status.role != Role::Leader && reporter.borrow().role == Role::Leader {
+            promise.stop_leading();
+        }
         let over = status.role == Role::Stopped;
-        told.send_if_modified(|before| std::mem::replace(before, status.clone()) != status);
+        reporter.send_if_modified(|before| std::mem::replace(before, status.clone()) != status);
         if over {
             return;
         }
         let changed = async {
-            // Positions change with each batch; a little later is soon enough for them.
+            // Positions change with each batch, so they can wait a little.
             if data.changed().await.is_ok() {
                 tokio::time::sleep(interval).await;
             }
@@ -203,35 +195,38 @@ pub(crate) async fn tell_status<A: Application>(
     }
 }
 
-/// What the status is now.
-pub(crate) fn status<A: Application>(raft: &Raft<A>, view: View) -> Status {
-    let View { contact, failure, unreadable, disk_full } = view;
+/// The current status.
+pub(crate) fn status(raft: &Raft, view: View) -> Status {
+    let View { failure, unreadable, disk_full, removal } = view;
     let metrics = raft.metrics();
     let metrics = metrics.borrow_watched();
     let fatal = match &metrics.running_state {
         Ok(()) => None,
-        // In order, unless there is a reason.
+        // A normal shutdown, unless there is a failure.
         Err(openraft::errors::Fatal::Stopped) => failure,
         Err(fatal) => Some(failure.unwrap_or_else(|| fatal.to_string())),
     };
-    let acked = metrics.last_quorum_acked.map(|acked| Instant::now() - acked.elapsed());
-    let role = role(metrics.state);
     Status {
         id: metrics.id.0,
-        role,
+        role: role(metrics.state),
         term: metrics.current_term,
         leader: metrics.current_leader.map(|id| id.0),
         members: Arc::new(convert::membership(metrics.membership_config.membership())),
         progress: progress(raft),
-        last_contact: if role == Role::Leader { acked } else { contact },
         fatal,
         unreadable,
         disk_full,
+        removed: removal.applies(metrics.membership_config.log_id().as_ref().map(convert::log_id)),
     }
 }
 
-/// The positions in the log now.
-pub(crate) fn progress<A: Application>(raft: &Raft<A>) -> Progress {
+/// How long ago a leader sent what a majority has answered.
+fn since_majority(raft: &Raft) -> Option<Duration> {
+    raft.metrics().borrow_watched().last_quorum_acked.map(|sent| sent.elapsed())
+}
+
+/// The current positions in the log.
+pub(crate) fn progress(raft: &Raft) -> Progress {
     let data = raft.data_metrics();
     let data = data.borrow_watched();
     Progress {

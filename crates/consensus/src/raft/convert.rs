@@ -1,4 +1,4 @@
-//! Our plain types to openraft's and back. Commands are shared, never copied.
+//! Converts our plain types to openraft's and back. Commands are shared, never copied.
 
 use std::sync::Arc;
 
@@ -41,7 +41,7 @@ pub(crate) fn raft_membership(membership: &Membership) -> RaftMembership {
     let voters = membership.voters.iter().map(|set| set.iter().copied().map(RaftId).collect()).collect();
     let members = membership.members.iter().map(|(id, member)| (RaftId(*id), member.clone()));
     let members: std::collections::BTreeMap<_, _> = members.collect();
-    // A membership that was once accepted is taken as it is; an empty one is that of a log without history.
+    // A membership was accepted before, so it is valid. An empty one belongs to a log without history.
     RaftMembership::new(voters, members).unwrap_or_default()
 }
 
@@ -49,7 +49,7 @@ pub(crate) fn stored_membership(at: Option<LogId>, membership: &Membership) -> S
     StoredMembership::new(at.map(raft_log_id), raft_membership(membership))
 }
 
-/// An entry on its way to a different server.
+/// An entry as it is sent to a different server.
 fn sent(entry: Entry) -> Entry {
     match entry.payload {
         Payload::Command(command) => Entry { payload: Payload::Command(command.bytes_alone()), ..entry },
@@ -69,7 +69,7 @@ pub(crate) fn member(stored: &Arc<StoredMembership>, id: NodeId) -> Option<crate
     stored.membership().get_node(&RaftId(id)).cloned()
 }
 
-pub(crate) fn vote_request<R: Send + Sync + 'static>(request: RaftVoteRequest<TypeConfig<R>>) -> VoteRequest {
+pub(crate) fn vote_request(request: RaftVoteRequest<TypeConfig>) -> VoteRequest {
     VoteRequest {
         vote: vote(&request.vote),
         last_log: request.last_log_id.as_ref().map(log_id),
@@ -77,7 +77,7 @@ pub(crate) fn vote_request<R: Send + Sync + 'static>(request: RaftVoteRequest<Ty
     }
 }
 
-pub(crate) fn raft_vote_request<R: Send + Sync + 'static>(request: VoteRequest) -> RaftVoteRequest<TypeConfig<R>> {
+pub(crate) fn raft_vote_request(request: VoteRequest) -> RaftVoteRequest<TypeConfig> {
     RaftVoteRequest {
         vote: raft_vote(request.vote),
         last_log_id: request.last_log.map(raft_log_id),
@@ -85,15 +85,15 @@ pub(crate) fn raft_vote_request<R: Send + Sync + 'static>(request: VoteRequest) 
     }
 }
 
-pub(crate) fn vote_reply<R: Send + Sync + 'static>(reply: RaftVoteResponse<TypeConfig<R>>) -> VoteReply {
+pub(crate) fn vote_reply(reply: RaftVoteResponse<TypeConfig>) -> VoteReply {
     VoteReply { vote: vote(&reply.vote), granted: reply.vote_granted, last_log: reply.last_log_id.as_ref().map(log_id) }
 }
 
-pub(crate) fn raft_vote_reply<R: Send + Sync + 'static>(reply: VoteReply) -> RaftVoteResponse<TypeConfig<R>> {
+pub(crate) fn raft_vote_reply(reply: VoteReply) -> RaftVoteResponse<TypeConfig> {
     RaftVoteResponse::new(raft_vote(reply.vote), reply.last_log.map(raft_log_id), reply.granted)
 }
 
-pub(crate) fn append<R: Send + Sync + 'static>(request: AppendEntriesRequest<TypeConfig<R>>) -> AppendEntries {
+pub(crate) fn append(request: AppendEntriesRequest<TypeConfig>) -> AppendEntries {
     AppendEntries {
         vote: vote(&request.vote),
         previous: request.prev_log_id.as_ref().map(log_id),
@@ -102,7 +102,7 @@ pub(crate) fn append<R: Send + Sync + 'static>(request: AppendEntriesRequest<Typ
     }
 }
 
-pub(crate) fn raft_append<R: Send + Sync + 'static>(request: AppendEntries) -> AppendEntriesRequest<TypeConfig<R>> {
+pub(crate) fn raft_append(request: AppendEntries) -> AppendEntriesRequest<TypeConfig> {
     AppendEntriesRequest {
         vote: raft_vote(request.vote),
         prev_log_id: request.previous.map(raft_log_id),
@@ -111,7 +111,7 @@ pub(crate) fn raft_append<R: Send + Sync + 'static>(request: AppendEntries) -> A
     }
 }
 
-pub(crate) fn append_reply<R: Send + Sync + 'static>(reply: AppendEntriesResponse<TypeConfig<R>>) -> AppendReply {
+pub(crate) fn append_reply(reply: AppendEntriesResponse<TypeConfig>) -> AppendReply {
     match reply {
         AppendEntriesResponse::Success => AppendReply::Success,
         AppendEntriesResponse::PartialSuccess(id) => AppendReply::PartialSuccess(id.as_ref().map(log_id)),
@@ -120,7 +120,7 @@ pub(crate) fn append_reply<R: Send + Sync + 'static>(reply: AppendEntriesRespons
     }
 }
 
-pub(crate) fn raft_append_reply<R: Send + Sync + 'static>(reply: AppendReply) -> AppendEntriesResponse<TypeConfig<R>> {
+pub(crate) fn raft_append_reply(reply: AppendReply) -> AppendEntriesResponse<TypeConfig> {
     match reply {
         AppendReply::Success => AppendEntriesResponse::Success,
         AppendReply::PartialSuccess(id) => AppendEntriesResponse::PartialSuccess(id.map(raft_log_id)),
@@ -129,14 +129,14 @@ pub(crate) fn raft_append_reply<R: Send + Sync + 'static>(reply: AppendReply) ->
     }
 }
 
-pub(crate) fn transfer<R: Send + Sync + 'static>(request: &TransferLeaderRequest<TypeConfig<R>>) -> TransferLeader {
+pub(crate) fn transfer(request: &TransferLeaderRequest<TypeConfig>) -> TransferLeader {
     TransferLeader {
         from: vote(request.from_leader()),
-        to: request.to_node_id().0,
+        to: Some(request.to_node_id().0),
         last_log: request.last_log_id().map(log_id),
     }
 }
 
-pub(crate) fn raft_transfer<R: Send + Sync + 'static>(request: TransferLeader) -> TransferLeaderRequest<TypeConfig<R>> {
-    TransferLeaderRequest::new(raft_vote(request.from), RaftId(request.to), request.last_log.map(raft_log_id))
+pub(crate) fn raft_transfer(request: &TransferLeader, to: NodeId) -> TransferLeaderRequest<TypeConfig> {
+    TransferLeaderRequest::new(raft_vote(request.from), RaftId(to), request.last_log.map(raft_log_id))
 }

@@ -1,4 +1,4 @@
-//! Our entries as openraft's own: nothing is converted on the way of a write but a membership.
+//! Makes our entries usable as openraft's own, so that a write converts nothing except memberships.
 
 use std::fmt;
 

@@ -1,8 +1,9 @@
-//! The border to openraft: everything that knows its types is in here, and in [`crate::handle`] which drives it.
+//! The boundary to openraft. Only this module, and [`crate::handle`] which drives it, know its types.
 
 pub(crate) mod chores;
 pub(crate) mod convert;
 mod entry;
+pub(crate) mod erased;
 pub(crate) mod network;
 pub(crate) mod receive;
 pub(crate) mod replay;

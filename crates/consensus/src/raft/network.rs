@@ -1,88 +1,166 @@
-//! The other servers, as openraft asks for them: each call goes through the transport, with a bound on its time.
+//! How openraft reaches the other servers, and what the leader learns on the way.
 
+use std::collections::BTreeSet;
 use std::future::Future;
 use std::io;
-use std::sync::Arc;
+use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
 use std::time::Duration;
 
 use bytes::Bytes;
-use openraft::errors::{NetworkError, RPCError, ReplicationClosed, StreamingError, Timeout, Unreachable};
-use openraft::network::{RPCOption, RPCTypes, RaftNetworkFactory, RaftNetworkV2};
+use openraft::errors::{NetworkError, RPCError, ReplicationClosed, StreamingError, Unreachable};
+use openraft::network::{RPCOption, RaftNetworkFactory, RaftNetworkV2};
 use openraft::raft::{
     AppendEntriesRequest, AppendEntriesResponse, SnapshotResponse, TransferLeaderRequest, TransferLeaderResponse,
     VoteRequest, VoteResponse,
 };
 use quorate_base::Host;
+use quorate_base::metrics::Registry;
+use tokio::sync::watch;
+use tokio::time::Instant;
 
 use crate::error::TransportError;
-use crate::protocol::{Member, NodeId, Rpc, RpcReply, SnapshotChunk, SnapshotReply, TransferReply, Vote};
+use crate::metrics::FollowerMetrics;
+use crate::others::Others;
+use crate::protocol::{
+    AppendEntries, AppendReply, LogId, Member, NodeId, Rpc, RpcReply, SnapshotChunk, SnapshotReply, TransferReply, Vote,
+};
 use crate::raft::convert;
 use crate::raft::state_machine::{SnapshotData, blocking};
 use crate::raft::type_config::{RaftId, RaftSnapshot, RaftVote, TypeConfig};
 use crate::snapshot::SnapshotFile;
-use crate::transport::Transport;
 
-/// How often a piece of a snapshot is sent again before the transfer is given up for now.
+/// After this many failed chunks in a row, the transfer of a snapshot is given up for now.
 const SNAPSHOT_FAILURES_MAX: u32 = 5;
 
-/// How often a receiver may ask to begin anew before the transfer is given up for now.
+/// How often a receiver may ask to start over before the transfer is given up for now.
 const SNAPSHOT_RESTARTS_MAX: u32 = 5;
+
+/// How long the news that an entry is committed waits until this leader has applied it. Usually that takes microseconds.
+/// After a long command the followers learn it with the next heartbeat.
+const APPLYING: Duration = Duration::from_millis(5);
+
+/// The followers that lack entries that they had acknowledged.
+#[derive(Default)]
+pub(crate) struct LostLogs(Mutex<BTreeSet<NodeId>>);
+
+impl LostLogs {
+    /// Whether this follower is one of them.
+    pub(crate) fn contains(&self, id: NodeId) -> bool {
+        self.lock().contains(&id)
+    }
+
+    fn lock(&self) -> MutexGuard<'_, BTreeSet<NodeId>> {
+        self.0.lock().unwrap_or_else(PoisonError::into_inner)
+    }
+}
 
 /// What all connections share.
 #[derive(Clone)]
 pub(crate) struct NetworkFactory {
-    pub(crate) id: NodeId,
-    /// Where files are read.
+    /// For reading files.
     pub(crate) host: Host,
-    pub(crate) transport: Arc<dyn Transport>,
-    /// See `Config::rpc_timeout_ms`.
-    pub(crate) rpc_timeout: Duration,
+    pub(crate) others: Others,
+    pub(crate) lost_logs: Arc<LostLogs>,
+    /// The last entry that this server has applied.
+    pub(crate) applied: watch::Receiver<Option<LogId>>,
     /// See `Config::snapshot_chunk_bytes`.
     pub(crate) snapshot_chunk_bytes: usize,
+    /// Where metrics go.
+    pub(crate) metrics: Registry,
 }
 
-/// The way to one other server.
+/// The connection to one other server.
 pub(crate) struct Network {
     shared: NetworkFactory,
     target: NodeId,
     member: Member,
+    /// Whether it only carries heartbeats.
+    heartbeats: bool,
+    /// The last entry that the server acknowledged on this connection.
+    acknowledged: Option<LogId>,
+    metrics: FollowerMetrics,
 }
 
-impl<R: Send + Sync + 'static> RaftNetworkFactory<TypeConfig<R>> for NetworkFactory {
+impl NetworkFactory {
+    fn client(&self, target: RaftId, node: &Member, heartbeats: bool) -> Network {
+        let (target, metrics) = (target.0, FollowerMetrics::new(&self.metrics, target.0));
+        Network { shared: self.clone(), target, member: node.clone(), heartbeats, acknowledged: None, metrics }
+    }
+}
+
+impl RaftNetworkFactory<TypeConfig> for NetworkFactory {
     type Network = Network;
 
     async fn new_client(&mut self, target: RaftId, node: &Member) -> Network {
-        Network { shared: self.clone(), target: target.0, member: node.clone() }
+        self.client(target, node, false)
+    }
+
+    async fn new_heartbeat_client(&mut self, target: RaftId, node: &Member) -> Network {
+        self.client(target, node, true)
     }
 }
 
-type CallError<R> = RPCError<TypeConfig<R>>;
+type CallError = RPCError<TypeConfig>;
 
 impl Network {
-    async fn call<R: Send + Sync + 'static>(&self, kind: RPCTypes, rpc: Rpc) -> Result<RpcReply, CallError<R>> {
-        let timeout = self.shared.rpc_timeout;
-        let call = self.shared.transport.call(self.target, &self.member, rpc);
-        match tokio::time::timeout(timeout, call).await {
-            Ok(Ok(reply)) => Ok(reply),
-            // Refusing is no answer to the question: a server with a full disk is as good as away for a while.
-            Ok(Err(error @ (TransportError::Unreachable(_) | TransportError::Refused(_)))) => {
-                Err(Unreachable::new(&error).into())
-            }
-            Ok(Err(error @ TransportError::Failed(_))) => Err(NetworkError::new(&error).into()),
-            Err(_) => {
-                let (id, target) = (RaftId(self.shared.id), RaftId(self.target));
-                Err(Timeout { action: kind, id, target, timeout }.into())
-            }
+    async fn call(&self, rpc: Rpc) -> Result<RpcReply, CallError> {
+        let (times, started) = (self.metrics.send(&rpc), Instant::now());
+        let answer = self.shared.others.call(self.target, &self.member, rpc).await;
+        if let (Some(times), Ok(_)) = (times, &answer) {
+            times.record_duration(started.elapsed());
         }
+        answer.map_err(|error| match error {
+            // A refusal does not answer the question. A server with a full disk is as good as unreachable for a while.
+            TransportError::Unreachable(_) | TransportError::Refused(_) => Unreachable::new(&error).into(),
+            TransportError::Failed(_) => NetworkError::new(&error).into(),
+        })
     }
 
-    /// Sends the piece at `offset` of a snapshot.
-    async fn send_piece<R: Send + Sync + 'static>(
-        &self,
-        vote: Vote,
-        snapshot: &SnapshotFile,
-        offset: u64,
-    ) -> Result<SnapshotReply, PieceError<R>> {
+    /// What the server may learn to be committed: no more than this leader has applied. Otherwise a reader there could
+    /// see what the leader's own readers don't see yet.
+    async fn committed_to_tell(&self, request: &AppendEntries) -> Option<LogId> {
+        let mut applied = self.shared.applied.clone();
+        if request.entries.is_empty() && !self.heartbeats {
+            // The news is all that this request has to tell. The wait may end without it.
+            let _ = tokio::time::timeout(APPLYING, applied.wait_for(|applied| *applied >= request.committed)).await;
+        }
+        request.committed.min(*applied.borrow())
+    }
+
+    /// Checks an answer against what the server acknowledged before. openraft takes it for granted that nobody loses
+    /// that: it would try the same again for ever.
+    fn check_log(
+        &mut self,
+        previous: Option<LogId>,
+        last: Option<LogId>,
+        reply: &AppendReply,
+    ) -> Result<(), CallError> {
+        if self.heartbeats {
+            // A heartbeat names the last entry that the server acknowledged.
+            self.acknowledged = previous;
+        }
+        match reply {
+            AppendReply::Conflict if previous.is_some() && previous <= self.acknowledged => {
+                if self.shared.lost_logs.lock().insert(self.target) {
+                    tracing::error!(
+                        server = %self.target,
+                        "a server has lost entries that it had acknowledged; remove it from the cluster and add it again"
+                    );
+                }
+                return Err(Unreachable::from_string("it has lost its log").into());
+            }
+            AppendReply::Success => self.acknowledged = self.acknowledged.max(last),
+            AppendReply::PartialSuccess(last) => self.acknowledged = self.acknowledged.max(*last),
+            AppendReply::Conflict | AppendReply::HigherVote(_) => return Ok(()),
+        }
+        if !self.heartbeats {
+            self.shared.lost_logs.lock().remove(&self.target);
+        }
+        Ok(())
+    }
+
+    /// Sends the chunk of a snapshot that begins at `offset`.
+    async fn send_chunk(&self, vote: Vote, snapshot: &SnapshotFile, offset: u64) -> Result<SnapshotReply, ChunkError> {
         let left = snapshot.identity.length.saturating_sub(offset);
         let length = left.min(self.shared.snapshot_chunk_bytes as u64) as usize;
         let file = snapshot.file.clone();
@@ -90,93 +168,95 @@ impl Network {
             let mut bytes = vec![0; length];
             file.read_exact_at(&mut bytes, offset).map(|()| bytes)
         });
-        let bytes = read.await.map_err(PieceError::Disk)?;
+        let bytes = read.await.map_err(ChunkError::Disk)?;
         let chunk = SnapshotChunk { vote, snapshot: snapshot.identity, offset, bytes: Bytes::from(bytes) };
-        match self.call(RPCTypes::InstallSnapshot, Rpc::InstallSnapshot(chunk)).await {
+        match self.call(Rpc::InstallSnapshot(chunk)).await {
             Ok(RpcReply::InstallSnapshot(reply)) => Ok(reply),
-            Ok(_) => Err(PieceError::Call(wrong_reply())),
-            Err(error) => Err(PieceError::Call(error)),
+            Ok(_) => Err(ChunkError::Call(wrong_reply())),
+            Err(error) => Err(ChunkError::Call(error)),
         }
     }
 
-    /// Sends a snapshot piece by piece, each from where the receiver says to go on.
-    async fn send_snapshot<R: Send + Sync + 'static>(
-        &self,
-        vote: Vote,
-        snapshot: &SnapshotFile,
-    ) -> Result<Vote, StreamingError<TypeConfig<R>>> {
+    /// Sends a snapshot chunk by chunk, each from where the receiver wants to continue.
+    async fn send_snapshot(&self, vote: Vote, snapshot: &SnapshotFile) -> Result<Vote, StreamingError<TypeConfig>> {
         let (mut offset, mut failures, mut restarts) = (0, 0, 0);
         loop {
-            match self.send_piece::<R>(vote, snapshot, offset).await {
+            match self.send_chunk(vote, snapshot, offset).await {
                 Ok(SnapshotReply::Done { vote }) => return Ok(vote),
                 Ok(SnapshotReply::Continue { offset: next }) => {
                     restarts += u32::from(next < offset);
                     if restarts > SNAPSHOT_RESTARTS_MAX {
-                        return Err(NetworkError::from_string("the receiver keeps beginning anew").into());
+                        return Err(NetworkError::from_string("the receiver keeps starting over").into());
                     }
                     failures = 0;
                     offset = next;
                 }
-                Err(PieceError::Disk(error)) => {
+                Err(ChunkError::Disk(error)) => {
                     return Err(NetworkError::from_string(format!("reading the snapshot: {error}")).into());
                 }
-                Err(PieceError::Call(error)) => {
+                Err(ChunkError::Call(error)) => {
                     failures += 1;
                     if failures > SNAPSHOT_FAILURES_MAX {
                         return Err(error.into());
                     }
-                    tokio::time::sleep(self.shared.rpc_timeout / 8 * failures).await;
+                    tokio::time::sleep(self.shared.others.rpc_timeout / 8 * failures).await;
                 }
             }
         }
     }
 }
 
-/// Why a piece of a snapshot did not get through.
-enum PieceError<R: Send + Sync + 'static> {
-    /// Our own file.
+/// Why a chunk of a snapshot was not delivered.
+enum ChunkError {
+    /// Our own file could not be read.
     Disk(io::Error),
-    /// The way there, or the receiver.
-    Call(CallError<R>),
+    /// The connection or the receiver failed.
+    Call(CallError),
 }
 
-fn wrong_reply<R: Send + Sync + 'static>() -> CallError<R> {
-    NetworkError::from_string("the answer is of another kind than the request").into()
+fn wrong_reply() -> CallError {
+    NetworkError::from_string("the answer does not match the request").into()
 }
 
-impl<R: Send + Sync + 'static> RaftNetworkV2<TypeConfig<R>> for Network {
+impl RaftNetworkV2<TypeConfig> for Network {
     type SnapshotData = SnapshotData;
 
     async fn append_entries(
         &mut self,
-        rpc: AppendEntriesRequest<TypeConfig<R>>,
+        rpc: AppendEntriesRequest<TypeConfig>,
         _option: RPCOption,
-    ) -> Result<AppendEntriesResponse<TypeConfig<R>>, CallError<R>> {
-        let request = Rpc::AppendEntries(convert::append(rpc));
-        match self.call(RPCTypes::AppendEntries, request).await? {
-            RpcReply::AppendEntries(reply) => Ok(convert::raft_append_reply(reply)),
-            _ => Err(wrong_reply()),
-        }
+    ) -> Result<AppendEntriesResponse<TypeConfig>, CallError> {
+        let mut request = convert::append(rpc);
+        let (previous, last) = (request.previous, request.entries.last().map(|entry| entry.id).or(request.previous));
+        request.committed = self.committed_to_tell(&request).await;
+        let rpc = if self.heartbeats { Rpc::Heartbeat(request) } else { Rpc::AppendEntries(request) };
+        let reply = match self.call(rpc).await? {
+            RpcReply::Heartbeat(reply) if self.heartbeats => reply,
+            RpcReply::AppendEntries(reply) if !self.heartbeats => reply,
+            _ => return Err(wrong_reply()),
+        };
+        self.check_log(previous, last, &reply)?;
+        Ok(convert::raft_append_reply(reply))
     }
 
     async fn vote(
         &mut self,
-        rpc: VoteRequest<TypeConfig<R>>,
+        rpc: VoteRequest<TypeConfig>,
         _option: RPCOption,
-    ) -> Result<VoteResponse<TypeConfig<R>>, CallError<R>> {
-        match self.call(RPCTypes::Vote, Rpc::Vote(convert::vote_request(rpc))).await? {
+    ) -> Result<VoteResponse<TypeConfig>, CallError> {
+        match self.call(Rpc::Vote(convert::vote_request(rpc))).await? {
             RpcReply::Vote(reply) => Ok(convert::raft_vote_reply(reply)),
             _ => Err(wrong_reply()),
         }
     }
 
-    /// Unlike openraft's default, a server that cannot be reached grants nothing.
+    /// Unlike in openraft's default, a server that can't be reached grants nothing.
     async fn pre_vote(
         &mut self,
-        rpc: VoteRequest<TypeConfig<R>>,
+        rpc: VoteRequest<TypeConfig>,
         _option: RPCOption,
-    ) -> Result<VoteResponse<TypeConfig<R>>, CallError<R>> {
-        match self.call(RPCTypes::Vote, Rpc::PreVote(convert::vote_request(rpc))).await? {
+    ) -> Result<VoteResponse<TypeConfig>, CallError> {
+        match self.call(Rpc::PreVote(convert::vote_request(rpc))).await? {
             RpcReply::PreVote(reply) => Ok(convert::raft_vote_reply(reply)),
             _ => Err(wrong_reply()),
         }
@@ -188,10 +268,10 @@ impl<R: Send + Sync + 'static> RaftNetworkV2<TypeConfig<R>> for Network {
         snapshot: RaftSnapshot<SnapshotData>,
         cancel: impl Future<Output = ReplicationClosed> + Send + 'static,
         _option: RPCOption,
-    ) -> Result<SnapshotResponse<TypeConfig<R>>, StreamingError<TypeConfig<R>>> {
+    ) -> Result<SnapshotResponse<TypeConfig>, StreamingError<TypeConfig>> {
         let no_file = || StreamingError::from(NetworkError::from_string("a snapshot without a file"));
         let file = snapshot.snapshot.ok_or_else(no_file)?;
-        let sending = self.send_snapshot::<R>(convert::vote(&vote), &file);
+        let sending = self.send_snapshot(convert::vote(&vote), &file);
         tokio::select! {
             biased;
             closed = cancel => Err(closed.into()),
@@ -201,10 +281,10 @@ impl<R: Send + Sync + 'static> RaftNetworkV2<TypeConfig<R>> for Network {
 
     async fn transfer_leader(
         &mut self,
-        req: TransferLeaderRequest<TypeConfig<R>>,
+        req: TransferLeaderRequest<TypeConfig>,
         _option: RPCOption,
-    ) -> Result<TransferLeaderResponse<TypeConfig<R>>, CallError<R>> {
-        match self.call(RPCTypes::TransferLeader, Rpc::TransferLeader(convert::transfer(&req))).await? {
+    ) -> Result<TransferLeaderResponse<TypeConfig>, CallError> {
+        match self.call(Rpc::TransferLeader(convert::transfer(&req))).await? {
             RpcReply::TransferLeader(TransferReply::Accepted) => Ok(Ok(())),
             RpcReply::TransferLeader(TransferReply::Refused(why)) => Err(NetworkError::from_string(why).into()),
             _ => Err(wrong_reply()),

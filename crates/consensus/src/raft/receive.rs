@@ -1,10 +1,10 @@
-//! Receiving a snapshot: piece after piece into a file, checked as a whole before anyone relies on it.
+//! Receives a snapshot, chunk by chunk into a file, which is checked as a whole before anyone relies on it.
 //!
-//! The receiver tells the sender where to go on, so pieces may be lost, repeated, late or out of order. One snapshot is
-//! received at a time; a piece of another one, if it is the first, takes its place.
+//! The receiver tells the sender where to continue, so chunks may be lost, repeated, late or out of order. One snapshot
+//! is received at a time; the first chunk of a different one replaces it.
 //!
-//! What was begun and does not go on is removed: when a different one begins, when no piece came for [`SILENCE_RPC_TIMEOUTS`],
-//! and at the next start.
+//! An unfinished snapshot is removed when a different one begins, when no chunk has arrived for
+//! [`SILENCE_RPC_TIMEOUTS`], and at the next start.
 
 use std::io;
 use std::path::PathBuf;
@@ -15,61 +15,61 @@ use quorate_base::File;
 use tokio::sync::Notify;
 use tokio::time::Instant;
 
-use crate::application::Application;
 use crate::error::RpcError;
 use crate::protocol::{SnapshotChunk, SnapshotIdentity};
 use crate::raft::chores::Stop;
 use crate::raft::state_machine::Machine;
 use crate::snapshot::SnapshotFile;
 
-/// How long a snapshot is waited for between two of its pieces, in `Config::rpc_timeout_ms`: its leader repeats a lost one
-/// after about one of them. A leader that comes back later begins anew.
+/// How long to wait for the next chunk of a snapshot, in multiples of `Config::rpc_timeout_ms`. The leader repeats a
+/// lost chunk after about one of them. A leader that returns later has to start over.
 const SILENCE_RPC_TIMEOUTS: u32 = 4;
 
-/// What a piece led to.
+/// The result of a chunk.
 pub(crate) enum Received {
-    /// More is wanted, from this offset on.
+    /// More is needed, from this offset on.
     Continue(u64),
-    /// The file is whole and durable, to be installed.
+    /// The file is complete and durable, and can be installed.
     Whole(SnapshotFile),
-    /// This snapshot was installed before.
+    /// This snapshot is installed already.
     Installed,
 }
 
 /// The snapshot being received, if any.
-pub(crate) struct Reception<A: Application> {
-    current: Option<Partial<A>>,
+#[derive(Default)]
+pub(crate) struct SnapshotReceiver {
+    current: Option<Partial>,
     /// The last one that was installed.
     installed: Option<SnapshotIdentity>,
-    /// Tells that one begins.
+    /// Notifies when one begins.
     begun: Arc<Notify>,
 }
 
-struct Partial<A: Application> {
+struct Partial {
     identity: SnapshotIdentity,
-    file: PartFile<A>,
-    /// How many bytes are there, from the front.
+    file: PartFile,
+    /// How many bytes have arrived. There are no gaps.
     length: u64,
-    /// When the last piece came.
+    /// When the last chunk arrived.
     heard: Instant,
 }
 
-/// An unfinished file. Dropped, it is removed.
-struct PartFile<A: Application> {
-    machine: Arc<Machine<A>>,
+/// An unfinished file, removed when this is dropped.
+struct PartFile {
+    machine: Arc<Machine>,
     file: Arc<dyn File>,
-    /// None once it is someone else's.
+    /// `None` once the file has been handed over.
     path: Option<PathBuf>,
 }
 
-impl<A: Application> PartFile<A> {
-    /// Someone else removes it if it is not wanted.
+impl PartFile {
+    /// Hands the file over: dropping this no longer removes it.
     fn hand_over(mut self) {
         self.path = None;
     }
 }
 
-impl<A: Application> Drop for PartFile<A> {
+impl Drop for PartFile {
     fn drop(&mut self) {
         if let Some(path) = self.path.take() {
             self.machine.discard(path);
@@ -77,13 +77,13 @@ impl<A: Application> Drop for PartFile<A> {
     }
 }
 
-/// Removes what was begun to be received and does not go on.
-pub(crate) async fn forget_silent<A: Application>(
-    reception: Arc<tokio::sync::Mutex<Reception<A>>>,
+/// Removes a snapshot whose chunks stopped arriving.
+pub(crate) async fn remove_stalled(
+    snapshot_receiver: Arc<tokio::sync::Mutex<SnapshotReceiver>>,
     rpc_timeout: Duration,
     mut stop: Stop,
 ) {
-    let begun = reception.lock().await.begun.clone();
+    let begun = snapshot_receiver.lock().await.begun.clone();
     let silence_max = rpc_timeout * SILENCE_RPC_TIMEOUTS;
     loop {
         tokio::select! {
@@ -91,13 +91,13 @@ pub(crate) async fn forget_silent<A: Application>(
             () = begun.notified() => {}
         }
         loop {
-            let mut receiving = reception.lock().await;
+            let mut receiving = snapshot_receiver.lock().await;
             let Some(current) = &receiving.current else { break };
             let silent = current.heard.elapsed();
             if silent >= silence_max {
                 tracing::info!(
                     last = %current.identity.last,
-                    "a snapshot whose pieces stopped coming is removed; its leader may begin again"
+                    "removed an unfinished snapshot because no more of it arrived; the leader may send it again"
                 );
                 receiving.current = None;
                 break;
@@ -111,15 +111,9 @@ pub(crate) async fn forget_silent<A: Application>(
     }
 }
 
-impl<A: Application> Default for Reception<A> {
-    fn default() -> Self {
-        Self { current: None, installed: None, begun: Arc::default() }
-    }
-}
-
-impl<A: Application> Reception<A> {
-    /// Takes a piece.
-    pub(crate) async fn take(&mut self, machine: &Arc<Machine<A>>, chunk: SnapshotChunk) -> Result<Received, RpcError> {
+impl SnapshotReceiver {
+    /// Accepts a chunk.
+    pub(crate) async fn take(&mut self, machine: &Arc<Machine>, chunk: SnapshotChunk) -> Result<Received, RpcError> {
         let SnapshotChunk { snapshot: identity, offset, bytes, .. } = chunk;
         if self.installed == Some(identity) {
             return Ok(Received::Installed);
@@ -134,7 +128,7 @@ impl<A: Application> Reception<A> {
         partial.heard = Instant::now();
         let end = offset.saturating_add(bytes.len() as u64);
         if end > identity.length {
-            return Err(RpcError::Malformed("a piece of a snapshot reaches behind its end"));
+            return Err(RpcError::Malformed("a chunk of a snapshot extends past its end".to_owned()));
         }
         if offset == partial.length && !bytes.is_empty() {
             let file = partial.file.file.clone();
@@ -155,10 +149,10 @@ impl<A: Application> Reception<A> {
         self.installed = Some(identity);
     }
 
-    async fn begin(&mut self, machine: &Arc<Machine<A>>, identity: SnapshotIdentity) -> Result<(), RpcError> {
+    async fn begin(&mut self, machine: &Arc<Machine>, identity: SnapshotIdentity) -> Result<(), RpcError> {
         self.current = None;
         let there = machine.clone();
-        // Its own remover from the first moment on: the task that waits for it here may be gone by then.
+        // The file is wrapped so that it is removed even if the task that waits for it here is gone by then.
         let begun = machine.blocking(move || {
             let (file, path) = there.store().begin_receiving(identity.length)?;
             Ok(PartFile { machine: there, file, path: Some(path) })
@@ -169,7 +163,7 @@ impl<A: Application> Reception<A> {
         Ok(())
     }
 
-    async fn finish(&mut self, machine: &Arc<Machine<A>>) -> Result<Received, RpcError> {
+    async fn finish(&mut self, machine: &Arc<Machine>) -> Result<Received, RpcError> {
         let Some(Partial { identity, file: part, .. }) = self.current.take() else {
             return Ok(Received::Continue(0));
         };
@@ -181,9 +175,9 @@ impl<A: Application> Reception<A> {
                 part.hand_over();
                 Ok(Received::Whole(file))
             }
-            Ok(_) => Err(RpcError::Malformed("a snapshot that is another than announced")),
+            Ok(_) => Err(RpcError::Malformed("the snapshot is not the one that was announced".to_owned())),
             Err(error) => {
-                tracing::warn!("a received snapshot is not whole: {error}");
+                tracing::warn!("a received snapshot is incomplete or damaged: {error}");
                 Err(disk_error(error))
             }
         }

@@ -1,11 +1,11 @@
-//! openraft's runtime: tokio's time and channels, the host's tasks and randomness.
+//! openraft's runtime: tokio's time and channels, and the host's tasks and randomness.
 //!
-//! openraft starts its tasks by a plain function. The one here starts them on the host of the task that is running, found
-//! by [`quorate_base::task`]; so a simulated crash ends openraft's tasks with all others of the host, and election
-//! time-outs come from the host's randomness.
+//! openraft starts its tasks through a plain function. Ours starts them on the host of the running task, which
+//! [`quorate_base::task`] knows. So a simulated crash ends openraft's tasks together with the host's others, and
+//! election time-outs use the host's randomness.
 //!
-//! Very short sleeps yield instead: openraft's task that forwards completed syncs waits for a microsecond to gather more
-//! of them, which tokio's timer would make a millisecond.
+//! Very short sleeps let others run until the time has passed. openraft's task that forwards completed syncs waits for a
+//! microsecond to collect more of them, and tokio's timer would turn that into a millisecond.
 
 use std::convert::Infallible;
 use std::fmt;
@@ -20,10 +20,10 @@ use openraft_rt_tokio::{TokioInstant, TokioMpsc, TokioMutex, TokioOneshot, Tokio
 use quorate_base::task;
 use tokio::sync::oneshot;
 
-/// A sleep shorter than this yields once instead. tokio's timer rounds up to a millisecond.
-const YIELD_BELOW: Duration = Duration::from_micros(100);
+/// A shorter sleep does without tokio's timer, which rounds up to a millisecond.
+const TIMER_FROM: Duration = Duration::from_micros(10);
 
-/// See the module. A value of it is a runtime of its own, which only openraft's tests make.
+/// See the module's description. Only openraft's tests create values of this, each of which is a separate runtime.
 #[derive(Debug)]
 pub(crate) struct HostRuntime(tokio::runtime::Runtime);
 
@@ -47,27 +47,27 @@ impl AsyncRuntime for HostRuntime {
     {
         let (sender, receiver) = oneshot::channel();
         let task = async move {
-            // Nobody need wait for it.
+            // Nobody may be waiting for the result.
             let _ = sender.send(future.await);
         };
         match task::current() {
             Some(host) => host.spawn(task),
-            // Only a call from outside of any host's task ends here; `Consensus` makes none.
+            // Only calls from outside any host's tasks get here, and `Consensus` makes none.
             None => quorate_base::Host::real().spawn(task),
         }
         JoinHandle(receiver)
     }
 
     fn sleep(duration: Duration) -> Sleep {
-        if duration < YIELD_BELOW {
-            Sleep::Yield { yielded: false }
-        } else {
-            Sleep::Timer(Box::pin(tokio::time::sleep(duration)))
-        }
+        Self::sleep_until(TokioInstant::now() + duration)
     }
 
     fn sleep_until(deadline: TokioInstant) -> Sleep {
-        Self::sleep(deadline.saturating_duration_since(TokioInstant::now()))
+        if deadline.saturating_duration_since(TokioInstant::now()) < TIMER_FROM {
+            Sleep::Yielding { deadline, looked: None }
+        } else {
+            Sleep::timer(deadline)
+        }
     }
 
     fn timeout<R, F: Future<Output = R> + Send>(duration: Duration, future: F) -> Self::Timeout<R, F> {
@@ -79,7 +79,7 @@ impl AsyncRuntime for HostRuntime {
     }
 
     fn is_panic(_: &Ended) -> bool {
-        // A task of a stopped host ends the same way; neither gives an answer.
+        // A task of a stopped host ends the same way. Neither has a result.
         false
     }
 
@@ -89,10 +89,10 @@ impl AsyncRuntime for HostRuntime {
 
     fn new(_threads: usize) -> Self {
         let mut builder = tokio::runtime::Builder::new_current_thread();
-        // openraft's tests measure their sleeps: only a clock of their own keeps them from failing on a busy machine.
+        // openraft's tests measure their sleeps. On a busy machine they would fail with a real clock.
         #[cfg(test)]
         builder.start_paused(true);
-        Self(builder.enable_all().build().expect("the operating system has a runtime to give"))
+        Self(builder.enable_all().build().expect("the operating system can provide a runtime"))
     }
 
     fn block_on<F, T>(&mut self, future: F) -> T
@@ -103,34 +103,48 @@ impl AsyncRuntime for HostRuntime {
     }
 }
 
-/// A sleep that may be a mere yield.
+/// Ends at a deadline, never before it: openraft's ticks would come again and again until then.
 pub(crate) enum Sleep {
-    /// Lets the other tasks run once.
-    Yield {
-        /// Whether it has.
-        yielded: bool,
+    /// Lets the other tasks run until then.
+    Yielding {
+        /// When it ends.
+        deadline: TokioInstant,
+        /// What time it was when they last ran.
+        looked: Option<TokioInstant>,
     },
-    /// Waits.
+    /// Waits for a timer.
     Timer(Pin<Box<tokio::time::Sleep>>),
+}
+
+impl Sleep {
+    fn timer(deadline: TokioInstant) -> Self {
+        Self::Timer(Box::pin(TokioRuntime::sleep_until(deadline)))
+    }
 }
 
 impl Future for Sleep {
     type Output = ();
 
-    fn poll(self: Pin<&mut Self>, context: &mut Context<'_>) -> Poll<()> {
-        match self.get_mut() {
-            Self::Yield { yielded: true } => Poll::Ready(()),
-            Self::Yield { yielded } => {
-                *yielded = true;
-                context.waker().wake_by_ref();
-                Poll::Pending
-            }
-            Self::Timer(sleep) => sleep.as_mut().poll(context),
+    fn poll(mut self: Pin<&mut Self>, context: &mut Context<'_>) -> Poll<()> {
+        let (deadline, looked) = match &mut *self {
+            Self::Timer(sleep) => return sleep.as_mut().poll(context),
+            Self::Yielding { deadline, looked } => (*deadline, looked),
+        };
+        let now = TokioInstant::now();
+        if now >= deadline {
+            return Poll::Ready(());
         }
+        if looked.replace(now) != Some(now) {
+            context.waker().wake_by_ref();
+            return Poll::Pending;
+        }
+        // In the simulator, time passes only while everyone waits.
+        *self = Self::timer(deadline);
+        self.poll(context)
     }
 }
 
-/// Gives a task's result. Dropping it lets the task go on.
+/// Returns a task's result. Dropping this does not end the task.
 pub(crate) struct JoinHandle<T>(oneshot::Receiver<T>);
 
 impl<T> Future for JoinHandle<T> {
@@ -141,7 +155,7 @@ impl<T> Future for JoinHandle<T> {
     }
 }
 
-/// A task ended without a result: it panicked, or its host stopped.
+/// The task ended without a result, because it panicked or its host stopped.
 #[derive(Clone, Copy, Debug)]
 pub(crate) struct Ended;
 
@@ -180,9 +194,16 @@ impl rand::TryRng for HostRng {
 mod tests {
     use super::*;
 
-    /// openraft's own tests of a runtime.
+    #[tokio::test(start_paused = true)]
+    async fn nobody_wakes_before_a_deadline() {
+        let deadline = TokioInstant::now() + TIMER_FROM / 2;
+        HostRuntime::sleep_until(deadline).await;
+        assert!(TokioInstant::now() >= deadline);
+    }
+
+    /// openraft's own tests for runtimes.
     #[test]
-    fn it_is_a_runtime() {
+    fn the_runtime_passes_openrafts_tests() {
         openraft::rt::testing::Suite::<HostRuntime>::test_all();
     }
 }

@@ -1,4 +1,4 @@
-//! The application, as openraft asks for it: applies entries, takes snapshots and installs them.
+//! The application as openraft needs it: applies entries, takes snapshots and installs them.
 
 use std::io;
 use std::path::PathBuf;
@@ -11,90 +11,87 @@ use openraft::storage::{ApplyResponder, EntryResponder, RaftStateMachine};
 use openraft::{OptionalSend, RaftSnapshotBuilder};
 use quorate_base::Host;
 use quorate_base::disk::is_shortage;
-use tokio::sync::{Notify, OwnedRwLockWriteGuard, RwLock, oneshot};
+use tokio::sync::{Notify, OwnedRwLockWriteGuard, RwLock, oneshot, watch};
 use tokio::time::Instant;
 
-use crate::application::{APPLY_BATCH_MAX, Application, RestoreError, SnapshotRecords, UnreadableCommand};
+use crate::application::{APPLY_BATCH_MAX, RestoreError, SnapshotRecords as _, UnreadableCommand};
 use crate::log::Log;
 use crate::metrics::{Measured, Metrics};
 use crate::protocol::{Entry, LogId, Membership, Payload};
 use crate::raft::convert;
+use crate::raft::erased::{AnyApplication, AnyCommands, Response};
 use crate::raft::type_config::{RaftLogId, RaftSnapshot, RaftSnapshotMeta, StoredMembership, TypeConfig};
 use crate::snapshot::format::SnapshotMeta;
 use crate::snapshot::{SnapshotFile, SnapshotReader, SnapshotStore};
 
-/// How long a snapshot that found the disk full, or too many files open, waits before it tries again.
+/// How long a snapshot waits before retrying when the disk is full or too many files are open.
 const SHORTAGE_RETRY: Duration = Duration::from_secs(5);
 
-/// The application with all that belongs to it.
-pub(crate) struct Machine<A: Application> {
+/// The application, and everything needed to run it.
+pub(crate) struct Machine {
     host: Host,
     log: Log,
     store: SnapshotStore,
     /// See `Config::snapshot_after_log_bytes`.
     snapshot_after_log_bytes: u64,
-    /// Held for as long as a batch is applied or a snapshot is restored, which may be long, and then on a thread of its
-    /// own. The runtime's thread takes it only between batches.
-    application: Mutex<A>,
-    /// What the application's state covers. Written with `application` held, and itself only ever held for a moment.
-    covers: Mutex<Covers>,
-    /// Why nothing more is applied.
+    /// Held while a batch is applied or a snapshot restored. That may take long, and then happens on a separate thread.
+    /// The runtime's thread locks this only between batches.
+    application: Mutex<Box<dyn AnyApplication>>,
+    /// Makes room for commands of the application.
+    no_commands: fn() -> Box<dyn AnyCommands>,
+    /// What the application's state covers. Changed only while `application` is locked, and itself only ever locked for
+    /// a moment.
+    covers: Mutex<CoveredLog>,
+    /// The last entry that readers see.
+    applied: watch::Sender<Option<LogId>>,
+    /// Why no more entries are applied.
     failure: OnceLock<String>,
     /// Whether a snapshot is being taken.
     building: AtomicBool,
-    /// Wakes whoever has snapshots taken: the log has grown enough.
+    /// Notifies when the log has grown enough for a snapshot.
     pub(crate) snapshot_due: Notify,
-    /// Tells that a snapshot was taken.
+    /// Notifies when a snapshot was taken.
     pub(crate) snapshot_taken: Notify,
-    /// Wakes whoever shortens the log: there is a new snapshot, or the disk is full.
+    /// Notifies when the log should be shortened: there is a new snapshot, or the disk is full.
     pub(crate) shorten_due: Notify,
-    /// Held by work on the disk beside the log's writing; [`Self::rest`] waits for it.
-    at_work: Arc<RwLock<()>>,
+    /// Held by all work on the disk except writing the log. [`Self::quiesce`] waits for it.
+    disk_work: Arc<RwLock<()>>,
     metrics: Metrics,
 }
 
-/// What a state covers.
+/// The part of the log that a state covers.
 #[derive(Clone, Default)]
-struct Covers {
+struct CoveredLog {
     last: Option<LogId>,
     membership_at: Option<LogId>,
     membership: Membership,
 }
 
-impl Covers {
+impl CoveredLog {
     fn snapshot(meta: &SnapshotMeta) -> Self {
         Self { last: Some(meta.last), membership_at: meta.membership_at, membership: meta.membership.clone() }
     }
 }
 
-/// Entries to be applied together, and then their answers. Used again for its memory.
-pub(crate) struct Batch<A: Application> {
+/// Entries to be applied together, and later their responses. Reused to save allocations.
+pub(crate) struct Batch {
     entries: usize,
-    commands: Vec<(u64, A::Command)>,
+    commands: Box<dyn AnyCommands>,
     last: Option<LogId>,
-    /// The newest membership among them, with its place.
+    /// The newest membership among them, with its log id.
     membership: Option<(LogId, Membership)>,
-    /// `Sync` is asked for, though only one task has this; answers are `Sync`, so a plain vector is.
-    answers: Vec<A::Response>,
+    answers: Vec<Response>,
 }
 
-impl<A: Application> Default for Batch<A> {
-    fn default() -> Self {
-        Self { entries: 0, commands: Vec::new(), last: None, membership: None, answers: Vec::new() }
-    }
-}
-
-impl<A: Application> Batch<A> {
-    /// Adds the entry that follows. Gives whether it is a command, which gets an answer. One that cannot be read is not in
-    /// the batch, and nothing after it may be.
+impl Batch {
+    /// Adds the next entry. Returns whether it is a command, which gets a response. If it can't be read it is not
+    /// added, and nothing may follow it.
     pub(super) fn push(&mut self, entry: Entry) -> Result<bool, Unreadable> {
         let Entry { id, payload } = entry;
         let is_command = match payload {
             Payload::Blank => false,
             Payload::Command(command) => {
-                let made_here = command.take().map_or_else(|| A::decode(command.bytes().clone()), Ok);
-                let command = made_here.map_err(|error| Unreadable { index: id.index, error })?;
-                self.commands.push((id.index, command));
+                self.commands.push(id.index, &command).map_err(|error| Unreadable { index: id.index, error })?;
                 true
             }
             Payload::Membership(changed) => {
@@ -112,7 +109,7 @@ impl<A: Application> Batch<A> {
     }
 }
 
-/// A command that this program cannot read, with its place in the log.
+/// A command that this program can't read, with its index.
 #[derive(Debug, thiserror::Error)]
 #[error("entry {index} of the log holds {error}")]
 pub(super) struct Unreadable {
@@ -120,26 +117,26 @@ pub(super) struct Unreadable {
     error: UnreadableCommand,
 }
 
-/// The snapshots of a directory and the state that the newest of them makes.
-pub(crate) struct Restored<A> {
+/// The snapshots in a directory, and the state built from the newest one.
+pub(crate) struct Restored {
     store: SnapshotStore,
-    application: A,
-    covers: Covers,
+    application: Box<dyn AnyApplication>,
+    covers: CoveredLog,
 }
 
-impl<A: Application> Restored<A> {
-    /// Gives the application the newest snapshot, if there is one, to start from, and checks all of it. Changes nothing on
-    /// the disk. Blocking.
+impl Restored {
+    /// Restores the application from the newest snapshot, if there is one, and checks the whole file. Changes nothing
+    /// on the disk. Blocking.
     pub(crate) fn from_snapshot(
         store: SnapshotStore,
         newest: Option<SnapshotReader>,
-        mut application: A,
+        mut application: Box<dyn AnyApplication>,
     ) -> Result<Self, RestoreError> {
-        let mut covers = Covers::default();
+        let mut covers = CoveredLog::default();
         if let Some(mut reader) = newest {
-            let meta = restore(&mut application, &mut reader)?;
+            let meta = restore(&mut *application, &mut reader)?;
             store.set_current(reader)?;
-            covers = Covers::snapshot(&meta);
+            covers = CoveredLog::snapshot(&meta);
         }
         Ok(Self { store, application, covers })
     }
@@ -150,12 +147,12 @@ impl<A: Application> Restored<A> {
     }
 }
 
-impl<A: Application> Machine<A> {
-    /// Takes over what was restored.
+impl Machine {
+    /// Starts with what was restored.
     pub(crate) fn start(
         host: Host,
         log: Log,
-        restored: Restored<A>,
+        restored: Restored,
         snapshot_after_log_bytes: u64,
         metrics: Metrics,
     ) -> Self {
@@ -165,60 +162,63 @@ impl<A: Application> Machine<A> {
         let snapshot_bytes = store.current().map_or(0, |snapshot| snapshot.identity.length);
         metrics.snapshot_bytes.set(snapshot_bytes as f64);
         log.set_snapshot_bytes(snapshot_bytes);
+        let applied = watch::Sender::new(covers.last);
         Self {
             host,
             log,
             store,
             snapshot_after_log_bytes,
+            no_commands: application.no_commands(),
             application: Mutex::new(application),
             covers: Mutex::new(covers),
+            applied,
             failure: OnceLock::new(),
             building,
             snapshot_due,
             snapshot_taken,
             shorten_due,
-            at_work: Arc::default(),
+            disk_work: Arc::default(),
             metrics,
         }
     }
 
-    /// Runs blocking work on the disk away from the runtime and gives its result; refuses it at rest.
+    /// Runs blocking work on the disk away from the runtime and returns its result. Refused after [`Self::quiesce`].
     pub(crate) async fn blocking<T: Send + 'static>(
         &self,
         work: impl FnOnce() -> io::Result<T> + Send + 'static,
     ) -> io::Result<T> {
-        let at_work = self.at_work.clone().try_read_owned();
-        let at_work = at_work.map_err(|_| io::Error::other("the server was shut down"))?;
+        let disk_work = self.disk_work.clone().try_read_owned();
+        let disk_work = disk_work.map_err(|_| io::Error::other("the server was shut down"))?;
         let work = move || {
             let result = work();
-            drop(at_work);
+            drop(disk_work);
             result
         };
         blocking(&self.host, work).await
     }
 
-    /// Removes a snapshot file that is not needed, away from the runtime. At rest it stays: the next start removes it.
+    /// Removes an unneeded snapshot file, away from the runtime. After [`Self::quiesce`] it stays until the next start.
     pub(crate) fn discard(self: &Arc<Self>, path: PathBuf) {
-        let Ok(at_work) = self.at_work.clone().try_read_owned() else { return };
+        let Ok(disk_work) = self.disk_work.clone().try_read_owned() else { return };
         let machine = self.clone();
         self.host.tasks.spawn_blocking(Box::new(move || {
             machine.store.discard(&path);
-            drop(at_work);
+            drop(disk_work);
         }));
     }
 
-    /// Waits until no such work is under way; while the value is held none begins.
-    pub(crate) async fn rest(&self) -> OwnedRwLockWriteGuard<()> {
-        self.at_work.clone().write_owned().await
+    /// Waits for all such work to finish. None begins while the returned guard is held.
+    pub(crate) async fn quiesce(&self) -> OwnedRwLockWriteGuard<()> {
+        self.disk_work.clone().write_owned().await
     }
 
-    fn application(&self) -> MutexGuard<'_, A> {
-        // The application is total: a panic in it ends the server, and its state is not looked at again.
+    fn application(&self) -> MutexGuard<'_, Box<dyn AnyApplication>> {
+        // The application must not panic. If it does, the server ends and nobody looks at this state again.
         self.application.lock().unwrap_or_else(PoisonError::into_inner)
     }
 
-    fn covers(&self) -> MutexGuard<'_, Covers> {
-        // Nothing that is done with it panics.
+    fn covers(&self) -> MutexGuard<'_, CoveredLog> {
+        // Nothing panics while holding this.
         self.covers.lock().unwrap_or_else(PoisonError::into_inner)
     }
 
@@ -232,72 +232,84 @@ impl<A: Application> Machine<A> {
         self.covers().last
     }
 
-    /// Why nothing more is applied, if so: the log holds what this program cannot read. Then the server takes no part.
+    /// The last entry that readers see, now and on each change.
+    pub(crate) fn applied(&self) -> &watch::Sender<Option<LogId>> {
+        &self.applied
+    }
+
+    /// Why no more entries are applied, if that is so: this program can't read one of them. The server then drops out
+    /// of the cluster.
     pub(crate) fn failure(&self) -> Option<&str> {
         self.failure.get().map(String::as_str)
     }
 
-    /// Stops applying, for good.
+    /// Stops applying entries for good.
     pub(super) fn stop(&self, unreadable: &Unreadable) -> io::Error {
         let reason = self.failure.get_or_init(|| {
-            tracing::error!("{unreadable}; this server stops here and takes no part until then");
+            tracing::error!("{unreadable}; until then this server takes no part in the cluster");
             unreadable.to_string()
         });
         io::Error::other(reason.clone())
     }
 
-    /// Applies a batch at a start, when nobody waits for answers.
-    pub(super) fn replay(&self, mut batch: Batch<A>) {
+    /// Applies a batch during startup, when nobody waits for responses.
+    pub(super) fn replay(&self, mut batch: Batch) {
         let started = Instant::now();
         let mut application = self.application();
-        application.replay(batch.commands.drain(..));
+        application.replay(&mut *batch.commands);
         self.note_applied(&mut batch, started);
     }
 
-    /// All that was known to be committed at the start is applied.
+    /// Called when everything known to be committed was replayed.
     pub(super) fn end_replay(&self) {
         self.application().end_replay();
     }
 
-    /// Applies a batch, which comes back with its answers and otherwise empty. A long one is applied on a thread of its own,
-    /// so that heartbeats, votes and reads go on meanwhile.
-    async fn apply(self: &Arc<Self>, mut batch: Batch<A>) -> io::Result<Batch<A>> {
-        if !batch.commands.is_empty() && self.application().is_long(&batch.commands) {
-            let machine = self.clone();
-            return blocking(&self.host, move || machine.apply_here(&mut batch).map(|()| batch)).await;
-        }
-        self.apply_here(&mut batch)?;
-        Ok(batch)
+    /// A batch without entries.
+    pub(super) fn batch(&self) -> Batch {
+        Batch { entries: 0, commands: (self.no_commands)(), last: None, membership: None, answers: Vec::new() }
     }
 
-    fn apply_here(&self, batch: &mut Batch<A>) -> io::Result<()> {
+    /// Applies a batch, which then has the responses and is otherwise empty. A long one is applied on a separate thread,
+    /// so that it does not hold up heartbeats, votes and reads.
+    async fn apply(self: &Arc<Self>, batch: &mut Batch) -> io::Result<()> {
+        if batch.commands.is_empty() || !self.application().is_long(&*batch.commands) {
+            return self.apply_here(batch);
+        }
+        let (machine, mut long) = (self.clone(), std::mem::replace(batch, self.batch()));
+        *batch = blocking(&self.host, move || machine.apply_here(&mut long).map(|()| long)).await?;
+        Ok(())
+    }
+
+    fn apply_here(&self, batch: &mut Batch) -> io::Result<()> {
         let started = Instant::now();
         let mut application = self.application();
         let expected = batch.commands.len();
         if expected > 0 {
-            application.apply(batch.commands.drain(..), &mut batch.answers);
+            application.apply(&mut *batch.commands, &mut batch.answers);
         }
         if batch.answers.len() != expected {
-            let what = format!("the application gave {} answers to {expected} commands", batch.answers.len());
+            let what = format!("the application gave {} responses to {expected} commands", batch.answers.len());
             return Err(io::Error::other(what));
         }
         self.note_applied(batch, started);
         Ok(())
     }
 
-    /// The state covers a batch now. For whoever holds the application.
-    fn note_applied(&self, batch: &mut Batch<A>, started: Instant) {
+    /// Records that the state covers a batch. Call this with the application locked.
+    fn note_applied(&self, batch: &mut Batch, started: Instant) {
         let mut covers = self.covers();
         covers.last = batch.last.or(covers.last);
         if let Some((at, membership)) = batch.membership.take() {
             covers.membership_at = Some(at);
             covers.membership = membership;
         }
+        self.applied.send_replace(covers.last);
         drop(covers);
         self.metrics.applied(std::mem::take(&mut batch.entries), started.elapsed());
     }
 
-    /// Asks for a snapshot if the log has grown enough since the last.
+    /// Asks for a snapshot if the log has grown enough since the last one.
     fn check_snapshot_due(&self) {
         if self.building.load(Ordering::Relaxed) {
             return;
@@ -308,13 +320,15 @@ impl<A: Application> Machine<A> {
         }
     }
 
-    /// Writes a snapshot of what is applied. Blocking.
+    /// Writes a snapshot of everything applied so far. Blocking.
     fn write_snapshot(&self) -> io::Result<SnapshotFile> {
         let (meta, source) = {
-            // Held, so that the copy covers just this.
+            // Locked, so that the copy and what it covers match.
             let application = self.application();
-            let Covers { last, membership_at, membership } = self.covers().clone();
-            let last = last.ok_or_else(|| io::Error::other("there is nothing to take a snapshot of"))?;
+            let CoveredLog { last, membership_at, membership } = self.covers().clone();
+            let last = last.ok_or_else(|| {
+                io::Error::other("nothing has been applied yet, so there is nothing to take a snapshot of")
+            })?;
             let meta = SnapshotMeta { last, membership_at, membership };
             let started = Instant::now();
             let source = application.snapshot();
@@ -330,14 +344,15 @@ impl<A: Application> Machine<A> {
         Ok(file)
     }
 
-    /// Replaces the state by a snapshot's. Blocking.
+    /// Replaces the state with a snapshot's. Blocking.
     fn install(&self, snapshot: SnapshotFile) -> io::Result<()> {
         let snapshot = self.store.install(snapshot)?;
         let started = Instant::now();
         let mut reader = SnapshotReader::open(snapshot.file.clone(), &snapshot.path).map_err(io::Error::other)?;
         let mut application = self.application();
-        let meta = restore(&mut *application, &mut reader).map_err(io::Error::other)?;
-        *self.covers() = Covers::snapshot(&meta);
+        let meta = restore(&mut **application, &mut reader).map_err(io::Error::other)?;
+        *self.covers() = CoveredLog::snapshot(&meta);
+        self.applied.send_replace(Some(meta.last));
         drop(application);
         self.metrics.restored(started.elapsed());
         self.metrics.snapshot_bytes.set(snapshot.identity.length as f64);
@@ -346,9 +361,9 @@ impl<A: Application> Machine<A> {
     }
 }
 
-/// Builds the application's state from a snapshot and reads on to its end, so that all of it was checked.
-fn restore<A: Application>(
-    application: &mut A,
+/// Restores the application from a snapshot, then reads the rest of the file so that all of it is checked.
+fn restore(
+    application: &mut dyn AnyApplication,
     reader: &mut SnapshotReader,
 ) -> Result<Arc<SnapshotMeta>, RestoreError> {
     let meta = reader.meta();
@@ -357,39 +372,39 @@ fn restore<A: Application>(
     Ok(meta)
 }
 
-/// Runs blocking work away from the runtime and gives its result.
+/// Runs blocking work away from the runtime and returns its result.
 pub(crate) async fn blocking<T: Send + 'static>(
     host: &Host,
     work: impl FnOnce() -> io::Result<T> + Send + 'static,
 ) -> io::Result<T> {
     let (sender, receiver) = oneshot::channel();
     host.tasks.spawn_blocking(Box::new(move || {
-        // Whoever waited may be gone with its host.
+        // The waiting task may have ended with its host.
         let _ = sender.send(work());
     }));
     receiver.await.unwrap_or_else(|_| Err(io::Error::other("the work ended without a result")))
 }
 
-/// Who waits for an entry's answer.
-type Responder<A> = ApplyResponder<TypeConfig<<A as Application>::Response>>;
+/// Receives an entry's response.
+type Responder = ApplyResponder<TypeConfig>;
 
 /// The application, for openraft.
-pub(crate) struct StateMachine<A: Application> {
-    machine: Arc<Machine<A>>,
-    /// A batch being gathered.
-    batch: Batch<A>,
-    /// Who waits for each of its entries, and whether that is a command.
-    responders: Vec<(Option<Responder<A>>, bool)>,
+pub(crate) struct StateMachine {
+    machine: Arc<Machine>,
+    /// The batch being collected.
+    batch: Batch,
+    /// For each of its entries, who waits for the response and whether the entry is a command.
+    responders: Vec<(Option<Responder>, bool)>,
 }
 
-impl<A: Application> StateMachine<A> {
-    pub(crate) fn new(machine: Arc<Machine<A>>) -> Self {
-        Self { machine, batch: Batch::default(), responders: Vec::new() }
+impl StateMachine {
+    pub(crate) fn new(machine: Arc<Machine>) -> Self {
+        Self { batch: machine.batch(), machine, responders: Vec::new() }
     }
 
-    /// Applies what was gathered, and only then answers: whoever is answered finds the new state visible.
+    /// Applies the collected batch before anyone gets a response, so that proposers find the new state visible.
     async fn apply_gathered(&mut self) -> io::Result<()> {
-        self.batch = self.machine.apply(std::mem::take(&mut self.batch)).await?;
+        self.machine.apply(&mut self.batch).await?;
         let mut answers = self.batch.answers.drain(..);
         for (responder, is_command) in self.responders.drain(..) {
             let answer = if is_command { answers.next() } else { None };
@@ -403,9 +418,9 @@ impl<A: Application> StateMachine<A> {
     }
 }
 
-impl<A: Application> RaftStateMachine<TypeConfig<A::Response>> for StateMachine<A> {
+impl RaftStateMachine<TypeConfig> for StateMachine {
     type SnapshotData = SnapshotData;
-    type SnapshotBuilder = SnapshotBuilder<A>;
+    type SnapshotBuilder = SnapshotBuilder;
 
     async fn applied_state(&mut self) -> io::Result<(Option<RaftLogId>, StoredMembership)> {
         let covers = self.machine.covers();
@@ -415,7 +430,7 @@ impl<A: Application> RaftStateMachine<TypeConfig<A::Response>> for StateMachine<
 
     async fn apply<Strm>(&mut self, mut entries: Strm) -> io::Result<()>
     where
-        Strm: Stream<Item = io::Result<EntryResponder<TypeConfig<A::Response>>>> + Unpin + OptionalSend,
+        Strm: Stream<Item = io::Result<EntryResponder<TypeConfig>>> + Unpin + OptionalSend,
     {
         while let Some(item) = entries.next().await {
             let (entry, responder) = item?;
@@ -434,14 +449,14 @@ impl<A: Application> RaftStateMachine<TypeConfig<A::Response>> for StateMachine<
         if self.batch.entries == 0 { Ok(()) } else { self.apply_gathered().await }
     }
 
-    async fn try_create_snapshot_builder(&mut self, force: bool) -> Option<SnapshotBuilder<A>> {
+    async fn try_create_snapshot_builder(&mut self, force: bool) -> Option<SnapshotBuilder> {
         if !force && self.machine.last_applied().is_none() {
             return None;
         }
         Some(self.get_snapshot_builder().await)
     }
 
-    async fn get_snapshot_builder(&mut self) -> SnapshotBuilder<A> {
+    async fn get_snapshot_builder(&mut self) -> SnapshotBuilder {
         self.machine.building.store(true, Ordering::Relaxed);
         SnapshotBuilder { machine: self.machine.clone() }
     }
@@ -449,7 +464,7 @@ impl<A: Application> RaftStateMachine<TypeConfig<A::Response>> for StateMachine<
     async fn install_snapshot(&mut self, meta: &RaftSnapshotMeta, snapshot: SnapshotData) -> io::Result<()> {
         let snapshot = snapshot.ok_or_else(|| io::Error::other("a snapshot without a file"))?;
         if *meta != convert::snapshot_meta(&snapshot.meta) {
-            return Err(io::Error::other("a snapshot's file covers something else than announced"));
+            return Err(io::Error::other("the snapshot file does not cover what was announced"));
         }
         let machine = self.machine.clone();
         self.machine.blocking(move || machine.install(snapshot)).await
@@ -460,8 +475,8 @@ impl<A: Application> RaftStateMachine<TypeConfig<A::Response>> for StateMachine<
     }
 }
 
-/// What openraft hands around as a snapshot: the file. None for that of a state to which nothing was applied, which is
-/// never kept and never sent.
+/// What openraft passes around as a snapshot: the file. `None` stands for a state to which nothing was applied; such a
+/// snapshot is never kept or sent.
 pub(crate) type SnapshotData = Option<SnapshotFile>;
 
 /// A snapshot file, for openraft.
@@ -470,11 +485,11 @@ pub(crate) fn raft_snapshot(file: SnapshotFile) -> RaftSnapshot<SnapshotData> {
 }
 
 /// Takes one snapshot.
-pub(crate) struct SnapshotBuilder<A: Application> {
-    machine: Arc<Machine<A>>,
+pub(crate) struct SnapshotBuilder {
+    machine: Arc<Machine>,
 }
 
-impl<A: Application> Drop for SnapshotBuilder<A> {
+impl Drop for SnapshotBuilder {
     fn drop(&mut self) {
         self.machine.building.store(false, Ordering::Relaxed);
         self.machine.snapshot_taken.notify_waiters();
@@ -482,10 +497,11 @@ impl<A: Application> Drop for SnapshotBuilder<A> {
     }
 }
 
-impl<A: Application> RaftSnapshotBuilder<TypeConfig<A::Response>> for SnapshotBuilder<A> {
+impl RaftSnapshotBuilder<TypeConfig> for SnapshotBuilder {
     type SnapshotData = SnapshotData;
 
-    /// A full disk, and want of files to open, is waited out: to openraft any error here is the end, and the log does not need the snapshot.
+    /// If the disk is full or too many files are open, this waits and retries: openraft takes any error here as fatal,
+    /// and the log doesn't depend on the snapshot.
     async fn build_snapshot(&mut self) -> io::Result<RaftSnapshot<SnapshotData>> {
         if self.machine.last_applied().is_none() {
             return Ok(RaftSnapshot { meta: RaftSnapshotMeta::default(), snapshot: None });
@@ -500,7 +516,9 @@ impl<A: Application> RaftSnapshotBuilder<TypeConfig<A::Response>> for SnapshotBu
                     return Ok(raft_snapshot(file));
                 }
                 Err(error) if is_shortage(&error) => {
-                    tracing::warn!("a snapshot could not be written, and the log not be shortened, for now: {error}");
+                    tracing::warn!(
+                        "writing a snapshot failed and will be retried; until then the log can't be shortened: {error}"
+                    );
                     tokio::time::sleep(SHORTAGE_RETRY).await;
                 }
                 Err(error) => return Err(error),

@@ -1,4 +1,4 @@
-//! The log, as openraft asks for it.
+//! The log as openraft needs it.
 
 use std::fmt::Debug;
 use std::io;
@@ -16,7 +16,7 @@ use crate::raft::convert;
 use crate::raft::state_machine::blocking;
 use crate::raft::type_config::{RaftLogId, RaftVote, TypeConfig};
 
-/// How much is read from the log at a time to apply it.
+/// How much of the log is read at a time in order to apply it.
 const APPLY_READ_BYTES: usize = 1 << 20;
 
 /// The log, for openraft.
@@ -26,7 +26,7 @@ pub(crate) struct LogStorage {
     log: Log,
     /// See `Config::replication_bytes_max`.
     replication_bytes_max: usize,
-    /// What is said to be committed, if the log's own word does not count.
+    /// What counts as committed, if not what the log itself says.
     committed: Option<Option<LogId>>,
 }
 
@@ -35,12 +35,13 @@ impl LogStorage {
         Self { host, log, replication_bytes_max, committed: None }
     }
 
-    /// The same, but claims no more than this to be committed: the rest cannot be applied.
+    /// The same, but nothing after `id` counts as committed, because the rest can't be applied.
     pub(crate) fn committed_up_to(self, id: Option<LogId>) -> Self {
         Self { committed: Some(id), ..self }
     }
 
-    /// Reads entries: from memory at once, as nearly always; older ones away from the runtime's thread.
+    /// Reads entries. They nearly always come from memory, immediately; older ones are read away from the runtime's
+    /// thread.
     async fn read(&self, from: u64, to: u64, bytes_max: usize) -> io::Result<Vec<Entry>> {
         if let Some(entries) = self.log.read_recent(from, to, bytes_max) {
             return Ok(entries);
@@ -64,11 +65,11 @@ fn bounds(range: &impl RangeBounds<u64>) -> (u64, u64) {
     (from, to)
 }
 
-/// A completion that can be waited for.
+/// A completion that can be awaited.
 fn awaited() -> (Completion, oneshot::Receiver<io::Result<()>>) {
     let (sender, receiver) = oneshot::channel();
     let done = move |result| {
-        // Whoever waited may be gone with its host.
+        // The waiting task may have ended with its host.
         let _ = sender.send(result);
     };
     (Box::new(done), receiver)
@@ -78,7 +79,7 @@ async fn wait(receiver: oneshot::Receiver<io::Result<()>>) -> io::Result<()> {
     receiver.await.unwrap_or_else(|_| Err(io::Error::other("the log was closed")))
 }
 
-impl<R: Send + Sync + 'static> RaftLogReader<TypeConfig<R>> for LogStorage {
+impl RaftLogReader<TypeConfig> for LogStorage {
     async fn try_get_log_entries<RB: RangeBounds<u64> + Clone + Debug + OptionalSend>(
         &mut self,
         range: RB,
@@ -96,13 +97,13 @@ impl<R: Send + Sync + 'static> RaftLogReader<TypeConfig<R>> for LogStorage {
         RB: RangeBounds<u64> + Clone + Debug + OptionalSend,
     {
         let (from, to) = bounds(&range);
-        // A stretch at a time, however long the range.
-        let stretches = stream::try_unfold((self.clone(), from), move |(storage, next)| async move {
+        // A chunk at a time, however long the range.
+        let chunks = stream::try_unfold((self.clone(), from), move |(storage, next)| async move {
             let entries = if next < to { storage.read(next, to, APPLY_READ_BYTES).await? } else { Vec::new() };
             let next = entries.last().map(|last| last.id.index + 1);
             Ok::<_, io::Error>(next.map(|next| (stream::iter(entries).map(Ok::<_, io::Error>), (storage, next))))
         });
-        Box::pin(stretches.try_flatten())
+        Box::pin(chunks.try_flatten())
     }
 
     async fn read_vote(&mut self) -> io::Result<Option<RaftVote>> {
@@ -110,10 +111,10 @@ impl<R: Send + Sync + 'static> RaftLogReader<TypeConfig<R>> for LogStorage {
     }
 }
 
-impl<R: Send + Sync + 'static> RaftLogStorage<TypeConfig<R>> for LogStorage {
+impl RaftLogStorage<TypeConfig> for LogStorage {
     type LogReader = Self;
 
-    async fn get_log_state(&mut self) -> io::Result<LogState<TypeConfig<R>>> {
+    async fn get_log_state(&mut self) -> io::Result<LogState<TypeConfig>> {
         let summary = self.log.summary();
         Ok(LogState {
             last_purged_log_id: summary.purged.map(convert::raft_log_id),
@@ -140,7 +141,7 @@ impl<R: Send + Sync + 'static> RaftLogStorage<TypeConfig<R>> for LogStorage {
         Ok(self.committed.unwrap_or_else(|| self.log.summary().committed).map(convert::raft_log_id))
     }
 
-    async fn append<I>(&mut self, entries: I, callback: IOFlushed<TypeConfig<R>>) -> io::Result<()>
+    async fn append<I>(&mut self, entries: I, callback: IOFlushed<TypeConfig>) -> io::Result<()>
     where
         I: IntoIterator<Item = Entry> + OptionalSend,
         I::IntoIter: OptionalSend,
@@ -149,7 +150,8 @@ impl<R: Send + Sync + 'static> RaftLogStorage<TypeConfig<R>> for LogStorage {
         self.log.append(entries, Box::new(move |result| callback.io_completed(result)))
     }
 
-    /// Durable when it returns: an installed snapshot must not meet entries that contradict it at the next start.
+    /// Waits until the truncation is durable. Otherwise, at the next start, an installed snapshot could meet entries
+    /// that contradict it.
     async fn truncate_after(&mut self, last_log_id: Option<RaftLogId>) -> io::Result<()> {
         let (done, receiver) = awaited();
         self.log.truncate_after(last_log_id.as_ref().map(convert::log_id), done);

@@ -1,5 +1,5 @@
-//! openraft's own tests of a storage, on memory and on the real disk. They prove no durability, and never reopen anything:
-//! the log's and the cluster's tests do.
+//! openraft's own tests for storage, in memory and on the real disk. They don't prove durability and never reopen
+//! anything; the tests of the log and of the cluster do that.
 
 use std::path::{Path, PathBuf};
 use std::sync::Arc;
@@ -14,12 +14,13 @@ use crate::application::{
 };
 use crate::config::LogWriter;
 use crate::log::{Log, LogConfig};
+use crate::raft::erased::erase;
 use crate::raft::state_machine::{Machine, Restored, StateMachine};
 use crate::raft::storage::LogStorage;
 use crate::raft::type_config::TypeConfig;
 use crate::snapshot::SnapshotStore;
 
-/// Keeps nothing.
+/// An application without state.
 struct Nothing;
 
 impl Application for Nothing {
@@ -30,7 +31,7 @@ impl Application for Nothing {
         Ok(bytes)
     }
 
-    /// So the suite has both ways: here and on a thread of its own.
+    /// The suite covers both ways: on this thread and on a separate one.
     fn is_long(&self, commands: &[(u64, Bytes)]) -> bool {
         commands.len().is_multiple_of(2)
     }
@@ -64,7 +65,7 @@ enum Disk {
     Real,
 }
 
-/// A directory that goes with the test.
+/// A directory that is removed with the test.
 struct Scratch(Option<PathBuf>);
 
 impl Drop for Scratch {
@@ -75,10 +76,10 @@ impl Drop for Scratch {
     }
 }
 
-type C = TypeConfig<()>;
+type C = TypeConfig;
 
-impl StoreBuilder<C, LogStorage, StateMachine<Nothing>, Scratch> for Builder {
-    async fn build(&self) -> Result<(Scratch, LogStorage, StateMachine<Nothing>), StorageError<C>> {
+impl StoreBuilder<C, LogStorage, StateMachine, Scratch> for Builder {
+    async fn build(&self) -> Result<(Scratch, LogStorage, StateMachine), StorageError<C>> {
         let (host, scratch) = match self.disk {
             Disk::Memory => (Host { disk: Arc::new(MemoryDisk::default()), ..Host::real() }, None),
             Disk::Real => {
@@ -97,7 +98,7 @@ impl StoreBuilder<C, LogStorage, StateMachine<Nothing>, Scratch> for Builder {
         };
         let log = Log::open(host.clone(), config, |_| Ok(())).unwrap();
         let (store, newest) = SnapshotStore::open(host.clone(), &directory).unwrap();
-        let restored = Restored::from_snapshot(store, newest, Nothing).unwrap();
+        let restored = Restored::from_snapshot(store, newest, erase(Nothing)).unwrap();
         let machine = Machine::start(host.clone(), log.clone(), restored, u64::MAX, Default::default());
         Ok((Scratch(scratch), LogStorage::new(host, log, 1 << 20), StateMachine::new(Arc::new(machine))))
     }

@@ -1,10 +1,9 @@
-//! Which types openraft works with.
+//! The types that openraft works with.
 //!
-//! One leader per term, as Raft has it; openraft's default allows several.
+//! There is one leader per term, as in the Raft paper; openraft's default allows several.
 
 use std::cmp::Ordering;
 use std::fmt;
-use std::marker::PhantomData;
 
 use openraft::RaftTypeConfig;
 use openraft::impls::{BoxedErrorSource, InlineBatch};
@@ -14,12 +13,14 @@ use tokio::sync::oneshot;
 
 use crate::admission::Admission;
 use crate::protocol::{Command, Entry, Member, NodeId, Payload};
+use crate::raft::erased::Response;
 use crate::raft::runtime::HostRuntime;
 
-/// openraft's configuration for an application whose commands answer `R`.
-pub(crate) struct TypeConfig<R>(PhantomData<fn() -> R>);
+/// openraft's configuration.
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq, PartialOrd, Ord)]
+pub(crate) struct TypeConfig;
 
-/// A server's identity, as openraft asks for it. Public in name only, since openraft's traits tell it of public types.
+/// A server's identity, for openraft. It is public in name only, because openraft's traits demand public types.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, PartialOrd, Ord, Hash)]
 pub struct RaftId(pub(crate) NodeId);
 
@@ -29,7 +30,7 @@ impl fmt::Display for RaftId {
     }
 }
 
-/// openraft's storage suite names servers by number.
+/// openraft's storage suite identifies servers by number.
 #[cfg(test)]
 impl From<u64> for RaftId {
     fn from(number: u64) -> Self {
@@ -37,8 +38,8 @@ impl From<u64> for RaftId {
     }
 }
 
-/// A term and who stands for it, as openraft asks for it. openraft's own type of this kind names a term by a type of its
-/// own; with this one a log id's term is a plain number, so that our [`Entry`] is openraft's too and none is converted.
+/// A term and its candidate, for openraft. openraft's own version wraps the term of a log id in a type. With ours it is
+/// a plain number, so our [`Entry`] can be openraft's too, and none needs converting.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(crate) struct LeaderId {
     pub(crate) term: u64,
@@ -52,7 +53,7 @@ impl fmt::Display for LeaderId {
 }
 
 impl PartialOrd for LeaderId {
-    /// Two candidates of one term do not compare: a server votes for one of them.
+    /// Two candidates of the same term have no order: a server votes for only one of them.
     fn partial_cmp(&self, other: &Self) -> Option<Ordering> {
         match self.term.cmp(&other.term) {
             Ordering::Equal => (self.node == other.node).then_some(Ordering::Equal),
@@ -61,7 +62,7 @@ impl PartialOrd for LeaderId {
     }
 }
 
-/// A candidate is never the same as an elected leader, whom the term alone names.
+/// A candidate never equals an elected leader, whom the term alone identifies.
 impl PartialEq<u64> for LeaderId {
     fn eq(&self, _: &u64) -> bool {
         false
@@ -69,7 +70,7 @@ impl PartialEq<u64> for LeaderId {
 }
 
 impl PartialOrd<u64> for LeaderId {
-    /// The leader of a term is above its candidates.
+    /// The leader of a term ranks above its candidates.
     fn partial_cmp(&self, leader: &u64) -> Option<Ordering> {
         Some(self.term.cmp(leader).then(Ordering::Less))
     }
@@ -104,10 +105,10 @@ pub(crate) type StoredMembership = openraft::StoredMembership<u64, RaftId, Membe
 pub(crate) type RaftSnapshotMeta = openraft::SnapshotMeta<u64, RaftId, Member>;
 pub(crate) type RaftSnapshot<D> = openraft::Snapshot<u64, RaftId, Member, D>;
 
-impl<R: Send + Sync + 'static> RaftTypeConfig for TypeConfig<R> {
+impl RaftTypeConfig for TypeConfig {
     type D = Command;
-    /// None for entries that are not commands.
-    type R = Option<R>;
+    /// `None` for entries that are not commands.
+    type R = Option<Response>;
     type NodeId = RaftId;
     type Node = Member;
     type Term = u64;
@@ -127,58 +128,16 @@ impl<R: Send + Sync + 'static> RaftTypeConfig for TypeConfig<R> {
     type ErrorSource = BoxedErrorSource;
 }
 
-/// Where a proposal's answer goes. It carries the proposal's admission, so what was set aside for it is given back exactly
-/// when openraft is through with it, whether or not anyone still waits.
+/// Where the response to a proposal goes. It carries the proposal's admission, so whatever was reserved is released
+/// when openraft is done with the proposal, whether or not anyone is still waiting.
 pub(crate) struct Reply<T> {
     pub(crate) sender: oneshot::Sender<T>,
     pub(crate) _admission: Admission,
 }
 
-impl<R: Send + Sync + 'static, T: Send + 'static> Responder<TypeConfig<R>, T> for Reply<T> {
+impl<T: Send + 'static> Responder<TypeConfig, T> for Reply<T> {
     fn on_complete(self, result: T) {
-        // Whoever asked may have given up.
+        // The caller may have given up.
         let _ = self.sender.send(result);
-    }
-}
-
-// By hand: derived, these would ask the same of `R`.
-
-impl<R> fmt::Debug for TypeConfig<R> {
-    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        f.write_str("TypeConfig")
-    }
-}
-
-impl<R> Clone for TypeConfig<R> {
-    fn clone(&self) -> Self {
-        *self
-    }
-}
-
-impl<R> Copy for TypeConfig<R> {}
-
-impl<R> Default for TypeConfig<R> {
-    fn default() -> Self {
-        Self(PhantomData)
-    }
-}
-
-impl<R> PartialEq for TypeConfig<R> {
-    fn eq(&self, _: &Self) -> bool {
-        true
-    }
-}
-
-impl<R> Eq for TypeConfig<R> {}
-
-impl<R> PartialOrd for TypeConfig<R> {
-    fn partial_cmp(&self, other: &Self) -> Option<Ordering> {
-        Some(self.cmp(other))
-    }
-}
-
-impl<R> Ord for TypeConfig<R> {
-    fn cmp(&self, _: &Self) -> Ordering {
-        Ordering::Equal
     }
 }

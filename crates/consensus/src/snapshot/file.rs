@@ -1,4 +1,4 @@
-//! Writing and reading one snapshot file, in pieces, so that neither holds more than a piece and a record in memory.
+//! Writes and reads one snapshot file in chunks, so that neither needs more memory than a chunk and a record.
 
 use std::convert::Infallible;
 use std::io;
@@ -13,18 +13,18 @@ use crate::protocol::SnapshotIdentity;
 use crate::snapshot::format::{self, SnapshotMeta};
 
 /// How much is written or read at a time.
-const PIECE_BYTES: usize = 256 << 10;
+const CHUNK_BYTES: usize = 256 << 10;
 
 /// A snapshot file that can be read and sent.
 #[derive(Clone)]
 pub(crate) struct SnapshotFile {
-    /// Its bytes.
+    /// The file itself.
     pub(crate) file: Arc<dyn File>,
-    /// Where it is.
+    /// Its path.
     pub(crate) path: PathBuf,
     /// What it covers.
     pub(crate) meta: Arc<SnapshotMeta>,
-    /// Which one it is.
+    /// Its identity.
     pub(crate) identity: SnapshotIdentity,
 }
 
@@ -34,18 +34,18 @@ pub(crate) struct SnapshotWriter {
     stream: StreamWriter,
     /// What is not in the file yet.
     buffer: Vec<u8>,
-    /// How many bytes are in the file already.
+    /// How many bytes are in the file.
     written: u64,
 }
 
 impl SnapshotWriter {
     pub(crate) fn new(file: Arc<dyn File>, meta: &SnapshotMeta) -> Self {
-        let mut buffer = Vec::with_capacity(PIECE_BYTES);
+        let mut buffer = Vec::with_capacity(CHUNK_BYTES);
         let stream = StreamWriter::begin(&format::KIND, format::VERSION, &format::encode_meta(meta), &mut buffer);
         Self { file, stream, buffer, written: 0 }
     }
 
-    /// Writes the end and makes the file durable; gives its length and checksum.
+    /// Writes the end and makes the file durable. Returns its length and checksum.
     pub(crate) fn finish(mut self) -> io::Result<(u64, u32)> {
         let checksum = self.stream.finish(&mut self.buffer);
         flush(&*self.file, &mut self.buffer, &mut self.written)?;
@@ -64,27 +64,28 @@ fn flush(file: &dyn File, buffer: &mut Vec<u8>, written: &mut u64) -> io::Result
 impl SnapshotSink for SnapshotWriter {
     fn record(&mut self, bytes: &[u8]) -> io::Result<()> {
         if bytes.len() > SNAPSHOT_RECORD_BYTES_MAX {
-            let what = format!("a snapshot record of {} bytes is over {SNAPSHOT_RECORD_BYTES_MAX}", bytes.len());
+            let what =
+                format!("a snapshot record has {} bytes, and the limit is {SNAPSHOT_RECORD_BYTES_MAX}", bytes.len());
             return Err(io::Error::new(io::ErrorKind::InvalidInput, what));
         }
         let Ok(()) = self.stream.record(&mut self.buffer, |out| {
             out.extend_from_slice(bytes);
             Ok::<(), Infallible>(())
         });
-        if self.buffer.len() >= PIECE_BYTES {
+        if self.buffer.len() >= CHUNK_BYTES {
             flush(&*self.file, &mut self.buffer, &mut self.written)?;
         }
         Ok(())
     }
 }
 
-/// Reads a snapshot's records and checks each; at the end the whole is proven.
+/// Reads a snapshot's records and checks each. Reaching the end proves that the whole file is intact.
 pub(crate) struct SnapshotReader {
     file: Arc<dyn File>,
     name: String,
     meta: Arc<SnapshotMeta>,
     stream: StreamReader,
-    /// The checksum of the whole, once it was read to its end.
+    /// The checksum of the whole file, once it was read to the end.
     ended: Option<u32>,
 }
 
@@ -106,7 +107,7 @@ impl SnapshotReader {
         self.meta.clone()
     }
 
-    /// Reads to the end and gives the file, which is then known to be whole.
+    /// Reads to the end and returns the file, which is then known to be intact.
     pub(crate) fn verify(mut self, path: PathBuf) -> Result<SnapshotFile, SnapshotError> {
         while self.next()?.is_some() {}
         let checksum = self.ended.unwrap_or_default();
@@ -118,7 +119,7 @@ impl SnapshotReader {
         feed(&*self.file, &mut self.stream).map_err(|source| SnapshotError::Io { file: self.name.clone(), source })
     }
 
-    /// Moves on to the next record; false at the end, once nothing comes after it.
+    /// Moves on to the next record. Returns false at the end, after checking that nothing follows it.
     fn advance(&mut self) -> Result<bool, SnapshotError> {
         self.feed()?;
         let cut_short = Unreadable::CutShort(self.stream.fed_bytes());
@@ -133,13 +134,13 @@ impl SnapshotReader {
     }
 }
 
-/// Feeds the reader from the file until its next part is there, or the file ends.
+/// Feeds the reader from the file until it has the next part or the file ends.
 fn feed(file: &dyn File, stream: &mut StreamReader) -> io::Result<()> {
     while !stream.is_ready() {
         let offset = stream.fed_bytes();
         let read = stream.feed_with(|fed| {
             let start = fed.len();
-            fed.resize(start + PIECE_BYTES, 0);
+            fed.resize(start + CHUNK_BYTES, 0);
             let read = file.read_at(&mut fed[start..], offset);
             fed.truncate(start + read.as_ref().copied().unwrap_or_default());
             read
@@ -162,7 +163,7 @@ fn error(file: &str, unreadable: Unreadable) -> SnapshotError {
             SnapshotError::Version { file: file.to_owned(), version, newest: format::VERSION }
         }
         Unreadable::Damaged { offset, what } => damaged(file, offset, what.to_string()),
-        Unreadable::CutShort(length) => damaged(file, length, "the file ends without its end mark".to_owned()),
+        Unreadable::CutShort(length) => damaged(file, length, "the file ends early".to_owned()),
     }
 }
 

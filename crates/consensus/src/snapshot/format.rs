@@ -1,5 +1,5 @@
-//! A snapshot file, in bytes: a stream of records after a head that says what they cover. `docs/internals/snapshot-format.md`
-//! draws it.
+//! The bytes of a snapshot file: a head that says what it covers, then a stream of records.
+//! `docs/internals/snapshot-format.md` draws it.
 
 use quorate_base::framing::head::FileKind;
 use quorate_base::framing::stream::StreamKind;
@@ -11,11 +11,11 @@ use crate::protocol::{LogId, Membership};
 /// The version of the format. A reader refuses a newer one.
 pub(crate) const VERSION: u32 = 1;
 
-/// The longest fields of a head that are read: a membership larger than any real one, less than what a damaged length
+/// The longest head fields that are read. That is more than any real membership takes, and less than a damaged length
 /// could ask for.
 const FIELDS_BYTES_MAX: usize = 16 << 20;
 
-/// The files of snapshots.
+/// How snapshot files are framed.
 pub const KIND: StreamKind = StreamKind {
     file: FileKind { magic: *b"QRSNAP\r\n", newest_version: VERSION, fields_bytes_max: FIELDS_BYTES_MAX },
     record_bytes_max: SNAPSHOT_RECORD_BYTES_MAX,
@@ -24,15 +24,15 @@ pub const KIND: StreamKind = StreamKind {
 /// What a snapshot covers.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct SnapshotMeta {
-    /// The last entry in it.
+    /// The last entry that it includes.
     pub last: LogId,
-    /// The entry that set the membership, if any did.
+    /// The entry that set the membership, if there is one.
     pub membership_at: Option<LogId>,
     /// The membership as of `last`.
     pub membership: Membership,
 }
 
-/// The fields of a snapshot's head.
+/// Encodes the fields of a snapshot's head.
 pub(crate) fn encode_meta(meta: &SnapshotMeta) -> Vec<u8> {
     let mut out = Vec::new();
     codec::put_log_id(&mut out, Some(meta.last));
@@ -41,7 +41,7 @@ pub(crate) fn encode_meta(meta: &SnapshotMeta) -> Vec<u8> {
     out
 }
 
-/// Reads the fields of a snapshot's head; `None` if they make no sense. Never panics, whatever the bytes.
+/// Decodes the fields of a snapshot's head; `None` if they are invalid. Never panics, whatever the bytes.
 pub fn decode_meta(fields: &[u8]) -> Option<SnapshotMeta> {
     let mut reader = Reader::new(fields);
     let last = codec::log_id(&mut reader)??;
@@ -57,7 +57,7 @@ mod tests {
     use crate::protocol::{Member, NodeId};
 
     #[test]
-    fn what_it_covers_comes_back() {
+    fn the_head_is_read_back() {
         let id = NodeId::from_u128(5);
         let member = Member { name: "a".to_owned(), address: "10.0.0.1:8300".to_owned() };
         let meta = SnapshotMeta {

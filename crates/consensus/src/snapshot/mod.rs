@@ -1,13 +1,13 @@
-//! Snapshot files: the whole state, in one file each, of which a directory keeps the newest.
+//! Snapshot files. Each holds the whole state, and a directory keeps the newest.
 //!
-//! A snapshot gets its name only when it is whole and durable: it is written under another name, synced, renamed, and the
-//! directory synced. So a crash leaves the old one, or both, and never half of one under a name that counts. The older one
-//! goes only after that.
+//! A snapshot gets its name only when it is complete and durable. It is written under a temporary name, synced and
+//! renamed, and then the directory is synced. So a crash leaves the old snapshot or both, but never an incomplete one
+//! under a valid name. The old one is removed only after that.
 //!
-//! At start the newest is read, and must be whole. An older one is no way out of damage: the log begins where the newest
-//! ends. Nothing is removed before the newest was found whole and the log belongs to it ([`SnapshotStore::clean`]), so a
-//! refused start leaves the directory as it was. Only a name that this module gives makes a file a snapshot: a copy under
-//! another name is left alone.
+//! At startup the newest snapshot is read, and must be intact. An older one is no substitute for a damaged one, because
+//! the log begins where the newest ends. Nothing is removed until the newest is known to be intact and to match the log
+//! ([`SnapshotStore::clean`]), so a refused start leaves the directory as it was. Only files named by this module count
+//! as snapshots; a copy under any other name is left alone.
 
 mod file;
 pub(crate) mod format;
@@ -37,12 +37,12 @@ pub(crate) struct SnapshotStore {
     current: Mutex<Option<SnapshotFile>>,
 }
 
-/// The name of the snapshot that covers the log up to `last`; names sort by index.
+/// The name of the snapshot that covers the log up to `last`. Names sort by index.
 fn name(last: LogId) -> String {
     format!("{:016x}-{:016x}.snapshot", last.index, last.term)
 }
 
-/// Whether this is a name as [`name`] gives it.
+/// Whether [`name`] makes such names.
 fn is_name(file_name: &str) -> bool {
     file_name
         .strip_suffix(".snapshot")
@@ -50,31 +50,31 @@ fn is_name(file_name: &str) -> bool {
         .is_some_and(|(index, term)| is_number(index) && is_number(term))
 }
 
-/// Whether this is a name that a file has until it is whole.
+/// Whether this is the temporary name of an incomplete file.
 fn is_part_name(file_name: &str) -> bool {
     file_name.strip_suffix(".part").is_some_and(is_number)
 }
 
-/// Whether these are the digits of a number in names here.
+/// Whether these digits can be a number in such a name.
 fn is_number(digits: &str) -> bool {
     digits.len() == 16 && digits.bytes().all(|byte| matches!(byte, b'0'..=b'9' | b'a'..=b'f'))
 }
 
 impl SnapshotStore {
-    /// Finds the newest snapshot of a directory and changes nothing. Gives a reader of it, for the application to start
-    /// from; [`Self::set_current`] tells that it was whole. Blocking.
+    /// Finds the newest snapshot in a directory, without changing anything. Returns a reader for the application to
+    /// start from; once it was read to its end, call [`Self::set_current`]. Blocking.
     pub(crate) fn open(host: Host, directory: &Path) -> Result<(Self, Option<SnapshotReader>), StartError> {
         let at_directory = |source| StartError::Io { path: directory.display().to_string(), source };
         let store = Self { host, directory: directory.to_owned(), current: Mutex::new(None) };
         let disk = &*store.host.disk;
         let names = disk.list(directory).map_err(at_directory)?;
-        let strange = |name: &&String| name.ends_with(".snapshot") && !is_name(name);
-        let strangers: Vec<&str> = names.iter().filter(strange).map(String::as_str).collect();
-        if !strangers.is_empty() {
+        let is_unknown = |name: &&String| name.ends_with(".snapshot") && !is_name(name);
+        let unknown: Vec<&str> = names.iter().filter(is_unknown).map(String::as_str).collect();
+        if !unknown.is_empty() {
             tracing::warn!(
                 directory = %directory.display(),
-                files = strangers.join(", "),
-                "left alone: these are no names that this server gives its snapshots"
+                files = unknown.join(", "),
+                "ignored these files: they are not named like this server's snapshots"
             );
         }
         let Some(newest) = names.iter().rfind(|name| is_name(name)) else { return Ok((store, None)) };
@@ -88,7 +88,8 @@ impl SnapshotStore {
         Ok((store, Some(reader)))
     }
 
-    /// Removes older snapshots and unfinished ones: the server starts from the current one, or without any. Blocking.
+    /// Removes older and unfinished snapshots. Only call this once the server can start from the current one, or
+    /// without any. Blocking.
     pub(crate) fn clean(&self) -> io::Result<()> {
         let current = self.current().map(|current| current.path);
         for file_name in self.host.disk.list(&self.directory)? {
@@ -100,7 +101,7 @@ impl SnapshotStore {
         Ok(())
     }
 
-    /// Makes the snapshot that was read to its end the current one.
+    /// Makes a snapshot that was read to its end the current one.
     pub(crate) fn set_current(&self, reader: SnapshotReader) -> Result<(), SnapshotError> {
         let path = self.directory.join(name(reader.meta().last));
         let file = reader.verify(path)?;
@@ -117,7 +118,7 @@ impl SnapshotStore {
         self.current.lock().unwrap_or_else(PoisonError::into_inner).replace(file)
     }
 
-    /// Writes a snapshot and makes it the current one. On any failure the old one stays. Blocking.
+    /// Writes a snapshot and makes it the current one. If that fails, the old one stays. Blocking.
     pub(crate) fn write(&self, meta: SnapshotMeta, source: Box<dyn SnapshotSource>) -> io::Result<SnapshotFile> {
         let part = self.part_path();
         let file = self.host.disk.open(&part, OpenMode::CreateNew)?;
@@ -135,7 +136,7 @@ impl SnapshotStore {
         }
     }
 
-    /// A new, empty file to receive a snapshot of this length into. Blocking.
+    /// Creates an empty file for receiving a snapshot of this length. Blocking.
     pub(crate) fn begin_receiving(&self, length: u64) -> io::Result<(Arc<dyn quorate_base::File>, PathBuf)> {
         let part = self.part_path();
         let file = self.host.disk.open(&part, OpenMode::CreateNew)?;
@@ -146,7 +147,7 @@ impl SnapshotStore {
         Ok((file, part))
     }
 
-    /// Checks a received file from end to end and makes it durable. Blocking.
+    /// Checks a received file from beginning to end and makes it durable. Blocking.
     pub(crate) fn check_received(
         &self,
         file: Arc<dyn quorate_base::File>,
@@ -158,8 +159,8 @@ impl SnapshotStore {
         Ok(received)
     }
 
-    /// Makes a whole snapshot from elsewhere the current one: a received file by renaming it, any other by copying.
-    /// Blocking.
+    /// Makes an intact snapshot from elsewhere the current one: a received file by renaming it, any other by copying
+    /// it. Blocking.
     pub(crate) fn install(&self, from: SnapshotFile) -> io::Result<SnapshotFile> {
         if self.current().is_some_and(|current| Arc::ptr_eq(&current.file, &from.file)) {
             return Ok(from);
@@ -183,13 +184,13 @@ impl SnapshotStore {
         Ok(SnapshotFile { file, path, ..from.clone() })
     }
 
-    /// Gives a whole, durable file its name, makes it the current one, and removes the one before.
+    /// Gives a complete, durable file its name, makes it the current snapshot, and removes the previous one.
     fn keep(&self, mut snapshot: SnapshotFile) -> io::Result<SnapshotFile> {
         let named = self.directory.join(name(snapshot.meta.last));
         self.host.disk.rename(&snapshot.path, &named)?;
         snapshot.path = named;
         if let Err(error) = self.host.disk.sync_directory(&self.directory) {
-            // It may vanish at a crash, so it does not count; another attempt makes another.
+            // It may vanish in a crash, so it doesn't count. The next attempt creates a new one.
             if self.current().is_none_or(|current| current.path != snapshot.path) {
                 self.discard(&snapshot.path);
             }
@@ -202,7 +203,7 @@ impl SnapshotStore {
         Ok(snapshot)
     }
 
-    /// Removes a file that is no longer needed. What cannot be removed now is removed at the next start.
+    /// Removes a file that is no longer needed. If that fails, the next start removes it.
     pub(crate) fn discard(&self, path: &Path) {
         if let Err(error) = self.host.disk.remove(path) {
             tracing::warn!("removing {} failed: {error}", path.display());

@@ -39,7 +39,7 @@ fn read_all(mut reader: SnapshotReader) -> Result<Vec<Vec<u8>>, SnapshotError> {
 }
 
 #[test]
-fn a_snapshot_comes_back_and_replaces_the_one_before() {
+fn a_snapshot_is_read_back_and_replaces_the_previous_one() {
     let disk = MemoryDisk::simulated(0);
     let (store, none) = SnapshotStore::open(disk.host(), directory()).unwrap();
     assert!(none.is_none());
@@ -119,7 +119,7 @@ fn a_full_disk_leaves_the_old_snapshot_and_nothing_else() {
 }
 
 #[test]
-fn a_snapshot_from_another_directory_is_copied() {
+fn a_snapshot_from_a_different_directory_is_copied() {
     let (from, to) = (MemoryDisk::simulated(0), MemoryDisk::simulated(0));
     let (store, _) = SnapshotStore::open(from.host(), Path::new("/elsewhere")).unwrap();
     let theirs = write(&store, 5).unwrap();
@@ -129,7 +129,7 @@ fn a_snapshot_from_another_directory_is_copied() {
     assert_eq!(to.bytes(&ours.path).unwrap(), from.bytes(&theirs.path).unwrap());
 }
 
-/// Reads the newest snapshot to its end, as a start does, and gives the store if it was whole.
+/// Reads the newest snapshot to its end, as a start does, and returns the store if it was intact.
 fn start(disk: &MemoryDisk) -> Result<SnapshotStore, StartError> {
     let (store, reader) = SnapshotStore::open(disk.host(), directory())?;
     if let Some(mut reader) = reader {
@@ -147,7 +147,7 @@ fn copy(disk: &MemoryDisk, from: &Path, to: &str, change: impl FnOnce(&mut Vec<u
 }
 
 #[test]
-fn a_copy_under_another_name_is_no_snapshot_and_is_left_alone() {
+fn a_copy_under_a_different_name_is_left_alone() {
     let disk = MemoryDisk::simulated(0);
     let real = write(&start(&disk).unwrap(), 5).unwrap();
     let strangers = ["backup.snapshot", "ffff.snapshot", "FFFFFFFFFFFFFFFF-0000000000000002.snapshot", "x.part"];
@@ -161,10 +161,10 @@ fn a_copy_under_another_name_is_no_snapshot_and_is_left_alone() {
 }
 
 #[test]
-fn a_refused_start_touches_nothing_and_an_accepted_one_removes_the_rest() {
+fn a_refused_start_changes_nothing_and_a_successful_one_removes_leftovers() {
     let disk = MemoryDisk::simulated(0);
     let older = write(&start(&disk).unwrap(), 5).unwrap();
-    // What a crash between the new one's rename and the old one's removal leaves, and the new one was damaged since.
+    // A crash between renaming the new snapshot and removing the old one leaves both. Then the new one was damaged.
     copy(&disk, &older.path, "0000000000000003-0000000000000002.snapshot", |_| {});
     copy(&disk, &older.path, "0123456789abcdef.part", |bytes| bytes.truncate(100));
     let whole = disk.bytes(&older.path).unwrap();

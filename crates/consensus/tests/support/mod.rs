@@ -1,27 +1,31 @@
-//! A cluster in one process: a counting application, a network in memory that can be cut, disks that outlive their servers.
+//! A cluster in one process: an application that counts, a network in memory that can be cut, and disks that outlive
+//! their servers.
 
-#![allow(dead_code, reason = "each test file uses its part")]
+#![allow(dead_code, reason = "each test file uses a part of this")]
 #![allow(clippy::disallowed_methods, reason = "tests start their own tasks")]
+
+pub(crate) mod load;
 
 use std::collections::{BTreeMap, BTreeSet, HashSet};
 use std::io;
 use std::path::PathBuf;
 use std::sync::atomic::{AtomicUsize, Ordering};
-use std::sync::{Arc, Mutex};
+use std::sync::{Arc, Mutex, MutexGuard};
+use std::task::{Poll, Waker};
 use std::thread::ThreadId;
 use std::time::Duration;
 
 use bytes::Bytes;
-use quorate_base::Host;
+use quorate_base::host::{Host, Spawn, Task};
 use quorate_base::memory_disk::{MemoryDisk, Operation};
 use quorate_consensus::*;
 
-/// A command that [`Ledger`] cannot read, as if a newer program had written it.
+/// A command that [`Ledger`] can't read, as if a newer program had written it.
 pub(crate) const UNREADABLE: &str = "unreadable";
-/// A command that takes long: it is applied once the test lets go of [`Ledger`]'s gate.
+/// A command that takes a long time: it is applied once the test opens [`Ledger`]'s gate.
 pub(crate) const LONG: &str = "long";
 
-/// Keeps every command it was given, by index, and answers with how many there were.
+/// Keeps every command by its index, and responds with how many there are.
 #[derive(Clone, Default)]
 pub(crate) struct Ledger(pub(crate) Arc<Mutex<BTreeMap<u64, Bytes>>>, pub(crate) Arc<Mutex<()>>);
 
@@ -73,20 +77,20 @@ impl SnapshotSource for Copied {
     }
 }
 
-fn said_no() -> io::Error {
-    io::Error::other("the disk said no")
+fn disk_failed() -> io::Error {
+    io::Error::other("the disk failed")
 }
 
-/// Each sync of a file fails from now on.
+/// From now on each sync of a file fails.
 pub(crate) fn fail_syncs(disk: &MemoryDisk) {
-    disk.set_hook(|operation, _| if operation == Operation::Sync { Err(said_no()) } else { Ok(()) });
+    disk.set_hook(|operation, _| if operation == Operation::Sync { Err(disk_failed()) } else { Ok(()) });
 }
 
-/// From now on no log file can be prepared: its sync fails. Gives how many times it did.
+/// From now on no log file can be prepared, because its sync fails. Returns the number of such failures.
 pub(crate) fn fail_unnamed_syncs(disk: &MemoryDisk) -> Arc<AtomicUsize> {
     let failed = Arc::new(AtomicUsize::new(0));
     let counted = failed.clone();
-    // A file keeps the name that it was opened by; one that was prepared before has its syncs.
+    // A file keeps the name by which it was opened; files prepared earlier can still sync.
     let unnamed: Mutex<BTreeSet<PathBuf>> = Mutex::default();
     disk.set_hook(move |operation, path| {
         let mut unnamed = unnamed.lock().unwrap();
@@ -95,14 +99,14 @@ pub(crate) fn fail_unnamed_syncs(disk: &MemoryDisk) -> Arc<AtomicUsize> {
         }
         if operation == Operation::Sync && unnamed.contains(path) {
             counted.fetch_add(1, Ordering::SeqCst);
-            return Err(said_no());
+            return Err(disk_failed());
         }
         Ok(())
     });
     failed
 }
 
-/// What a thread did to a disk that must not touch it.
+/// Uses of a disk by a thread that must not touch it.
 pub(crate) type Trespasses = Arc<Mutex<BTreeSet<Operation>>>;
 
 /// From now on this thread must not touch the disk.
@@ -118,42 +122,75 @@ pub(crate) fn forbid(disk: &MemoryDisk, thread: ThreadId) -> Trespasses {
     trespasses
 }
 
-/// A network in memory. Links can be cut one way; every request can be delivered twice.
+/// A network in memory. A server that isn't there refuses connections; a link that is cut stays silent.
 #[derive(Clone, Default)]
 pub(crate) struct Net(Arc<Mutex<NetInner>>);
 
 #[derive(Default)]
 struct NetInner {
-    servers: BTreeMap<NodeId, Consensus<Ledger>>,
+    servers: BTreeMap<NodeId, (Consensus<Ledger>, Host)>,
     cut: HashSet<(NodeId, NodeId)>,
     duplicate: bool,
-    snapshot_pieces: usize,
+    /// How long a message takes.
+    latency: Duration,
+    snapshot_chunks: usize,
+    /// Where each server was last called.
+    addresses: BTreeMap<NodeId, String>,
 }
 
 impl Net {
-    pub(crate) fn isolate(&self, id: NodeId, ids: &[NodeId]) {
-        let mut inner = self.0.lock().unwrap();
-        for other in ids {
-            inner.cut.insert((id, *other));
-            inner.cut.insert((*other, id));
-        }
+    fn inner(&self) -> MutexGuard<'_, NetInner> {
+        self.0.lock().unwrap()
     }
 
-    /// Lets nothing through to `id`, neither requests nor answers; what it says is heard.
+    pub(crate) fn isolate(&self, id: NodeId, ids: &[NodeId]) {
+        self.deafen(id, ids);
+        self.silence(id, ids);
+    }
+
+    /// Lets nothing through to `id`, neither requests nor answers. What `id` sends still arrives.
     pub(crate) fn deafen(&self, id: NodeId, ids: &[NodeId]) {
-        self.0.lock().unwrap().cut.extend(ids.iter().map(|other| (*other, id)));
+        self.inner().cut.extend(ids.iter().filter(|other| **other != id).map(|other| (*other, id)));
+    }
+
+    /// Lets nothing through from `id`. What others send still arrives there.
+    pub(crate) fn silence(&self, id: NodeId, ids: &[NodeId]) {
+        self.inner().cut.extend(ids.iter().filter(|other| **other != id).map(|other| (id, *other)));
     }
 
     pub(crate) fn heal(&self) {
-        self.0.lock().unwrap().cut.clear();
+        self.inner().cut.clear();
     }
 
     pub(crate) fn duplicate(&self) {
-        self.0.lock().unwrap().duplicate = true;
+        self.inner().duplicate = true;
     }
 
-    pub(crate) fn snapshot_pieces(&self) -> usize {
-        self.0.lock().unwrap().snapshot_pieces
+    pub(crate) fn set_latency(&self, latency: Duration) {
+        self.inner().latency = latency;
+    }
+
+    pub(crate) fn snapshot_chunks(&self) -> usize {
+        self.inner().snapshot_chunks
+    }
+
+    /// The address at which a server was last called.
+    pub(crate) fn address(&self, id: NodeId) -> String {
+        self.inner().addresses.get(&id).cloned().unwrap_or_default()
+    }
+
+    /// The servers that can be reached.
+    pub(crate) fn servers(&self) -> Vec<(NodeId, Consensus<Ledger>)> {
+        self.inner().servers.iter().map(|(id, (server, _))| (*id, server.clone())).collect()
+    }
+
+    /// Carries a message as far as the network does.
+    async fn travel(&self, from: NodeId, to: NodeId) {
+        let latency = self.inner().latency;
+        tokio::time::sleep(latency).await;
+        if self.inner().cut.contains(&(from, to)) {
+            std::future::pending().await
+        }
     }
 }
 
@@ -163,36 +200,93 @@ struct Port {
 }
 
 impl Transport for Port {
-    fn call(&self, to: NodeId, _: &Member, rpc: Rpc) -> BoxFuture<'static, Result<RpcReply, TransportError>> {
+    fn call(&self, to: NodeId, member: &Member, rpc: Rpc) -> BoxFuture<'static, Result<RpcReply, TransportError>> {
         let (net, from) = (self.net.clone(), self.from);
+        net.inner().addresses.insert(to, member.address.clone());
         Box::pin(async move {
-            let cut = || TransportError::Unreachable("cut".to_owned());
+            net.travel(from, to).await;
             let (server, duplicate) = {
-                let mut inner = net.0.lock().unwrap();
-                inner.snapshot_pieces += usize::from(matches!(rpc, Rpc::InstallSnapshot(_)));
-                let passes = !inner.cut.contains(&(from, to));
-                let server = inner.servers.get(&to).filter(|_| passes).cloned();
-                (server.ok_or_else(cut)?, inner.duplicate)
+                let mut inner = net.inner();
+                inner.snapshot_chunks += usize::from(matches!(rpc, Rpc::InstallSnapshot(_)));
+                (inner.servers.get(&to).cloned(), inner.duplicate)
+            };
+            let Some((server, host)) = server else {
+                return Err(TransportError::Unreachable("connection refused".to_owned()));
             };
             if duplicate {
                 let (again, rpc) = (server.clone(), rpc.clone());
-                tokio::spawn(async move {
+                host.spawn(async move {
                     tokio::time::sleep(Duration::from_millis(3)).await;
                     let _ = again.handle(from, rpc).await;
                 });
             }
-            let reply = server.handle(from, rpc).await.map_err(TransportError::Refused)?;
-            if net.0.lock().unwrap().cut.contains(&(to, from)) { Err(cut()) } else { Ok(reply) }
+            let (sender, receiver) = tokio::sync::oneshot::channel();
+            host.spawn(async move {
+                let _ = sender.send(server.handle(from, rpc).await);
+            });
+            let reply = receiver.await.map_err(|_| TransportError::Failed("the connection broke".to_owned()))?;
+            net.travel(to, from).await;
+            reply.map_err(TransportError::Refused)
         })
     }
 }
 
-/// Servers on disks of their own.
+/// A server's process: its tasks can be frozen, and end together.
+#[derive(Default)]
+pub(crate) struct Process(Mutex<ProcessState>);
+
+#[derive(Default)]
+struct ProcessState {
+    tasks: Vec<tokio::task::AbortHandle>,
+    /// Set while it is frozen: the tasks that wait to continue.
+    frozen: Option<Vec<Waker>>,
+}
+
+impl Process {
+    pub(crate) fn freeze(&self) {
+        self.0.lock().unwrap().frozen.get_or_insert_default();
+    }
+
+    pub(crate) fn thaw(&self) {
+        let waiting = self.0.lock().unwrap().frozen.take();
+        waiting.into_iter().flatten().for_each(Waker::wake);
+    }
+
+    fn kill(&self) {
+        self.0.lock().unwrap().tasks.drain(..).for_each(|task| task.abort());
+    }
+}
+
+/// The process as the seam through which a server starts tasks.
+struct Tasks(Arc<Process>);
+
+impl Spawn for Tasks {
+    fn spawn(&self, mut task: Task) {
+        let process = self.0.clone();
+        let running = std::future::poll_fn(move |context| {
+            if let Some(waiting) = &mut process.0.lock().unwrap().frozen {
+                waiting.push(context.waker().clone());
+                return Poll::Pending;
+            }
+            task.as_mut().poll(context)
+        });
+        let mut state = self.0.0.lock().unwrap();
+        state.tasks.retain(|task| !task.is_finished());
+        state.tasks.push(tokio::spawn(running).abort_handle());
+    }
+
+    fn spawn_blocking(&self, work: Box<dyn FnOnce() + Send + 'static>) {
+        Host::real().tasks.spawn_blocking(work);
+    }
+}
+
+/// Servers, each on its own disk.
 pub(crate) struct Cluster {
     pub(crate) ids: Vec<NodeId>,
     pub(crate) net: Net,
     pub(crate) disks: Vec<MemoryDisk>,
     pub(crate) servers: Vec<Option<(Consensus<Ledger>, Ledger)>>,
+    pub(crate) processes: Vec<Arc<Process>>,
     pub(crate) adjust: fn(&mut Config),
 }
 
@@ -220,14 +314,15 @@ impl Cluster {
         let ids: Vec<NodeId> = (1..=count as u128).map(NodeId::from_u128).collect();
         let disks = ids.iter().map(|_| MemoryDisk::default()).collect();
         let servers = ids.iter().map(|_| None).collect();
-        let mut cluster = Self { ids, net: Net::default(), disks, servers, adjust };
+        let processes = ids.iter().map(|_| Arc::default()).collect();
+        let mut cluster = Self { ids, net: Net::default(), disks, servers, processes, adjust };
         for position in 0..count {
             cluster.restart(position).await;
         }
         cluster
     }
 
-    /// A cluster whose servers all know each other and have a leader.
+    /// A cluster whose servers know each other and have a leader.
     pub(crate) async fn formed(count: usize, adjust: fn(&mut Config)) -> Self {
         let cluster = Self::start(count, adjust).await;
         cluster.server(0).bootstrap(cluster.members()).await.unwrap();
@@ -252,7 +347,7 @@ impl Cluster {
     }
 
     pub(crate) fn host(&self, position: usize) -> Host {
-        self.disks[position].host()
+        Host { tasks: Arc::new(Tasks(self.processes[position].clone())), ..self.disks[position].host() }
     }
 
     pub(crate) async fn try_start(&self, position: usize) -> Result<(Consensus<Ledger>, Ledger), StartError> {
@@ -267,18 +362,39 @@ impl Cluster {
 
     pub(crate) async fn restart(&mut self, position: usize) {
         let started = self.try_start(position).await.unwrap();
-        self.net.0.lock().unwrap().servers.insert(self.ids[position], started.0.clone());
+        let reachable = (started.0.clone(), self.host(position));
+        self.net.inner().servers.insert(self.ids[position], reachable);
         self.servers[position] = Some(started);
     }
 
     pub(crate) async fn stop(&mut self, position: usize) {
-        self.net.0.lock().unwrap().servers.remove(&self.ids[position]);
+        self.net.inner().servers.remove(&self.ids[position]);
         if let Some((server, _)) = self.servers[position].take() {
             server.shutdown().await;
         }
     }
 
-    /// Waits until there is what is looked for.
+    /// Ends a server's process, whatever it is doing.
+    pub(crate) async fn kill(&mut self, position: usize) {
+        self.net.inner().servers.remove(&self.ids[position]);
+        self.servers[position] = None;
+        std::mem::take(&mut self.processes[position]).kill();
+        // The runtime drops aborted tasks when their turn comes.
+        tokio::task::yield_now().await;
+        self.disks[position].crash();
+    }
+
+    /// Reports the end of `gone` to the servers at these positions, as their nodes would.
+    pub(crate) fn notify(&self, positions: impl IntoIterator<Item = usize>, gone: usize) {
+        positions.into_iter().for_each(|position| self.server(position).leader_gone(self.ids[gone]));
+    }
+
+    /// The positions of the others.
+    pub(crate) fn others(&self, than: usize) -> impl Iterator<Item = usize> + use<> {
+        (0..self.ids.len()).filter(move |position| *position != than)
+    }
+
+    /// Waits until `look` finds something.
     pub(crate) async fn until<T>(&self, look: impl Fn() -> Option<T>) -> T {
         let wait = async {
             loop {
@@ -288,10 +404,10 @@ impl Cluster {
                 tokio::time::sleep(Duration::from_millis(10)).await;
             }
         };
-        tokio::time::timeout(Duration::from_secs(30), wait).await.expect("it to come")
+        tokio::time::timeout(Duration::from_secs(30), wait).await.expect("it appears in time")
     }
 
-    /// The position of the leader, once a running server is one and may answer reads.
+    /// The position of the leader, once a running server leads and may answer reads.
     pub(crate) async fn leader(&self) -> usize {
         let leads = |server: &Option<(Consensus<Ledger>, Ledger)>| {
             server.as_ref().is_some_and(|(server, _)| server.check_lease().is_ok())
@@ -305,7 +421,7 @@ impl Cluster {
         self.until(|| server.progress().applied.filter(|applied| applied.index >= index)).await;
     }
 
-    /// Proposes until a leader takes it.
+    /// Proposes until a leader accepts.
     pub(crate) async fn write(&self, command: &str) -> u64 {
         let wait = async {
             loop {

@@ -1,4 +1,4 @@
-//! DNS over real sockets of the loopback: datagrams, connections, and recursors.
+//! DNS over real loopback sockets: datagrams, connections, and recursors.
 
 mod support;
 
@@ -11,11 +11,11 @@ use domain::base::iana::{Rcode, Rtype};
 use quorate_base::metrics::Value;
 use quorate_dns::{Listeners, RecursorStrategy, Settings, Zone};
 use quorate_state::CheckStatus;
-use support::{Manner, framed, query, read_framed, recursor, start, summary};
+use support::{Behaviour, framed, query, read_framed, recursor, start, summary};
 use tokio::time::Instant;
 
 #[test]
-fn what_does_not_fit_a_datagram_is_told_over_a_connection() {
+fn what_does_not_fit_a_datagram_is_sent_over_a_connection() {
     let running = start(Settings { enable_truncate: true, ..Settings::default() });
     running.register_webs(20);
     assert_eq!(summary(&running.ask("n1.node.consul", Rtype::A)), (Rcode::NOERROR, 1, false));
@@ -53,7 +53,7 @@ fn an_answer_comes_from_the_address_that_was_asked() {
 }
 
 #[test]
-fn a_registration_is_told_to_the_next_who_asks() {
+fn a_registration_is_visible_to_the_next_question() {
     let running = start(Settings::default());
     for number in 1..=3 {
         running.register(&format!("late-{number}"), "10.2.0.1", Some("late"));
@@ -62,7 +62,7 @@ fn a_registration_is_told_to_the_next_who_asks() {
 }
 
 #[test]
-fn no_question_of_many_clients_is_lost() {
+fn no_question_is_lost_with_many_clients() {
     let running = start(Settings { udp_sockets: 2, ..Settings::default() });
     running.register_webs(5);
     let clients: Vec<_> = (0..16).map(|_| running.udp()).collect();
@@ -80,7 +80,7 @@ fn no_question_of_many_clients_is_lost() {
     assert!(recorded(&running, "consul.dns.domain_query") >= 1_500);
 }
 
-/// How much a counter has counted, or how many values a sample has seen.
+/// The value of a counter, or the number of values in a sample.
 fn recorded(running: &support::Running, name: &str) -> u64 {
     let readings = running.metrics.read().readings;
     let counts = readings.into_iter().filter(|reading| reading.name.name == name).map(|reading| match reading.value {
@@ -92,13 +92,13 @@ fn recorded(running: &support::Running, name: &str) -> u64 {
 }
 
 #[test]
-fn what_is_no_query_gets_no_answer_and_harms_nobody() {
+fn invalid_packets_get_no_answer_and_do_no_harm() {
     let running = start(Settings::default());
     let socket = running.udp();
     for rubbish in [&b""[..], b"x", &[0xff; 512], &[0; 11]] {
         socket.send(rubbish).unwrap();
     }
-    // The next answer is to the next question.
+    // The next answer belongs to the next question.
     socket.send(&query(99, "n1.node.consul", Rtype::A)).unwrap();
     let mut buffer = [0; 512];
     let length = socket.recv(&mut buffer).unwrap();
@@ -107,7 +107,7 @@ fn what_is_no_query_gets_no_answer_and_harms_nobody() {
 }
 
 #[test]
-fn queries_of_a_connection_may_come_together_or_in_pieces() {
+fn queries_on_a_connection_may_arrive_together_or_in_pieces() {
     let running = start(Settings::default());
     running.register_webs(5);
     let mut stream = running.tcp();
@@ -122,22 +122,22 @@ fn queries_of_a_connection_may_come_together_or_in_pieces() {
         stream.write_all(&[byte]).unwrap();
     }
     assert_eq!(read_framed(&mut stream).unwrap()[..2], 300u16.to_be_bytes());
-    // One that ends its side is still answered.
+    // A client that closes its sending side still gets its answer.
     stream.write_all(&framed(&query(301, "n1.node.consul", Rtype::A))).unwrap();
     stream.shutdown(std::net::Shutdown::Write).unwrap();
     assert_eq!(read_framed(&mut stream).unwrap()[..2], 301u16.to_be_bytes());
     assert!(read_framed(&mut stream).is_err());
-    // A length that no query has ends the connection.
+    // An impossible length ends the connection.
     let mut stream = running.tcp();
     stream.write_all(&[0xff, 0xff]).unwrap();
     assert!(read_framed(&mut stream).is_err());
 }
 
 #[test]
-fn another_zone_holds_for_the_next_question_on_every_thread_and_connection() {
+fn a_new_zone_applies_immediately_on_every_thread_and_connection() {
     let running = start(Settings { udp_sockets: 4, ..Settings::default() });
     running.register_as("w1", "10.3.0.1", "web", CheckStatus::Warning);
-    // A client of each thread, most likely, and a connection.
+    // Enough clients to reach each thread, most likely, and a connection.
     let clients: Vec<_> = (0..32).map(|_| running.udp()).collect();
     let mut stream = running.tcp();
     let question = query(7, "web.service.consul", Rtype::A);
@@ -154,7 +154,7 @@ fn another_zone_holds_for_the_next_question_on_every_thread_and_connection() {
         Vec::from_iter(answers)
     };
     assert_eq!(ask_all(), [(Rcode::NOERROR, 1, false)]);
-    // What threads keep of the instances in service was found by the old settings.
+    // The healthy instances that the threads remember were found under the old settings.
     let only_passing = Settings { only_passing: true, udp_sockets: 4, ..Settings::default() };
     running.server.set_zone(Zone::new(only_passing).unwrap());
     assert_eq!(ask_all(), [(Rcode::NXDOMAIN, 0, false)]);
@@ -174,14 +174,14 @@ fn one_client_can_not_take_all_connections() {
         assert!(read_framed(stream).is_ok());
     }
     let mut refused = running.tcp();
-    // It may be closed before it has said anything.
+    // The connection may be closed before the question is sent.
     let _ = refused.write_all(&question);
     assert!(read_framed(&mut refused).is_err());
     assert_eq!(recorded(&running, "quorate.dns.refused_connections"), 1);
     let mut other = running.tcp_from([127, 0, 0, 2]);
     other.write_all(&question).unwrap();
     assert!(read_framed(&mut other).is_ok());
-    // A place that is given back is there for the next.
+    // A freed place can be used again.
     drop(held.pop());
     support::eventually(|| {
         let mut stream = running.tcp();
@@ -190,7 +190,7 @@ fn one_client_can_not_take_all_connections() {
 }
 
 #[test]
-fn who_does_not_read_is_cut_and_holds_up_nobody() {
+fn a_client_that_does_not_read_is_disconnected_and_delays_nobody() {
     let running = start(Settings::default());
     running.register_webs(50);
     let mut deaf = running.tcp();
@@ -204,26 +204,26 @@ fn who_does_not_read_is_cut_and_holds_up_nobody() {
 
 #[test]
 fn recursors_are_asked_in_order_until_one_answers() {
-    let recursors = [Manner::Silent, Manner::Refuses, Manner::Forged].map(recursor).to_vec();
+    let recursors = [Behaviour::Silent, Behaviour::Refuses, Behaviour::Forged].map(recursor).to_vec();
     let running = start(Settings { recursors, recursor_timeout: Duration::from_millis(200), ..Settings::default() });
     running.register("far", "www.example.org", Some("far"));
     let answer = running.ask("example.org", Rtype::A);
     assert_eq!(answer[..2], 7u16.to_be_bytes());
     assert_eq!(summary(&answer), (Rcode::NOERROR, 1, false));
-    // The name that stands for the node's address, and its address.
+    // The alias for the node's address, and the address.
     assert_eq!(summary(&running.ask("far.service.consul", Rtype::A)), (Rcode::NOERROR, 2, false));
     assert_eq!(summary(&running.ask_tcp("far.node.consul", Rtype::A)), (Rcode::NOERROR, 2, false));
     assert_eq!(summary(&running.ask("4.3.2.1.in-addr.arpa", Rtype::PTR)), (Rcode::NOERROR, 0, false));
-    // More than fits: cut in a datagram, whole over a connection.
+    // Too large: truncated in a datagram, complete over a connection.
     assert_eq!(summary(&running.ask("example.org", Rtype::TXT)), (Rcode::NOERROR, 0, true));
     assert_eq!(summary(&running.ask_tcp("example.org", Rtype::TXT)), (Rcode::NOERROR, 5, false));
-    // The zone is answered beside it.
+    // The zone is still answered.
     assert_eq!(summary(&running.ask("n1.node.consul", Rtype::A)), (Rcode::NOERROR, 1, false));
 }
 
 #[test]
-fn without_an_answer_of_any_recursor_it_fails() {
-    let recursors = [Manner::Silent, Manner::Refuses].map(recursor).to_vec();
+fn without_an_answer_from_any_recursor_the_question_fails() {
+    let recursors = [Behaviour::Silent, Behaviour::Refuses].map(recursor).to_vec();
     let running = start(Settings {
         recursors,
         recursor_strategy: RecursorStrategy::Random,
@@ -232,13 +232,27 @@ fn without_an_answer_of_any_recursor_it_fails() {
     });
     running.register("far", "www.example.org", Some("far"));
     assert_eq!(summary(&running.ask("example.org", Rtype::A)), (Rcode::SERVFAIL, 0, false));
-    // Where the name leads is not known, and not that it leads nowhere.
+    // Where the name leads is unknown, which is not the same as nowhere.
     assert_eq!(summary(&running.ask("far.service.consul", Rtype::A)), (Rcode::SERVFAIL, 1, false));
 }
 
 #[test]
-fn a_dead_recursor_holds_up_few_questions() {
-    let recursors = [Manner::Silent, Manner::Answers].map(recursor).to_vec();
+fn a_recursor_with_a_closed_port_delays_no_question() {
+    /// Nothing listens there.
+    const CLOSED: &str = "127.0.0.1:1";
+    let recursors = vec![CLOSED.parse().unwrap(), recursor(Behaviour::Answers)];
+    // Far longer than the test waits.
+    let recursor_timeout = Duration::from_secs(3_600);
+    let running = start(Settings { recursors, recursor_timeout, ..Settings::default() });
+    for _ in 0..5 {
+        assert_eq!(summary(&running.ask("example.org", Rtype::A)), (Rcode::NOERROR, 1, false));
+    }
+    assert_eq!(summary(&running.ask_tcp("example.org", Rtype::A)), (Rcode::NOERROR, 1, false));
+}
+
+#[test]
+fn a_dead_recursor_delays_few_questions() {
+    let recursors = [Behaviour::Silent, Behaviour::Answers].map(recursor).to_vec();
     let timeout = Duration::from_secs(1);
     let running = start(Settings { recursors, recursor_timeout: timeout, ..Settings::default() });
     let mut held_up = 0;
@@ -247,29 +261,29 @@ fn a_dead_recursor_holds_up_few_questions() {
         assert_eq!(summary(&running.ask("example.org", Rtype::A)), (Rcode::NOERROR, 1, false));
         held_up += usize::from(asked.elapsed() >= timeout);
     }
-    // It is found out by three, and tried again by one after some seconds.
+    // Three questions find out, and after some seconds one more tries again.
     assert!((1..=5).contains(&held_up), "{held_up}");
 }
 
 #[test]
-fn a_question_is_asked_as_the_client_asked_and_told_as_it_spelt_it() {
-    let running = start(Settings { recursors: vec![recursor(Manner::Lowers)], ..Settings::default() });
+fn recursors_are_asked_the_way_the_client_asked_and_its_spelling_is_kept() {
+    let running = start(Settings { recursors: vec![recursor(Behaviour::Lowers)], ..Settings::default() });
     for answer in [running.ask("wWw.eXample.oRg", Rtype::A), running.ask_tcp("wWw.eXample.oRg", Rtype::A)] {
         assert_eq!(summary(&answer), (Rcode::NOERROR, 1, false));
         assert_eq!(&answer[12..29], b"\x03wWw\x07eXample\x03oRg\0");
     }
-    // It gives all of it in one piece if it is asked over a connection at first.
+    // Asked over a connection from the start, it answers in one piece.
     assert_eq!(summary(&running.ask_tcp("example.org", Rtype::TXT)), (Rcode::NOERROR, 5, false));
-    let over_udp_only = recursor(Manner::NoConnections);
+    let over_udp_only = recursor(Behaviour::NoConnections);
     running.server.set_zone(Zone::new(Settings { recursors: vec![over_udp_only], ..Settings::default() }).unwrap());
     assert_eq!(summary(&running.ask_tcp("example.org", Rtype::A)), (Rcode::NOERROR, 1, false));
 }
 
 #[test]
-fn a_connection_that_asks_for_much_costs_others_the_time_of_few_answers() {
+fn a_busy_connection_delays_others_by_a_few_answers_at_most() {
     let running = start(Settings::default());
     running.register_webs(250);
-    // Both are accepted and known before it begins.
+    // Both connections are accepted before it starts.
     let (mut hog, mut other) = (running.tcp(), running.tcp());
     let little = framed(&query(1, "n1.node.consul", Rtype::A));
     for stream in [&mut hog, &mut other] {
@@ -278,7 +292,7 @@ fn a_connection_that_asks_for_much_costs_others_the_time_of_few_answers() {
     }
     hog.write_all(&framed(&query(2, "web.service.consul", Rtype::SRV)).repeat(300)).unwrap();
     assert_eq!(summary(&read_framed(&mut hog).unwrap()), (Rcode::NOERROR, 250, false));
-    // The least of a few: a thread of the test may be held up by others of the machine.
+    // The minimum of a few tries, since other processes may delay the test.
     let tries = (0..3).map(|_| {
         let before = recorded(&running, "consul.dns.domain_query");
         other.write_all(&little).unwrap();
@@ -290,8 +304,8 @@ fn a_connection_that_asks_for_much_costs_others_the_time_of_few_answers() {
 }
 
 #[test]
-fn a_question_that_waits_holds_up_none_behind_it() {
-    let recursors = [Manner::Silent, Manner::Answers].map(recursor).to_vec();
+fn a_waiting_question_does_not_delay_later_ones() {
+    let recursors = [Behaviour::Silent, Behaviour::Answers].map(recursor).to_vec();
     let running = start(Settings { recursors, recursor_timeout: Duration::from_secs(1), ..Settings::default() });
     let mut stream = running.tcp();
     let names = ["example.org", "n1.node.consul", "www.example.org", "n1.node.consul"];
@@ -310,14 +324,14 @@ fn a_question_that_waits_holds_up_none_behind_it() {
 }
 
 #[test]
-fn without_stale_answers_the_leader_answers_all_the_same() {
+fn without_allow_stale_the_leader_answers() {
     let running = start(Settings { allow_stale: false, ..Settings::default() });
     assert_eq!(summary(&running.ask("n1.node.consul", Rtype::A)), (Rcode::NOERROR, 1, false));
     assert_eq!(summary(&running.ask_tcp("n1.node.consul", Rtype::A)), (Rcode::NOERROR, 1, false));
 }
 
 #[test]
-fn an_address_that_is_taken_is_an_error() {
+fn an_address_in_use_is_an_error() {
     let running = start(Settings::default());
     assert!(Listeners::bind(running.address, 1).is_err());
 }

@@ -1,4 +1,4 @@
-//! A node in memory with DNS on a free port, clients, and a recursor.
+//! An in-memory node with DNS on a free port, clients, and recursors.
 
 use std::io::{Read, Write};
 use std::net::{IpAddr, SocketAddr, TcpListener, TcpStream, UdpSocket};
@@ -10,26 +10,16 @@ use domain::base::iana::{Class, Rcode, Rtype};
 use domain::base::{Name, Ttl};
 use domain::rdata::{A, Txt};
 use quorate_base::metrics::Registry;
-use quorate_base::{Account, Host, MemoryDisk};
+use quorate_base::{Host, MemoryDisk};
 use quorate_dns::{Listeners, Server, Settings, Zone};
-use quorate_node::{
-    BoxFuture, Config, ConsensusConfig, Handle, Member, NodeId, Rpc, RpcReply, Transport, TransportError,
-};
-use quorate_state::{Check, CheckStatus, FORMAT_NEWEST, Node, Operation, Registration, Service};
+use quorate_node::{Config, ConsensusConfig, Handle, NodeId};
+use quorate_state::{Check, CheckStatus, Node, Operation, Registration, Service};
 use rustix::net::{AddressFamily, SocketType};
 use tokio::time::Instant;
 
-/// How long a test waits for what must come.
+/// How long a test waits for what must happen.
 pub(crate) const PATIENCE: Duration = Duration::from_secs(20);
 const NODE_ID: &str = "5d8c6f2e-0d6b-4a51-9d0e-3f6f5f0f7c01";
-
-struct Alone;
-
-impl Transport for Alone {
-    fn call(&self, _: NodeId, _: &Member, _: Rpc) -> BoxFuture<'static, Result<RpcReply, TransportError>> {
-        Box::pin(std::future::ready(Err(TransportError::Unreachable("alone".to_owned()))))
-    }
-}
 
 /// A running server.
 pub(crate) struct Running {
@@ -39,12 +29,12 @@ pub(crate) struct Running {
     pub(crate) server: Server,
 }
 
-/// Starts a node on a thread of its own and DNS on top of it.
+/// Starts a node on its own thread, with DNS on top.
 pub(crate) fn start(settings: Settings) -> Running {
     start_on([127, 0, 0, 1].into(), settings)
 }
 
-/// The same on another address.
+/// The same on a different address.
 pub(crate) fn start_on(address: IpAddr, settings: Settings) -> Running {
     let metrics = Registry::new(0);
     let (handles, handle) = mpsc::channel();
@@ -55,7 +45,7 @@ pub(crate) fn start_on(address: IpAddr, settings: Settings) -> Running {
         runtime.block_on(async move {
             let host = Host { disk: Arc::new(MemoryDisk::new(64 << 20)), ..Host::real() };
             host.disk.create_directory("/".as_ref()).unwrap();
-            let node = Handle::start(config(registry), Vec::new(), host.clone(), Arc::new(Alone)).await.unwrap();
+            let node = Handle::start_alone(config(registry), Vec::new(), host.clone()).await.unwrap();
             handles.send((node.clone(), host)).unwrap();
             while let Some((operation, done)) = received.recv().await {
                 node.propose(operation).await.unwrap();
@@ -64,7 +54,7 @@ pub(crate) fn start_on(address: IpAddr, settings: Settings) -> Running {
         });
     });
     let (node, host) = handle.recv_timeout(PATIENCE).unwrap();
-    // A port that is free for TCP may be somebody's for UDP.
+    // A port that is free for TCP may be taken for UDP.
     let any = SocketAddr::new(address, 0);
     let mut tries = std::iter::repeat_with(|| Listeners::bind(any, settings.udp_sockets)).take(100);
     let listeners = tries.find_map(Result::ok).unwrap();
@@ -78,23 +68,10 @@ pub(crate) fn start_on(address: IpAddr, settings: Settings) -> Running {
 
 fn config(metrics: Registry) -> Config {
     let id: NodeId = NODE_ID.parse().unwrap();
-    let member = Member { name: "n1".into(), address: "127.0.0.1:8300".into() };
     Config {
-        consensus: ConsensusConfig::new(id, "/raft"),
-        name: "n1".into(),
-        datacenter: "dc1".into(),
-        version: "0.1.0".into(),
-        peers: None,
-        first_members: [(id, member)].into(),
+        consensus: Some(ConsensusConfig::new(id, "/raft")),
         registration: registration("n1", "10.0.0.1", None),
-        format_newest: FORMAT_NEWEST,
-        tombstone_ttl_ms: 900_000,
-        watches_max: 16,
-        account: Account::new(1 << 20, &metrics),
-        parked_max: 16,
-        kept_answer_bytes_max: 16 << 20,
-        leader_wait_ms: 7_000,
-        metrics,
+        ..Config::new(id, "n1", metrics)
     }
 }
 
@@ -106,12 +83,12 @@ fn registration(node: &str, address: &str, service: Option<&str>) -> Registratio
 }
 
 impl Running {
-    /// Registers a node with a service; it is in the state when this returns.
+    /// Registers a node with a service, and waits until the state has it.
     pub(crate) fn register(&self, node: &str, address: &str, service: Option<&str>) {
         self.propose(registration(node, address, service));
     }
 
-    /// Registers a node with a service and the state of its check.
+    /// Registers a node with a service and the status of its check.
     pub(crate) fn register_as(&self, node: &str, address: &str, service: &str, status: CheckStatus) {
         let mut registration = registration(node, address, Some(service));
         registration.checks.iter_mut().for_each(|check| check.status = status);
@@ -125,7 +102,7 @@ impl Running {
         is_done.recv_timeout(PATIENCE).unwrap();
     }
 
-    /// `web` on so many nodes.
+    /// Registers `web` on this many nodes.
     pub(crate) fn register_webs(&self, count: u8) {
         for number in 1..=count {
             self.register(&format!("web-{number}"), &format!("10.1.0.{number}"), Some("web"));
@@ -146,7 +123,7 @@ impl Running {
         stream
     }
 
-    /// A connection from another address of the loopback.
+    /// A connection from a different loopback address.
     pub(crate) fn tcp_from(&self, client: [u8; 4]) -> TcpStream {
         let socket = rustix::net::socket(AddressFamily::INET, SocketType::STREAM, None).unwrap();
         rustix::net::bind(&socket, &SocketAddr::from((client, 0))).unwrap();
@@ -204,57 +181,57 @@ pub(crate) fn read_framed(stream: &mut TcpStream) -> std::io::Result<Vec<u8>> {
     Ok(message)
 }
 
-/// Code, number of answers and whether it was cut.
+/// Response code, number of answers, and whether the answer was truncated.
 pub(crate) fn summary(answer: &[u8]) -> (Rcode, u16, bool) {
     let message = Message::from_slice(answer).unwrap();
     (message.header().rcode(), message.header_counts().ancount(), message.header().tc())
 }
 
-/// What a recursor does with a question.
+/// How a recursor behaves.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub(crate) enum Manner {
+pub(crate) enum Behaviour {
     Answers,
     Refuses,
-    /// Says nothing at all.
+    /// Never answers.
     Silent,
-    /// Answers with an id that nobody asked with, and then rightly.
+    /// Answers with a wrong id, and then correctly.
     Forged,
     /// Answers with the question in lower case.
     Lowers,
-    /// Answers datagrams alone.
+    /// Answers only datagrams.
     NoConnections,
 }
 
-/// Starts a recursor. It gives one address for every name, and for TXT more than fits into a datagram.
-pub(crate) fn recursor(manner: Manner) -> SocketAddr {
-    // A port that is free for TCP may be somebody's for UDP.
+/// Starts a recursor. It has one address for every name, and TXT records that don't fit into a datagram.
+pub(crate) fn recursor(behaviour: Behaviour) -> SocketAddr {
+    // A port that is free for TCP may be taken for UDP.
     let (tcp, udp) = std::iter::repeat_with(|| TcpListener::bind("127.0.0.1:0").unwrap())
         .find_map(|tcp| UdpSocket::bind(tcp.local_addr().unwrap()).ok().map(|udp| (tcp, udp)))
         .unwrap();
     let address = tcp.local_addr().unwrap();
-    let told = move |mut answer: Vec<u8>| {
-        if manner == Manner::Lowers {
-            // The bytes of a header and of lengths are no letters.
+    let spelled = move |mut answer: Vec<u8>| {
+        if behaviour == Behaviour::Lowers {
+            // The header and the lengths contain no letters.
             answer[12..].make_ascii_lowercase();
         }
         answer
     };
-    let code = if manner == Manner::Refuses { Rcode::REFUSED } else { Rcode::NOERROR };
+    let code = if behaviour == Behaviour::Refuses { Rcode::REFUSED } else { Rcode::NOERROR };
     std::thread::spawn(move || {
         let mut buffer = [0; 4_096];
         loop {
             let (length, peer) = udp.recv_from(&mut buffer).unwrap();
             let query = &buffer[..length];
-            match manner {
-                Manner::Silent => continue,
-                Manner::Forged => {
+            match behaviour {
+                Behaviour::Silent => continue,
+                Behaviour::Forged => {
                     let mut forged = recursor_answer(query, Rcode::NOERROR, 512);
                     forged[0] ^= 0xff;
                     udp.send_to(&forged, peer).unwrap();
                 }
-                Manner::Answers | Manner::Refuses | Manner::Lowers | Manner::NoConnections => {}
+                Behaviour::Answers | Behaviour::Refuses | Behaviour::Lowers | Behaviour::NoConnections => {}
             }
-            udp.send_to(&told(recursor_answer(query, code, 512)), peer).unwrap();
+            udp.send_to(&spelled(recursor_answer(query, code, 512)), peer).unwrap();
         }
     });
     std::thread::spawn(move || {
@@ -262,10 +239,10 @@ pub(crate) fn recursor(manner: Manner) -> SocketAddr {
         for stream in tcp.incoming() {
             let mut stream = stream.unwrap();
             let Ok(query) = read_framed(&mut stream) else { continue };
-            match manner {
-                Manner::Silent => silent.push(stream),
-                Manner::NoConnections => drop(stream),
-                _ => stream.write_all(&framed(&told(recursor_answer(&query, code, 65_535)))).unwrap(),
+            match behaviour {
+                Behaviour::Silent => silent.push(stream),
+                Behaviour::NoConnections => drop(stream),
+                _ => stream.write_all(&framed(&spelled(recursor_answer(&query, code, 65_535)))).unwrap(),
             }
         }
     });

@@ -3,14 +3,18 @@
 //!     node NAME ADDRESS [meta.KEY=VALUE] [tagged.KEY=ADDRESS]
 //!     service NODE ID NAME PORT [address=] [tags=a,b] [weights=PASSING/WARNING] [tagged.KEY=ADDRESS]
 //!     check NODE ID STATUS [SERVICE-ID]
-//!     many COUNT NAME            so many nodes, each with an instance of a service
+//!     many COUNT NAME            this many nodes, each with an instance of a service
 //!     set KEY=VALUE ...          settings; times in seconds
 //!     outside NAME TYPE VALUE [OWNER]
-//!                                what a recursor says of a name; NXDOMAIN in place of a type that there is none
+//!                                what a recursor says about a name; NXDOMAIN instead of a type if it does not exist
 //!     ask NAME TYPE [tcp] [edns=SIZE] [subnet=HEX] [version=N] [class=N] [norec]
-//!     send HEX [tcp]             a message as it is
+//!     send HEX [tcp]             a raw message
+//!     forget                     from now on this is a client agent, which learns from servers what it needs
 
-use quorate_dns::{Foreign, Outcome, RecursorStrategy, Responder, Settings, Shuffle, Transport, Zone};
+use std::net::IpAddr;
+
+use quorate_dns::{Foreign, Outcome, RecursorStrategy, Responder, Settings, Shuffle, Source, Transport, Zone};
+use quorate_node::Subject;
 use quorate_state::{
     Changes, Check, CheckStatus, Command, Node, Operation, Registration, Service, ServiceAddress, State, Weights,
 };
@@ -24,10 +28,33 @@ pub(crate) struct Machine {
     log_index: u64,
     settings: Settings,
     foreign: Foreign,
+    /// What a client agent knows.
+    known: Option<Vec<Subject>>,
+}
+
+/// The catalog of a client agent, which has only what it knows.
+struct Parts<'a>(&'a State, &'a [Subject]);
+
+impl Source for Parts<'_> {
+    fn service(&self, name: &str) -> Option<&State> {
+        self.1.contains(&Subject::service(name)).then_some(self.0)
+    }
+
+    fn node(&self, name: &str) -> Option<&State> {
+        self.1.contains(&Subject::node(name)).then_some(self.0)
+    }
+
+    fn address(&self, address: IpAddr) -> Option<&State> {
+        self.1.contains(&Subject::Address(address)).then_some(self.0)
+    }
+
+    fn index(&self) -> u64 {
+        self.0.index()
+    }
 }
 
 impl Machine {
-    /// Runs one command; a question gives its output, each line ended.
+    /// Runs one command. Questions return their output.
     pub(crate) fn run(&mut self, line: &str) -> Option<String> {
         let mut words = line.split(' ');
         let verb = words.next().unwrap_or_default();
@@ -44,6 +71,7 @@ impl Machine {
             }
             "ask" => return Some(self.send(&query(&words), &words)),
             "send" => return Some(self.send(&hex(words[0]), &words)),
+            "forget" => self.known = Some(Vec::new()),
             other => panic!("no command: {other}"),
         }
         None
@@ -119,17 +147,33 @@ impl Machine {
         assert!(matches!(response, quorate_state::Response::Done), "{response:?}");
     }
 
-    fn send(&self, packet: &[u8], words: &[&str]) -> String {
+    fn send(&mut self, packet: &[u8], words: &[&str]) -> String {
         let zone = Zone::new(self.settings.clone()).expect("a zone");
         let transport = if words.contains(&"tcp") { Transport::Tcp } else { Transport::Udp };
         let mut out = Vec::new();
         let mut responder = Responder::new(zone, Shuffle::new(7));
-        match responder.respond(&self.state, packet, transport, &self.foreign, &mut out) {
-            Outcome::Answered(_) => print::answer(&out),
-            Outcome::Ignored => "no answer\n".to_owned(),
-            Outcome::Forward => "to a recursor\n".to_owned(),
-            Outcome::Resolve(names) => format!("{}a recursor is asked for {}\n", print::answer(&out), names.join(" ")),
-        }
+        let mut learnt = String::new();
+        let outcome = loop {
+            let parts = self.known.as_ref().map(|known| Parts(&self.state, known));
+            let source: &dyn Source = parts.as_ref().map_or(&self.state, |parts| parts);
+            match (responder.respond(source, packet, transport, &self.foreign, &mut out), &mut self.known) {
+                (Outcome::Learn(subjects), Some(known)) => {
+                    learnt += &format!("learns {subjects:?}\n");
+                    known.extend(subjects);
+                }
+                (outcome, _) => break outcome,
+            }
+        };
+        learnt
+            + &match outcome {
+                Outcome::Learn(subjects) => panic!("a whole state lacks {subjects:?}"),
+                Outcome::Answered(_) => print::answer(&out),
+                Outcome::Ignored => "no answer\n".to_owned(),
+                Outcome::Forward => "to a recursor\n".to_owned(),
+                Outcome::Resolve(names) => {
+                    format!("{}a recursor is asked for {}\n", print::answer(&out), names.join(" "))
+                }
+            }
     }
 }
 

@@ -1,8 +1,9 @@
-//! Transcripts: text files of a catalog, settings and questions, each question with its whole answer.
+//! Transcripts: text files with a catalog, settings and questions, each followed by its complete answer.
 //!
-//! Answers are taken apart by the `domain` crate, not by what wrote them. Every question starts with the same random numbers.
+//! The answers are parsed by the `domain` crate, independently of the code that wrote them. Each question starts with
+//! the same random numbers.
 //!
-//! `UPDATE=1 cargo test -p quorate-dns --test transcripts` writes the output into the files; read the diff.
+//! `UPDATE=1 cargo test -p quorate-dns --test transcripts` writes the output into the files; review the diff.
 
 mod machine;
 mod print;
@@ -11,10 +12,10 @@ use std::path::Path;
 
 use machine::Machine;
 
-quorate_transcript::transcripts!(play: addresses, messages, names_as_addresses, nodes, services, settings, sizes, zone);
+quorate_transcript::transcripts!(play: addresses, client_agent, messages, names_as_addresses, nodes, services, settings, sizes, zone);
 
 fn play(path: &Path) {
     let mut machine = Machine::default();
-    // Only questions have an output.
+    // Only questions have output.
     quorate_transcript::play(path, |line, _| machine.run(line));
 }

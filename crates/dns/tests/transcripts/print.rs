@@ -1,4 +1,4 @@
-//! Messages as text, read by the `domain` crate.
+//! Prints messages as text, using the `domain` crate.
 
 use std::fmt::Write;
 use std::str::FromStr;
@@ -9,7 +9,7 @@ use domain::base::opt::AllOptData;
 use domain::base::{Message, Name, ParsedName, Ttl};
 use domain::rdata::{A, Aaaa, AllRecordData, Cname};
 
-/// All of a message, line by line.
+/// An entire message, line by line.
 pub(crate) fn answer(bytes: &[u8]) -> String {
     let message = Message::from_slice(bytes).expect("a message");
     let header = message.header();
@@ -53,7 +53,7 @@ pub(crate) fn answer(bytes: &[u8]) -> String {
     text
 }
 
-/// A name as it stands in a message; backslashes escape as in zone files.
+/// A name in wire format. Backslashes escape as in zone files.
 pub(crate) fn wire_name(text: &str) -> Vec<u8> {
     Name::<Vec<u8>>::from_str(text).expect("a name").into_octets()
 }
@@ -63,7 +63,7 @@ pub(crate) fn kind(name: &str) -> Rtype {
     name.parse().expect("a type")
 }
 
-/// The answer of a recursor: one record.
+/// A recursor's answer with one record.
 pub(crate) fn message(name: &str, kind: &str, value: &str) -> Vec<u8> {
     let owner = Name::<Vec<u8>>::from_str(name).expect("a name");
     let mut builder = MessageBuilder::new_vec().answer();

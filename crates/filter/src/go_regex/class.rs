@@ -1,27 +1,27 @@
-//! Character classes: `[...]`, and the shorthands that stand for one.
+//! Character classes: `[...]`, and their shorthands.
 
 use super::{Translated, escaped_character, push_literal, refused};
 
-/// The classes that Go names in brackets of their own, as in `[[:alpha:]]`. The crate has the same ones.
+/// Go's named classes, as in `[[:alpha:]]`. The crate has the same ones.
 const NAMED: [&str; 14] = [
     "alnum", "alpha", "ascii", "blank", "cntrl", "digit", "graph", "lower", "print", "punct", "space", "upper", "word",
     "xdigit",
 ];
 
-/// Reads a class in brackets and writes it; gives what follows.
+/// Translates a class in brackets, and returns the rest.
 pub(crate) fn class<'a>(text: &'a str, output: &mut String) -> Translated<&'a str> {
     let mut rest = &text[1..];
     output.push('[');
-    if let Some(behind) = rest.strip_prefix('^') {
+    if let Some(after) = rest.strip_prefix('^') {
         output.push('^');
-        rest = behind;
+        rest = after;
     }
-    // A bracket that comes first is a literal one.
+    // A closing bracket that comes first is literal.
     let mut first = true;
     while first || !rest.starts_with(']') {
         first = false;
         rest = match item(rest, output)? {
-            Some(behind) => behind,
+            Some(after) => after,
             None => range(text, rest, output)?,
         };
     }
@@ -29,30 +29,30 @@ pub(crate) fn class<'a>(text: &'a str, output: &mut String) -> Translated<&'a st
     Ok(&rest[1..])
 }
 
-/// Reads a class within a class; nothing if there is none.
+/// Translates a named class within a class; `None` if there is none.
 fn item<'a>(text: &'a str, output: &mut String) -> Translated<Option<&'a str>> {
-    if let Some((name, behind)) = text.strip_prefix("[:").and_then(|inner| inner.split_once(":]")) {
+    if let Some((name, after)) = text.strip_prefix("[:").and_then(|inner| inner.split_once(":]")) {
         if !NAMED.contains(&name.strip_prefix('^').unwrap_or(name)) {
             return refused("invalid character class range", format!("[:{name}:]"));
         }
         output.push_str(&format!("[:{name}:]"));
-        return Ok(Some(behind));
+        return Ok(Some(after));
     }
     shorthand(text, output)
 }
 
-/// Reads one character or a range of them.
+/// Translates one character or a range.
 fn range<'a>(whole: &str, text: &'a str, output: &mut String) -> Translated<&'a str> {
     let (low, mut rest) = class_character(whole, text)?;
     push_literal(output, low);
     if rest.len() >= 2 && rest.starts_with('-') && !rest.starts_with("-]") {
-        let (high, behind) = class_character(whole, &rest[1..])?;
+        let (high, after) = class_character(whole, &rest[1..])?;
         if high < low {
-            return refused("invalid character class range", &text[..text.len() - behind.len()]);
+            return refused("invalid character class range", &text[..text.len() - after.len()]);
         }
         output.push('-');
         push_literal(output, high);
-        rest = behind;
+        rest = after;
     }
     Ok(rest)
 }
@@ -66,8 +66,8 @@ fn class_character<'a>(whole: &str, text: &'a str) -> Translated<(char, &'a str)
     }
 }
 
-/// Reads `\d` and its like, or a Unicode class, and writes it as a class of its own; gives what follows. Nothing if the
-/// text begins with something else.
+/// Translates `\d` and the like, or a Unicode class, to a class of its own, and returns the rest. `None` if the text
+/// begins with something else.
 pub(crate) fn shorthand<'a>(text: &'a str, output: &mut String) -> Translated<Option<&'a str>> {
     let Some(rest) = text.strip_prefix('\\') else { return Ok(None) };
     output.push_str(match rest.as_bytes().first() {
@@ -98,7 +98,7 @@ fn unicode_class<'a>(text: &'a str, output: &mut String) -> Translated<Option<&'
     let letter = if (text.as_bytes()[1] == b'P') == inverted { 'p' } else { 'P' };
     let well_formed = !name.is_empty() && name.bytes().all(|b| b.is_ascii_alphanumeric() || b"_- ".contains(&b));
     let written = format!("\\{letter}{{{name}}}");
-    // The crate knows the names, and this is the way to ask it for one alone.
+    // The crate knows the names, and this is how to ask it about a single one.
     if !well_formed || regex::Regex::new(&written).is_err() {
         return unknown(&text[..length]);
     }

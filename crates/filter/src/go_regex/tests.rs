@@ -1,9 +1,9 @@
-//! Patterns and what Go's regexp says to them (checked with Go 1.26).
+//! Patterns, and how Go's regexp treats them (checked with Go 1.26).
 
 use super::*;
 
 #[test]
-fn patterns_mean_what_they_mean_in_go() {
+fn patterns_match_as_in_go() {
     for (pattern, text, matches) in [
         (r"^\d+$", "١", false),
         (r"^\w+$", "é", false),
@@ -58,7 +58,7 @@ fn patterns_mean_what_they_mean_in_go() {
 }
 
 #[test]
-fn refusals_are_those_of_go() {
+fn invalid_patterns_are_refused_as_by_go() {
     for (pattern, what, fragment) in [
         ("(a", "missing closing )", "(a"),
         ("a)b", "unexpected )", "a)b"),
@@ -111,7 +111,7 @@ fn size_and_depth_are_bounded() {
     assert_eq!(compile(br"(\pL{100}){10}", usize::MAX).unwrap_err().what, "expression too large");
 }
 
-/// Go refuses counts inside one another whose product is above 1000.
+/// Go refuses nested counts with a product above 1000.
 #[test]
 fn counts_inside_one_another_are_bounded_by_their_product() {
     for pattern in

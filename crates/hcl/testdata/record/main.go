@@ -2,7 +2,7 @@
 //
 //	cd crates/hcl/testdata/record && go run .
 //
-// A float is written as {"$float": 1.5}, so that it is told from a whole number. Its panics count as errors.
+// A float is written as {"$float": 1.5}, to distinguish it from an integer. Panics count as errors.
 package main
 
 import (

@@ -1,5 +1,5 @@
-//! A connection while hyper has it: requests are dispatched, slow clients are dropped, parked requests and quiet
-//! connections leave.
+//! A connection while hyper drives it: requests are dispatched, slow clients are dropped, and parked requests and quiet
+//! connections are taken away from hyper.
 
 use std::convert::Infallible;
 use std::pin::Pin;
@@ -9,60 +9,62 @@ use std::time::Duration;
 
 use bytes::Bytes;
 use hyper::body::{Body as _, Frame, Incoming, SizeHint};
-use hyper::header::CONNECTION;
+use hyper::header::{CONNECTION, HeaderValue};
 use hyper::server::conn::http1;
 use hyper::service::{HttpService, service_fn};
 use hyper::{Request, Response, Version};
 use tokio::time::Instant;
 
 use super::wire::{Answer, Traffic, Waiting, Wire};
+use crate::body::Unread;
 use crate::dispatch;
 use crate::reply::{Body, Outcome, TooSlow};
 use crate::settings::Settings;
 use crate::shared::{Shared, stopping};
 use crate::stream::{Peer, Stream};
 
-/// What has left hyper.
-pub(super) enum Left {
+/// What was taken away from hyper.
+pub(super) enum Detached {
     /// A request that waits for its answer.
     Parked(Parked),
-    /// A connection whose client has asked nothing since then.
+    /// A connection that has had no request since then.
     Quiet { stream: Stream, since: Instant },
-    /// One that was thought quiet, and the beginning of a next request was in hyper's buffer.
+    /// A connection that seemed quiet, but hyper's buffer held the beginning of the next request.
     Begun(Wire),
 }
 
-/// A request that has left hyper.
+/// A parked request.
 pub(super) struct Parked {
     /// Its connection.
     pub(super) stream: Stream,
-    /// What the client sent behind it.
+    /// What the client sent after it.
     pub(super) rest: Bytes,
     /// Its answer.
     pub(super) answer: Answer,
 }
 
-/// The most headers of a request: hyper's own number, of which its parser keeps room on the stack.
+/// The most headers in a request. This is hyper's own default; its parser reserves stack space for them.
 const HEADERS_MAX: usize = 100;
-/// The smallest bound of a head that hyper takes, in bytes.
+/// The smallest limit for a head that hyper accepts, in bytes.
 const HEAD_BYTES_FLOOR: usize = 8 << 10;
 
-/// How often a connection looks at what it waits for. A client that asks more often than that never leaves hyper, whose
-/// making costs half a request; one that asks less often costs no buffers in between.
+/// How often a connection checks what it is waiting for. A client that asks more often stays with hyper, since setting
+/// hyper up costs half a request; one that asks less often holds no buffers in between.
 const LOOK: Duration = Duration::from_millis(100);
 
-/// How late the end of a time-out may be noticed on a connection that can't leave hyper, as a part of the shortest.
+/// How late an expired time-out may be noticed on a connection that stays with hyper, as a fraction of the shortest
+/// one.
 const LOOKS_IN_HEAD_TIMEOUT: u32 = 4;
 
-/// Serves requests until the connection ends, a request is parked or none comes for some time.
-pub(super) async fn run(server: &Arc<Shared>, wire: Wire, peer: Peer) -> Option<Left> {
+/// Serves requests until the connection ends, a request is parked, or none has come for a while.
+pub(super) async fn run(server: &Arc<Shared>, wire: Wire, peer: Peer) -> Option<Detached> {
     let is_plain = wire.is_plain();
     let traffic = wire.traffic();
     let service = {
         let (server, traffic) = (server.clone(), traffic.clone());
         service_fn(move |request| {
             let can_leave = is_plain && can_leave(&request);
-            // Before hyper reads again, which depends on it.
+            // Before hyper reads again: what is read depends on it.
             traffic.begin(can_leave);
             serve(server.clone(), traffic.clone(), peer, can_leave, request)
         })
@@ -74,7 +76,7 @@ pub(super) async fn run(server: &Arc<Shared>, wire: Wire, peer: Peer) -> Option<
     let mut draining = server.draining.subscribe();
     let mut is_stopping = false;
     let mut patience = Patience::new(traffic.waiting());
-    // One that can't leave is only looked at for its time-outs, of which that is the shortest.
+    // A connection that stays with hyper is checked for its time-outs alone, and that is the shortest.
     let look = if is_plain { LOOK } else { (server.settings.head_timeout / LOOKS_IN_HEAD_TIMEOUT).max(LOOK) };
     let answer = loop {
         tokio::select! {
@@ -89,7 +91,7 @@ pub(super) async fn run(server: &Arc<Shared>, wire: Wire, peer: Peer) -> Option<
                 if patience.is_over(waiting, &server.settings) {
                     return None;
                 }
-                // It was quiet already when this was looked at last.
+                // It was already quiet at the last check.
                 if !patience.is_fresh() && traffic.is_between_requests() {
                     break None;
                 }
@@ -99,13 +101,13 @@ pub(super) async fn run(server: &Arc<Shared>, wire: Wire, peer: Peer) -> Option<
     let parts = connection.into_parts();
     let (stream, rest) = parts.io.into_parts(&parts.read_buf);
     Some(match answer {
-        Some(answer) => Left::Parked(Parked { stream, rest, answer }),
-        None if !rest.is_empty() => Left::Begun(Wire::new(stream, rest)),
-        None => Left::Quiet { stream, since: patience.since },
+        Some(answer) => Detached::Parked(Parked { stream, rest, answer }),
+        None if !rest.is_empty() => Detached::Begun(Wire::new(stream, rest)),
+        None => Detached::Quiet { stream, since: patience.since },
     })
 }
 
-/// Drives hyper. Ready with nothing when the connection has ended, or with the answer that a request left hyper for.
+/// Drives hyper. Ready with `None` when the connection has ended, or with the answer of a request that was parked.
 fn poll<S>(connection: &mut http1::Connection<Wire, S>, traffic: &Traffic, cx: &mut Context<'_>) -> Poll<Option<Answer>>
 where
     S: HttpService<Incoming, ResBody = Sent, Error = Infallible>,
@@ -113,11 +115,11 @@ where
     match Pin::new(connection).poll(cx) {
         Poll::Ready(ended) => {
             if let Err(error) = ended {
-                tracing::debug!(%error, "a connection broke off");
+                tracing::debug!(%error, "a connection failed");
             }
             Poll::Ready(None)
         }
-        Poll::Pending if traffic.is_deserted() => Poll::Ready(None),
+        Poll::Pending if traffic.is_abandoned() => Poll::Ready(None),
         Poll::Pending => traffic.take_parked().map_or(Poll::Pending, |answer| Poll::Ready(Some(answer))),
     }
 }
@@ -129,6 +131,9 @@ async fn serve(
     can_leave: bool,
     request: Request<Incoming>,
 ) -> Result<Response<Sent>, Infallible> {
+    let stall_timeout = server.settings.stall_timeout;
+    let (request, mut unread) = Unread::of(request);
+    let mut goes_on = true;
     let mut reply = match dispatch::answer(server.clone(), peer, request).await {
         Outcome::Ready(reply) => reply,
         Outcome::Parked(answer) if can_leave => {
@@ -137,23 +142,28 @@ async fn serve(
             std::future::pending().await
         }
         Outcome::Parked(answer) => {
+            // Hyper notices that a client leaves only once it has read the whole request.
+            goes_on = unread.discard(stall_timeout).await;
             traffic.wait_long();
             answer.await
         }
     };
+    if !(unread.discard(stall_timeout).await && goes_on) {
+        reply.headers_mut().insert(CONNECTION, HeaderValue::from_static("close"));
+    }
     server.date(&mut reply);
     let is_made = matches!(reply.body(), Body::Whole(_));
     if matches!(reply.body(), Body::Endless(_)) {
         traffic.wait_long();
     }
-    let making = Making(traffic);
-    Ok(reply.map(|body| Sent { body, _making: (!is_made).then_some(making) }))
+    let in_progress = AnswerInProgress(traffic);
+    Ok(reply.map(|body| Sent { body, _in_progress: (!is_made).then_some(in_progress) }))
 }
 
-/// A body on its way out; one that is not made yet keeps the connection with its request.
+/// A body on its way out. If it is still being produced, it marks the request as unfinished.
 struct Sent {
     body: Body,
-    _making: Option<Making>,
+    _in_progress: Option<AnswerInProgress>,
 }
 
 impl hyper::body::Body for Sent {
@@ -173,18 +183,18 @@ impl hyper::body::Body for Sent {
     }
 }
 
-/// An answer that is being made: its request is over when this is.
-struct Making(Arc<Traffic>);
+/// An answer that is being produced; the request is over when this is dropped.
+struct AnswerInProgress(Arc<Traffic>);
 
-impl Drop for Making {
+impl Drop for AnswerInProgress {
     fn drop(&mut self) {
         self.0.end();
     }
 }
 
-/// Whether the connection stays open behind the request and all of the request has arrived.
+/// Whether the whole request has arrived and the connection stays open after it.
 fn can_leave(request: &Request<Incoming>) -> bool {
-    let closes = |value: &hyper::header::HeaderValue| {
+    let closes = |value: &HeaderValue| {
         value.to_str().is_ok_and(|text| text.split(',').any(|option| option.trim().eq_ignore_ascii_case("close")))
     };
     request.version() == Version::HTTP_11
@@ -196,7 +206,7 @@ fn can_leave(request: &Request<Incoming>) -> bool {
 struct Patience {
     waiting: Waiting,
     since: Instant,
-    /// Whether it waited for something else when it was looked at last.
+    /// Whether the connection was waiting for something else at the last check.
     fresh: bool,
 }
 
@@ -209,7 +219,7 @@ impl Patience {
         self.fresh
     }
 
-    /// Looks at what the connection waits for now; whether it has for too long.
+    /// Checks what the connection is waiting for; true if it has waited too long.
     fn is_over(&mut self, waiting: Waiting, settings: &Settings) -> bool {
         if self.waiting != waiting {
             *self = Self::new(waiting);

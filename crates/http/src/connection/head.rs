@@ -1,11 +1,11 @@
-//! The head of an answer that is written without hyper, in the form in which hyper writes it.
+//! Writes the head of an answer without hyper, the way hyper writes it.
 
 use bytes::Bytes;
 use hyper::header::HeaderName;
 
 use crate::reply::{Body, Reply};
 
-/// The head of an answer as bytes, and its body. Only whole bodies are parked for.
+/// The head of an answer as bytes, and its body. The answers of parked requests always have a whole body.
 pub(super) fn encode(reply: Reply, stay_open: bool) -> (Vec<u8>, Bytes) {
     let (parts, body) = reply.into_parts();
     let body = match body {
@@ -32,7 +32,7 @@ pub(super) fn encode(reply: Reply, stay_open: bool) -> (Vec<u8>, Bytes) {
     (head, body)
 }
 
-/// Writes a name as Go does: each word with a capital.
+/// Writes a name the way Go does: each word starts with a capital.
 fn write_name(name: &HeaderName, head: &mut Vec<u8>) {
     let mut at_start = true;
     for byte in name.as_str().bytes() {

@@ -1,4 +1,4 @@
-//! A connection that speaks HTTP/2. Its requests wait inside hyper: many of them share the one connection.
+//! A connection that speaks HTTP/2. Its requests wait inside hyper, since many of them share the connection.
 
 use std::convert::Infallible;
 use std::future::Future;
@@ -20,28 +20,29 @@ use quorate_base::Host;
 use quorate_base::clients::ClientGuard;
 use tokio::time::Instant;
 
+use crate::body::RequestBody;
 use crate::dispatch;
 use crate::reply::{Body, Outcome, Refused, Reply, TooSlow};
 use crate::shared::{Shared, stopping};
 use crate::stream::{Peer, Stream};
 
-/// How many requests may be under way at once on a connection; as many as Go's server allows.
+/// The most concurrent requests on a connection; Go's server allows as many.
 const STREAMS_MAX: u32 = 250;
 
-/// How much of the bodies of a connection may arrive before somebody reads them. With the one head of up to 256 KiB that may be
-/// unfinished, the 200 connections of a client hold 75 MB at most; what is whole is charged to it.
+/// How much of a connection's request bodies may arrive before a handler reads them. Together with one unfinished head
+/// of up to 256 KiB, the 200 connections of a client hold at most 75 MB; whatever is complete is charged to the client.
 const UNREAD_BYTES_MAX: u32 = 128 << 10;
 
-/// How much of an answer is given to hyper at once. It keeps what it was given whether the client has room for it or not,
-/// and takes the next piece when there is room.
+/// How much of an answer hyper gets at once. It keeps what it gets whether the client has room or not, and takes the
+/// next piece when there is room.
 const PIECE_BYTES: usize = 16 << 10;
 
-/// HTTP/2 counts 32 bytes more for each header. As many are allowed for ten headers, as by Go's server.
+/// HTTP/2 counts 32 extra bytes for each header. Like Go's server, this allows for ten headers.
 fn header_list_bytes_max(head_bytes_max: usize) -> u32 {
     u32::try_from(head_bytes_max.saturating_add(10 * 32)).unwrap_or(u32::MAX)
 }
 
-/// Hyper's tasks, on the server's host.
+/// Runs hyper's tasks on the server's host.
 #[derive(Clone)]
 struct Tasks(Host);
 
@@ -51,8 +52,7 @@ impl<F: Future<Output = ()> + Send + 'static> Executor<F> for Tasks {
     }
 }
 
-/// Serves requests until the connection ends, until it has been idle for too long, or until its client has read nothing
-/// for too long.
+/// Serves requests until the connection ends, has been idle for too long, or its client has read nothing for too long.
 pub(super) async fn run(server: &Arc<Shared>, stream: Stream, peer: Peer) {
     let progress = Arc::new(Progress::default());
     let service = {
@@ -64,7 +64,7 @@ pub(super) async fn run(server: &Arc<Shared>, stream: Stream, peer: Peer) {
     builder.timer(TokioTimer::new()).max_concurrent_streams(STREAMS_MAX);
     builder.max_header_list_size(header_list_bytes_max(server.in_force().terms.head_bytes_max));
     builder.initial_connection_window_size(UNREAD_BYTES_MAX).initial_stream_window_size(UNREAD_BYTES_MAX);
-    // A client that has gone away without a word is noticed by its silence.
+    // This is how a client that vanished is noticed.
     builder.keep_alive_interval(settings.stall_timeout).keep_alive_timeout(settings.stall_timeout);
     let mut connection = pin!(builder.serve_connection(TokioIo::new(stream), service));
     let mut draining = server.draining.subscribe();
@@ -75,7 +75,7 @@ pub(super) async fn run(server: &Arc<Shared>, stream: Stream, peer: Peer) {
             biased;
             ended = connection.as_mut() => {
                 if let Err(error) = ended {
-                    tracing::debug!(%error, "a connection broke off");
+                    tracing::debug!(%error, "a connection failed");
                 }
                 return;
             }
@@ -86,12 +86,12 @@ pub(super) async fn run(server: &Arc<Shared>, stream: Stream, peer: Peer) {
             () = tokio::time::sleep(settings.head_timeout) => {
                 patience.look(&progress);
                 if patience.read_nothing_for() >= settings.stall_timeout {
-                    tracing::debug!(?peer, "a client does not read its answers");
+                    tracing::debug!(?peer, "a client was disconnected because it does not read its answers");
                     return;
                 }
                 if patience.asked_nothing_for() >= settings.idle_timeout {
                     if is_stopping {
-                        // Hyper waits for a client that never began.
+                        // Hyper would wait for a client that never sent anything.
                         return;
                     }
                     is_stopping = true;
@@ -102,14 +102,14 @@ pub(super) async fn run(server: &Arc<Shared>, stream: Stream, peer: Peer) {
     }
 }
 
-/// What the requests of a connection do.
+/// What the requests of a connection are doing.
 #[derive(Default)]
 struct Progress {
-    /// Requests that are under way, to the end of their answers.
+    /// Requests that are not fully answered.
     under_way: AtomicUsize,
-    /// Answers that hyper has not taken to their end yet, though all of them is there.
+    /// Answers that are complete, but not yet fully taken by hyper.
     unsent: AtomicUsize,
-    /// How often hyper took a piece of one.
+    /// How many pieces of answers hyper has taken.
     pieces: AtomicU64,
 }
 
@@ -152,20 +152,20 @@ async fn serve(
     peer: Peer,
     request: Request<Incoming>,
 ) -> Result<Response<Sent>, Infallible> {
-    let counted = UnderWay::new(progress);
+    let counted = RequestInProgress::new(progress);
     let is_head = request.method() == Method::HEAD;
     let Some(place) = server.enter_stream(peer) else {
-        let refused = Refused::overloaded("This client has as many requests under way as it may have.\n");
+        let refused = Refused::overloaded("This client has too many concurrent requests; try again later.\n");
         let mut reply = refused.into_reply();
         server.date(&mut reply);
         return Ok(reply.map(|body| Sent::new(body, counted, None)));
     };
-    let mut reply = match dispatch::answer(server.clone(), peer, request).await {
+    let mut reply = match dispatch::answer(server.clone(), peer, request.map(RequestBody::new)).await {
         Outcome::Ready(reply) => reply,
         Outcome::Parked(answer) => answer.await,
     };
     server.date(&mut reply);
-    // HTTP/2 has no such header: its connections are closed by other means.
+    // HTTP/2 has no such header, and closes its connections differently.
     reply.headers_mut().remove(CONNECTION);
     if is_head {
         leave_out_body(&mut reply);
@@ -173,7 +173,7 @@ async fn serve(
     Ok(reply.map(|body| Sent::new(body, counted, Some(place))))
 }
 
-/// Tells the length of a body and leaves it out, which hyper does for HTTP/1.1 alone.
+/// Replaces the body by its length. Hyper does that for HTTP/1.1 only.
 fn leave_out_body(reply: &mut Reply) {
     if let Some(length) = reply.body().size_hint().exact() {
         reply.headers_mut().entry(CONTENT_LENGTH).or_insert(length.into());
@@ -181,33 +181,33 @@ fn leave_out_body(reply: &mut Reply) {
     *reply.body_mut() = Body::Whole(Bytes::new());
 }
 
-/// Counts a request for as long as it is under way, to the end of its answer.
-struct UnderWay(Arc<Progress>);
+/// Counts a request until it is fully answered.
+struct RequestInProgress(Arc<Progress>);
 
-impl UnderWay {
+impl RequestInProgress {
     fn new(progress: Arc<Progress>) -> Self {
         progress.under_way.fetch_add(1, Ordering::Relaxed);
         Self(progress)
     }
 }
 
-impl Drop for UnderWay {
+impl Drop for RequestInProgress {
     fn drop(&mut self) {
         self.0.under_way.fetch_sub(1, Ordering::Relaxed);
     }
 }
 
-/// A body on its way out, with the places that its request has.
+/// A body on its way out, which holds the places of its request.
 struct Sent {
     body: Body,
-    /// Whether all of it is there already, so that only the client can hold it up.
+    /// Whether the body is complete, so that only the client can hold it up.
     is_made: bool,
-    counted: UnderWay,
+    counted: RequestInProgress,
     _place: Option<ClientGuard>,
 }
 
 impl Sent {
-    fn new(body: Body, counted: UnderWay, place: Option<ClientGuard>) -> Self {
+    fn new(body: Body, counted: RequestInProgress, place: Option<ClientGuard>) -> Self {
         let is_made = matches!(body, Body::Whole(_));
         if is_made {
             counted.0.unsent.fetch_add(1, Ordering::Relaxed);

@@ -1,25 +1,25 @@
-//! Request lines as Go's server takes them: with any byte in the target that is no space and no control character.
+//! Accepts request lines that Go's server accepts: the target may have any byte except spaces and control characters.
 //!
-//! Hyper refuses some of these bytes and ends the target at a `#`, so they are escaped before it sees them. Which bytes
-//! are a request line's is found by following the requests of a connection from one to the next: a head, then as many
-//! bytes of a body as its `Content-Length` says. What is not certain is left alone to the end of the connection or its
-//! next pause: bytes behind a body in chunks, and behind a head that hyper refuses anyway.
+//! Hyper refuses some of these bytes and ends the target at a `#`, so they are escaped before hyper sees them. To find
+//! the request lines, this follows the connection from one request to the next: a head, then as many bytes of body as
+//! its `Content-Length` says. After a chunked body, or a head that hyper refuses anyway, the next request line can't be
+//! found for certain; then nothing is escaped until the connection pauses or ends.
 //!
-//! **Invariant:** no byte of a header or of a body is changed.
+//! **Invariant:** no byte of a header or a body is changed.
 
-/// Follows a stream of requests from its beginning, in pieces of any size.
+/// Follows a stream of requests from its start, in pieces of any size.
 #[derive(Debug, Default)]
 pub(super) struct RequestLines {
     place: Place,
-    /// The beginning of a header's line whose end has not arrived.
+    /// The start of a header line whose end has not arrived.
     line: Vec<u8>,
     body: Body,
 }
 
-/// Where the next byte belongs.
+/// What the next byte belongs to.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
 enum Place {
-    /// Before a request; empty lines there are passed over.
+    /// Before a request, where empty lines are skipped.
     #[default]
     Before,
     Method,
@@ -28,11 +28,11 @@ enum Place {
     Body {
         bytes_left: u64,
     },
-    /// Nobody knows.
+    /// It can't be known.
     Unknown,
 }
 
-/// The body of the request whose head is read.
+/// The body that belongs to the current head.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
 enum Body {
     #[default]
@@ -41,11 +41,11 @@ enum Body {
     Unknown,
 }
 
-/// How much is kept of a header's line that arrives in pieces: any sane `Content-Length` is shorter.
+/// How much is kept of a header line that arrives in pieces. Any sane `Content-Length` is shorter.
 const LINE_BYTES_MAX: usize = 64;
 
 impl RequestLines {
-    /// Takes the next bytes. Gives what is to be sent in their place if something was escaped.
+    /// Takes the next bytes. If something had to be escaped, returns what to pass on instead.
     pub(super) fn pass(&mut self, bytes: &[u8]) -> Option<Vec<u8>> {
         let mut escaped = Vec::new();
         let mut copied = 0;
@@ -69,12 +69,12 @@ impl RequestLines {
         Some(escaped)
     }
 
-    /// Whether all that has passed are whole requests.
+    /// Whether only complete requests have passed.
     pub(super) fn is_between_requests(&self) -> bool {
         self.place == Place::Before
     }
 
-    /// Goes on by some bytes of what is next, which is not empty; tells how many.
+    /// Consumes some of the next bytes, which must not be empty. Returns how many.
     fn step(&mut self, next: &[u8]) -> usize {
         match self.place {
             Place::Before => {
@@ -123,12 +123,12 @@ impl RequestLines {
         }
     }
 
-    /// Takes a header's line, or as much of it as was kept.
+    /// Takes a header line, or as much of it as was kept.
     fn header(&mut self, line: &[u8]) {
         let line = line.strip_suffix(b"\r").unwrap_or(line);
         if line.is_empty() {
             self.place = after_head(self.body);
-        } else if let Some(value) = behind(b"content-length", line) {
+        } else if let Some(value) = after_name(b"content-length", line) {
             let length = Some(value)
                 .filter(|_| line.len() < LINE_BYTES_MAX)
                 .and_then(|value| value.strip_prefix(b":"))
@@ -141,7 +141,7 @@ impl RequestLines {
                 (Body::Bytes(earlier), Some(length)) if earlier == length => self.body,
                 _ => Body::Unknown,
             };
-        } else if behind(b"transfer-encoding", line).is_some() {
+        } else if after_name(b"transfer-encoding", line).is_some() {
             self.body = Body::Unknown;
         }
     }
@@ -155,8 +155,8 @@ fn after_head(body: Body) -> Place {
     }
 }
 
-/// What is behind a name in a line, if the line begins with it in any case.
-fn behind<'a>(name: &[u8], line: &'a [u8]) -> Option<&'a [u8]> {
+/// What follows a name in a line, if the line starts with that name in any case.
+fn after_name<'a>(name: &[u8], line: &'a [u8]) -> Option<&'a [u8]> {
     let (start, rest) = line.split_at_checked(name.len())?;
     start.eq_ignore_ascii_case(name).then_some(rest)
 }
@@ -177,7 +177,7 @@ mod tests {
         lines.pass(bytes).unwrap_or_else(|| bytes.to_vec())
     }
 
-    /// Raw and escaped requests in a row; all of the marks outside of targets stay.
+    /// Raw requests, and the same ones escaped. The odd bytes outside the targets stay as they are.
     fn conversation() -> (Vec<u8>, Vec<u8>) {
         let raw = b"\r\n\nGET /a\"<>`{|}#\\^\xc3\xa9?b=\"\xff HTTP/1.1\r\nHost: \"x\"\r\nX: <\xff>\r\n\r\n\
             PUT /b\"? HTTP/1.1\r\nContent-length:\t 28 \r\nCONTENT-LENGTH: 28\r\n\r\n\"<\xff\r\n\r\nGET /\" HTTP/1.1\r\n\r\n##\
@@ -193,7 +193,7 @@ mod tests {
     }
 
     #[test]
-    fn targets_alone_are_escaped_in_pieces_of_any_size() {
+    fn only_targets_are_escaped_whatever_the_size_of_the_pieces() {
         let (raw, escaped) = conversation();
         for size in 1..=raw.len() {
             let mut lines = RequestLines::default();
@@ -209,7 +209,7 @@ mod tests {
     }
 
     #[test]
-    fn a_body_of_uncertain_length_ends_all_escaping() {
+    fn nothing_is_escaped_after_a_body_of_unknown_length() {
         for header in [
             "Content-Length: +1",
             "Content-Length: 1, 1",

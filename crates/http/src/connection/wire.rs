@@ -1,5 +1,5 @@
-//! The stream under hyper, which counts what passes so that the connection knows when it may leave hyper, and when the
-//! client has gone quiet. Request lines that hyper would refuse and Go takes are escaped on their way ([`RequestLines`]).
+//! The stream below hyper. It counts what passes, so that the connection knows when it can be taken away from hyper and
+//! when the client has gone quiet. It also escapes request lines that Go accepts and hyper refuses ([`RequestLines`]).
 
 use std::future::Future;
 use std::io;
@@ -17,35 +17,35 @@ use super::request_line::RequestLines;
 use crate::reply::Reply;
 use crate::stream::Stream;
 
-/// An answer that is yet to come.
+/// A future answer.
 pub(super) type Answer = Pin<Box<dyn Future<Output = Reply> + Send>>;
 
-/// A stream, with bytes in front of it that were read already.
+/// A stream, preceded by bytes that were already read.
 pub(super) struct Wire {
     stream: TokioIo<Stream>,
-    /// The rest of what was escaped, for which hyper had no room.
+    /// Escaped bytes that did not fit into hyper's buffer.
     escaped: Bytes,
     before: Bytes,
     lines: RequestLines,
     traffic: Arc<Traffic>,
 }
 
-/// What passed over a connection, and what its request is doing. Only its own task writes it.
+/// What passed over a connection, and what its request is doing. Only the connection's own task writes it.
 #[derive(Default)]
 pub(super) struct Traffic {
-    /// How often something was read.
+    /// How many reads there were.
     reads: AtomicU64,
-    /// How often that was when the last request was answered: more is the beginning of a next one.
+    /// How many there were when the last request was answered. More reads are the start of the next request.
     reads_accounted: AtomicU64,
     bytes_written: AtomicU64,
-    /// Whether hyper has been writing and has not yet said that all of it is out.
+    /// Whether hyper has written something and not yet flushed it.
     unflushed: AtomicBool,
     handling: AtomicBool,
-    /// Whether the client has said that nothing more comes.
+    /// Whether the client has closed its sending side.
     ended: AtomicBool,
-    /// Whether the request waits inside hyper for an answer that may be minutes away.
+    /// Whether the request waits inside hyper for an answer that may take minutes.
     waits_long: AtomicBool,
-    /// Whether the last request had no body and the connection stays open behind it: all of it has been read then.
+    /// Whether the last request had no body and keeps the connection open, so that all of it has been read.
     whole: AtomicBool,
     parked: Mutex<Option<Answer>>,
 }
@@ -61,7 +61,7 @@ impl Wire {
         }
     }
 
-    /// Whether the stream is plain TCP, which can be parked.
+    /// Whether the stream is plain TCP, so that requests on it can be parked.
     pub(super) fn is_plain(&self) -> bool {
         self.stream.inner().as_tcp().is_some()
     }
@@ -70,47 +70,47 @@ impl Wire {
         self.traffic.clone()
     }
 
-    /// The stream, once hyper has let go of it, and what was read of it and is in no request yet: first what hyper has
-    /// in its buffer.
+    /// The stream after hyper has finished with it, and the bytes that belong to no request yet, starting with those in
+    /// hyper's buffer.
     pub(super) fn into_parts(self, of_hyper: &[u8]) -> (Stream, Bytes) {
-        // Copied, since also an empty rest of hyper's buffer would hold all of it.
+        // Copied, since even an empty slice of hyper's buffer would keep all of it.
         let rest = [of_hyper, &self.escaped, &self.before].concat().into();
         (self.stream.into_inner(), rest)
     }
 }
 
 impl Traffic {
-    /// A request has arrived, `whole` if nothing of it is yet to come and the connection stays open behind it.
+    /// A request has arrived; `whole` if it is complete and the connection stays open after it.
     pub(super) fn begin(&self, whole: bool) {
         self.whole.store(whole, Ordering::Relaxed);
         self.waits_long.store(false, Ordering::Relaxed);
         self.handling.store(true, Ordering::Relaxed);
     }
 
-    /// Its answer is given to hyper.
+    /// The answer has been handed to hyper.
     pub(super) fn end(&self) {
         self.handling.store(false, Ordering::Relaxed);
         self.reads_accounted.store(self.reads.load(Ordering::Relaxed), Ordering::Relaxed);
     }
 
-    /// The request waits for this answer and can leave hyper.
+    /// Parks the request, which waits for this answer and can leave hyper.
     pub(super) fn park(&self, answer: Answer) {
         *self.parked.lock().unwrap_or_else(PoisonError::into_inner) = Some(answer);
     }
 
-    /// The request waits inside hyper for an answer that may be minutes away.
+    /// The request waits inside hyper for an answer that may take minutes.
     pub(super) fn wait_long(&self) {
         self.waits_long.store(true, Ordering::Relaxed);
     }
 
-    /// Whether an answer is made or written that its client reads also if it has nothing more to say, as `nc` does.
+    /// Whether an answer is being produced or written for a client that may have closed its sending side, as `nc` does.
     fn is_answering(&self) -> bool {
         let is_handling = self.handling.load(Ordering::Relaxed) && !self.waits_long.load(Ordering::Relaxed);
         is_handling || self.unflushed.load(Ordering::Relaxed)
     }
 
-    /// Whether a client that may have left keeps the place of one that waits.
-    pub(super) fn is_deserted(&self) -> bool {
+    /// Whether the client may have gone while its request waits for a long time.
+    pub(super) fn is_abandoned(&self) -> bool {
         self.ended.load(Ordering::Relaxed) && self.waits_long.load(Ordering::Relaxed)
     }
 
@@ -122,12 +122,12 @@ impl Traffic {
         self.parked.lock().unwrap_or_else(PoisonError::into_inner).take()
     }
 
-    /// Whether nothing is between the last request and a next one, of which nothing has arrived.
+    /// Whether the last request is finished and nothing of the next one has arrived.
     pub(super) fn is_between_requests(&self) -> bool {
         self.waiting() == Waiting::Request && self.whole.load(Ordering::Relaxed)
     }
 
-    /// What the connection waits for.
+    /// What the connection is waiting for.
     pub(super) fn waiting(&self) -> Waiting {
         if self.unflushed.load(Ordering::Relaxed) {
             Waiting::Client { bytes_written: self.bytes_written.load(Ordering::Relaxed) }
@@ -141,16 +141,16 @@ impl Traffic {
     }
 }
 
-/// What a connection waits for.
+/// What a connection is waiting for.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(super) enum Waiting {
-    /// A next request; nothing of it has arrived.
+    /// The next request, of which nothing has arrived.
     Request,
     /// The rest of a request's head.
     Head,
     /// The server itself.
     Handler,
-    /// The client to take what was written; how much it has taken so far.
+    /// The client to read what was written; how much it has read so far.
     Client { bytes_written: u64 },
 }
 
@@ -170,7 +170,7 @@ impl Read for Wire {
     }
 }
 
-/// What hyper reads from. It lives for one read, because only Tokio's buffers show what was read.
+/// The source of hyper's reads. It lives for a single read, since only Tokio's buffers show what was read.
 struct Source<'a> {
     stream: &'a mut Stream,
     escaped: &'a mut Bytes,
@@ -194,7 +194,7 @@ impl AsyncRead for Source<'_> {
         }
         if buffer.filled().len() == filled && buffer.remaining() > 0 {
             this.traffic.ended.store(true, Ordering::Relaxed);
-            // Hyper would take it for the end of the connection. It reads again once the answer is out.
+            // Hyper would take this for the end of the connection. It reads again after the answer is written.
             if this.lines.is_between_requests() && this.traffic.is_answering() {
                 return Poll::Pending;
             }
@@ -208,7 +208,7 @@ impl AsyncRead for Source<'_> {
     }
 }
 
-/// Moves as much as there is room for.
+/// Moves as much as fits.
 fn move_into(buffer: &mut ReadBuf<'_>, bytes: &mut Bytes) {
     let count = buffer.remaining().min(bytes.len());
     buffer.put_slice(&bytes.split_to(count));
@@ -244,7 +244,7 @@ impl Write for Wire {
     }
 
     fn poll_flush(mut self: Pin<&mut Self>, cx: &mut Context<'_>) -> Poll<io::Result<()>> {
-        // Hyper flushes the stream only after it has written all that it had.
+        // Hyper flushes the stream only after writing everything it has.
         ready!(Pin::new(&mut self.stream).poll_flush(cx))?;
         self.traffic.unflushed.store(false, Ordering::Relaxed);
         Poll::Ready(Ok(()))

@@ -1,13 +1,13 @@
-//! JSON that is kept as text, written into an answer that is indented.
+//! Writes JSON that is kept as text into an indented answer.
 //!
-//! The text has no spaces between its tokens, since it was encoded here. Each token is handed to the formatter of the
-//! answer, so that it comes out as if its value had been encoded in its place.
+//! The text was encoded here, so there are no spaces between its tokens. Each token goes through the formatter of the
+//! answer, and comes out as if the value had been encoded in place.
 
 use std::io;
 
 use serde_json::ser::Formatter;
 
-/// Writes a text of JSON token by token.
+/// Writes JSON text token by token.
 pub(super) fn write<F: Formatter, W: ?Sized + io::Write>(
     formatter: &mut F,
     writer: &mut W,
@@ -16,14 +16,14 @@ pub(super) fn write<F: Formatter, W: ?Sized + io::Write>(
     let mut walk = Walk { formatter, writer, open: Vec::new() };
     let mut rest = text;
     while !rest.is_empty() {
-        let (token, behind) = rest.split_at(token_length(rest));
+        let (token, after) = rest.split_at(token_length(rest));
         walk.token(token)?;
-        rest = behind;
+        rest = after;
     }
     Ok(())
 }
 
-/// How long the first token is: a string, a mark, or a number or word.
+/// The length of the first token: a string, a punctuation mark, a number or a word.
 fn token_length(text: &str) -> usize {
     let is_mark = |byte: u8| matches!(byte, b'{' | b'}' | b'[' | b']' | b':' | b',');
     let bytes = text.as_bytes();
@@ -39,12 +39,12 @@ fn token_length(text: &str) -> usize {
     if is_mark(bytes[0]) { 1 } else { bytes.iter().position(|byte| is_mark(*byte)).unwrap_or(bytes.len()) }
 }
 
-/// A list or an object that is not closed yet.
+/// A list or an object that is still open.
 struct Open {
     is_object: bool,
-    /// Whether it has nothing in it so far.
+    /// Whether it is empty so far.
     is_empty: bool,
-    /// Whether a key of the object is awaited, not its value.
+    /// Whether the next token of the object is a key.
     at_key: bool,
 }
 
@@ -86,7 +86,7 @@ impl<F: Formatter, W: ?Sized + io::Write> Walk<'_, F, W> {
         }
     }
 
-    /// What comes before a key of an object, or before a value of a list.
+    /// Writes what precedes a key of an object or an element of a list.
     fn before_value(&mut self) -> io::Result<()> {
         let Some(open) = self.open.last_mut() else { return Ok(()) };
         let is_first = std::mem::replace(&mut open.is_empty, false);

@@ -8,20 +8,20 @@ use quorate_api as api;
 use quorate_filter::HEALTH_CHECKS;
 use quorate_state::CheckStatus;
 
-use super::agent_services::{agent, decode, done};
+use super::agent_services::{agent, done};
 use super::filtering::{Filtering, is_long, own_answer};
-use super::{Action, Doing};
-use crate::call::Call;
+use super::{Action, HandlerFuture};
+use crate::call::{Call, DECODE_FAILED};
 use crate::encode;
 use crate::reply::{Outcome, Refused};
 
-pub(super) const LIST: Action = Action::Do(|call| Box::pin(list(call)) as Doing);
-pub(super) const REGISTER: Action = Action::Do(|call| Box::pin(register(call)) as Doing);
-pub(super) const DEREGISTER: Action = Action::Do(|call| Box::pin(deregister(call)) as Doing);
-pub(super) const PASS: Action = Action::Do(|call| Box::pin(told(call, CheckStatus::Passing)) as Doing);
-pub(super) const WARN: Action = Action::Do(|call| Box::pin(told(call, CheckStatus::Warning)) as Doing);
-pub(super) const FAIL: Action = Action::Do(|call| Box::pin(told(call, CheckStatus::Critical)) as Doing);
-pub(super) const UPDATE: Action = Action::Do(|call| Box::pin(update(call)) as Doing);
+pub(super) const LIST: Action = Action::Do(|call| Box::pin(list(call)) as HandlerFuture);
+pub(super) const REGISTER: Action = Action::Do(|call| Box::pin(register(call)) as HandlerFuture);
+pub(super) const DEREGISTER: Action = Action::Do(|call| Box::pin(deregister(call)) as HandlerFuture);
+pub(super) const PASS: Action = Action::Do(|call| Box::pin(set_status(call, CheckStatus::Passing)) as HandlerFuture);
+pub(super) const WARN: Action = Action::Do(|call| Box::pin(set_status(call, CheckStatus::Warning)) as HandlerFuture);
+pub(super) const FAIL: Action = Action::Do(|call| Box::pin(set_status(call, CheckStatus::Critical)) as HandlerFuture);
+pub(super) const UPDATE: Action = Action::Do(|call| Box::pin(update(call)) as HandlerFuture);
 
 /// A check as the agent lists it.
 fn view<'a>(services: &'a Services, entry: &'a CheckEntry, node: &'a str) -> api::AgentCheck<'a> {
@@ -47,8 +47,8 @@ fn view<'a>(services: &'a Services, entry: &'a CheckEntry, node: &'a str) -> api
 async fn list(call: Call) -> Result<Outcome, Refused> {
     call.refuse_namespace()?;
     let mut filtering = Filtering::of(&call, &HEALTH_CHECKS, |error| {
-        // Consul leaves the introduction out here when the language is right and the fields are not.
-        if error.is_misfit() { Refused::internal(error.reason().to_owned()) } else { error.into() }
+        // Consul leaves the introduction out if the filter parses but does not fit the fields.
+        if error.is_schema_mismatch() { Refused::internal(error.reason().to_owned()) } else { error.into() }
     })
     .await?;
     let entries = agent(&call)?.look(Machine::entries);
@@ -66,14 +66,14 @@ async fn list(call: Call) -> Result<Outcome, Refused> {
     .await
 }
 
-/// About how many bytes of text a check is shown with.
+/// Roughly how many bytes of text a check is shown with.
 pub(super) fn text_bytes(entry: &CheckEntry) -> usize {
     entry.output.len() + entry.definition.notes.len()
 }
 
 async fn register(mut call: Call) -> Result<Outcome, Refused> {
     call.refuse_namespace()?;
-    let body: api::AgentCheckDefinition = decode(&mut call).await?;
+    let body: api::AgentCheckDefinition = call.take_decoded(DECODE_FAILED).await?;
     agent(&call)?.register_check(body).await?;
     Ok(done())
 }
@@ -84,7 +84,7 @@ async fn deregister(call: Call) -> Result<Outcome, Refused> {
     Ok(done())
 }
 
-async fn told(call: Call, status: CheckStatus) -> Result<Outcome, Refused> {
+async fn set_status(call: Call, status: CheckStatus) -> Result<Outcome, Refused> {
     call.refuse_namespace()?;
     let note = call.parameters.first("note").into_owned();
     agent(&call)?.update_ttl(&call.rest_text(), status, note).await?;
@@ -92,7 +92,7 @@ async fn told(call: Call, status: CheckStatus) -> Result<Outcome, Refused> {
 }
 
 async fn update(mut call: Call) -> Result<Outcome, Refused> {
-    let body: api::CheckUpdate = decode(&mut call).await?;
+    let body: api::CheckUpdate = call.take_decoded(DECODE_FAILED).await?;
     let Some(status) = CheckStatus::from_word(&body.status) else {
         return Err(Refused::bad_request(format!("Invalid check status: '{}'", body.status)));
     };

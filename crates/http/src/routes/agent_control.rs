@@ -1,23 +1,22 @@
-//! What the program around the agent is asked to do: reload, leave, follow its log; and what needs a cluster.
+//! What the surrounding program does on request: reload, leave, and follow the log.
 
 use hyper::StatusCode;
 use tokio::sync::mpsc;
 use tracing::Level;
 
 use super::agent_services::done;
-use super::{Action, Doing};
+use super::{Action, HandlerFuture};
 use crate::call::Call;
 use crate::local::Hooks;
-use crate::reply::{Body, Outcome, Refused, Reply};
+use crate::reply::{self, Body, Outcome, Refused, Reply};
 use crate::shared::stopping;
+use crate::stream::ClientAddress;
 
-pub(super) const RELOAD: Action = Action::Do(|call| Box::pin(reload(call)) as Doing);
-pub(super) const LEAVE: Action = Action::Do(|call| Box::pin(leave(call)) as Doing);
-pub(super) const MONITOR: Action = Action::Do(|call| Box::pin(monitor(call)) as Doing);
-pub(super) const JOIN: Action = Action::Do(|call| Box::pin(needs_cluster(call)) as Doing);
-pub(super) const FORCE_LEAVE: Action = Action::Do(|call| Box::pin(needs_cluster(call)) as Doing);
+pub(super) const RELOAD: Action = Action::Do(|call| Box::pin(reload(call)) as HandlerFuture);
+pub(super) const LEAVE: Action = Action::Do(|call| Box::pin(leave(call)) as HandlerFuture);
+pub(super) const MONITOR: Action = Action::Do(|call| Box::pin(monitor(call)) as HandlerFuture);
 
-/// How many log lines wait for a slow reader here, beside those in the source itself.
+/// How many log lines wait here for a slow reader, besides those in the source itself.
 const LINES_WAITING: usize = 64;
 
 fn hooks(call: &Call) -> Hooks {
@@ -26,30 +25,25 @@ fn hooks(call: &Call) -> Hooks {
 
 async fn reload(call: Call) -> Result<Outcome, Refused> {
     let Some(reload) = hooks(&call).reload else {
-        return Err(Refused::internal(
-            "reloading is not served yet: restart the agent to have its configuration read again",
-        ));
+        return Err(Refused::internal("this server can't reload its configuration; restart it"));
     };
-    reload().await.map_err(Refused::internal)?;
-    Ok(done())
+    tracing::info!(client = %ClientAddress(call.peer), "reload requested over HTTP");
+    let needs_restart = reload().await.map_err(Refused::internal)?;
+    // Consul's answer has no body, and nor has this one if there is nothing to say.
+    Ok(if needs_restart.is_empty() { done() } else { Outcome::Ready(reply::text(StatusCode::OK, needs_restart)) })
 }
 
+/// Answers when the others know that this agent has left. Whoever asked may then turn the machine off.
 async fn leave(call: Call) -> Result<Outcome, Refused> {
     let Some(leave) = hooks(&call).leave else {
-        return Err(Refused::internal("this server can't be stopped by a request"));
+        return Err(Refused::internal("this server can't be stopped over HTTP"));
     };
-    leave();
+    tracing::info!(client = %ClientAddress(call.peer), "leave requested over HTTP");
+    leave().await;
     Ok(done())
 }
 
-async fn needs_cluster(call: Call) -> Result<Outcome, Refused> {
-    let path = call.head.uri.path();
-    Err(Refused::internal(format!(
-        "{path}: this server is a cluster of its own; there is nobody to join or to remove yet"
-    )))
-}
-
-/// The level that a word means.
+/// The level that a word stands for.
 fn level_of(word: &str) -> Option<Level> {
     match word.to_ascii_uppercase().as_str() {
         "TRACE" => Some(Level::TRACE),

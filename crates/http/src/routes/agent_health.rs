@@ -1,7 +1,7 @@
 //! The health of this agent's instances, for load balancers: `/v1/agent/health/service/id/ID` and `.../name/NAME`.
 //!
-//! The status code tells it: 200 passing, 429 warning, 503 critical or in maintenance, 404 unknown. An instance is as
-//! healthy as the worst of its checks and its node's, and a name as the worst of its instances.
+//! The status code says it: 200 passing, 429 warning, 503 critical or in maintenance, 404 unknown. An instance is as
+//! healthy as the worst of its own checks and its node's; a name, as the worst of its instances.
 
 use bytes::Bytes;
 use hyper::StatusCode;
@@ -13,17 +13,17 @@ use quorate_state::CheckStatus;
 
 use super::agent_checks::text_bytes;
 use super::agent_services::{self, agent};
-use super::filtering::{is_long, wherever};
-use super::{Action, Doing};
+use super::filtering::{is_long, produce};
+use super::{Action, HandlerFuture};
 use crate::call::Call;
 use crate::encode;
 use crate::reply::{self, Outcome, Refused};
 use crate::shared::Shared;
 
-pub(super) const BY_ID: Action = Action::Do(|call| Box::pin(by_id(call)) as Doing);
-pub(super) const BY_NAME: Action = Action::Do(|call| Box::pin(by_name(call)) as Doing);
+pub(super) const BY_ID: Action = Action::Do(|call| Box::pin(by_id(call)) as HandlerFuture);
+pub(super) const BY_NAME: Action = Action::Do(|call| Box::pin(by_name(call)) as HandlerFuture);
 
-/// How healthy an instance is, the best first.
+/// The health of an instance, best first.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
 enum Health {
     Passing,
@@ -94,24 +94,24 @@ fn health_of<'a>(
             modify_index: 0,
         });
     }
-    let told = api::AgentServiceHealth {
+    let shown = api::AgentServiceHealth {
         aggregated_status: health.word(),
         service: Some(agent_services::view(service, server.node.datacenter())),
         checks: Some(checks),
     };
-    (health, told)
+    (health, shown)
 }
 
-/// What is answered: the status, its reason, and JSON.
+/// The answer: status, reason and JSON.
 type Found = (StatusCode, String, Bytes);
 
-/// The answer with its reason, as JSON or, if that is asked for, as the reason alone.
+/// The answer with its reason, as JSON or, on request, as the reason alone.
 async fn answer(
     call: &Call,
     is_long: bool,
     find: impl FnOnce(&Shared, bool) -> Result<Found, Refused> + Send + 'static,
 ) -> Result<Outcome, Refused> {
-    let (status, reason, json) = wherever(call, is_long, find).await?;
+    let (status, reason, json) = produce(call, is_long, find).await?;
     let mut reply = if call.parameters.first("format") == "text" {
         let mut reply = reply::whole(status, Bytes::from(reason.clone()));
         reply.headers_mut().insert(CONTENT_TYPE, HeaderValue::from_static("text/plain"));
@@ -137,8 +137,8 @@ async fn by_id(call: Call) -> Result<Outcome, Refused> {
     let is_long = is_long(service.flat_map(|service| checks_for(&entries, service)).map(text_bytes));
     let find = move |server: &Shared, pretty| match entries.services.get(&*id) {
         Some(entry) => {
-            let (health, told) = health_of(server, &entries, entry);
-            let json = server.large.count(encode::json(&told, pretty).into())?;
+            let (health, shown) = health_of(server, &entries, entry);
+            let json = server.large.count(encode::json(&shown, pretty).into())?;
             Ok((health.status(), health.word().to_owned(), json))
         }
         None => {
@@ -154,7 +154,7 @@ fn named<'a>(entries: &'a Entries, name: &str) -> impl Iterator<Item = &'a Servi
     entries.services.values().filter(move |entry| entry.service.name == name)
 }
 
-/// With more services than this it takes about a millisecond to find those of a name.
+/// With more services than this, it takes about a millisecond to find those with a name.
 const LONG_SERVICES: usize = 10_000;
 
 async fn by_name(call: Call) -> Result<Outcome, Refused> {
@@ -169,9 +169,9 @@ async fn by_name(call: Call) -> Result<Outcome, Refused> {
         entries.services.len() > LONG_SERVICES || is_long(checks.map(text_bytes))
     };
     let find = move |server: &Shared, pretty| {
-        let (healths, told): (Vec<_>, Vec<_>) =
+        let (healths, shown): (Vec<_>, Vec<_>) =
             named(&entries, &name).map(|entry| health_of(server, &entries, entry)).unzip();
-        let json = server.large.count(encode::json(&told, pretty).into())?;
+        let json = server.large.count(encode::json(&shown, pretty).into())?;
         Ok(match healths.into_iter().max() {
             Some(health) => (health.status(), health.word().to_owned(), json),
             None => (StatusCode::NOT_FOUND, format!("ServiceName {name} Not Found"), json),

@@ -1,17 +1,17 @@
-//! The machine that the agent runs on: `/v1/agent/host`, from what Linux tells in `/proc`.
+//! The machine that the agent runs on: `/v1/agent/host`, from what Linux reports in `/proc`.
 //!
-//! The parts and their names are Consul's (which are those of gopsutil); numbers that Linux does not have are 0.
+//! The fields have Consul's names, which come from gopsutil; numbers that Linux does not have are 0.
 
 use std::collections::BTreeMap;
 use std::time::Duration;
 
 use serde_json::{Value, json};
 
-use super::{Action, Doing};
+use super::{Action, HandlerFuture};
 use crate::call::Call;
 use crate::reply::{Outcome, Refused};
 
-pub(super) const GET: Action = Action::Do(|call| Box::pin(host(call)) as Doing);
+pub(super) const GET: Action = Action::Do(|call| Box::pin(host(call)) as HandlerFuture);
 
 async fn host(call: Call) -> Result<Outcome, Refused> {
     let directory = match &*call.server.settings.data_directory {
@@ -20,9 +20,9 @@ async fn host(call: Call) -> Result<Outcome, Refused> {
     };
     let id = call.server.settings.node_id.clone();
     let now_ms = call.server.node.host().wall.now_ms();
-    let told = call.server.node.host().elsewhere(move || collected(&directory, &id, now_ms)).await;
-    let told = told.ok_or_else(|| Refused::internal("the process is ending"))?;
-    Ok(Outcome::Ready(call.json(&told)))
+    let host_info = call.server.node.host().offload(move || collected(&directory, &id, now_ms)).await;
+    let host_info = host_info.ok_or_else(|| Refused::internal("the server is stopping"))?;
+    Ok(Outcome::Ready(call.json(&host_info)))
 }
 
 fn collected(directory: &str, id: &str, now_ms: u64) -> Value {
@@ -127,10 +127,10 @@ fn this_host(uptime: &str, release: &str, id: &str, now_ms: u64) -> Value {
 mod tests {
     #[test]
     fn all_parts_are_there() {
-        let told = super::collected("/", "id", 1_000_000);
+        let host_info = super::collected("/", "id", 1_000_000);
         for part in ["Memory", "CPU", "Host", "Disk", "CollectionTime"] {
-            assert!(!told[part].is_null(), "{part}");
+            assert!(!host_info[part].is_null(), "{part}");
         }
-        assert!(told["Memory"]["total"].as_u64() > Some(0) && told["Errors"].is_null(), "{told}");
+        assert!(host_info["Memory"]["total"].as_u64() > Some(0) && host_info["Errors"].is_null(), "{host_info}");
     }
 }

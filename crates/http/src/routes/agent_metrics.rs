@@ -1,7 +1,7 @@
-//! What the server measures: `/v1/agent/metrics`, as Consul's JSON and as Prometheus reads it.
+//! What the server measures: `/v1/agent/metrics`, in Consul's JSON and in Prometheus' format.
 //!
-//! The JSON tells of the last whole interval of ten seconds, and only what happened in it. Prometheus gets totals since
-//! the start, and for samples the quantiles of that interval; nothing disappears from its view once it was there.
+//! The JSON covers the last complete interval of ten seconds, and only what happened in it. Prometheus gets totals
+//! since the start, and the quantiles of that interval; a metric that was there once never disappears.
 
 use std::collections::BTreeMap;
 use std::fmt::Write as _;
@@ -9,28 +9,29 @@ use std::fmt::Write as _;
 use bytes::Bytes;
 use hyper::StatusCode;
 use hyper::header::{ACCEPT, CONTENT_TYPE, HeaderValue};
-use quorate_base::metrics::{Aggregate, INTERVAL, MetricName, Reading, Readings, Value};
+use quorate_base::metrics::{Aggregate, INTERVAL, MetricName, Reading, Readings, Value, help};
 use serde::Serialize;
 
-use super::{Action, Doing};
+use super::{Action, HandlerFuture};
 use crate::call::Call;
+use crate::date;
 use crate::encode;
 use crate::reply::{self, Body, Outcome, Refused, Reply};
 use crate::shared::stopping;
 
-pub(super) const GET: Action = Action::Do(|call| Box::pin(metrics(call)) as Doing);
-pub(super) const STREAM: Action = Action::Do(|call| Box::pin(stream(call)) as Doing);
+pub(super) const GET: Action = Action::Do(|call| Box::pin(metrics(call)) as HandlerFuture);
+pub(super) const STREAM: Action = Action::Do(|call| Box::pin(stream(call)) as HandlerFuture);
 
-/// `GET /v1/agent/metrics/stream`: the JSON form of each interval as it ends, one after the other, until somebody stops.
+/// `GET /v1/agent/metrics/stream`: the JSON of each interval as it ends, until the client or the server stops.
 async fn stream(call: Call) -> Result<Outcome, Refused> {
     let (sender, receiver) = tokio::sync::mpsc::channel::<Bytes>(1);
     let server = call.server.clone();
     call.server.node.host().spawn(async move {
         let mut draining = server.draining.subscribe();
         loop {
-            // In Consul's form, which ends each with its line.
+            // In Consul's format, which puts each on a line of its own.
             let text = encode::json(&summary(&server.metrics.read()), true);
-            // One that does not read gets the next one late, and none that came meanwhile.
+            // A client that does not read gets the next one late, and misses those in between.
             if sender.send(text.into()).await.is_err() {
                 return;
             }
@@ -68,7 +69,7 @@ fn wants_prometheus(call: &Call) -> bool {
     })
 }
 
-/// Consul's form.
+/// Consul's format.
 #[derive(Serialize)]
 #[serde(rename_all = "PascalCase")]
 struct Summary<'a> {
@@ -107,7 +108,7 @@ fn labels(name: &MetricName) -> BTreeMap<&str, &str> {
 
 fn summary(readings: &Readings) -> Summary<'_> {
     let mut summary = Summary {
-        timestamp: timestamp(readings.interval_since_ms),
+        timestamp: date::go_text(readings.interval_since_ms),
         gauges: Vec::new(),
         points: [],
         counters: Vec::new(),
@@ -140,23 +141,6 @@ fn sampled<'a>(name: &'a MetricName, recent: &Aggregate) -> SampledValue<'a> {
     }
 }
 
-/// A moment as Go prints it: `2026-11-23 07:50:20 +0000 UTC`.
-fn timestamp(ms: u64) -> String {
-    // The number of days since 1970 turns into a date by counting in years that begin in March.
-    let seconds = ms / 1_000;
-    let days = seconds / 86_400 + 719_468;
-    let era = days / 146_097;
-    let day_of_era = days % 146_097;
-    let year_of_era = (day_of_era - day_of_era / 1_460 + day_of_era / 36_524 - day_of_era / 146_096) / 365;
-    let day_of_year = day_of_era - (365 * year_of_era + year_of_era / 4 - year_of_era / 100);
-    let shifted_month = (5 * day_of_year + 2) / 153;
-    let day = day_of_year - (153 * shifted_month + 2) / 5 + 1;
-    let month = if shifted_month < 10 { shifted_month + 3 } else { shifted_month - 9 };
-    let year = year_of_era + era * 400 + u64::from(month <= 2);
-    let (hour, minute, second) = (seconds / 3_600 % 24, seconds / 60 % 60, seconds % 60);
-    format!("{year:04}-{month:02}-{day:02} {hour:02}:{minute:02}:{second:02} +0000 UTC")
-}
-
 fn prometheus(readings: &Readings) -> String {
     let mut text = String::with_capacity(16 << 10);
     let mut last_name = "";
@@ -169,7 +153,7 @@ fn prometheus(readings: &Readings) -> String {
         let metric = name.name.replace(['.', '-', ' '], "_");
         if name.name != last_name {
             last_name = name.name;
-            line(&mut text, format_args!("# HELP {metric} {metric}"));
+            line(&mut text, format_args!("# HELP {metric} {}", help(name.name)));
             line(&mut text, format_args!("# TYPE {metric} {kind}"));
         }
         match value {
@@ -189,11 +173,11 @@ fn prometheus(readings: &Readings) -> String {
 }
 
 fn line(text: &mut String, content: std::fmt::Arguments<'_>) {
-    // Writing to a text does not fail.
+    // Writing to a string can't fail.
     let _ = writeln!(text, "{content}");
 }
 
-/// Labels as Prometheus reads them, with a quantile behind them if there is one.
+/// Labels in Prometheus' format, followed by a quantile if there is one.
 struct Labels<'a>(&'a MetricName, Option<&'static str>);
 
 impl std::fmt::Display for Labels<'_> {
@@ -218,18 +202,6 @@ mod tests {
     use super::*;
 
     #[test]
-    fn moments_are_printed_as_go_prints_them() {
-        for (ms, text) in [
-            (0, "1970-01-01 00:00:00 +0000 UTC"),
-            (951_782_400_000, "2000-02-29 00:00:00 +0000 UTC"),
-            (1_795_420_220_999, "2026-11-23 07:50:20 +0000 UTC"),
-            (4_102_444_799_000, "2099-12-31 23:59:59 +0000 UTC"),
-        ] {
-            assert_eq!(timestamp(ms), text);
-        }
-    }
-
-    #[test]
     fn prometheus_gets_totals() {
         let registry = Registry::new(0);
         registry.gauge("consul.server.isLeader").set(1.0);
@@ -239,17 +211,17 @@ mod tests {
         registry.rotate(10_000);
         registry.counter("consul.raft.apply").increment();
         let expected = "\
-# HELP consul_api_http consul_api_http
+# HELP consul_api_http Time to answer an HTTP request in ms, waits of blocking queries included, by method and route.
 # TYPE consul_api_http summary
 consul_api_http{method=\"GET\",path=\"v1_kv_\",quantile=\"0.5\"} 2
 consul_api_http{method=\"GET\",path=\"v1_kv_\",quantile=\"0.9\"} 2
 consul_api_http{method=\"GET\",path=\"v1_kv_\",quantile=\"0.99\"} 2
 consul_api_http_sum{method=\"GET\",path=\"v1_kv_\"} 2
 consul_api_http_count{method=\"GET\",path=\"v1_kv_\"} 1
-# HELP consul_raft_apply consul_raft_apply
+# HELP consul_raft_apply Writes that this server proposed.
 # TYPE consul_raft_apply counter
 consul_raft_apply 2
-# HELP consul_server_isLeader consul_server_isLeader
+# HELP consul_server_isLeader 1 if this server leads, otherwise 0.
 # TYPE consul_server_isLeader gauge
 consul_server_isLeader 1
 ";
@@ -257,7 +229,7 @@ consul_server_isLeader 1
     }
 
     #[test]
-    fn the_json_form_tells_of_the_last_interval() {
+    fn the_json_covers_the_last_interval() {
         let registry = Registry::new(0);
         registry.counter("consul.raft.apply").add(4.0);
         registry.counter("consul.kvs.apply");

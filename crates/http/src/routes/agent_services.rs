@@ -9,16 +9,14 @@ use hyper::header::HeaderValue;
 use quorate_agent::machine::Services;
 use quorate_agent::{Agent, AgentError};
 use quorate_api as api;
-use quorate_api::go_json;
 use quorate_filter::CATALOG_NODE;
 use quorate_node::bytes_of;
 use quorate_state::Service;
-use serde::de::DeserializeOwned;
 use tokio::time::Instant;
 
-use super::filtering::{Filtering, is_long, own_answer, wherever};
-use super::{Action, Doing};
-use crate::call::Call;
+use super::filtering::{Filtering, is_long, own_answer, produce};
+use super::{Action, HandlerFuture};
+use crate::call::{Call, DECODE_FAILED};
 use crate::encode;
 use crate::go;
 use crate::options::Options;
@@ -26,17 +24,17 @@ use crate::reply::{self, Outcome, Refused, Reply};
 use crate::shared::{Shared, stopping};
 use crate::views;
 
-pub(super) const LIST: Action = Action::Do(|call| Box::pin(list(call)) as Doing);
-pub(super) const ONE: Action = Action::Do(|call| Box::pin(one(call)) as Doing);
-pub(super) const REGISTER: Action = Action::Do(|call| Box::pin(register(call)) as Doing);
-pub(super) const DEREGISTER: Action = Action::Do(|call| Box::pin(deregister(call)) as Doing);
-pub(super) const MAINTENANCE: Action = Action::Do(|call| Box::pin(maintenance(call)) as Doing);
-pub(super) const NODE_MAINTENANCE: Action = Action::Do(|call| Box::pin(node_maintenance(call)) as Doing);
+pub(super) const LIST: Action = Action::Do(|call| Box::pin(list(call)) as HandlerFuture);
+pub(super) const ONE: Action = Action::Do(|call| Box::pin(one(call)) as HandlerFuture);
+pub(super) const REGISTER: Action = Action::Do(|call| Box::pin(register(call)) as HandlerFuture);
+pub(super) const DEREGISTER: Action = Action::Do(|call| Box::pin(deregister(call)) as HandlerFuture);
+pub(super) const MAINTENANCE: Action = Action::Do(|call| Box::pin(maintenance(call)) as HandlerFuture);
+pub(super) const NODE_MAINTENANCE: Action = Action::Do(|call| Box::pin(node_maintenance(call)) as HandlerFuture);
 
 /// The agent that this server speaks for.
 pub(super) fn agent(call: &Call) -> Result<Agent, Refused> {
     let local = call.server.local.as_ref();
-    local.map(|local| local.agent.clone()).ok_or_else(|| Refused::internal("this server has no agent"))
+    local.map(|local| local.agent.for_client(call.peer)).ok_or_else(|| Refused::internal("this server has no agent"))
 }
 
 impl From<AgentError> for Refused {
@@ -65,30 +63,21 @@ impl From<AgentError> for Refused {
     }
 }
 
-/// Reads the body of a registration with the agent.
-pub(super) async fn decode<T: DeserializeOwned + Send + 'static>(call: &mut Call) -> Result<T, Refused> {
-    let body = call.take_json_body().await?;
-    let decode = |body: &[u8]| {
-        go_json::from_slice(body).map_err(|error| Refused::bad_request(format!("Request decode failed: {error}")))
-    };
-    call.server.decode(body, decode).await
-}
-
-/// The answer to what is done.
+/// The empty answer of success.
 pub(super) fn done() -> Outcome {
     Outcome::Ready(reply::whole(StatusCode::OK, Bytes::new()))
 }
 
-/// The kinds of services that are shown with a proxy's part, also where there is nothing in it.
+/// The kinds of service that are shown with a `Proxy` part even if it is empty.
 const IS_PROXY: [&str; 4] = ["connect-proxy", "mesh-gateway", "terminating-gateway", "ingress-gateway"];
 
-/// What is kept of a proxy as the agent tells it.
+/// The `Proxy` part as the agent shows it.
 fn proxy(kept: &str) -> api::Kept<'_, api::ConnectProxy> {
     let part = api::Kept::<api::ConnectProxy>::from_text(kept).part().unwrap_or_default();
     api::Kept::from_owned_text(serde_json::to_string(&part.of_agent()).unwrap_or_default())
 }
 
-/// A service as the agent tells it.
+/// A service as the agent shows it.
 pub(super) fn view<'a>(service: &'a Service, datacenter: &'a str) -> api::AgentService<'a> {
     api::AgentService {
         kind: (&*service.kind).into(),
@@ -130,7 +119,7 @@ async fn list(call: Call) -> Result<Outcome, Refused> {
     .await
 }
 
-/// A hash (FNV-1a) of what is told of a service, as it stands in the header.
+/// A hash (FNV-1a) of a service as it is shown, for the header.
 fn content_hash(service: &api::AgentService<'_>) -> String {
     const OFFSET: u64 = 0xcbf2_9ce4_8422_2325;
     const PRIME: u64 = 0x0100_0000_01b3;
@@ -143,7 +132,7 @@ fn service_of<'a>(services: &'a Services, id: &str) -> Option<&'a Service> {
     services.get(id).map(|entry| &entry.service)
 }
 
-/// A service with its hash, or the refusal if there is none.
+/// A service with its hash, or a refusal if there is none.
 async fn found(call: &Call, services: &Services, id: &str) -> Result<(String, Reply), Refused> {
     let service = service_of(services, id).ok_or_else(|| Refused::not_found(format!("unknown service ID: {id}")))?;
     let service = service.clone();
@@ -155,7 +144,7 @@ async fn found(call: &Call, services: &Services, id: &str) -> Result<(String, Re
         let body = server.large.count(encode::json(&service, pretty).into())?;
         Ok((hash, body))
     };
-    let (hash, body) = wherever(call, is_long, encode).await?;
+    let (hash, body) = produce(call, is_long, encode).await?;
     let mut reply = reply::json(body);
     if let Ok(value) = HeaderValue::from_str(&hash) {
         reply.headers_mut().insert(reply::CONTENT_HASH, value);
@@ -187,7 +176,7 @@ async fn one(call: Call) -> Result<Outcome, Refused> {
                 () = tokio::time::sleep_until(deadline) => true,
                 () = stopping(&mut draining) => true,
             };
-            // Compared before it is encoded: every change of any service comes here, for each who waits.
+            // Compared before it is encoded: this runs for each waiting client whenever any service changes.
             let last = std::mem::replace(&mut services, agent.look(|machine| machine.services().clone()));
             if !ended && service_of(&services, &id) == service_of(&last, &id) {
                 continue;
@@ -203,7 +192,7 @@ async fn one(call: Call) -> Result<Outcome, Refused> {
 
 async fn register(mut call: Call) -> Result<Outcome, Refused> {
     call.refuse_namespace()?;
-    let body: api::ServiceDefinition = decode(&mut call).await?;
+    let body: api::ServiceDefinition = call.take_decoded(DECODE_FAILED).await?;
     let replace = {
         let parameters = &call.parameters;
         let value = parameters.first("replace-existing-checks");
@@ -219,7 +208,7 @@ async fn deregister(call: Call) -> Result<Outcome, Refused> {
     Ok(done())
 }
 
-/// Whether maintenance is to begin.
+/// Whether to enable maintenance mode.
 fn enabled(call: &Call) -> Result<bool, Refused> {
     let parameters = &call.parameters;
     if !parameters.has("enable") {

@@ -5,7 +5,7 @@ use quorate_api as api;
 use quorate_node::{Body, Proposal, Question, Reply};
 use quorate_state::Operation;
 
-use super::{Action, Doing, narrowing, registration};
+use super::{Action, HandlerFuture, narrowing, registration};
 use crate::ask::{self, Ask};
 use crate::call::Call;
 use crate::measure::{Timer, Timers};
@@ -13,9 +13,9 @@ use crate::options::Options;
 use crate::render::Form;
 use crate::reply::{self, Outcome, Refused};
 
-pub(super) const REGISTER: Action = Action::Do(|call| Box::pin(register(call)) as Doing);
-pub(super) const DEREGISTER: Action = Action::Do(|call| Box::pin(deregister(call)) as Doing);
-pub(super) const DATACENTERS: Action = Action::Do(|call| Box::pin(datacenters(call)) as Doing);
+pub(super) const REGISTER: Action = Action::Do(|call| Box::pin(register(call)) as HandlerFuture);
+pub(super) const DEREGISTER: Action = Action::Do(|call| Box::pin(deregister(call)) as HandlerFuture);
+pub(super) const DATACENTERS: Action = Action::Do(|call| Box::pin(datacenters(call)) as HandlerFuture);
 pub(super) const NODES: Action = Action::Ask(ask_nodes);
 pub(super) const SERVICES: Action = Action::Ask(ask_services);
 pub(super) const SERVICE: Action = Action::Ask(ask_service);
@@ -24,21 +24,21 @@ pub(super) const NODE_SERVICES: Action = Action::Ask(ask_node_services);
 
 fn ask_nodes(call: &Call) -> Result<Ask, Refused> {
     call.refuse_partition()?;
-    let options = call.options()?;
+    let options = call.discovery_options()?;
     let question = Question::Nodes { meta: narrowing::node_meta(call)?, filter: narrowing::filter(call) };
     Ok(Ask { question, options, form: Form::Nodes })
 }
 
 fn ask_services(call: &Call) -> Result<Ask, Refused> {
     call.refuse_namespace()?;
-    let options = call.options()?;
+    let options = call.discovery_options()?;
     let question = Question::Services { meta: narrowing::node_meta(call)?, filter: narrowing::filter(call) };
     Ok(Ask { question, options, form: Form::Services })
 }
 
 fn ask_service(call: &Call) -> Result<Ask, Refused> {
     call.refuse_namespace()?;
-    let options = call.options()?;
+    let options = call.discovery_options()?;
     let service = call.named("Missing service name")?.into();
     let (tags, meta) = (narrowing::tags(call)?, narrowing::node_meta(call)?);
     let question = Question::Instances { service, tags, meta, filter: narrowing::filter(call) };
@@ -55,7 +55,7 @@ fn ask_node_services(call: &Call) -> Result<Ask, Refused> {
 
 fn ask_services_of_node(call: &Call, form: Form) -> Result<Ask, Refused> {
     call.refuse_namespace()?;
-    let options = call.options()?;
+    let options = call.discovery_options()?;
     let node = call.named("Missing node name")?.into();
     Ok(Ask { question: Question::NodeServices { node, filter: narrowing::filter(call) }, options, form })
 }

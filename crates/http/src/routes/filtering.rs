@@ -1,4 +1,4 @@
-//! Lists that the agent itself answers: their filter, and how they are sent.
+//! Lists that the agent itself answers: how they are filtered and sent.
 
 use quorate_filter::{Budget, Filter, FilterError, Schema};
 use serde::Serialize;
@@ -15,8 +15,8 @@ pub(super) struct Filtering {
 }
 
 impl Filtering {
-    /// The filter of a request; `refuse` says why its text is none. One with patterns is compiled elsewhere, since that takes
-    /// long.
+    /// The filter of a request; `refuse` turns its error into a refusal. Filters with patterns are compiled on a
+    /// different thread, since that takes long.
     pub(super) async fn of(
         call: &Call,
         schema: &'static Schema,
@@ -36,21 +36,21 @@ impl Filtering {
         Ok(Self { filter: Some(filter.map_err(refuse)?), budget: Budget::default() })
     }
 
-    /// Whether an element passes. It is only converted if there is a filter.
+    /// Whether an element passes. It is converted only if there is a filter.
     pub(super) fn passes<T: Serialize>(&mut self, element: &T) -> Result<bool, Refused> {
         let Some(filter) = &self.filter else { return Ok(true) };
-        // What the wire shows always converts.
+        // Whatever the API shows can be converted.
         let Ok(element) = serde_json::to_value(element) else { return Ok(false) };
         filter.matches(&element, &mut self.budget).map_err(|error| Refused::bad_request(error.to_string()))
     }
 }
 
-/// What takes more than this to encode is encoded away from the thread that everything else needs: it takes some 2 ms.
+/// Larger lists are encoded on a different thread: they take 2 ms or more, and everything else would wait.
 const LONG_BYTES: usize = 256 << 10;
-/// What an entry counts for in addition to its texts.
+/// What an entry counts for on top of its texts.
 const ENTRY_BYTES: usize = 256;
 
-/// Whether entries with texts of so many bytes take long to encode. Looks at no more of them than it takes to know.
+/// Whether entries with texts of these lengths take long to encode. Stops counting as soon as they do.
 pub(super) fn is_long(texts: impl IntoIterator<Item = usize>) -> bool {
     let mut bytes = 0;
     texts.into_iter().any(|text| {
@@ -59,8 +59,9 @@ pub(super) fn is_long(texts: impl IntoIterator<Item = usize>) -> bool {
     })
 }
 
-/// Makes an answer; `make` gets the server and whether JSON is to be indented. Runs elsewhere and in turns if that takes long.
-pub(super) async fn wherever<T: Send + 'static>(
+/// Produces an answer. `make` gets the server and whether to indent JSON. If it takes long, it waits its turn and runs
+/// on a different thread.
+pub(super) async fn produce<T: Send + 'static>(
     call: &Call,
     is_long: bool,
     make: impl FnOnce(&Shared, bool) -> Result<T, Refused> + Send + 'static,
@@ -76,7 +77,7 @@ pub(super) async fn own_answer(
     encode: impl FnOnce(&Shared, bool) -> Result<Vec<u8>, Refused> + Send + 'static,
 ) -> Result<Outcome, Refused> {
     let make = |server: &Shared, pretty| Ok(server.large.count(encode(server, pretty)?.into())?);
-    Ok(Outcome::Ready(reply::json(wherever(call, is_long, make).await?)))
+    Ok(Outcome::Ready(reply::json(produce(call, is_long, make).await?)))
 }
 
 impl From<FilterError> for Refused {
@@ -90,7 +91,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn many_entries_are_long_and_few_with_much_text() {
+    fn many_entries_and_long_texts_take_long() {
         assert!(!is_long([10; 100]));
         assert!(is_long([0; 1_025]));
         assert!(is_long([300_000]));

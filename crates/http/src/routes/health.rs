@@ -17,14 +17,14 @@ pub(super) const SERVICE: Action = Action::Ask(ask_service);
 
 fn ask_node(call: &Call) -> Result<Ask, Refused> {
     call.refuse_namespace()?;
-    let options = call.options()?;
+    let options = call.discovery_options()?;
     let node = call.named("Missing node name")?.into();
     Ok(Ask { question: Question::NodeChecks { node, filter: narrowing::filter(call) }, options, form: Form::Checks })
 }
 
 fn ask_checks(call: &Call) -> Result<Ask, Refused> {
     call.refuse_namespace()?;
-    let options = call.options()?;
+    let options = call.discovery_options()?;
     let service = call.named("Missing service name")?.into();
     let question =
         Question::ServiceChecks { service, meta: narrowing::node_meta(call)?, filter: narrowing::filter(call) };
@@ -33,8 +33,8 @@ fn ask_checks(call: &Call) -> Result<Ask, Refused> {
 
 fn ask_state(call: &Call) -> Result<Ask, Refused> {
     call.refuse_namespace()?;
-    let options = call.options()?;
-    // The states are case-blind, the word for all of them is not.
+    let options = call.discovery_options()?;
+    // States are matched without regard to case, but `any` is not.
     let status = match &*call.named("Missing check state")? {
         "any" => Wanted::Any,
         word => CheckStatus::from_word(&word.to_lowercase()).map_or(Wanted::Unknown, Wanted::In),
@@ -45,7 +45,7 @@ fn ask_state(call: &Call) -> Result<Ask, Refused> {
 
 fn ask_service(call: &Call) -> Result<Ask, Refused> {
     call.refuse_namespace()?;
-    let options = call.options()?;
+    let options = call.discovery_options()?;
     let parameters = &call.parameters;
     let service = call.named("Missing service name")?.into();
     let passing = match (parameters.has("passing"), &*parameters.first("passing")) {
@@ -61,6 +61,6 @@ fn ask_service(call: &Call) -> Result<Ask, Refused> {
         meta: narrowing::node_meta(call)?,
         filter: narrowing::filter(call),
     };
-    let form = if passing.is_some() { Form::Health } else { Form::HealthUnclear };
+    let form = if passing.is_some() { Form::Health } else { Form::HealthInvalidPassing };
     Ok(Ask { question: Question::Health(Box::new(question)), options, form })
 }

@@ -4,7 +4,7 @@ use bytes::Bytes;
 use quorate_node::Question;
 use quorate_state::{Key, KeyOperation, KeyValue, KeyVerb, Operation, Refusal, Response, SessionReference};
 
-use super::{Action, Doing};
+use super::{Action, HandlerFuture};
 use crate::ask::Ask;
 use crate::call::Call;
 use crate::go;
@@ -12,15 +12,15 @@ use crate::render::Form;
 use crate::reply::{Outcome, Refused, Reply};
 
 pub(super) const GET: Action = Action::Ask(ask);
-pub(super) const PUT: Action = Action::Do(|call| Box::pin(put(call)) as Doing);
-pub(super) const DELETE: Action = Action::Do(|call| Box::pin(delete(call)) as Doing);
+pub(super) const PUT: Action = Action::Do(|call| Box::pin(put(call)) as HandlerFuture);
+pub(super) const DELETE: Action = Action::Do(|call| Box::pin(delete(call)) as HandlerFuture);
 
 fn ask(call: &Call) -> Result<Ask, Refused> {
     let options = call.options()?;
     let parameters = &call.parameters;
     let key = Key::from(&*call.rest());
     let (question, form) = if parameters.has("keys") {
-        // The misspelt form is older, and clients still send it.
+        // The misspelt name is older, and clients still send it.
         let name = if parameters.has("separator") { "separator" } else { "seperator" };
         let form = if key.as_bytes().is_empty() { Form::RootNames } else { Form::Names };
         (Question::KeyNames { prefix: key, separator: parameters.first_bytes(name).into() }, form)
@@ -48,7 +48,7 @@ fn refuse_conflict(call: &Call, names: &[&str]) -> Result<(), Refused> {
     }
 }
 
-/// A parameter that is a number, if it is there.
+/// A numeric parameter, if present.
 fn number(call: &Call, name: &str) -> Result<Option<u64>, Refused> {
     let parameters = &call.parameters;
     match parameters.has(name) {
@@ -121,7 +121,7 @@ async fn apply(call: &Call, operation: KeyOperation) -> Result<bool, Refused> {
     }
 }
 
-/// Consul's text without its `raft apply failed: ` where clients look at the beginning of what follows.
+/// Consul's text, without its `raft apply failed: ` where clients look at how the rest begins.
 fn refuse(refusal: &Refusal) -> Refused {
     Refused::internal(match refusal {
         Refusal::InvalidSession(_) => refusal.to_string(),
@@ -129,7 +129,7 @@ fn refuse(refusal: &Refusal) -> Refused {
     })
 }
 
-/// The answer of a truth value.
+/// A boolean answer.
 fn flag(call: &Call, held: bool) -> Outcome {
     let reply: Reply = call.json(&held);
     Outcome::Ready(reply)

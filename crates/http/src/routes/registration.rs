@@ -1,4 +1,4 @@
-//! From the bodies of a registration and of a transaction to what the state takes.
+//! Converts the bodies of registrations and transactions to what the state takes.
 
 use quorate_api as api;
 use quorate_api::go_json;
@@ -9,10 +9,10 @@ use serde::de::DeserializeOwned;
 use crate::call::Call;
 use crate::reply::Refused;
 
-/// The most checks in one registration: about a thousand times what a service has. Consul has no bound.
+/// The most checks in one registration: about a thousand times as many as a service has. Consul has no limit.
 const CHECKS_MAX: usize = 1_024;
 
-/// Reads the body of a registration and makes of it what is asked for.
+/// Reads the body of a registration and converts it.
 pub(super) async fn decode<T: DeserializeOwned + 'static, M: Send + 'static>(
     call: &mut Call,
     make: fn(T) -> Result<M, Refused>,
@@ -29,11 +29,11 @@ pub(super) async fn decode<T: DeserializeOwned + 'static, M: Send + 'static>(
     call.server.decode(body, decode).await
 }
 
-/// A registration as the state takes it.
+/// Converts a registration.
 pub(super) fn registration(body: api::Registration) -> Result<state::Registration, Refused> {
     let checks = body.checks.len();
     if checks > CHECKS_MAX {
-        let text = format!("{checks} checks in one registration are more than {CHECKS_MAX}, which is the limit");
+        let text = format!("{checks} checks in one registration exceed the limit of {CHECKS_MAX}");
         return Err(Refused::bad_request(text));
     }
     let node = state::Node {
@@ -65,7 +65,7 @@ pub(super) fn validate_service(service: &api::NodeService<'_>) -> Result<(), Str
     validate_proxy(service)
 }
 
-/// Refuses a proxy that names nothing to stand before, in the words of Consul's list of errors.
+/// Refuses a proxy without a destination, with Consul's list of errors.
 fn validate_proxy(service: &api::NodeService<'_>) -> Result<(), String> {
     if service.kind != "connect-proxy" {
         return Ok(());
@@ -91,7 +91,7 @@ fn validate_proxy(service: &api::NodeService<'_>) -> Result<(), String> {
     Err(format!("{count} occurred:{list}\n\n"))
 }
 
-/// A service as the state takes it. Its stamp carries the index that `cas` compares.
+/// Converts a service. Its stamp has the index that `cas` compares.
 pub(super) fn service(node: &str, body: api::NodeService<'static>) -> state::Service {
     let weights = body.weights.unwrap_or_default();
     let addresses = body.tagged_addresses.unwrap_or_default().into_owned();
@@ -120,9 +120,9 @@ pub(super) fn service(node: &str, body: api::NodeService<'static>) -> state::Ser
     }
 }
 
-/// A check as the state takes it. Its stamp carries the index that `cas` compares.
+/// Converts a check. Its stamp has the index that `cas` compares.
 pub(super) fn check(body: api::HealthCheck<'static>) -> state::Check {
-    // What is no word for a state counts as critical, as no word at all does.
+    // An unknown status counts as critical, like a missing one.
     let status = CheckStatus::from_word(&body.status).unwrap_or_default();
     state::Check {
         node: body.node.into_owned(),
@@ -132,7 +132,7 @@ pub(super) fn check(body: api::HealthCheck<'static>) -> state::Check {
         notes: body.notes.into_owned(),
         output: body.output.into_owned(),
         service_id: body.service_id.into_owned(),
-        // These two are the service's.
+        // The state fills these in from the service.
         service_name: String::new(),
         service_tags: [].into(),
         kind: body.kind.into_owned(),
@@ -144,7 +144,7 @@ pub(super) fn check(body: api::HealthCheck<'static>) -> state::Check {
     }
 }
 
-/// A check whose kind is found out from its definition if it tells none.
+/// Converts a check, deriving its type from the definition if it has none.
 fn checked_kind(mut body: api::HealthCheck<'static>) -> Result<state::Check, Refused> {
     if body.kind.is_empty() {
         let definition = body.definition.part().map_err(|error| Refused::internal(error.to_string()))?;
@@ -153,7 +153,7 @@ fn checked_kind(mut body: api::HealthCheck<'static>) -> Result<state::Check, Ref
     Ok(check(body))
 }
 
-/// A node as a transaction takes it. Its stamp carries the index that `cas` compares.
+/// Converts the node of a transaction. Its stamp has the index that `cas` compares.
 pub(super) fn node(body: api::Node<'static>) -> state::Node {
     state::Node {
         id: body.id.into_owned(),

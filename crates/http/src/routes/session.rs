@@ -1,31 +1,30 @@
 //! Sessions: `/v1/session/`.
 
 use quorate_api::session::LockDelay;
-use quorate_api::{ServiceCheck, SessionCreate, SessionCreated, go_json};
+use quorate_api::{ServiceCheck, SessionCreate, SessionCreated};
 use quorate_base::duration::GoDuration;
 use quorate_node::{self as node, Body, Consistency, Question, Reply};
 use quorate_state::{
-    Operation, Response, ServiceCheckReference, Session, SessionBehavior, SessionId, SessionReference, Stamp,
+    MEMBERSHIP_CHECK, Operation, Response, ServiceCheckReference, Session, SessionBehavior, SessionId,
+    SessionReference, Stamp,
 };
 
-use super::{Action, Doing};
+use super::{Action, HandlerFuture};
 use crate::ask::{self, Ask};
-use crate::call::Call;
+use crate::call::{Call, DECODE_FAILED};
 use crate::render::Form;
 use crate::reply::{Outcome, Refused};
 use crate::settings::Settings;
 use crate::views;
 
-pub(super) const CREATE: Action = Action::Do(|call| Box::pin(create(call)) as Doing);
-pub(super) const DESTROY: Action = Action::Do(|call| Box::pin(destroy(call)) as Doing);
-pub(super) const RENEW: Action = Action::Do(|call| Box::pin(renew(call)) as Doing);
+pub(super) const CREATE: Action = Action::Do(|call| Box::pin(create(call)) as HandlerFuture);
+pub(super) const DESTROY: Action = Action::Do(|call| Box::pin(destroy(call)) as HandlerFuture);
+pub(super) const RENEW: Action = Action::Do(|call| Box::pin(renew(call)) as HandlerFuture);
 pub(super) const INFO: Action = Action::Ask(ask_info);
 pub(super) const NODE: Action = Action::Ask(ask_node);
 pub(super) const LIST: Action = Action::Ask(ask_list);
 
-/// The check that every agent has, by which sessions live if they name no other.
-const DEFAULT_CHECK: &str = "serfHealth";
-/// How long the keys of an ended session can't be acquired, if it does not say.
+/// How long the keys of an ended session can't be acquired, by default.
 const DEFAULT_LOCK_DELAY: GoDuration = GoDuration(15 * GoDuration::SECOND.0);
 
 const MISSING_SESSION: &str = "Missing session";
@@ -53,13 +52,9 @@ fn ask_list(call: &Call) -> Result<Ask, Refused> {
 async fn create(mut call: Call) -> Result<Outcome, Refused> {
     call.refuse_namespace()?;
     let mut wanted = SessionCreate::default();
-    // Consul reads a body only if its length was told; clients that send none rely on the defaults.
+    // Consul reads a body only if its length was announced. Clients that send none rely on the defaults.
     if call.has_sized_body() {
-        let body = call.take_json_body().await?;
-        let decode = |body: &[u8]| {
-            go_json::from_slice(body).map_err(|error| Refused::bad_request(format!("Request decode failed: {error}")))
-        };
-        wanted = call.server.decode(body, decode).await?;
+        wanted = call.take_decoded(DECODE_FAILED).await?;
     }
     let id = loop {
         if let Some(id) = SessionId::new(call.server.node.host().random.uuid()) {
@@ -76,7 +71,7 @@ async fn create(mut call: Call) -> Result<Outcome, Refused> {
     }
 }
 
-/// The session that a client wants, with the defaults filled in.
+/// The session that a client wants, with defaults filled in.
 fn session_of(
     wanted: SessionCreate,
     id: SessionId,
@@ -111,20 +106,20 @@ fn session_of(
     })
 }
 
-/// The checks of the node by which a session lives: under their name, and under `Checks`, the older one. An empty list of
-/// either means none at all; the default under the older name is not told.
+/// The node checks that a session depends on: `NodeChecks`, and `Checks`, which is the older name. An empty list under
+/// either name means no checks; the default is not shown under the older name.
 fn node_checks(
     node_checks: Option<Option<Vec<String>>>,
     checks: Option<Option<Vec<String>>>,
 ) -> (Option<Vec<String>>, Vec<String>) {
-    let default = || Some(vec![DEFAULT_CHECK.to_owned()]);
+    let default = || Some(vec![MEMBERSHIP_CHECK.to_owned()]);
     let node_checks = node_checks.unwrap_or_else(default);
     let checks = checks.unwrap_or_else(default).unwrap_or_default();
     if checks.is_empty() {
         return (Some(Vec::new()), Vec::new());
     }
     let is_none = node_checks.as_ref().is_none_or(Vec::is_empty);
-    let is_default = checks == [DEFAULT_CHECK];
+    let is_default = checks == [MEMBERSHIP_CHECK];
     (node_checks, if is_none || is_default { Vec::new() } else { checks })
 }
 
@@ -144,7 +139,7 @@ fn time_to_live(text: &str, min: GoDuration, max: GoDuration) -> Result<GoDurati
 async fn destroy(call: Call) -> Result<Outcome, Refused> {
     call.refuse_namespace()?;
     let name = call.named(MISSING_SESSION)?;
-    // What can't be a session is not there, and that is no error.
+    // A session that can't exist is not there, and that is no error.
     if let Some(id) = session_named(&call, name).await? {
         let _timer = call.server.timers.session_apply.start();
         super::done(super::propose(&call, Operation::SessionDestroy(id)).await?)?;
@@ -170,11 +165,12 @@ async fn renew(call: Call) -> Result<Outcome, Refused> {
     }
 }
 
-/// The session of this name, or `None` if the name can't be one's. That is for the datacenter to say that was asked.
+/// The session with this name; `None` if no session can have that name. The datacenter that was asked has to say so.
 async fn session_named(call: &Call, name: String) -> Result<Option<SessionId>, Refused> {
     let id = SessionReference(name).id();
     if id.is_none() {
-        let nothing = node::Ask { question: Question::Session(None), consistency: Consistency::Default, wait: None };
+        let question = Question::Session(None);
+        let nothing = node::Ask { question, consistency: Consistency::Default, wait: None, near: None };
         call.serve_now(Body::Ask(nothing)).await?;
     }
     Ok(id)
@@ -182,6 +178,8 @@ async fn session_named(call: &Call, name: String) -> Result<Option<SessionId>, R
 
 #[cfg(test)]
 mod tests {
+    use quorate_api::go_json;
+
     use super::*;
 
     fn session(body: &str) -> Result<Session, String> {
@@ -193,7 +191,7 @@ mod tests {
     }
 
     #[test]
-    fn checks_have_an_older_name() {
+    fn checks_can_be_given_under_the_older_name() {
         for (body, node_checks, checks) in [
             ("{}", Some(&["serfHealth"][..]), &[][..]),
             (r#"{"Checks":[]}"#, Some(&[]), &[]),
@@ -227,7 +225,7 @@ mod tests {
     }
 
     #[test]
-    fn lock_delays_may_be_zero_and_less() {
+    fn lock_delays_may_be_zero_or_negative() {
         for (body, ns) in [
             ("{}", 15_000_000_000),
             (r#"{"LockDelay":0}"#, 0),

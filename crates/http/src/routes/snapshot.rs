@@ -3,17 +3,18 @@
 use bytes::Bytes;
 use hyper::StatusCode;
 use hyper::header::{CONTENT_TYPE, HeaderValue};
-use quorate_node::{Body, Consistency, Reply, RestoreError};
+use quorate_node::{Body, Consistency, Reply, RestoreError, Restored};
 use tokio::sync::mpsc;
 
-use super::{Action, Doing};
+use super::{Action, HandlerFuture};
 use crate::ask;
 use crate::body::Pace;
 use crate::call::Call;
 use crate::reply::{self, Outcome, Refused, TooSlow};
+use crate::stream::ClientAddress;
 
-pub(super) const GET: Action = Action::Do(|call| Box::pin(save(call)) as Doing);
-pub(super) const PUT: Action = Action::Do(|call| Box::pin(restore(call)) as Doing);
+pub(super) const GET: Action = Action::Do(|call| Box::pin(save(call)) as HandlerFuture);
+pub(super) const PUT: Action = Action::Do(|call| Box::pin(restore(call)) as HandlerFuture);
 
 async fn save(call: Call) -> Result<Outcome, Refused> {
     let consistency = if call.parameters.has("stale") { Consistency::STALE } else { Consistency::Default };
@@ -22,55 +23,56 @@ async fn save(call: Call) -> Result<Outcome, Refused> {
         other => return Err(ask::unexpected(&other)),
     };
     let (sender, pieces) = mpsc::channel(1);
-    let stall_timeout = call.server.settings.stall_timeout;
+    let (client, index) = (ClientAddress(call.peer), archive.index);
+    let pace = Pace::of_archive(call.server.settings.stall_timeout);
     call.server.node.host().spawn(async move {
-        if !pass_on(archive.pieces, sender, Pace::of_archive(stall_timeout)).await {
-            tracing::info!(client = ?call.peer, "a client took a snapshot too slowly, and did not get all of it");
+        match pass_on(archive.pieces, sender, pace).await {
+            Ok(()) => tracing::info!(index, %client, "snapshot saved"),
+            Err(reason) => tracing::warn!(index, %client, "a client did not get its whole snapshot: {reason}"),
         }
     });
     let mut reply = hyper::Response::new(reply::Body::Pieces(pieces));
-    reply.headers_mut().insert(CONTENT_TYPE, HeaderValue::from_static("application/octet-stream"));
+    reply.headers_mut().insert(CONTENT_TYPE, HeaderValue::from_static("application/x-gzip"));
     ask::show_freshness(&mut reply, archive.index, archive.freshness);
     Ok(Outcome::Ready(reply))
 }
 
-/// Passes the pieces of an archive on for as long as they are taken at this pace; whether the end was reached, or the client has
-/// left. The archive keeps the state of its moment in memory.
-async fn pass_on(mut pieces: mpsc::Receiver<Bytes>, to: mpsc::Sender<Result<Bytes, TooSlow>>, mut pace: Pace) -> bool {
+/// Passes the pieces of an archive on to the client, as long as it keeps up this pace: the archive holds the state of
+/// its moment in memory. The error says why the client did not get all of them.
+async fn pass_on(
+    mut pieces: mpsc::Receiver<Bytes>,
+    to: mpsc::Sender<Result<Bytes, TooSlow>>,
+    mut pace: Pace,
+) -> Result<(), &'static str> {
     while let Some(piece) = pieces.recv().await {
         let bytes = piece.len();
         match tokio::time::timeout_at(pace.deadline(), to.send(Ok(piece))).await {
             Ok(Ok(())) => pace.add(bytes),
-            Ok(Err(_)) => return true,
+            Ok(Err(_)) => return Err("it disconnected"),
             Err(_) => {
                 drop(pieces);
-                // The client learns of it when it reads on.
+                // The client sees this when it reads on.
                 let _ = to.send(Err(TooSlow)).await;
-                return false;
+                return Err("it read too slowly");
             }
         }
     }
-    true
+    Ok(())
 }
 
 async fn restore(mut call: Call) -> Result<Outcome, Refused> {
     let mut restore = call.server.node.restore_archive(&call.parameters.first("dc"), call.caller(), call.peer)?;
     let mut pace = Pace::new(call.server.settings.stall_timeout);
-    let fed: Result<(), Refused> = async {
-        while let Some(piece) = pace.next_piece(&mut call.body).await? {
-            restore.feed(&piece).await?;
-        }
-        Ok(restore.finish().await?)
+    while let Some(piece) = pace.next_piece(&mut call.body).await? {
+        restore.feed(&piece).await?;
     }
-    .await;
-    match fed {
-        Ok(()) => Ok(Outcome::Ready(reply::whole(StatusCode::OK, Bytes::new()))),
-        Err(refused) => {
-            drop(restore);
-            call.discard_rest().await;
-            Err(refused)
-        }
+    let Restored { index, left_out } = restore.finish().await?;
+    let client = ClientAddress(call.peer);
+    tracing::info!(index, %client, "snapshot restored");
+    for (what, count) in left_out {
+        tracing::warn!(what, count, "left out of the restored snapshot, since Quorate has no place for it yet");
     }
+    Ok(Outcome::Ready(reply::empty(StatusCode::OK)))
 }
 
 impl From<RestoreError> for Refused {
@@ -97,11 +99,15 @@ mod tests {
         let (to, mut taken) = mpsc::channel(1);
         tokio::spawn(pass_on(pieces, to, Pace::of_archive(STALL_TIMEOUT)));
         let client = tokio::spawn(async move {
-            while taken.recv().await.is_some() {
+            let mut last = None;
+            while let Some(piece) = taken.recv().await {
+                last = Some(piece);
                 tokio::time::sleep(STALL_TIMEOUT / 5).await;
             }
+            last
         });
         while archive.send(Bytes::from_static(b"x")).await.is_ok() {}
-        client.await.expect("the client sees the end");
+        let last = client.await.expect("the client sees the end");
+        assert!(matches!(last, Some(Err(TooSlow))), "and can tell that it is not the archive's");
     }
 }

@@ -1,28 +1,34 @@
-//! Who leads, and who takes part: `/v1/status/` and `/v1/operator/raft/configuration`.
+//! Who leads, who takes part, and whether this server is in touch with them: `/v1/status/`.
+//!
+//! The two checks are for proxies and orchestration. They say what this server knows, and never wait.
 
-use quorate_api as api;
-use quorate_node::{Body, Knowing, Reply, Status};
+use hyper::StatusCode;
+use quorate_node::{Body, Consistency, Reply, Status, StatusFreshness};
 
-use super::{Action, Doing};
+use super::{Action, HandlerFuture};
 use crate::ask;
 use crate::call::Call;
-use crate::reply::{Outcome, Refused};
+use crate::reply::{self, Outcome, Refused};
 
-pub(super) const LEADER: Action = Action::Do(|call| Box::pin(leader(call)) as Doing);
-pub(super) const PEERS: Action = Action::Do(|call| Box::pin(peers(call)) as Doing);
-pub(super) const RAFT_CONFIGURATION: Action = Action::Do(|call| Box::pin(raft_configuration(call)) as Doing);
+pub(super) const LEADER: Action = Action::Do(|call| Box::pin(leader(call)) as HandlerFuture);
+pub(super) const PEERS: Action = Action::Do(|call| Box::pin(peers(call)) as HandlerFuture);
+pub(super) const LEADER_CHECK: Action = Action::Do(|call| Box::pin(leader_check(call)) as HandlerFuture);
+pub(super) const RAFT_HEALTH: Action = Action::Do(|call| Box::pin(raft_health(call)) as HandlerFuture);
 
-/// The version of Consul's Raft protocol whose ways this is: servers are known by id.
-const PROTOCOL_VERSION: &str = "3";
-
-/// What this node knows of its own cluster, whatever datacenter the query names.
+/// What this node knows about its own cluster, whatever datacenter the query names. A client agent knows nothing.
 pub(super) async fn own_status(call: &Call) -> Result<Box<Status>, Refused> {
-    status_in(call.serve_in("", Body::Status(Knowing::Local)).await.reply().await?)
+    status_in(call.serve_in("", Body::Status(StatusFreshness::Local)).await.reply().await?)
 }
 
-/// What is known in the datacenter that the query names.
-async fn status(call: &Call, knowing: Knowing) -> Result<Box<Status>, Refused> {
-    status_in(call.serve_now(Body::Status(knowing)).await?)
+/// What a server of this datacenter knows: this one, or any if this is a client agent.
+pub(super) async fn servers_status(call: &Call) -> Result<Box<Status>, Refused> {
+    let any_server = Body::Status(StatusFreshness::After(Consistency::STALE));
+    status_in(call.serve_in("", any_server).await.reply().await?)
+}
+
+/// What the datacenter named by the query knows.
+pub(super) async fn cluster_status(call: &Call, consistency: Consistency) -> Result<Box<Status>, Refused> {
+    status_in(call.serve_now(Body::Status(StatusFreshness::After(consistency))).await?)
 }
 
 fn status_in(reply: Reply) -> Result<Box<Status>, Refused> {
@@ -34,29 +40,43 @@ fn status_in(reply: Reply) -> Result<Box<Status>, Refused> {
 
 async fn leader(call: Call) -> Result<Outcome, Refused> {
     call.options()?;
-    let status = status(&call, Knowing::Local).await?;
+    let status = cluster_status(&call, Consistency::STALE).await?;
     let address = status.leader().map_or("", |leader| &*leader.address);
     Ok(Outcome::Ready(call.json(address)))
 }
 
 async fn peers(call: Call) -> Result<Outcome, Refused> {
     call.options()?;
-    let status = status(&call, Knowing::Local).await?;
+    let status = cluster_status(&call, Consistency::STALE).await?;
     let addresses: Vec<&str> = status.servers.iter().map(|server| &*server.address).collect();
     Ok(Outcome::Ready(call.json(&addresses)))
 }
 
-async fn raft_configuration(call: Call) -> Result<Outcome, Refused> {
-    let options = call.options()?;
-    let status = status(&call, Knowing::After(options.consistency)).await?;
-    let servers = status.servers.iter().map(|server| api::RaftServer {
-        id: server.id.to_string().into(),
-        node: (&*server.name).into(),
-        address: (&*server.address).into(),
-        leader: server.leader,
-        protocol_version: PROTOCOL_VERSION.into(),
-        voter: server.voter,
-    });
-    let configuration = api::RaftConfiguration { servers: servers.collect(), index: 0 };
-    Ok(Outcome::Ready(call.json(&configuration)))
+/// 200 on the leader; otherwise the status that the path names, or 404.
+async fn leader_check(call: Call) -> Result<Outcome, Refused> {
+    let otherwise =
+        match &*call.rest_text() {
+            "" => StatusCode::NOT_FOUND,
+            code => code.parse().ok().and_then(error_status).ok_or_else(|| {
+                Refused::bad_request("the status for servers that do not lead must be from 400 to 599")
+            })?,
+        };
+    Ok(Outcome::Ready(match call.server.node.leads() {
+        true => reply::text(StatusCode::OK, "this server leads"),
+        false => reply::text(otherwise, "this server does not lead"),
+    }))
+}
+
+fn error_status(code: u16) -> Option<StatusCode> {
+    StatusCode::from_u16(code).ok().filter(|status| status.is_client_error() || status.is_server_error())
+}
+
+async fn raft_health(call: Call) -> Result<Outcome, Refused> {
+    Ok(Outcome::Ready(match call.server.node.is_in_touch() {
+        true => reply::text(StatusCode::OK, "this server leads a majority, or hears from the leader"),
+        false if !call.server.node.is_server() => {
+            reply::text(StatusCode::INTERNAL_SERVER_ERROR, "this is a client agent; ask a server")
+        }
+        false => reply::text(StatusCode::INTERNAL_SERVER_ERROR, "this server has lost touch with the majority"),
+    }))
 }

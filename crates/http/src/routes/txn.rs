@@ -11,7 +11,7 @@ use quorate_state::{
 };
 use serde::{Serialize, Serializer};
 
-use super::{Action, Doing, registration};
+use super::{Action, HandlerFuture, registration};
 use crate::ask;
 use crate::call::Call;
 use crate::encode;
@@ -20,7 +20,7 @@ use crate::reply::{self, Outcome, Refused, Reply};
 use crate::settings::Terms;
 use crate::views;
 
-pub(super) const PUT: Action = Action::Do(|call| Box::pin(put(call)) as Doing);
+pub(super) const PUT: Action = Action::Do(|call| Box::pin(put(call)) as HandlerFuture);
 
 async fn put(mut call: Call) -> Result<Outcome, Refused> {
     let body = take_body(&mut call).await?;
@@ -50,11 +50,11 @@ fn decode(body: &[u8], terms: &Terms) -> Result<Txn, Refused> {
     convert(wanted, terms)
 }
 
-/// Encodes the answer, elsewhere if it may be long.
+/// Encodes the answer, on a different thread if it may be long.
 async fn send(call: &Call, answer: TxnAnswer, reads_only: bool) -> Result<Outcome, Refused> {
     let results = answer.outcome.as_ref().map_or(&[][..], Vec::as_slice);
     let is_long = results.len() > LONG_RESULTS || bytes_of(results) > LONG_BYTES;
-    // Counted while they wait for their turn.
+    // The results count while they wait for their turn.
     let _waiting = call.server.node.account().count(size_of_val(results));
     let (server, pretty) = (call.server.clone(), call.pretty());
     let encode = move || {
@@ -68,16 +68,16 @@ async fn send(call: &Call, answer: TxnAnswer, reads_only: bool) -> Result<Outcom
     Ok(Outcome::Ready(match (is_long, reads_only) {
         (false, _) => encode(),
         (true, true) => node.in_turn(encode).await?,
-        // What was written is reported in any case: a refusal would look as if it had not taken place.
+        // The result of a write is always reported: a refusal would look as if it had not taken place.
         (true, false) => {
             node.in_turn_always(encode).await.ok_or_else(|| Refused::internal("the server is stopping"))?
         }
     }))
 }
 
-/// An answer of more results than this is encoded away from the thread that everything else needs.
+/// Answers with more results than this are encoded on a different thread.
 const LONG_RESULTS: usize = 1_000;
-/// So is one whose values have more bytes than this.
+/// And so are answers whose values are longer than this, in bytes.
 const LONG_BYTES: usize = 256 << 10;
 
 fn bytes_of(results: &[TxnResult]) -> usize {
@@ -93,7 +93,7 @@ fn encode_answer(answer: &TxnAnswer, datacenter: &str, pretty: bool, reads_only:
     if !reads_only {
         return reply(encode::json(&response(outcome, datacenter), pretty), outcome.is_err());
     }
-    // What was refused before it was looked up says nothing of how fresh the answer is, as in Consul.
+    // If it was refused before anything was read, the answer says nothing about freshness, as in Consul.
     let shown = freshness.unwrap_or(Freshness::UNKNOWN);
     let body = api::TxnReadResponse {
         response: response(outcome, datacenter),
@@ -129,19 +129,19 @@ async fn take_body(call: &mut Call) -> Result<Bytes, Refused> {
     call.take_body(bytes_max, too_large).await
 }
 
-/// Why a part of a transaction is no operation.
+/// Why a part of a transaction is not a valid operation.
 #[derive(Debug)]
-enum NoOperation {
-    /// It lacks what any verb needs.
+enum InvalidOperation {
+    /// It lacks something that every verb needs.
     Incomplete(String),
-    /// There is no such verb.
+    /// The verb does not exist.
     UnknownVerb(String),
 }
 
 fn convert(wanted: Vec<api::TxnOperation>, terms: &Terms) -> Result<Txn, Refused> {
     let mut converted = Txn::default();
     let mut place = 0;
-    // The first part that is there counts; an operation without any is passed over and not counted.
+    // Of several parts in one operation, the first counts. An operation without any is skipped and not numbered.
     for wanted in wanted {
         let (operation, writes) = if let Some(kv) = wanted.kv {
             let most = terms.kv_value_bytes_max;
@@ -171,8 +171,10 @@ fn convert(wanted: Vec<api::TxnOperation>, terms: &Terms) -> Result<Txn, Refused
                 converted.operations.push(operation);
                 converted.places.push(place);
             }
-            Err(NoOperation::Incomplete(reason)) => converted.incomplete.push(TxnError { operation: place, reason }),
-            Err(NoOperation::UnknownVerb(reason)) => {
+            Err(InvalidOperation::Incomplete(reason)) => {
+                converted.incomplete.push(TxnError { operation: place, reason })
+            }
+            Err(InvalidOperation::UnknownVerb(reason)) => {
                 converted.unknown_verbs.push(TxnError { operation: place, reason })
             }
         }
@@ -181,33 +183,33 @@ fn convert(wanted: Vec<api::TxnOperation>, terms: &Terms) -> Result<Txn, Refused
     Ok(converted)
 }
 
-fn node_operation(wanted: api::TxnNode) -> Result<TxnOperation, NoOperation> {
+fn node_operation(wanted: api::TxnNode) -> Result<TxnOperation, InvalidOperation> {
     let verb = catalog_verb("Node", &wanted.verb, wanted.node.modify_index);
     if verb.is_err() && wanted.node.node.is_empty() {
-        return Err(NoOperation::Incomplete("Must provide node".to_owned()));
+        return Err(InvalidOperation::Incomplete("Must provide node".to_owned()));
     }
     Ok(TxnOperation::Node(verb?, Box::new(registration::node(wanted.node))))
 }
 
-fn service_operation(wanted: api::txn::TxnService) -> Result<TxnOperation, NoOperation> {
+fn service_operation(wanted: api::txn::TxnService) -> Result<TxnOperation, InvalidOperation> {
     let verb = catalog_verb("Service", &wanted.verb, wanted.service.modify_index)?;
     let service = wanted.service.into_node_service();
     if matches!(verb, CatalogVerb::Set | CatalogVerb::Cas(_)) {
-        registration::validate_service(&service).map_err(NoOperation::Incomplete)?;
+        registration::validate_service(&service).map_err(InvalidOperation::Incomplete)?;
     }
     Ok(TxnOperation::Service(verb, Box::new(registration::service(&wanted.node, service))))
 }
 
-fn check_operation(wanted: api::TxnCheck) -> Result<Result<TxnOperation, NoOperation>, Refused> {
+fn check_operation(wanted: api::TxnCheck) -> Result<Result<TxnOperation, InvalidOperation>, Refused> {
     let verb = catalog_verb("Check", &wanted.verb, wanted.check.modify_index);
     let mut check = wanted.check.into_check().map_err(|error| Refused::internal(error.to_string()))?;
-    // Unlike a registration, a transaction tells no kind of check and has none found out.
+    // Unlike a registration, a transaction does not derive the type of a check.
     check.kind = "".into();
     Ok(verb.map(|verb| TxnOperation::Check(verb, Box::new(registration::check(check)))))
 }
 
-/// What to do with a key, and whether that changes something.
-fn key_verb(kv: &api::txn::TxnKv) -> (Result<KeyVerb, NoOperation>, bool) {
+/// What to do with a key, and whether that is a write.
+fn key_verb(kv: &api::txn::TxnKv) -> (Result<KeyVerb, InvalidOperation>, bool) {
     let bytes = kv.value.as_ref().map_or(&[][..], |value| &value.0);
     let value = || KeyValue { value: bytes.into(), flags: kv.flags };
     let session = || SessionReference(kv.session.clone());
@@ -225,16 +227,16 @@ fn key_verb(kv: &api::txn::TxnKv) -> (Result<KeyVerb, NoOperation>, bool) {
         "check-index" => (KeyVerb::CheckIndex(kv.index), false),
         "check-session" => (KeyVerb::CheckSession(session()), false),
         "check-not-exists" => (KeyVerb::CheckNotExists, false),
-        _ if kv.key.is_empty() => return (Err(NoOperation::Incomplete("Must provide key".to_owned())), false),
+        _ if kv.key.is_empty() => return (Err(InvalidOperation::Incomplete("Must provide key".to_owned())), false),
         other => {
             let reason = format!("unknown KV verb {}", go_quoted(other));
-            return (Err(NoOperation::UnknownVerb(reason)), false);
+            return (Err(InvalidOperation::UnknownVerb(reason)), false);
         }
     };
     (Ok(verb), writes)
 }
 
-fn catalog_verb(family: &str, verb: &str, index: u64) -> Result<CatalogVerb, NoOperation> {
+fn catalog_verb(family: &str, verb: &str, index: u64) -> Result<CatalogVerb, InvalidOperation> {
     Ok(match verb {
         "set" => CatalogVerb::Set,
         "cas" => CatalogVerb::Cas(index),
@@ -243,13 +245,13 @@ fn catalog_verb(family: &str, verb: &str, index: u64) -> Result<CatalogVerb, NoO
         "delete-cas" => CatalogVerb::DeleteCas(index),
         other => {
             let reason = format!("unknown {family} verb {}", go_quoted(other));
-            return Err(NoOperation::UnknownVerb(reason));
+            return Err(InvalidOperation::UnknownVerb(reason));
         }
     })
 }
 
-/// The results of a transaction as they are shown, made one after the other: all of them together would take several times
-/// what they take as JSON.
+/// The results of a transaction, converted one at a time: all of them together would take several times the memory of
+/// their JSON.
 struct Results<'a> {
     results: &'a [TxnResult],
     datacenter: &'a str,
@@ -265,7 +267,7 @@ fn shown<'a>(result: &'a TxnResult, datacenter: &'a str) -> api::TxnResult<'a> {
     match result {
         TxnResult::Key(key, entry, shown) => api::TxnResult::Kv(views::kv_pair(key.as_bytes(), entry, *shown)),
         TxnResult::Node(node) => api::TxnResult::Node(views::node(node, datacenter)),
-        // Where lists have `[]` for no tags, a transaction has `null`.
+        // For a service without tags, lists have `[]` and transactions `null`.
         TxnResult::Service(service) => {
             let view = views::service(service);
             api::TxnResult::Service(api::NodeService { tags: view.tags.filter(|tags| !tags.is_empty()), ..view })
@@ -298,13 +300,13 @@ mod tests {
     }
 
     #[test]
-    fn reads_alone_change_nothing() {
+    fn a_transaction_of_reads_is_no_write() {
         assert!(!converted(r#"[{"KV":{"Verb":"get","Key":"a"}},{"Node":{"Verb":"get"}}]"#).writes);
         assert!(converted(r#"[{"KV":{"Verb":"get","Key":"a"}},{"Check":{"Verb":"delete"}}]"#).writes);
     }
 
     #[test]
-    fn unknown_verbs_are_told_with_their_place() {
+    fn unknown_verbs_are_reported_with_their_index() {
         let body = r#"[{},{"kv":{"verb":"get","key":"a"}},{"KV":{"Verb":"b\"s","Key":"a"}},{"Node":{"Verb":"x","Node":{"Node":"n"}}}]"#;
         let errors = converted(body).unknown_verbs;
         assert_eq!(
@@ -317,7 +319,7 @@ mod tests {
     }
 
     #[test]
-    fn values_have_the_limit_of_the_key_store() {
+    fn values_have_the_same_limit_as_in_the_key_store() {
         let terms = Terms { kv_value_bytes_max: 3, ..Terms::default() };
         let body = r#"[{"KV":{"Verb":"set","Key":"a","Value":"YWJjZA=="}}]"#;
         let refused = decode(body.as_bytes(), &terms).unwrap_err();

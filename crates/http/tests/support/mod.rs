@@ -1,4 +1,5 @@
-//! A real node with one voter and its HTTP server, and a client that shows every byte.
+//! A real server, alone in its cluster, with its HTTP interface, and a client that shows every byte. Its ports for other nodes
+//! are on a network in memory, so that they are the same in all tests.
 
 #![allow(dead_code, reason = "each test program uses a part of it")]
 #![allow(clippy::disallowed_methods, reason = "tests have a runtime of their own")]
@@ -6,16 +7,17 @@
 use std::net::SocketAddr;
 use std::path::PathBuf;
 use std::sync::Arc;
-use std::sync::atomic::{AtomicU32, Ordering};
+use std::sync::atomic::{AtomicBool, AtomicU32, Ordering};
 use std::time::Duration;
 
 use quorate_base::metrics::Registry;
-use quorate_base::{Account, Host};
+use quorate_base::{Account, Host, MemoryNetwork};
 use quorate_http::{Server, Settings, Terms};
 use quorate_node::{
-    BoxFuture, Caller, Config, ConsensusConfig, Consistency, Handle, Member, NodeId, Rpc, RpcReply, Transport,
-    TransportError,
+    Caller, Cluster, ClusterConfig, Config, ConsensusConfig, Consistency, Handle, Joining, NodeId, PoolTags,
+    start_cluster,
 };
+use quorate_peer::{Limits, Tls, TlsSettings};
 use quorate_state::{Check, CheckStatus, FORMAT_NEWEST, Node, Registration, Service};
 use tokio::io::{AsyncReadExt as _, AsyncWriteExt as _};
 use tokio::net::{TcpListener, TcpStream};
@@ -26,12 +28,13 @@ pub(crate) const PATIENCE: Duration = Duration::from_secs(20);
 /// The id of the node under test.
 pub(crate) const NODE_ID: &str = "11111111-2222-3333-4444-555555555555";
 
-/// A node with its server; both end with it.
+/// A node with its server.
 pub(crate) struct Running {
     pub(crate) address: SocketAddr,
     pub(crate) node: Handle,
     pub(crate) server: Server,
     directory: PathBuf,
+    _cluster: Cluster,
 }
 
 impl Running {
@@ -44,15 +47,6 @@ impl Running {
 impl Drop for Running {
     fn drop(&mut self) {
         let _ = std::fs::remove_dir_all(&self.directory);
-    }
-}
-
-/// One voter has nobody to send to.
-struct Alone;
-
-impl Transport for Alone {
-    fn call(&self, _: NodeId, _: &Member, _: Rpc) -> BoxFuture<'static, Result<RpcReply, TransportError>> {
-        Box::pin(std::future::pending())
     }
 }
 
@@ -91,45 +85,58 @@ pub(crate) fn settings() -> Settings {
     Settings { node_name: "n1".into(), node_id: NODE_ID.into(), ..Settings::default() }
 }
 
-/// Starts a node and its server, and waits until it leads and is registered.
+/// Starts a node and its server, and waits until it leads and has registered itself.
 pub(crate) async fn start(settings: Settings) -> Running {
     start_on(settings, Terms::default()).await
 }
 
-/// The same on other terms.
+/// The same with different terms.
 pub(crate) async fn start_on(settings: Settings, terms: Terms) -> Running {
     start_bounded(settings, terms, 512 << 20).await
 }
 
-/// The same with a bound on the memory that clients make it hold.
+/// The same with a limit on the memory that clients can make it hold.
 pub(crate) async fn start_bounded(settings: Settings, terms: Terms, account_bytes_max: usize) -> Running {
     start_on_host(settings, terms, account_bytes_max, Host::real()).await
 }
 
-/// The same on another machine.
+/// A cluster of which it is the only server.
+fn cluster_of_one(host: &Host) -> ClusterConfig {
+    ClusterConfig {
+        bind: "127.0.0.1:8300".parse().unwrap(),
+        expected: 1,
+        cluster: None,
+        keep_cluster: Arc::new(|_| Ok(())),
+        gossip: quorate_gossip::Settings::new("n1", "127.0.0.1:8301".parse().unwrap()),
+        tls: Arc::new(Tls::new(host, TlsSettings::default()).unwrap()),
+        limits: Limits::default(),
+        is_allowed: Arc::new(|_| true),
+        join: Vec::new(),
+        retry_join: Joining { addresses: Vec::new(), interval: PATIENCE, retries_max: 0 },
+        version: "0.1.0".into(),
+        consul_version: "1.13.9".into(),
+        tags: PoolTags::new(),
+        coordinates: quorate_node::CoordinateConfig::default(),
+    }
+}
+
+/// The same on a different host.
 pub(crate) async fn start_on_host(settings: Settings, terms: Terms, account_bytes_max: usize, host: Host) -> Running {
+    let network = MemoryNetwork::new(1).switch_on([127, 0, 0, 1].into(), Arc::new(AtomicBool::new(true)));
+    let host = Host { network, ..host };
     let directory = new_directory();
     let metrics = Registry::new(0);
     let id: NodeId = NODE_ID.parse().unwrap();
-    let member = Member { name: "n1".into(), address: "127.0.0.1:8300".into() };
     let config = Config {
-        consensus: ConsensusConfig::new(id, &directory),
-        name: "n1".into(),
-        datacenter: "dc1".into(),
-        version: "0.1.0".into(),
-        peers: None,
-        first_members: [(id, member)].into(),
+        consensus: Some(ConsensusConfig::new(id, &directory)),
         registration: own_registration(),
-        format_newest: FORMAT_NEWEST,
-        tombstone_ttl_ms: 900_000,
         watches_max: 65_536,
         account: Account::new(account_bytes_max, &metrics),
         parked_max: settings.parked_queries_max,
         kept_answer_bytes_max: 16 << 20,
-        leader_wait_ms: 7_000,
-        metrics: metrics.clone(),
+        ..Config::new(id, "n1", metrics.clone())
     };
-    let node = Handle::start(config, Vec::new(), host, Arc::new(Alone)).await.unwrap();
+    let (node, cluster) = start_cluster(config, cluster_of_one(&host), Vec::new(), &host).await.unwrap();
     let server = Server::new(node.clone(), settings, terms, metrics);
     let listener = TcpListener::bind("127.0.0.1:0").await.unwrap();
     let address = listener.local_addr().unwrap();
@@ -137,16 +144,18 @@ pub(crate) async fn start_on_host(settings: Settings, terms: Terms, account_byte
         let server = server.clone();
         async move { server.serve(listener).await }
     });
+    let is_ready =
+        |view: quorate_node::View| view.check("n1", "serfHealth").is_some() && view.format() == FORMAT_NEWEST;
     let registered = async {
-        while node.view_now(&Caller::anonymous(), Consistency::STALE).unwrap().check("n1", "serfHealth").is_none() {
+        while !node.view_now(&Caller::anonymous(), Consistency::STALE).is_some_and(is_ready) {
             tokio::time::sleep(Duration::from_millis(5)).await;
         }
     };
     tokio::time::timeout(PATIENCE, registered).await.expect("the node leads and registers itself");
-    Running { address, node, server, directory }
+    Running { address, node, server, directory, _cluster: cluster }
 }
 
-/// An answer as it came.
+/// An answer as it arrived.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub(crate) struct Answer {
     pub(crate) status: String,
@@ -168,7 +177,7 @@ impl Answer {
     }
 }
 
-/// A connection that writes what it is told.
+/// A connection that writes exactly what it is given.
 pub(crate) struct Client {
     stream: TcpStream,
     read: Vec<u8>,
@@ -183,7 +192,7 @@ impl Client {
         self.stream.write_all(bytes).await.unwrap();
     }
 
-    /// Sends a request and does not wait for its answer.
+    /// Sends a request without waiting for the answer.
     pub(crate) async fn send(&mut self, line: &str, headers: &[(&str, &str)], body: &[u8]) {
         let mut head = format!("{line} HTTP/1.1\r\nHost: test\r\n");
         for (name, value) in headers {
@@ -201,24 +210,24 @@ impl Client {
         self.answer(line.starts_with("HEAD")).await
     }
 
-    /// Reads that the server waits for the body.
+    /// Reads the server's invitation to send the body.
     pub(crate) async fn skip_continue(&mut self) {
         const CONTINUE: &[u8] = b"HTTP/1.1 100 Continue\r\n\r\n";
         assert_eq!(self.take(CONTINUE.len()).await.as_deref(), Some(CONTINUE));
     }
 
-    /// All that comes until the server closes.
+    /// Everything until the server closes the connection.
     pub(crate) async fn everything(&mut self) -> String {
         self.stream.read_to_end(&mut self.read).await.unwrap();
         String::from_utf8(std::mem::take(&mut self.read)).unwrap()
     }
 
-    /// Closes the sending half.
+    /// Closes the sending side.
     pub(crate) async fn say_no_more(&mut self) {
         self.stream.shutdown().await.unwrap();
     }
 
-    /// The next answer, or nothing if the server has closed the connection.
+    /// The next answer, or `None` if the server has closed the connection.
     pub(crate) async fn try_answer(&mut self, is_head: bool) -> Option<Answer> {
         tokio::time::timeout(PATIENCE, self.read_answer(is_head)).await.expect("an answer in time")
     }
@@ -228,7 +237,7 @@ impl Client {
         self.try_answer(is_head).await.expect("the connection stays open")
     }
 
-    /// Whether no byte arrives in this time.
+    /// Whether nothing arrives in this time.
     pub(crate) async fn is_quiet(&mut self, time: Duration) -> bool {
         self.read.is_empty() && tokio::time::timeout(time, self.stream.readable()).await.is_err()
     }

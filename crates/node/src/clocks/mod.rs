@@ -1,4 +1,4 @@
-//! What a leader measures time by: the deadlines of sessions, and the time of commands.
+//! How a leader measures time: the deadlines of sessions, and the timestamps of commands.
 
 mod session_clock;
 mod session_timers;

@@ -1,4 +1,4 @@
-//! The session timers as the leader shares them between the apply task, renewals and its own duties.
+//! The session timers, shared by the leader's apply task, renewals and duties.
 
 use std::sync::{Mutex, MutexGuard, PoisonError};
 use std::time::Duration;
@@ -10,18 +10,19 @@ use tokio::time::Instant;
 
 use super::session_timers::SessionTimers;
 
-/// How many sessions are ended together at most.
+/// At most this many sessions are ended together.
 const ENDED_TOGETHER_MAX: usize = 64;
 
-/// How many sessions get their deadlines before the timers are let go of for a moment: it takes about a millisecond.
+/// After this many sessions have got their deadlines, the timers are unlocked for a moment. It takes about a
+/// millisecond.
 const NOTICED_TOGETHER_MAX: usize = 1024;
 
 /// The deadlines, while this server leads.
 #[derive(Default)]
 pub(crate) struct SessionClock {
-    /// `None` while another leads.
+    /// `None` while this server does not lead.
     timers: Mutex<Option<SessionTimers>>,
-    /// The first deadline may be another one.
+    /// Notifies when the first deadline may have changed.
     changed: Notify,
 }
 
@@ -30,17 +31,18 @@ impl SessionClock {
         self.timers.lock().unwrap_or_else(PoisonError::into_inner)
     }
 
-    /// This server leads now. [`Self::notice_all`] is to follow.
+    /// Starts keeping deadlines, when this server becomes leader. Call [`Self::notice_all`] next.
     pub(crate) fn start(&self) {
         *self.lock() = Some(SessionTimers::default());
     }
 
-    /// Another leads. What it gives back takes long to drop if there are many sessions.
+    /// Stops keeping deadlines, when this server is no longer leader. If there were many sessions, the result takes
+    /// long to drop.
     pub(crate) fn stop(&self) -> Option<SessionTimers> {
         self.lock().take()
     }
 
-    /// A batch was published.
+    /// Updates the deadlines after a batch was published.
     pub(crate) fn follow(&self, published: &ArcSwap<State>, changes: &Changes) {
         if changes.everything {
             let before = self.lock().as_mut().map(std::mem::take);
@@ -54,14 +56,15 @@ impl SessionClock {
         self.notice(published, sessions);
     }
 
-    /// Gives its full time to each session of the state that has no deadline. Takes about a second for a million of them. One
-    /// that comes or goes meanwhile comes by [`Self::follow`], too.
+    /// Gives its full time to each session that has no deadline yet. A million sessions take about a second. Sessions
+    /// that come or go meanwhile are covered by [`Self::follow`].
     pub(crate) fn notice_all(&self, published: &ArcSwap<State>) {
         self.notice(published, published.load_full().sessions().map(|session| session.id));
     }
 
-    /// Brings the deadlines of these sessions in line with the state, some at a time: clients that renew theirs wait for
-    /// the same lock. The state is looked at under it, so of two that do this the last one has the newer state.
+    /// Updates the deadlines of these sessions to match the state, a few at a time, because clients that renew theirs
+    /// wait for the same lock. The state is loaded under that lock, so of two concurrent calls the later one has the
+    /// newer state.
     fn notice(&self, published: &ArcSwap<State>, sessions: impl Iterator<Item = SessionId>) {
         let mut sessions = sessions.peekable();
         while sessions.peek().is_some() {
@@ -78,14 +81,12 @@ impl SessionClock {
         }
     }
 
-    /// A client renewed a session.
-    pub(crate) fn renew(&self, session: &Session) {
-        if let Some(timers) = self.lock().as_mut() {
-            timers.renew(Instant::now(), session);
-        }
+    /// Gives a session its full time again. Returns false if it is being ended already.
+    pub(crate) fn renew(&self, session: &Session) -> bool {
+        self.lock().as_mut().is_none_or(|timers| timers.renew(Instant::now(), session))
     }
 
-    /// Ending a session failed: it is due again after `delay`.
+    /// Makes a session due again after `delay`, because ending it failed.
     pub(crate) fn retry(&self, id: SessionId, delay: Duration) {
         if let Some(timers) = self.lock().as_mut() {
             timers.retry(Instant::now() + delay, id);
@@ -98,7 +99,7 @@ impl SessionClock {
         self.lock().as_ref().map_or(0, SessionTimers::count)
     }
 
-    /// Waits until sessions are due and takes some of them. Safe to drop: nothing is taken before it returns.
+    /// Waits until sessions are due and takes some of them. Safe to cancel: nothing is taken before it returns.
     pub(crate) async fn due(&self) -> Vec<SessionId> {
         loop {
             let next = self.lock().as_ref().and_then(SessionTimers::next_deadline);
@@ -133,7 +134,7 @@ mod tests {
 
     use super::*;
 
-    /// More than get their deadlines together.
+    /// More sessions than get their deadlines at once.
     const SESSIONS: u128 = 2 * NOTICED_TOGETHER_MAX as u128 + 1;
 
     fn id(number: u128) -> SessionId {
@@ -156,7 +157,7 @@ mod tests {
         }
     }
 
-    /// Applies operations and shows the state, as the node does it.
+    /// Applies operations and publishes the state, as the node does.
     fn apply(published: &ArcSwap<State>, operations: impl Iterator<Item = Operation>) -> Changes {
         let (mut state, mut changes) = (State::clone(&published.load()), Changes::default());
         for operation in operations {

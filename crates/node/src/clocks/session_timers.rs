@@ -1,53 +1,59 @@
-//! When sessions with a time-to-live end: a table of deadlines, fed with sessions and renewals.
+//! When sessions with a time-to-live end: a table of deadlines, updated by sessions and renewals.
 //!
-//! A session ends when it has not been renewed for twice its TTL. Clients count on the factor (Patroni asks for half of
-//! what it wants), and it leaves a client one whole TTL to notice. Deadlines live with the leader alone: renewals cost
-//! no log entry, and a new leader, which can't know of them, gives each session its full time again.
+//! A session ends when it has not been renewed for twice its TTL. Clients rely on that factor (Patroni asks for half of
+//! what it wants), and it gives a client one whole TTL to notice. Only the leader keeps deadlines. So renewals cost no
+//! log entry, and a new leader, which doesn't know them, gives each session its full time again.
 
-use std::collections::{BTreeSet, HashMap};
+use std::collections::{BTreeSet, HashMap, HashSet};
 use std::time::Duration;
 
 use quorate_state::{Session, SessionId};
 use tokio::time::Instant;
 
-/// How many TTLs a session lives past its last renewal.
+/// How many TTLs a session lives after its last renewal.
 const LIFETIME_IN_TTLS: u32 = 2;
 
-/// The deadlines of all sessions that have a time-to-live.
+/// The deadlines of all sessions with a time-to-live.
 #[derive(Default)]
 pub(crate) struct SessionTimers {
     by_deadline: BTreeSet<(Instant, SessionId)>,
     by_session: HashMap<SessionId, Instant>,
+    /// Those that are being ended. The command may be in the log already, so there is no way back.
+    ending: HashSet<SessionId>,
 }
 
 impl SessionTimers {
-    /// The session exists or was renewed: its time starts anew. One without TTL gets no deadline.
-    pub(crate) fn renew(&mut self, now: Instant, session: &Session) {
+    /// Gives a session its full time, when it was created or renewed. Without a TTL it gets no deadline. Returns false if it is too late.
+    pub(crate) fn renew(&mut self, now: Instant, session: &Session) -> bool {
+        if self.ending.contains(&session.id) {
+            return false;
+        }
         if session.ttl_ms == 0 {
-            return;
+            return true;
         }
         self.forget(session.id);
         let deadline = now + Duration::from_millis(session.ttl_ms) * LIFETIME_IN_TTLS;
         self.by_deadline.insert((deadline, session.id));
         self.by_session.insert(session.id, deadline);
+        true
     }
 
-    /// The session came up in a batch: it gets a deadline unless it has one.
+    /// Gives a session that appeared in a batch a deadline, unless it has one.
     pub(crate) fn notice(&mut self, now: Instant, session: &Session) {
         if !self.by_session.contains_key(&session.id) {
             self.renew(now, session);
         }
     }
 
-    /// The session could not be ended: it is due again at `deadline`.
+    /// Makes a session due again at `deadline`, because it could not be ended.
     pub(crate) fn retry(&mut self, deadline: Instant, id: SessionId) {
-        self.forget(id);
         self.by_deadline.insert((deadline, id));
         self.by_session.insert(id, deadline);
     }
 
-    /// The session is gone.
+    /// Forgets a session that is gone.
     pub(crate) fn forget(&mut self, id: SessionId) {
+        self.ending.remove(&id);
         if let Some(deadline) = self.by_session.remove(&id) {
             self.by_deadline.remove(&(deadline, id));
         }
@@ -58,13 +64,14 @@ impl SessionTimers {
         self.by_deadline.first().map(|(deadline, _)| *deadline)
     }
 
-    /// Takes a session whose time is over. It has no deadline any more: if it can't be ended, say so by [`Self::retry`].
+    /// Takes a session whose time is over. It has no deadline any more and can't be renewed; if ending it fails, call [`Self::retry`].
     pub(crate) fn take_due(&mut self, now: Instant) -> Option<SessionId> {
         let (deadline, id) = *self.by_deadline.first()?;
         if deadline > now {
             return None;
         }
         self.forget(id);
+        self.ending.insert(id);
         Some(id)
     }
 
@@ -108,10 +115,16 @@ mod tests {
         assert_eq!(timers.take_due(at(3_499)), None);
         assert_eq!(timers.take_due(at(3_500)), Some(session.id));
         assert_eq!((timers.take_due(at(9_999)), timers.count()), (None, 0));
+        assert!(!timers.renew(at(3_600), &session), "it is being ended");
+        timers.retry(at(3_700), session.id);
+        assert!(!timers.renew(at(3_650), &session), "an attempt that failed may still succeed");
+        assert_eq!(timers.take_due(at(3_700)), Some(session.id));
+        timers.forget(session.id);
+        assert!(timers.renew(at(3_800), &session));
     }
 
     #[test]
-    fn sessions_without_ttl_have_no_deadline_and_forgotten_ones_neither() {
+    fn sessions_without_ttl_and_forgotten_sessions_have_no_deadline() {
         let start = Instant::now();
         let mut timers = SessionTimers::default();
         timers.notice(start, &session(1, 0));

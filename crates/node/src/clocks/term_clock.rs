@@ -1,11 +1,12 @@
-//! The time that a leader gives its commands.
+//! The timestamps that a leader gives its commands.
 //!
-//! Lock delays and all other deadlines of the state are measured by it, so it must run evenly whatever happens to the
-//! wall clock. At the start of a term it is the later of the state's clock and the wall clock; from then on it goes by
-//! the leader's monotonic clock. A step of the wall clock within the term changes nothing and is logged once.
+//! Lock delays and all other deadlines in the state are measured by them, so they must advance evenly whatever happens
+//! to the wall clock. At the start of a term the time is the later of the state's clock and the wall clock. From then
+//! on it follows the leader's monotonic clock. If the wall clock is stepped during the term, that changes nothing and
+//! is logged once.
 //!
-//! Entries of earlier terms may be applied only after the term has started. If they bring the state's clock past this
-//! one, this one goes on from there: otherwise the state's would stand still until it is caught up with.
+//! Entries of earlier terms may be applied after the term has started. If they push the state's clock past this one,
+//! this one continues from there. Otherwise the state's clock would stand still until this one had caught up.
 
 use std::sync::{Mutex, PoisonError};
 use std::time::Duration;
@@ -13,27 +14,27 @@ use std::time::Duration;
 use tokio::time::Instant;
 use tracing::warn;
 
-/// The least change of the wall clock that counts as a step, in milliseconds: more than a slewed clock gains between two
-/// commands, less than anyone would call a step.
+/// The smallest change of the wall clock that counts as a step, in milliseconds. It is more than a slewed clock gains
+/// between two commands, and less than anyone would call a step.
 const STEP_MS_MIN: u64 = 1_000;
 
-/// What the clocks of this server say at one moment.
+/// What this server's clocks show at one moment.
 #[derive(Clone, Copy, Debug)]
 pub(crate) struct Clocks {
-    /// The monotonic one.
+    /// The monotonic clock.
     pub(crate) monotonic: Instant,
     /// The wall clock, in milliseconds since the Unix epoch.
     pub(crate) wall_ms: u64,
-    /// The state's, in the same milliseconds.
+    /// The state's clock, in milliseconds since the Unix epoch.
     pub(crate) state_ms: u64,
 }
 
-/// The clock of the term that this server leads, shared by all who propose.
+/// The clock of the term in which this server leads, shared by all proposers.
 #[derive(Default)]
 pub(crate) struct LeaderClock(Mutex<Option<TermClock>>);
 
 impl LeaderClock {
-    /// The time of a command that is proposed now, by the leader of this term.
+    /// The timestamp for a command proposed now, by the leader of this term.
     pub(crate) fn now_ms(&self, term: u64, clocks: Clocks) -> u64 {
         let mut clock = self.0.lock().unwrap_or_else(PoisonError::into_inner);
         let clock = match &mut *clock {
@@ -41,19 +42,25 @@ impl LeaderClock {
             outdated => outdated.insert(TermClock::start(term, clocks)),
         };
         if let Some(step_ms) = clock.step_of_wall_ms(clocks) {
-            warn!(step_ms, "the wall clock was stepped; lock delays and other deadlines keep their length");
+            warn!(step_ms, "the wall clock was stepped; lock delays and other deadlines are not affected");
         }
         clock.now_ms(clocks)
+    }
+
+    /// The last term in which this server needed it.
+    #[cfg(feature = "sabotage")]
+    pub(crate) fn term(&self) -> Option<u64> {
+        self.0.lock().unwrap_or_else(PoisonError::into_inner).as_ref().map(|clock| clock.term)
     }
 }
 
 /// The clock of one term.
 struct TermClock {
     term: u64,
-    /// What it showed at `set`.
+    /// What this clock showed at `set`.
     set_ms: u64,
     set: Instant,
-    /// The wall clock when it was last looked at, and when that was.
+    /// The wall clock when it was last read, and when that was.
     wall_ms: u64,
     looked: Instant,
 }
@@ -73,7 +80,7 @@ impl TermClock {
         clocks.state_ms
     }
 
-    /// By how much the wall clock was stepped since it was last looked at, if it was.
+    /// How far the wall clock was stepped since it was last read, if it was.
     fn step_of_wall_ms(&mut self, clocks: Clocks) -> Option<i64> {
         let expected_ms = after(self.wall_ms, clocks.monotonic.saturating_duration_since(self.looked));
         (self.wall_ms, self.looked) = (clocks.wall_ms, clocks.monotonic);
@@ -94,18 +101,18 @@ mod tests {
     /// The wall clock when the tests start.
     const WALL_MS: u64 = 1_700_000_000_000;
 
-    /// What the clocks show so long after the start of a test.
+    /// What the clocks show this long after the start of a test.
     fn clocks(start: Instant, passed_ms: u64, wall_ms: u64, state_ms: u64) -> Clocks {
         Clocks { monotonic: start + Duration::from_millis(passed_ms), wall_ms, state_ms }
     }
 
     #[test]
-    fn a_term_starts_at_the_later_of_both_clocks_and_goes_on_evenly() {
+    fn a_term_starts_at_the_later_clock_and_advances_evenly() {
         let start = Instant::now();
         let leader = LeaderClock::default();
         assert_eq!(leader.now_ms(1, clocks(start, 0, WALL_MS, 5)), WALL_MS);
         assert_eq!(leader.now_ms(1, clocks(start, 40, WALL_MS + 40, WALL_MS)), WALL_MS + 40);
-        // The state is an hour ahead: a new term goes on from there, and does not stand still.
+        // The state's clock is an hour ahead. A new term continues from there instead of standing still.
         let ahead_ms = WALL_MS + HOUR_MS;
         assert_eq!(leader.now_ms(2, clocks(start, 50, WALL_MS + 50, ahead_ms)), ahead_ms);
         assert_eq!(leader.now_ms(2, clocks(start, 5_050, WALL_MS + 5_050, ahead_ms)), ahead_ms + 5_000);
@@ -125,7 +132,7 @@ mod tests {
     }
 
     #[test]
-    fn entries_of_earlier_terms_that_are_applied_later_do_not_stop_it() {
+    fn late_entries_of_earlier_terms_do_not_stop_the_clock() {
         let start = Instant::now();
         let mut clock = TermClock::start(2, clocks(start, 0, WALL_MS, 0));
         let ahead_ms = WALL_MS + HOUR_MS;
@@ -134,7 +141,7 @@ mod tests {
     }
 
     #[test]
-    fn a_clock_that_is_slewed_is_not_stepped() {
+    fn a_slewed_clock_does_not_count_as_stepped() {
         let start = Instant::now();
         let mut clock = TermClock::start(1, clocks(start, 0, WALL_MS, 0));
         for seconds in 1..5_000 {

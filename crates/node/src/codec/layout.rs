@@ -1,8 +1,9 @@
-//! The layout itself: fields in their order, variants with their tags. Order and tags are what is on people's disks.
-//! Whatever is added says since which format it exists, and comes last.
+//! The layout itself: the order of fields and the tags of variants. This is what is on people's disks. Additions go
+//! last and say since which format they exist.
 
 use std::sync::Arc;
 
+use quorate_base::Coordinate;
 use quorate_state::*;
 
 use super::wire::{Malformed, Reader, Wire, Writer, put_bytes, wire_enum, wire_field, wire_struct};
@@ -18,6 +19,8 @@ wire_enum!(Operation {
     7 = Reap(index),
     8 = Restore(step),
     9 = ActivateFormat(format) since 2,
+    10 = UpdateCoordinates(coordinates) since 3,
+    11 = SetAutopilot(autopilot, at) since 3,
 });
 wire_struct!(KeyOperation { key, verb });
 wire_enum!(KeyVerb {
@@ -110,6 +113,19 @@ wire_struct!(Session {
 });
 wire_enum!(SessionBehavior { 1 = Release, 2 = Delete });
 wire_struct!(ServiceCheckReference { id, namespace });
+wire_struct!(NodeCoordinate { node, segment, coordinate, modified });
+wire_struct!(Coordinate { position, error, adjustment, height });
+wire_struct!(Autopilot {
+    cleanup_dead_servers,
+    last_contact_threshold_ns,
+    max_trailing_logs,
+    min_quorum,
+    server_stabilization_time_ns,
+    redundancy_zone_tag,
+    disable_upgrade_migration,
+    upgrade_version_tag,
+    stamp,
+});
 wire_enum!(Topic {
     1 = Key(key),
     2 = KeysUnder(key),
@@ -125,6 +141,9 @@ wire_enum!(Topic {
     12 = NodeSessions(name),
     13 = Session(id),
     14 = Instances,
+    15 = Coordinates since 3,
+    16 = NodeCoordinate(name) since 3,
+    17 = Autopilot since 3,
 });
 wire_struct!(Header { index, offset, floor, restored, clock_ms, format since 2 else FORMAT_FIRST });
 
@@ -138,7 +157,8 @@ impl Wire for SessionReference {
     }
 }
 
-/// The tag of a record inside the state that is being restored. It holds another record, never one of its own kind.
+/// The tag of a record that belongs to an unfinished restore. It contains a different record, never one of its own
+/// kind.
 const STAGED: u8 = 11;
 
 impl Wire for Record {
@@ -170,6 +190,14 @@ impl Wire for Record {
                 steps.put(out);
             }
             Self::Staged(record) => tagged(STAGED, record, out),
+            Self::Coordinate(coordinate) => {
+                out.need(3);
+                tagged(12, coordinate, out);
+            }
+            Self::Autopilot(autopilot) => {
+                out.need(3);
+                tagged(13, autopilot, out);
+            }
         }
     }
 
@@ -185,9 +213,11 @@ impl Wire for Record {
             8 => Self::LockDelay(Wire::take(from)?, Wire::take(from)?),
             9 => Self::Mark(Wire::take(from)?, Wire::take(from)?),
             10 => Self::Staging(Wire::take(from)?, Wire::take(from)?),
-            // Peeked before it is entered, so that nested tags can't nest the stack.
+            // Checked before descending, so that nested tags can't exhaust the stack.
             STAGED if from.peek() == Some(STAGED) => return Err(Malformed::Tag(STAGED)),
             STAGED => Self::Staged(Wire::take(from)?),
+            12 if from.knows(3) => Self::Coordinate(Wire::take(from)?),
+            13 if from.knows(3) => Self::Autopilot(Wire::take(from)?),
             tag => return Err(Malformed::Tag(tag)),
         })
     }

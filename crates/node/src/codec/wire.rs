@@ -1,4 +1,4 @@
-//! The primitives of the layout, and how structs and enums are made of them.
+//! The primitives of the layout, and how structs and enums are built from them.
 
 use std::collections::BTreeMap;
 use std::sync::Arc;
@@ -6,66 +6,66 @@ use std::sync::Arc;
 use quorate_state::{FORMAT_NEWEST, Format};
 use uuid::Uuid;
 
-/// Why bytes are not what they should be.
+/// Why bytes can't be decoded.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, thiserror::Error)]
 pub enum Malformed {
     /// The bytes end in the middle of something.
     #[error("cut short")]
     Short,
-    /// There are bytes behind the end.
+    /// There are more bytes after the end.
     #[error("{0} bytes too many")]
     Trailing(usize),
-    /// A number that does not fit its place.
+    /// A number that is out of range.
     #[error("a number out of range")]
     Number,
     /// A text that is not UTF-8.
     #[error("a text that is not UTF-8")]
     Text,
-    /// A tag that this version does not know.
+    /// A tag that this version doesn't know.
     #[error("the unknown tag {0}")]
     Tag(u8),
-    /// A message between servers in a version that this program does not know.
+    /// A message between servers, in a version that this program doesn't know.
     #[error(
         "version {0} of the messages between servers, which this Quorate does not know; run one release on all servers"
     )]
     Message(u8),
-    /// A format that this version does not know.
+    /// A format that this version doesn't know.
     #[error(
         "format {found}, and this Quorate reads formats up to {FORMAT_NEWEST}; start the version of Quorate that wrote \
          it, or a later one"
     )]
     Newer {
-        /// The format it is in.
+        /// The format of the bytes.
         found: Format,
     },
 }
 
-/// A value holds something that the format it should be written in has no place for.
+/// A value contains something that the format can't express.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, thiserror::Error)]
 #[error(
     "this needs format {needed}, and format {format} is written until every server of the cluster runs a version of \
      Quorate that knows format {needed}"
 )]
-pub struct Inexpressible {
-    /// The oldest format that has a place for it.
+pub struct NeedsNewerFormat {
+    /// The oldest format that can express it.
     pub needed: Format,
-    /// The format it should have been written in.
+    /// The format in which it should have been written.
     pub format: Format,
 }
 
-/// Something with a place in the layout.
+/// Something that can be encoded and decoded.
 pub(crate) trait Wire: Sized {
     /// Appends its bytes.
     fn put(&self, out: &mut Writer<'_>);
-    /// Takes it off the front.
+    /// Reads it from the front.
     fn take(from: &mut Reader<'_>) -> Result<Self, Malformed>;
 }
 
-/// Bytes being put together in a format.
+/// Encodes bytes in a format.
 pub(crate) struct Writer<'a> {
     format: Format,
     bytes: &'a mut Vec<u8>,
-    /// The oldest format that has a place for all that was written, if this one has not.
+    /// The oldest format that can express everything written so far, if this one can't.
     needed: Option<Format>,
 }
 
@@ -83,28 +83,28 @@ impl<'a> Writer<'a> {
         self.bytes.extend_from_slice(bytes);
     }
 
-    /// Whether this format has what exists since that one.
+    /// Whether this format has what was added in that one.
     pub(crate) fn knows(&self, since: Format) -> bool {
         self.format >= since
     }
 
-    /// Notes that there is something to write that exists since that format only.
+    /// Records that something was written that only exists since that format.
     pub(crate) fn need(&mut self, since: Format) {
         if !self.knows(since) {
             self.needed = self.needed.max(Some(since));
         }
     }
 
-    /// Whether all of it could be written. If not, the bytes are worth nothing.
-    pub(crate) fn finish(self) -> Result<(), Inexpressible> {
+    /// An error if this format can't express everything that was written. The bytes are useless then.
+    pub(crate) fn finish(self) -> Result<(), NeedsNewerFormat> {
         match self.needed {
             None => Ok(()),
-            Some(needed) => Err(Inexpressible { needed, format: self.format }),
+            Some(needed) => Err(NeedsNewerFormat { needed, format: self.format }),
         }
     }
 }
 
-/// Bytes of a format being taken apart from the front.
+/// Decodes bytes of a format from front to back.
 pub(crate) struct Reader<'a> {
     format: Format,
     rest: &'a [u8],
@@ -115,7 +115,7 @@ impl<'a> Reader<'a> {
         Self { format, rest: bytes }
     }
 
-    /// Whether this format has what exists since that one.
+    /// Whether this format has what was added in that one.
     pub(crate) fn knows(&self, since: Format) -> bool {
         self.format >= since
     }
@@ -126,7 +126,7 @@ impl<'a> Reader<'a> {
         Ok(*first)
     }
 
-    /// The next byte, left where it is.
+    /// The next byte, without consuming it.
     pub(crate) fn peek(&self) -> Option<u8> {
         self.rest.first().copied()
     }
@@ -137,7 +137,7 @@ impl<'a> Reader<'a> {
         Ok(front)
     }
 
-    /// A length, which can't be larger than what is left: each thing counted takes at least one byte.
+    /// A length or count. It can't be larger than the number of bytes left, since each item takes at least one.
     pub(crate) fn count(&mut self) -> Result<usize, Malformed> {
         let count = usize::take(self)?;
         if count > self.rest.len() { Err(Malformed::Short) } else { Ok(count) }
@@ -152,7 +152,7 @@ impl<'a> Reader<'a> {
         std::str::from_utf8(self.counted_bytes()?).map_err(|_| Malformed::Text)
     }
 
-    /// A value that must end where the bytes end.
+    /// Decodes a value that must end where the bytes end.
     pub(crate) fn last<T: Wire>(mut self) -> Result<T, Malformed> {
         let value = T::take(&mut self)?;
         if self.rest.is_empty() { Ok(value) } else { Err(Malformed::Trailing(self.rest.len())) }
@@ -214,6 +214,30 @@ impl Wire for i64 {
     fn take(from: &mut Reader<'_>) -> Result<Self, Malformed> {
         let zigzag = u64::take(from)?;
         Ok((zigzag >> 1) as i64 ^ -((zigzag & 1) as i64))
+    }
+}
+
+impl Wire for f64 {
+    fn put(&self, out: &mut Writer<'_>) {
+        out.extend_from_slice(&self.to_le_bytes());
+    }
+
+    fn take(from: &mut Reader<'_>) -> Result<Self, Malformed> {
+        Ok(Self::from_le_bytes(from.bytes(8)?.try_into().map_err(|_| Malformed::Short)?))
+    }
+}
+
+impl<const COUNT: usize> Wire for [f64; COUNT] {
+    fn put(&self, out: &mut Writer<'_>) {
+        self.iter().for_each(|number| number.put(out));
+    }
+
+    fn take(from: &mut Reader<'_>) -> Result<Self, Malformed> {
+        let mut numbers = [0.0; COUNT];
+        for number in &mut numbers {
+            *number = Wire::take(from)?;
+        }
+        Ok(numbers)
     }
 }
 
@@ -314,7 +338,7 @@ impl<T: Wire> Wire for Vec<T> {
 
     fn take(from: &mut Reader<'_>) -> Result<Self, Malformed> {
         let count = from.count()?;
-        // A count is only as honest as its source: items may be larger in memory than on the wire.
+        // The count can't be trusted, and items may take more memory than bytes on the wire.
         let mut items = Self::with_capacity(count.min(1024));
         for _ in 0..count {
             items.push(T::take(from)?);
@@ -381,8 +405,8 @@ impl<T: Wire> Wire for Arc<T> {
     }
 }
 
-/// A struct whose fields follow each other in the order given. One that is newer says since which format it exists, and
-/// which value it has in older ones: `name since 2 else String::new()`.
+/// A struct whose fields are encoded in the order given. A field that was added later says in which format, and its
+/// value in older ones: `name since 2 else String::new()`.
 macro_rules! wire_struct {
     ($type:ident { $($field:ident $(since $since:literal else $absent:expr)?),+ $(,)? }) => {
         impl Wire for $type {
@@ -419,7 +443,7 @@ macro_rules! wire_field {
     };
 }
 
-/// An enum: a tag byte for each variant, then its parts in order. One that is newer says since which format it exists:
+/// An enum: a tag byte for the variant, then its parts in order. A variant that was added later says in which format:
 /// `9 = Name(part) since 2`.
 macro_rules! wire_enum {
     ($type:ident {

@@ -1,4 +1,4 @@
-//! Going over to a newer format once every member reads it.
+//! Moving to a newer format once every member can read it.
 
 use std::time::Duration;
 
@@ -6,17 +6,20 @@ use quorate_consensus::{BoxFuture, Member, NodeId};
 use quorate_state::{Format, Operation, Response};
 use tracing::{info, warn};
 
-use super::{Duty, Leader, interval};
+use super::{Duty, Joining, Leader, interval};
 use crate::message;
-use crate::request::{Body, Knowing, Reply, Request};
+use crate::request::{Body, Reply, Request, StatusFreshness};
 
-/// How often the leader asks members that read only older formats. An upgrade takes minutes.
+/// How often the leader asks members that only read older formats. An upgrade takes minutes.
 const GRANULARITY: Duration = Duration::from_secs(10);
 /// How long a member may take to answer.
 const PATIENCE: Duration = Duration::from_secs(5);
 
-/// Activates the newest format that all members read, so that the leader writes nothing that one of them does not know.
-pub(super) struct ActivateFormats;
+/// Activates the newest format that all members can read, so that the leader writes nothing that one of them doesn't
+/// know.
+pub(super) struct ActivateFormats {
+    pub(super) joining: Joining,
+}
 
 impl Duty for ActivateFormats {
     fn run(&self, leader: Leader) -> BoxFuture<'_, ()> {
@@ -24,6 +27,7 @@ impl Duty for ActivateFormats {
             let mut round = interval(GRANULARITY);
             while leader.node().published().format() < leader.node().format_newest() {
                 round.tick().await;
+                let _joining = self.joining.lock().await;
                 if let Some(format) = newest_of_all(&leader).await
                     && format > leader.node().published().format()
                 {
@@ -34,9 +38,9 @@ impl Duty for ActivateFormats {
     }
 }
 
-/// The newest format that every member reads; `None` if one of them does not answer.
+/// The newest format that every member can read; `None` if one of them does not answer.
 async fn newest_of_all(leader: &Leader) -> Option<Format> {
-    let members = leader.node().consensus().status().borrow().members.members.clone();
+    let members = leader.consensus().status().borrow().members.members.clone();
     let mut newest = leader.node().format_newest();
     for (id, member) in members.iter().filter(|(id, _)| **id != leader.node().id()) {
         newest = newest.min(newest_of(leader, *id, member).await?);
@@ -45,7 +49,7 @@ async fn newest_of_all(leader: &Leader) -> Option<Format> {
 }
 
 async fn newest_of(leader: &Leader, id: NodeId, member: &Member) -> Option<Format> {
-    let request = Request::local(Body::Status(Knowing::Local));
+    let request = Request::local(Body::Status(StatusFreshness::Local));
     let request = message::encode_request(&request, leader.node().published().format()).ok()?;
     let reply = leader.node().peers()?.ask(id, member, request, PATIENCE).await.ok()?;
     match message::decode_reply(&reply) {
@@ -56,8 +60,8 @@ async fn newest_of(leader: &Leader, id: NodeId, member: &Member) -> Option<Forma
 
 async fn activate(leader: &Leader, format: Format) {
     match leader.propose(&Operation::ActivateFormat(format)).await {
-        Ok(Response::Refused(refusal)) => warn!(format, %refusal, "the format could not be activated"),
-        Ok(_) => info!(format, "all servers read this format: it is written from now on"),
-        Err(error) => warn!(format, %error, "the format could not be activated yet"),
+        Ok(Response::Refused(refusal)) => warn!(format, %refusal, "activating the format was refused"),
+        Ok(_) => info!(format, "all servers can read this format; it is used from now on"),
+        Err(error) => warn!(format, %error, "activating the format failed and will be retried"),
     }
 }

@@ -1,13 +1,15 @@
-//! What only a leader does: a list of [`Duty`]s, the node's own and those that other crates add
-//! ([`Handle::start`]).
+//! What only a leader does: a list of [`Duty`]s, the node's own and those that other crates add ([`Handle::start`]).
 //!
-//! The duties start once the leader's state holds all that was committed before it, and stop when it leads no more. What
-//! they propose is committed in the leader's own term or not at all, so nothing of a leader that was deposed, and does not
-//! know it yet, takes place while the next one does its duties.
+//! The duties start once the leader's state includes everything committed before, and stop when it is no longer leader.
+//! Whatever they propose is committed in the leader's own term or not at all. So a leader that was deposed but doesn't
+//! know it yet can't interfere with the duties of the next one.
 
 mod formats;
+mod members;
 mod registration;
 mod restores;
+mod room;
+mod servers;
 mod sessions;
 mod tombstones;
 
@@ -16,28 +18,32 @@ use std::time::Duration;
 
 use futures_util::StreamExt as _;
 use futures_util::stream::FuturesUnordered;
-use quorate_consensus::{BoxFuture, ReadError, Role};
+use quorate_base::metrics::Sample;
+use quorate_consensus::{BoxFuture, Consensus, ReadError, Role};
 use quorate_state::{Operation, Response};
-use tokio::time::MissedTickBehavior;
+use tokio::time::{Instant, MissedTickBehavior};
 use tracing::{info, warn};
 
+use crate::application::Replicated;
 use crate::error::ProposeError;
 use crate::handle::Handle;
+use crate::watch::Watch;
 
-/// How long after a failed proposal a duty tries again.
+/// How long a duty waits before it retries a failed proposal.
 const RETRY_DELAY: Duration = Duration::from_secs(1);
 
 /// Something that only the leader does.
 pub trait Duty: Send + Sync + 'static {
-    /// Does it for as long as this server leads: the future is dropped when it leads no more. One that ends has nothing
+    /// Runs as long as this server leads; the future is dropped when it no longer does. A duty that returns has nothing
     /// more to do in this term.
     fn run(&self, leader: Leader) -> BoxFuture<'_, ()>;
 }
 
-/// A server that leads, for its duties.
+/// The current leader, for its duties.
 #[derive(Clone)]
 pub struct Leader {
     node: Handle,
+    consensus: Consensus<Replicated>,
     term: u64,
 }
 
@@ -47,32 +53,52 @@ impl Leader {
         &self.node
     }
 
+    /// Its part in consensus.
+    pub(crate) fn consensus(&self) -> &Consensus<Replicated> {
+        &self.consensus
+    }
+
     /// The term in which it leads.
     pub fn term(&self) -> u64 {
         self.term
     }
 
-    /// Has an operation committed in this term, or not at all.
+    /// Commits an operation in this term, or not at all.
     pub async fn propose(&self, operation: &Operation) -> Result<Response, ProposeError> {
         self.node.commit(operation, Some(self.term)).await
     }
+
+    /// The same, and records how long it takes.
+    async fn propose_timed(&self, operation: &Operation, times: &Sample) -> Result<Response, ProposeError> {
+        let started = Instant::now();
+        let response = self.propose(operation).await;
+        times.record_duration(started.elapsed());
+        response
+    }
 }
 
-/// The duties of every node.
+/// Held while a server is added or a format is activated. Otherwise a server might join that can't read what is activated at that moment.
+type Joining = Arc<tokio::sync::Mutex<()>>;
+
+/// The duties that every node has.
 fn own_duties(node: &Handle) -> Vec<Arc<dyn Duty>> {
+    let joining = Joining::default();
     vec![
         Arc::new(sessions::EndSessions),
         Arc::new(tombstones::ForgetTombstones { ttl: node.tombstone_ttl() }),
         Arc::new(registration::StayRegistered),
+        Arc::new(members::FollowMembers),
+        Arc::new(servers::KeepServers { joining: joining.clone() }),
+        Arc::new(room::LeadWithRoom),
         Arc::new(restores::EndRestores),
-        Arc::new(formats::ActivateFormats),
+        Arc::new(formats::ActivateFormats { joining }),
     ]
 }
 
-/// Follows this server's role and does the duties while it leads. Ends with its server.
-pub(crate) async fn run(node: Handle, duties: Vec<Arc<dyn Duty>>) {
+/// Follows this server's role, and runs the duties while it leads. Ends when the server does.
+pub(crate) async fn run(node: Handle, consensus: Consensus<Replicated>, duties: Vec<Arc<dyn Duty>>) {
     let duties = [own_duties(&node), duties].concat();
-    let mut status = node.consensus().status();
+    let mut status = consensus.status();
     loop {
         let (role, term) = match status.wait_for(|status| matches!(status.role, Role::Leader | Role::Stopped)).await {
             Ok(status) => (status.role, status.term),
@@ -81,7 +107,7 @@ pub(crate) async fn run(node: Handle, duties: Vec<Arc<dyn Duty>>) {
         if role == Role::Stopped {
             return;
         }
-        let leader = Leader { node: node.clone(), term };
+        let leader = Leader { node: node.clone(), consensus: consensus.clone(), term };
         let left =
             async { status.wait_for(|status| status.role != Role::Leader || status.term != term).await.is_err() };
         let is_over = tokio::select! {
@@ -90,32 +116,46 @@ pub(crate) async fn run(node: Handle, duties: Vec<Arc<dyn Duty>>) {
         };
         let timers = node.shared().sessions.stop();
         node.host().tasks.spawn_blocking(Box::new(move || drop(timers)));
-        // Those who asked the leader wait at the wrong server now.
+        // Clients that were waiting at the leader are at the wrong server now.
         node.parked().nudge_all();
-        info!(term, "no longer leader");
+        info!(term, "cluster leadership lost");
         if is_over {
             return;
         }
     }
 }
 
-/// The duties, until dropped, or until the server has stopped.
+/// Runs the duties until dropped, or until the server has stopped.
 async fn lead(leader: Leader, duties: &[Arc<dyn Duty>]) {
-    while let Err(error) = leader.node.consensus().read_index().await {
+    let elected = Instant::now();
+    while let Err(error) = leader.consensus.read_index().await {
         if matches!(error, ReadError::Stopped { .. }) {
             return;
         }
-        warn!(%error, "the new leader's state is not confirmed yet");
+        warn!(%error, "the new leader's state is not confirmed yet; retrying");
         tokio::time::sleep(RETRY_DELAY).await;
     }
+    leader.node.metrics().barrier_time.record_duration(elected.elapsed());
+    // Starts the term's clock now, not at the first command: nothing else may happen before a lock delay ends.
+    let _ = leader.node.command_time_ms(&leader.consensus);
     leader.node.shared().sessions.start();
     let node = leader.node.clone();
-    leader.node.host().elsewhere(move || node.shared().sessions.notice_all(&node.shared().published)).await;
-    info!(term = leader.term, "became leader");
+    leader.node.host().offload(move || node.shared().sessions.notice_all(&node.shared().published)).await;
+    // Scripts that start a server wait for these words of Consul's.
+    info!(term = leader.term, "cluster leadership acquired");
+    info!(payload = leader.node.status().name, "New leader elected");
     let mut running: FuturesUnordered<_> = duties.iter().map(|duty| duty.run(leader.clone())).collect();
     while running.next().await.is_some() {}
-    // All have done what there was to do in this term, which goes on.
+    // All duties are done for this term, but the term continues.
     std::future::pending().await
+}
+
+/// Waits until a watch wakes; for ever without one.
+async fn touched(watch: &mut Option<Watch>) {
+    match watch {
+        Some(watch) => drop(watch.changed().await),
+        None => std::future::pending().await,
+    }
 }
 
 fn interval(period: Duration) -> tokio::time::Interval {

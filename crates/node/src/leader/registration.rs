@@ -1,4 +1,4 @@
-//! Keeping the leader's own entry in the catalog.
+//! Keeps the leader's own entry in the catalog.
 
 use std::time::Duration;
 
@@ -6,17 +6,17 @@ use quorate_consensus::BoxFuture;
 use quorate_state::{Check, Node, Operation, Registration, Service, Stamp, State, Topic};
 use tracing::{info, warn};
 
-use super::{Duty, Leader, interval};
+use super::{Duty, Leader, interval, touched};
 use crate::handle::Handle;
 use crate::watch::Watch;
 
-/// How often the leader looks whether the catalog still has its own entry even if nothing changed there, as often as Consul's
-/// does.
+/// How often the leader checks its own entry in the catalog even if nothing changed there; as often as Consul's does.
 const RECONCILE_INTERVAL: Duration = Duration::from_secs(60);
-/// How long to gather changes of its own node before looking: a look costs little, but checks may change all the time.
+/// How long to collect changes to its own node before checking. A check costs little, but health checks may change all
+/// the time.
 const REPAIR_DELAY: Duration = Duration::from_millis(200);
 
-/// Registers the leader, and again whenever something of its entry is lost.
+/// Registers the leader, and does it again whenever part of its entry is lost.
 pub(super) struct StayRegistered;
 
 impl Duty for StayRegistered {
@@ -28,7 +28,7 @@ impl Duty for StayRegistered {
 async fn stay_registered(leader: Leader) {
     let mut registrations = leader.node().registrations();
     let mut own_entries = watch_own_entries(leader.node());
-    // Whether the next look is for such a change: more of them do not put it off.
+    // Whether such a change has already scheduled the next check. Further ones don't delay it.
     let mut is_touched = false;
     let mut reconcile = interval(RECONCILE_INTERVAL);
     loop {
@@ -39,39 +39,49 @@ async fn stay_registered(leader: Leader) {
                 continue;
             }
             _ = reconcile.tick() => is_touched = false,
-            // It lives as long as the handle, so this is never an error.
+            // The sender lives as long as the handle, so this is never an error.
             Ok(()) = registrations.changed() => {}
         }
         register(&leader).await;
     }
 }
 
-/// A watch of what [`register`] looks at. Without one, when too much is watched, the rounds alone see to it.
+/// A watch on everything that [`register`] checks. Without one, because too much is being watched, the regular checks
+/// have to do.
 fn watch_own_entries(node: &Handle) -> Option<Watch> {
     let name = &node.registration().node.name;
     node.watch(&[Topic::node(name), Topic::node_checks(name)]).ok()
 }
 
-async fn touched(watch: &mut Option<Watch>) {
-    match watch {
-        Some(watch) => drop(watch.changed().await),
-        None => std::future::pending().await,
-    }
-}
-
+/// Writes the leader's own entry unless it is there.
 async fn register(leader: &Leader) {
     let wanted = leader.node().registration();
     if is_registered(&leader.node().snapshot(), &wanted) {
         return;
     }
+    take_over_name(leader, &wanted.node).await;
     match leader.propose(&Operation::Register(Box::new((*wanted).clone()))).await {
-        Ok(quorate_state::Response::Refused(refusal)) => warn!(%refusal, "this server's own registration was refused"),
+        Ok(quorate_state::Response::Refused(refusal)) => warn!(%refusal, "the registration of this server was refused"),
         Ok(_) => info!(node = wanted.node.name, "registered this server"),
-        Err(error) => warn!(%error, "this server could not register itself; it tries again in a minute"),
+        Err(error) => warn!(%error, "registering this server failed; it will be retried in a minute"),
     }
 }
 
-/// Whether the catalog has everything of a registration as it would be after it.
+/// A restored snapshot may contain an entry with this server's name but the id of the server that it came from, and the
+/// catalog reserves the name of a healthy node for its id. The name now belongs to this server, so the entry loses its old
+/// id. Its services and sessions stay.
+async fn take_over_name(leader: &Leader, own: &Node) {
+    let old = leader.node().snapshot().node(&own.name).cloned();
+    let Some(old) = old.filter(|old| !old.id.is_empty() && old.id != own.id) else { return };
+    info!(node = own.name, old_id = old.id, "taking over the entry of an earlier server of this name");
+    let node = Node { id: String::new(), ..(*old).clone() };
+    let registration = Registration { node, skip_node_update: false, service: None, checks: Vec::new() };
+    if let Err(error) = leader.propose(&Operation::Register(Box::new(registration))).await {
+        warn!(%error, "the entry could not be taken over; the next attempt is in a minute");
+    }
+}
+
+/// Whether the catalog already contains everything in a registration.
 fn is_registered(state: &State, wanted: &Registration) -> bool {
     let name = &wanted.node.name;
     let node = state.node(name).is_some_and(|node| Node { stamp: Stamp::default(), ..(**node).clone() } == wanted.node);

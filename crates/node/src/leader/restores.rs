@@ -1,7 +1,7 @@
-//! Ending restores that nobody goes on with.
+//! Ends restores that nobody continues.
 //!
-//! What a restore has brought so far is a part of the replicated state until it is committed or abandoned. The server that
-//! drives it abandons it when it fails; if that server has died, the leader does.
+//! The unfinished part of a restore belongs to the replicated state until the restore is committed or abandoned. If it
+//! fails, the server that runs it abandons it; if that server has died, the leader does.
 
 use std::time::Duration;
 
@@ -11,12 +11,12 @@ use tracing::{info, warn};
 
 use super::{Duty, Leader, interval};
 
-/// How long a restore may take no step: a minute in which its client may send nothing, and then some.
+/// How long a restore may go without a step: the minute in which its client may send nothing, and some more.
 const IDLE_MAX: Duration = Duration::from_secs(90);
-/// How often the leader looks.
+/// How often the leader checks.
 const GRANULARITY: Duration = Duration::from_secs(5);
 
-/// Abandons restores that bring nothing more.
+/// Abandons restores that make no more progress.
 pub(super) struct EndRestores;
 
 impl Duty for EndRestores {
@@ -27,7 +27,7 @@ impl Duty for EndRestores {
 
 async fn end_restores(leader: Leader) {
     let mut round = interval(GRANULARITY);
-    // How far a restore had come when it was first seen there.
+    // How far the restore had come, and when that was first seen.
     let mut seen = None;
     loop {
         let now = round.tick().await;
@@ -47,8 +47,8 @@ async fn end_restores(leader: Leader) {
         }
         let (id, steps) = progress;
         match leader.propose(&Operation::Restore(RestoreStep::Abandon(id))).await {
-            Ok(_) => info!(restore = %id, steps, "a restore that nobody went on with was abandoned"),
-            Err(error) => warn!(restore = %id, %error, "a restore that nobody goes on with could not be abandoned yet"),
+            Ok(_) => info!(restore = %id, steps, "abandoned an unfinished restore that nobody continued"),
+            Err(error) => warn!(restore = %id, %error, "abandoning an unfinished restore failed and will be retried"),
         }
     }
 }

@@ -1,4 +1,4 @@
-//! Ending sessions whose time is over.
+//! Ends sessions whose time is over.
 
 use quorate_consensus::BoxFuture;
 use quorate_state::{Operation, SessionId};
@@ -22,11 +22,12 @@ impl Duty for EndSessions {
 
 /// Ends sessions together, so that they share log syncs.
 async fn end(leader: &Leader, due: Vec<SessionId>) {
+    let times = &leader.node().metrics().session_end_time;
     let ended = due.into_iter().map(|id| async move {
-        match leader.propose(&Operation::SessionDestroy(id)).await {
+        match leader.propose_timed(&Operation::SessionDestroy(id), times).await {
             Ok(_) => info!(session = %id, "session ended: its TTL passed without a renewal"),
             Err(error) => {
-                warn!(session = %id, %error, "a session whose TTL passed could not be ended yet");
+                warn!(session = %id, %error, "ending a session whose TTL passed failed and will be retried");
                 leader.node().shared().sessions.retry(id, RETRY_DELAY);
             }
         }

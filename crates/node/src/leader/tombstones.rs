@@ -1,4 +1,4 @@
-//! Forgetting tombstones that have lived long enough: those up to the index that was current one tombstone time ago.
+//! Forgets tombstones that are old enough: those up to the index that was current one tombstone TTL ago.
 
 use std::collections::VecDeque;
 use std::time::Duration;
@@ -10,10 +10,10 @@ use tracing::warn;
 
 use super::{Duty, Leader, interval};
 
-/// How often tombstones are looked at: how much longer than their time they may live.
+/// How often tombstones are checked, and so how much longer than their TTL they may live.
 const GRANULARITY: Duration = Duration::from_secs(30);
 
-/// Forgets tombstones after their time.
+/// Forgets tombstones after their TTL.
 pub(super) struct ForgetTombstones {
     pub(super) ttl: Duration,
 }
@@ -26,27 +26,28 @@ impl Duty for ForgetTombstones {
             loop {
                 let now = round.tick().await;
                 let Some(index) = timer.due(now, leader.node().published().index()) else { continue };
-                if let Err(error) = leader.propose(&Operation::Reap(index)).await {
-                    warn!(%error, index, "old tombstones could not be forgotten; the next round tries again");
+                let times = &leader.node().metrics().reap_time;
+                if let Err(error) = leader.propose_timed(&Operation::Reap(index), times).await {
+                    warn!(%error, index, "forgetting old tombstones failed and will be retried");
                 }
             }
         })
     }
 }
 
-/// Marks in time, oldest first.
+/// The indices that were current at certain times, oldest first.
 struct TombstoneTimer {
     ttl: Duration,
     marks: VecDeque<(Instant, Index)>,
 }
 
 impl TombstoneTimer {
-    /// Tombstones live for `ttl`, and after a change of leader for up to as long again.
+    /// Tombstones live for `ttl`, and for up to as long again after a change of leader.
     fn new(ttl: Duration) -> Self {
         Self { ttl, marks: VecDeque::new() }
     }
 
-    /// Notes the index that is current now; gives the largest one that was current a tombstone's time ago, once.
+    /// Records the index that is current now. Returns the largest one that was current one TTL ago, but each only once.
     fn due(&mut self, now: Instant, index: Index) -> Option<Index> {
         if self.marks.back().is_none_or(|(_, last)| *last < index) {
             self.marks.push_back((now, index));

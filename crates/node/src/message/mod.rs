@@ -1,8 +1,8 @@
-//! The bytes of requests and replies between servers.
+//! How requests and replies between servers are encoded.
 //!
-//! A message starts with [`MESSAGE_VERSION`] and the format of the values in it, which are laid out as they are in
-//! commands; a reply is in the format of its request. An error in a reply keeps what the asker acts on: whether a write may
-//! have taken place, who leads, whether to come again.
+//! A message starts with [`MESSAGE_VERSION`] and the format of its values, which are encoded as in commands. A reply
+//! has the format of its request. An error in a reply keeps everything that the asker acts on: whether a write may have
+//! been carried out, who leads, whether to try again.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::net::IpAddr;
@@ -12,69 +12,74 @@ use bytes::Bytes;
 use quorate_base::account::NoRoom;
 use quorate_consensus::{LogId, Member, Outcome, Progress, ProposeError, Role};
 use quorate_state::*;
+use tokio::sync::mpsc;
 
 use crate::codec::wire::{
-    Inexpressible, Malformed, Reader, Wire, Writer, put_bytes, wire_enum, wire_field, wire_struct,
+    Malformed, NeedsNewerFormat, Reader, Wire, Writer, put_bytes, wire_enum, wire_field, wire_struct,
 };
 use crate::codec::{FORMAT_NEWEST, Format, known};
 use crate::error::{ReadError, Refusal};
 use crate::events::{Event, EventList};
 use crate::freshness::{Consistency, Freshness};
+use crate::pool::PoolRequest;
 use crate::question::{
     Answer, FilterText, HealthQuestion, Indexed, Instance, NodeEntries, NodeMeta, NodeServices, Question, Tags, Wanted,
 };
-use crate::request::{Answered, Ask, AskEvents, Body, Caller, Knowing, Proposal, Reply, Request, Wait};
-use crate::status::{Counts, Server, Status};
+use crate::request::{
+    Answered, Archive, Ask, AskEvents, Body, Caller, Govern, Proposal, Reply, Request, StatusFreshness, Wait,
+};
+use crate::status::{Counts, Server, ServerHealth, Status};
 use crate::turns::Busy;
 use crate::txn::{Txn, TxnAnswer};
 use crate::watch::TooManyWatches;
 
-/// The version of what stands around the values of a message, the only one so far.
+/// The version of everything in a message except its values. There is only one so far.
 const MESSAGE_VERSION: u8 = 1;
-/// The longest message in bytes: what a server holds of one at most. Well above the largest transaction, and above what
-/// most answers take; a list that is longer is asked of the leader itself.
+/// The longest message in bytes, which limits what a server holds of one. It is well above the largest transaction and
+/// most answers. A longer list can only be requested from the leader directly.
 pub const MESSAGE_BYTES_MAX: usize = 64 << 20;
 
-/// Why a message was not made of a value.
+/// Why a value can't be sent as a message.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, thiserror::Error)]
 pub enum Unsendable {
     /// It is too long.
     #[error("it takes {bytes} bytes to send, and the limit is {MESSAGE_BYTES_MAX}")]
     TooLong {
-        /// How many it takes.
+        /// Its length.
         bytes: usize,
     },
-    /// It has something that the format has no place for.
+    /// It contains something that the format can't express.
     #[error(transparent)]
-    Inexpressible(#[from] Inexpressible),
+    NeedsNewerFormat(#[from] NeedsNewerFormat),
 }
 
-/// A request as it is sent to a server that knows this format.
+/// Encodes a request for a server that knows this format.
 pub fn encode_request(request: &Request, format: Format) -> Result<Bytes, Unsendable> {
     encode(format, |out| request.put(out))
 }
 
-/// The request that `bytes` hold, and the format for its reply.
+/// Decodes a request. Also returns the format for its reply.
 pub fn decode_request(bytes: &[u8]) -> Result<(Request, Format), Malformed> {
     let (reader, format) = begin(bytes)?;
     Ok((reader.last()?, format))
 }
 
-/// A reply as it is sent. One that is too long, or that can't be sent in one piece, becomes an error that says so.
+/// Encodes a reply, an archive's without its bytes. If it is too long, it becomes an error that says so.
 pub fn encode_reply(reply: &Result<Reply, Refusal>, format: Format) -> Bytes {
     let refusal = match reply {
-        Ok(Reply::Archive(_)) => Refusal::Other("an archive can't be sent in one piece".to_owned()),
         Ok(reply) => match encode(format, |out| tagged(REPLY, reply, out)) {
             Ok(bytes) => return bytes,
-            Err(error) => Refusal::Other(format!("the answer can't be sent to the server that was asked: {error}")),
+            Err(error) => {
+                Refusal::Other(format!("the leader's answer can't be sent to the server that asked: {error}"))
+            }
         },
         Err(refusal) => refusal.clone(),
     };
-    // An error is short, and every format has a place for it.
+    // An error is short, and every format can express it.
     encode(format, |out| tagged(REFUSAL, &refusal, out)).unwrap_or_default()
 }
 
-/// The reply that `bytes` hold.
+/// Decodes a reply.
 pub fn decode_reply(bytes: &[u8]) -> Result<Result<Reply, Refusal>, Malformed> {
     let (mut reader, _) = begin(bytes)?;
     match reader.byte()? {
@@ -84,7 +89,7 @@ pub fn decode_reply(bytes: &[u8]) -> Result<Result<Reply, Refusal>, Malformed> {
     }
 }
 
-/// How many bytes a question takes to send, as a measure of what it takes to keep.
+/// How many bytes a question takes when sent, as an estimate of what it takes to keep.
 pub(crate) fn question_bytes(question: &Question) -> usize {
     let mut bytes = Vec::new();
     question.put(&mut Writer::new(&mut bytes, FORMAT_NEWEST));
@@ -118,18 +123,23 @@ wire_enum!(Body {
     2 = Txn(txn),
     3 = Ask(ask),
     4 = RenewSession(id),
-    5 = Fire { event, is_for_this_agent },
+    5 = Fire(event),
     6 = Events(ask),
     7 = Save(consistency),
-    8 = Status(knowing),
+    8 = Status(freshness),
     9 = Counts,
     10 = Datacenters,
+    11 = Position(consistency),
+    12 = Govern(change),
+    13 = Servers,
+    14 = Pool(request),
+    15 = ReportCoordinate(coordinate) since 3,
 });
+wire_enum!(Govern { 1 = Remove(id), 2 = TransferLeadership(id) });
 wire_struct!(Proposal { operation, term });
-wire_struct!(Ask { question, consistency, wait });
 wire_struct!(Wait { seen, at_most });
 wire_struct!(AskEvents { name, wait });
-wire_enum!(Knowing { 1 = Local, 2 = After(consistency) });
+wire_enum!(StatusFreshness { 1 = Local, 2 = After(consistency) });
 wire_enum!(Consistency { 1 = Default, 2 = Consistent, 3 = Stale(age_max) });
 wire_struct!(EventList { index, events });
 wire_struct!(Txn { operations, places, incomplete, unknown_verbs, writes, consistency });
@@ -154,6 +164,12 @@ wire_enum!(Question {
     13 = Session(id),
     14 = NodeSessions(node),
     15 = Sessions,
+    16 = Coordinates(segment) since 3,
+    17 = NodeCoordinate { node, segment } since 3,
+    18 = Autopilot since 3,
+    19 = NodesAt(address) since 3,
+    20 = InstancesAt(address) since 3,
+    21 = NodeChange(node) since 3,
 });
 wire_struct!(HealthQuestion { service, tags, only_passing, is_imported, meta, filter });
 wire_enum!(Wanted { 1 = Any, 2 = In(status), 3 = Unknown });
@@ -169,6 +185,9 @@ wire_enum!(Answer {
     9 = Health(instances),
     10 = NodeEntries(entries),
     11 = Sessions(sessions),
+    12 = Coordinates(coordinates) since 3,
+    13 = Autopilot(autopilot) since 3,
+    14 = Change(index) since 3,
 });
 wire_struct!(NodeServices { node, has_services, services });
 wire_struct!(Instance { node, service, checks });
@@ -193,9 +212,43 @@ wire_enum!(Outcome { 1 = Unchanged, 2 = Unknown });
 wire_struct!(Counts { keys, nodes, services, instances });
 wire_struct!(Status { id, name, datacenter, role, term, format_newest, servers, progress, fatal, disk_full });
 wire_struct!(Server { id, name, address, leader, voter });
+wire_struct!(ServerHealth {
+    id,
+    name,
+    address,
+    leader,
+    voter,
+    healthy,
+    alive,
+    last_contact_ms,
+    last_log,
+    stable_since_ms,
+});
 wire_enum!(Role { 1 = Learner, 2 = Follower, 3 = Candidate, 4 = Leader, 5 = Stopped });
 wire_struct!(Progress { last_log, committed, applied, snapshot, purged });
 wire_struct!(LogId { term, index });
+
+impl Wire for Ask {
+    fn put(&self, out: &mut Writer<'_>) {
+        let Self { question, consistency, wait, near } = self;
+        question.put(out);
+        consistency.put(out);
+        wait.put(out);
+        // In an older format the answer is not sorted, which is better than none.
+        if out.knows(3) {
+            near.put(out);
+        }
+    }
+
+    fn take(from: &mut Reader<'_>) -> Result<Self, Malformed> {
+        Ok(Self {
+            question: Wire::take(from)?,
+            consistency: Wire::take(from)?,
+            wait: Wire::take(from)?,
+            near: if from.knows(3) { Wire::take(from)? } else { None },
+        })
+    }
+}
 
 impl Wire for Indexed {
     fn put(&self, out: &mut Writer<'_>) {
@@ -304,7 +357,7 @@ impl Wire for Reply {
         match self {
             Self::Written(response) => tagged(1, response, out),
             Self::Txn(answer) => tagged(2, answer, out),
-            // Whether it is shared or kept is of no use elsewhere.
+            // Whether the answer is shared or cached matters only on this server.
             Self::Answered(Answered { answer, freshness, .. }) => {
                 tagged(3, answer, out);
                 freshness.put(out);
@@ -315,7 +368,14 @@ impl Wire for Reply {
             Self::Status(status) => tagged(7, status, out),
             Self::Counts(counts) => tagged(8, counts, out),
             Self::Datacenters(names) => tagged(9, names, out),
-            Self::Archive(_) => out.push(ARCHIVE),
+            // Its bytes follow in pieces of their own.
+            Self::Archive(Archive { index, freshness, .. }) => {
+                tagged(10, index, out);
+                freshness.put(out);
+            }
+            Self::Position(index) => tagged(11, index, out),
+            Self::Servers(servers) => tagged(12, servers, out),
+            Self::Pool(_) => out.push(NEVER_SENT),
         }
     }
 
@@ -335,13 +395,29 @@ impl Wire for Reply {
             7 => Self::Status(Wire::take(from)?),
             8 => Self::Counts(Wire::take(from)?),
             9 => Self::Datacenters(Wire::take(from)?),
+            10 => {
+                let (index, freshness) = (Wire::take(from)?, Wire::take(from)?);
+                Self::Archive(Archive { index, freshness, pieces: mpsc::channel(1).1 })
+            }
+            11 => Self::Position(Wire::take(from)?),
+            12 => Self::Servers(Wire::take(from)?),
             tag => return Err(Malformed::Tag(tag)),
         })
     }
 }
 
-/// Stands for an archive, which is never sent so and never read back.
-const ARCHIVE: u8 = 255;
+/// Stands for what each agent keeps to itself. Nobody reads it.
+const NEVER_SENT: u8 = 255;
+
+impl Wire for PoolRequest {
+    fn put(&self, out: &mut Writer<'_>) {
+        out.push(NEVER_SENT);
+    }
+
+    fn take(from: &mut Reader<'_>) -> Result<Self, Malformed> {
+        Err(Malformed::Tag(from.byte()?))
+    }
+}
 
 fn tagged(tag: u8, value: &impl Wire, out: &mut Writer<'_>) {
     out.push(tag);

@@ -1,22 +1,22 @@
-//! Answering a question on a state.
+//! Answers a question on a given state.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
 
 use quorate_filter::{self as schema, FilterError, OverBudget, Schema};
-use quorate_state::{Check, CheckStatus, Node, Service, State};
+use quorate_state::{Check, CheckStatus, Node, NodeCoordinate, Service, State};
 
 use super::select::{Compiled, NodeMeta, Run, Tags};
 use super::{Answer, HealthQuestion, Indexed, Instance, NodeEntries, NodeServices, Question, Wanted, node_named};
 use crate::selection;
 
-/// An answer made of more entries than this is made away from the thread that everything else needs: it takes about a
-/// millisecond.
+/// An answer that looks at more entries than this is found on a different thread, because it takes about a millisecond,
+/// and everything else needs this one.
 const LONG_ENTRIES: usize = 4_096;
-/// So is one whose filter runs over more entries than this.
+/// The same applies if a filter looks at more entries than this.
 const LONG_FILTERED_ENTRIES: usize = 256;
 
-/// A question ready to be answered, again and again: its filter is compiled.
+/// A question that is ready to be answered again and again: its filter is compiled.
 #[derive(Debug)]
 pub(crate) struct Evaluator {
     pub(crate) question: Question,
@@ -24,7 +24,7 @@ pub(crate) struct Evaluator {
 }
 
 impl Question {
-    /// What a filter of this question runs over, if it can have one.
+    /// The question's filter and the fields it can use, if the question can have a filter.
     fn filter(&self) -> Option<(&super::FilterText, &'static Schema)> {
         match self {
             Self::Nodes { filter, .. } => Some((filter, &schema::CATALOG_NODES)),
@@ -40,19 +40,25 @@ impl Question {
             | Self::NodeEntries(_)
             | Self::Session(_)
             | Self::NodeSessions(_)
-            | Self::Sessions => None,
+            | Self::Sessions
+            | Self::Coordinates(_)
+            | Self::NodeCoordinate { .. }
+            | Self::Autopilot
+            | Self::NodesAt(_)
+            | Self::InstancesAt(_)
+            | Self::NodeChange(_) => None,
         }
     }
 
-    /// Whether its filter may have patterns, which take long to compile.
+    /// Whether the filter may contain patterns, which take long to compile.
     pub(crate) fn has_patterns(&self) -> bool {
         self.filter().is_some_and(|(text, _)| text.may_have_patterns())
     }
 
-    /// Whether the state has more than `limit` entries for the answer to be made of; looks at no more than that.
+    /// Whether the answer has to look at more than `limit` entries of the state. Stops counting there.
     pub(crate) fn has_more_than(&self, limit: usize, state: &State) -> bool {
         match self {
-            Self::Key(_) | Self::Session(_) => false,
+            Self::Key(_) | Self::Session(_) | Self::Autopilot | Self::NodeChange(_) => false,
             Self::Keys(prefix) | Self::KeyNames { prefix, .. } => {
                 state.keys_under(prefix.as_bytes()).nth(limit).is_some()
             }
@@ -62,7 +68,7 @@ impl Question {
             }
             Self::Services { .. } => state.services().nth(limit).is_some(),
             Self::Instances { service, .. } => state.instances(service).nth(limit).is_some(),
-            // An entry is an instance, its node and some checks.
+            // Each result consists of an instance, its node and some checks.
             Self::Health(question) => state.instances(&question.service).nth(limit / 4).is_some(),
             Self::NodeServices { node, .. } => state
                 .node_by_name_or_id_prefix(node)
@@ -77,12 +83,16 @@ impl Question {
             Self::ChecksIn { status: Wanted::Unknown, .. } => false,
             Self::NodeSessions(node) => state.sessions_on(node_named(state, node)).nth(limit).is_some(),
             Self::Sessions => state.sessions().nth(limit).is_some(),
+            Self::Coordinates(_) => state.coordinates().nth(limit).is_some(),
+            Self::NodeCoordinate { node, .. } => state.coordinates_of(node).nth(limit).is_some(),
+            Self::NodesAt(address) => state.nodes_at(*address).nth(limit).is_some(),
+            Self::InstancesAt(address) => state.services_at(*address).nth(limit).is_some(),
         }
     }
 }
 
 impl Evaluator {
-    /// Compiles a question's filter.
+    /// Compiles the question's filter.
     pub(crate) fn new(question: Question) -> Result<Self, FilterError> {
         let filter = match question.filter() {
             Some((filter, fields)) => filter.compile(fields)?,
@@ -91,24 +101,24 @@ impl Evaluator {
         Ok(Self { question, filter })
     }
 
-    /// How many bytes the compiled filter holds.
+    /// How many bytes the compiled filter takes.
     pub(crate) fn weight_bytes(&self) -> usize {
         self.filter.weight_bytes()
     }
 
-    /// Whether making the answer takes long; found out without making it.
+    /// Estimates whether finding the answer takes long.
     pub(crate) fn is_long(&self, state: &State) -> bool {
         let limit = if self.weight_bytes() > 0 { LONG_FILTERED_ENTRIES } else { LONG_ENTRIES };
         self.question.has_more_than(limit, state)
     }
 
-    /// The answer on a state.
+    /// The answer on this state.
     pub(crate) fn evaluate(&self, state: &State, datacenter: &str) -> Result<Indexed, OverBudget> {
         Ok(Indexed::new(self.question.index(state), self.answer(state, datacenter)?))
     }
 
     fn answer(&self, state: &State, datacenter: &str) -> Result<Answer, OverBudget> {
-        let mut look = Look { state, datacenter, filter: self.filter.run() };
+        let mut evaluation = Evaluation { state, datacenter, filter: self.filter.run() };
         Ok(match &self.question {
             Question::Key(key) => Answer::Key(state.key(key.as_bytes()).cloned()),
             Question::Keys(prefix) => {
@@ -116,21 +126,20 @@ impl Evaluator {
                 Answer::Keys(keys.map(|(key, entry)| (key.clone(), entry.clone())).collect())
             }
             Question::KeyNames { prefix, separator } => Answer::Names(state.key_names(prefix.as_bytes(), separator)),
-            Question::Nodes { meta, .. } => look.nodes(meta)?,
+            Question::Nodes { meta, .. } => evaluation.nodes(meta)?,
             Question::Services { meta, filter } if meta.is_empty() && filter.is_empty() => {
                 Answer::Services(all_service_tags(state))
             }
-            Question::Services { meta, .. } => look.services(meta)?,
-            Question::Instances { service, tags, meta, .. } => look.instances(service, tags, meta)?,
-            Question::NodeServices { node, .. } => look.node_services(node)?,
-            Question::NodeChecks { node, .. } => look.checks(state.checks_on(node_named(state, node)))?,
-            Question::ServiceChecks { service, meta, .. } => {
-                look.checks(state.checks_of_service(service).filter(|check| is_on_matching_node(state, check, meta)))?
-            }
+            Question::Services { meta, .. } => evaluation.services(meta)?,
+            Question::Instances { service, tags, meta, .. } => evaluation.instances(service, tags, meta)?,
+            Question::NodeServices { node, .. } => evaluation.node_services(node)?,
+            Question::NodeChecks { node, .. } => evaluation.checks(state.checks_on(node_named(state, node)))?,
+            Question::ServiceChecks { service, meta, .. } => evaluation
+                .checks(state.checks_of_service(service).filter(|check| is_on_matching_node(state, check, meta)))?,
             Question::ChecksIn { status, meta, .. } => {
-                look.checks(checks_in(state, *status).filter(|check| is_on_matching_node(state, check, meta)))?
+                evaluation.checks(checks_in(state, *status).filter(|check| is_on_matching_node(state, check, meta)))?
             }
-            Question::Health(question) => look.health(question)?,
+            Question::Health(question) => evaluation.health(question)?,
             Question::NodeEntries(node) => Answer::NodeEntries(NodeEntries {
                 node: state.node(node).cloned(),
                 services: state.services_on(node).cloned().collect(),
@@ -143,24 +152,35 @@ impl Evaluator {
                 Answer::Sessions(state.sessions_on(node_named(state, node)).cloned().collect())
             }
             Question::Sessions => Answer::Sessions(state.sessions().cloned().collect()),
+            Question::Coordinates(segment) => in_segment(state.coordinates(), segment.as_deref()),
+            Question::NodeCoordinate { node, segment } => in_segment(state.coordinates_of(node), segment.as_deref()),
+            Question::Autopilot => Answer::Autopilot(state.autopilot().cloned()),
+            Question::NodesAt(address) => Answer::Nodes(state.nodes_at(*address).cloned().collect()),
+            Question::InstancesAt(address) => {
+                let services = state.services_at(*address);
+                let with_nodes =
+                    services.filter_map(|service| Some((state.node(&service.node)?.clone(), service.clone())));
+                Answer::Instances(with_nodes.collect())
+            }
+            Question::NodeChange(_) => Answer::Change(self.question.index(state)),
         })
     }
 }
 
-/// One look at a state, with a filter that may leave things out.
-struct Look<'a> {
+/// Evaluates one question on a state, with its filter.
+struct Evaluation<'a> {
     state: &'a State,
     datacenter: &'a str,
     filter: Run<'a>,
 }
 
-impl<'a> Look<'a> {
+impl<'a> Evaluation<'a> {
     fn nodes(&mut self, meta: &NodeMeta) -> Result<Answer, OverBudget> {
         let nodes = self.state.nodes().filter(|node| meta.matches(&node.meta));
         Ok(Answer::Nodes(passing(nodes, |node| self.filter.passes(&selection::node(node, self.datacenter)))?))
     }
 
-    /// The tags of each service, of those instances that pass.
+    /// The names of services with the tags of all instances that pass.
     fn services(&mut self, meta: &NodeMeta) -> Result<Answer, OverBudget> {
         let mut services: BTreeMap<Box<str>, BTreeSet<Box<str>>> = BTreeMap::new();
         for service in self.state.services() {
@@ -210,7 +230,7 @@ impl<'a> Look<'a> {
     }
 }
 
-/// The checks in a state.
+/// The checks with the wanted status.
 fn checks_in(state: &State, wanted: Wanted) -> Box<dyn Iterator<Item = &Arc<Check>> + '_> {
     match wanted {
         Wanted::Any => Box::new(state.checks()),
@@ -219,7 +239,13 @@ fn checks_in(state: &State, wanted: Wanted) -> Box<dyn Iterator<Item = &Arc<Chec
     }
 }
 
-/// Those of a list that pass.
+/// The coordinates in a segment; all if none is named.
+fn in_segment<'a>(coordinates: impl Iterator<Item = &'a Arc<NodeCoordinate>>, segment: Option<&str>) -> Answer {
+    let wanted = coordinates.filter(|coordinate| segment.is_none_or(|segment| coordinate.segment == segment));
+    Answer::Coordinates(wanted.cloned().collect())
+}
+
+/// The items of a list that pass.
 fn passing<'a, T: 'a>(
     list: impl Iterator<Item = &'a Arc<T>>,
     mut passes: impl FnMut(&T) -> Result<bool, OverBudget>,
@@ -235,7 +261,7 @@ fn passing<'a, T: 'a>(
 
 fn all_service_tags(state: &State) -> BTreeMap<Box<str>, BTreeSet<Box<str>>> {
     let mut services: BTreeMap<Box<str>, BTreeSet<Box<str>>> = BTreeMap::new();
-    // Names come in order, each first without a tag and then with each of its tags.
+    // Names are in order, each first without a tag and then with each of its tags.
     let mut current: Option<(&str, BTreeSet<Box<str>>)> = None;
     for (name, tag) in state.service_tags() {
         match &mut current {
@@ -254,7 +280,7 @@ fn is_on_matching_node(state: &State, check: &Check, meta: &NodeMeta) -> bool {
     meta.is_empty() || state.node(&check.node).is_some_and(|node| meta.matches(&node.meta))
 }
 
-/// The checks that count for an instance, if the question wants it: its node's, then its own.
+/// The checks that affect an instance, if the question includes it: first its node's, then its own.
 fn wanted_checks(question: &HealthQuestion, state: &State, node: &Node, service: &Service) -> Option<Vec<Arc<Check>>> {
     if !question.tags.matches(&service.tags) || !question.meta.matches(&node.meta) {
         return None;

@@ -1,4 +1,4 @@
-//! An answer with its index, and how much there is of it.
+//! An answer with its index, and estimates of its size.
 
 use std::hash::{DefaultHasher, Hash, Hasher};
 use std::sync::{Arc, OnceLock};
@@ -11,17 +11,18 @@ use super::Answer;
 /// An answer with its index.
 #[derive(Debug)]
 pub struct Indexed {
-    /// The index to wait beyond: the last change of anything that the question depends on; at least 1.
+    /// The index that a client passes to wait for the next change: that of the last change to anything the question
+    /// depends on. At least 1.
     pub index: Index,
     /// The answer.
     pub answer: Answer,
     fingerprint: OnceLock<u64>,
-    /// Counts it among what clients make the server hold.
+    /// Counts the answer as memory held for clients.
     _charge: Option<Charge>,
 }
 
-/// How much memory an entry of an answer counts for: its place in the list, and a part of what it keeps alive after the
-/// state has let go of it.
+/// How much memory each entry of an answer counts for: its place in the list, and some of the data that the answer
+/// keeps alive after the state has let go of it.
 const ENTRY_BYTES: usize = 96;
 
 impl Indexed {
@@ -30,19 +31,19 @@ impl Indexed {
         Self { index, answer, fingerprint: OnceLock::new(), _charge: None }
     }
 
-    /// About how much memory it takes.
+    /// Roughly how much memory it takes.
     pub(crate) fn weight_bytes(&self) -> usize {
         self.answer.entries() * ENTRY_BYTES
     }
 
-    /// The same answer, counted for as long as anybody has it: while it waits to be encoded, many more may be made.
+    /// The same answer, counted as long as anybody holds it. While it waits to be encoded, many more may be found.
     pub(crate) fn counted(self, account: &Arc<Account>) -> Self {
         let bytes = self.weight_bytes();
         Self { _charge: (bytes >= COUNTED_BYTES_MIN).then(|| account.count(bytes)), ..self }
     }
 
-    /// A number that tells two answers to one question apart, whatever their index. Finding it takes long the first time if
-    /// the answer is long.
+    /// A number that differs between different answers to a question, regardless of their index. Computing it takes
+    /// long the first time if the answer is long.
     pub(crate) fn fingerprint(&self) -> u64 {
         *self.fingerprint.get_or_init(|| {
             let mut hasher = DefaultHasher::new();
@@ -54,16 +55,17 @@ impl Indexed {
 
 /// An answer with more entries than this is long.
 const LONG_ENTRIES: usize = 1_000;
-/// So is one with more bytes than this.
+/// So is an answer with more bytes than this.
 const LONG_BYTES: usize = 256 << 10;
 
 impl Answer {
-    /// Whether it takes long, some 2 ms, to look at all of it, as one does to encode it. Found out without doing it.
+    /// Whether it takes some 2 ms or more to go through all of the answer, as encoding it does. This is a quick
+    /// estimate.
     pub fn is_long(&self) -> bool {
         self.entries() > LONG_ENTRIES || self.bytes() > LONG_BYTES
     }
 
-    /// About how many bytes of texts and values there are in it.
+    /// Roughly how many bytes of text and values there are.
     fn bytes(&self) -> usize {
         let mut length = Length(0);
         self.hash_content(&mut length);
@@ -77,7 +79,7 @@ impl Answer {
     }
 
     fn hash_content(&self, hasher: &mut impl Hasher) {
-        // An entry's stamp changes with anything else of it, and its value may be large.
+        // An entry's stamp changes whenever the entry does, and its value may be large.
         let entry = |entry: &KeyEntry, hasher: &mut _| entry.stamp.hash(hasher);
         match self {
             Self::Key(None) => {}
@@ -95,18 +97,24 @@ impl Answer {
             Self::Health(instances) => instances.hash(hasher),
             Self::NodeEntries(entries) => entries.hash(hasher),
             Self::Sessions(sessions) => sessions.hash(hasher),
+            // Like an entry, a coordinate has a different index whenever it is a different one.
+            Self::Coordinates(coordinates) => coordinates.iter().for_each(|coordinate| {
+                (&coordinate.node, &coordinate.segment, coordinate.modified).hash(hasher);
+            }),
+            Self::Autopilot(autopilot) => autopilot.hash(hasher),
+            Self::Change(index) => index.hash(hasher),
         }
     }
 }
 
-/// About how many bytes there are in a value.
+/// Roughly how many bytes a value contains.
 pub fn bytes_of(value: &impl Hash) -> usize {
     let mut length = Length(0);
     value.hash(&mut length);
     length.0
 }
 
-/// Counts what it is given instead of hashing it, so that nobody has to list the fields of each type again.
+/// Counts bytes instead of hashing them, which saves listing the fields of each type again.
 struct Length(usize);
 
 impl Hasher for Length {
@@ -127,7 +135,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn few_entries_with_much_in_them_are_long() {
+    fn a_few_large_entries_make_a_long_answer() {
         let checks = |count, output: &str| {
             let check = Arc::new(Check { output: output.to_owned(), ..Check::default() });
             Answer::Checks(vec![check; count])
@@ -141,7 +149,7 @@ mod tests {
     }
 
     #[test]
-    fn a_long_answer_counts_until_the_last_who_has_it_lets_go() {
+    fn a_long_answer_counts_until_its_last_holder_drops_it() {
         let account = Account::new(1 << 30, &Registry::default());
         let names = |count: usize| Answer::Names(vec!["a".into(); count]);
         let long = Arc::new(Indexed::new(1, names(1_000)).counted(&account));

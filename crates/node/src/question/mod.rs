@@ -1,20 +1,24 @@
 //! Questions about the state, and their answers.
 //!
-//! A question is a value: it can be compared, so that those who ask the same share one evaluation; it can be sent, so that
-//! a different server answers it; and it knows which *topics* its answer depends on, so that a wait for a change sleeps
-//! until one of them is touched. An answer holds the state's own entries, which are shared and never change; how a client
-//! sees them is decided above.
+//! A question is a value. It can be compared, so that identical questions share one evaluation. It can be sent, so that
+//! a different server can answer it. And it knows which *topics* its answer depends on, so that a blocking query sleeps
+//! until one of them is touched. An answer contains the state's own entries, which are shared and never change; the
+//! layers above decide how clients see them.
 //!
-//! An answer's index is the last change of anything that the question depends on.
+//! The index of an answer is that of the last change to anything the question depends on.
 
 mod evaluate;
 mod indexed;
 mod select;
 
 use std::collections::{BTreeMap, BTreeSet};
+use std::net::IpAddr;
 use std::sync::Arc;
 
-use quorate_state::{Check, CheckStatus, Index, Key, KeyEntry, Node, Service, Session, SessionId, State, Topic};
+use quorate_state::{
+    Autopilot, Check, CheckStatus, Index, Key, KeyEntry, Node, NodeCoordinate, Service, Session, SessionId, State,
+    Topic,
+};
 
 pub(crate) use evaluate::Evaluator;
 pub use indexed::{Indexed, bytes_of};
@@ -25,98 +29,117 @@ pub use select::{FilterText, NodeMeta, TAGS_MAX, Tags};
 pub enum Question {
     /// One key. Answered by [`Answer::Key`].
     Key(Key),
-    /// All keys that start so. Answered by [`Answer::Keys`].
+    /// All keys with a prefix. Answered by [`Answer::Keys`].
     Keys(Key),
-    /// The names of keys that start so, each up to the first separator after the prefix. Answered by [`Answer::Names`].
+    /// The names of keys with a prefix, each cut off after the first separator that follows the prefix. Answered by
+    /// [`Answer::Names`].
     KeyNames {
-        /// How they start.
+        /// The prefix.
         prefix: Key,
         /// The separator; empty for whole names.
         separator: Box<[u8]>,
     },
     /// The nodes. Answered by [`Answer::Nodes`].
     Nodes {
-        /// What their metadata must have.
+        /// Metadata that the nodes must have.
         meta: NodeMeta,
-        /// Which are left out.
+        /// The filter that the nodes must pass.
         filter: FilterText,
     },
     /// The names of all services with the tags of their instances. Answered by [`Answer::Services`].
     Services {
-        /// What the metadata of their nodes must have.
+        /// Metadata that the nodes of the instances must have.
         meta: NodeMeta,
-        /// Which instances are left out.
+        /// The filter that the instances must pass.
         filter: FilterText,
     },
     /// The instances of a service. Answered by [`Answer::Instances`].
     Instances {
         /// The service.
         service: Box<str>,
-        /// The tags that they must have.
+        /// The tags that the instances must have.
         tags: Tags,
-        /// What the metadata of their nodes must have.
+        /// Metadata that their nodes must have.
         meta: NodeMeta,
-        /// Which are left out.
+        /// The filter that the instances must pass.
         filter: FilterText,
     },
-    /// A node, by its name or the beginning of its id, with its services. Answered by [`Answer::NodeServices`].
+    /// A node, given by its name or a prefix of its id, with its services. Answered by [`Answer::NodeServices`].
     NodeServices {
         /// The node.
         node: Box<str>,
-        /// Which services are left out.
+        /// The filter that the services must pass.
         filter: FilterText,
     },
-    /// The checks of a node, by its name or id, and of its services. Answered by [`Answer::Checks`].
+    /// The checks of a node, given by its name or id, and of its services. Answered by [`Answer::Checks`].
     NodeChecks {
         /// The node.
         node: Box<str>,
-        /// Which are left out.
+        /// The filter that the checks must pass.
         filter: FilterText,
     },
     /// The checks of the instances of a service. Answered by [`Answer::Checks`].
     ServiceChecks {
         /// The service.
         service: Box<str>,
-        /// What the metadata of their nodes must have.
+        /// Metadata that their nodes must have.
         meta: NodeMeta,
-        /// Which are left out.
+        /// The filter that the checks must pass.
         filter: FilterText,
     },
-    /// The checks in a state. Answered by [`Answer::Checks`].
+    /// The checks with a certain status. Answered by [`Answer::Checks`].
     ChecksIn {
-        /// The state.
+        /// The status.
         status: Wanted,
-        /// What the metadata of their nodes must have.
+        /// Metadata that their nodes must have.
         meta: NodeMeta,
-        /// Which are left out.
+        /// The filter that the checks must pass.
         filter: FilterText,
     },
-    /// The instances of a service with the checks that count for them. Answered by [`Answer::Health`].
+    /// The instances of a service, with the checks that affect them. Answered by [`Answer::Health`].
     Health(Box<HealthQuestion>),
-    /// All that there is of a node, by its name. Answered by [`Answer::NodeEntries`].
+    /// Everything about a node, given by its name. Answered by [`Answer::NodeEntries`].
     NodeEntries(Box<str>),
-    /// One session; none if what the asker named can't be one. Answered by [`Answer::Sessions`].
+    /// One session; `None` if the client's text can't be a session's id. Answered by [`Answer::Sessions`].
     Session(Option<SessionId>),
-    /// The sessions of a node, by its name or id. Answered by [`Answer::Sessions`].
+    /// The sessions of a node, given by its name or id. Answered by [`Answer::Sessions`].
     NodeSessions(Box<str>),
     /// All sessions. Answered by [`Answer::Sessions`].
     Sessions,
+    /// The network coordinates of all nodes, optionally only those in one segment. Answered by [`Answer::Coordinates`].
+    Coordinates(Option<Box<str>>),
+    /// The network coordinates of a node. Answered by [`Answer::Coordinates`].
+    NodeCoordinate {
+        /// The node's name.
+        node: Box<str>,
+        /// Only the one in this segment.
+        segment: Option<Box<str>>,
+    },
+    /// How autopilot looks after the servers. Answered by [`Answer::Autopilot`].
+    Autopilot,
+    /// The nodes at an address. Answered by [`Answer::Nodes`].
+    NodesAt(IpAddr),
+    /// The instances whose own address is this one. Answered by [`Answer::Instances`].
+    InstancesAt(IpAddr),
+    /// When anything on a node last changed, which takes less to follow than what changed. Answered by
+    /// [`Answer::Change`].
+    NodeChange(Box<str>),
 }
 
-/// A question for the instances of a service with their checks.
+/// Asks for the instances of a service with their checks.
 #[derive(Clone, Debug, PartialEq, Eq, Hash)]
 pub struct HealthQuestion {
     /// The service.
     pub service: Box<str>,
-    /// The tags that they must have.
+    /// The tags that the instances must have.
     pub tags: Tags,
-    /// Whether only instances without a failing check are wanted.
+    /// Whether to leave out instances with a check that is not passing.
     pub only_passing: bool,
-    /// Whether those imported from a peered cluster are meant. There is no such cluster, so there are none.
+    /// Whether to return only instances imported from a peered cluster. Peering doesn't exist here, so there are none.
     pub is_imported: bool,
-    /// What the metadata of their nodes must have.
+    /// Metadata that their nodes must have.
     pub meta: NodeMeta,
-    /// Which are left out.
+    /// The filter that the instances must pass.
     pub filter: FilterText,
 }
 
@@ -125,9 +148,9 @@ pub struct HealthQuestion {
 pub enum Wanted {
     /// All.
     Any,
-    /// Those in a state.
+    /// Those with this status.
     In(CheckStatus),
-    /// Those in a state that does not exist: none.
+    /// Those with a status that doesn't exist, which means none.
     Unknown,
 }
 
@@ -142,20 +165,26 @@ pub enum Answer {
     Names(Vec<Key>),
     /// Nodes, by name.
     Nodes(Vec<Arc<Node>>),
-    /// The tags of each service.
+    /// The names of services, with their tags.
     Services(BTreeMap<Box<str>, BTreeSet<Box<str>>>),
     /// Instances, by node and id.
     Instances(Vec<(Arc<Node>, Arc<Service>)>),
-    /// A node with those of its services that pass; `None` if there is no such node.
+    /// A node with those of its services that pass the filter; `None` if there is no such node.
     NodeServices(Option<NodeServices>),
     /// Checks, by node and id.
     Checks(Vec<Arc<Check>>),
-    /// Instances with the checks that count for them.
+    /// Instances with the checks that affect them.
     Health(Vec<Instance>),
-    /// All that there is of a node.
+    /// Everything about a node.
     NodeEntries(NodeEntries),
     /// Sessions, by id.
     Sessions(Vec<Arc<Session>>),
+    /// Network coordinates, by node and segment.
+    Coordinates(Vec<Arc<NodeCoordinate>>),
+    /// Autopilot's configuration; `None` if it was never set, so that the default holds.
+    Autopilot(Option<Arc<Autopilot>>),
+    /// The index of the last change.
+    Change(Index),
 }
 
 /// A node with services.
@@ -163,13 +192,13 @@ pub enum Answer {
 pub struct NodeServices {
     /// The node.
     pub node: Arc<Node>,
-    /// Whether it has any service, also if none passes the filter.
+    /// Whether it has any services, even if none passes the filter.
     pub has_services: bool,
     /// Its services, by id.
     pub services: Vec<Arc<Service>>,
 }
 
-/// An instance of a service with the checks that count for it.
+/// An instance of a service with the checks that affect it.
 #[derive(Clone, Debug, PartialEq, Eq, Hash)]
 pub struct Instance {
     /// Its node.
@@ -180,10 +209,10 @@ pub struct Instance {
     pub checks: Vec<Arc<Check>>,
 }
 
-/// All that there is of a node.
+/// Everything about a node.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Hash)]
 pub struct NodeEntries {
-    /// The node, if there is one of that name.
+    /// The node, if there is one with this name.
     pub node: Option<Arc<Node>>,
     /// Its services, by id.
     pub services: Vec<Arc<Service>>,
@@ -192,7 +221,7 @@ pub struct NodeEntries {
 }
 
 impl Question {
-    /// What the answer depends on. Which topics these are may itself depend on the state.
+    /// The topics that the answer depends on. Which ones these are may itself depend on the state.
     pub(crate) fn topics(&self, state: &State) -> Vec<Topic> {
         match self {
             Self::Key(key) => vec![Topic::Key(key.clone())],
@@ -203,13 +232,13 @@ impl Question {
             Self::Instances { service, .. } => vec![Topic::service(service)],
             Self::NodeServices { node, .. } => match state.node_by_name_or_id_prefix(node) {
                 Some(found) if state.node(node).is_some() => vec![Topic::node(&found.name)],
-                // Found by its id: a different node may come that fits as well.
+                // Found by its id. A different node that fits as well may be added.
                 Some(found) => vec![Topic::node(&found.name), Topic::node(node), Topic::Nodes],
                 None => vec![Topic::node(node), Topic::Nodes],
             },
             Self::NodeChecks { node, .. } => topics_of_node(state, node, Topic::node_checks),
             Self::NodeSessions(node) => topics_of_node(state, node, Topic::node_sessions),
-            Self::NodeEntries(node) => vec![Topic::node(node), Topic::node_checks(node)],
+            Self::NodeEntries(node) | Self::NodeChange(node) => vec![Topic::node(node), Topic::node_checks(node)],
             Self::ServiceChecks { service, .. } => vec![Topic::health(service)],
             Self::Health(question) => vec![Topic::health(&question.service)],
             Self::ChecksIn { status, meta, .. } => {
@@ -222,16 +251,21 @@ impl Question {
             Self::Session(Some(id)) => vec![Topic::Session(*id)],
             Self::Session(None) => Vec::new(),
             Self::Sessions => vec![Topic::Sessions],
+            Self::Coordinates(_) => vec![Topic::Coordinates],
+            Self::NodeCoordinate { node, .. } => vec![Topic::node_coordinate(node)],
+            Self::Autopilot => vec![Topic::Autopilot],
+            Self::NodesAt(_) => vec![Topic::Nodes],
+            Self::InstancesAt(_) => vec![Topic::Instances, Topic::Nodes],
         }
     }
 
-    /// The index of the answer on a state.
+    /// The index of the answer on this state.
     pub(crate) fn index(&self, state: &State) -> Index {
         self.topics(state).iter().map(|topic| state.last_change(topic)).max().unwrap_or(1)
     }
 
-    /// Whether answers are kept for the next asker. Those of one key are found faster than a kept one would be, and those
-    /// of a node or a session are asked for by one client each.
+    /// Whether answers are cached. A single key is found faster than a cached answer would be, nodes and sessions are each
+    /// asked about by one client, and coordinates change all the time.
     pub(crate) fn is_kept(&self) -> bool {
         match self {
             Self::Keys(_)
@@ -248,12 +282,18 @@ impl Question {
             | Self::NodeEntries(_)
             | Self::Session(_)
             | Self::NodeSessions(_)
-            | Self::Sessions => false,
+            | Self::Sessions
+            | Self::Coordinates(_)
+            | Self::NodeCoordinate { .. }
+            | Self::Autopilot
+            | Self::NodesAt(_)
+            | Self::InstancesAt(_)
+            | Self::NodeChange(_) => false,
         }
     }
 }
 
-/// The topics of a list of one node. If there is none of this name, one may come, or one of this id.
+/// The topics for a list that belongs to one node. If no node has this name, one with this name or id may be added.
 fn topics_of_node(state: &State, node: &str, topic: fn(&str) -> Topic) -> Vec<Topic> {
     match state.node(node) {
         Some(_) => vec![topic(node)],
@@ -261,7 +301,7 @@ fn topics_of_node(state: &State, node: &str, topic: fn(&str) -> Topic) -> Vec<To
     }
 }
 
-/// The name of the node that an asker means, who may have given its id.
+/// The name of the node that the client means, who may have given its id.
 fn node_named<'a>(state: &'a State, text: &'a str) -> &'a str {
     match state.node(text) {
         Some(_) => text,
@@ -270,7 +310,7 @@ fn node_named<'a>(state: &'a State, text: &'a str) -> &'a str {
 }
 
 impl Answer {
-    /// How many entries it has, as a measure of what it takes to send.
+    /// How many entries it has, as a measure of how much there is to send.
     pub fn entries(&self) -> usize {
         match self {
             Self::Key(entry) => usize::from(entry.is_some()),
@@ -284,6 +324,9 @@ impl Answer {
             Self::Health(instances) => instances.iter().map(|instance| 2 + instance.checks.len()).sum(),
             Self::NodeEntries(entries) => entries.services.len() + entries.checks.len(),
             Self::Sessions(sessions) => sessions.len(),
+            Self::Coordinates(coordinates) => coordinates.len(),
+            Self::Autopilot(autopilot) => usize::from(autopilot.is_some()),
+            Self::Change(_) => 0,
         }
     }
 }

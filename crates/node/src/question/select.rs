@@ -1,23 +1,23 @@
-//! What narrows a list: the filter of a question, its node's metadata, its tags.
+//! What narrows down a list: a question's filter, node metadata and tags.
 
 use std::collections::BTreeMap;
 
 use quorate_filter::{Budget, Filter, FilterError, OverBudget, Schema, Select};
 
-/// A filter as it was asked for, as text: two are the same if their texts are. An empty one lets everything pass.
+/// The text of a filter. Two filters are equal if their texts are. An empty one lets everything pass.
 ///
-/// A question carries the text and not what it compiles to, which is larger by orders of magnitude; it is compiled once when a
-/// question is evaluated ([`FilterText::compile`]).
+/// A question carries the text rather than the compiled filter, which is larger by orders of magnitude. The filter is
+/// compiled once, before the question is evaluated ([`FilterText::compile`]).
 #[derive(Clone, Debug, Default, PartialEq, Eq, Hash)]
 pub struct FilterText(Box<[u8]>);
 
 impl FilterText {
-    /// A filter of this text.
+    /// A filter with this text.
     pub fn new(text: &[u8]) -> Self {
         Self(text.into())
     }
 
-    /// Whether nothing is filtered out.
+    /// Whether everything passes.
     pub fn is_empty(&self) -> bool {
         self.0.is_empty()
     }
@@ -27,12 +27,12 @@ impl FilterText {
         &self.0
     }
 
-    /// Whether it may have patterns, which take long to compile.
+    /// Whether it may contain patterns, which take long to compile.
     pub(crate) fn may_have_patterns(&self) -> bool {
         Filter::may_have_patterns(&self.0)
     }
 
-    /// The filter over elements of a schema, or why the text is none.
+    /// Compiles the filter for elements of a schema.
     pub(crate) fn compile(&self, schema: &Schema) -> Result<Compiled, FilterError> {
         let filter = if self.0.is_empty() { None } else { Some(Filter::parse(&self.0, schema)?) };
         Ok(Compiled { filter })
@@ -46,18 +46,18 @@ pub(crate) struct Compiled {
 }
 
 impl Compiled {
-    /// One run of it over the elements of a list.
+    /// Starts one run over the elements of a list.
     pub(crate) fn run(&self) -> Run<'_> {
         Run { filter: self.filter.as_ref(), budget: Budget::default() }
     }
 
-    /// How many bytes it holds.
+    /// How many bytes it takes.
     pub(crate) fn weight_bytes(&self) -> usize {
         self.filter.as_ref().map_or(0, Filter::weight_bytes)
     }
 }
 
-/// A filter while it runs over the elements of one answer, with what it may still cost.
+/// A filter that is running over the elements of one answer, with the rest of its budget.
 pub(crate) struct Run<'a> {
     filter: Option<&'a Filter>,
     budget: Budget,
@@ -73,12 +73,12 @@ impl Run<'_> {
     }
 }
 
-/// What a node's metadata must have: all of these keys with these values.
+/// Metadata that a node must have: all of these keys with these values.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Hash)]
 pub struct NodeMeta(pub BTreeMap<String, String>);
 
 impl NodeMeta {
-    /// Whether nothing is asked for.
+    /// Whether every node matches.
     pub fn is_empty(&self) -> bool {
         self.0.is_empty()
     }
@@ -88,15 +88,15 @@ impl NodeMeta {
     }
 }
 
-/// The most tags that one question may ask for. Each is looked for in every instance.
+/// The most tags that one question may ask for. Each is searched for in every instance.
 pub const TAGS_MAX: usize = 64;
 
-/// The tags that an instance must have, all of them, without regard to case.
+/// The tags that an instance must have: all of them, regardless of case.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Hash)]
 pub struct Tags(Box<[Box<str>]>);
 
 impl Tags {
-    /// These tags. They are sorted and each is kept once, so that two questions for the same tags are the same.
+    /// These tags, sorted and without duplicates, so that two questions about the same tags are equal.
     pub fn new<'a>(tags: impl Iterator<Item = &'a str>) -> Self {
         let mut tags: Vec<Box<str>> = tags.map(|tag| tag.to_lowercase().into()).collect();
         tags.sort_unstable();
@@ -131,7 +131,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn all_tags_must_be_there_whatever_their_case_and_order() {
+    fn all_tags_must_match_whatever_their_case_and_order() {
         let tags = Tags::new(["B", "a", "b"].into_iter());
         assert_eq!(tags.iter().collect::<Vec<_>>(), ["a", "b"]);
         assert_eq!(tags, Tags::new(["a", "B"].into_iter()));

@@ -1,8 +1,8 @@
-//! The watched prefixes of keys. Those of one key are found in a single pass over it, however many are watched and however
-//! long they are.
+//! The watched prefixes of keys. All watched prefixes of a key are found in a single pass over it, however many there
+//! are and however long.
 //!
-//! A prefix is found by its hash, and the hash of a key's beginning lies on the way to that of all of the key. Two prefixes
-//! that share a hash are woken together, which costs a look.
+//! Prefixes are found by their hash, and hashing a key computes the hashes of all its prefixes on the way. Two prefixes
+//! with the same hash are woken together, which only costs an unnecessary look.
 
 use std::collections::{BTreeMap, HashMap};
 use std::hash::{DefaultHasher, Hasher as _};
@@ -21,10 +21,10 @@ pub(super) struct Prefixes {
 
 /// The hash of a text that grows at its end.
 #[derive(Default)]
-struct Growing(DefaultHasher);
+struct RunningHash(DefaultHasher);
 
-impl Growing {
-    /// Only the same calls are sure to give the same hash, so each byte is one.
+impl RunningHash {
+    /// Only the same sequence of calls is guaranteed to give the same hash, so there is one call per byte.
     fn add(&mut self, bytes: &[u8]) -> u64 {
         bytes.iter().for_each(|byte| self.0.write_u8(*byte));
         self.0.finish()
@@ -33,7 +33,7 @@ impl Growing {
 
 impl Prefixes {
     pub(super) fn add(&mut self, prefix: &Key, number: u64, signal: Arc<Signal>) {
-        let same_hash = self.by_hash.entry(Growing::default().add(prefix.as_bytes())).or_default();
+        let same_hash = self.by_hash.entry(RunningHash::default().add(prefix.as_bytes())).or_default();
         if let Some((_, signals)) = same_hash.iter_mut().find(|(other, _)| other == prefix) {
             return signals.add(number, signal);
         }
@@ -42,7 +42,7 @@ impl Prefixes {
     }
 
     pub(super) fn remove(&mut self, prefix: &Key, number: u64) {
-        let hash = Growing::default().add(prefix.as_bytes());
+        let hash = RunningHash::default().add(prefix.as_bytes());
         let Some(same_hash) = self.by_hash.get_mut(&hash) else { return };
         let Some(place) = same_hash.iter().position(|(other, _)| other == prefix) else { return };
         if !same_hash[place].1.remove(number) {
@@ -61,9 +61,9 @@ impl Prefixes {
         }
     }
 
-    /// The watches of each prefix of a key.
+    /// The watches of all prefixes of a key.
     pub(super) fn of<'a>(&'a self, key: &'a [u8]) -> impl Iterator<Item = &'a Signals> {
-        let (mut hash, mut hashed) = (Growing::default(), 0);
+        let (mut hash, mut hashed) = (RunningHash::default(), 0);
         let found = self.lengths.range(..=key.len()).filter_map(move |(length, _)| {
             let found = self.by_hash.get(&hash.add(&key[hashed..*length]));
             hashed = *length;
@@ -77,7 +77,7 @@ impl Prefixes {
         self.by_hash.values().flatten()
     }
 
-    /// How many hashes there are, which is how many prefixes.
+    /// How many different hashes there are, which is practically the number of prefixes.
     pub(super) fn count(&self) -> usize {
         self.by_hash.len()
     }

@@ -1,4 +1,4 @@
-//! How a watch hears of a change, and the watches of one topic.
+//! How a watch learns about a change, and the watches of one topic.
 
 use std::collections::HashMap;
 use std::sync::Arc;
@@ -23,7 +23,8 @@ impl Signal {
     }
 }
 
-/// The watches of one topic by their numbers. Mostly there is one, and when there are many each leaves without a search.
+/// The watches of one topic, by number. Usually there is only one. If there are many, each can be removed without a
+/// search.
 pub(super) enum Signals {
     One(u64, Arc<Signal>),
     Many(HashMap<u64, Arc<Signal>>),
@@ -40,7 +41,7 @@ impl Signals {
         }
     }
 
-    /// Takes a watch out; whether none is left.
+    /// Removes a watch. Returns whether none is left.
     pub(super) fn remove(&mut self, number: u64) -> bool {
         match self {
             Self::One(only, _) => *only == number,

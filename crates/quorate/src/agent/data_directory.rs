@@ -1,18 +1,108 @@
-//! Where things are in the data directory.
+//! The data directory: where things are in it, who may read it, and whether it is one of Consul's.
 
+use std::io;
 use std::path::{Path, PathBuf};
+
+use anyhow::Context as _;
+use quorate_base::Host;
+use quorate_base::disk::make_private;
+
+/// Everything that an agent keeps in its data directory.
+const OWN_NAMES: [&str; 6] = ["agent", "cluster-id", "formed", "gossip", "node-id", "raft"];
 
 /// The log and the snapshots in the data directory.
 pub(super) fn raft_directory(directory: &Path) -> PathBuf {
     directory.join("raft")
 }
 
-/// The file in the data directory that says that its log is one of a cluster.
+/// The file in the data directory that says that its log belongs to a cluster.
 pub(super) fn formed_file(directory: &Path) -> PathBuf {
     directory.join("formed")
+}
+
+/// The file in the data directory that keeps the id of the cluster that the log belongs to.
+pub(super) fn cluster_file(directory: &Path) -> PathBuf {
+    directory.join("cluster-id")
+}
+
+/// The members and keys of gossip in the data directory.
+pub(super) fn gossip_directory(directory: &Path) -> PathBuf {
+    directory.join("gossip")
 }
 
 /// The file in the data directory that keeps the node's id.
 pub(super) fn id_file(directory: &Path) -> PathBuf {
     directory.join("node-id")
+}
+
+/// Creates the directory, or makes an existing one private.
+pub(super) fn prepare(host: &Host, directory: &Path) -> io::Result<()> {
+    if directory.is_dir() {
+        close_to_others(directory);
+        return Ok(());
+    }
+    host.disk.create_directory(directory)
+}
+
+/// Makes an existing data directory private. One that also holds other files (`-data-dir=/tmp`) stays as it is: what the agent keeps
+/// there is private anyway.
+fn close_to_others(directory: &Path) {
+    let mut names = std::fs::read_dir(directory).into_iter().flatten().flatten().map(|entry| entry.file_name());
+    let is_shared = names.any(|name| !OWN_NAMES.iter().any(|own| name == *own) && name != "lost+found");
+    let files =
+        [id_file(directory), formed_file(directory), cluster_file(directory)].into_iter().filter(|file| file.is_file());
+    make_private(directory, files.chain((!is_shared).then(|| directory.to_owned())));
+}
+
+/// Whether there is a log in the directory. An error if the log is Consul's: a server started there would be empty, and the data
+/// would seem to be lost.
+pub(super) fn has_log(host: &Host, directory: &Path) -> anyhow::Result<bool> {
+    let raft = raft_directory(directory);
+    let names = match host.disk.list(&raft) {
+        Err(error) if error.kind() == io::ErrorKind::NotFound => Vec::new(),
+        names => names.with_context(|| raft.display().to_string())?,
+    };
+    if names.iter().any(|name| name.ends_with(".log")) {
+        return Ok(true);
+    }
+    if let Some(log) = names.iter().find(|name| matches!(name.as_str(), "raft.db" | "wal")) {
+        anyhow::bail!(
+            "{} holds the data of Consul ({}), which Quorate does not read; to move it: run \"consul snapshot save backup.snap\" \
+             while Consul is still running there, start this server with a new -data-dir, then run \"quorate snapshot restore \
+             backup.snap\"; or copy from the running Consul with \"quorate import http://OLD:8500\"",
+            directory.display(),
+            raft.join(log).display()
+        );
+    }
+    Ok(false)
+}
+
+#[cfg(test)]
+mod tests {
+    use std::os::unix::fs::PermissionsExt as _;
+
+    use super::*;
+
+    #[test]
+    fn a_directory_is_made_private_unless_others_use_it() {
+        let directory = std::env::temp_dir().join(format!("quorate-shared-{}", std::process::id()));
+        let mode = |path: &Path| std::fs::metadata(path).unwrap().permissions().mode() & 0o777;
+        let open = |path: &Path, mode| std::fs::set_permissions(path, std::fs::Permissions::from_mode(mode)).unwrap();
+        let host = Host::real();
+        prepare(&host, &directory).unwrap();
+        assert_eq!(mode(&directory), 0o700);
+        std::fs::write(id_file(&directory), "id").unwrap();
+        let open_all = || {
+            open(&directory, 0o755);
+            open(&id_file(&directory), 0o644);
+        };
+        open_all();
+        prepare(&host, &directory).unwrap();
+        assert_eq!((mode(&directory), mode(&id_file(&directory))), (0o700, 0o600));
+        open_all();
+        std::fs::write(directory.join("somebody's"), "").unwrap();
+        prepare(&host, &directory).unwrap();
+        assert_eq!((mode(&directory), mode(&id_file(&directory))), (0o755, 0o600));
+        std::fs::remove_dir_all(&directory).unwrap();
+    }
 }

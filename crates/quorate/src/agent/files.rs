@@ -1,20 +1,28 @@
-//! The files that an agent makes beside its data: the one with its process id, and its Unix sockets.
+//! The files that an agent makes outside its data directory: the one with its process id, its Unix sockets, and scripts that others
+//! send it.
 
-use std::io;
-use std::os::unix::fs::{FileTypeExt as _, PermissionsExt as _};
+use std::io::{self, Write as _};
+use std::os::unix::fs::{FileTypeExt as _, OpenOptionsExt as _, PermissionsExt as _};
 use std::path::{Path, PathBuf};
 
 use anyhow::{Context as _, bail};
+use quorate_base::host::{Random, RealRandom};
 use tokio::net::UnixListener;
 
 use crate::config::settings::SocketAccess;
 
-/// A file that is gone when the agent is.
+/// A file that is removed with this.
 pub(super) struct Temporary(PathBuf);
+
+impl Temporary {
+    pub(super) fn path(&self) -> &Path {
+        &self.0
+    }
+}
 
 impl Drop for Temporary {
     fn drop(&mut self) {
-        // Best effort: the process is ending, and a next one replaces it.
+        // If this fails, the next process replaces the file.
         let _ = std::fs::remove_file(&self.0);
     }
 }
@@ -25,14 +33,24 @@ pub(super) fn write_pid(path: &Path) -> anyhow::Result<Temporary> {
     Ok(Temporary(path.to_owned()))
 }
 
-/// Listens on a Unix socket, with the owner and mode that it is to have. A socket that somebody left there is replaced;
-/// any other file is not.
+/// Writes a script to a new file that only this user can read and run.
+pub(super) fn write_script(content: &[u8]) -> io::Result<Temporary> {
+    let random: &dyn Random = &RealRandom;
+    let path = std::env::temp_dir().join(format!("quorate-exec-{}", random.uuid()));
+    let mut file = std::fs::OpenOptions::new().write(true).create_new(true).mode(0o700).open(&path)?;
+    let script = Temporary(path);
+    file.write_all(content)?;
+    Ok(script)
+}
+
+/// Listens on a Unix socket with the configured owner and mode. A socket that was left there is replaced; any other file is
+/// not.
 pub(super) fn listen(path: &Path, access: &SocketAccess) -> anyhow::Result<(UnixListener, Temporary)> {
     match std::fs::symlink_metadata(path) {
         Ok(found) if found.file_type().is_socket() => {
             std::fs::remove_file(path).with_context(|| format!("old socket {}", path.display()))?;
         }
-        Ok(_) => bail!("socket {}: there is another file of this name", path.display()),
+        Ok(_) => bail!("socket {}: there is a file of this name that is not a socket", path.display()),
         Err(error) if error.kind() == io::ErrorKind::NotFound => {}
         Err(error) => return Err(error).with_context(|| format!("socket {}", path.display())),
     }
@@ -43,8 +61,7 @@ pub(super) fn listen(path: &Path, access: &SocketAccess) -> anyhow::Result<(Unix
 }
 
 fn allow(path: &Path, access: &SocketAccess) -> anyhow::Result<()> {
-    let user = access.user.as_deref().map(user_id).transpose()?;
-    let group = access.group.as_deref().map(group_id).transpose()?;
+    let (user, group) = owner(access)?;
     if user.is_some() || group.is_some() {
         std::os::unix::fs::chown(path, user, group).context("its owner can't be set")?;
     }
@@ -52,6 +69,13 @@ fn allow(path: &Path, access: &SocketAccess) -> anyhow::Result<()> {
         std::fs::set_permissions(path, std::fs::Permissions::from_mode(mode)).context("its mode can't be set")?;
     }
     Ok(())
+}
+
+/// The numbers of the user and the group that own sockets.
+pub(super) fn owner(access: &SocketAccess) -> anyhow::Result<(Option<u32>, Option<u32>)> {
+    let user = access.user.as_deref().map(user_id).transpose().context("unix_sockets.user")?;
+    let group = access.group.as_deref().map(group_id).transpose().context("unix_sockets.group")?;
+    Ok((user, group))
 }
 
 fn user_id(name: &str) -> anyhow::Result<u32> {

@@ -1,39 +1,40 @@
 //! Who this node is: a UUID that is drawn once and kept in the data directory.
 //!
-//! The raft log names its servers by it, so a directory belongs to one id: another one in the configuration is refused.
+//! The Raft log names its servers by their ids, so a directory belongs to one id. A different one in the configuration is refused.
 //!
-//! Once the log has a cluster in it, and before anything is acknowledged, the file `formed` keeps the id a second time, outside
-//! of the log's directory. With it a start tells a new server from one that lost a part of its directory:
+//! Once the log contains a cluster, and before anything is acknowledged, the file `formed` keeps the id a second time, outside
+//! the log's directory. It tells a start whether a server is new or has lost a part of its directory:
 //! - its log: it would start empty, and could vote twice in a term;
-//! - its `node-id`: under another id it is a stranger to its own cluster and waits for a leader for ever.
+//! - its `node-id`: with a different id it is a stranger to its own cluster and waits for a leader for ever.
 //!
-//! Both are refused. The id could be put back by itself, but whatever removed one file may have removed others, and a look
-//! before the server goes on costs one line to write; a wrong guess can't be taken back.
+//! Both are refused. The id could be restored automatically, but whatever removed one file may have removed others. Writing the
+//! id back takes the operator one line; a wrong guess can't be undone.
 
 use std::io;
 use std::path::Path;
 
+use anyhow::Context as _;
 use quorate_base::{Host, OpenMode};
 use uuid::Uuid;
 
-use super::data_directory::{formed_file, id_file, raft_directory};
+use super::data_directory::{cluster_file, formed_file, has_log, id_file, raft_directory};
 
 /// The text of a UUID with its line end.
 const ID_BYTES: usize = 37;
 
-/// What a data directory says of the node's id.
+/// What a data directory says about the node's id.
 pub(super) struct Identity {
     id: Uuid,
     is_kept: bool,
 }
 
 impl Identity {
-    /// The id kept in `directory`, else the configured one, else a new one for a directory without a log. Refuses a directory
-    /// that lost a part. Changes nothing.
+    /// The id kept in `directory`, otherwise the configured one, otherwise a new one for a directory without a log. Refuses a
+    /// directory that lost a part, and one of Consul. Changes nothing.
     pub(super) fn find(host: &Host, directory: &Path, configured: Option<Uuid>) -> anyhow::Result<Self> {
         let kept = read(host, &id_file(directory))?;
         let formed = read(host, &formed_file(directory))?;
-        let has_log = has_log(host, &raft_directory(directory))?;
+        let has_log = has_log(host, directory)?;
         if let Some(id) = formed.filter(|_| !has_log) {
             anyhow::bail!(
                 "{} holds no log, but {} says that server {id} was part of a cluster: its log, its vote and perhaps its \
@@ -45,12 +46,12 @@ impl Identity {
         }
         match (kept, configured, formed) {
             (Some(kept), Some(other), _) if kept != other => anyhow::bail!(
-                "{} belongs to node {kept}, but the configuration says {other}; leave node_id out or take a new directory",
+                "{} belongs to node {kept}, but the configuration says {other}; remove node_id or use a new directory",
                 directory.display()
             ),
             (Some(id), _, Some(formed)) | (None, Some(id), Some(formed)) if id != formed => anyhow::bail!(
-                "the log in {} is that of server {formed}, as {} says, but the node's id is {id}; write {formed} into {}, or \
-                 restore all of the directory from one backup",
+                "the log in {} belongs to server {formed}, according to {}, but the node's id is {id}; write {formed} into {}, \
+                 or restore the whole directory from one backup",
                 raft_directory(directory).display(),
                 formed_file(directory).display(),
                 id_file(directory).display()
@@ -58,15 +59,15 @@ impl Identity {
             (Some(id), _, _) => Ok(Self { id, is_kept: true }),
             (None, Some(id), _) => Ok(Self { id, is_kept: false }),
             (None, None, Some(formed)) => anyhow::bail!(
-                "{} is missing, and the log in {} is that of server {formed}; if nothing else is missing, write {formed} into \
+                "{} is missing, and the log in {} belongs to server {formed}; if nothing else is missing, write {formed} into \
                  the file, otherwise restore {} from a backup",
                 id_file(directory).display(),
                 raft_directory(directory).display(),
                 directory.display()
             ),
             (None, None, None) if has_log => anyhow::bail!(
-                "{} is missing, and {} holds the log of a server; write that server's id into the file (it tells it each time \
-                 that it starts, and so does the list of peers), or restore {} from a backup",
+                "{} is missing, and {} holds the log of a server; write that server's id into the file (its log has it at each \
+                 start, and the list of peers has it, too), or restore {} from a backup",
                 id_file(directory).display(),
                 raft_directory(directory).display(),
                 directory.display()
@@ -75,8 +76,19 @@ impl Identity {
         }
     }
 
+    /// The cluster that the directory belongs to. A single server of a release without this file has founded its cluster itself, and
+    /// clusters have the id of their founder.
+    pub(super) fn cluster(host: &Host, directory: &Path) -> anyhow::Result<Option<Uuid>> {
+        Ok(read(host, &cluster_file(directory))?.or(read(host, &formed_file(directory))?))
+    }
+
+    /// The id.
+    pub(super) fn id(&self) -> Uuid {
+        self.id
+    }
+
     /// Keeps the id in the directory, and gives it.
-    pub(super) fn keep(self, host: &Host, directory: &Path) -> io::Result<Uuid> {
+    pub(super) fn keep(self, host: &Host, directory: &Path) -> anyhow::Result<Uuid> {
         if !self.is_kept {
             write(host, directory, &id_file(directory), self.id)?;
         }
@@ -84,8 +96,15 @@ impl Identity {
     }
 }
 
-/// Notes, for good, that the log in the directory is that of a cluster with this server in it.
-pub(super) fn mark_formed(host: &Host, directory: &Path, id: Uuid) -> anyhow::Result<()> {
+/// Notes, for good, which cluster the log in the directory belongs to, with this server in it.
+pub(super) fn join_cluster(host: &Host, directory: &Path, id: Uuid, cluster: Uuid) -> anyhow::Result<()> {
+    if read(host, &cluster_file(directory))? != Some(cluster) {
+        write(host, directory, &cluster_file(directory), cluster)?;
+    }
+    mark_formed(host, directory, id)
+}
+
+fn mark_formed(host: &Host, directory: &Path, id: Uuid) -> anyhow::Result<()> {
     let path = formed_file(directory);
     if read(host, &path)? != Some(id) {
         write(host, directory, &path, id)?;
@@ -93,38 +112,31 @@ pub(super) fn mark_formed(host: &Host, directory: &Path, id: Uuid) -> anyhow::Re
     Ok(())
 }
 
-/// Whether there is a log file.
-fn has_log(host: &Host, raft_directory: &Path) -> io::Result<bool> {
-    match host.disk.list(raft_directory) {
-        Ok(names) => Ok(names.iter().any(|name| name.ends_with(".log"))),
-        Err(error) if error.kind() == io::ErrorKind::NotFound => Ok(false),
-        Err(error) => Err(error),
-    }
-}
-
 fn read(host: &Host, path: &Path) -> anyhow::Result<Option<Uuid>> {
     let file = match host.disk.open(path, OpenMode::Read) {
-        Ok(file) => file,
         Err(error) if error.kind() == io::ErrorKind::NotFound => return Ok(None),
-        Err(error) => return Err(error.into()),
+        file => file.with_context(|| path.display().to_string())?,
     };
     let mut text = [0; ID_BYTES];
-    let length = file.read_at(&mut text, 0)?;
+    let length = file.read_at(&mut text, 0).with_context(|| path.display().to_string())?;
     let id = std::str::from_utf8(&text[..length]).ok().and_then(|text| Uuid::try_parse(text.trim()).ok());
     match id {
         Some(id) => Ok(Some(id)),
-        None => anyhow::bail!("{} holds no UUID; write the node's id back into it", path.display()),
+        None => anyhow::bail!("{} does not contain a UUID; write the node's id back into it", path.display()),
     }
 }
 
-/// Written beside, synced and renamed, so that a crash leaves a whole file or none.
-fn write(host: &Host, directory: &Path, path: &Path, id: Uuid) -> io::Result<()> {
+/// Writes the file under a temporary name, syncs and renames it, so that a crash leaves a whole file or none.
+fn write(host: &Host, directory: &Path, path: &Path, id: Uuid) -> anyhow::Result<()> {
     let temporary = path.with_extension("new");
-    let file = host.disk.open(&temporary, OpenMode::Replace)?;
-    file.write_at(format!("{id}\n").as_bytes(), 0)?;
-    file.sync()?;
-    host.disk.rename(&temporary, path)?;
-    host.disk.sync_directory(directory)
+    let write = || {
+        let file = host.disk.open(&temporary, OpenMode::Replace)?;
+        file.write_at(format!("{id}\n").as_bytes(), 0)?;
+        file.sync()?;
+        host.disk.rename(&temporary, path)?;
+        host.disk.sync_directory(directory)
+    };
+    write().with_context(|| path.display().to_string())
 }
 
 #[cfg(test)]
@@ -137,7 +149,7 @@ mod tests {
     use super::*;
 
     fn find(host: &Host, directory: &Path, configured: Option<Uuid>) -> anyhow::Result<Uuid> {
-        Ok(Identity::find(host, directory, configured)?.keep(host, directory)?)
+        Identity::find(host, directory, configured)?.keep(host, directory)
     }
 
     #[test]
@@ -173,6 +185,20 @@ mod tests {
         assert!(
             text.starts_with("/data/raft holds no log") && text.contains("/data/formed") && text.contains("backup")
         );
+    }
+
+    #[test]
+    fn a_directory_of_consul_is_refused_with_the_way_to_move_over() {
+        let host = Host { disk: Arc::new(MemoryDisk::new(1 << 20)), ..Host::real() };
+        let directory = Path::new("/data");
+        host.disk.open(Path::new("/data/raft/raft.db"), OpenMode::CreateNew).unwrap();
+        let refusal = find(&host, directory, None).unwrap_err().to_string();
+        for part in ["/data holds the data of Consul (/data/raft/raft.db)", "consul snapshot save", "quorate import"] {
+            assert!(refusal.contains(part), "{refusal}");
+        }
+        // A server that an earlier release started there has data of its own by now.
+        host.disk.open(Path::new("/data/raft/0000000000000000.log"), OpenMode::CreateNew).unwrap();
+        assert!(find(&host, directory, Some(Uuid::from_u128(1))).is_ok());
     }
 
     #[test]

@@ -1,4 +1,4 @@
-//! Where clients are served: the addresses and sockets of HTTP, and those of DNS.
+//! Opens the addresses and sockets on which clients are served by HTTP and DNS.
 
 use std::net::SocketAddr;
 use std::sync::Arc;
@@ -17,21 +17,21 @@ use super::files::{self, Temporary};
 use crate::config::Settings;
 use crate::config::settings::DnsSettings;
 
-/// Where HTTP comes from, the certificates of HTTPS, and the files of sockets.
+/// The listeners of HTTP, the certificates of HTTPS, and the files of sockets.
 pub(super) type Listening = (Vec<Listener>, Option<Arc<Tls>>, Vec<Temporary>);
 
-/// How many connections wait in the kernel until they are taken; it has a bound of its own (`net.core.somaxconn`).
+/// How many connections may wait in the kernel to be accepted; the kernel has a bound of its own (`net.core.somaxconn`).
 const BACKLOG: i32 = 4_096;
 
 fn bind(address: SocketAddr) -> std::io::Result<TcpListener> {
     let listener = std::net::TcpListener::bind(address)?;
     listener.set_nonblocking(true)?;
-    // It listens already, with a backlog that a burst of a few hundred clients fills; this makes it longer.
+    // It listens already, but a burst of a few hundred clients would fill its backlog; this makes it longer.
     rustix::net::listen(&listener, BACKLOG)?;
     TcpListener::from_std(listener)
 }
 
-/// Takes the addresses and sockets of HTTP, for the runtime within which it is called.
+/// Opens the addresses and sockets of HTTP. They belong to the runtime in which this is called.
 pub(super) fn listen(settings: &Settings) -> anyhow::Result<Listening> {
     let http = &settings.http;
     let (mut listeners, mut sockets) = (Vec::new(), Vec::new());
@@ -55,7 +55,7 @@ pub(super) fn listen(settings: &Settings) -> anyhow::Result<Listening> {
     Ok((listeners, tls, sockets))
 }
 
-/// Takes the addresses of DNS.
+/// Opens the addresses of DNS.
 pub(super) fn listen_dns(settings: &Settings) -> anyhow::Result<Vec<Listeners>> {
     let bind = |address: &SocketAddr| {
         Listeners::bind(*address, settings.dns.zone.udp_sockets).with_context(|| format!("DNS address {address}"))
@@ -63,7 +63,7 @@ pub(super) fn listen_dns(settings: &Settings) -> anyhow::Result<Vec<Listeners>> 
     settings.dns.addresses.iter().map(bind).collect()
 }
 
-/// The zone of an agent that was started with `settings`, as `dns` has it.
+/// The zone of an agent that was started with `settings`, configured by `dns`.
 pub(super) fn zone(settings: &Settings, dns: &DnsSettings) -> anyhow::Result<Zone> {
     let settings = quorate_dns::Settings {
         datacenter: settings.datacenter.clone(),
@@ -73,7 +73,7 @@ pub(super) fn zone(settings: &Settings, dns: &DnsSettings) -> anyhow::Result<Zon
     Zone::new(settings).context("the DNS zone")
 }
 
-/// Serves DNS on threads of its own until the value is dropped; nothing if no address was taken.
+/// Serves DNS on threads of its own until the value is dropped; `None` if there are no listeners.
 pub(super) fn serve_dns(
     settings: &Settings,
     node: &Handle,

@@ -1,4 +1,4 @@
-//! The agent part of a server: its services and checks, and what the program does for its routes.
+//! The agent part of a server: its services and checks, and what the program does for the routes of the agent.
 
 use std::path::{Path, PathBuf};
 use std::sync::Arc;
@@ -7,9 +7,9 @@ use anyhow::Context as _;
 use quorate_agent::catalog::NodeCatalog;
 use quorate_agent::{Agent, Settings as AgentSettings};
 use quorate_base::Host;
-use quorate_http::{Hooks, Local, Reloading};
+use quorate_http::{Hooks, Leaving, Local, Reloading};
 use quorate_node::Handle;
-use tokio::sync::{Notify, mpsc, oneshot};
+use tokio::sync::{mpsc, oneshot};
 use tracing::warn;
 
 use super::open_files;
@@ -23,10 +23,10 @@ use crate::logging::Log;
 pub(super) struct Program {
     /// What is logged.
     pub(super) log: Log,
-    /// Told when the program is to stop.
-    pub(super) leave: Arc<Notify>,
-    /// Told who waits for the configuration to be read again.
-    pub(super) reload: mpsc::Sender<oneshot::Sender<Result<(), String>>>,
+    /// Takes those who want the program to leave, and wait until it has.
+    pub(super) leave: mpsc::Sender<oneshot::Sender<()>>,
+    /// Takes those who want a reload and wait for its result.
+    pub(super) reload: mpsc::Sender<oneshot::Sender<Result<String, String>>>,
 }
 
 /// Starts the agent.
@@ -38,22 +38,23 @@ pub(super) fn start(
     thread: Arc<SideThread>,
     program: Program,
 ) -> anyhow::Result<Local> {
+    let files = directory.join("agent");
     let directory = match settings.mode {
         Mode::Dev => None,
-        Mode::Disk(_) => Some(directory.join("agent")),
+        Mode::Disk(_) => Some(files.clone()),
     };
     let agent_settings = AgentSettings { directory, ..agent_settings(settings, node) };
     let catalog = Arc::new(NodeCatalog(node.clone()));
     let (services, checks) = (settings.definitions.services.clone(), settings.definitions.checks.clone());
     let runs_host = Host { tasks: thread, ..host.clone() };
     let agent = Agent::start(agent_settings, host.clone(), runs_host, catalog, services, checks);
-    let agent = agent.context("the agent's files")?;
-    // Only now it knows the services that requests had registered before.
+    let agent = agent.with_context(|| format!("the registrations in {}", files.display()))?;
+    // Only now does it know the services that clients registered before.
     settings.definitions.refusal(|services, checks| agent.refusal_of_files(services, checks))?;
     Ok(Local { agent, hooks: program.hooks() })
 }
 
-/// The settings of the agent, but where it keeps things.
+/// The settings of the agent, except for where its files are.
 pub(super) fn agent_settings(settings: &Settings, node: &Handle) -> AgentSettings {
     let checks = &settings.checks;
     let defaults = AgentSettings::default();
@@ -65,19 +66,21 @@ pub(super) fn agent_settings(settings: &Settings, node: &Handle) -> AgentSetting
         check_update_interval: checks.update_interval,
         discard_check_output: checks.discard_output,
         check_output_bytes_max: checks.output_bytes_max,
+        is_guarded: true,
+        commands_max: open_files::commands_of_checks(defaults.commands_max),
         docker_socket: docker_socket().unwrap_or(defaults.docker_socket),
         connections_max: open_files::share_of_checks(defaults.connections_max),
         ..defaults
     }
 }
 
-/// The socket of the Docker engine that `DOCKER_HOST` names, as Docker's own clients take it. Other ways to an engine than
-/// a socket are not served, and checks that need one say that they can't reach it.
+/// The socket of the Docker engine that `DOCKER_HOST` names, as for Docker's own clients. Only sockets are supported: with any
+/// other address, checks report that they can't reach Docker.
 fn docker_socket() -> Option<PathBuf> {
     let host = std::env::var("DOCKER_HOST").ok().filter(|host| !host.is_empty())?;
     let socket = host.strip_prefix("unix://");
     if socket.is_none() {
-        warn!(DOCKER_HOST = host, "checks reach Docker by a Unix socket only; write unix:///path");
+        warn!(DOCKER_HOST = host, "checks can reach Docker only through a Unix socket; use unix:///path");
     }
     socket.map(PathBuf::from)
 }
@@ -90,11 +93,20 @@ impl Program {
                 let reload = reload.clone();
                 Box::pin(async move {
                     let (sender, receiver) = oneshot::channel();
-                    reload.try_send(sender).map_err(|_| "too many requests to reload wait already".to_owned())?;
+                    reload.try_send(sender).map_err(|_| "too many reloads are waiting already".to_owned())?;
                     receiver.await.unwrap_or_else(|_| Err("the agent is stopping".to_owned()))
                 })
             })),
-            leave: Some(Arc::new(move || leave.notify_one())),
+            leave: Some(Arc::new(move || -> Leaving {
+                let leave = leave.clone();
+                Box::pin(async move {
+                    let (sender, receiver) = oneshot::channel();
+                    // Errors say that it is leaving already, or has left.
+                    if leave.try_send(sender).is_ok() {
+                        let _ = receiver.await;
+                    }
+                })
+            })),
             logs: Some(log.followers),
         }
     }

@@ -1,6 +1,6 @@
-//! Tells systemd how the agent is: ready, reading its configuration again, stopping.
+//! Reports the state of the agent to systemd: ready, reloading, stopping.
 //!
-//! A unit with `Type=notify` has a socket whose name is in `NOTIFY_SOCKET`. Without one, nothing is told.
+//! A unit with `Type=notify` has a socket whose name is in `NOTIFY_SOCKET`. Without one, nothing is reported.
 
 use std::os::linux::net::SocketAddrExt as _;
 use std::os::unix::net::SocketAddr;
@@ -9,22 +9,22 @@ use std::time::Duration;
 use rustix::time::{ClockId, clock_gettime};
 use tokio::net::UnixDatagram;
 
-/// How long systemd may take to take it: it reads its socket all the time.
+/// How long systemd may take to accept a report. It normally does so immediately.
 const TIMEOUT: Duration = Duration::from_secs(1);
 
-/// What is told.
+/// What is reported.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(super) enum State {
     /// Requests are answered.
     Ready,
-    /// The configuration is being read again; `Ready` follows.
+    /// The configuration is being reloaded; `Ready` follows.
     Reloading,
-    /// The end has begun.
+    /// The agent is ending.
     Stopping,
 }
 
-/// Tells the state to whoever started the agent, if it wants to know.
-pub(super) async fn tell(state: State) {
+/// Reports the state to systemd, if it asked for that.
+pub(super) async fn report(state: State) {
     let Some(name) = std::env::var_os("NOTIFY_SOCKET") else { return };
     let text = match state {
         State::Ready => "READY=1".to_owned(),
@@ -36,7 +36,7 @@ pub(super) async fn tell(state: State) {
     };
     let sent = tokio::time::timeout(TIMEOUT, send(&name, &text)).await;
     if let Err(error) = sent.unwrap_or_else(|_| Err(std::io::ErrorKind::TimedOut.into())) {
-        tracing::warn!(%error, socket = ?name, "systemd could not be told how the agent is");
+        tracing::warn!(%error, socket = ?name, "the state of the agent could not be reported to systemd");
     }
 }
 
@@ -48,7 +48,7 @@ async fn send(name: &std::ffi::OsStr, text: &str) -> std::io::Result<()> {
     UnixDatagram::from_std(socket)?.send(text.as_bytes()).await.map(drop)
 }
 
-/// The address of a socket by its name; behind an `@` it is no file.
+/// The address of a socket by its name. One that begins with `@` is not a file.
 fn address(name: &std::ffi::OsStr) -> std::io::Result<SocketAddr> {
     match name.as_encoded_bytes().strip_prefix(b"@") {
         Some(name) => SocketAddr::from_abstract_name(name),

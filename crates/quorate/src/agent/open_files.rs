@@ -3,23 +3,35 @@
 
 use tracing::{info, warn};
 
-/// Files kept for what is no client of HTTP: the log and the snapshots, sockets that listen, standard output, and clients
-/// that are being told that there are too many.
+/// Files reserved for everything except HTTP clients: the log and the snapshots, listening sockets, standard output, and
+/// connections that are just being refused because there are too many.
 const FILES_RESERVED: usize = 128;
 
-/// Files kept for DNS beside these: its connections, and questions that wait for recursors, each at its own bound.
+/// Files also reserved for DNS: its connections, and questions that wait for recursors, each at its own bound.
 const FILES_RESERVED_FOR_DNS: usize = 2_048;
 
-/// Files kept for commands that checks run, about three for each at their bound.
-const FILES_RESERVED_FOR_COMMANDS: usize = 768;
-
-/// What part of the files checks may have for the connections that they open, at most.
+/// The part of the files that checks may use for connections, and again for commands.
 const CHECKS_PART: usize = 8;
+
+/// How many files each command of a check takes.
+const FILES_OF_COMMAND: usize = 3;
+
+/// The most files that commands of checks take, with the agent's default for how many may run.
+const FILES_OF_COMMANDS_MAX: usize = 1_024 * FILES_OF_COMMAND;
 
 /// How many connections checks may have, of those wanted.
 pub(super) fn share_of_checks(wanted: usize) -> usize {
-    let limit = rustix::process::getrlimit(rustix::process::Resource::Nofile).current;
-    limit.map_or(wanted, |limit| wanted.min(usize::try_from(limit).unwrap_or(usize::MAX) / CHECKS_PART))
+    part_of_checks().map_or(wanted, |files| wanted.min(files))
+}
+
+/// How many commands checks may run at the same time, of those wanted.
+pub(super) fn commands_of_checks(wanted: usize) -> usize {
+    part_of_checks().map_or(wanted, |files| wanted.min(files / FILES_OF_COMMAND))
+}
+
+fn part_of_checks() -> Option<usize> {
+    let limit = rustix::process::getrlimit(rustix::process::Resource::Nofile).current?;
+    Some(usize::try_from(limit).unwrap_or(usize::MAX) / CHECKS_PART)
 }
 
 /// Lets this process have as many open files as it may ask for, since each client takes one, and gives that number.
@@ -43,7 +55,8 @@ fn connections_max(wanted: usize, file_limit: Option<u64>, serves_dns: bool) -> 
     let Some(limit) = file_limit else { return wanted };
     let limit = usize::try_from(limit).unwrap_or(usize::MAX);
     let for_dns = if serves_dns { FILES_RESERVED_FOR_DNS } else { 0 };
-    let reserve = FILES_RESERVED + FILES_RESERVED_FOR_COMMANDS + for_dns + limit / CHECKS_PART;
+    let for_checks = limit / CHECKS_PART;
+    let reserve = FILES_RESERVED + for_dns + for_checks + for_checks.min(FILES_OF_COMMANDS_MAX);
     wanted.min(limit - reserve.min(limit / 2))
 }
 
@@ -61,7 +74,7 @@ pub(super) fn bound_connections(wanted: usize, file_limit: Option<u64>, serves_d
             "the limit on open files leaves few connections for HTTP; raise it (ulimit -n)"
         );
     } else if bound < wanted {
-        info!(open_files, connections = bound, "the limit on open files bounds the connections of HTTP");
+        info!(open_files, connections = bound, "the open-file limit restricts HTTP connections");
     }
     bound
 }
@@ -74,8 +87,8 @@ mod tests {
     fn connections_leave_files_for_the_server() {
         assert_eq!(connections_max(32_768, None, true), 32_768);
         assert_eq!(connections_max(32_768, Some(1 << 20), true), 32_768);
-        assert_eq!(connections_max(32_768, Some(20_000), true), 20_000 - 128 - 768 - 2_048 - 2_500);
-        assert_eq!(connections_max(32_768, Some(1_024), false), 512);
+        assert_eq!(connections_max(32_768, Some(20_000), true), 20_000 - 128 - 2_048 - 2_500 - 2_500);
+        assert_eq!(connections_max(32_768, Some(1_024), false), 1_024 - 128 - 128 - 128);
         assert_eq!(connections_max(32_768, Some(120), false), 60);
         assert_eq!(connections_max(32_768, Some(120), true), 60);
     }

@@ -1,16 +1,17 @@
-//! What a server registers of itself: its node, the service of the servers, and the check that it is alive.
+//! What an agent says about itself: its node and, if it is a server, the service of the servers and the check that it is alive. A leader
+//! registers the latter two.
 
-use quorate_state::{Check, CheckStatus, Node, Registration, Service, Weights};
+use quorate_state::{Check, CheckStatus, MEMBERSHIP_CHECK, Node, Registration, SERVER_SERVICE, Service, Weights};
 use uuid::Uuid;
 
 use crate::config::Settings;
 use crate::version;
 
-/// What every node's meta carries in Consul; the empty segment is the only one there is.
+/// A key that the metadata of every node has in Consul. The empty segment is the only one.
 const SEGMENT: &str = "consul-network-segment";
 
-/// The registration of a server.
-pub(super) fn of_server(settings: &Settings, id: Uuid) -> Registration {
+/// The registration of an agent.
+pub(super) fn of_agent(settings: &Settings, id: Uuid) -> Registration {
     let name = settings.node.name.clone();
     let mut meta = settings.node.meta.clone();
     meta.insert(SEGMENT.to_owned(), String::new());
@@ -24,10 +25,10 @@ pub(super) fn of_server(settings: &Settings, id: Uuid) -> Registration {
             ..Node::default()
         },
         skip_node_update: false,
-        service: Some(server_service(settings, name.clone())),
+        service: settings.cluster.is_server.then(|| server_service(settings, name.clone())),
         checks: vec![Check {
             node: name,
-            id: "serfHealth".to_owned(),
+            id: MEMBERSHIP_CHECK.to_owned(),
             name: "Serf Health Status".to_owned(),
             status: CheckStatus::Passing,
             output: "Agent alive and reachable".to_owned(),
@@ -36,7 +37,7 @@ pub(super) fn of_server(settings: &Settings, id: Uuid) -> Registration {
     }
 }
 
-/// The service under which clients find the servers. Its meta says what Consul's clients look for.
+/// The service under which clients find the servers. Its metadata has what Consul's clients look for.
 fn server_service(settings: &Settings, node: String) -> Service {
     let meta = [
         ("non_voter", "false"),
@@ -49,10 +50,10 @@ fn server_service(settings: &Settings, node: String) -> Service {
     ];
     Service {
         node,
-        id: "consul".to_owned(),
-        name: "consul".to_owned(),
+        id: SERVER_SERVICE.to_owned(),
+        name: SERVER_SERVICE.to_owned(),
         meta: meta.map(|(key, value)| (key.to_owned(), value.to_owned())).into(),
-        port: i64::from(settings.addresses.server_port),
+        port: i64::from(settings.addresses.nodes.port()),
         weights: Weights::default(),
         ..Service::default()
     }

@@ -1,9 +1,10 @@
-//! Reads the configuration again, applies what may change while the agent runs, and says what did not.
+//! Reloads the configuration: applies what may change while the agent runs, and says what has to wait for a restart.
 //!
-//! A configuration is taken as a whole or not at all: whatever can fail is tried before anything is changed. What it holds
-//! beyond [`RELOADED`] stays as it was at the start, and each reload names the keys that wait for a restart.
+//! A configuration is accepted as a whole or not at all: everything that can fail is tried before anything is changed. Keys that are
+//! not in [`RELOADED`] keep their value from the start, and each reload names those that have changed.
 //!
-//! What goes on undisturbed: services, checks and watches that read as they did, parked queries, open connections.
+//! Services, checks and watches whose definitions are the same are not disturbed, and neither are parked queries and open
+//! connections.
 
 use std::collections::BTreeSet;
 use std::sync::Arc;
@@ -28,7 +29,7 @@ use crate::config::{self, Configuration, Purpose, Settings, Treatment};
 use crate::flags::{self, Command};
 use crate::logging::Log;
 
-/// Keys whose new values hold at once. Those of a group stand for all of it.
+/// Keys whose new values take effect immediately. A group stands for all its keys.
 const RELOADED: &[&str] = &[
     "alt_domain",
     "check",
@@ -37,9 +38,11 @@ const RELOADED: &[&str] = &[
     "checks",
     "default_query_time",
     "discard_check_output",
+    "discovery_max_stale",
     "dns_config.",
     "domain",
     "http_config.allow_write_http_from",
+    "http_config.allowed_origins",
     "http_config.block_endpoints",
     "http_config.max_header_bytes",
     "http_config.response_headers",
@@ -61,15 +64,71 @@ const RELOADED: &[&str] = &[
     "telemetry.",
     "tls.defaults.",
     "tls.https.",
+    "tls.internal_rpc.",
     "watches",
 ];
 
-/// The keys among them that say how large a write may be.
+/// Those of them that limit how large a write may be.
 const SIZES: &[&str] = &["limits.kv_max_value_size", "limits.txn_max_req_len"];
+
+/// Keys that count when a cluster is formed, and never again: not even a restart applies a new value.
+const FORMING: &[&str] = &["autopilot.", "bootstrap", "bootstrap_expect"];
 
 /// Whether a reload applies a key.
 pub(crate) fn is_reloaded(key: &str) -> bool {
-    RELOADED.iter().any(|known| *known == key || (known.ends_with('.') && key.starts_with(known)))
+    is_among(RELOADED, key)
+}
+
+fn is_among(keys: &[&str], key: &str) -> bool {
+    keys.iter().any(|known| *known == key || (known.ends_with('.') && key.starts_with(known)))
+}
+
+/// What a reload can change, where that depends on the agent's start.
+#[derive(Clone, Copy)]
+struct Changeable {
+    /// Whether HTTPS is served and will still be served, so that its certificates can be replaced; or neither.
+    https: bool,
+    /// Whether writes as large as the new limits allow fit into the log files.
+    sizes: bool,
+}
+
+impl Changeable {
+    /// Whether the new value of a key takes effect without a restart.
+    fn applies(self, key: &str) -> bool {
+        let is_of_https = key.starts_with("tls.") && !key.starts_with("tls.internal_rpc.");
+        is_reloaded(key) && (self.https || !is_of_https) && (self.sizes || !SIZES.contains(&key))
+    }
+
+    /// Adopts the settings that may change. Everything else stays as sockets, files and the log were started with.
+    fn adopt(self, now: &mut Settings, fresh: Settings) {
+        now.definitions = fresh.definitions;
+        now.warnings = fresh.warnings;
+        now.node.meta = fresh.node.meta;
+        now.drain = fresh.drain;
+        now.log.level = fresh.log.level;
+        now.dns.zone = fresh.dns.zone;
+        now.peers.tls = fresh.peers.tls;
+        now.process = ProcessSettings { pid_file: now.process.pid_file.take(), ..fresh.process };
+        now.checks = CheckSettings {
+            enable_scripts: now.checks.enable_scripts,
+            enable_local_scripts: now.checks.enable_local_scripts,
+            ..fresh.checks
+        };
+        let before = now.limits.clone();
+        now.limits = Limits { tombstone_ttl: before.tombstone_ttl, ..fresh.limits };
+        if !self.sizes {
+            now.limits.kv_value_bytes_max = before.kv_value_bytes_max;
+            now.limits.txn_body_bytes_max = before.txn_body_bytes_max;
+        }
+        let before = std::mem::take(&mut now.http);
+        now.http = HttpSettings {
+            sockets: before.sockets,
+            socket_access: before.socket_access,
+            https: before.https,
+            tls: if self.https { fresh.http.tls } else { before.tls },
+            ..fresh.http
+        };
+    }
 }
 
 /// The parts of a running agent that a reload reaches.
@@ -81,21 +140,25 @@ pub(super) struct Parts {
     pub(super) watches: Watches,
     /// Of HTTPS, if that is served.
     pub(super) tls: Option<Arc<Tls>>,
+    /// Of the connections between nodes.
+    pub(super) node_tls: Arc<quorate_peer::Tls>,
     /// DNS, if that is served.
     pub(super) dns: Option<quorate_dns::Server>,
     pub(super) telemetry: watch::Sender<TelemetrySettings>,
 }
 
-/// What the agent was started with, what it runs by now, and the parts that a reload reaches.
+/// What the agent was started with, its current settings, and the parts that a reload reaches.
 pub(super) struct Reloader {
     started: Merged,
+    /// The last configuration that was accepted.
+    accepted: Merged,
     current: Settings,
     /// The largest command that the log was started for.
     proposal_bytes_max: usize,
     parts: Parts,
 }
 
-/// Reads all that the agent was told at its start.
+/// Reads everything again that configured the agent at its start.
 fn read() -> Result<Configuration, String> {
     let Ok(Command::Agent(sources)) = flags::parse(std::env::args_os().skip(1)) else {
         return Err("the command line can't be read again".to_owned());
@@ -103,8 +166,8 @@ fn read() -> Result<Configuration, String> {
     config::read_for(Purpose::Reload, sources, &Machine::this()).map_err(|error| error.to_string())
 }
 
-/// Does what reads files on a thread of its own: a file system that hangs then holds up this reload and nothing else, and not the
-/// end of the process either.
+/// Reads files on a thread of its own: a file system that hangs then delays this reload, but nothing else, and not the end of the
+/// process either.
 async fn apart<T: Send + 'static>(work: impl FnOnce() -> T + Send + 'static) -> Result<T, String> {
     let (sender, receiver) = oneshot::channel();
     let thread = std::thread::Builder::new().name("reload".to_owned());
@@ -112,14 +175,22 @@ async fn apart<T: Send + 'static>(work: impl FnOnce() -> T + Send + 'static) -> 
     receiver.await.map_err(|_| "the configuration could not be read".to_owned())
 }
 
+/// The served keys whose values differ. Those without effect have a warning of their own.
+fn changed_keys(before: &Merged, now: &Merged) -> Vec<&'static str> {
+    let value = |of: &Merged, key: &str| of.get(key).map(|entry| entry.value.clone());
+    let served = before.iter().chain(now).filter(|(_, entry)| entry.key.treatment == Treatment::Served);
+    let keys: BTreeSet<&'static str> = served.map(|(key, _)| *key).collect();
+    keys.into_iter().filter(|key| value(before, key) != value(now, key)).collect()
+}
+
 impl Reloader {
     pub(super) fn new(configuration: Configuration, parts: Parts) -> Self {
         let Configuration { settings, merged } = configuration;
         let proposal_bytes_max = proposal_bytes_max(&settings.limits);
-        Self { started: merged, current: settings, proposal_bytes_max, parts }
+        Self { started: merged.clone(), accepted: merged, current: settings, proposal_bytes_max, parts }
     }
 
-    /// What the agent runs by now.
+    /// The current settings.
     pub(super) fn current(&self) -> &Settings {
         &self.current
     }
@@ -129,37 +200,54 @@ impl Reloader {
         self.parts.watches.stop().await;
     }
 
-    /// Reads the configuration again. An error says why nothing was changed. Given up before it is through, it has changed
-    /// nothing but certificates.
-    pub(super) async fn reload(&mut self) -> Result<(), String> {
+    /// Reads the configuration again, and says which changes need a restart, if any. An error says why nothing was changed. If it
+    /// is given up halfway, nothing but certificates has changed.
+    pub(super) async fn reload(&mut self) -> Result<String, String> {
         let configuration = apart(read).await??;
         let zone = self.check(&configuration)?;
-        // The last step that can fail, so the first that changes something.
+        // This is the last step that can fail, and so the first that changes something.
         self.replace_certificates(&configuration.settings).await?;
-        // What was said before is known.
+        // The others were logged before.
         let is_new = |warning: &&String| !self.current.warnings.contains(warning);
         for warning in configuration.settings.warnings.iter().filter(is_new) {
             warn!("{warning}");
         }
-        let Definitions { services, checks, watches, .. } = configuration.settings.definitions.clone();
-        let kept = self.kept_keys(&configuration);
-        self.adopt(configuration.settings);
+        let Configuration { settings, merged } = configuration;
+        let changeable = self.changeable(&settings);
+        let changed = changed_keys(&self.started, &merged).into_iter().filter(|key| !changeable.applies(key));
+        let (late, waiting): (Vec<_>, Vec<_>) = changed.partition(|key| is_among(FORMING, key));
+        let mut applied = changed_keys(&self.accepted, &merged);
+        applied.retain(|key| changeable.applies(key));
+        self.accepted = merged;
+        changeable.adopt(&mut self.current, settings);
         self.apply();
         if let Some(dns) = &self.parts.dns {
             dns.set_zone(zone);
         }
+        let Definitions { services, checks, watches, .. } = self.current.definitions.clone();
         for (id, error) in self.parts.agent.replace_files(services, checks) {
-            error!(id, %error, "a service or check of the configuration was not taken");
+            error!(id, %error, "a service or check of the configuration was refused");
         }
         self.parts.watches.replace(watches, &self.current);
-        if !kept.is_empty() {
-            warn!("kept until a restart: {}", kept.join(", "));
+        if !waiting.is_empty() {
+            warn!("changed, but needs a restart: {}", waiting.join(", "));
         }
-        info!("the configuration was read again");
-        Ok(())
+        if !late.is_empty() {
+            warn!("changed, but only counts for a new cluster: {}", late.join(", "));
+        }
+        if applied.is_empty() {
+            info!("configuration reloaded");
+        } else {
+            info!(applied = applied.join(", "), "configuration reloaded");
+        }
+        Ok(if waiting.is_empty() {
+            String::new()
+        } else {
+            format!("Changes that need a restart: {}", waiting.join(", "))
+        })
     }
 
-    /// Sees whether the agent would take a configuration; gives its zone.
+    /// Checks whether the agent would accept a configuration; gives its zone.
     fn check(&self, configuration: &Configuration) -> Result<Zone, String> {
         let zone = listening::zone(&self.current, &configuration.settings.dns).map_err(|error| format!("{error:#}"))?;
         let agent = &self.parts.agent;
@@ -169,76 +257,88 @@ impl Reloader {
         Ok(zone)
     }
 
-    /// Whether HTTPS is served and goes on being served, so that other certificates may take the place of its own.
-    fn keeps_tls(&self, fresh: &Settings) -> bool {
-        self.parts.tls.is_some() && fresh.http.tls.is_some()
+    fn changeable(&self, fresh: &Settings) -> Changeable {
+        Changeable {
+            https: self.parts.tls.is_some() == fresh.http.tls.is_some(),
+            sizes: proposal_bytes_max(&fresh.limits) <= self.proposal_bytes_max,
+        }
     }
 
     async fn replace_certificates(&self, fresh: &Settings) -> Result<(), String> {
+        let (tls, files) = (self.parts.node_tls.clone(), fresh.peers.tls.clone());
+        apart(move || tls.replace(files.load()?).map_err(|error| format!("TLS between nodes: {error}"))).await??;
         let (Some(tls), Some(files)) = (self.parts.tls.clone(), fresh.http.tls.clone()) else { return Ok(()) };
         let replaced = apart(move || tls.replace(&files)).await?;
         replaced.map_err(|error| fresh.http.tls_problem(&error))
     }
 
-    /// Whether writes as large as these limits allow fit into the log files.
-    fn sizes_fit(&self, fresh: &Settings) -> bool {
-        proposal_bytes_max(&fresh.limits) <= self.proposal_bytes_max
-    }
-
-    /// The keys that have another value than the agent was started with, and keep the old one.
-    fn kept_keys(&self, fresh: &Configuration) -> Vec<&'static str> {
-        let (before, now) = (&self.started, &fresh.merged);
-        let value = |of: &Merged, key: &str| of.get(key).map(|entry| entry.value.clone());
-        let holds = |key: &str| match key {
-            key if key.starts_with("tls.") => is_reloaded(key) && self.keeps_tls(&fresh.settings),
-            key if SIZES.contains(&key) => self.sizes_fit(&fresh.settings),
-            key => is_reloaded(key),
-        };
-        // What has no effect anyway says so in a warning of its own.
-        let served = before.iter().chain(now).filter(|(_, entry)| entry.key.treatment == Treatment::Served);
-        let keys: BTreeSet<&'static str> = served.map(|(key, _)| *key).collect();
-        keys.into_iter().filter(|key| value(before, key) != value(now, key) && !holds(key)).collect()
-    }
-
-    /// Takes over what may change. All else stays as sockets, files and the log were begun with.
-    fn adopt(&mut self, fresh: Settings) {
-        let (keeps_tls, sizes_fit) = (self.keeps_tls(&fresh), self.sizes_fit(&fresh));
-        let now = &mut self.current;
-        now.warnings = fresh.warnings;
-        now.node.meta = fresh.node.meta;
-        now.drain = fresh.drain;
-        now.log.level = fresh.log.level;
-        now.dns.zone = fresh.dns.zone;
-        now.process = ProcessSettings { pid_file: now.process.pid_file.take(), ..fresh.process };
-        now.checks = CheckSettings {
-            enable_scripts: now.checks.enable_scripts,
-            enable_local_scripts: now.checks.enable_local_scripts,
-            ..fresh.checks
-        };
-        let before = now.limits.clone();
-        now.limits = Limits { tombstone_ttl: before.tombstone_ttl, ..fresh.limits };
-        if !sizes_fit {
-            now.limits.kv_value_bytes_max = before.kv_value_bytes_max;
-            now.limits.txn_body_bytes_max = before.txn_body_bytes_max;
-        }
-        let HttpSettings { tls, response_headers, write_networks, blocked_paths, head_bytes_max, .. } = fresh.http;
-        now.http = HttpSettings {
-            tls: if keeps_tls { tls } else { now.http.tls.take() },
-            response_headers,
-            write_networks,
-            blocked_paths,
-            head_bytes_max,
-            ..std::mem::take(&mut now.http)
-        };
-    }
-
-    /// Has all parts go by the settings as they are now.
+    /// Has all parts use the current settings.
     fn apply(&self) {
         let Parts { log, server, agent, node, telemetry, .. } = &self.parts;
         log.set_level(self.current.log.level);
         server.set_terms(terms(&self.current));
-        node.set_registration(registration::of_server(&self.current, node.status().id));
+        node.set_registration(registration::of_agent(&self.current, node.status().id));
         agent.set_settings(local::agent_settings(&self.current, node));
         telemetry.send_replace(self.current.process.telemetry.clone());
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+    use crate::config::Sources;
+
+    fn read(hcl: &str) -> Settings {
+        let sources = Sources { is_dev: true, hcl: vec![hcl.to_owned()], ..Sources::default() };
+        config::read(sources, &Machine::this()).unwrap().settings
+    }
+
+    #[test]
+    fn each_key_that_is_reloaded_changes_the_settings() {
+        const STARTED: &str = r#"ports { https = 8501 } tls { https { cert_file = "a" key_file = "a" } }"#;
+        const FRESH: &str = r#"
+            ports { https = 8501 }
+            tls { defaults { ca_file = "b" } https { cert_file = "b" key_file = "b" } internal_rpc { verify_outgoing = true } }
+            domain = "b" alt_domain = "c" recursors = ["192.0.2.1"] dns_config { only_passing = true }
+            check_output_max_size = 5 check_update_interval = "1s" discard_check_output = true
+            default_query_time = "1s" max_query_time = "2s" session_ttl_min = "1m" discovery_max_stale = "1s"
+            http_config {
+              allow_write_http_from = ["10.0.0.0/8"] allowed_origins = ["https://b.example"]
+              block_endpoints = ["/v1/event"] max_header_bytes = 8192 response_headers { B = "b" }
+            }
+            limits {
+              http_max_conns_per_client = 5 https_handshake_timeout = "1s"
+              kv_max_value_size = 5 txn_max_ops = 5 txn_max_req_len = 6
+            }
+            leave_on_terminate = true skip_leave_on_interrupt = false performance { leave_drain_time = "1s" }
+            log_level = "ERR" node_meta { b = "b" } telemetry { metrics_prefix = "b" }
+            service { name = "a" } services = [{ name = "b" }]
+            check { name = "a" ttl = "1m" } checks = [{ name = "b" ttl = "1m" }]
+            watches = [{ type = "nodes" args = ["cat"] }]
+        "#;
+        for key in RELOADED {
+            let name = key.trim_end_matches('.').rsplit('.').next().unwrap();
+            assert!(FRESH.contains(&format!("{name} ")), "the test lacks {key}");
+        }
+        let (mut now, fresh) = (read(STARTED), read(FRESH));
+        Changeable { https: true, sizes: true }.adopt(&mut now, fresh.clone());
+        assert_eq!(now, fresh);
+    }
+
+    #[test]
+    fn what_does_not_fit_the_start_waits_for_a_restart() {
+        let changeable = Changeable { https: false, sizes: false };
+        for (key, applies) in [
+            ("tls.https.cert_file", false),
+            ("tls.internal_rpc.cert_file", true),
+            ("limits.kv_max_value_size", false),
+            ("limits.txn_max_ops", true),
+            ("datacenter", false),
+        ] {
+            assert_eq!(changeable.applies(key), applies, "{key}");
+        }
+        let (mut now, fresh) = (read(""), read("limits { kv_max_value_size = 5 txn_max_ops = 5 }"));
+        changeable.adopt(&mut now, fresh);
+        assert_eq!((now.limits.kv_value_bytes_max, now.limits.txn_operations_max), (512 << 10, 5));
     }
 }

@@ -1,10 +1,10 @@
-//! A thread with a runtime of its own, for work that must not stand in the way of consensus.
+//! A thread with a runtime of its own, for work that must not delay consensus.
 //!
-//! Checks have one: a burst of them that is due at once, or the start of a command, for which the starting thread waits until
-//! the kernel has loaded it, would hold up every write. HTTP has one if `performance.http_thread` says so.
+//! Checks have one. Otherwise every write would wait when many checks are due together, or when a command is started, which
+//! blocks the thread until the kernel has loaded it. HTTP has one if `performance.http_thread` says so.
 //!
-//! The thread starts with the first task, since an agent without checks should not pay for its memory. It ends by
-//! [`SideThread::stop`] and takes all its tasks with it, the commands of scripts included.
+//! The thread starts with its first task, so that an agent without checks does not pay for its memory. [`SideThread::stop`] ends
+//! it with all its tasks, the commands of scripts included.
 
 use std::sync::{Mutex, OnceLock, PoisonError};
 use std::thread::JoinHandle;
@@ -15,7 +15,7 @@ use quorate_base::host::Task;
 use tokio::runtime::{Builder, Handle};
 use tokio::sync::oneshot;
 
-/// A thread with a runtime of its own, once something is to be done on it.
+/// A thread with a runtime of its own, which starts when it is needed.
 pub(super) struct SideThread {
     name: &'static str,
     runtime: OnceLock<Handle>,
@@ -34,7 +34,7 @@ impl SideThread {
         Self { name, runtime: OnceLock::new(), running: Mutex::default() }
     }
 
-    /// Its runtime. Sockets belong to the runtime within which they were opened.
+    /// Its runtime. Sockets belong to the runtime in which they were opened.
     pub(super) fn runtime(&self) -> &Handle {
         self.runtime.get_or_init(|| match start(self.name) {
             Ok((runtime, running)) => {
@@ -42,13 +42,13 @@ impl SideThread {
                 runtime
             }
             Err(error) => {
-                tracing::warn!(%error, "there is no thread for {}: consensus shares its own", self.name);
+                tracing::warn!(%error, "can't start a thread for {}; it shares the consensus thread", self.name);
                 Handle::current()
             }
         })
     }
 
-    /// Ends the thread, with all that runs on it.
+    /// Ends the thread and everything that runs on it.
     pub(super) fn stop(&self) {
         let running = self.running.lock().unwrap_or_else(PoisonError::into_inner).take();
         if let Some(Running { stop, thread }) = running {
@@ -64,9 +64,9 @@ fn start(name: &str) -> io::Result<(Handle, Running)> {
     let handle = runtime.handle().clone();
     let (stop, stopped) = oneshot::channel::<()>();
     let thread = thread::Builder::new().name(name.to_owned()).spawn(move || {
-        // It is dropped, and never told anything.
+        // Nothing is ever sent: the sender is dropped.
         let _ = runtime.block_on(stopped);
-        // Without waiting for names that are being looked up.
+        // This does not wait for host names that are being resolved.
         runtime.shutdown_background();
     })?;
     Ok((handle, Running { stop, thread }))

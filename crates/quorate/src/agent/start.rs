@@ -1,4 +1,4 @@
-//! The start of the agent, in its order: what can be refused comes first, what others see comes last.
+//! The start of the agent in its order: what can be refused comes first, what others see comes last.
 //!
 //! 1. the ports and sockets are taken: a second server on the same machine then touches no data;
 //! 2. the data directory and the node's id;
@@ -7,50 +7,60 @@
 
 use std::path::{Path, PathBuf};
 use std::sync::Arc;
+use std::time::Duration;
 
 use anyhow::Context as _;
 use quorate_agent::Agent;
 use quorate_base::metrics::Registry;
 use quorate_base::{Host, MemoryDisk};
 use quorate_http::{Local, Server};
-use quorate_node::{BoxFuture, Handle, Member, NodeId, Rpc, RpcReply, Transport, TransportError};
+use quorate_node::{Body, Cluster, Consistency, Handle, NodeId, Reply, Request, StatusFreshness};
 use tokio::sync::watch;
 use tracing::{info, warn};
 
 use super::data_directory::raft_directory;
 use super::files::Temporary;
-use super::identity::{self, Identity};
+use super::identity::Identity;
 use super::reload::{Parts, Reloader};
 use super::side_thread::SideThread;
 use super::terms::{http_settings, node_config, terms};
 use super::watches::Watches;
-use super::{files, listening, local, open_files, telemetry};
+use super::{
+    Askers, banner, cluster, data_directory, events, files, listening, local, measure, open_files, preflight, telemetry,
+};
 use crate::config::settings::Mode;
-use crate::config::{Configuration, Settings};
+use crate::config::{Configuration, Purpose, Settings};
 use crate::version;
 
 /// How much a development server may keep: the log and snapshots of some hundred thousand keys.
 const DEV_DISK_BYTES: u64 = 2 << 30;
 
+/// How long to wait for a leader before asking again.
+const RETRY_INTERVAL: Duration = Duration::from_secs(1);
+
+/// How long the others may take to hear that this node leaves; as in Consul.
+const LEAVE_TIMEOUT: Duration = Duration::from_secs(15);
+
 /// An agent that serves its clients.
 pub(super) struct Running {
     pub(super) node: Handle,
     pub(super) reloader: Reloader,
+    pub(super) cluster: Cluster,
     server: Server,
     agent: Agent,
     check_thread: Arc<SideThread>,
     http_thread: Option<Arc<SideThread>>,
-    /// Its sockets and the file with its process id: they go with it.
+    /// Its sockets and the file with its process id, which are removed with it.
     _files: Vec<Temporary>,
 }
 
-/// Starts all parts of the agent. Dropped before it is through, it leaves nothing that was acknowledged.
+/// Starts all parts of the agent. If it is dropped halfway, nothing was acknowledged yet.
 pub(super) async fn start(configuration: Configuration, program: local::Program) -> anyhow::Result<Running> {
     let settings = &configuration.settings;
     let file_limit = open_files::raise_limit();
     let (host, directory) = storage(settings);
-    let identity = Identity::find(&host, &directory, settings.node.id).context("data directory")?;
-    check_bootstrap(settings, &directory)?;
+    preflight::check(settings, Purpose::Start)?;
+    let identity = Identity::find(&host, &directory, settings.node.id)?;
     let http_thread = settings.http_thread.then(|| Arc::new(SideThread::new("http")));
     let (listeners, tls, mut files) = {
         let _within = http_thread.as_ref().map(|thread| thread.runtime().enter());
@@ -59,15 +69,22 @@ pub(super) async fn start(configuration: Configuration, program: local::Program)
     let dns_listeners = listening::listen_dns(settings)?;
     files.extend(settings.process.pid_file.as_deref().map(files::write_pid).transpose()?);
 
-    host.disk.create_directory(&directory).with_context(|| format!("data directory {}", directory.display()))?;
-    let id = identity.keep(&host, &directory).context("node id")?;
-    let metrics = Registry::new(host.wall.now_ms());
-    let node = start_node(settings, id, &directory, &host, &metrics).await?;
+    if let Mode::Disk(directory) = &settings.mode {
+        data_directory::prepare(&host, directory).with_context(|| format!("data directory {}", directory.display()))?;
+    }
+    let id = identity.keep(&host, &directory)?;
     let log = program.log.clone();
+    log.print(&banner::of(settings, id));
+    info!(version = version::QUORATE, node = settings.node.name, %id, data = banner::data(settings), "starting");
+    let metrics = Registry::new(host.wall.now_ms());
+    let node_tls = cluster::tls(settings, &host)?;
+    let (node, cluster) = start_node(settings, id, &directory, &host, &metrics, node_tls.clone()).await?;
+    measure::register(&metrics, &node, tls.clone());
     log.lost.count_into(&metrics);
     let check_thread = Arc::new(SideThread::new("checks"));
     let local = local::start(settings, &host, &directory, &node, check_thread.clone(), program)?;
     let agent = local.agent.clone();
+    node.receive_events(Arc::new(events::Receiver::new(settings, &node, &agent)));
 
     let server = http_server(settings, id, file_limit, &node, local, &metrics);
     let http_host = match &http_thread {
@@ -77,30 +94,49 @@ pub(super) async fn start(configuration: Configuration, program: local::Program)
     serve_http(&http_host, &server, listeners);
     let dns = listening::serve_dns(settings, &node, &host, &metrics, dns_listeners)?;
     let (telemetry, telemetry_settings) = watch::channel(settings.process.telemetry.clone());
-    host.spawn(telemetry::send(telemetry_settings, settings.node.name.clone(), metrics));
-    let mut watches = Watches::new(&host);
+    host.spawn(telemetry::send(telemetry_settings, hostname(), metrics));
+    let mut watches = Watches::new(&host, agent.guard());
     watches.replace(settings.definitions.watches.clone(), settings);
-    info!(node = settings.node.name, %id, version = version::QUORATE, "the agent is running");
+    // Test containers and scripts wait for these words of Consul's.
+    info!("Consul agent running!");
 
     let (server_parts, agent_parts) = (server.clone(), agent.clone());
-    let parts =
-        Parts { log, server: server_parts, agent: agent_parts, node: node.clone(), watches, tls, dns, telemetry };
+    let parts = Parts {
+        log,
+        server: server_parts,
+        agent: agent_parts,
+        node: node.clone(),
+        watches,
+        tls,
+        node_tls,
+        dns,
+        telemetry,
+    };
     let reloader = Reloader::new(configuration, parts);
-    Ok(Running { node, reloader, server, agent, check_thread, http_thread, _files: files })
+    Ok(Running { node, reloader, cluster, server, agent, check_thread, http_thread, _files: files })
 }
 
 impl Running {
-    /// Lets handlers of watches and clients finish, then stops taking part.
-    pub(super) async fn end_in_order(&mut self) {
+    /// Lets a different server lead, lets handlers of watches and clients finish, then stops taking part, or leaves for good if it is
+    /// `leaving`.
+    pub(super) async fn end_in_order(&mut self, leaving: Option<Askers>) {
+        self.node.hand_over().await;
         self.reloader.stop_watches().await;
-        let open = self.server.drain().await;
-        if open > 0 {
-            warn!(open, "connections were still busy when the time for them was over");
+        let asking = leaving.as_ref().map_or(0, Vec::len);
+        let open = self.server.drain(asking).await;
+        if open > asking {
+            warn!(open, "connections were still busy when their time was up");
         }
         let drain = self.reloader.current().drain;
         if tokio::time::timeout(drain, self.agent.settle()).await.is_err() {
-            warn!("what TTL checks were told last is not on disk: the disk did not take it in time");
+            warn!("the last reports of TTL checks are not on disk: writing them took too long");
         }
+        if let Some(askers) = leaving {
+            self.cluster.leave(&self.node, LEAVE_TIMEOUT).await;
+            drop(askers);
+            self.server.drain(0).await;
+        }
+        self.cluster.stop(drain).await;
         self.node.shutdown().await;
         self.check_thread.stop();
         if let Some(thread) = &self.http_thread {
@@ -109,7 +145,7 @@ impl Running {
     }
 }
 
-/// The machine to run on, and where on it the data is, or will be.
+/// The machine to run on, and where its data is, or will be.
 fn storage(settings: &Settings) -> (Host, PathBuf) {
     let mut host = Host::real();
     match &settings.mode {
@@ -121,30 +157,43 @@ fn storage(settings: &Settings) -> (Host, PathBuf) {
     }
 }
 
-/// A server that neither starts a cluster nor is part of one already would wait for ever, so it is refused.
-fn check_bootstrap(settings: &Settings, directory: &Path) -> anyhow::Result<()> {
-    if !settings.bootstrap && !raft_directory(directory).exists() {
-        let directory = directory.display();
-        anyhow::bail!(
-            "-data-dir: {directory} holds no server's data yet; start a first server with -bootstrap-expect=1"
-        );
-    }
-    Ok(())
-}
-
-/// Starts the server's part in consensus; nobody is served yet.
+/// Starts the node, which looks for others. No client is served yet.
 async fn start_node(
     settings: &Settings,
     id: NodeId,
     directory: &Path,
     host: &Host,
     metrics: &Registry,
-) -> anyhow::Result<Handle> {
+    tls: Arc<quorate_peer::Tls>,
+) -> anyhow::Result<(Handle, Cluster)> {
+    let has_log = data_directory::has_log(host, directory)?;
     let config = node_config(settings, id, raft_directory(directory), metrics.clone());
-    let node = Handle::start(config, Vec::new(), host.clone(), Arc::new(NoPeers)).await?;
-    // Before anything is acknowledged.
-    identity::mark_formed(host, directory, id).context("data directory")?;
-    Ok(node)
+    let cluster = cluster::config(settings, id, host, directory, metrics, tls)?;
+    let (node, cluster) = quorate_node::start_cluster(config, cluster, Vec::new(), host).await?;
+    if has_log {
+        host.spawn(say_what_was_recovered(node.clone()));
+    }
+    Ok((node, cluster))
+}
+
+/// Says how much the data directory held. A server can't know that before there is a leader, because only the leader knows
+/// how much of the log is committed.
+async fn say_what_was_recovered(node: Handle) {
+    let status = || Request::local(Body::Status(StatusFreshness::After(Consistency::Default)));
+    while node.serve(status()).await.reply().await.is_err() {
+        tokio::time::sleep(RETRY_INTERVAL).await;
+    }
+    let counts = node.serve(Request::local(Body::Counts)).await.reply().await;
+    let index = node.status().progress.applied.map_or(0, |at| at.index);
+    if let Ok(Reply::Counts(counts)) = counts {
+        let (keys, nodes, services) = (counts.keys, counts.nodes, counts.instances);
+        info!(index, keys, nodes, services, "recovered the data");
+    }
+}
+
+/// The name of the machine, which the names of gauges contain in Consul.
+fn hostname() -> String {
+    rustix::system::uname().nodename().to_string_lossy().into_owned()
 }
 
 fn http_server(
@@ -161,20 +210,10 @@ fn http_server(
 
 fn serve_http(host: &Host, server: &Server, listeners: Vec<quorate_http::Listener>) {
     for listener in listeners {
-        info!(on = %listener.name(), "serving HTTP");
+        info!(address = %listener.name(), "serving HTTP");
         let server = server.clone();
         host.spawn(async move { server.serve(listener).await });
     }
     let keeper = server.clone();
     host.spawn(async move { keeper.keep_metrics().await });
-}
-
-/// The way to other servers, of which there are none yet.
-struct NoPeers;
-
-impl Transport for NoPeers {
-    fn call(&self, _: NodeId, member: &Member, _: Rpc) -> BoxFuture<'static, Result<RpcReply, TransportError>> {
-        let error = TransportError::Unreachable(format!("{}: servers do not talk to each other yet", member.name));
-        Box::pin(std::future::ready(Err(error)))
-    }
 }

@@ -1,8 +1,8 @@
-//! Sends measurements to a statsd or a DogStatsD: every ten seconds, over UDP, in packets that fit a network's frame.
+//! Sends metrics to StatsD or DogStatsD: every ten seconds, over UDP, in packets that fit into a network frame.
 //!
-//! A counter is sent as what was added since the last time, a gauge as what it is. Of what is sampled (times, sizes) the
-//! mean is sent with how many samples it stands for, so that counts and sums come out right; their spread is in
-//! `/v1/agent/metrics`. What can't be sent is dropped: measurements must not hold up what they measure.
+//! A counter is sent as what was added since the last time, and a gauge as its value. For samples (times, sizes), the mean is sent
+//! with the number of samples that it stands for, so that counts and sums come out right; their spread is in `/v1/agent/metrics`.
+//! What can't be sent is dropped: metrics must not delay what they measure.
 
 use std::collections::BTreeMap;
 use std::fmt::Write as _;
@@ -14,17 +14,17 @@ use tracing::warn;
 
 use crate::config::settings::TelemetrySettings;
 
-/// The most bytes of a packet: what fits an Ethernet frame behind the headers of IPv6 and UDP.
+/// The most bytes of a packet: what fits into an Ethernet frame after the headers of IPv6 and UDP.
 const PACKET_BYTES_MAX: usize = 1_432;
 
-/// Sends measurements for as long as it is polled, by the settings as they are then.
+/// Sends metrics for as long as it is polled, by the current settings. `hostname` is the machine's.
 pub(super) async fn send(mut settings: watch::Receiver<TelemetrySettings>, hostname: String, registry: Registry) {
     let mut sender = Sender { settings: TelemetrySettings::default(), hostname, sent: BTreeMap::new() };
     loop {
         if !settings.borrow().has_target() {
-            // The other side lives as long as the agent.
+            // The sender of settings lives as long as the agent.
             let _ = settings.wait_for(TelemetrySettings::has_target).await;
-            // What was counted before is no news to whom it was not to be told.
+            // What was counted before there was a target is not sent.
             drop(sender.changes(registry.read().readings));
         }
         tokio::time::sleep(INTERVAL).await;
@@ -33,7 +33,7 @@ pub(super) async fn send(mut settings: watch::Receiver<TelemetrySettings>, hostn
         for (address, is_dog) in sender.targets() {
             let lines = changes.iter().filter_map(|change| sender.line(change, is_dog));
             if let Err(error) = transmit(&address, packets(lines)).await {
-                warn!(address, %error, "measurements could not be sent");
+                warn!(address, %error, "metrics could not be sent");
             }
         }
     }
@@ -68,17 +68,17 @@ fn packets(lines: impl Iterator<Item = String>) -> Vec<String> {
 struct Sender {
     settings: TelemetrySettings,
     hostname: String,
-    /// What counters and samples stood at when they were sent: how many, and their sum.
+    /// The state of counters and samples when they were last sent: how many, and their sum.
     sent: BTreeMap<MetricName, (u64, f64)>,
 }
 
 /// What happened to a metric since it was last sent.
 struct Change {
     name: MetricName,
-    what: What,
+    kind: ChangeKind,
 }
 
-enum What {
+enum ChangeKind {
     Gauge(f64),
     Added(f64),
     /// The mean of so many.
@@ -86,7 +86,7 @@ enum What {
 }
 
 impl Sender {
-    /// Whom they are sent to, and whether he takes tags.
+    /// Where metrics are sent, and whether tags are understood there.
     fn targets(&self) -> Vec<(String, bool)> {
         let settings = &self.settings;
         let targets = [(settings.statsd.clone(), false), (settings.dogstatsd.clone(), true)];
@@ -96,20 +96,20 @@ impl Sender {
     fn changes(&mut self, readings: Vec<Reading>) -> Vec<Change> {
         let mut changes = Vec::new();
         for Reading { name, value } in readings {
-            let what = match value {
-                Value::Gauge(value) => What::Gauge(value),
+            let kind = match value {
+                Value::Gauge(value) => ChangeKind::Gauge(value),
                 Value::Counter { total, .. } => {
                     let (_, before) = self.sent.insert(name.clone(), (0, total)).unwrap_or_default();
-                    What::Added(total - before)
+                    ChangeKind::Added(total - before)
                 }
                 Value::Sample { count, sum, .. } => {
                     let (count_before, sum_before) = self.sent.insert(name.clone(), (count, sum)).unwrap_or_default();
                     let count = count.saturating_sub(count_before);
-                    What::Sampled((sum - sum_before) / count.max(1) as f64, count)
+                    ChangeKind::Sampled((sum - sum_before) / count.max(1) as f64, count)
                 }
             };
-            if !matches!(what, What::Added(0.0) | What::Sampled(_, 0)) {
-                changes.push(Change { name, what });
+            if !matches!(kind, ChangeKind::Added(0.0) | ChangeKind::Sampled(_, 0)) {
+                changes.push(Change { name, kind });
             }
         }
         changes
@@ -118,33 +118,28 @@ impl Sender {
     /// The line for a change; none if it is filtered out.
     fn line(&self, change: &Change, is_dog: bool) -> Option<String> {
         let rest = change.name.name.strip_prefix("consul.").unwrap_or(change.name.name);
-        let prefix = &self.settings.prefix;
-        let name = if prefix.is_empty() { rest.to_owned() } else { format!("{prefix}.{rest}") };
-        if !self.is_sent(&name) {
+        let name_with = |hostname: &str| {
+            let parts = [self.settings.prefix.as_str(), hostname, rest];
+            parts.into_iter().filter(|part| !part.is_empty()).collect::<Vec<_>>().join(".")
+        };
+        if !self.is_sent(&name_with("")) {
             return None;
         }
-        let is_gauge = matches!(change.what, What::Gauge(_));
-        let mut name = if is_gauge && self.settings.has_hostname && !is_dog {
-            if prefix.is_empty() {
-                format!("{}.{rest}", self.hostname)
-            } else {
-                format!("{prefix}.{}.{rest}", self.hostname)
-            }
-        } else {
-            name
-        };
+        // DogStatsD adds the host as a tag.
+        let has_hostname = matches!(change.kind, ChangeKind::Gauge(_)) && self.settings.has_hostname && !is_dog;
+        let mut name = name_with(if has_hostname { &self.hostname } else { "" });
         let labels = &change.name.labels;
         if !is_dog {
-            // Statsd knows no labels: their values become a part of the name.
+            // StatsD has no labels: their values become a part of the name.
             labels.iter().for_each(|(_, value)| name.extend([".", value]));
         }
         let mut line: String = name.chars().map(|c| if matches!(c, ':' | ' ' | '|' | '@') { '_' } else { c }).collect();
         // Writing to a String can't fail.
-        let _ = match change.what {
-            What::Gauge(value) => write!(line, ":{value}|g"),
-            What::Added(value) => write!(line, ":{value}|c"),
-            What::Sampled(mean, 1) => write!(line, ":{mean}|ms"),
-            What::Sampled(mean, count) => write!(line, ":{mean}|ms|@{}", 1.0 / count as f64),
+        let _ = match change.kind {
+            ChangeKind::Gauge(value) => write!(line, ":{value}|g"),
+            ChangeKind::Added(value) => write!(line, ":{value}|c"),
+            ChangeKind::Sampled(mean, 1) => write!(line, ":{mean}|ms"),
+            ChangeKind::Sampled(mean, count) => write!(line, ":{mean}|ms|@{}", 1.0 / count as f64),
         };
         if is_dog {
             let own = labels.iter().map(|(label, value)| format!("{label}:{value}"));
@@ -156,7 +151,7 @@ impl Sender {
         Some(line)
     }
 
-    /// Whether a name is sent: the longest rule that it begins with says so.
+    /// Whether a name is sent: the longest rule that it begins with decides.
     fn is_sent(&self, name: &str) -> bool {
         let rules = self.settings.rules.iter().filter(|(prefix, _)| name.starts_with(prefix));
         rules.max_by_key(|(prefix, _)| prefix.len()).map_or(self.settings.sends_by_default, |(_, is_sent)| *is_sent)
@@ -203,7 +198,7 @@ mod tests {
     }
 
     #[test]
-    fn the_longest_rule_says_what_is_sent() {
+    fn the_longest_rule_decides_what_is_sent() {
         let rules = vec![("consul".to_owned(), false), ("consul.kv".to_owned(), true)];
         assert_eq!(lines(TelemetrySettings { rules, ..settings() }, false), ["consul.kv.put.ok:3|c"]);
         assert!(lines(TelemetrySettings { sends_by_default: false, ..settings() }, false).is_empty());

@@ -1,77 +1,92 @@
-//! The settings as the parts of a server take them.
+//! Converts the settings to those of each part of a server.
 
-use std::net::SocketAddr;
 use std::path::PathBuf;
+use std::time::Duration;
 
 use quorate_base::Account;
 use quorate_base::duration::GoDuration;
 use quorate_base::metrics::Registry;
 use quorate_node::codec::FORMAT_NEWEST;
-use quorate_node::{Config, ConsensusConfig, Member, NodeId};
+use quorate_node::{Config, ConsensusConfig, NodeId};
+use quorate_state::Autopilot;
 
 use super::{open_files, registration};
 use crate::config::Settings;
-use crate::config::settings::{Limits, Mode};
+use crate::config::settings::{AutopilotSettings, Limits, Mode};
 use crate::version;
 
-/// Heartbeats for each step of `raft_multiplier`, in milliseconds.
-const HEARTBEAT_MS: u64 = 40;
 /// The shortest silence before an election for each step of `raft_multiplier`, in milliseconds.
-const ELECTION_MS: u64 = 200;
+const ELECTION_MS: u64 = 60;
+/// The least that it can be: a busy machine keeps a process waiting for a good part of that. Many configurations made for Consul have a
+/// multiplier of 1, which means a second there.
+const ELECTION_MS_MIN: u64 = 250;
+/// How many heartbeats fit into that silence.
+const HEARTBEATS: u64 = 5;
 
-/// How long a request waits for a leader to be found, as long as Consul's.
-const LEADER_WAIT_MS: u64 = 7_000;
-
-/// The most parked requests; each costs a connection as well, of which there are no more.
+/// The most parked requests. Each also takes a connection, and there are no more of those.
 const PARKED_MAX: usize = 32_768;
-/// How much memory clients may make the server hold: bodies on their way in, answers not read yet, parked requests. A
-/// quarter of it is one client's.
+/// How much memory the server holds for clients: bodies that arrive, answers that they have not read, parked requests. One client
+/// may use a quarter of it.
 const CLIENT_MEMORY_BYTES_MAX: usize = 512 << 20;
-/// About how many bytes of answers the node keeps for the next asker: as many as HTTP keeps of their encoded form.
+/// About how many bytes of answers the node keeps for the next client. HTTP keeps as much in encoded form.
 const KEPT_ANSWER_BYTES_MAX: usize = 16 << 20;
-/// Kept answers wait for changes, too. Each counts for at least half a kilobyte, so this is how many there can be.
+/// The most answers that are kept: each counts for at least half a kilobyte. They also wait for changes.
 const KEPT_ANSWERS_MAX: usize = KEPT_ANSWER_BYTES_MAX / 512;
 
 pub(super) fn node_config(settings: &Settings, id: NodeId, directory: PathBuf, metrics: Registry) -> Config {
-    let addresses = &settings.addresses;
-    let multiplier = u64::from(settings.raft_multiplier);
+    let election_ms = (ELECTION_MS * u64::from(settings.raft_multiplier)).max(ELECTION_MS_MIN);
     let defaults = ConsensusConfig::new(id, directory);
     let proposal_bytes_max = proposal_bytes_max(&settings.limits);
     let consensus = ConsensusConfig {
-        heartbeat_ms: HEARTBEAT_MS * multiplier,
-        election_ms_min: ELECTION_MS * multiplier,
-        election_ms_max: 2 * ELECTION_MS * multiplier,
+        heartbeat_ms: election_ms / HEARTBEATS,
+        election_ms_min: election_ms,
+        election_ms_max: 2 * election_ms,
         proposal_bytes_max,
         proposals_bytes_max: defaults.proposals_bytes_max.max(proposal_bytes_max),
         segment_bytes: defaults.segment_bytes.max(8 * proposal_bytes_max as u64),
         ..defaults
     };
-    let member = Member {
-        name: settings.node.name.clone(),
-        address: SocketAddr::new(addresses.advertise, addresses.server_port).to_string(),
-    };
     Config {
-        consensus,
+        id,
+        consensus: settings.cluster.is_server.then_some(consensus),
         name: settings.node.name.clone(),
         datacenter: settings.datacenter.clone(),
-        version: version::QUORATE.to_owned(),
         peers: None,
-        first_members: if settings.bootstrap { [(id, member)].into() } else { Default::default() },
-        registration: registration::of_server(settings, id),
+        gossip: None,
+        registration: registration::of_agent(settings, id),
+        autopilot: autopilot(&settings.cluster.autopilot),
         format_newest: FORMAT_NEWEST,
         tombstone_ttl_ms: settings.limits.tombstone_ttl.as_millis() as u64,
         watches_max: PARKED_MAX + KEPT_ANSWERS_MAX,
         account: Account::new(CLIENT_MEMORY_BYTES_MAX, &metrics),
         parked_max: PARKED_MAX,
         kept_answer_bytes_max: KEPT_ANSWER_BYTES_MAX,
-        leader_wait_ms: LEADER_WAIT_MS,
+        restore_step_bytes: RESTORE_STEP_BYTES,
+        leader_wait_ms: settings.peers.leader_wait.as_millis() as u64,
+        request_timeout: settings.peers.request_timeout,
+        request_rate: settings.peers.request_rate,
         metrics,
     }
 }
 
-/// The largest command: room for the largest value or transaction that HTTP lets in, as it is encoded, and for what an eighth
-/// of a log file of the usual size takes. So these limits can be raised up to there while the server runs; beyond, log files
-/// have to be larger from the start.
+fn autopilot(settings: &AutopilotSettings) -> Autopilot {
+    let nanoseconds = |duration: Duration| i64::try_from(duration.as_nanos()).unwrap_or(i64::MAX);
+    Autopilot {
+        cleanup_dead_servers: settings.cleanup_dead_servers,
+        last_contact_threshold_ns: nanoseconds(settings.last_contact_threshold),
+        max_trailing_logs: settings.max_trailing_logs,
+        min_quorum: settings.min_quorum,
+        server_stabilization_time_ns: nanoseconds(settings.server_stabilization_time),
+        ..Autopilot::default()
+    }
+}
+
+/// The size of a restore's steps. Any log accepts commands that are larger.
+const RESTORE_STEP_BYTES: usize = 512 << 10;
+
+/// The largest command: room for the largest value or transaction that HTTP accepts, in encoded form, and at least an eighth of a
+/// log file of the usual size. The limits of HTTP can be raised up to that while the server runs; beyond, log files have to be larger
+/// from the start.
 pub(super) fn proposal_bytes_max(limits: &Limits) -> usize {
     const ENCODING_BYTES: usize = 64 << 10;
     let largest = limits.kv_value_bytes_max.max(limits.txn_body_bytes_max) + ENCODING_BYTES;
@@ -87,8 +102,8 @@ pub(super) fn http_settings(settings: &Settings, id: NodeId, file_limit: Option<
         consul_version: version::CONSUL_API.to_owned(),
         quorate_version: version::QUORATE.to_owned(),
         advertise_address: addresses.advertise.to_string(),
-        server_port: addresses.server_port,
-        gossip_port: addresses.gossip_port,
+        server_port: addresses.nodes.port(),
+        gossip_port: addresses.gossip.port(),
         http_port: addresses.http.first().map_or(0, |address| address.port()),
         data_directory: match &settings.mode {
             Mode::Dev => String::new(),
@@ -114,12 +129,14 @@ pub(super) fn terms(settings: &Settings) -> quorate_http::Terms {
         session_ttl_min: GoDuration::from_ms(limits.session_ttl_min.as_millis() as u64),
         wait_default: limits.wait_default,
         wait_max: limits.wait_max,
+        discovery_max_stale: limits.discovery_max_stale,
         connections_per_client_max: limits.connections_per_client_max,
         handshake_timeout: limits.handshake_timeout,
         head_bytes_max: settings.http.head_bytes_max,
         response_headers: settings.http.response_headers.clone(),
         blocked_paths: settings.http.blocked_paths.clone(),
         write_networks: settings.http.write_networks.clone(),
+        allowed_origins: settings.http.allowed_origins.clone(),
         drain_timeout: settings.drain,
     }
 }

@@ -1,24 +1,25 @@
 //! Runs the watches of the configuration.
 //!
-//! A watch is a task that asks the agent's own HTTP listener, by the same client and plan as the `watch` command: what is
-//! asked has its meaning, its limits and its JSON in the routes alone. News is handled before the next question, so runs of
-//! one watch never overlap, and whatever changes during a run is one more run.
+//! A watch is a task that asks the agent's own HTTP listener, with the same client and plan as the `watch` command, so that only the
+//! routes know what a question means, its limits and its JSON. A change is handled before the next question: runs of one watch never
+//! overlap, and all that changes during a run leads to one more run.
 //!
 //! **Invariants**
-//! - A watch that a reload did not change goes on with what it knows: its handler does not run for it.
-//! - A handler's processes are ended with their children when its watch is removed or the agent stops; what a reload
-//!   brings begins only when what it takes away has ended.
+//! - A watch that a reload did not change keeps what it knows, and its handler does not run because of the reload.
+//! - A handler ends with everything it started when its watch is removed, or when the agent stops or is killed. The new watches of a
+//!   reload start only when the removed ones have ended.
 
 mod handling;
 
 use std::sync::Arc;
 
-use quorate_agent::run::Sender;
+use quorate_agent::run::Guard;
 use quorate_api::client::{Address, Client, ClientSettings, Consistency, Query, TlsError, TlsSettings};
 use quorate_base::Host;
 use tokio::sync::{oneshot, watch};
 use tracing::{error, info, warn};
 
+use self::handling::Runner;
 use crate::config::Settings;
 use crate::config::watches::Watch;
 use crate::watch::Plan;
@@ -27,9 +28,9 @@ use crate::watch::Plan;
 pub(super) struct Watches {
     host: Host,
     listener: Option<Listener>,
-    sender: Arc<Sender>,
+    runner: Arc<Runner>,
     running: Vec<Running>,
-    /// Those that were told to end: each resolves when it has.
+    /// Those that are ending: each resolves when it has ended.
     ending: Vec<oneshot::Receiver<()>>,
 }
 
@@ -41,12 +42,13 @@ struct Running {
 }
 
 impl Watches {
-    /// None yet.
-    pub(super) fn new(host: &Host) -> Self {
-        Self { host: host.clone(), listener: None, sender: Arc::default(), running: Vec::new(), ending: Vec::new() }
+    /// None yet. The guard ends their scripts if the agent is killed.
+    pub(super) fn new(host: &Host, guard: Option<Arc<Guard>>) -> Self {
+        let runner = Arc::new(Runner::new(guard));
+        Self { host: host.clone(), listener: None, runner, running: Vec::new(), ending: Vec::new() }
     }
 
-    /// Runs these, and no others. Those that begin ask where these settings say that the agent listens.
+    /// Runs these watches and no others. New ones ask where the agent listens according to these settings.
     pub(super) fn replace(&mut self, watches: Vec<Watch>, settings: &Settings) {
         self.listener = Listener::of(settings);
         let mut before = std::mem::take(&mut self.running);
@@ -71,10 +73,10 @@ impl Watches {
         let _ = gone.changed().await;
     }
 
-    /// Tells watches to end. The result is closed when they, and those before them, have.
+    /// Ends watches. The result is closed when they, and those that were ending before, have ended.
     fn end(&mut self, watches: Vec<Running>) -> watch::Receiver<()> {
         for Running { stop, ended, watch } in watches {
-            info!(handler = watch.name, "a watch ends");
+            info!(handler = watch.name, "watch removed");
             drop(stop);
             self.ending.push(ended);
         }
@@ -94,27 +96,27 @@ impl Watches {
     fn start(&mut self, watch: Watch, mut after: watch::Receiver<()>) {
         let client = match self.listener.as_ref().map(|listener| listener.client(&watch)) {
             Some(Ok(client)) => client,
-            Some(Err(error)) => return error!(handler = watch.name, %error, "a watch can't ask this agent"),
-            None => return warn!(handler = watch.name, "a watch is not run: this agent serves no HTTP to ask"),
+            Some(Err(error)) => return error!(handler = watch.name, %error, "a watch can't connect to this agent"),
+            None => return warn!(handler = watch.name, "a watch does not run, because this agent does not serve HTTP"),
         };
         let (stop, mut stopped) = watch::channel(());
         let (ends, ended) = oneshot::channel::<()>();
         let consistency = if watch.is_stale { Consistency::Stale } else { Consistency::Default };
         let query = Query { consistency, ..Query::default() };
         let mut plan = Plan::new(client, watch.question.clone(), query);
-        let (handler, name, sender) = (watch.handler.clone(), watch.name.clone(), self.sender.clone());
+        let (handler, name, runner) = (watch.handler.clone(), watch.name.clone(), self.runner.clone());
         self.host.spawn(async move {
             let _ends = ends;
             let _ = after.changed().await;
             loop {
                 let failed = |problem: &str, wait| {
-                    warn!(handler = name, problem, ?wait, "a watch was not answered, and asks again after a while");
+                    warn!(handler = name, problem, ?wait, "a watch got no answer and will ask again");
                 };
                 let news = tokio::select! {
                     _ = stopped.changed() => return,
                     news = plan.news(failed) => news,
                 };
-                handling::handle(&handler, &name, news, &sender, &mut stopped).await;
+                runner.run(&handler, &name, news, &mut stopped).await;
             }
         });
         self.running.push(Running { watch, stop, ended });
@@ -144,7 +146,7 @@ impl Listener {
         let sockets = http.sockets.iter().map(|path| format!("unix://{}", path.display()));
         let secure = http.https.iter().map(|address| local("https", address));
         let address = in_the_clear.chain(sockets).chain(secure).find_map(|address| address.parse().ok())?;
-        // It is this very process, whatever names its certificate has; its own is what it shows if clients must have one.
+        // It talks to its own process, whatever names the certificate has. If clients need one, it presents the same certificate.
         let files = http.tls.as_ref();
         let tls = TlsSettings {
             is_unverified: true,

@@ -1,39 +1,43 @@
-//! The commands that tell an agent to do something: `reload`, `leave`, `join`, `force-leave`, `maint` and `monitor`.
+//! The commands that control an agent: `reload`, `leave`, `join`, `force-leave`, `maint` and `monitor`.
 
 use std::collections::BTreeMap;
 
 use serde::Deserialize;
 
-use super::connect::{ask, client, query, tell};
+use super::connect::{client, get, put, query};
 use super::output::{Failure, no_arguments, note, print, write};
 use crate::child::Shutdown;
 use crate::flags::{BareFlags, ForceLeaveFlags, JoinFlags, MaintFlags, MonitorFlags};
 
-/// Makes the agent read its configuration again.
+/// Makes the agent reload its configuration. Quorate's agents answer with the changes that need a restart, Consul's with nothing.
 pub(super) async fn reload(flags: BareFlags) -> Result<(), Failure> {
-    tell(&client(&flags.http, None)?, "/v1/agent/reload", &[], Vec::new(), "Error reloading").await?;
-    print("Configuration reload triggered")
+    let answer = put(&client(&flags.http, None).await?, "/v1/agent/reload", &[], Vec::new(), "Error reloading").await?;
+    print("Configuration reload triggered")?;
+    if !answer.is_empty() {
+        note(String::from_utf8_lossy(&answer));
+    }
+    Ok(())
 }
 
-/// Makes the agent leave and end.
+/// Makes the agent leave the cluster and shut down.
 pub(super) async fn leave(flags: BareFlags) -> Result<(), Failure> {
     no_arguments(&flags.arguments)?;
-    tell(&client(&flags.http, None)?, "/v1/agent/leave", &[], Vec::new(), "Error leaving").await?;
+    put(&client(&flags.http, None).await?, "/v1/agent/leave", &[], Vec::new(), "Error leaving").await?;
     print("Graceful leave complete")
 }
 
-/// Makes the agent join others.
+/// Makes the agent join a cluster.
 pub(super) async fn join(flags: JoinFlags) -> Result<(), Failure> {
     if flags.arguments.is_empty() {
         return Err(Failure::new("At least one address to join must be specified."));
     }
-    let client = client(&flags.http, None)?;
+    let client = client(&flags.http, None).await?;
     let parameters = if flags.wan.unwrap_or(false) { &[("wan", "1")][..] } else { &[] };
     let mut joined = 0;
     for address in &flags.arguments {
         let path = format!("/v1/agent/join/{address}");
-        match tell(&client, &path, parameters, Vec::new(), &format!("Error joining address '{address}'")).await {
-            Ok(()) => joined += 1,
+        match put(&client, &path, parameters, Vec::new(), &format!("Error joining address '{address}'")).await {
+            Ok(_) => joined += 1,
             Err(failure) => note(failure),
         }
     }
@@ -43,20 +47,20 @@ pub(super) async fn join(flags: JoinFlags) -> Result<(), Failure> {
     print(format!("Successfully joined cluster by contacting {joined} nodes."))
 }
 
-/// Makes a failed member count as one that has left.
+/// Marks a failed member as left.
 pub(super) async fn force_leave(flags: ForceLeaveFlags) -> Result<(), Failure> {
     let [name] = flags.arguments.as_slice() else {
         return Err(Failure::new("A single node name must be specified to force leave."));
     };
-    let client = client(&flags.http, None)?;
+    let client = client(&flags.http, None).await?;
     let mut parameters = Vec::new();
     parameters.extend(flags.prune.unwrap_or(false).then_some(("prune", "1")));
     parameters.extend(flags.wan.unwrap_or(false).then_some(("wan", "1")));
     let path = format!("/v1/agent/force-leave/{name}");
-    tell(&client, &path, &parameters, Vec::new(), "Error force leaving").await
+    put(&client, &path, &parameters, Vec::new(), "Error force leaving").await.map(drop)
 }
 
-/// A check of the agent, as far as maintenance needs it.
+/// The parts of a check that show maintenance.
 #[derive(Deserialize)]
 #[serde(rename_all = "PascalCase")]
 struct Check {
@@ -69,7 +73,7 @@ struct Check {
     service_id: String,
 }
 
-/// Begins or ends maintenance, or prints what is in it.
+/// Starts or ends maintenance mode, or prints what is in it.
 pub(super) async fn maint(flags: MaintFlags) -> Result<(), Failure> {
     let (enable, disable) = (flags.enable.unwrap_or(false), flags.disable.unwrap_or(false));
     if enable && disable {
@@ -82,7 +86,7 @@ pub(super) async fn maint(flags: MaintFlags) -> Result<(), Failure> {
             _ => print_maintenance(&flags).await,
         };
     }
-    let client = client(&flags.http, None)?;
+    let client = client(&flags.http, None).await?;
     let (path, subject) = match flags.service.as_str() {
         "" => ("/v1/agent/maintenance".to_owned(), None),
         service => (format!("/v1/agent/service/maintenance/{service}"), Some(service)),
@@ -93,7 +97,7 @@ pub(super) async fn maint(flags: MaintFlags) -> Result<(), Failure> {
     }
     let verb = if enable { "enabling" } else { "disabling" };
     let what = if subject.is_some() { "service" } else { "node" };
-    tell(&client, &path, &parameters, Vec::new(), &format!("Error {verb} {what} maintenance")).await?;
+    put(&client, &path, &parameters, Vec::new(), &format!("Error {verb} {what} maintenance")).await?;
     let state = if enable { "enabled" } else { "disabled" };
     print(match subject {
         Some(service) => format!("Service maintenance is now {state} for {service:?}"),
@@ -102,9 +106,9 @@ pub(super) async fn maint(flags: MaintFlags) -> Result<(), Failure> {
 }
 
 async fn print_maintenance(flags: &MaintFlags) -> Result<(), Failure> {
-    let client = client(&flags.http, None)?;
+    let client = client(&flags.http, None).await?;
     let checks: BTreeMap<String, Check> =
-        ask(&client, "/v1/agent/checks", &[], &query(&flags.http), "Error getting checks").await?;
+        get(&client, "/v1/agent/checks", &[], &query(&flags.http), "Error getting checks").await?;
     for check in checks.values() {
         if check.check_id == "_node_maintenance" {
             print(format!("Node:\n  Name:   {}\n  Reason: {}\n", check.node, check.notes))?;
@@ -115,26 +119,26 @@ async fn print_maintenance(flags: &MaintFlags) -> Result<(), Failure> {
     Ok(())
 }
 
-/// What is said when the log ends and nobody told this program to: Consul's words.
+/// The message when the log ends by itself, in Consul's words.
 const REMOTE_ENDED: &str =
     "\nRemote side ended the monitor! This usually means that the\nremote side has exited or crashed.";
 
-/// Prints the agent's log until it ends or this program is told to.
+/// Prints the agent's log until it ends or this program is interrupted.
 pub(super) async fn monitor(flags: MonitorFlags) -> Result<(), Failure> {
     let mut shutdown = Shutdown::listen().map_err(Failure::of("Error listening to signals"))?;
     tokio::select! {
         outcome = print_log(&flags) => outcome,
-        () = shutdown.told() => Ok(()),
+        () = shutdown.requested() => Ok(()),
     }
 }
 
 async fn print_log(flags: &MonitorFlags) -> Result<(), Failure> {
-    let client = client(&flags.http, None)?;
+    let client = client(&flags.http, None).await?;
     let mut parameters = vec![("loglevel", flags.log_level.as_str())];
     parameters.extend(flags.log_json.unwrap_or(false).then_some(("logjson", "true")));
     let failed = "Error starting monitor";
     let mut lines = client.raw_stream("/v1/agent/monitor", &parameters).await.map_err(Failure::of(failed))?;
-    // An agent that is killed ends it in the midst of a piece, one that stops behind one: either way it is gone.
+    // If the agent was killed, the stream breaks off with an error; if it stopped, it ends. Either way the agent is gone.
     while let Ok(Some(chunk)) = lines.chunk().await {
         write(&[&chunk])?;
     }

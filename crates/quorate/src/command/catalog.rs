@@ -6,33 +6,32 @@ use quorate_api::Node;
 use quorate_api::client::Query;
 use serde_json::{Map, Value};
 
-use super::connect::{ask, client, query};
+use super::connect::{client, get, query};
 use super::output::{Failure, columns, no_arguments, note, print};
 use crate::flags::{BareFlags, CatalogNodesFlags, CatalogServicesFlags};
 
-/// The letters of an id that are shown unless all is.
+/// How many characters of an ID are shown without `-detailed`.
 const SHORT_ID_LETTERS: usize = 8;
 
 /// Prints the datacenters.
 pub(super) async fn datacenters(flags: BareFlags) -> Result<(), Failure> {
     no_arguments(&flags.arguments)?;
-    let names = client(&flags.http, None)?.catalog_datacenters().await;
+    let names = client(&flags.http, None).await?.catalog_datacenters().await;
     names.map_err(Failure::of("Error listing datacenters"))?.iter().try_for_each(print)
 }
 
 /// Prints the nodes as a table.
 pub(super) async fn nodes(flags: CatalogNodesFlags) -> Result<(), Failure> {
     no_arguments(&flags.arguments)?;
-    let client = client(&flags.http, Some(&flags.tenant))?;
-    let query = Query { filter: flags.filter.clone(), node_meta: flags.node_meta.clone(), ..query(&flags.http) };
+    let client = client(&flags.http, Some(&flags.tenant)).await?;
+    let (filter, node_meta, near) = (flags.filter, flags.node_meta, flags.near);
+    let query = Query { filter, node_meta, near, ..query(&flags.http) };
     let failed = "Error listing nodes";
-    let near = [("near", flags.near.as_str())];
-    let parameters = if flags.near.is_empty() { &[][..] } else { &near };
     let nodes: Vec<Node<'static>> = if flags.service.is_empty() {
-        ask(&client, "/v1/catalog/nodes", parameters, &query, failed).await?
+        get(&client, "/v1/catalog/nodes", &[], &query, failed).await?
     } else {
         let path = format!("/v1/catalog/service/{}", flags.service);
-        instances_nodes(ask(&client, &path, parameters, &query, failed).await?).map_err(Failure::of(failed))?
+        instances_nodes(get(&client, &path, &[], &query, failed).await?).map_err(Failure::of(failed))?
     };
     if nodes.is_empty() {
         note("No nodes match the given query - try expanding your search.");
@@ -44,7 +43,7 @@ pub(super) async fn nodes(flags: CatalogNodesFlags) -> Result<(), Failure> {
     print(columns(&rows, "", 2))
 }
 
-/// The nodes of a service's instances: an instance has its node's id, address and meta data under these names, too.
+/// The nodes of a service's instances. An instance has the fields of its node as well; only the metadata has a different name.
 fn instances_nodes(mut instances: Vec<Map<String, Value>>) -> Result<Vec<Node<'static>>, serde_json::Error> {
     for instance in &mut instances {
         if let Some(meta) = instance.remove("NodeMeta") {
@@ -77,7 +76,7 @@ fn joined<K: std::fmt::Display + Ord, V: std::fmt::Display>(map: Option<&BTreeMa
 /// Prints the names of the services.
 pub(super) async fn services(flags: CatalogServicesFlags) -> Result<(), Failure> {
     no_arguments(&flags.arguments)?;
-    let client = client(&flags.http, Some(&flags.tenant))?;
+    let client = client(&flags.http, Some(&flags.tenant)).await?;
     let query = Query { node_meta: flags.node_meta.clone(), ..query(&flags.http) };
     let failed = "Error listing services";
     let services: BTreeMap<String, Vec<String>> = if flags.node.is_empty() {

@@ -1,11 +1,11 @@
-//! `completion`: scripts for shells, made from the same definitions as the help.
+//! `completion`: completion scripts for shells, made from the same definitions as the help.
 
 use clap::Command;
 
 use super::output::{Failure, print};
 use crate::flags::{CompletionFlags, names, tree};
 
-/// A zsh without start files has not loaded its own completion, which the one of bash stands on.
+/// zsh can run completions for bash, but only after its own completion system is loaded. Start files usually load it.
 const ZSH_COMPLETION: &str = "(( ${+functions[compdef]} )) || { autoload -U compinit && compinit -i }\n\
     autoload -U +X bashcompinit && bashcompinit";
 
@@ -17,12 +17,12 @@ pub(super) fn completion(flags: &CompletionFlags) -> Result<(), Failure> {
         ["bash"] => print(bash(&rows)),
         ["zsh"] => print(format!("{ZSH_COMPLETION}\n{}", bash(&rows))),
         ["fish"] => print(fish(&rows)),
-        [other] => Err(Failure::new(format!("there is no completion for {other:?}; there is for bash, zsh and fish"))),
-        _ => Err(Failure::new("completion takes one shell: bash, zsh or fish")),
+        [other] => Err(Failure::new(format!("there is no completion for {other:?}, only for bash, zsh and fish"))),
+        _ => Err(Failure::new("name one shell: bash, zsh or fish")),
     }
 }
 
-/// A command by its words, and what may follow them: commands, or flags.
+/// The words of a command, and what may follow them: subcommands or flags.
 struct Row {
     words: String,
     next: Vec<String>,
@@ -44,7 +44,7 @@ fn collect(command: &Command, words: &str, rows: &mut Vec<Row>) {
     }
 }
 
-/// A function that finds the command by the words typed so far that are no flags.
+/// A function that finds the command by the words typed so far, without the flags.
 fn bash(rows: &[Row]) -> String {
     let cases: Vec<String> =
         rows.iter().map(|row| format!("        {:?}) next={:?} ;;", row.words, row.next.join(" "))).collect();
@@ -67,7 +67,7 @@ fn fish(rows: &[Row]) -> String {
         "end".to_owned(),
     ];
     for row in rows {
-        // Where another command must follow, a file can't.
+        // No file names where a subcommand has to follow.
         let files = if row.next.iter().any(|word| word.starts_with('-')) { "" } else { " -f" };
         for program in ["quorate", "consul"] {
             let next = row.next.join(" ");

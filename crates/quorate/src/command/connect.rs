@@ -1,41 +1,68 @@
-//! From flags and environment to a client.
+//! Makes a client from flags and environment.
 
-use quorate_api::client::{Address, Client, ClientSettings, Consistency, Query, TlsSettings};
+use std::time::Duration;
 
+use bytes::Bytes;
+use quorate_api::client::{Address, AddressError, Client, ClientSettings, Consistency, Query, TlsSettings};
 use serde::de::DeserializeOwned;
+use tokio::time::timeout;
 
 use super::output::{Failure, note};
 use crate::flags::{HttpFlags, TenantFlags, TlsFlags, go_bool};
 
-/// A client of the server that flags and environment name. Flags go before the environment.
-pub(super) fn client(flags: &HttpFlags, tenant: Option<&TenantFlags>) -> Result<Client, Failure> {
-    resolve(flags, tenant, |name| std::env::var(name).ok().filter(|value| !value.is_empty()))
-        .and_then(|(address, settings, tls)| {
-            Client::with_tls(address, settings, &tls).map_err(|error| error.to_string())
-        })
-        .map_err(Failure::of("Error connecting to Consul agent"))
+/// How long an agent may take to answer before the next one is tried.
+const ANSWER_TIMEOUT: Duration = Duration::from_secs(1);
+
+/// A client of the agent that flags and environment name. Flags take precedence. If they name several agents, it is the first one
+/// that answers.
+pub(super) async fn client(flags: &HttpFlags, tenant: Option<&TenantFlags>) -> Result<Client, Failure> {
+    let environment = |name: &str| std::env::var(name).ok().filter(|value| !value.is_empty());
+    let connected = async {
+        let (addresses, settings, tls) = resolve(flags, tenant, environment)?;
+        let connect = |address| Client::with_tls(address, settings.clone(), &tls).map_err(|error| error.to_string());
+        first_that_answers(addresses.into_iter().map(connect).collect::<Result<_, _>>()?).await
+    };
+    connected.await.map_err(Failure::of("Error connecting to Consul agent"))
 }
 
-/// How a read is to be answered.
+/// The first client whose agent answers. If there is only one, its own request will show whether it does.
+async fn first_that_answers(mut clients: Vec<Client>) -> Result<Client, String> {
+    if clients.len() == 1 {
+        return Ok(clients.remove(0));
+    }
+    let mut problems = Vec::new();
+    for client in clients {
+        // This never waits. Consul does not know it, but answers, too.
+        let answer = timeout(ANSWER_TIMEOUT, client.raw_get("/v1/status/leader-check", &[], &Query::default())).await;
+        match answer {
+            Ok(Ok(_)) => return Ok(client),
+            Ok(Err(error)) => problems.push(error.to_string()),
+            Err(_) => problems.push(format!("{} does not answer", client.address().host_and_port())),
+        }
+    }
+    Err(format!("no agent answers: {}", problems.join("; ")))
+}
+
+/// The options for a read.
 pub(super) fn query(flags: &HttpFlags) -> Query {
     let consistency = if flags.stale.unwrap_or(false) { Consistency::Stale } else { Consistency::Default };
     Query { consistency, ..Query::default() }
 }
 
-/// Tells a server something on a route whose answer is empty.
-pub(super) async fn tell(
+/// Sends a PUT, and returns the body of the answer.
+pub(super) async fn put(
     client: &Client,
     path: &str,
     parameters: &[(&str, &str)],
     body: Vec<u8>,
     failed: &str,
-) -> Result<(), Failure> {
+) -> Result<Bytes, Failure> {
     let answer = client.raw_put(path, parameters, body).await.and_then(|answer| answer.success());
-    answer.map(drop).map_err(Failure::of(failed))
+    answer.map_err(Failure::of(failed))
 }
 
-/// Asks a server on a route that answers with JSON.
-pub(super) async fn ask<T: DeserializeOwned>(
+/// Sends a GET, and decodes the JSON answer.
+pub(super) async fn get<T: DeserializeOwned>(
     client: &Client,
     path: &str,
     parameters: &[(&str, &str)],
@@ -46,22 +73,24 @@ pub(super) async fn ask<T: DeserializeOwned>(
     serde_json::from_slice(&answer.map_err(Failure::of(failed))?).map_err(Failure::of(failed))
 }
 
-/// A file with the token goes before the token itself, wherever each was given; so it is in Consul.
+/// A token file takes precedence over a token, wherever each of them was given, as in Consul.
 fn resolve(
     flags: &HttpFlags,
     tenant: Option<&TenantFlags>,
     environment: impl Fn(&str) -> Option<String>,
-) -> Result<(Address, ClientSettings, TlsSettings), String> {
+) -> Result<(Vec<Address>, ClientSettings, TlsSettings), String> {
     let given = |flag: Option<&String>, name: &str| flag.cloned().or_else(|| environment(name));
-    let address = match given(flags.http_addr.as_ref(), "CONSUL_HTTP_ADDR") {
-        Some(address) if !address.is_empty() => address.parse().map_err(|error| format!("{error}"))?,
-        _ => Address::default(),
-    };
-    // Whoever asks for TLS must not be answered in the clear, whatever the address says.
-    let address = match switch("CONSUL_HTTP_SSL", &environment) {
-        Some(true) => address.with_tls(),
-        _ => address,
-    };
+    let text = given(flags.http_addr.as_ref(), "CONSUL_HTTP_ADDR").unwrap_or_default();
+    let listed = text.split(',').map(str::trim).filter(|address| !address.is_empty());
+    let mut addresses: Vec<Address> =
+        listed.map(str::parse).collect::<Result<_, _>>().map_err(|error: AddressError| error.to_string())?;
+    if addresses.is_empty() {
+        addresses.push(Address::default());
+    }
+    // Once TLS was asked for, nothing may go out in the clear, whatever the address says.
+    if switch("CONSUL_HTTP_SSL", &environment) == Some(true) {
+        addresses = addresses.into_iter().map(Address::with_tls).collect();
+    }
     let tls = tls(&flags.tls, &environment)?;
     let mut token = given(flags.token.as_ref(), "CONSUL_HTTP_TOKEN").unwrap_or_default();
     if let Some(path) = given(flags.token_file.as_ref(), "CONSUL_HTTP_TOKEN_FILE").filter(|path| !path.is_empty()) {
@@ -83,10 +112,10 @@ fn resolve(
         basic_auth,
         timeout: None,
     };
-    Ok((address, settings, tls))
+    Ok((addresses, settings, tls))
 }
 
-/// What a variable says. One that is neither true nor false says nothing, but a warning tells so, as in Consul.
+/// The value of a boolean variable. One that can't be parsed is ignored with a warning, as in Consul.
 fn switch(name: &str, environment: &impl Fn(&str) -> Option<String>) -> Option<bool> {
     let value = environment(name)?;
     let read = go_bool(&value).ok();
@@ -96,7 +125,7 @@ fn switch(name: &str, environment: &impl Fn(&str) -> Option<String>) -> Option<b
     read
 }
 
-/// How TLS is spoken if the address asks for it.
+/// The settings for TLS, which apply if the address asks for it.
 fn tls(flags: &TlsFlags, environment: &impl Fn(&str) -> Option<String>) -> Result<TlsSettings, String> {
     let given =
         |flag: &Option<String>, name: &str| flag.clone().or_else(|| environment(name)).filter(|text| !text.is_empty());
@@ -120,6 +149,15 @@ mod tests {
         arguments: &[&str],
         environment: &[(&str, &str)],
     ) -> Result<(Address, ClientSettings, TlsSettings), String> {
+        let (mut addresses, settings, tls) = all_resolved(arguments, environment)?;
+        assert_eq!(addresses.len(), 1);
+        Ok((addresses.remove(0), settings, tls))
+    }
+
+    fn all_resolved(
+        arguments: &[&str],
+        environment: &[(&str, &str)],
+    ) -> Result<(Vec<Address>, ClientSettings, TlsSettings), String> {
         let line = ["kv", "get"].iter().chain(arguments).map(|argument| argument.into());
         let Ok(Command::Kv(KvCommand::Get(flags))) = parse(line) else { panic!("{arguments:?}") };
         resolve(&flags.http, Some(&flags.tenant), |name| {
@@ -128,7 +166,7 @@ mod tests {
     }
 
     #[test]
-    fn flags_go_before_the_environment() {
+    fn flags_take_precedence_over_the_environment() {
         let environment = [("CONSUL_HTTP_ADDR", "http://a:1"), ("CONSUL_HTTP_TOKEN", "t"), ("CONSUL_HTTP_AUTH", "u:p")];
         let (address, settings, _) = resolved(&[], &environment).unwrap();
         assert_eq!(address.host_and_port(), "a:1");
@@ -140,8 +178,33 @@ mod tests {
         assert_eq!(resolved(&[], &[]).unwrap().0, Address::default());
     }
 
+    #[tokio::test]
+    async fn the_first_agent_that_answers_is_used() {
+        let listener = std::net::TcpListener::bind("127.0.0.1:0").unwrap();
+        let there = listener.local_addr().unwrap().to_string();
+        std::thread::spawn(move || {
+            let (mut stream, _) = listener.accept().unwrap();
+            let _ = std::io::Read::read(&mut stream, &mut [0; 4096]);
+            let _ = std::io::Write::write_all(&mut stream, b"HTTP/1.1 404 Not Found\r\nContent-Length: 0\r\n\r\n");
+            // The connection stays open until the client closes it.
+            let _ = std::io::Read::read(&mut stream, &mut [0; 1]);
+        });
+        // Nobody listens at the first address, and nobody accepts at the last one.
+        let silent = std::net::TcpListener::bind("127.0.0.1:0").unwrap();
+        let nobody = std::net::TcpListener::bind("127.0.0.1:0").unwrap().local_addr().unwrap().to_string();
+        let clients = |list: &str| {
+            let (addresses, settings, _) = all_resolved(&[], &[("CONSUL_HTTP_ADDR", list)]).unwrap();
+            addresses.into_iter().map(|address| Client::with_settings(address, settings.clone())).collect()
+        };
+        let found = first_that_answers(clients(&format!("{nobody}, http://{there},127.0.0.1:1"))).await.unwrap();
+        assert_eq!(found.address().host_and_port(), there);
+        let silent = silent.local_addr().unwrap().to_string();
+        let problem = first_that_answers(clients(&format!("{nobody},{silent}"))).await.unwrap_err();
+        assert!(problem.contains(&nobody) && problem.ends_with(&format!("{silent} does not answer")), "{problem}");
+    }
+
     #[test]
-    fn a_token_file_goes_before_a_token() {
+    fn a_token_file_takes_precedence_over_a_token() {
         let file = std::env::temp_dir().join(format!("quorate-token-{}", std::process::id()));
         std::fs::write(&file, " from-file\n").unwrap();
         let (_, settings, _) = resolved(&["-token=t", &format!("-token-file={}", file.display())], &[]).unwrap();
@@ -152,7 +215,7 @@ mod tests {
     }
 
     #[test]
-    fn tls_is_spoken_where_it_is_asked_for() {
+    fn tls_is_used_where_it_is_asked_for() {
         assert!(!resolved(&[], &[("CONSUL_HTTP_SSL", "false")]).unwrap().0.is_tls());
         let (address, _, tls) =
             resolved(&["-ca-file=a", "-tls-server-name=n"], &[("CONSUL_HTTP_SSL", "true"), ("CONSUL_CACERT", "b")])
@@ -160,10 +223,10 @@ mod tests {
         assert!(address.is_tls());
         assert_eq!((tls.authority_file, tls.server_name), (Some("a".into()), Some("n".to_owned())));
         assert!(resolved(&["-http-addr=https://a:1"], &[]).unwrap().0.is_tls());
-        // An address in the clear does not take back what was asked for.
+        // An address without TLS does not override that.
         assert!(resolved(&["-http-addr=http://a:1"], &[("CONSUL_HTTP_SSL", "1")]).unwrap().0.is_tls());
         assert!(resolved(&[], &[("CONSUL_HTTP_SSL_VERIFY", "false")]).unwrap().2.is_unverified);
-        // What is neither true nor false is passed over, as in Consul.
+        // Other values than true and false are ignored, as in Consul.
         let odd = [("CONSUL_HTTP_SSL", "zzz"), ("CONSUL_HTTP_SSL_VERIFY", "zzz")];
         let (address, _, tls) = resolved(&[], &odd).unwrap();
         assert!(!address.is_tls() && !tls.is_unverified);

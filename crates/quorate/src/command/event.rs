@@ -7,17 +7,23 @@ use super::connect::client;
 use super::output::{Failure, print};
 use crate::flags::EventFlags;
 
+/// Refuses filters that no agent could match.
+pub(super) fn check_filters(node: &str, service: &str, tag: &str) -> Result<(), Failure> {
+    for (pattern, what) in [(node, "node"), (service, "service"), (tag, "tag")] {
+        Regex::new(pattern).map_err(Failure::of(&format!("Failed to compile {what} filter regexp")))?;
+    }
+    if !tag.is_empty() && service.is_empty() {
+        return Err(Failure::new("Cannot provide tag filter without service filter."));
+    }
+    Ok(())
+}
+
 /// Fires an event.
 pub(super) async fn event(flags: EventFlags) -> Result<(), Failure> {
     if flags.name.is_empty() {
         return Err(Failure::new("Event name must be specified"));
     }
-    for (pattern, what) in [(&flags.node, "node"), (&flags.service, "service"), (&flags.tag, "tag")] {
-        Regex::new(pattern).map_err(Failure::of(&format!("Failed to compile {what} filter regexp")))?;
-    }
-    if !flags.tag.is_empty() && flags.service.is_empty() {
-        return Err(Failure::new("Cannot provide tag filter without service filter."));
-    }
+    check_filters(&flags.node, &flags.service, &flags.tag)?;
     if flags.arguments.len() > 1 {
         return Err(Failure::new("Too many command line arguments."));
     }
@@ -30,7 +36,7 @@ pub(super) async fn event(flags: EventFlags) -> Result<(), Failure> {
         tag_filter: flags.tag.into(),
         ..UserEvent::default()
     };
-    let client = client(&flags.http, None)?;
+    let client = client(&flags.http, None).await?;
     let fired = client.event_fire(&event).await.map_err(Failure::of("Error firing event"))?;
     print(format!("Event ID: {}", fired.id))
 }

@@ -3,20 +3,20 @@
 use base64::Engine as _;
 use base64::engine::general_purpose::STANDARD;
 use quorate_api::KvPair;
-use quorate_api::client::{Client, Delete, PutCondition, Write};
+use quorate_api::client::{Delete, PutCondition, Write};
 
 use super::connect::{client, query};
 use super::output::{Failure, at_most_one, columns, data, print, text};
 use crate::flags::{KvDeleteFlags, KvGetFlags, KvPutFlags};
 
-/// Prints a key's value, or what is under a prefix.
+/// Prints the value of a key, or the keys under a prefix.
 pub(super) async fn get(flags: KvGetFlags) -> Result<(), Failure> {
     let key = key_of(flags.arguments)?;
     let (keys, recurse) = (flags.keys.unwrap_or(false), flags.recurse.unwrap_or(false));
     if key.is_empty() && !keys && !recurse {
         return Err(Failure::new("Error! Missing KEY argument"));
     }
-    let client = client(&flags.http, Some(&flags.tenant))?;
+    let client = client(&flags.http, Some(&flags.tenant)).await?;
     let query = query(&flags.http);
     let failed = "Error querying Consul agent";
     let is_base64 = flags.base64.unwrap_or(false);
@@ -62,8 +62,8 @@ pub(super) async fn put(flags: KvPutFlags) -> Result<(), Failure> {
             "Error! Failed writing data: Invalid key. Key must not begin with a '/': {key}"
         )));
     }
-    let client = client(&flags.http, Some(&flags.tenant))?;
-    let put = |condition| put_key(&client, &key, &value, Write { flags: flags.flags, condition });
+    let client = client(&flags.http, Some(&flags.tenant)).await?;
+    let put = async |condition| client.kv_put(&key, &value, &Write { flags: flags.flags, condition }).await;
     if flags.cas.unwrap_or(false) {
         let failed = format!("Error! Did not write to {key}");
         let index = flags.modify_index;
@@ -78,7 +78,7 @@ pub(super) async fn put(flags: KvPutFlags) -> Result<(), Failure> {
     let (condition, success, refused) = match (acquire, release) {
         (true, _) => (PutCondition::Acquire(flags.session), "Lock acquired on", "Error! Did not acquire lock"),
         (_, true) => (PutCondition::Release(flags.session), "Lock released on", "Error! Did not release lock"),
-        // A plain write has no condition that could not hold.
+        // A write without a condition is never refused with `false`.
         _ => (PutCondition::None, "Data written to", "Error! Failed writing data"),
     };
     match put(condition).await.map_err(Failure::of("Error! Failed writing data"))? {
@@ -87,11 +87,7 @@ pub(super) async fn put(flags: KvPutFlags) -> Result<(), Failure> {
     }
 }
 
-async fn put_key(client: &Client, key: &str, value: &[u8], write: Write) -> Result<bool, quorate_api::client::Error> {
-    client.kv_put(key, value, &write).await
-}
-
-/// Deletes a key, or all under a prefix.
+/// Deletes a key, or all keys under a prefix.
 pub(super) async fn delete(flags: KvDeleteFlags) -> Result<(), Failure> {
     let key = key_of(flags.arguments)?;
     let (cas, recurse) = (flags.cas.unwrap_or(false), flags.recurse.unwrap_or(false));
@@ -105,7 +101,7 @@ pub(super) async fn delete(flags: KvDeleteFlags) -> Result<(), Failure> {
     if let Some(refused) = refused {
         return Err(Failure::new(refused));
     }
-    let client = client(&flags.http, Some(&flags.tenant))?;
+    let client = client(&flags.http, Some(&flags.tenant)).await?;
     let (delete, failed, success) = if recurse {
         (Delete::Recurse, format!("Error! Did not delete prefix {key}"), format!("Deleted keys with prefix: {key}"))
     } else if cas {
@@ -119,10 +115,15 @@ pub(super) async fn delete(flags: KvDeleteFlags) -> Result<(), Failure> {
     }
 }
 
-/// The key or prefix in the arguments. A `/` before it is taken off: no key begins with one, but people type it.
+/// The key or prefix in the arguments.
 pub(super) fn key_of(arguments: Vec<std::ffi::OsString>) -> Result<String, Failure> {
     let key = at_most_one(arguments)?.map(text).transpose()?.unwrap_or_default();
-    Ok(key.strip_prefix('/').unwrap_or(&key).to_owned())
+    Ok(without_slash(&key).to_owned())
+}
+
+/// A key or prefix without the `/` that people type before it. Hardly any key begins with one.
+pub(super) fn without_slash(key: &str) -> &str {
+    key.strip_prefix('/').unwrap_or(key)
 }
 
 fn key_and_data(arguments: Vec<std::ffi::OsString>) -> Result<(String, Vec<u8>), Failure> {
@@ -140,7 +141,7 @@ fn value(pair: &KvPair<'_>, is_base64: bool) -> Vec<u8> {
     if is_base64 { STANDARD.encode(value).into_bytes() } else { value.to_vec() }
 }
 
-/// All that is known of a key.
+/// A key with its metadata.
 fn details(pair: &KvPair<'_>, is_base64: bool) -> Vec<u8> {
     let session = if pair.session.is_empty() { "-" } else { &pair.session };
     let row = |name: &str, value: &dyn std::fmt::Display| vec![name.to_owned(), value.to_string()];

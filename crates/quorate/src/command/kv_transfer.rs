@@ -1,19 +1,21 @@
 //! `kv export` and `kv import`: keys as JSON, from one cluster to another.
 //!
-//! The form is Consul's, so exports go either way. Unlike there, a key is written as it was read: Consul's import cleans it
-//! like a path, so that `a//b` becomes `a/b`.
+//! The format is Consul's, so that each can import what the other exports. Keys are taken literally, while Consul's import cleans
+//! them like paths and turns `a//b` into `a/b`.
+
+use std::io::IsTerminal as _;
 
 use base64::Engine as _;
 use base64::engine::general_purpose::STANDARD;
-use quorate_api::client::{Client, Query, Write};
-use quorate_api::kv::Bytes64;
-use quorate_api::{TxnKv, TxnOperation, go_json};
+use quorate_api::{Bytes64, TxnKv, go_json};
 use serde::de::IgnoredAny;
 use serde::{Deserialize, Serialize};
 
 use super::connect::{client, query};
+use super::key_transactions::{OPERATIONS_MAX, run};
 use super::kv::key_of;
-use super::output::{Failure, data, print};
+use super::output::{Failure, data, print, write};
+use super::progress::Progress;
 use crate::flags::{KvExportFlags, KvImportFlags};
 
 /// A key in an export.
@@ -25,7 +27,7 @@ struct Exported<'a> {
     value: String,
 }
 
-/// A key to import. It is read as Go reads it, whatever the case of its fields: so that an answer of the API can be imported.
+/// A key to import. Like Go, the decoder ignores the case of field names, so answers of the HTTP API can be imported too.
 #[derive(Default, Deserialize)]
 #[serde(default, rename = "struct { Entry } loose")]
 struct Imported {
@@ -37,13 +39,14 @@ struct Imported {
 }
 
 impl Imported {
-    /// Refuses a key of another namespace or partition: there is one of each, in which it would replace its namesakes.
+    /// Refuses a key of a different namespace or partition. Only the default ones exist, where it could overwrite a key with the
+    /// same name.
     fn check_tenant(&self) -> Result<(), Failure> {
         for (what, name) in [("namespace", &self.namespace), ("partition", &self.partition)] {
             if !name.is_empty() && name != "default" {
                 let key = &self.key;
                 return Err(Failure::new(format!(
-                    "Error! Key {key} is of the {what} {name:?}, and there is no {what} but \"default\"; nothing was imported"
+                    "Error! Key {key} is in the {what} {name:?}, but only \"default\" exists; nothing was imported"
                 )));
             }
         }
@@ -54,7 +57,7 @@ impl Imported {
 /// Prints all keys under a prefix.
 pub(super) async fn export(flags: KvExportFlags) -> Result<(), Failure> {
     let prefix = key_of(flags.arguments)?;
-    let client = client(&flags.http, Some(&flags.tenant))?;
+    let client = client(&flags.http, Some(&flags.tenant)).await?;
     let pairs =
         client.kv_list(&prefix, &query(&flags.http)).await.map_err(Failure::of("Error querying Consul agent"))?;
     let exported = pairs.value.iter().map(|pair| Exported {
@@ -66,7 +69,10 @@ pub(super) async fn export(flags: KvExportFlags) -> Result<(), Failure> {
     print(to_json(&exported).map_err(Failure::of("Error exporting KV data"))?)
 }
 
-/// Writes keys. It stops at the first that fails; those before it are written.
+/// On a terminal, up to this many keys are listed. For more, there is a counter instead.
+const LISTED_MAX: usize = 100;
+
+/// Writes keys. It stops after the first transaction with a key that the server refuses.
 pub(super) async fn import(flags: KvImportFlags) -> Result<(), Failure> {
     let count = flags.arguments.len();
     let mut arguments = flags.arguments.into_iter();
@@ -78,42 +84,37 @@ pub(super) async fn import(flags: KvImportFlags) -> Result<(), Failure> {
         (Some(empty), None) if empty.is_empty() => return Err(Failure::new("Error! Empty DATA argument")),
         (Some(argument), None) => argument,
     };
-    let entries = from_json(&data(argument)?)?;
-    let client = client(&flags.http, Some(&flags.tenant))?;
-    for (key, value, write) in entries {
-        let key = prefixed(&flags.prefix, &key);
-        let written = if is_path(&key) {
-            client.kv_put(&key, &value, &write).await.map(drop).map_err(|error| error.to_string())
-        } else {
-            put_by_transaction(&client, &key, value, &write).await
-        };
-        written.map_err(|problem| Failure::new(format!("Error! Failed writing data for key {key}: {problem}")))?;
-        print(format!("Imported: {key}"))?;
+    let mut keys = from_json(&data(argument)?)?;
+    keys.iter_mut().for_each(|key| key.key = prefixed(&flags.prefix, &key.key));
+    let client = client(&flags.http, Some(&flags.tenant)).await?;
+    let total = keys.len();
+    // Both together would mix on the screen.
+    let is_terminal = std::io::stdout().is_terminal();
+    let (is_listed, is_counted) = (!is_terminal || total <= LISTED_MAX, !is_terminal || total > LISTED_MAX);
+    let mut progress = Progress::new();
+    let mut keys = keys.into_iter().peekable();
+    let mut imported = 0;
+    while keys.peek().is_some() {
+        let batch = keys.by_ref().take(OPERATIONS_MAX).collect();
+        let outcome = run(&client, batch).await.map_err(Failure::of("Error! Failed writing data"))?;
+        imported += outcome.pairs.len();
+        if is_listed {
+            let lines: String = outcome.pairs.iter().map(|pair| format!("Imported: {}\n", pair.key)).collect();
+            write(&[lines.as_bytes()])?;
+        }
+        if !outcome.refused.is_empty() {
+            let line = |(operation, reason): &(TxnKv, String)| {
+                format!("Error! Failed writing data for key {}: {reason}", operation.key)
+            };
+            drop(progress);
+            return Err(Failure::new(outcome.refused.iter().map(line).collect::<Vec<_>>().join("\n")));
+        }
+        if is_counted {
+            progress.show(format_args!("Imported {imported} of {total} keys"));
+        }
     }
-    Ok(())
-}
-
-/// Whether the path of a URL can end with a key: servers clean a path of empty parts and dots, which would be another key.
-fn is_path(key: &str) -> bool {
-    let without_slash = key.strip_suffix('/').unwrap_or(key);
-    !without_slash.split('/').any(|part| matches!(part, "" | "." | ".."))
-}
-
-/// Writes a key of any name.
-async fn put_by_transaction(client: &Client, key: &str, value: Vec<u8>, write: &Write) -> Result<(), String> {
-    let key = TxnKv {
-        verb: "set".to_owned(),
-        key: key.to_owned(),
-        value: Some(Bytes64(value.into())),
-        flags: write.flags,
-        ..TxnKv::default()
-    };
-    let operation = TxnOperation { kv: Some(key), ..TxnOperation::default() };
-    let answer = client.txn(&[operation], &Query::default()).await.map_err(|error| error.to_string())?;
-    match answer.errors.unwrap_or_default().into_iter().next() {
-        None => Ok(()),
-        Some(error) => Err(error.what.into_owned()),
-    }
+    drop(progress);
+    if is_listed { Ok(()) } else { print(format!("Imported {imported} keys")) }
 }
 
 /// The JSON of an export, as Go writes it.
@@ -122,7 +123,7 @@ fn to_json(exported: &[Exported<'_>]) -> Result<String, serde_json::Error> {
     let formatter = serde_json::ser::PrettyFormatter::with_indent(b"\t");
     exported.serialize(&mut serde_json::Serializer::with_formatter(&mut json, formatter))?;
     let mut json = String::from_utf8_lossy(&json).into_owned();
-    // Go escapes these in every text, and nothing but a text has them.
+    // Go escapes these in strings, and they occur only in strings.
     for (character, escape) in
         [('<', "\\u003c"), ('>', "\\u003e"), ('&', "\\u0026"), ('\u{2028}', "\\u2028"), ('\u{2029}', "\\u2029")]
     {
@@ -131,10 +132,10 @@ fn to_json(exported: &[Exported<'_>]) -> Result<String, serde_json::Error> {
     Ok(json)
 }
 
-/// The keys of an export with their values, all of them decoded before any is written.
-fn from_json(json: &[u8]) -> Result<Vec<(String, Vec<u8>, Write)>, Failure> {
+/// Decodes an export to the operations that write its keys. Mistakes are found here, before any key is written.
+fn from_json(json: &[u8]) -> Result<Vec<TxnKv>, Failure> {
     let failed = "Cannot unmarshal data";
-    // What stands behind the first value is a part of the file that would be lost.
+    // The decoder below ignores anything after the first value.
     serde_json::from_slice::<IgnoredAny>(json).map_err(Failure::of(failed))?;
     let entries: Option<Vec<Imported>> = go_json::from_slice(json).map_err(Failure::of(failed))?;
     let decode = |entry: Imported| {
@@ -144,12 +145,12 @@ fn from_json(json: &[u8]) -> Result<Vec<(String, Vec<u8>, Write)>, Failure> {
             let problem = format!("illegal base64 data at input byte {offset}");
             Failure::new(format!("Error base 64 decoding value for key {key}: {problem}"))
         })?;
-        Ok((key, value, Write { flags, ..Write::default() }))
+        Ok(TxnKv { verb: "set".to_owned(), key, value: Some(Bytes64(value.into())), flags, ..TxnKv::default() })
     };
     entries.into_iter().flatten().map(decode).collect()
 }
 
-/// A key behind a prefix, with one `/` in between.
+/// Joins a prefix and a key with one `/`.
 fn prefixed(prefix: &str, key: &str) -> String {
     match prefix {
         "" => key.to_owned(),
@@ -161,15 +162,21 @@ fn prefixed(prefix: &str, key: &str) -> String {
 mod tests {
     use super::*;
 
+    fn read(json: &[u8]) -> Vec<(String, Vec<u8>, u64)> {
+        let keys = from_json(json).unwrap().into_iter();
+        keys.map(|key| (key.key, key.value.unwrap().0.into_owned(), key.flags)).collect()
+    }
+
     #[test]
     fn what_is_exported_is_imported() {
         let entry = |key, flags, value: &[u8]| Exported { key, flags, value: STANDARD.encode(value) };
         let exported = [entry("a//b/", 42, b""), entry("<é&>", u64::MAX, b"\x00\xff")];
         let json = to_json(&exported).unwrap();
         assert!(json.contains("\"key\": \"\\u003cé\\u0026\\u003e\""), "{json}");
-        let entries = from_json(json.as_bytes()).unwrap();
-        let read: Vec<_> = entries.iter().map(|(key, value, write)| (&key[..], &value[..], write.flags)).collect();
-        assert_eq!(read, [("a//b/", &b""[..], 42), ("<é&>", &b"\x00\xff"[..], u64::MAX)]);
+        assert_eq!(
+            read(json.as_bytes()),
+            [("a//b/".to_owned(), vec![], 42), ("<é&>".to_owned(), vec![0, 0xff], u64::MAX)]
+        );
         assert_eq!(to_json(&[]).unwrap(), "[]");
     }
 
@@ -178,9 +185,8 @@ mod tests {
         let json =
             br#"[{"key":"a","flags":0,"value":null,"namespace":"default","partition":""},{"key":"b","value":"YQ=="},
             {"LockIndex":0,"Key":"c","Flags":3,"Value":"YQ==","CreateIndex":1,"ModifyIndex":1}]"#;
-        let keys = from_json(json).unwrap().into_iter().map(|(key, value, write)| (key, value, write.flags));
         let expected = [("a", &b""[..], 0), ("b", b"a", 0), ("c", b"a", 3)];
-        assert!(keys.eq(expected.map(|(key, value, flags)| (key.to_owned(), value.to_vec(), flags))));
+        assert_eq!(read(json), expected.map(|(key, value, flags)| (key.to_owned(), value.to_vec(), flags)));
         assert!(from_json(b"null").unwrap().is_empty());
     }
 
@@ -194,14 +200,8 @@ mod tests {
         for tenant in ["namespace", "partition"] {
             let json = format!(r#"[{{"key":"a","value":"YQ=="}},{{"key":"a","value":"Yg==","{tenant}":"x"}}]"#);
             let refused = from_json(json.as_bytes()).unwrap_err().to_string();
-            assert!(refused.contains(&format!("is of the {tenant} \"x\"")), "{refused}");
+            assert!(refused.contains(&format!("is in the {tenant} \"x\"")), "{refused}");
         }
-    }
-
-    #[test]
-    fn what_a_path_would_change_is_no_path() {
-        assert!(["a", "a/b", "a/", "a/.b", "..."].into_iter().all(is_path));
-        assert!(!["", "/a", "a//b", "a//", "./a", "a/../b", "a/."].into_iter().any(is_path));
     }
 
     #[test]

@@ -1,12 +1,12 @@
-//! `lock`: runs a command while a lock or a place in a semaphore is held, and ends the command when that is lost.
+//! `lock`: runs a command while it holds a lock or a slot of a semaphore, and ends the command if that is lost.
 //!
-//! The keys are those of Consul's own client, so that both can wait for each other:
+//! The keys are those of Consul's own client, so that both programs can share locks:
 //! - a lock is the key `PREFIX/.lock`, acquired with a session;
-//! - a semaphore has a key `PREFIX/SESSION` for each that takes part, acquired with its session, and in `PREFIX/.lock` the
-//!   limit and the sessions that hold a place, changed with check-and-set alone.
+//! - a semaphore has a key `PREFIX/SESSION` for each contender, acquired with its session. The limit and the sessions that hold a
+//!   slot are in `PREFIX/.lock`, which is changed only by check-and-set.
 //!
-//! The session ends 15 s after this program does without a word; until then it is renewed twice as often. Whatever ends this
-//! command in order, a signal at any moment among it, gives back what is held and ends the session.
+//! The session has a TTL of 15 s and is renewed every 7.5 s. If this program is killed, the lock is free after the TTL. In all
+//! other cases, including a signal at any time, it releases the lock and destroys the session.
 
 mod acquiring;
 mod holding;
@@ -15,30 +15,30 @@ mod semaphore;
 use std::process::{ExitStatus, Stdio};
 use std::time::Duration;
 
+use quorate_agent::run::Running;
 use quorate_api::SessionCreate;
 use quorate_api::client::Client;
 
 use self::holding::{Holding, HoldingError};
 use super::connect::client;
 use super::output::{Failure, note, print};
-use crate::child::{Output, Running, Script, Shutdown, failure};
+use super::session::{renew, ttl, while_it_lives};
+use crate::child::{Script, Shutdown, failure};
 use crate::flags::LockFlags;
+use crate::key_path::cleaned;
 
-/// How long the session lives without being renewed.
-const SESSION_TTL: Duration = Duration::from_secs(15);
-
-/// The exit code for a command that ended with an error, if it is asked for.
+/// The exit code with `-child-exit-code` if the command failed.
 const CHILD_FAILED: u8 = 2;
 
 /// Runs a command while a lock is held.
 pub(super) async fn lock(flags: LockFlags) -> Result<(), Failure> {
     let mut shutdown = Shutdown::listen().map_err(Failure::of("Error listening to signals"))?;
-    let job = Job::new(flags)?;
+    let job = Job::new(flags).await?;
     let mut making = std::pin::pin!(job.session());
     let session = tokio::select! {
         session = &mut making => session?,
-        () = shutdown.told() => {
-            // The server may have made it already.
+        () = shutdown.requested() => {
+            // The server may have created it already.
             if let Some(Ok(session)) = while_it_lives(making).await {
                 let _ = while_it_lives(job.client.session_destroy(&session)).await;
             }
@@ -49,56 +49,28 @@ pub(super) async fn lock(flags: LockFlags) -> Result<(), Failure> {
         outcome = job.run(&session, &mut shutdown) => outcome,
         never = renew(&job.client, &session) => match never {},
     };
-    // Whatever happened, nobody needs it any more; if this fails, it ends by itself.
+    // It is no longer needed. If this fails, it ends after its TTL.
     let _ = while_it_lives(job.client.session_destroy(&session)).await;
     outcome
 }
 
-/// Consul's words for a lock that was not acquired, whether by a signal or for want of time.
+/// Consul's message for a lock that was not acquired because of a signal or a time-out.
 fn not_acquired() -> Failure {
     Failure::new("Shutdown triggered or timeout during lock acquisition")
 }
 
-/// Does what gives back a lock for as long as that can matter: the session of a server that does not answer ends by itself.
-async fn while_it_lives<T>(work: impl Future<Output = T>) -> Option<T> {
-    tokio::time::timeout(SESSION_TTL, work).await.ok()
-}
-
-/// Keeps a session alive for as long as it is polled. If it can't, the lock is lost, and the watch of it tells.
-async fn renew(client: &Client, session: &str) -> std::convert::Infallible {
-    loop {
-        tokio::time::sleep(SESSION_TTL / 2).await;
-        while client.session_renew(session).await.is_err() {
-            tokio::time::sleep(Duration::from_secs(1)).await;
-        }
-    }
-}
-
-/// A prefix as servers see it in the path of a URL: without empty parts and dots.
-fn cleaned(prefix: &str) -> String {
-    let mut parts = Vec::new();
-    for part in prefix.split('/') {
-        match part {
-            "" | "." => {}
-            ".." => drop(parts.pop()),
-            _ => parts.push(part),
-        }
-    }
-    parts.join("/")
-}
-
-/// What is done under which conditions.
+/// The command to run, and the lock to hold.
 struct Job {
     flags: LockFlags,
     client: Client,
     prefix: String,
     script: Script,
-    /// How long somebody is willing to wait for the lock, if not for ever.
+    /// How long to wait for the lock; `None` waits forever.
     patience: Option<Duration>,
 }
 
 impl Job {
-    fn new(mut flags: LockFlags) -> Result<Self, Failure> {
+    async fn new(mut flags: LockFlags) -> Result<Self, Failure> {
         if flags.n <= 0 {
             return Err(Failure::new("Lock holder limit must be positive"));
         }
@@ -118,14 +90,14 @@ impl Job {
             return Err(Failure::new("Lock setup failed: a semaphore needs a prefix for its keys"));
         }
         let script = Script::new(words, flags.shell.unwrap_or(true));
-        let client = client(&flags.http, None)?;
+        let client = client(&flags.http, None).await?;
         let patience = (wait.0 > 0).then(|| wait.to_std());
         Ok(Self { flags, client, prefix, script, patience })
     }
 
     fn say(&self, line: impl AsRef<str>) {
         if self.flags.verbose.unwrap_or(false) {
-            // Whoever does not read it does not need it.
+            // It is no failure if nobody reads it.
             let _ = print(line.as_ref());
         }
     }
@@ -135,7 +107,7 @@ impl Job {
             "" => format!("Consul lock for '{}' at '{}'", self.script.name(), self.prefix),
             name => name.to_owned(),
         };
-        let session = SessionCreate { name, ttl: format!("{}s", SESSION_TTL.as_secs()), ..SessionCreate::default() };
+        let session = SessionCreate { name, ttl: ttl(), ..SessionCreate::default() };
         self.client
             .session_create(&session)
             .await
@@ -153,7 +125,7 @@ impl Job {
         let acquired = tokio::select! {
             acquired = &mut acquiring => acquired.map_err(Failure::of("Lock acquisition failed")),
             () = self.out_of_patience(shutdown) => {
-                // What is on its way may yet make it the holder.
+                // A write that is under way may still acquire the lock.
                 let settled = async { tokio::select! { _ = &mut acquiring => {}, () = holding.written() => {} } };
                 let _ = while_it_lives(settled).await;
                 Err(not_acquired())
@@ -178,13 +150,13 @@ impl Job {
         }
     }
 
-    /// Resolves when the lock is not waited for any longer.
+    /// Resolves when it is time to stop waiting for the lock.
     async fn out_of_patience(&self, shutdown: &mut Shutdown) {
         match self.patience {
-            None => shutdown.told().await,
+            None => shutdown.requested().await,
             Some(patience) => tokio::select! {
                 () = tokio::time::sleep(patience) => {}
-                () = shutdown.told() => {}
+                () = shutdown.requested() => {}
             },
         }
     }
@@ -192,13 +164,15 @@ impl Job {
     async fn run_child(&self, holding: &Holding<'_>, index: u64, shutdown: &mut Shutdown) -> Ended {
         self.say("Starting handler");
         let stdin = if self.flags.pass_stdin.unwrap_or(false) { Stdio::inherit() } else { Stdio::null() };
-        match self.script.start(("CONSUL_LOCK_HELD", "true".to_owned()), stdin, Output::Inherited) {
+        let mut command = self.script.command(stdin);
+        command.env("CONSUL_LOCK_HELD", "true");
+        match Running::start(command, None) {
             Ok(child) => self.supervise(child, holding, index, shutdown).await,
             Err(error) => Ended { by_itself: true, problem: Some(format!("Error starting handler: {error}")) },
         }
     }
 
-    /// Waits for the end of the command; brings it about if the lock is lost or this program is to end.
+    /// Waits until the command ends. Ends it if the lock is lost or this program is interrupted.
     async fn supervise(&self, mut child: Running, holding: &Holding<'_>, index: u64, shutdown: &mut Shutdown) -> Ended {
         tokio::select! {
             status = child.wait() => {
@@ -206,20 +180,20 @@ impl Job {
                 return Ended::new(true, status.ok());
             }
             () = holding.lost(index, self.flags.monitor_retry) => self.say("Lock lost, killing child"),
-            () = shutdown.told() => self.say("Shutdown triggered, killing child"),
+            () = shutdown.requested() => self.say("Shutdown triggered, killing child"),
         }
-        self.say(format!("Terminating child pid {}", child.0.id().unwrap_or_default()));
-        let status = child.kill().await;
+        self.say(format!("Terminating child pid {}", child.id().unwrap_or_default()));
+        let status = child.end().await;
         self.say("Child terminated");
         Ended::new(false, status)
     }
 
-    /// Gives the lock back, and removes its key if nobody else needs it.
+    /// Releases the lock, and deletes its key if nobody else uses it.
     async fn give_back(&self, holding: &Holding<'_>) -> Result<(), Failure> {
         let released = holding.release().await;
         holding.withdraw().await;
         match released {
-            // Whoever lost it has nothing to give back.
+            // A lost lock needs no release.
             Ok(()) | Err(HoldingError::NotHeld) => {}
             Err(error) => return Err(Failure::of("Lock release failed")(error)),
         }
@@ -233,7 +207,7 @@ impl Job {
 
 /// How a command ended.
 struct Ended {
-    /// Or by us.
+    /// If not, this program ended it.
     by_itself: bool,
     problem: Option<String>,
 }
@@ -242,17 +216,5 @@ impl Ended {
     fn new(by_itself: bool, status: Option<ExitStatus>) -> Self {
         let problem = status.and_then(failure).map(|problem| format!("Error running handler: {problem}"));
         Self { by_itself, problem }
-    }
-}
-
-#[cfg(test)]
-mod tests {
-    use super::*;
-
-    #[test]
-    fn a_prefix_is_one_that_a_path_leaves_alone() {
-        for (typed, clean) in [("p", "p"), ("/p/sl/", "p/sl"), ("", ""), ("//", ""), ("a//b/./c/../d", "a/b/d")] {
-            assert_eq!(cleaned(typed), clean, "{typed}");
-        }
     }
 }

@@ -5,14 +5,14 @@ use std::collections::BTreeMap;
 use regex::Regex;
 use serde::Deserialize;
 
-use super::connect::{ask, client, query};
+use super::connect::{client, get, query};
 use super::output::{Failure, columns, print};
 use crate::flags::{BareFlags, MembersFlags};
 
-/// The exit code if no member is as it was asked for.
+/// The exit code if no member matches.
 const NO_MEMBERS: u8 = 2;
 
-/// A member as an agent tells of it.
+/// A member, as the API returns it.
 #[derive(Deserialize)]
 #[serde(rename_all = "PascalCase")]
 struct Member {
@@ -21,39 +21,30 @@ struct Member {
     port: u16,
     tags: Option<BTreeMap<String, String>>,
     status: i64,
-    #[serde(default)]
-    protocol_cur: i64,
 }
 
 /// Prints the members as a table.
 pub(super) async fn members(flags: MembersFlags) -> Result<(), Failure> {
     let status = Regex::new(&flags.status).map_err(Failure::of("Failed to compile status regexp"))?;
-    let client = client(&flags.http, None)?;
+    let client = client(&flags.http, None).await?;
     let mut parameters = vec![("segment", flags.segment.as_str())];
     if flags.wan.unwrap_or(false) {
         parameters.push(("wan", "1"));
     }
     let path = "/v1/agent/members";
-    // A pool that there is not is `null`.
+    // The answer is `null` if there is no such pool.
     let members: Option<Vec<Member>> =
-        ask(&client, path, &parameters, &query(&flags.http), "Error retrieving members").await?;
+        get(&client, path, &parameters, &query(&flags.http), "Error retrieving members").await?;
     let mut members = members.unwrap_or_default();
     members.retain(|member| status.is_match(state(member.status)));
-    for member in &mut members {
-        let tags = member.tags.get_or_insert_default();
-        // Servers are in all segments.
-        if tags.get("role").is_some_and(|role| role == "consul") && tags.get("segment").is_none_or(String::is_empty) {
-            tags.insert("segment".to_owned(), "<all>".to_owned());
-        }
-    }
-    for tags in members.iter_mut().filter_map(|member| member.tags.as_mut()) {
-        tags.entry("ap".to_owned()).or_insert_with(|| "default".to_owned());
-    }
     if members.is_empty() {
         return Err(Failure::silent(NO_MEMBERS));
     }
-    let order = |member: &Member| (member.tag("segment").to_owned(), member.name.clone());
-    members.sort_by_key(order);
+    for member in &mut members {
+        member.complete(flags.segment == "_all");
+    }
+    // Servers first.
+    members.sort_by_key(|member| (!member.is_server(), member.tag("segment").to_owned(), member.name.clone()));
     let is_detailed = flags.detailed.unwrap_or(false);
     let heading: &[&str] = if is_detailed {
         &["Node", "Address", "Status", "Tags"]
@@ -66,6 +57,23 @@ pub(super) async fn members(flags: MembersFlags) -> Result<(), Failure> {
 }
 
 impl Member {
+    /// Adds the tags that Consul's agents leave out. Servers are in all segments.
+    fn complete(&mut self, has_all_segments: bool) {
+        let is_server = self.is_server();
+        let tags = self.tags.get_or_insert_default();
+        tags.entry("ap".to_owned()).or_insert_with(|| "default".to_owned());
+        let segment = tags.entry("segment".to_owned()).or_default();
+        match has_all_segments && is_server {
+            true => "<all>".clone_into(segment),
+            false if segment.is_empty() => "<default>".clone_into(segment),
+            false => {}
+        }
+    }
+
+    fn is_server(&self) -> bool {
+        self.tag("role") == "consul"
+    }
+
     fn tag(&self, name: &str) -> &str {
         self.tags.as_ref().and_then(|tags| tags.get(name)).map_or("", String::as_str)
     }
@@ -82,13 +90,15 @@ impl Member {
         let kind = match self.tag("role") {
             "consul" => "server",
             "node" => "client",
-            _ => "unknown",
+            _ => {
+                let cells = [&*self.name, &self.address(), state(self.status), "unknown", "", "", "", "", ""];
+                return cells.map(str::to_owned).to_vec();
+            }
         };
         let build = match self.tag("build").split(':').next() {
             None | Some("") => "< 0.3",
             Some(build) => build,
         };
-        let protocol = self.protocol_cur.to_string();
         let address = self.address();
         let cells = [
             &self.name,
@@ -96,7 +106,7 @@ impl Member {
             state(self.status),
             kind,
             build,
-            &protocol,
+            self.tag("vsn"),
             self.tag("dc"),
             self.tag("ap"),
             self.tag("segment"),
@@ -121,10 +131,10 @@ fn state(number: i64) -> &'static str {
     }
 }
 
-/// Prints what the agent counts, by part and name.
+/// Prints the agent's statistics by component.
 pub(super) async fn info(flags: BareFlags) -> Result<(), Failure> {
-    let told = client(&flags.http, None)?.agent_self().await.map_err(Failure::of("Error querying agent"))?;
-    for (part, values) in &told.stats {
+    let agent = client(&flags.http, None).await?.agent_self().await.map_err(Failure::of("Error querying agent"))?;
+    for (part, values) in &agent.stats {
         print(format!("{part}:"))?;
         for (name, value) in values {
             print(format!("\t{name} = {value}"))?;

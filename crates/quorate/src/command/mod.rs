@@ -1,26 +1,37 @@
-//! The commands that ask a server. Output and exit codes are those of Consul 1.13.9; texts of errors are near them.
+//! The commands other than `agent`. Their output and exit codes are those of Consul 1.13.9; error messages are similar.
 
 mod agent_control;
+mod autopilot;
 mod catalog;
 mod completion;
 mod connect;
 mod event;
+mod exec;
+mod import;
+mod key_transactions;
+mod keygen;
+mod keyring;
 mod kv;
 mod kv_transfer;
 mod lock;
 mod members;
 mod operator;
 mod output;
+mod progress;
+mod rtt;
 mod services;
+mod session;
 mod snapshot;
 mod snapshot_inspect;
+mod tls;
 mod validate;
 mod version;
 mod watch;
 
 pub(crate) use self::output::{Failure, print};
 use crate::flags::{
-    CatalogCommand, Command, KvCommand, OperatorCommand, RaftCommand, ServicesCommand, SnapshotCommand,
+    AutopilotCommand, CatalogCommand, Command, KvCommand, OperatorCommand, RaftCommand, ServicesCommand,
+    SnapshotCommand, TlsCaCommand, TlsCertCommand, TlsCommand,
 };
 
 /// Runs a command other than `agent`.
@@ -35,22 +46,41 @@ pub(crate) async fn run(command: Command) -> Result<(), Failure> {
         Command::Snapshot(SnapshotCommand::Restore(flags)) => snapshot::restore(flags).await,
         Command::Snapshot(SnapshotCommand::Inspect(flags)) => snapshot_inspect::inspect(&flags),
         Command::Operator(OperatorCommand::Raft(RaftCommand::ListPeers(flags))) => operator::list_peers(&flags).await,
+        Command::Operator(OperatorCommand::Autopilot(AutopilotCommand::GetConfig(flags))) => {
+            autopilot::get_config(&flags).await
+        }
+        Command::Operator(OperatorCommand::Autopilot(AutopilotCommand::SetConfig(flags))) => {
+            autopilot::set_config(flags).await
+        }
+        Command::Operator(OperatorCommand::Autopilot(AutopilotCommand::State(flags))) => autopilot::state(flags).await,
+        Command::Operator(OperatorCommand::Raft(RaftCommand::Recover(flags))) => operator::recover(&flags),
+        Command::Operator(OperatorCommand::Raft(RaftCommand::RemovePeer(flags))) => operator::remove_peer(flags).await,
+        Command::Operator(OperatorCommand::Raft(RaftCommand::TransferLeader(flags))) => {
+            operator::transfer_leader(flags).await
+        }
         Command::Catalog(CatalogCommand::Datacenters(flags)) => catalog::datacenters(flags).await,
         Command::Catalog(CatalogCommand::Nodes(flags)) => catalog::nodes(flags).await,
         Command::Catalog(CatalogCommand::Services(flags)) => catalog::services(flags).await,
         Command::Completion(flags) => completion::completion(&flags),
         Command::Event(flags) => event::event(flags).await,
+        Command::Exec(flags) => exec::exec(flags).await,
         Command::ForceLeave(flags) => agent_control::force_leave(flags).await,
+        Command::Import(flags) => import::import(flags).await,
         Command::Info(flags) => members::info(flags).await,
         Command::Join(flags) => agent_control::join(flags).await,
+        Command::Keygen(_) => keygen::keygen(),
+        Command::Keyring(flags) => keyring::keyring(flags).await,
         Command::Leave(flags) => agent_control::leave(flags).await,
         Command::Lock(flags) => lock::lock(flags).await,
         Command::Maint(flags) => agent_control::maint(flags).await,
         Command::Members(flags) => members::members(flags).await,
         Command::Monitor(flags) => agent_control::monitor(flags).await,
         Command::Reload(flags) => agent_control::reload(flags).await,
+        Command::Rtt(flags) => rtt::rtt(flags).await,
         Command::Services(ServicesCommand::Register(flags)) => services::register(flags).await,
         Command::Services(ServicesCommand::Deregister(flags)) => services::deregister(flags).await,
+        Command::Tls(TlsCommand::Ca(TlsCaCommand::Create(flags))) => tls::create_authority(flags),
+        Command::Tls(TlsCommand::Cert(TlsCertCommand::Create(flags))) => tls::create_certificate(flags),
         Command::Validate(flags) => validate::validate(flags),
         Command::Watch(flags) => watch::watch(flags).await,
         Command::Version(flags) => version::version(&flags),

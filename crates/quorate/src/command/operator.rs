@@ -1,12 +1,17 @@
-//! `operator raft list-peers`.
+//! `operator raft`: the servers.
+
+use std::path::Path;
+
+use quorate_api::client::RaftMember;
 
 use super::connect::{client, query};
 use super::output::{Failure, columns, print};
-use crate::flags::ListPeersFlags;
+use crate::agent::Recovery;
+use crate::flags::{ListPeersFlags, RecoverFlags, RemovePeerFlags, TransferLeaderFlags};
 
-/// Prints the servers that agree on the state.
+/// Lists the Raft peers.
 pub(super) async fn list_peers(flags: &ListPeersFlags) -> Result<(), Failure> {
-    let client = client(&flags.http, None)?;
+    let client = client(&flags.http, None).await?;
     let failed = "Error getting peers: Failed to retrieve raft configuration";
     let configuration = client.raft_configuration(&query(&flags.http)).await.map_err(Failure::of(failed))?;
     let heading = ["Node", "ID", "Address", "State", "Voter", "RaftProtocol"].map(str::to_owned).to_vec();
@@ -18,4 +23,48 @@ pub(super) async fn list_peers(flags: &ListPeersFlags) -> Result<(), Failure> {
     });
     let rows: Vec<Vec<String>> = std::iter::once(heading).chain(servers).collect();
     print(columns(&rows, "", 2))
+}
+
+/// Removes a server from the Raft cluster.
+pub(super) async fn remove_peer(flags: RemovePeerFlags) -> Result<(), Failure> {
+    let failed = "Error removing peer";
+    let server = match (flags.id.as_str(), flags.address.as_str()) {
+        ("", "") => return Err(Failure::of(failed)("an address or id is required for the peer to remove")),
+        (id, "") => RaftMember::Id(id),
+        ("", address) => RaftMember::Address(address),
+        _ => return Err(Failure::of(failed)("cannot give both an address and id")),
+    };
+    client(&flags.http, None).await?.raft_remove(server).await.map_err(Failure::of(failed))?;
+    print(match server {
+        RaftMember::Id(id) => format!("Removed peer with id {id:?}"),
+        RaftMember::Address(address) => format!("Removed peer with address {address:?}"),
+    })
+}
+
+/// Hands leadership to a different server.
+pub(super) async fn transfer_leader(flags: TransferLeaderFlags) -> Result<(), Failure> {
+    let client = client(&flags.http, None).await?;
+    let transfer =
+        client.raft_transfer_leader(&flags.id).await.map_err(Failure::of("Error transferring leadership"))?;
+    match transfer.success {
+        true => print("Success"),
+        false => Err(Failure::new("Error transferring leadership: the leader is the same as before")),
+    }
+}
+
+/// Continues a cluster that has lost its majority with one of its servers, which must not be running. Without `-yes`, only says what
+/// that would do.
+pub(super) fn recover(flags: &RecoverFlags) -> Result<(), Failure> {
+    let failed = "Error recovering the cluster";
+    if flags.data_dir.is_empty() {
+        return Err(Failure::of(failed)("-data-dir is missing: the data directory of the server that is to continue"));
+    }
+    let recovery =
+        Recovery::new(Path::new(&flags.data_dir)).map_err(|error| Failure::new(format!("{failed}: {error:#}")))?;
+    print(recovery.plan.to_string())?;
+    if !flags.yes.unwrap_or(false) {
+        return print("\nNothing has changed yet. To do this, run the command again with -yes.");
+    }
+    recovery.apply().map_err(|error| Failure::new(format!("{failed}: {error:#}")))?;
+    print("\nDone. Start this server; then add others, with empty data directories.")
 }

@@ -1,18 +1,18 @@
 //! What commands print, and how they fail.
 //!
-//! Nothing here panics when nobody reads, or the disk is full: a command that holds a lock must live to give it back. SIGPIPE
-//! stays ignored for the same reason; whose reader is gone ends in order, without a word, and with the code of one whom that
-//! signal ended.
+//! Nothing here panics when nobody reads the output or the disk is full: a command that holds a lock must live to release
+//! it. SIGPIPE is ignored for the same reason. A command whose reader is gone cleans up and exits silently, with the code
+//! that SIGPIPE would have caused.
 
 use std::ffi::OsString;
 use std::fmt::Display;
 use std::io::{self, Write};
 use std::process::ExitCode;
 
-/// What a shell answers for a program that wrote to a closed pipe: 128 and the number of SIGPIPE.
+/// The exit code of a program that SIGPIPE ended, as shells show it: 128 plus the signal's number.
 const PIPE_CLOSED: u8 = 128 + 13;
 
-/// Why a command failed: what it prints to standard error, and its exit code.
+/// Why a command failed: the message for standard error, and the exit code.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub(crate) struct Failure(String, u8);
 
@@ -21,25 +21,25 @@ impl Failure {
         Self(text.into(), 1)
     }
 
-    /// One that says nothing.
+    /// A failure without a message.
     pub(super) fn silent(code: u8) -> Self {
         Self(String::new(), code)
     }
 
-    /// One with an exit code of its own.
+    /// A failure with an exit code other than 1.
     pub(crate) fn with_code(text: impl Into<String>, code: u8) -> Self {
         Self(text.into(), code)
     }
 
-    /// Prints it, if it says something, and gives the exit code.
-    pub(crate) fn tell(&self) -> ExitCode {
+    /// Prints the message, if there is one, and returns the exit code.
+    pub(crate) fn report(&self) -> ExitCode {
         if !self.0.is_empty() {
             note(&self.0);
         }
         ExitCode::from(self.1)
     }
 
-    /// For `map_err`: what was done, and why it failed.
+    /// For `map_err`: what failed, followed by the error.
     pub(crate) fn of<E: Display>(what: &str) -> impl FnOnce(E) -> Self {
         move |error| Self(format!("{what}: {error}"), 1)
     }
@@ -51,7 +51,7 @@ impl Display for Failure {
     }
 }
 
-/// Prints bytes and an end of line.
+/// Prints a line.
 pub(crate) fn print(line: impl AsRef<[u8]>) -> Result<(), Failure> {
     write(&[line.as_ref(), b"\n"])
 }
@@ -66,12 +66,12 @@ pub(super) fn write(parts: &[&[u8]]) -> Result<(), Failure> {
     })
 }
 
-/// Tells something beside the output, on standard error. Nothing fails because nobody reads it.
+/// Prints a line to standard error. It is no failure if nobody reads it.
 pub(super) fn note(line: impl Display) {
     let _ = writeln!(io::stderr().lock(), "{line}");
 }
 
-/// The one argument of a command, if there is one.
+/// The argument of a command that takes one at most.
 pub(super) fn at_most_one(arguments: Vec<OsString>) -> Result<Option<OsString>, Failure> {
     let count = arguments.len();
     if count > 1 {
@@ -80,7 +80,7 @@ pub(super) fn at_most_one(arguments: Vec<OsString>) -> Result<Option<OsString>, 
     Ok(arguments.into_iter().next())
 }
 
-/// Refuses arguments where none is taken.
+/// Refuses arguments to a command that takes none.
 pub(super) fn no_arguments(arguments: &[OsString]) -> Result<(), Failure> {
     if arguments.is_empty() {
         return Ok(());
@@ -93,7 +93,7 @@ pub(super) fn text(argument: OsString) -> Result<String, Failure> {
     argument.into_string().map_err(|argument| Failure::new(format!("Error! {argument:?} is not UTF-8")))
 }
 
-/// What an argument says: itself, the content of a file (`@FILE`), or standard input (`-`).
+/// The data that an argument stands for: itself, the content of a file (`@FILE`), or standard input (`-`).
 pub(super) fn data(argument: OsString) -> Result<Vec<u8>, Failure> {
     let bytes = argument.into_encoded_bytes();
     match bytes.split_first() {
@@ -111,7 +111,7 @@ pub(super) fn data(argument: OsString) -> Result<Vec<u8>, Failure> {
     }
 }
 
-/// Rows as columns with spaces in between; the last column is not filled up.
+/// Aligns rows in columns, `gap` spaces apart. The last column is not padded.
 pub(super) fn columns(rows: &[Vec<String>], indent: &str, gap: usize) -> String {
     let widths: Vec<usize> = (0..rows.iter().map(Vec::len).max().unwrap_or(0))
         .map(|column| rows.iter().filter_map(|row| row.get(column)).map(|cell| cell.chars().count()).max().unwrap_or(0))

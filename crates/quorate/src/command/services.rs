@@ -6,7 +6,7 @@ use std::path::PathBuf;
 use quorate_hcl::{Kind, Object, Value as Tree};
 use serde_json::{Map, Value, json};
 
-use super::connect::{client, tell};
+use super::connect::{client, put};
 use super::output::{Failure, note, print};
 use crate::config::definition::{Definition, DefinitionKind};
 use crate::config::definitions_of;
@@ -22,12 +22,12 @@ pub(super) async fn register(flags: ServicesRegisterFlags) -> Result<(), Failure
         (false, false) => return Err(Failure::new("Service registration requires arguments or -name, not both.")),
         (false, true) => of_files(&flags.arguments)?,
     };
-    let client = client(&flags.http, Some(&flags.tenant))?;
+    let client = client(&flags.http, Some(&flags.tenant)).await?;
     for service in services {
         let name = service.get("Name").and_then(Value::as_str).unwrap_or_default().to_owned();
         let failed = format!("Error registering service {name:?}");
         let body = serde_json::to_vec(&service).map_err(Failure::of(&failed))?;
-        tell(&client, "/v1/agent/service/register", &[], body, &failed).await?;
+        put(&client, "/v1/agent/service/register", &[], body, &failed).await?;
         print(format!("Registered service: {name}"))?;
     }
     Ok(())
@@ -35,7 +35,7 @@ pub(super) async fn register(flags: ServicesRegisterFlags) -> Result<(), Failure
 
 /// Removes services from the agent.
 pub(super) async fn deregister(flags: ServicesDeregisterFlags) -> Result<(), Failure> {
-    // What has a name in a file is told by it; what is given by its id has none.
+    // Pairs of ID and name. With -id there is no name.
     let services: Vec<(String, String)> = match (flags.arguments.is_empty(), flags.id.is_empty()) {
         (true, true) => return Err(Failure::new("Service deregistration requires at least one argument or -id.")),
         (true, false) => vec![(flags.id.clone(), String::new())],
@@ -51,22 +51,22 @@ pub(super) async fn deregister(flags: ServicesDeregisterFlags) -> Result<(), Fai
             })
             .collect(),
     };
-    let client = client(&flags.http, Some(&flags.tenant))?;
+    let client = client(&flags.http, Some(&flags.tenant)).await?;
     for (id, name) in services {
         let path = format!("/v1/agent/service/deregister/{id}");
-        tell(&client, &path, &[], Vec::new(), &format!("Error deregistering service {name:?}")).await?;
+        put(&client, &path, &[], Vec::new(), &format!("Error deregistering service {name:?}")).await?;
         print(format!("Deregistered service: {id}"))?;
     }
     Ok(())
 }
 
-/// The service that the flags tell of.
+/// The service that the flags define.
 fn typed(flags: &ServicesRegisterFlags) -> Result<Map<String, Value>, Failure> {
     let mut tagged = Map::new();
     for (purpose, address) in &flags.tagged_address {
         let wrong = |problem| Failure::new(format!("Invalid Tagged Address: address {address}: {problem}"));
         let (host, port) = address.rsplit_once(':').ok_or_else(|| wrong("missing port in address"))?;
-        let port: u16 = port.parse().map_err(|_| wrong("the port is none"))?;
+        let port: u16 = port.parse().map_err(|_| wrong("invalid port"))?;
         tagged.insert(purpose.clone(), json!({"Address": host.trim_matches(['[', ']']), "Port": port}));
     }
     let meta: BTreeMap<String, String> = flags.meta.iter().cloned().collect();
@@ -89,13 +89,13 @@ fn is_empty(value: &Value) -> bool {
     }
 }
 
-/// The services that files define, as the API takes them.
+/// The services that files define, in the API's format.
 fn of_files(paths: &[PathBuf]) -> Result<Vec<Map<String, Value>>, Failure> {
     let mut services = Vec::new();
     for path in paths {
-        let mut passed_over = Vec::new();
-        let definitions = definitions_of(path, &mut passed_over).map_err(Failure::of("Error"))?;
-        passed_over.iter().for_each(note);
+        let mut skipped = Vec::new();
+        let definitions = definitions_of(path, &mut skipped).map_err(Failure::of("Error"))?;
+        skipped.iter().for_each(note);
         let of_file = definitions.iter().filter(|definition| definition.kind == DefinitionKind::Service);
         services.extend(of_file.map(as_body));
     }
@@ -106,14 +106,14 @@ fn as_body(service: &Definition) -> Map<String, Value> {
     object(&service.values, Place::Block)
 }
 
-/// What stands around a key: whether it is one of ours or one of the operator's.
+/// Where a key is: this decides whether its name is part of the format or chosen by the user.
 #[derive(Clone, Copy, PartialEq, Eq)]
 enum Place {
     Block,
     Check,
-    /// Operator's names, and below them blocks.
+    /// Names chosen by the user, each with a block.
     Names,
-    /// All of it is the operator's.
+    /// Everything below is the user's.
     Own,
 }
 
@@ -148,7 +148,7 @@ fn value(tree: &Tree, place: Place) -> Value {
     }
 }
 
-/// The API's name of a key.
+/// The API's name for a key.
 fn api_key(key: &str, place: Place) -> String {
     match (place, key) {
         (Place::Check, "id") => return "CheckID".to_owned(),
@@ -171,7 +171,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn a_file_becomes_what_the_api_takes() {
+    fn a_file_is_converted_to_the_apis_format() {
         let path = std::env::temp_dir().join(format!("quorate-services-{}.hcl", std::process::id()));
         let text = r#"service { id = "w1" name = "web" port = 80 meta { a_b = "c" } enable_tag_override = true
             tagged_addresses { lan_ipv4 { address = "10.0.0.1" port = 1 } }

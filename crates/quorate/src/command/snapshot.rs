@@ -1,12 +1,14 @@
 //! `snapshot save` and `snapshot restore`.
 
+use std::collections::BTreeMap;
 use std::fs::{File, OpenOptions};
-use std::io::{self, Read, Write};
+use std::io::{self, Read, Seek, Write};
 use std::os::unix::fs::OpenOptionsExt;
 use std::path::{Path, PathBuf};
 
 use quorate_api::client::SnapshotStream;
-use quorate_node::archive::{ArchiveError, ArchiveItem, ArchiveReader};
+use quorate_node::archive::{ArchiveError, ArchiveReader, Next};
+use quorate_state::Record;
 
 use super::connect::{client, query};
 use super::output::{Failure, at_most_one, print};
@@ -15,10 +17,10 @@ use crate::flags::SnapshotFlags;
 /// How much of a file is read at once.
 const CHUNK_BYTES: usize = 64 * 1024;
 
-/// Saves the state to a file. Until it is whole and verified it has another name, so a file that is there is a snapshot.
+/// Saves the state to a file, which gets its final name only after it is complete and verified.
 pub(super) async fn save(flags: SnapshotFlags) -> Result<(), Failure> {
     let path = file_of(flags.arguments)?;
-    let client = client(&flags.http, None)?;
+    let client = client(&flags.http, None).await?;
     let snapshot = client.snapshot_save(&query(&flags.http)).await.map_err(Failure::of("Error saving snapshot"))?;
     let index = snapshot.index;
     let mut name = path.clone().into_os_string();
@@ -26,7 +28,7 @@ pub(super) async fn save(flags: SnapshotFlags) -> Result<(), Failure> {
     let unverified = PathBuf::from(name);
     let saved = save_as(snapshot.value, &unverified, &path).await;
     if saved.is_err() {
-        // Best effort: the failure that led here is the one to tell.
+        // Best effort: the original failure is the one to report.
         let _ = std::fs::remove_file(&unverified);
     }
     saved?;
@@ -35,13 +37,15 @@ pub(super) async fn save(flags: SnapshotFlags) -> Result<(), Failure> {
 
 async fn save_as(snapshot: SnapshotStream, unverified: &Path, path: &Path) -> Result<(), Failure> {
     let written = "Error writing unverified snapshot file";
-    // Readable by its owner alone: it holds everything.
-    let mut options = OpenOptions::new();
-    let file = options.write(true).create(true).truncate(true).mode(0o600).open(unverified);
+    // Only the owner may read it, because it contains all data. The mode applies to new files only, so a file that an earlier
+    // attempt left is removed; if that fails, so does the next line.
+    let _ = std::fs::remove_file(unverified);
+    let file = OpenOptions::new().write(true).create_new(true).mode(0o600).open(unverified);
     let file = file.map_err(|error| Failure::new(format!("{written}: open {}: {error}", unverified.display())))?;
     write_chunks(snapshot, &file).await?;
     file.sync_all().map_err(Failure::of(written))?;
-    read_archive(unverified, |_| {}).map_err(Failure::of("Error verifying snapshot file"))?;
+    read_archive(&mut File::open(unverified).map_err(Failure::of(written))?, |_, _| {})
+        .map_err(Failure::of("Error verifying snapshot file"))?;
     let renamed = format!("Error renaming {:?} to {:?}", unverified.display(), path.display());
     std::fs::rename(unverified, path).map_err(Failure::of(&renamed))?;
     let directory = path.parent().filter(|parent| !parent.as_os_str().is_empty()).unwrap_or(Path::new("."));
@@ -55,14 +59,32 @@ async fn write_chunks(mut snapshot: SnapshotStream, mut file: &File) -> Result<(
     Ok(())
 }
 
-/// Replaces the state by that of a file.
+/// Replaces the state with that of a file. The whole file is checked before it is sent, so a damaged one never reaches a server.
+/// Entries that Quorate does not support yet are counted.
 pub(super) async fn restore(flags: SnapshotFlags) -> Result<(), Failure> {
     let path = file_of(flags.arguments)?;
-    let client = client(&flags.http, None)?;
-    let opened = File::open(&path).and_then(|file| Ok((file.metadata()?.len(), file)));
-    let (length, file) = opened.map_err(|error| cannot_open(&path, &error))?;
-    client.snapshot_restore(file, length).await.map_err(Failure::of("Error restoring snapshot"))?;
-    print("Restored snapshot")
+    let client = client(&flags.http, None).await?;
+    let mut file = File::open(&path).map_err(|error| cannot_open(&path, &error))?;
+    let mut left_out: BTreeMap<&str, u64> = BTreeMap::new();
+    let count = |next: &Next, _: &[Record]| {
+        if let Next::Entry { left_out: Some(what), .. } = next {
+            *left_out.entry(what).or_default() += 1;
+        }
+    };
+    read_archive(&mut file, count).map_err(Failure::of("Error reading snapshot"))?;
+    let metadata = file.rewind().and_then(|()| file.metadata()).map_err(Failure::of("Error reading snapshot"))?;
+    client.snapshot_restore(file, metadata.len()).await.map_err(Failure::of("Error restoring snapshot"))?;
+    print("Restored snapshot")?;
+    if !left_out.is_empty() {
+        print(format!("Not restored, because Quorate does not support them yet: {}", listed(&left_out)))?;
+    }
+    Ok(())
+}
+
+/// Kinds of entries with their counts, in one line.
+pub(super) fn listed(things: &BTreeMap<&str, u64>) -> String {
+    let things: Vec<String> = things.iter().map(|(what, count)| format!("{count} {what}")).collect();
+    things.join(", ")
 }
 
 /// The file in the arguments.
@@ -74,7 +96,7 @@ pub(super) fn cannot_open(path: &Path, error: &io::Error) -> Failure {
     Failure::new(format!("Error opening snapshot file: open {}: {error}", path.display()))
 }
 
-/// Why a file is no snapshot.
+/// Why a snapshot can't be read.
 #[derive(Debug, thiserror::Error)]
 pub(super) enum ReadError {
     #[error(transparent)]
@@ -83,20 +105,20 @@ pub(super) enum ReadError {
     Archive(#[from] ArchiveError),
 }
 
-/// Reads a whole archive, and shows what is in it.
-pub(super) fn read_archive(path: &Path, mut show: impl FnMut(ArchiveItem)) -> Result<(), ReadError> {
-    let mut file = File::open(path)?;
-    let mut reader = ArchiveReader::default();
+/// Reads a whole archive, and calls `show` with each entry and its records.
+pub(super) fn read_archive(file: &mut File, mut show: impl FnMut(&Next, &[Record])) -> Result<(), ReadError> {
+    let mut archive = ArchiveReader::default();
     let mut chunk = vec![0; CHUNK_BYTES];
+    let mut records = Vec::new();
     loop {
-        let length = file.read(&mut chunk)?;
-        if length == 0 {
-            reader.finish()?;
-            return Ok(());
-        }
-        reader.feed(&chunk[..length]);
-        while let Some(item) = reader.next_item()? {
-            show(item);
+        records.clear();
+        match archive.next(&mut records)? {
+            Next::End => return Ok(()),
+            Next::Starved => match file.read(&mut chunk)? {
+                0 => archive.end_input(),
+                length => archive.feed(&chunk[..length]),
+            },
+            next => show(&next, &records),
         }
     }
 }

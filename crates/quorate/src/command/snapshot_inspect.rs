@@ -1,16 +1,17 @@
-//! `snapshot inspect`: what is in a snapshot, without a server.
+//! `snapshot inspect`: prints what is in a snapshot. It needs no server.
 
 use std::collections::BTreeMap;
+use std::fs::File;
 
-use quorate_node::archive::{ArchiveHeader, ArchiveItem};
+use quorate_node::archive::{Kind, Meta as ArchiveMeta, Next};
 use quorate_state::Record;
 use serde::Serialize;
 
 use super::output::{Failure, columns, print};
-use super::snapshot::{cannot_open, file_of, read_archive};
+use super::snapshot::{cannot_open, file_of, listed, read_archive};
 use crate::flags::SnapshotInspectFlags;
 
-/// What is printed; as JSON under the names that Consul's has.
+/// What is printed. In JSON the fields have Consul's names.
 #[derive(Debug, Default, PartialEq, Eq, Serialize)]
 #[serde(rename_all = "PascalCase")]
 struct Contents {
@@ -25,25 +26,26 @@ struct Contents {
     keys_size: usize,
 }
 
-/// What the snapshot says of itself.
+/// What the snapshot says about itself.
 #[derive(Debug, Default, PartialEq, Eq, Serialize)]
 #[serde(rename_all = "PascalCase")]
 struct Meta {
     #[serde(rename = "ID")]
     id: String,
-    /// The file's size in bytes.
+    /// The size of the state in bytes.
     size: u64,
     index: u64,
-    /// The version of Quorate that made it.
-    version: String,
+    term: u64,
+    /// The version of this metadata.
+    version: u64,
 }
 
-/// A part of the whole.
+/// A group of entries.
 #[derive(Debug, Default, PartialEq, Eq, Serialize)]
 #[serde(rename_all = "PascalCase")]
 struct Share {
     name: String,
-    /// Its bytes.
+    /// Its size in bytes.
     sum: usize,
     count: usize,
 }
@@ -51,38 +53,58 @@ struct Share {
 /// Prints what is in a file.
 pub(super) fn inspect(flags: &SnapshotInspectFlags) -> Result<(), Failure> {
     let path = file_of(flags.arguments.clone())?;
-    let size = std::fs::metadata(&path).map_err(|error| cannot_open(&path, &error))?.len();
-    let mut tally = Tally { flags, header: None, kinds: BTreeMap::new(), keys: BTreeMap::new() };
-    read_archive(&path, |item| tally.add(item)).map_err(Failure::of("Error reading snapshot"))?;
-    let contents = tally.contents(size);
+    let mut file = File::open(&path).map_err(|error| cannot_open(&path, &error))?;
+    let mut tally = Tally::new(flags);
+    read_archive(&mut file, |next, records| tally.add(next, records)).map_err(Failure::of("Error reading snapshot"))?;
+    let left_out = std::mem::take(&mut tally.left_out);
+    let contents = tally.contents();
     match flags.format.as_str() {
-        "pretty" => print(pretty(&contents)),
+        "pretty" => {
+            print(pretty(&contents))?;
+            if !left_out.is_empty() {
+                print(format!("\n Not restored by Quorate yet: {}", listed(&left_out)))?;
+            }
+            Ok(())
+        }
         "json" => print(serde_json::to_vec_pretty(&contents).map_err(Failure::of("Failed to marshal"))?),
         other => Err(Failure::new(format!("Error outputting enhanced snapshot data: Unknown format: {other}"))),
     }
 }
 
-/// What was seen so far: bytes and count by name.
+/// The entries read so far: bytes and count by name.
 struct Tally<'a> {
     flags: &'a SnapshotInspectFlags,
-    header: Option<ArchiveHeader>,
+    meta: ArchiveMeta,
     kinds: BTreeMap<&'static str, (usize, usize)>,
     keys: BTreeMap<String, (usize, usize)>,
+    left_out: BTreeMap<&'static str, u64>,
 }
 
-impl Tally<'_> {
-    fn add(&mut self, item: ArchiveItem) {
-        let (record, bytes) = match item {
-            ArchiveItem::Header(header) => {
-                self.header = Some(header);
-                return;
+impl<'a> Tally<'a> {
+    fn new(flags: &'a SnapshotInspectFlags) -> Self {
+        let (meta, kinds, keys, left_out) = Default::default();
+        Self { flags, meta, kinds, keys, left_out }
+    }
+
+    fn add(&mut self, next: &Next, records: &[Record]) {
+        match next {
+            Next::Meta(meta) => self.meta = meta.clone(),
+            Next::Entry { kind, bytes, left_out } => {
+                let share = self.kinds.entry(kind.name()).or_default();
+                *share = (share.0 + bytes, share.1 + 1);
+                if let Some(what) = left_out {
+                    *self.left_out.entry(what).or_default() += 1;
+                }
+                if *kind == Kind::KEY && self.flags.kvdetails.unwrap_or(false) {
+                    records.iter().for_each(|record| self.add_key(record, *bytes));
+                }
             }
-            ArchiveItem::Record(record, bytes) => (record, bytes),
-        };
-        let kind = self.kinds.entry(kind(&record)).or_default();
-        *kind = (kind.0 + bytes, kind.1 + 1);
-        if let Record::Key(key, _) = &record
-            && self.flags.kvdetails.unwrap_or(false)
+            Next::Starved | Next::End => {}
+        }
+    }
+
+    fn add_key(&mut self, record: &Record, bytes: usize) {
+        if let Record::Key(key, _) = record
             && key.as_bytes().starts_with(self.flags.kvfilter.as_bytes())
         {
             let name = String::from_utf8_lossy(key.as_bytes());
@@ -92,38 +114,17 @@ impl Tally<'_> {
         }
     }
 
-    fn contents(self, size: u64) -> Contents {
-        let header = self.header.unwrap_or(ArchiveHeader { index: 0, created_ms: 0, quorate_version: String::new() });
+    fn contents(self) -> Contents {
+        let ArchiveMeta { version, id, index, term, size } = self.meta;
         let stats = shares(self.kinds);
         let keys = shares(self.keys);
         Contents {
-            meta: Meta {
-                id: format!("{}-{}", header.index, header.created_ms),
-                size,
-                index: header.index,
-                version: header.quorate_version,
-            },
+            meta: Meta { id, size, index, term, version },
             total_size: stats.iter().map(|share| share.sum).sum(),
             keys_size: keys.iter().map(|share| share.sum).sum(),
             stats,
             key_stats: self.flags.kvdetails.unwrap_or(false).then_some(keys),
         }
-    }
-}
-
-/// What a record is called: Consul's names where it has one.
-fn kind(record: &Record) -> &'static str {
-    match record {
-        Record::Header(_) => "Header",
-        Record::Key(..) => "KVS",
-        Record::Tombstone(..) => "Tombstone",
-        Record::Node(_) => "Node",
-        Record::Service(_) => "Service",
-        Record::Check(_) => "Check",
-        Record::Session(_) => "Session",
-        Record::LockDelay(..) => "LockDelay",
-        Record::Mark(..) => "Index",
-        Record::Staging(..) | Record::Staged(_) => "Staging",
     }
 }
 
@@ -136,13 +137,14 @@ fn shares(tally: BTreeMap<impl Into<String>, (usize, usize)>) -> Vec<Share> {
 }
 
 fn pretty(contents: &Contents) -> String {
-    let Meta { id, size, index, version } = &contents.meta;
+    let Meta { id, size, index, term, version } = &contents.meta;
     let row = |name: &str, value: String| vec![name.to_owned(), value];
     let meta = [
         row("ID", id.clone()),
         row("Size", size.to_string()),
         row("Index", index.to_string()),
-        row("Version", version.clone()),
+        row("Term", term.to_string()),
+        row("Version", version.to_string()),
     ];
     let mut text = columns(&meta, " ", GAP);
     text.push_str("\n\n");
@@ -165,7 +167,7 @@ fn table(heading: &str, shares: &[Share], total: usize) -> String {
     columns(&rows, " ", GAP)
 }
 
-/// A size with its unit, one digit behind the point.
+/// A size with its unit and at most one decimal.
 fn byte_size(bytes: usize) -> String {
     const UNITS: [(usize, &str); 4] = [(40, "TB"), (30, "GB"), (20, "MB"), (10, "KB")];
     if bytes == 0 {
@@ -197,7 +199,7 @@ mod tests {
     fn contents_are_laid_out_as_consuls_are() {
         let share = |name: &str, sum, count| Share { name: name.to_owned(), sum, count };
         let contents = Contents {
-            meta: Meta { id: "173-5".to_owned(), size: 7803, index: 173, version: "0.1.0".to_owned() },
+            meta: Meta { id: "173-5".to_owned(), size: 7803, index: 173, term: 2, version: 1 },
             stats: vec![share("Service", 5717, 12), share("KVS", 254, 3)],
             key_stats: Some(vec![share("locked", 112, 1)]),
             total_size: 5971,
@@ -207,7 +209,8 @@ mod tests {
             " ID           173-5",
             " Size         7803",
             " Index        173",
-            " Version      0.1.0",
+            " Term         2",
+            " Version      1",
             "",
             " Type         Count      Size",
             " ----         ----       ----",

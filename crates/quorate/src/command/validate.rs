@@ -1,23 +1,22 @@
-//! `validate`: what an agent would say to its files, without one being started.
+//! `validate`: checks configuration files without starting an agent.
 
 use super::output::{Failure, note, print};
+use crate::agent;
 use crate::config::network::Machine;
 use crate::config::{self, Entry, Origin, Purpose, Sources, keys};
 use crate::flags::ValidateFlags;
 
-/// Says whether an agent would start with these files.
+/// Checks whether an agent would start with these files.
 pub(super) fn validate(flags: ValidateFlags) -> Result<(), Failure> {
     if flags.arguments.is_empty() {
         return Err(Failure::new("Must specify at least one config file or directory"));
     }
-    let failed = "Config validation failed";
+    // Each mistake begins a line, so that editors find its place.
+    let failed = |mistakes: String| Failure::new(format!("Config validation failed:\n{mistakes}"));
     let (quiet, agent) = agent_flags(flags);
-    let read = config::read_for(Purpose::Validate, agent, &Machine::this()).map_err(Failure::of(failed))?;
-    // Certificates are read at the start, too.
-    let http = &read.settings.http;
-    if let Some(files) = &http.tls {
-        quorate_http::tls::Tls::new(files).map_err(|error| Failure::of(failed)(http.tls_problem(&error)))?;
-    }
+    let read = config::read_for(Purpose::Validate, agent, &Machine::this());
+    let read = read.map_err(|mistakes| failed(mistakes.to_string()))?;
+    agent::check(&read.settings, Purpose::Validate).map_err(|mistakes| failed(mistakes.to_string()))?;
     if quiet {
         return Ok(());
     }
@@ -27,7 +26,7 @@ pub(super) fn validate(flags: ValidateFlags) -> Result<(), Failure> {
     print("Configuration is valid!")
 }
 
-/// Whether nothing is to be printed, and the flags of an agent that these stand for.
+/// Whether to print nothing, and the equivalent flags of `agent`.
 fn agent_flags(flags: ValidateFlags) -> (bool, Sources) {
     let of_key = |name: &'static str, path: &str, value: Option<serde_json::Value>| {
         Some(Entry::new(keys::find(path)?, value?, Origin::Flag(name)))

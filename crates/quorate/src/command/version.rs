@@ -19,7 +19,7 @@ struct Version {
     quorate_version: &'static str,
 }
 
-/// The versions of the protocol among servers, as members tell of them.
+/// The versions of the protocol between agents.
 #[derive(Serialize)]
 #[serde(rename_all = "PascalCase")]
 struct Protocols {
@@ -28,10 +28,10 @@ struct Protocols {
     max: u8,
 }
 
-/// Those of Consul 1.13: what is compared is the version of the API, which was served with these.
+/// Those of Consul 1.13, which belong to the version of the API.
 const RPC: Protocols = Protocols { default: 2, min: 2, max: 3 };
 
-/// Prints the version of the Consul API that is served, in the line where programs look for it, and Quorate's own.
+/// Prints the version of the Consul API, in the line where programs look for it, and that of Quorate.
 pub(super) fn version(flags: &VersionFlags) -> Result<(), Failure> {
     match flags.format.as_str() {
         "pretty" => {

@@ -1,18 +1,19 @@
-//! `watch`: asks again and again, and runs a command with each other answer; without a command, prints the first one.
+//! `watch`: runs a command now and on each change. Without a command, it prints the current answer.
 
 use std::process::Stdio;
 use std::time::Duration;
 
+use quorate_agent::run::Running;
 use quorate_api::client::Client;
 
 use super::connect::{client, query};
 use super::output::{Failure, note, print};
-use crate::child::{Output, Script, Shutdown, end_beside, failure};
+use crate::child::{Script, Shutdown, end_beside, failure};
 use crate::flags::WatchFlags;
 use crate::watch::json_text::indented;
-use crate::watch::{News, Plan, Question, Subject};
+use crate::watch::{NewAnswer, Plan, Question, Subject};
 
-/// Watches until it is told to end, or the command fails.
+/// Watches until it is interrupted or the command fails.
 pub(super) async fn watch(mut flags: WatchFlags) -> Result<(), Failure> {
     let words = std::mem::take(&mut flags.arguments);
     if let known @ ("connect_roots" | "connect_leaf" | "agent_service") = flags.kind.as_str() {
@@ -21,16 +22,16 @@ pub(super) async fn watch(mut flags: WatchFlags) -> Result<(), Failure> {
     let query = query(&flags.http);
     let script = (!words.is_empty()).then(|| Script::new(words, flags.shell.unwrap_or(true)));
     let question = Question::new(&subject(&flags)).map_err(Failure::new)?;
-    let client = client(&flags.http, None)?;
+    let client = client(&flags.http, None).await?;
     let mut shutdown = Shutdown::listen().map_err(Failure::of("Error listening to signals"))?;
     tokio::select! {
         outcome = run(Plan::new(client.clone(), question, query), &client, script.as_ref()) => outcome,
-        () = shutdown.told() => Ok(()),
+        () = shutdown.requested() => Ok(()),
     }
 }
 
-/// What is said of a server that can't be asked at all.
-const NOT_ASKED: &str = "Error querying Consul agent";
+/// The start of the message if a query fails.
+const QUERY_FAILED: &str = "Error querying Consul agent";
 
 fn subject(flags: &WatchFlags) -> Subject {
     Subject {
@@ -47,24 +48,24 @@ fn subject(flags: &WatchFlags) -> Subject {
 }
 
 async fn run(mut plan: Plan, client: &Client, script: Option<&Script>) -> Result<(), Failure> {
-    // Where there is no server, or not the datacenter, there is nothing to wait for.
-    client.status_leader().await.map_err(Failure::of(NOT_ASKED))?;
+    // Without an agent, or with an unknown datacenter, it would retry forever.
+    client.status_leader().await.map_err(Failure::of(QUERY_FAILED))?;
     let Some(script) = script else {
-        let news = plan.next().await.map_err(Failure::of(NOT_ASKED))?;
+        let news = plan.next().await.map_err(Failure::of(QUERY_FAILED))?;
         return print(indented(&news.json));
     };
     loop {
-        let again = |problem: &str, wait: Duration| note(format_args!("Error asking again in {wait:?}: {problem}"));
+        let again = |problem: &str, wait: Duration| note(format_args!("Retrying in {wait:?}: {problem}"));
         handle(script, &plan.news(again).await).await?;
     }
 }
 
-/// Runs the command with news as its standard input.
-async fn handle(script: &Script, news: &News) -> Result<(), Failure> {
+/// Runs the command with the new answer as its standard input.
+async fn handle(script: &Script, news: &NewAnswer) -> Result<(), Failure> {
     let failed = "Error executing handler";
-    let variable = ("CONSUL_INDEX", news.index.to_string());
-    let started = script.start(variable, Stdio::piped(), Output::Inherited);
-    let mut child = started.map_err(Failure::of("Error starting handler"))?;
+    let mut command = script.command(Stdio::piped());
+    command.env("CONSUL_INDEX", news.index.to_string());
+    let mut child = Running::start(command, None).map_err(Failure::of("Error starting handler"))?;
     let write = child.write(format!("{}\n", news.json));
     match end_beside(child.wait(), write).await.map_err(Failure::of(failed))? {
         status if status.success() => Ok(()),

@@ -1,8 +1,7 @@
-//! The keys of the blocks that define services, checks and watches, and of the few other blocks within keys; as Consul
-//! 1.13 has them, in all its spellings, with those that later versions document: `locality`, `ports`, `os_service`,
-//! `tcp_use_tls`.
+//! The keys of the blocks that define services, checks and watches, and of the few other blocks within keys. They are those of
+//! Consul 1.13 in all its spellings, and those that later versions document: `locality`, `ports`, `os_service`, `tcp_use_tls`.
 
-use super::kind::Kind::{AnyObject, Block, BlockMap, Blocks, Bool, Duration, Int, List, Text, TextMap, TextsMap};
+use super::kind::Kind::{Any, AnyObject, Block, BlockMap, Blocks, Bool, Duration, Int, List, Text, TextMap, TextsMap};
 use super::kind::{Field, aliased, field};
 
 /// `service { }`.
@@ -11,7 +10,7 @@ pub(crate) static SERVICE: &[Field] = &[
     field("check", Block(&CHECK)),
     field("checks", Blocks(&CHECK)),
     field("connect", Block(&CONNECT)),
-    field("enable_tag_override", Bool),
+    aliased("enable_tag_override", "enabletagoverride", Bool),
     field("id", Text),
     field("kind", Text),
     field("locality", Block(&LOCALITY)),
@@ -110,7 +109,7 @@ static UPSTREAM: &[Field] = &[
 
 /// `watches = [{ }]`.
 pub(crate) static WATCH: &[Field] = &[
-    field("args", List),
+    field("args", Any),
     field("datacenter", Text),
     field("filter", Text),
     field("handler", Text),
@@ -126,7 +125,7 @@ pub(crate) static WATCH: &[Field] = &[
     field("service_id", Text),
     field("stale", Bool),
     field("state", Text),
-    field("tag", super::kind::Kind::Any),
+    field("tag", Any),
     field("token", Text),
     field("type", Text),
 ];

@@ -13,13 +13,14 @@ use quorate_agent::ServiceDefinition;
 use quorate_api::definition;
 use quorate_hcl::{Kind as Tree, Object, Value};
 
-use super::{ConfigError, Origin, Warning, shape};
+use super::findings::Finding;
+use super::shape;
 
 /// What is defined.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(crate) enum DefinitionKind {
     Service,
-    /// One beside services, of the node or of a service by its id.
+    /// One outside of services: of the node, or of a service by its id.
     Check,
     Watch,
 }
@@ -60,7 +61,7 @@ pub(crate) struct Definition {
 }
 
 impl std::fmt::Debug for Definition {
-    /// On one line, as JSON behind its place.
+    /// On one line, as JSON after its place.
     fn fmt(&self, f: &mut std::fmt::Formatter<'_>) -> std::fmt::Result {
         let (kind, json) = (self.kind.name(), self.json());
         write!(f, "{kind} of {}:{}: {json}", self.file.display(), self.line)
@@ -69,8 +70,20 @@ impl std::fmt::Debug for Definition {
 
 impl Definition {
     pub(super) fn json(&self) -> serde_json::Value {
-        let mut json = shape::json(&Value { line: self.line, kind: Tree::Object(self.values.clone()) });
-        // By whose token a service's check reports is known in files alone, and means nothing while there are no ACLs.
+        let mut values = self.values.clone();
+        if self.kind == DefinitionKind::Service {
+            join_checks(&mut values);
+        }
+        let mut json = shape::json(&Value { line: self.line, kind: Tree::Object(values) });
+        // In a file, either weight may be left out.
+        if let Some(serde_json::Value::Object(weights)) = json.get_mut("weights") {
+            for key in ["passing", "warning"] {
+                if weights.get(key).is_none_or(serde_json::Value::is_null) {
+                    weights.insert(key.to_owned(), 1.into());
+                }
+            }
+        }
+        // Only files can give the check of a service a token, which means nothing while there are no ACLs.
         for key in ["check", "checks"] {
             let checks = match json.get_mut(key) {
                 Some(serde_json::Value::Array(checks)) => checks.as_mut_slice(),
@@ -89,26 +102,36 @@ impl Definition {
         culprit::text(&self.values, key)
     }
 
-    /// An error at the line of one of its keys; at its own line if it has not that key.
-    pub(crate) fn error(&self, key: &str, problem: impl std::fmt::Display) -> ConfigError {
-        self.block().error(key, problem)
+    /// A finding at the line of one of its keys, or at its own line if it lacks that key.
+    pub(super) fn finding(&self, key: &str, problem: impl std::fmt::Display) -> Finding {
+        self.block().finding(key, problem)
     }
 
-    /// A warning about one of its keys.
-    pub(super) fn warning(&self, key: &str, problem: impl std::fmt::Display) -> Warning {
-        let line = culprit::line(&self.values, key).unwrap_or(self.line);
-        Warning { origin: Some(Origin::File(self.file.clone(), line, "")), text: self.error(key, problem).0 }
-    }
-
-    /// The line of a key, which may be one of a block within, after a dot.
-    pub(super) fn line_of(&self, key: &str) -> Option<usize> {
-        culprit::line(&self.values, key)
+    /// Whether it has a key, which may be one of an inner block after a dot.
+    pub(super) fn has(&self, key: &str) -> bool {
+        culprit::line(&self.values, key).is_some()
     }
 
     /// Whether a key has a value that is not empty.
     pub(super) fn asks(&self, key: &str) -> bool {
         culprit::asks(&self.values, key)
     }
+}
+
+/// Puts the one `check` of a service after its `checks`, as Consul does with files: checks without an id are numbered in this
+/// order.
+fn join_checks(service: &mut Object) {
+    let place = |service: &Object, key| service.members.iter().position(|member| member.key == key);
+    let (Some(one), Some(list)) = (place(service, "check"), place(service, "checks")) else { return };
+    let is_there = matches!(&service.members[one].value.kind, Tree::Object(check) if !check.members.is_empty());
+    if !is_there || !matches!(service.members[list].value.kind, Tree::List(_)) {
+        return;
+    }
+    let check = service.members[one].value.clone();
+    if let Tree::List(checks) = &mut service.members[list].value.kind {
+        checks.push(check);
+    }
+    service.members.remove(one);
 }
 
 /// A service in the agent's types, or what is wrong with it in the agent's words.

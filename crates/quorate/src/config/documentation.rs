@@ -7,16 +7,27 @@ use super::{Kind, Treatment};
 use crate::agent::reload::is_reloaded;
 use crate::flags::flags_of;
 
-/// Keys that Consul has not.
-const OWN: &[&str] = &["limits.txn_max_ops", "performance.http_thread", "tombstone_ttl"];
+/// Keys that Consul does not have.
+const OWN: &[&str] = &["http_config.allowed_origins", "limits.txn_max_ops", "performance.http_thread", "tombstone_ttl"];
 
-/// Keys that do what they say, but less than one may think, and why.
+/// What one may not expect of a key, or of all keys in a group.
 const REMARKS: &[(&str, &str)] = &[
-    ("leave_on_terminate", "a line in the log, since there is no cluster to leave yet"),
-    ("performance.http_thread", "whether HTTP runs on a thread of its own, beside consensus"),
-    ("performance.leave_drain_time", "how long clients are waited for at most"),
-    ("skip_leave_on_interrupt", "a line in the log, since there is no cluster to leave yet"),
-    ("tls.defaults.verify_incoming", "for HTTPS alone"),
+    ("advertise_reconnect_timeout", "on client agents"),
+    ("autopilot.", "for a new cluster; later with `quorate operator autopilot set-config`"),
+    ("bootstrap", "for a new cluster"),
+    ("bootstrap_expect", "for a new cluster"),
+    ("consul.coordinate.", "Consul ignores it"),
+    ("dns_config.use_cache", "DNS always answers from memory, and the answers are kept current"),
+    ("encrypt", "until the data directory has keys; then those count"),
+    ("limits.rpc_max_burst", "on client agents"),
+    ("limits.rpc_rate", "on client agents"),
+    (
+        "performance.http_thread",
+        "whether HTTP runs on a thread of its own, as it does by default on a server with others",
+    ),
+    ("performance.leave_drain_time", "the longest wait for clients at the end"),
+    ("sync_coordinate_", "Consul ignores it"),
+    ("tls.defaults.verify_server_hostname", "Consul 1.13 has it in `tls.internal_rpc` only"),
 ];
 
 const MARK: &str = "documentation -->\n";
@@ -35,16 +46,31 @@ fn kind(kind: Kind) -> &'static str {
 }
 
 fn fate(key: &Key) -> String {
+    let fate = treatment(key);
+    if OWN.contains(&key.path) {
+        format!("{fate}; Quorate's own")
+    } else if keys::other_releases::has(key.path) {
+        format!("{fate}; not in Consul 1.13")
+    } else {
+        fate
+    }
+}
+
+fn treatment(key: &Key) -> String {
     match key.treatment {
-        Treatment::Served if OWN.contains(&key.path) => "served; Quorate's own".to_owned(),
         Treatment::Served if is_reloaded(key.path) => "served, a reload included".to_owned(),
         Treatment::Served => "served".to_owned(),
-        Treatment::WarnedThat(why) => format!("warned about: {why}"),
-        Treatment::Moot => "accepted: it makes no difference".to_owned(),
-        Treatment::MootIf(value, why) => format!("warned about unless it is `{value}`: {why}"),
+        Treatment::WarnedThat(why) => format!("a warning: {why}"),
+        Treatment::Moot => "accepted; it makes no difference".to_owned(),
+        Treatment::MootIf(value, why) => format!("a warning unless it is `{value}`: {why}"),
         Treatment::Renamed(now) => format!("old name of `{now}`"),
         Treatment::Refused(why) => format!("refused unless it is false or empty: {why}"),
     }
+}
+
+/// Whether it has no effect, so that nothing more is to be said.
+fn is_warned_about(key: &Key) -> bool {
+    matches!(key.treatment, Treatment::WarnedThat(_))
 }
 
 #[test]
@@ -56,7 +82,8 @@ fn documentation_lists_every_key() {
     keys.sort_by_key(|key| key.path);
     let rows = keys.into_iter().map(|key| {
         let flags: Vec<String> = flags_of(key.path).iter().map(|flag| format!("`-{flag}`")).collect();
-        let remark = REMARKS.iter().find(|(path, _)| *path == key.path);
+        let is_about = |path: &str| path == key.path || (path.ends_with(['.', '_']) && key.path.starts_with(path));
+        let remark = REMARKS.iter().find(|(path, _)| is_about(path)).filter(|_| !is_warned_about(key));
         let remark = remark.map(|(_, remark)| format!(": {remark}")).unwrap_or_default();
         format!("| `{}` | {} | {} | {}{remark} |\n", key.path, flags.join(", "), kind(key.kind), fate(key))
     });
@@ -72,10 +99,20 @@ fn documentation_lists_every_key() {
 fn real_looking_files_start() {
     let directory = Path::new(env!("CARGO_MANIFEST_DIR")).join("src/config/testdata/good");
     let files: Vec<_> = std::fs::read_dir(directory).unwrap().map(|file| file.unwrap().path()).collect();
-    assert!(files.len() >= 4);
+    assert!(files.len() >= 6);
     for file in files {
         let flags = super::Sources { config_paths: vec![file.clone()], ..Default::default() };
         let read = super::read(flags, &super::network::Machine::this());
         assert!(read.is_ok(), "{}: {:?}", file.display(), read.err());
+    }
+}
+
+#[test]
+fn what_consul_refuses_too_is_refused() {
+    let lines = include_str!("testdata/refused.txt").lines().filter(|line| !line.starts_with('#'));
+    for line in lines {
+        let hcl = vec![format!("data_dir = \"/opt/consul\" {line}")];
+        let read = super::read(super::Sources { hcl, ..Default::default() }, &super::network::Machine::this());
+        assert!(read.is_err(), "{line}");
     }
 }

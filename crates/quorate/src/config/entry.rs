@@ -1,4 +1,4 @@
-//! A value that was given for a key, and where: what messages about it begin with.
+//! A value that was given for a key, and where: messages about it begin with that place.
 
 use std::collections::BTreeMap;
 use std::path::PathBuf;
@@ -23,7 +23,7 @@ pub(crate) struct Entry {
     pub(crate) key: &'static Key,
     pub(crate) value: Value,
     pub(crate) origin: Origin,
-    /// Where elements of a list and members of a map come from, if not from there, too.
+    /// Where the elements of a list and the members of a map come from, if from elsewhere.
     pub(crate) parts: BTreeMap<String, Origin>,
 }
 
@@ -38,9 +38,9 @@ impl Entry {
         self.origin.to_string()
     }
 
-    /// The same of an element of its list or a member of its map.
-    pub(crate) fn culprit_of(&self, part: &str) -> String {
-        self.parts.get(part).unwrap_or(&self.origin).to_string()
+    /// Where an element of its list or a member of its map comes from.
+    pub(crate) fn origin_of(&self, part: &str) -> &Origin {
+        self.parts.get(part).unwrap_or(&self.origin)
     }
 
     /// Its old name, if it was given by that.
@@ -58,34 +58,5 @@ impl std::fmt::Display for Origin {
             Self::File(path, line, name) => write!(f, "{}:{line}: {name:?}", path.display()),
             Self::Flag(name) => write!(f, "-{name}"),
         }
-    }
-}
-
-/// What the operator should know: one line, and where it comes from.
-#[derive(Clone, Debug)]
-pub(crate) struct Warning {
-    pub(crate) origin: Option<Origin>,
-    pub(crate) text: String,
-}
-
-impl Warning {
-    /// A warning about no place.
-    pub(crate) fn new(text: impl Into<String>) -> Self {
-        Self { origin: None, text: text.into() }
-    }
-
-    /// A warning about an entry, which it begins with.
-    pub(crate) fn of(entry: &Entry, problem: impl std::fmt::Display) -> Self {
-        Self { origin: Some(entry.origin.clone()), text: format!("{}: {problem}", entry.culprit()) }
-    }
-
-    /// Their lines: first what is about no place, then by files and lines, then what is about flags.
-    pub(super) fn lines(mut warnings: Vec<Self>) -> Vec<String> {
-        warnings.sort_by_key(|warning| match &warning.origin {
-            None => (0, PathBuf::new(), 0),
-            Some(Origin::File(path, line, _)) => (1, path.to_path_buf(), *line),
-            Some(Origin::Flag(_)) => (2, PathBuf::new(), 0),
-        });
-        warnings.into_iter().map(|warning| warning.text).collect()
     }
 }

@@ -1,12 +1,12 @@
 //! Configuration files in HCL and JSON, and directories of them.
 //!
-//! Both languages are read to one tree of values with lines, and from there on nothing tells them apart ([`layer`]).
-//! Directories are read one level deep, by file name. A file whose name ends in neither `.json` nor `.hcl` is passed over
-//! with a warning, unless `-config-format` says what it is.
+//! Both languages are read to one tree of values with lines; after that nothing tells them apart ([`layer`]). Directories
+//! are read one level deep, by file name. A file whose name ends in neither `.json` nor `.hcl` is skipped with a warning,
+//! unless `-config-format` says what it is.
 
 use std::path::{Path, PathBuf};
 
-use super::ConfigError;
+use super::findings::{Finding, Findings};
 use super::layer::{self, Layer};
 
 /// What files are, whatever their names say.
@@ -20,12 +20,15 @@ pub(crate) enum Format {
 
 impl Format {
     /// What `-config-format` says.
-    pub(crate) fn from_flag(flag: Option<&str>) -> Result<Self, ConfigError> {
+    pub(super) fn from_flag(flag: Option<&str>, findings: &mut Findings) -> Self {
         match flag {
-            None | Some("") => Ok(Self::ByName),
-            Some("json") => Ok(Self::Json),
-            Some("hcl") => Ok(Self::Hcl),
-            Some(other) => Err(ConfigError(format!("-config-format={other}: it must be hcl or json"))),
+            None | Some("") => Self::ByName,
+            Some("json") => Self::Json,
+            Some("hcl") => Self::Hcl,
+            Some(other) => {
+                findings.mistakes.push(Finding::new(format!("-config-format={other}: it must be hcl or json")));
+                Self::ByName
+            }
         }
     }
 
@@ -35,59 +38,68 @@ impl Format {
             (Self::ByName, Some("json")) => Some(Self::Json),
             (Self::ByName, Some("hcl")) => Some(Self::Hcl),
             (Self::ByName, _) => None,
-            (told, _) => Some(told),
+            (given, _) => Some(given),
         }
     }
 }
 
-/// What a file says, or all files in a directory do: one layer for each file.
-pub(super) fn read_path(path: &Path, format: Format, warnings: &mut Vec<String>) -> Result<Vec<Layer>, ConfigError> {
-    let failed = |error: std::io::Error| ConfigError(format!("{}: {error}", path.display()));
-    if !std::fs::metadata(path).map_err(failed)?.is_dir() {
-        return Ok(read_file(path, format, warnings)?.into_iter().collect());
-    }
-    let mut files: Vec<PathBuf> = Vec::new();
-    for file in std::fs::read_dir(path).map_err(failed)? {
-        files.push(file.map_err(failed)?.path());
-    }
-    files.sort();
-    let mut layers = Vec::new();
-    for file in files.iter().filter(|file| !file.is_dir()) {
-        layers.extend(read_file(file, format, warnings)?);
-    }
-    Ok(layers)
-}
-
-/// What a file says; nothing if it is passed over.
-fn read_file(path: &Path, format: Format, warnings: &mut Vec<String>) -> Result<Option<Layer>, ConfigError> {
-    let Some(format) = format.of(path) else {
-        warnings.push(format!("{}: passed over, since its name ends in neither .hcl nor .json", path.display()));
-        return Ok(None);
+/// What a file says, or all files in a directory: one layer for each file that can be read.
+pub(super) fn read_path(path: &Path, format: Format, findings: &mut Findings) -> Vec<Layer> {
+    let files = match files_of(path) {
+        Ok(files) => files,
+        Err(error) => {
+            findings.add_unreadable(unreadable(path, &error));
+            return Vec::new();
+        }
     };
-    let bytes = std::fs::read(path).map_err(|error| ConfigError(format!("{}: {error}", path.display())))?;
-    parse(path, format, text(path, &bytes)?).map(Some)
+    files.iter().filter_map(|file| read_file(file, format, findings)).collect()
 }
 
-/// The text of a file, which is UTF-8 without a mark of it.
-fn text<'a>(path: &Path, bytes: &'a [u8]) -> Result<&'a str, ConfigError> {
+/// The path itself, or the files of the directory that it is.
+fn files_of(path: &Path) -> std::io::Result<Vec<PathBuf>> {
+    if !std::fs::metadata(path)?.is_dir() {
+        return Ok(vec![path.to_owned()]);
+    }
+    let mut files = std::fs::read_dir(path)?.map(|file| Ok(file?.path())).collect::<std::io::Result<Vec<_>>>()?;
+    files.sort();
+    files.retain(|file| !file.is_dir());
+    Ok(files)
+}
+
+fn unreadable(path: &Path, error: &std::io::Error) -> Finding {
+    Finding::of_file(path, 0, format!("{}: {error}", path.display()))
+}
+
+/// What a file says; nothing if it is skipped or can't be read.
+fn read_file(path: &Path, format: Format, findings: &mut Findings) -> Option<Layer> {
+    let Some(format) = format.of(path) else {
+        let text = format!("{}: skipped, because its name ends in neither .hcl nor .json", path.display());
+        findings.warnings.push(Finding::new(text));
+        return None;
+    };
+    let read = std::fs::read(path).map_err(|error| unreadable(path, &error));
+    let layer = read.and_then(|bytes| parse(path, format, text(path, &bytes)?));
+    layer.map_err(|mistake| findings.add_unreadable(mistake)).ok()
+}
+
+/// The text of a file, which is UTF-8. Editors of Windows begin it with a mark that says so.
+fn text<'a>(path: &Path, bytes: &'a [u8]) -> Result<&'a str, Finding> {
     let text = std::str::from_utf8(bytes).map_err(|error| {
         let before = bytes.get(..error.valid_up_to()).unwrap_or_default();
         let line = 1 + before.iter().filter(|byte| **byte == b'\n').count();
-        ConfigError(format!("{}:{line}: the text is not UTF-8 there", path.display()))
+        Finding::of_file(path, line, format!("{}:{line}: the text is not UTF-8 there", path.display()))
     })?;
-    if text.starts_with('\u{feff}') {
-        return Err(ConfigError(format!("{}:1: a byte order mark begins the file; save it without", path.display())));
-    }
-    Ok(text)
+    Ok(text.strip_prefix('\u{feff}').unwrap_or(text))
 }
 
 /// What a text of a file says.
-pub(super) fn parse(path: &Path, format: Format, text: &str) -> Result<Layer, ConfigError> {
+pub(super) fn parse(path: &Path, format: Format, text: &str) -> Result<Layer, Finding> {
     let values = match format {
-        // An empty text is one without keys in HCL alone: a file of JSON that was cut off must not start an agent with
-        // its defaults.
+        // An empty text is one without keys in HCL alone: a JSON file that was cut off must not start an agent with its
+        // defaults.
         Format::Json => quorate_hcl::parse_json(text),
         Format::Hcl | Format::ByName => quorate_hcl::parse_hcl(text),
     };
-    layer::of(path, values.map_err(|error| ConfigError(format!("{}:{error}", path.display())))?)
+    let wrong = |error: quorate_hcl::Error| Finding::of_file(path, error.line, format!("{}:{error}", path.display()));
+    Ok(layer::of(path, values.map_err(wrong)?))
 }

@@ -1,4 +1,4 @@
-//! What values can be: the kinds of keys and of the fields of blocks, for the tables of both.
+//! The kinds of values that keys and the fields of blocks take.
 
 /// What a value must be.
 #[derive(Clone, Copy, Debug)]
@@ -8,13 +8,13 @@ pub(crate) enum Kind {
     Int,
     Float,
     Text,
-    /// A text that is a duration in Go's form.
+    /// A string with a duration in Go's format.
     Duration,
-    /// A list of texts; lists given in several places are joined.
+    /// A list of strings. Lists given in several places are joined.
     List,
-    /// Texts by name; maps given in several places are laid over each other.
+    /// Strings by name. Maps given in several places are merged.
     TextMap,
-    /// Lists of texts by name, as of headers.
+    /// Lists of strings by name, such as headers.
     TextsMap,
     /// An object with known keys.
     Block(&'static &'static [Field]),
@@ -41,18 +41,18 @@ impl PartialEq for Kind {
 }
 
 impl Kind {
-    /// How a message says what a value must be.
+    /// What a message says that a value must be.
     pub(super) fn must_be(self) -> &'static str {
         match self {
             Self::Bool => "true or false",
             Self::Int => "a whole number",
             Self::Float => "a number",
-            Self::Text => "a text",
+            Self::Text => "a string",
             Self::Duration => "a duration, such as \"10s\"",
-            Self::List => "a list of texts",
-            Self::TextMap => "an object of texts",
-            Self::TextsMap => "an object of lists of texts",
-            Self::Block(_) | Self::AnyObject => "one object",
+            Self::List => "a list of strings",
+            Self::TextMap => "an object of strings",
+            Self::TextsMap => "an object of lists of strings",
+            Self::Block(_) | Self::AnyObject => "an object",
             Self::Blocks(_) => "a list of objects",
             Self::BlockMap(_) => "an object of objects",
             Self::Any => "anything",

@@ -7,23 +7,24 @@ use std::sync::Arc;
 use quorate_hcl::{Kind as Tree, Member, Object, Value};
 
 use super::definition::{Definition, DefinitionKind};
+use super::findings::{Finding, Findings};
 use super::shape::{self, Given};
-use super::{ConfigError, Entry, Origin, Treatment, Warning, keys, suggestions};
+use super::{Entry, Key, Kind, Origin, Treatment, keys, suggestions};
 
 /// What one file says.
 #[derive(Debug, Default)]
 pub(crate) struct Layer {
     pub(crate) entries: Vec<Entry>,
     pub(crate) definitions: Vec<Definition>,
-    pub(crate) warnings: Vec<Warning>,
+    pub(crate) findings: Findings,
 }
 
-/// Takes a file apart.
-pub(super) fn of(file: &Path, values: Object) -> Result<Layer, ConfigError> {
+/// Takes a file apart. What is wrong is left out and among the findings.
+pub(super) fn of(file: &Path, values: Object) -> Layer {
     let mut reader = Reader { file: Arc::new(file.to_owned()), layer: Layer::default() };
-    reader.members("", values)?;
+    reader.members("", values);
     reader.rename();
-    Ok(reader.layer)
+    reader.layer
 }
 
 struct Reader {
@@ -32,61 +33,71 @@ struct Reader {
 }
 
 impl Reader {
-    fn members(&mut self, group: &str, object: Object) -> Result<(), ConfigError> {
+    fn members(&mut self, group: &str, object: Object) {
         let mut given = Given::default();
-        for member in object.members {
+        for member in object.members.into_iter().filter(|member| !shape::is_comment(&member.key)) {
             let path = if group.is_empty() { member.key.clone() } else { format!("{group}.{}", member.key) };
-            // A dot stands between group and key in messages alone.
-            if member.key.contains('.') {
-                return Err(self.unknown(&path, member.line));
+            // A dot between group and key is for messages; one key has a dot in its name.
+            if member.key.contains('.') && member.key != keys::WITH_DOT {
+                self.unknown(&path, member.line);
+                continue;
             }
-            given.add(&self.file, &path, member.key.to_ascii_lowercase(), &member)?;
+            given.add(&self.file, &path, &member, &mut self.layer.findings);
             match keys::find(&path) {
-                Some(key) => self.key(key, member)?,
-                None if keys::is_group(&path) => self.group(&path, member.value)?,
-                None => return Err(self.unknown(&path, member.line)),
+                Some(key) => self.key(key, member),
+                None if keys::is_group(&path) => self.group(&path, member.value),
+                None => self.unknown(&path, member.line),
             }
         }
-        Ok(())
     }
 
-    /// A group is one object, or `null`; in HCL the one object in a list.
-    fn group(&mut self, path: &str, value: Value) -> Result<(), ConfigError> {
+    /// A group is an object, or `null`. HCL makes a list of blocks with one name: all of them count.
+    fn group(&mut self, path: &str, value: Value) {
         match value.kind {
-            Tree::Null => Ok(()),
+            Tree::Null => {}
             Tree::Object(object) => self.members(path, object),
-            Tree::List(list) => match <[Value; 1]>::try_from(list) {
-                Ok([only]) => self.group(path, only),
-                Err(list) if list.is_empty() => Err(self.no_object(path, value.line)),
-                Err(list) => Err(shape::several(&self.file, path, &list)),
-            },
-            _ => Err(self.no_object(path, value.line)),
+            Tree::List(list) if !list.is_empty() => list.into_iter().for_each(|one| self.group(path, one)),
+            _ => {
+                let mistake = Finding::at(&self.file, value.line, format_args!("{path:?} must be an object"));
+                self.layer.findings.add_unreadable(mistake);
+            }
         }
     }
 
-    fn key(&mut self, key: &'static super::Key, member: Member) -> Result<(), ConfigError> {
-        let value = shape::checked(&self.file, key.path, key.kind, member.value)?;
-        match DefinitionKind::of_key(key.path) {
-            Some(kind) => self.define(key.path, kind, value),
-            None => self.entry(key, member.line, &value),
+    fn key(&mut self, key: &'static Key, member: Member) {
+        let mistakes = self.layer.findings.mistakes.len();
+        match (DefinitionKind::of_key(key.path), key.kind) {
+            (Some(kind), Kind::Block(_) | Kind::Blocks(_)) => self.define(key, kind, member.value),
+            _ => {
+                let value = shape::checked(&self.file, key.path, key.kind, member.value, &mut self.layer.findings);
+                self.entry(key, member.line, &value);
+            }
         }
-        Ok(())
+        if self.layer.findings.mistakes.len() > mistakes {
+            self.layer.findings.unread.insert(key.path);
+        }
     }
 
-    fn define(&mut self, key: &str, kind: DefinitionKind, value: Value) {
-        let (is_list, defined) = match value.kind {
-            Tree::List(list) => (true, list),
-            _ => (false, vec![value]),
+    /// Takes one definition or a list of them, whichever the key is for: what is meant is clear.
+    fn define(&mut self, key: &Key, kind: DefinitionKind, value: Value) {
+        let (Kind::Block(fields) | Kind::Blocks(fields)) = key.kind else { return };
+        let (is_one, written) = match value.kind {
+            Tree::List(list) => (list.len() == 1 && matches!(key.kind, Kind::Block(_)), list),
+            _ => (true, vec![value]),
         };
-        for (position, one) in defined.into_iter().enumerate() {
-            let path = if is_list { format!("{key}[{position}]") } else { key.to_owned() };
-            if let Tree::Object(values) = one.kind {
+        for (position, one) in written.into_iter().enumerate() {
+            let path = if is_one { key.path.to_owned() } else { format!("{}[{position}]", key.path) };
+            let mistakes = self.layer.findings.mistakes.len();
+            let one = shape::checked(&self.file, &path, Kind::Block(fields), one, &mut self.layer.findings);
+            // What a broken definition means is not looked into: that would only lead to more messages about one mistake.
+            let is_whole = mistakes == self.layer.findings.mistakes.len();
+            if let (Tree::Object(values), true) = (one.kind, is_whole) {
                 self.layer.definitions.push(Definition { kind, file: self.file.clone(), path, line: one.line, values });
             }
         }
     }
 
-    fn entry(&mut self, key: &'static super::Key, line: usize, value: &Value) {
+    fn entry(&mut self, key: &'static Key, line: usize, value: &Value) {
         // `null` says nothing.
         if matches!(value.kind, Tree::Null) {
             return;
@@ -110,7 +121,7 @@ impl Reader {
         self.layer.entries.push(entry);
     }
 
-    /// Lets entries with an old name stand for the new one, unless the file has that too.
+    /// Has entries with an old name stand for the new one, unless the file has that too.
     fn rename(&mut self) {
         let entries = std::mem::take(&mut self.layer.entries);
         let given: Vec<&str> = entries.iter().map(|entry| entry.key.path).collect();
@@ -119,8 +130,8 @@ impl Reader {
                 match keys::find(now) {
                     Some(key) if !given.contains(&now) => entry.key = key,
                     _ => {
-                        let text = format!("it is an old name and gives way to {now:?}, which the file has, too");
-                        self.layer.warnings.push(Warning::of(&entry, text));
+                        let text = format!("this old name is ignored, because the file has its new name, {now:?}, too");
+                        self.layer.findings.warnings.push(Finding::of(&entry, text));
                         continue;
                     }
                 }
@@ -129,11 +140,11 @@ impl Reader {
         }
     }
 
-    fn unknown(&self, path: &str, line: usize) -> ConfigError {
-        shape::error_at(&self.file, line, format_args!("unknown key {path:?}{}", suggestions::at_top(path)))
+    fn unknown(&mut self, path: &str, line: usize) {
+        self.mistake(line, format_args!("unknown key {path:?}{}", suggestions::at_top(path)));
     }
 
-    fn no_object(&self, path: &str, line: usize) -> ConfigError {
-        shape::error_at(&self.file, line, format_args!("{path:?} must be an object"))
+    fn mistake(&mut self, line: usize, problem: std::fmt::Arguments<'_>) {
+        self.layer.findings.mistakes.push(Finding::at(&self.file, line, problem));
     }
 }

@@ -1,5 +1,5 @@
-//! What holds when a key is given more than once, by Consul's rules: files in the order given, then flags, then the
-//! fragments of `-hcl`; the last single value wins; lists are joined, those of flags first; maps are laid over each other.
+//! Which value holds when a key is given more than once, by Consul's rules. Files come in the order given, then flags, then the
+//! fragments of `-hcl`. The last single value wins, lists are joined with those of flags first, and maps are merged.
 
 use std::collections::BTreeMap;
 
@@ -10,7 +10,7 @@ use super::{Entry, Kind};
 /// What holds, by key.
 pub(crate) type Merged = BTreeMap<&'static str, Entry>;
 
-/// Merges the files, each a layer, with the flags and the fragments of HCL among them.
+/// Merges the entries of each file, the flags, and the entries of each fragment.
 pub(crate) fn merge(files: Vec<Vec<Entry>>, flags: Vec<Entry>, fragments: Vec<Vec<Entry>>) -> Merged {
     let flags = flags.into_iter().map(with_parts);
     let (lists, values): (Vec<_>, Vec<_>) = flags.partition(|entry| entry.key.kind == Kind::List);

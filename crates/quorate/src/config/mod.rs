@@ -7,15 +7,15 @@
 //! - [`definitions`], [`watches`]: what those mean, all together;
 //! - [`template`]: addresses that depend on the machine;
 //! - [`merge`]: Consul's rules for values that are given more than once;
-//! - [`settings`]: what all of it means, checked, with nothing started yet.
-//!
-//! Every mistake is one line that names the culprit: a file with its line and key, or a flag.
+//! - [`settings`]: what all of it means, checked, with nothing started yet;
+//! - [`findings`]: mistakes and warnings, each a line that names a file with its line and key, or a flag.
 
 mod blocks;
 pub(crate) mod definition;
 pub(crate) mod definitions;
 mod entry;
 pub(crate) mod file;
+mod findings;
 pub(crate) mod keys;
 mod kind;
 mod layer;
@@ -35,7 +35,9 @@ mod tests;
 
 use std::path::Path;
 
-pub(crate) use self::entry::{Entry, Origin, Warning};
+pub(crate) use self::entry::{Entry, Origin};
+pub(crate) use self::findings::ConfigError;
+use self::findings::{Finding, Findings};
 pub(crate) use self::keys::{Key, Treatment};
 pub(crate) use self::kind::Kind;
 pub(crate) use self::settings::Settings;
@@ -52,11 +54,6 @@ pub(crate) enum Purpose {
     Validate,
 }
 
-/// Why an agent can't start: one line.
-#[derive(Clone, Debug, PartialEq, Eq, thiserror::Error)]
-#[error("{0}")]
-pub(crate) struct ConfigError(pub(crate) String);
-
 /// What was said, and what it means.
 #[derive(Debug)]
 pub(crate) struct Configuration {
@@ -65,13 +62,19 @@ pub(crate) struct Configuration {
     pub(crate) merged: merge::Merged,
 }
 
-/// The services, checks and watches that a file or the files of a directory define; also which were passed over.
+/// The services, checks and watches that a file or the files of a directory define; and which files were skipped.
 pub(crate) fn definitions_of(
     path: &Path,
-    passed_over: &mut Vec<String>,
+    skipped: &mut Vec<String>,
 ) -> Result<Vec<definition::Definition>, ConfigError> {
-    let layers = file::read_path(path, file::Format::ByName, passed_over)?;
-    Ok(layers.into_iter().flat_map(|layer| layer.definitions).collect())
+    let mut findings = Findings::default();
+    let mut definitions = Vec::new();
+    for layer in file::read_path(path, file::Format::ByName, &mut findings) {
+        definitions.extend(layer.definitions);
+        findings.mistakes.extend(layer.findings.mistakes);
+    }
+    skipped.extend(findings.into_warnings()?);
+    Ok(definitions)
 }
 
 /// Reads the files that the sources name and works out what everything means on this machine.
@@ -79,35 +82,37 @@ pub(crate) fn read(sources: Sources, machine: &network::Machine) -> Result<Confi
     read_for(Purpose::Start, sources, machine)
 }
 
-/// The same for another purpose than a start.
+/// The same for a purpose other than a start.
 pub(crate) fn read_for(
     purpose: Purpose,
     sources: Sources,
     machine: &network::Machine,
 ) -> Result<Configuration, ConfigError> {
+    let mut findings = Findings::default();
     if let Some(extra) = sources.extra.first() {
-        return Err(ConfigError(format!("{extra:?}: an agent takes flags and no arguments")));
+        findings.mistakes.push(Finding::new(format!("{extra:?}: an agent takes flags and no arguments")));
     }
-    let mut passed_over = Vec::new();
-    let format = file::Format::from_flag(sources.config_format.as_deref())?;
+    let format = file::Format::from_flag(sources.config_format.as_deref(), &mut findings);
     let mut files = Vec::new();
     for path in &sources.config_paths {
-        files.extend(file::read_path(path, format, &mut passed_over)?);
+        files.extend(file::read_path(path, format, &mut findings));
     }
     let mut fragments = Vec::new();
     for fragment in &sources.hcl {
-        fragments.push(file::parse(Path::new("-hcl"), file::Format::Hcl, fragment)?);
+        match file::parse(Path::new("-hcl"), file::Format::Hcl, fragment) {
+            Ok(layer) => fragments.push(layer),
+            Err(mistake) => findings.add_unreadable(mistake),
+        }
     }
     let mut definitions = Vec::new();
-    let mut warnings: Vec<Warning> = passed_over.into_iter().map(Warning::new).collect();
     for layer in files.iter_mut().chain(&mut fragments) {
         definitions.append(&mut layer.definitions);
-        warnings.append(&mut layer.warnings);
+        findings.append(std::mem::take(&mut layer.findings));
     }
     let entries = |layers: Vec<layer::Layer>| layers.into_iter().map(|layer| layer.entries).collect();
     let mut merged = merge::merge(entries(files), sources.entries, entries(fragments));
-    network::expand_templates(&mut merged, machine)?;
+    network::expand_templates(&mut merged, machine, &mut findings);
     let given = settings::Given { merged: &merged, is_dev: sources.is_dev, purpose, machine };
-    let settings = settings::resolve(given, definitions, warnings)?;
+    let settings = settings::resolve(given, definitions, findings)?;
     Ok(Configuration { settings, merged })
 }

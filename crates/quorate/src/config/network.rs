@@ -1,14 +1,15 @@
-//! The machine that an agent runs on, and the addresses that follow from it.
+//! The machine that an agent runs on, and the addresses that depend on it.
 
-use std::net::{IpAddr, Ipv4Addr, Ipv6Addr, UdpSocket};
+use std::net::{IpAddr, Ipv4Addr, Ipv6Addr, SocketAddr, UdpSocket};
 
 use serde_json::Value;
 
+use super::findings::{Finding, Findings};
 use super::merge::Merged;
 use super::template::interfaces::{self, InterfaceAddress};
-use super::{ConfigError, Kind, template};
+use super::{Entry, Kind, template};
 
-/// What the settings need to know of the machine.
+/// What the settings need to know about the machine.
 #[derive(Clone, Debug)]
 pub(crate) struct Machine {
     /// Its name.
@@ -37,8 +38,8 @@ impl Machine {
     }
 }
 
-/// The own address on the way to `target`. Connecting a datagram socket sends nothing: the kernel only picks the route.
-/// The targets are addresses that are set aside for documentation.
+/// The machine's own address on the way to `target`. Connecting a datagram socket sends nothing: the kernel only picks the route.
+/// The targets are addresses that are reserved for documentation.
 fn outbound(any: &str, target: &str) -> Option<IpAddr> {
     let socket = UdpSocket::bind(any).ok()?;
     socket.connect(target).ok()?;
@@ -69,43 +70,58 @@ const TEMPLATES: &[&str] = &[
     "start_join_wan",
 ];
 
-/// Puts the addresses of this machine in the place of templates. One that gives none is an error: the address that stands
-/// where none was said would be another one than was meant.
-pub(super) fn expand_templates(merged: &mut Merged, machine: &Machine) -> Result<(), ConfigError> {
+/// Replaces templates by the addresses of this machine. One that gives no address is a mistake: the default that would hold
+/// without it is a different address from the one that was meant.
+pub(super) fn expand_templates(merged: &mut Merged, machine: &Machine, findings: &mut Findings) {
     for path in TEMPLATES {
         let Some(entry) = merged.get_mut(path) else { continue };
-        let (origin, parts) = (entry.origin.clone(), entry.parts.clone());
-        let expand = |text: &str| {
-            let wrong = |problem: &str| ConfigError(format!("{}: {problem}", parts.get(text).unwrap_or(&origin)));
-            match template::expand(text, &machine.interfaces) {
-                Ok(expanded) if expanded.trim().is_empty() => {
-                    Err(wrong(&format!("{text} gives no address on this machine")))
-                }
-                expanded => expanded.map_err(|problem| wrong(&problem)),
-            }
+        let mut expand = |entry: &Entry, text: &str| {
+            let expanded = match template::expand(text, &machine.interfaces) {
+                Ok(expanded) if expanded.trim().is_empty() => Err(format!("{text} gives no address on this machine")),
+                expanded => expanded,
+            };
+            let mistake = |problem| findings.mistakes.push(Finding::about(entry.origin_of(text), problem));
+            expanded.map_err(mistake).ok()
         };
-        match &mut entry.value {
-            Value::String(text) if template::is_template(text) => *text = expand(text)?,
+        match std::mem::take(&mut entry.value) {
+            Value::String(text) if template::is_template(&text) => {
+                entry.value = expand(&*entry, &text).unwrap_or_default().into();
+            }
             Value::Array(list) if entry.key.kind == Kind::List => {
-                let mut expanded = Vec::new();
-                for value in list.drain(..) {
+                let mut addresses = Vec::new();
+                for value in list {
                     match value.as_str() {
                         Some(text) if template::is_template(text) => {
-                            let origin = parts.get(text).unwrap_or(&origin);
-                            for word in expand(text)?.split_whitespace() {
+                            let origin = entry.origin_of(text).clone();
+                            for word in expand(&*entry, text).unwrap_or_default().split_whitespace() {
                                 entry.parts.insert(word.to_owned(), origin.clone());
-                                expanded.push(Value::from(word));
+                                addresses.push(Value::from(word));
                             }
                         }
-                        _ => expanded.push(value),
+                        _ => addresses.push(value),
                     }
                 }
-                *list = expanded;
+                entry.value = addresses.into();
             }
-            _ => {}
+            other => entry.value = other,
         }
     }
-    Ok(())
+}
+
+/// A host, by name or IP address, and its port; `default_port` if it has none.
+pub(super) fn host_and_port(text: &str, default_port: u16) -> Option<(String, u16)> {
+    let text = text.trim();
+    if let Ok(address) = text.parse::<SocketAddr>() {
+        return Some((address.ip().to_string(), address.port()));
+    }
+    let bare = text.strip_prefix('[').and_then(|text| text.strip_suffix(']')).unwrap_or(text);
+    let (host, port) = match bare.rsplit_once(':') {
+        Some((name, port)) if !name.contains(':') => (name, port.parse().ok()?),
+        // Addresses of IPv6 have colons of their own.
+        _ => (bare, default_port),
+    };
+    let is_host = !host.is_empty() && !host.contains(|c: char| c.is_whitespace() || c == '/');
+    is_host.then(|| (host.to_owned(), port))
 }
 
 /// The one IP address that `text` is; an error is the end of a sentence about it.
@@ -121,16 +137,16 @@ pub(super) fn parse_ip(text: &str) -> Result<IpAddr, String> {
 pub(super) fn parse_ips(text: &str) -> Result<Vec<IpAddr>, String> {
     let parse = |word: &str| {
         if word.starts_with("unix://") {
-            return Err("it can't be a Unix socket; addresses.http takes some".to_owned());
+            return Err("it can't be a Unix socket; addresses.http takes them".to_owned());
         }
         let bare = word.strip_prefix('[').and_then(|word| word.strip_suffix(']')).unwrap_or(word);
-        bare.parse().map_err(|_| format!("{word:?} is no IP address"))
+        bare.parse().map_err(|_| format!("{word:?} is not an IP address"))
     };
     text.split_whitespace().map(parse).collect()
 }
 
-/// The address that others are told if none was said: that to which the agent binds, or, bound to all, the one that leads
-/// out. A machine without a way out has only its own; the second value then is a warning.
+/// The address that is advertised if none was configured: the one that the agent binds to or, if it binds to all, the one from
+/// which this machine reaches other networks. A machine without a way out has only its own; the second value then is a warning.
 pub(super) fn advertised(bind: IpAddr, machine: &Machine) -> (IpAddr, Option<String>) {
     let outbound = match bind {
         IpAddr::V4(any) if any.is_unspecified() => machine.outbound_v4.map(IpAddr::V4),
@@ -145,6 +161,32 @@ pub(super) fn advertised(bind: IpAddr, machine: &Machine) -> (IpAddr, Option<Str
 }
 
 fn no_way_out() -> String {
-    "no network leads out of this machine, so others are told its loopback address; say another with -advertise"
-        .to_owned()
+    "no address that other machines can reach was found; advertising loopback (set -advertise)".to_owned()
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn a_host_is_a_name_or_an_address_with_or_without_a_port() {
+        let cases = [
+            ("8.8.8.8", Some(("8.8.8.8", 53))),
+            (" 8.8.8.8:5353 ", Some(("8.8.8.8", 5_353))),
+            ("::1", Some(("::1", 53))),
+            ("[::1]", Some(("::1", 53))),
+            ("[::1]:54", Some(("::1", 54))),
+            ("fe80::1%eth0", Some(("fe80::1%eth0", 53))),
+            ("dns.example", Some(("dns.example", 53))),
+            ("consul_server_1:8301", Some(("consul_server_1", 8_301))),
+            ("dns.example:domain", None),
+            ("a b", None),
+            ("unix:///run/socket", None),
+            (":53", None),
+            ("", None),
+        ];
+        for (text, expected) in cases {
+            assert_eq!(host_and_port(text, 53), expected.map(|(host, port)| (host.to_owned(), port)), "{text}");
+        }
+    }
 }

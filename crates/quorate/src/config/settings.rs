@@ -11,56 +11,75 @@ use super::definition::Definition;
 use super::definitions::Definitions;
 use super::merge::Merged;
 use super::network::{self, Machine};
-use super::{ConfigError, Purpose, Warning};
+use super::{ConfigError, Finding, Findings, Purpose};
 
+mod autopilot;
+mod cluster;
+mod coordinates;
 mod dns;
+mod gossip;
 mod http;
 mod limits;
 mod listeners;
 mod node;
+mod node_tls;
+mod peers;
 mod process;
 mod resolver;
 mod role;
 mod tls;
 mod unserved;
 
+pub(crate) use self::autopilot::AutopilotSettings;
+pub(crate) use self::cluster::ClusterSettings;
+pub(crate) use self::coordinates::CoordinateSettings;
 pub(crate) use self::dns::DnsSettings;
+pub(crate) use self::gossip::GossipSettings;
 pub(crate) use self::http::{HttpSettings, SocketAccess};
 pub(crate) use self::limits::Limits;
+pub(crate) use self::node_tls::NodeTls;
+pub(crate) use self::peers::PeerSettings;
 pub(crate) use self::process::{LogFileSettings, LogSettings, ProcessSettings, SyslogFacility, TelemetrySettings};
 use self::resolver::Resolver;
 
-/// What an agent is told.
+/// What an agent goes by.
 #[derive(Clone, Debug, PartialEq)]
 pub(crate) struct Settings {
     /// Where the data is.
     pub(crate) mode: Mode,
-    /// Whether a new data directory begins a cluster of this server alone. An existing one is taken up either way.
-    pub(crate) bootstrap: bool,
+    /// What part it plays in a cluster, and how it finds the others.
+    pub(crate) cluster: ClusterSettings,
+    /// Who may take part in gossip, how it is encrypted, and how members watch each other.
+    pub(crate) gossip: GossipSettings,
+    /// How nodes talk to each other.
+    pub(crate) peers: PeerSettings,
+    /// How often nodes report their network coordinates, and how servers store them.
+    pub(crate) coordinates: CoordinateSettings,
     /// The datacenter; lower-case letters, digits, `-` and `_`.
     pub(crate) datacenter: String,
     /// What the node is called.
     pub(crate) node: NodeSettings,
-    /// Where it listens and what it tells others.
+    /// Where it listens, and what it advertises.
     pub(crate) addresses: Addresses,
-    /// What requests may ask.
+    /// What requests may ask for.
     pub(crate) limits: Limits,
-    /// How patient Raft is, 1 to 10: its time-outs are multiplied by this. 1 finds a dead leader soonest and takes a busy
-    /// machine for a dead one soonest; Consul's default is 5, and 1 in development.
+    /// How patient Raft is, 1 to 10: its time-outs are multiplied by this. With 1 a dead leader is noticed soonest, and a busy
+    /// machine is soonest mistaken for a dead one. Consul's default is 5, and 1 in development.
     pub(crate) raft_multiplier: u32,
-    /// Whether HTTP has a thread of its own instead of sharing that of consensus; not by default.
+    /// Whether HTTP has a thread of its own instead of sharing that of consensus. By default it does on a server with others: a
+    /// long answer must not delay heartbeats. A server that is alone has none, and so each request costs less.
     pub(crate) http_thread: bool,
     /// How long requests in flight may take to finish when the agent stops; 5 s by default.
     pub(crate) drain: Duration,
     /// How DNS is answered.
     pub(crate) dns: DnsSettings,
-    /// How the agent's checks are run and told.
+    /// How the agent's checks are run and reported.
     pub(crate) checks: CheckSettings,
     /// What is logged.
     pub(crate) log: LogSettings,
-    /// Where HTTP is served beside the addresses, and by which rules.
+    /// Where HTTP is served in addition to the addresses, and by which rules.
     pub(crate) http: HttpSettings,
-    /// How the process lives with its machine.
+    /// How the process behaves on its machine.
     pub(crate) process: ProcessSettings,
     /// Services, checks and watches.
     pub(crate) definitions: Definitions,
@@ -84,23 +103,21 @@ pub(crate) struct NodeSettings {
     pub(crate) name: String,
     /// Its id; by default one that is kept in the data directory.
     pub(crate) id: Option<uuid::Uuid>,
-    /// What it tells about itself.
+    /// What it says about itself.
     pub(crate) meta: BTreeMap<String, String>,
 }
 
-/// Where an agent listens and what it tells others.
+/// Where an agent listens, and what it advertises.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub(crate) struct Addresses {
-    /// Where servers will listen for each other.
-    pub(crate) bind: IpAddr,
-    /// The address that others are told.
+    /// Where a server listens for other nodes. Client agents only have its port, to tell clients.
+    pub(crate) nodes: SocketAddr,
+    /// Where gossip listens, UDP and TCP.
+    pub(crate) gossip: SocketAddr,
+    /// The address that is advertised to other nodes, for both.
     pub(crate) advertise: IpAddr,
     /// Where HTTP is served; nowhere if the port is disabled.
     pub(crate) http: Vec<SocketAddr>,
-    /// The port of the servers' own protocol, as it is told: nothing listens there yet.
-    pub(crate) server_port: u16,
-    /// The port of gossip, as it is told: nothing listens there yet.
-    pub(crate) gossip_port: u16,
 }
 
 impl Addresses {
@@ -112,30 +129,19 @@ impl Addresses {
     }
 }
 
-/// How the agent's checks are run and told. `quorate_agent::Settings` says more of each.
+/// How the agent's checks are run and reported. `quorate_agent::Settings` says more about each.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub(crate) struct CheckSettings {
     /// Whether scripts may be checks, also those that requests register; off by default.
     pub(crate) enable_scripts: bool,
     /// Whether scripts from configuration files may be checks; off by default.
     pub(crate) enable_local_scripts: bool,
-    /// How long a change of output alone may stay untold; 5 min by default.
+    /// How long a change of output alone may wait before it is reported; 5 min by default.
     pub(crate) update_interval: Duration,
     /// The bytes of output that are kept; 4 KiB by default.
     pub(crate) output_bytes_max: usize,
     /// Whether output is thrown away.
     pub(crate) discard_output: bool,
-}
-
-impl CheckSettings {
-    /// Those of them that say which checks an agent takes.
-    fn of_agent(&self) -> quorate_agent::Settings {
-        quorate_agent::Settings {
-            enable_script_checks: self.enable_scripts,
-            enable_local_script_checks: self.enable_local_scripts,
-            ..quorate_agent::Settings::default()
-        }
-    }
 }
 
 /// The most that a size limit may be: 64 MiB, the size of a log file.
@@ -150,38 +156,49 @@ pub(super) struct Given<'a> {
     pub(super) machine: &'a Machine,
 }
 
-/// Works out the settings. What is wrong with a value comes before what is missing: that may be said elsewhere.
+/// Works out the settings. All mistakes are reported together; what is missing only if nothing else is wrong, since it may have
+/// been given wrongly.
 pub(super) fn resolve(
     given: Given<'_>,
     definitions: Vec<Definition>,
-    warnings: Vec<Warning>,
+    mut findings: Findings,
 ) -> Result<Settings, ConfigError> {
     let Given { merged, is_dev, purpose, machine } = given;
-    let mut resolver = Resolver { merged, is_dev, warnings };
-    resolver.check_durations()?;
-    resolver.treat_unserved()?;
-    let (definitions, warnings) = Definitions::of(definitions)?;
-    resolver.warnings.extend(warnings);
-    let datacenter = resolver.datacenter()?;
-    let node = resolver.node(machine)?;
-    let (addresses, sockets) = resolver.addresses(machine)?;
-    let http = resolver.http_settings(sockets)?;
-    let limits = resolver.limits()?;
+    let definitions = Definitions::of(definitions, &mut findings);
+    let resolver = Resolver::new(merged, is_dev, findings);
+    resolver.check_durations();
+    resolver.treat_unserved();
+    let datacenter = resolver.datacenter();
+    let node = resolver.node(machine);
+    let (addresses, sockets) = resolver.addresses(machine);
+    let http = resolver.http_settings(sockets);
+    let limits = resolver.limits();
     resolver.warn_of_watches(&definitions, &limits);
     let default_multiplier = if is_dev { 1 } else { 5 };
-    let raft_multiplier = resolver.number("performance.raft_multiplier", default_multiplier, 1..=10)?;
-    let drain = resolver.duration("performance.leave_drain_time", GoDuration(5 * GoDuration::SECOND.0))?;
-    let http_thread = resolver.flag("performance.http_thread").unwrap_or(false);
-    let dns = resolver.dns()?;
-    resolver.check_listeners(&addresses, &http, &dns)?;
-    let checks = resolver.checks(&addresses)?;
-    let log = resolver.log()?;
-    let process = resolver.process()?;
-    definitions.admit(checks.of_agent(), resolver.may_have_registered(purpose))?;
-    let (mode, bootstrap) = resolver.role(purpose)?;
+    let raft_multiplier = resolver.number("performance.raft_multiplier", default_multiplier, 1..=10);
+    let drain = resolver.duration("performance.leave_drain_time", GoDuration(5 * GoDuration::SECOND.0));
+    let cluster = resolver.cluster(purpose);
+    let http_thread = resolver.flag("performance.http_thread").unwrap_or(cluster.has_other_servers());
+    let dns = resolver.dns();
+    let peers = resolver.peers(server_name(&datacenter, &dns.zone.domain));
+    let checks = resolver.checks(&addresses);
+    let log = resolver.log();
+    let process = resolver.process();
+    let gossip = resolver.gossip();
+    let coordinates = resolver.coordinates();
+    let is_clean = resolver.is_clean();
+    resolver.check_listeners(&addresses, &http, &dns);
+    resolver.check_definitions(&definitions, &checks, purpose);
+    if !is_clean {
+        return Err(resolver.take_findings().into_error());
+    }
+    let mode = resolver.mode();
     Ok(Settings {
         mode,
-        bootstrap,
+        cluster,
+        gossip,
+        peers,
+        coordinates,
         datacenter,
         node,
         addresses,
@@ -195,69 +212,91 @@ pub(super) fn resolve(
         http,
         process,
         definitions,
-        warnings: Warning::lines(resolver.warnings),
+        warnings: resolver.take_findings().into_warnings()?,
     })
 }
 
+/// The name that the certificates of servers are valid for; `quorate tls cert create -server` puts it into them.
+fn server_name(datacenter: &str, domain: &str) -> String {
+    format!("server.{datacenter}.{}", domain.trim_end_matches('.'))
+}
+
 impl Resolver<'_> {
-    /// Watches are clients of the agent itself, and are bounded as such.
-    fn warn_of_watches(&mut self, definitions: &Definitions, limits: &Limits) {
+    /// Watches are clients of the agent itself, and count among its connections.
+    fn warn_of_watches(&self, definitions: &Definitions, limits: &Limits) {
         let (watches, max) = (definitions.watches.len(), limits.connections_per_client_max);
         if watches >= max {
-            let problem = format!("{watches} watches take all of the {max} connections that this machine may have");
+            let problem = format!("{watches} watches use up all {max} connections that this machine may have");
             self.warn("limits.http_max_conns_per_client", problem);
         }
     }
 
-    fn addresses(&mut self, machine: &Machine) -> Result<(Addresses, Vec<PathBuf>), ConfigError> {
-        let default_bind = if self.is_dev { Ipv4Addr::LOCALHOST } else { Ipv4Addr::UNSPECIFIED };
-        let bind = self.ip("bind_addr")?.unwrap_or(default_bind.into());
-        let advertise = match self.ip("advertise_addr")? {
-            Some(any) if any.is_unspecified() => {
-                return Err(self.wrong("advertise_addr", "nobody can reach that address; say one of this machine"));
-            }
-            Some(address) => address,
-            None => {
-                let (address, warning) = network::advertised(bind, machine);
-                self.warnings.extend(warning.map(Warning::new));
-                address
-            }
+    /// Refuses the definitions that the agent would refuse, unless a value that can't be read may have allowed them.
+    fn check_definitions(&self, definitions: &Definitions, checks: &CheckSettings, purpose: Purpose) {
+        let is_read = |paths: [&str; 2]| paths.into_iter().all(|path| self.is_read(path));
+        let are_scripts_settled = is_read(["enable_script_checks", "enable_local_script_checks"]);
+        let agent = quorate_agent::Settings {
+            enable_script_checks: checks.enable_scripts || !are_scripts_settled,
+            enable_local_script_checks: checks.enable_local_scripts,
+            ..quorate_agent::Settings::default()
         };
-        let server_port = self.port("ports.server", 8300)?.unwrap_or_default();
-        let gossip_port = self.port("ports.serf_lan", 8301)?.unwrap_or_default();
-        let (http, sockets) = self.http()?;
-        Ok((Addresses { bind, advertise, http, server_port, gossip_port }, sockets))
+        let may_have_others = !is_read(["service", "services"]) || self.may_have_registered(purpose);
+        definitions.admit(agent, may_have_others).into_iter().for_each(|mistake| self.add_mistake(mistake));
     }
 
-    fn http(&mut self) -> Result<(Vec<SocketAddr>, Vec<PathBuf>), ConfigError> {
-        let Some(port) = self.port("ports.http", 8500)? else {
-            if self.port("ports.https", 0)?.is_none() {
-                self.warn("ports.http", "the HTTP port is disabled: nothing can be asked");
+    fn addresses(&self, machine: &Machine) -> (Addresses, Vec<PathBuf>) {
+        let default_bind = if self.is_dev { Ipv4Addr::LOCALHOST } else { Ipv4Addr::UNSPECIFIED };
+        let bind = self.ip("bind_addr").unwrap_or(default_bind.into());
+        let advertise = self.ip("advertise_addr").unwrap_or_else(|| {
+            let (address, warning) = network::advertised(bind, machine);
+            warning.into_iter().for_each(|warning| self.add_warning(Finding::new(warning)));
+            address
+        });
+        if advertise.is_unspecified() {
+            self.mistake("advertise_addr", "nobody can reach that address; use one of this machine");
+        }
+        let nodes = SocketAddr::new(bind, self.node_port("ports.server", 8300));
+        let gossip = SocketAddr::new(self.ip("serf_lan").unwrap_or(bind), self.node_port("ports.serf_lan", 8301));
+        let (http, sockets) = self.http();
+        (Addresses { nodes, gossip, advertise, http }, sockets)
+    }
+
+    /// A port for other nodes, which can't do without it.
+    fn node_port(&self, path: &str, default: u16) -> u16 {
+        if self.entry(path).and_then(|entry| entry.value.as_i64()).is_some_and(|port| port < 1) {
+            self.mistake(path, "it can't be disabled: other nodes need it");
+        }
+        self.port(path, default).unwrap_or(default)
+    }
+
+    fn http(&self) -> (Vec<SocketAddr>, Vec<PathBuf>) {
+        let Some(port) = self.port("ports.http", 8500) else {
+            if self.port("ports.https", 0).is_none() {
+                self.warn("ports.http", "the HTTP port is disabled, so this agent can't be asked anything");
             }
-            return Ok((Vec::new(), Vec::new()));
+            return (Vec::new(), Vec::new());
         };
-        let (ips, sockets) = self.clients("http")?;
+        let (ips, sockets) = self.clients("http");
         if ips.is_empty() && sockets.is_empty() {
             let path = if self.text("addresses.http").is_some() { "addresses.http" } else { "client_addr" };
-            self.warn(path, "it is empty: nothing can be asked");
+            self.warn(path, "it is empty, so this agent can't be asked anything");
         }
-        Ok((ips.into_iter().map(|address| SocketAddr::new(address, port)).collect(), sockets))
+        (ips.into_iter().map(|address| SocketAddr::new(address, port)).collect(), sockets)
     }
 
-    fn checks(&mut self, addresses: &Addresses) -> Result<CheckSettings, ConfigError> {
+    fn checks(&self, addresses: &Addresses) -> CheckSettings {
         let enable_scripts = self.flag("enable_script_checks").unwrap_or(false);
         if enable_scripts && addresses.http.iter().any(|address| !address.ip().is_loopback()) {
-            let problem = "it lets everybody who reaches the HTTP address run commands on this machine; \
-                           enable_local_script_checks takes scripts from configuration files alone";
+            let problem = "everybody who reaches the HTTP address can run commands on this machine; \
+                           enable_local_script_checks allows scripts from configuration files only";
             self.warn("enable_script_checks", problem);
         }
-        let output_bytes_max = self.number("check_output_max_size", 4096, 1..=SIZE_LIMIT_MAX)?;
-        Ok(CheckSettings {
+        CheckSettings {
             enable_scripts,
             enable_local_scripts: self.flag("enable_local_script_checks").unwrap_or(false),
-            update_interval: self.duration("check_update_interval", GoDuration(300 * GoDuration::SECOND.0))?.to_std(),
-            output_bytes_max: output_bytes_max as usize,
+            update_interval: self.duration("check_update_interval", GoDuration(300 * GoDuration::SECOND.0)).to_std(),
+            output_bytes_max: self.number("check_output_max_size", 4096, 1..=SIZE_LIMIT_MAX) as usize,
             discard_output: self.flag("discard_check_output").unwrap_or(false),
-        })
+        }
     }
 }

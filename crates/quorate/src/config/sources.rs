@@ -1,4 +1,4 @@
-//! Where a configuration is read from: what was typed, before a file is opened.
+//! Where a configuration comes from: what was typed, before any file is opened.
 
 use std::path::PathBuf;
 
@@ -15,7 +15,7 @@ pub(crate) struct Sources {
     pub(crate) config_format: Option<String>,
     /// Fragments of configuration in HCL.
     pub(crate) hcl: Vec<String>,
-    /// Arguments, which there should be none of.
+    /// Arguments, of which there should be none.
     pub(crate) extra: Vec<String>,
     /// All other flags, as entries of the configuration.
     pub(crate) entries: Vec<Entry>,

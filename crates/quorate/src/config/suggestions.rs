@@ -1,4 +1,4 @@
-//! What was perhaps meant by a key that there is not.
+//! What may have been meant by an unknown key.
 
 use super::keys;
 use super::kind::Field;
@@ -6,29 +6,15 @@ use super::kind::Field;
 /// How far a known key may be from a mistyped one to be suggested: a third of its letters.
 const SUGGESTION_DISTANCE_DIVISOR: usize = 3;
 
-/// Keys of former releases of Consul, of later ones and of its Enterprise version, and what to do about each. A name
-/// without dots is looked for in blocks, too.
+/// Keys of earlier releases of Consul and of Consul Enterprise that have no equal, and what to do about each. They are looked for
+/// in blocks, too.
 static KNOWN_ELSEWHERE: &[(&str, &str)] = &[
-    ("_comment", "JSON has no comments; HCL has # and //"),
-    ("//", "JSON has no comments; HCL has # and //"),
-    ("advertise_addrs", "write \"advertise_addr\" and \"ports\""),
-    ("atlas_infrastructure", "the service is gone; leave it out"),
-    ("check_name", "write \"name\""),
-    ("dogstatsd_addr", "write \"telemetry.dogstatsd_addr\""),
-    ("dogstatsd_tags", "write \"telemetry.dogstatsd_tags\""),
-    ("http_api_response_headers", "write \"http_config.response_headers\""),
-    ("namespace", "Consul's Enterprise version alone has it"),
-    ("partition", "Consul's Enterprise version alone has it"),
-    ("ports.grpc_tls", "there is no gRPC interface yet; leave it out"),
-    ("ports.rpc", "the agent has no such port any more; leave it out"),
-    ("recursor", "write \"recursors\", a list"),
-    ("script", "write \"args\", a list of the program and its arguments"),
-    ("statsd_addr", "write \"telemetry.statsd_address\""),
-    ("statsite_addr", "write \"telemetry.statsite_address\""),
-    ("statsite_prefix", "write \"telemetry.metrics_prefix\""),
-    ("telemetry.disable_compat_1.9", "the old names of metrics are gone; leave it out"),
-    ("telemetry.statsd_addr", "write \"telemetry.statsd_address\""),
-    ("xds", "there is no mesh yet; leave it out"),
+    ("advertise_addrs", "use \"advertise_addr\" and \"ports\""),
+    ("check_name", "use \"name\""),
+    ("namespace", "only Consul Enterprise has it"),
+    ("partition", "only Consul Enterprise has it"),
+    ("recursor", "use \"recursors\", a list"),
+    ("script", "use \"args\", a list of the program and its arguments"),
 ];
 
 /// The end of a message about an unknown key of the configuration; empty if nothing is near.
@@ -44,7 +30,7 @@ pub(super) fn at_top(path: &str) -> String {
         return format!("; write {group} {{ {key} = ... }}");
     }
     if super::blocks::SERVICE.iter().any(|field| field.name.replace('_', "") == lower.replace('_', "")) {
-        return "; in a file it belongs into service { }".to_owned();
+        return "; in a file it belongs in service { }".to_owned();
     }
     let groups = keys::all().filter_map(|key| key.path.rsplit_once('.').map(|(group, _)| group));
     did_you_mean(nearest_of(&lower, keys::all().map(|key| key.path).chain(groups)).map(str::to_owned))
@@ -65,7 +51,7 @@ fn did_you_mean(near: Option<String>) -> String {
     near.map(|near| format!("; did you mean {near:?}?")).unwrap_or_default()
 }
 
-/// That of the known names which was perhaps meant by another one.
+/// The known name that is nearest to one that is not, if it is near enough to be meant.
 pub(crate) fn nearest_of<'a>(name: &str, known: impl Iterator<Item = &'a str>) -> Option<&'a str> {
     let near = known.map(|known| (strsim::damerau_levenshtein(name, known), known));
     near.min().filter(|(distance, known)| distance * SUGGESTION_DISTANCE_DIVISOR <= known.len()).map(|(_, known)| known)
@@ -82,14 +68,14 @@ mod tests {
             ("ports.htp", "; did you mean \"ports.http\"?"),
             ("Bind_Adr", "; did you mean \"bind_addr\"?"),
             ("acl.tokens.defalt", "; did you mean \"acl.tokens.default\"?"),
-            ("statsd_addr", "; write \"telemetry.statsd_address\""),
-            ("Name", "; in a file it belongs into service { }"),
+            ("recursor", "; use \"recursors\", a list"),
+            ("Name", "; in a file it belongs in service { }"),
             ("something_else_entirely", ""),
         ] {
             assert_eq!(at_top(typed), meant, "{typed}");
         }
         let of_old = in_block("check", super::super::blocks::CHECK, "Script");
-        assert_eq!(of_old, "; write \"args\", a list of the program and its arguments");
+        assert_eq!(of_old, "; use \"args\", a list of the program and its arguments");
         let near = in_block("checks[1]", super::super::blocks::CHECK, "intervall");
         assert_eq!(near, "; did you mean \"checks[1].interval\"?");
     }

@@ -1,8 +1,8 @@
 //! The transcript `testdata/configurations.txt`: flags and files, and what they mean or why they are refused.
 //!
-//! A case is its name behind `##`, then `$` with the flags of an agent, then files, each a line `> NAME` and its content.
-//! Below `---` stands the outcome: the warnings and the settings that differ from those of the same agent without files and
-//! flags, or the error. Run with `UPDATE=1` to write the outcomes anew, and read the difference.
+//! A case is `##` and its name, then `$` and the flags of an agent, then files, each a line `> NAME` and its content. After `---`
+//! comes the outcome: the warnings and the settings that differ from those of the same agent without files and flags, or the
+//! mistakes. `UPDATE=1` rewrites the outcomes; review the diff.
 
 use std::collections::HashSet;
 use std::ffi::OsString;
@@ -80,22 +80,32 @@ fn outcome(case: &Case) -> String {
     let settings =
         flags(&case.flags, &directory).and_then(|flags| load(flags, &machine()).map_err(|error| error.to_string()));
     std::fs::remove_dir_all(&directory).unwrap();
-    let outcome = match settings {
-        Err(error) => format!("error: {error}\n"),
+    let outcome: String = match settings {
+        Err(error) => error.lines().map(|mistake| format!("error: {mistake}\n")).collect(),
         Ok(settings) => difference(&settings),
     };
     outcome.replace(&directory.display().to_string(), "DIR")
 }
 
-/// The lines of the settings that those of the plainest agent of the same kind don't have.
+/// The lines of the settings that those of the plainest agent of the same kind don't have in the same place.
 fn difference(settings: &Settings) -> String {
     let line = if settings.mode == super::settings::Mode::Dev { "-dev" } else { "-server -bootstrap -data-dir=/data" };
     let plain = load(flags(line, &PathBuf::new()).unwrap(), &machine()).unwrap();
-    let plain = format!("{plain:#?}");
-    let plain: HashSet<&str> = plain.lines().collect();
-    let printed = format!("{settings:#?}");
-    let lines = printed.lines().filter(|line| !plain.contains(line));
-    lines.map(|line| format!("{}\n", line.trim())).collect()
+    let (plain, printed) = (format!("{plain:#?}"), format!("{settings:#?}"));
+    let plain: HashSet<(String, &str)> = placed(&plain).collect();
+    let lines = placed(&printed).filter(|line| !plain.contains(line));
+    lines.map(|(_, line)| format!("{}\n", line.trim())).collect()
+}
+
+/// Each line, after those that it is in.
+fn placed(printed: &str) -> impl Iterator<Item = (String, &str)> {
+    let mut around: Vec<&str> = Vec::new();
+    printed.lines().map(move |line| {
+        around.truncate((line.len() - line.trim_start().len()) / 4);
+        let place = around.concat();
+        around.push(line);
+        (place, line)
+    })
 }
 
 #[test]
@@ -108,29 +118,31 @@ fn configurations_mean_what_the_transcript_says() {
         for (name, content) in &case.files {
             written.push_str(&format!("> {name}\n{content}"));
         }
-        let outcome = outcome(&case);
-        assert!(!outcome.starts_with("error: ") || outcome.lines().count() == 1, "an error is one line: {outcome}");
-        written.push_str(&format!("---\n{outcome}\n"));
+        written.push_str(&format!("---\n{}\n", outcome(&case)));
     }
     quorate_transcript::settle(&path, &written);
 }
 
 #[test]
-fn a_file_that_is_no_text_is_told_with_the_line() {
+fn a_file_that_is_not_text_is_reported_with_the_line() {
     let path = std::env::temp_dir().join(format!("quorate-config-{}-bytes.hcl", std::process::id()));
     std::fs::write(&path, b"node_name = \"a\"\nlog_level = \"\xff\"\n").unwrap();
     let flags = Sources { is_dev: true, config_paths: vec![path.clone()], ..Sources::default() };
     let error = load(flags, &machine()).unwrap_err();
     std::fs::remove_file(&path).unwrap();
-    assert_eq!(error.0, format!("{}:2: the text is not UTF-8 there", path.display()));
+    assert_eq!(error.0, [format!("{}:2: the text is not UTF-8 there", path.display())]);
 }
 
 #[test]
 fn what_flags_may_say_elsewhere_does_not_stop_a_validation() {
     let read = |line| super::read_for(Purpose::Validate, flags(line, &PathBuf::new()).unwrap(), &machine());
-    let settings = read("-data-dir=/d").unwrap().settings;
-    assert!(settings.warnings.iter().any(|line| line.starts_with("client agents are not served yet")));
-    assert!(read("-data-dir=/d -encrypt=x").is_err());
+    let settings = read("-data-dir=/d -hcl=bootstrap_expect=3").unwrap().settings;
+    let warning = "-hcl:1: \"bootstrap_expect\": only a server can start a cluster; add -server (or \"server\" = true)";
+    assert_eq!((settings.warnings, settings.cluster.servers_expected), (vec![warning.to_owned()], 3));
+    assert!(read("-data-dir=/d -hcl=acl{enabled=true}").is_err());
+    // The opposite can't be put right by a flag.
+    let refused = read("-data-dir=/d -hcl=server=false -hcl=bootstrap_expect=3").unwrap_err();
+    assert_eq!(refused.0, [warning]);
 }
 
 #[test]
@@ -140,7 +152,7 @@ fn a_check_may_belong_to_a_service_that_requests_registered() {
         super::read_for(purpose, flags(line, &PathBuf::new()).unwrap(), &machine()).map(|read| read.settings)
     };
     let refused = read(Purpose::Start, &format!("-dev {hcl}")).unwrap_err();
-    assert_eq!(refused.0, "-hcl:1: \"check.service_id\": ServiceID \"nope\" does not exist");
+    assert_eq!(refused.0, ["-hcl:1: \"check.service_id\": ServiceID \"nope\" does not exist"]);
     assert!(read(Purpose::Reload, &format!("-dev {hcl}")).is_ok());
     // Scripts are off, whatever it belongs to.
     let script = r#"-hcl=check{name="a",args=["x"],interval="1m",service_id="nope"}"#;
@@ -148,11 +160,12 @@ fn a_check_may_belong_to_a_service_that_requests_registered() {
 }
 
 #[test]
-fn an_agent_without_a_way_out_tells_its_loopback_address() {
+fn an_agent_without_a_way_out_advertises_its_loopback_address() {
     let alone = Machine { outbound_v4: None, ..machine() };
     let flags = flags("-server -bootstrap -data-dir=/data", &PathBuf::new()).unwrap();
     let settings = load(flags, &alone).unwrap();
     assert_eq!(settings.addresses.advertise.to_string(), "127.0.0.1");
-    assert_eq!(settings.warnings.len(), 1);
+    let warning = "no address that other machines can reach was found; advertising loopback (set -advertise)";
+    assert_eq!(settings.warnings, [warning]);
     assert_eq!(settings.addresses.tagged()["lan_ipv4"], "127.0.0.1");
 }

@@ -8,8 +8,8 @@ use quorate_base::duration::GoDuration;
 use serde::Deserialize;
 use serde_json::Value;
 
-use super::definition::{Definition, DefinitionKind};
-use super::{ConfigError, Warning};
+use super::definition::Definition;
+use super::findings::Finding;
 use crate::child::Script;
 use crate::version;
 use crate::watch::{Question, Subject};
@@ -34,7 +34,7 @@ pub(crate) struct Watch {
     pub(crate) datacenter: String,
     /// The token to ask with; empty for none.
     pub(crate) token: String,
-    /// What is done with each other content.
+    /// What is done with each new content.
     pub(crate) handler: Handler,
     /// What messages call it.
     pub(crate) name: String,
@@ -53,7 +53,7 @@ pub(crate) enum Handler {
 #[derive(Default, Deserialize)]
 #[serde(default)]
 struct Written {
-    args: Option<Vec<String>>,
+    args: Option<Value>,
     datacenter: Option<String>,
     filter: Option<String>,
     handler: Option<String>,
@@ -84,36 +84,21 @@ struct WrittenHttp {
     tls_skip_verify: Option<bool>,
 }
 
-/// The watches among definitions.
-pub(super) fn of(definitions: &[Definition]) -> Result<Vec<Watch>, ConfigError> {
-    let written = definitions.iter().filter(|one| one.kind == DefinitionKind::Watch);
-    let watches: Vec<Watch> = written.map(watch).collect::<Result<_, _>>()?;
-    match watches.len() {
-        count if count > WATCHES_MAX => {
-            Err(ConfigError(format!("there are {count} watches, and an agent runs at most {WATCHES_MAX}")))
-        }
-        _ => Ok(watches),
-    }
+/// What is wrong with so many watches.
+pub(super) fn too_many(count: usize) -> Option<Finding> {
+    let text = || format!("there are {count} watches, and an agent runs at most {WATCHES_MAX}");
+    (count > WATCHES_MAX).then(|| Finding::new(text()))
 }
 
-/// What the operator should know of watches, one line each.
-pub(super) fn warnings(definitions: &[Definition]) -> Vec<Warning> {
-    let watches = definitions.iter().filter(|one| one.kind == DefinitionKind::Watch);
-    let warning = |watch: &Definition| {
-        let is_old = watch.text("handler").is_some_and(|handler| !handler.is_empty());
-        is_old.then(|| watch.warning("handler", "it is deprecated; use \"args\""))
-    };
-    watches.filter_map(warning).collect()
-}
-
-fn watch(definition: &Definition) -> Result<Watch, ConfigError> {
-    let written: Written = serde_json::from_value(definition.json()).map_err(|error| definition.error("", error))?;
+/// The watch that a definition means.
+pub(super) fn of(definition: &Definition) -> Result<Watch, Finding> {
+    let written: Written = serde_json::from_value(definition.json()).map_err(|error| definition.finding("", error))?;
     let kind = written.r#type.clone().unwrap_or_default();
     if kind.starts_with("connect_") {
-        return Err(definition.error("type", format_args!("Watch type {kind} is not allowed in agent config")));
+        return Err(definition.finding("type", format_args!("Watch type {kind} is not allowed in agent config")));
     }
     if written.node.as_ref().is_some_and(|text| !text.is_empty()) {
-        return Err(definition.error("node", "Invalid parameters: [node]"));
+        return Err(definition.finding("node", "Invalid parameters: [node]"));
     }
     let text = |text: &Option<String>| text.clone().unwrap_or_default();
     let subject = Subject {
@@ -126,20 +111,20 @@ fn watch(definition: &Definition) -> Result<Watch, ConfigError> {
         service: text(&written.service),
         service_id: text(&written.service_id),
         state: text(&written.state),
-        tags: tags(&written).map_err(|problem| definition.error("tag", problem))?,
+        tags: tags(&written).map_err(|problem| definition.finding("tag", problem))?,
         kind,
     };
     let question = Question::new(&subject).map_err(|problem| {
         let problem = problem.to_string();
         // What a type does not take is named between brackets.
         let named = problem.split_once('[').and_then(|(_, rest)| rest.split([' ', ',', ']']).next());
-        definition.error(named.unwrap_or("type"), &problem)
+        definition.finding(named.unwrap_or("type"), &problem)
     })?;
     let handler = if written.handler_type.as_deref() == Some("http") {
         http(written.http_handler_config.unwrap_or_default())
-            .map_err(|(key, problem)| definition.error(&format!("http_handler_config.{key}"), problem))?
+            .map_err(|(key, problem)| definition.finding(&format!("http_handler_config.{key}"), problem))?
     } else {
-        Handler::Script(script(&written).map_err(|problem| definition.error("args", problem))?)
+        Handler::Script(script(&written).map_err(|problem| definition.finding("args", problem))?)
     };
     let name = match &handler {
         Handler::Script(script) => script.name(),
@@ -157,7 +142,7 @@ fn watch(definition: &Definition) -> Result<Watch, ConfigError> {
 
 /// One tag, or a list of them.
 fn tags(written: &Written) -> Result<Vec<String>, &'static str> {
-    let problem = "it must be a text or a list of texts";
+    let problem = "it must be a string or a list of strings";
     match &written.tag {
         None => Ok(Vec::new()),
         Some(Value::String(tag)) => Ok(vec![tag.clone()]),
@@ -165,12 +150,18 @@ fn tags(written: &Written) -> Result<Vec<String>, &'static str> {
     }
 }
 
+/// A command by its words, or by a single string, which Consul takes for the program.
 fn script(written: &Written) -> Result<Script, &'static str> {
-    match (&written.handler, &written.args) {
-        (Some(line), _) if !line.is_empty() => Ok(Script::new(vec![line.into()], true)),
-        (_, Some(words)) if words.first().is_some_and(|program| !program.is_empty()) => {
-            Ok(Script::new(words.iter().map(Into::into).collect(), false))
-        }
+    if let Some(line) = written.handler.as_ref().filter(|line| !line.is_empty()) {
+        return Ok(Script::new(vec![line.into()], true));
+    }
+    let words = match &written.args {
+        None => Vec::new(),
+        Some(Value::String(program)) => vec![program.clone()],
+        Some(words) => Vec::<String>::deserialize(words).map_err(|_| "it must be a string or a list of strings")?,
+    };
+    match words.first() {
+        Some(program) if !program.is_empty() => Ok(Script::new(words.iter().map(Into::into).collect(), false)),
         _ => Err("its handler names no program"),
     }
 }

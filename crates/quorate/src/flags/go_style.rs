@@ -1,4 +1,4 @@
-//! From Go's grammar of flags to clap's: every flag becomes `--name=value`, and arguments stand behind `--`.
+//! From Go's flag syntax to clap's: every flag becomes `--name=value`, and arguments come after `--`.
 
 use std::any::TypeId;
 use std::ffi::{OsStr, OsString};
@@ -8,40 +8,38 @@ use clap::error::{ContextKind, ContextValue};
 use super::go_bool;
 use crate::config::suggestions::nearest_of;
 
-/// Why a command line is not run: something to print, where, and the exit code.
+/// What to print instead of running a command.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub(crate) enum Misuse {
-    /// Help was asked for.
+    /// Help, because it was asked for.
     Help(String),
-    /// No command, or one that there is not: the help of what was found, and the exit code.
-    NoCommand { help: String, code: u8 },
-    /// One line on what is wrong.
+    /// Help or a suggestion, because the command is missing or unknown; and the exit code.
+    NoCommand { text: String, code: u8 },
+    /// One line that says what is wrong.
     Mistake(String),
 }
 
-/// What shells answer for a command that is not found, and Consul too.
-const NO_SUCH_COMMAND: u8 = 127;
+impl Misuse {
+    /// The same text for a program with this name. The official container image of Consul looks for `consul members` in the
+    /// help to find out whether `members` is a command.
+    pub(crate) fn under(self, program: &str) -> Self {
+        // In the help, paths such as /etc/quorate are never followed by a space.
+        let renamed = |text: String| text.replace("quorate ", &format!("{program} "));
+        match self {
+            Self::Help(text) => Self::Help(renamed(text)),
+            Self::NoCommand { text, code } => Self::NoCommand { text: renamed(text), code },
+            Self::Mistake(line) => Self::Mistake(renamed(line)),
+        }
+    }
+}
 
-/// Commands of Consul that are not served yet, by their words.
-const UNSERVED_COMMANDS: &[&str] = &[
-    "acl",
-    "config",
-    "connect",
-    "debug",
-    "exec",
-    "intention",
-    "keygen",
-    "keyring",
-    "login",
-    "logout",
-    "operator autopilot",
-    "operator raft remove-peer",
-    "peering",
-    "rtt",
-    "tls",
-];
+/// The exit code for an unknown command, in shells and in Consul.
+const UNKNOWN_COMMAND: u8 = 127;
 
-/// Rewrites a command line, without the program's name, to what clap parses, with a program's name.
+/// Commands of Consul that are not available yet.
+const MISSING_COMMANDS: &[&str] = &["acl", "config", "connect", "debug", "intention", "login", "logout", "peering"];
+
+/// Rewrites a command line for clap. `arguments` do not include the program's name; the result does.
 pub(super) fn rewrite(
     root: &clap::Command,
     arguments: impl IntoIterator<Item = OsString>,
@@ -60,7 +58,7 @@ pub(super) fn rewrite(
         match flag(&argument)? {
             Some(flag) => rewriter.flag(flag, &mut arguments)?,
             None => {
-                // The first argument ends the flags, as `--` does. A command that takes none does not look at it.
+                // The first argument ends the flags, as `--` does. Commands that take no arguments ignore them.
                 if rewriter.command.get_positionals().next().is_none() {
                     break;
                 }
@@ -78,8 +76,8 @@ fn is_help(argument: &OsStr) -> bool {
     ["-h", "-help", "--help"].iter().any(|help| argument == *help)
 }
 
-/// The help of the command that the words before, behind and between the flags name, as far as they name one. It goes before
-/// anything else: who asks for help has not said all that a command needs.
+/// The help for the command that the words before, between and after the flags name. It takes precedence over mistakes: the
+/// rest of the line may be incomplete.
 fn help_asked_for(root: &clap::Command, arguments: &[OsString]) -> Misuse {
     let mut rewriter = Rewriter::new(root);
     for word in arguments.iter().filter(|argument| !argument.to_string_lossy().starts_with('-')) {
@@ -108,7 +106,7 @@ struct Flag {
     value: Option<OsString>,
 }
 
-/// The flag that an argument is; none if it is no flag.
+/// An argument as a flag, if it is one.
 fn flag(argument: &OsStr) -> Result<Option<Flag>, Misuse> {
     let text = argument.to_string_lossy();
     let Some(rest) = text.strip_prefix('-').filter(|rest| !rest.is_empty() && *rest != "-") else { return Ok(None) };
@@ -135,9 +133,9 @@ impl<'a> Rewriter<'a> {
         }
         let Some(command) = self.command.find_subcommand(word.as_ref()) else {
             let line = [&self.words[..], &[word.to_string()]].concat().join(" ");
-            return Err(match UNSERVED_COMMANDS.contains(&line.as_str()) {
-                true => Misuse::Mistake(format!("the command {line:?} is not served yet")),
-                false => self.no_command(),
+            return Err(match MISSING_COMMANDS.contains(&line.as_str()) {
+                true => Misuse::Mistake(format!("\"quorate {line}\" is not available yet")),
+                false => self.unknown_command(&word),
             });
         };
         self.command = command;
@@ -147,8 +145,22 @@ impl<'a> Rewriter<'a> {
     }
 
     fn no_command(&self) -> Misuse {
-        let code = if self.words.is_empty() { NO_SUCH_COMMAND } else { 1 };
-        Misuse::NoCommand { help: help(self.command), code }
+        Misuse::NoCommand { text: help(self.command), code: self.code() }
+    }
+
+    fn unknown_command(&self, word: &str) -> Misuse {
+        let above: String = self.words.iter().map(|word| format!("{word} ")).collect();
+        let known = self.command.get_subcommands().map(clap::Command::get_name);
+        let suggestion = nearest_of(word, known).map(|known| format!("; did you mean \"{above}{known}\"?"));
+        let suggestion = suggestion.unwrap_or_default();
+        let text =
+            format!("unknown command \"{above}{word}\"{suggestion}\nRun \"quorate {above}-h\" for a list of commands.");
+        Misuse::NoCommand { text, code: self.code() }
+    }
+
+    /// Consul knows `kv` and prints its help for `kv nope`, which is not the same as an unknown command.
+    fn code(&self) -> u8 {
+        if self.words.is_empty() { UNKNOWN_COMMAND } else { 1 }
     }
 
     fn flag(&mut self, flag: Flag, rest: &mut impl Iterator<Item = OsString>) -> Result<(), Misuse> {
@@ -181,18 +193,18 @@ impl<'a> Rewriter<'a> {
     }
 }
 
-/// The names by which a flag is known.
+/// The names of a flag.
 pub(crate) fn names(flag: &clap::Arg) -> impl Iterator<Item = &str> {
     flag.get_long().into_iter().chain(flag.get_all_aliases().into_iter().flatten())
 }
 
-/// The help of a command, with flags in Go's form.
+/// The help for a command, with flags in Go's form.
 fn help(command: &clap::Command) -> String {
     let help = command.clone().term_width(100).render_help().to_string();
     let lines = help.lines().map(|line| {
         let flags = line.trim_start();
         match flags.strip_prefix("-h, --").or_else(|| flags.strip_prefix("--")) {
-            // A switch may stand alone; the spaces keep the columns.
+            // A switch needs no value; the spaces keep the columns aligned.
             Some(flag) => format!("  -{}", flag.replacen(" <BOOL>", "       ", 1).replacen(" <", "=<", 1)),
             None => line.to_owned(),
         }
@@ -200,7 +212,7 @@ fn help(command: &clap::Command) -> String {
     lines.collect::<Vec<_>>().join("\n")
 }
 
-/// What clap found wrong, in one line.
+/// The mistake that clap found, in one line.
 pub(super) fn misuse(error: &clap::Error) -> Misuse {
     let context = |kind| match error.get(kind) {
         Some(ContextValue::String(text)) => text.as_str(),

@@ -1,15 +1,18 @@
-//! What was typed. Nothing is opened, read or asked here; what it means is for `config` and `command`.
+//! The command line as it was typed. Nothing is opened, read or asked here; `config` and `command` interpret it.
 //!
 //! The grammar is that of Go's flags, which scripts for Consul are written in: `-flag value`, `-flag=value`, `--flag`,
-//! `-switch`, `-switch=false`; flags stand before arguments; the last of a flag given twice counts. It is rewritten
-//! ([`go_style`]) to what clap parses, which has the definitions and prints the help.
+//! `-switch`, `-switch=false`; flags come before arguments; if a flag is repeated, the last one wins. [`go_style`] rewrites it
+//! to what clap parses, which has the definitions and prints the help.
 
 mod agent;
 mod commands;
 mod go_style;
+mod operator;
+mod tls;
 mod values;
 
-use std::ffi::OsString;
+use std::ffi::{OsStr, OsString};
+use std::path::Path;
 
 use clap::{Args, CommandFactory, FromArgMatches, Parser, Subcommand};
 
@@ -17,10 +20,12 @@ use clap::{Args, CommandFactory, FromArgMatches, Parser, Subcommand};
 pub(crate) use self::agent::flags_of;
 pub(crate) use self::commands::*;
 pub(crate) use self::go_style::{Misuse, names};
+pub(crate) use self::operator::*;
+pub(crate) use self::tls::*;
 pub(crate) use self::values::{go_bool, go_count, go_duration, go_int, go_port, go_uint, key_value};
 use crate::config::Sources;
 
-/// Services find each other, agree on their state and lock what only one may do: a server of the Consul API.
+/// Service discovery, health checks, a key/value store and locks, with the API of HashiCorp Consul.
 #[derive(Debug, Parser)]
 #[command(name = "quorate", disable_help_subcommand = true)]
 #[command(after_help = "Example: quorate agent -dev")]
@@ -32,72 +37,93 @@ struct Root {
 /// What to do.
 #[derive(Debug, Subcommand)]
 pub(crate) enum Command {
-    /// Runs an agent until it is interrupted.
+    /// Runs an agent.
     Agent(Sources),
-    /// Reads and writes keys.
+    /// Reads, writes and deletes keys.
     #[command(subcommand, after_help = "Example: quorate kv put config/limit 5")]
     Kv(KvCommand),
-    /// Saves, restores and inspects the state of the servers.
+    /// Saves, restores and inspects snapshots of the servers' state.
     #[command(subcommand, after_help = "Example: quorate snapshot save backup.snap")]
     Snapshot(SnapshotCommand),
-    /// Tools for those who run servers.
+    /// Tools for cluster operators.
     #[command(subcommand, after_help = "Example: quorate operator raft list-peers")]
     Operator(OperatorCommand),
-    /// Lists what the catalog knows.
+    /// Lists datacenters, nodes and services.
     #[command(subcommand, after_help = "Example: quorate catalog services")]
     Catalog(CatalogCommand),
-    /// Prints a script that completes command lines.
+    /// Prints a completion script for your shell.
     #[command(after_help = "Example: source <(quorate completion bash)")]
     #[command(override_usage = "quorate completion bash|zsh|fish")]
     Completion(CompletionFlags),
-    /// Fires an event.
+    /// Fires a custom event.
     #[command(after_help = "Example: quorate event -name=deploy 1609030")]
     #[command(override_usage = "quorate event [OPTIONS] [PAYLOAD]")]
     Event(EventFlags),
-    /// Makes a failed member count as one that has left.
+    /// Runs a command on other agents, as far as they allow it (disable_remote_exec = false).
+    #[command(after_help = "Examples: quorate exec -service=web uptime\n          quorate exec - <script.sh")]
+    #[command(override_usage = "quorate exec [OPTIONS] -|COMMAND...")]
+    Exec(ExecFlags),
+    /// Marks a failed member as left.
     #[command(after_help = "Example: quorate force-leave node7")]
     #[command(override_usage = "quorate force-leave [OPTIONS] NAME")]
     ForceLeave(ForceLeaveFlags),
-    /// Prints what the agent counts.
+    /// Copies keys, services and checks from a running Consul to the agent.
+    #[command(after_help = IMPORT_HELP)]
+    #[command(override_usage = "quorate import [OPTIONS] URL")]
+    Import(ImportFlags),
+    /// Prints runtime statistics of the agent.
     #[command(after_help = "Example: quorate info")]
     Info(BareFlags),
-    /// Makes the agent join others.
+    /// Makes the agent join a cluster.
     #[command(after_help = "Example: quorate join 10.0.0.1")]
     #[command(override_usage = "quorate join [OPTIONS] ADDRESS...")]
     Join(JoinFlags),
-    /// Makes the agent leave the cluster and end.
+    /// Prints a new key for gossip encryption.
+    #[command(after_help = "Example: quorate keygen")]
+    Keygen(KeygenFlags),
+    /// Lists and changes the keys that encrypt gossip.
+    #[command(after_help = "Examples: quorate keyring -list\n          quorate keyring -install=$(quorate keygen)")]
+    Keyring(KeyringFlags),
+    /// Makes the agent leave the cluster and shut down.
     #[command(after_help = "Example: quorate leave")]
     Leave(BareFlags),
-    /// Runs a command while a lock is held.
+    /// Runs a command while holding a lock.
     #[command(after_help = "Examples: quorate lock service/backup/lead ./backup.sh\n          \
         quorate lock -n=3 service/batch/slots ./job.sh")]
     #[command(override_usage = "quorate lock [OPTIONS] PREFIX COMMAND...")]
     Lock(LockFlags),
-    /// Begins and ends maintenance of the node or of a service, or prints what is in maintenance.
+    /// Puts the node or a service into maintenance mode, ends it, or shows what is in it.
     #[command(after_help = "Example: quorate maint -enable -service=web -reason='new disk'")]
     Maint(MaintFlags),
-    /// Prints the members that the agent knows.
+    /// Lists the members of the cluster.
     #[command(after_help = "Example: quorate members -detailed")]
     Members(MembersFlags),
     /// Prints the agent's log as it is written.
     #[command(after_help = "Example: quorate monitor -log-level=DEBUG")]
     Monitor(MonitorFlags),
-    /// Makes the agent read its configuration again.
+    /// Makes the agent reload its configuration, and prints which changes need a restart.
     #[command(after_help = "Example: quorate reload")]
     Reload(BareFlags),
-    /// Registers and removes services of the agent.
+    /// Estimates the round-trip time between two nodes.
+    #[command(after_help = "Examples: quorate rtt node7\n          quorate rtt -wan node7.dc1 node1.dc2")]
+    #[command(override_usage = "quorate rtt [OPTIONS] NODE [NODE]")]
+    Rtt(RttFlags),
+    /// Registers and deregisters services with the agent.
     #[command(subcommand, after_help = "Example: quorate services register web.hcl")]
     Services(ServicesCommand),
-    /// Says whether an agent would start with these files, without starting one.
+    /// Creates certificate authorities and certificates.
+    #[command(subcommand, after_help = "Examples: quorate tls ca create\n          quorate tls cert create -server")]
+    Tls(TlsCommand),
+    /// Checks configuration files without starting an agent.
     #[command(after_help = "Example: quorate validate /etc/quorate")]
     #[command(override_usage = "quorate validate [OPTIONS] PATH...")]
     Validate(ValidateFlags),
-    /// Prints an answer, or runs a command with it and with each other one.
+    /// Prints the current answer to a query, or runs a command now and on each change.
     #[command(after_help = "Examples: quorate watch -type=service -service=web\n          \
         quorate watch -type=key -key=config/limit ./changed.sh")]
     #[command(override_usage = "quorate watch [OPTIONS] [COMMAND...]")]
     Watch(WatchFlags),
-    /// Prints the version of the Consul API that is served, and Quorate's own.
+    /// Prints the version of Quorate and that of the Consul API it serves.
     #[command(after_help = "Example: quorate version -format=json")]
     Version(VersionFlags),
 }
@@ -105,7 +131,7 @@ pub(crate) enum Command {
 /// What to do with keys.
 #[derive(Debug, Subcommand)]
 pub(crate) enum KvCommand {
-    /// Prints a key's value, or what is under a prefix.
+    /// Prints the value of a key, or the keys under a prefix.
     #[command(after_help = "Example: quorate kv get -recurse config/")]
     #[command(override_usage = "quorate kv get [OPTIONS] [KEY_OR_PREFIX]")]
     Get(KvGetFlags),
@@ -114,15 +140,15 @@ pub(crate) enum KvCommand {
         config/limit 6\n          quorate kv put config/license @license.lic")]
     #[command(override_usage = "quorate kv put [OPTIONS] KEY [DATA]")]
     Put(KvPutFlags),
-    /// Deletes a key, or all under a prefix.
+    /// Deletes a key, or all keys under a prefix.
     #[command(after_help = "Example: quorate kv delete -recurse config/")]
     #[command(override_usage = "quorate kv delete [OPTIONS] KEY_OR_PREFIX")]
     Delete(KvDeleteFlags),
-    /// Prints all keys under a prefix as JSON, values in base64.
+    /// Prints the keys under a prefix as JSON, for `kv import`.
     #[command(after_help = "Example: quorate kv export config/ >config.json")]
     #[command(override_usage = "quorate kv export [OPTIONS] [PREFIX]")]
     Export(KvExportFlags),
-    /// Writes keys from such JSON: given, from a file (@FILE) or from standard input (-).
+    /// Writes the keys of a `kv export`. DATA is the JSON itself, @FILE, or - for standard input.
     #[command(after_help = "Example: quorate kv import @config.json")]
     #[command(override_usage = "quorate kv import [OPTIONS] DATA")]
     Import(KvImportFlags),
@@ -131,104 +157,89 @@ pub(crate) enum KvCommand {
 /// What to do with snapshots.
 #[derive(Debug, Subcommand)]
 pub(crate) enum SnapshotCommand {
-    /// Saves the state of the servers to a file.
+    /// Saves the servers' state to a file.
     #[command(after_help = "Example: quorate snapshot save backup.snap")]
     #[command(override_usage = "quorate snapshot save [OPTIONS] FILE")]
     Save(SnapshotFlags),
-    /// Replaces the state of the servers by that of a file.
+    /// Replaces the servers' state with that of a snapshot.
     #[command(after_help = "Example: quorate snapshot restore backup.snap")]
     #[command(override_usage = "quorate snapshot restore [OPTIONS] FILE")]
     Restore(SnapshotFlags),
-    /// Prints what is in a file.
+    /// Prints what a snapshot contains.
     #[command(after_help = "Example: quorate snapshot inspect -kvdetails backup.snap")]
     #[command(override_usage = "quorate snapshot inspect [OPTIONS] FILE")]
     Inspect(SnapshotInspectFlags),
 }
 
-/// What to do with servers.
-#[derive(Debug, Subcommand)]
-pub(crate) enum OperatorCommand {
-    /// The consensus of the servers.
-    #[command(subcommand, after_help = "Example: quorate operator raft list-peers")]
-    Raft(RaftCommand),
-}
-
-/// What to do with the consensus.
-#[derive(Debug, Subcommand)]
-pub(crate) enum RaftCommand {
-    /// Prints the servers that agree on the state.
-    #[command(after_help = "Example: quorate operator raft list-peers -stale")]
-    ListPeers(ListPeersFlags),
-}
-
-/// How to reach a server; all commands that ask one take these.
+/// How to reach an agent. Every command that talks to one has these flags.
 #[derive(Debug, Args)]
 pub(crate) struct HttpFlags {
-    /// The address of the HTTP API: host:port, http://, https:// or unix://PATH. Also CONSUL_HTTP_ADDR; 127.0.0.1:8500 by default.
+    /// The agent's address: HOST:PORT, http://, https:// or unix://PATH; default CONSUL_HTTP_ADDR, else 127.0.0.1:8500. Of several,
+    /// separated by commas, the first that answers is used.
     #[arg(long, value_name = "ADDRESS")]
     pub(crate) http_addr: Option<String>,
-    /// The token to send. Also CONSUL_HTTP_TOKEN.
+    /// The ACL token; default CONSUL_HTTP_TOKEN.
     #[arg(long)]
     pub(crate) token: Option<String>,
-    /// A file with the token. Also CONSUL_HTTP_TOKEN_FILE.
+    /// A file that contains the ACL token; default CONSUL_HTTP_TOKEN_FILE.
     #[arg(long, value_name = "FILE")]
     pub(crate) token_file: Option<String>,
-    /// The datacenter to ask; the server's by default.
+    /// The datacenter to query; default the agent's.
     #[arg(long)]
     pub(crate) datacenter: Option<String>,
-    /// Lets any server answer a read, with a state of some age.
+    /// Allow any server to answer, possibly with old data.
     #[arg(long, value_parser = go_bool, value_name = "BOOL", hide_possible_values = true)]
     pub(crate) stale: Option<bool>,
     #[command(flatten)]
     pub(crate) tls: TlsFlags,
 }
 
-/// How to speak TLS.
-#[derive(Debug, Args)]
+/// How to connect over TLS.
+#[derive(Clone, Debug, Args)]
 pub(crate) struct TlsFlags {
-    /// A file with the authorities to trust. Also CONSUL_CACERT.
+    /// The CA certificates to trust; default CONSUL_CACERT.
     #[arg(long, value_name = "FILE")]
     pub(crate) ca_file: Option<String>,
-    /// A directory of such files. Also CONSUL_CAPATH.
+    /// A directory of CA certificates to trust; default CONSUL_CAPATH.
     #[arg(long, value_name = "DIRECTORY")]
     pub(crate) ca_path: Option<String>,
-    /// A file with the client's certificate. Also CONSUL_CLIENT_CERT.
+    /// The client certificate; default CONSUL_CLIENT_CERT.
     #[arg(long, value_name = "FILE")]
     pub(crate) client_cert: Option<String>,
-    /// A file with the client's key. Also CONSUL_CLIENT_KEY.
+    /// The client certificate's private key; default CONSUL_CLIENT_KEY.
     #[arg(long, value_name = "FILE")]
     pub(crate) client_key: Option<String>,
-    /// The name to expect in the server's certificate. Also CONSUL_TLS_SERVER_NAME.
+    /// The server name to verify in the agent's certificate; default CONSUL_TLS_SERVER_NAME.
     #[arg(long, value_name = "NAME")]
     pub(crate) tls_server_name: Option<String>,
 }
 
-/// Which tenant to ask; the servers have one.
+/// Which tenant to query. Servers have only the default one.
 #[derive(Debug, Args)]
 pub(crate) struct TenantFlags {
-    /// The namespace to ask. Also CONSUL_NAMESPACE.
+    /// The namespace to query; default CONSUL_NAMESPACE.
     #[arg(long)]
     pub(crate) namespace: Option<String>,
-    /// The partition to ask. Also CONSUL_PARTITION.
+    /// The admin partition to query; default CONSUL_PARTITION.
     #[arg(long)]
     pub(crate) partition: Option<String>,
 }
 
 #[derive(Debug, Args)]
 pub(crate) struct KvGetFlags {
-    /// Prints values in base64.
+    /// Print values in base64.
     #[arg(long, value_parser = go_bool, value_name = "BOOL")]
     pub(crate) base64: Option<bool>,
-    /// Prints the key's numbers and its session beside the value.
+    /// Print indexes, flags and session as well.
     #[arg(long, value_parser = go_bool, value_name = "BOOL")]
     pub(crate) detailed: Option<bool>,
-    /// Prints the names of the keys under the prefix.
+    /// Print only the names of the keys under the prefix.
     #[arg(long, value_parser = go_bool, value_name = "BOOL")]
     pub(crate) keys: Option<bool>,
-    /// Prints all keys under the prefix with their values.
+    /// Print all keys under the prefix.
     #[arg(long, value_parser = go_bool, value_name = "BOOL")]
     pub(crate) recurse: Option<bool>,
-    /// With -keys: names end behind the first of these after the prefix.
+    /// With -keys: list names only up to the first separator after the prefix.
     #[arg(long, default_value = "/")]
     pub(crate) separator: String,
     #[command(flatten)]
@@ -242,22 +253,22 @@ pub(crate) struct KvGetFlags {
 
 #[derive(Debug, Args)]
 pub(crate) struct KvPutFlags {
-    /// Takes the lock for the session.
+    /// Acquire the lock for -session; the key is created if needed.
     #[arg(long, value_parser = go_bool, value_name = "BOOL")]
     pub(crate) acquire: Option<bool>,
-    /// The data is in base64.
+    /// The data is base64; decode it first.
     #[arg(long, value_parser = go_bool, value_name = "BOOL")]
     pub(crate) base64: Option<bool>,
-    /// Writes only if the key was last changed at -modify-index; at 0, only if there is none.
+    /// Write only if the key is still at -modify-index; 0 means it must not exist.
     #[arg(long, value_parser = go_bool, value_name = "BOOL")]
     pub(crate) cas: Option<bool>,
-    /// A number for your own use.
+    /// A number to store with the key, for your own use.
     #[arg(long, default_value = "0", value_parser = go_uint, value_name = "NUMBER")]
     pub(crate) flags: u64,
     /// The index for -cas.
     #[arg(long, default_value = "0", value_parser = go_uint, value_name = "INDEX")]
     pub(crate) modify_index: u64,
-    /// Gives the session's lock back.
+    /// Release the lock held by -session.
     #[arg(long, value_parser = go_bool, value_name = "BOOL")]
     pub(crate) release: Option<bool>,
     /// The session for -acquire and -release.
@@ -267,20 +278,20 @@ pub(crate) struct KvPutFlags {
     pub(crate) http: HttpFlags,
     #[command(flatten)]
     pub(crate) tenant: TenantFlags,
-    /// The key, and the data: as it is, from a file (@FILE) or from standard input (-).
+    /// The key, and the data: a string, @FILE, or - for standard input.
     #[arg(value_name = "KEY [DATA]")]
     pub(crate) arguments: Vec<OsString>,
 }
 
 #[derive(Debug, Args)]
 pub(crate) struct KvDeleteFlags {
-    /// Deletes only if the key was last changed at -modify-index.
+    /// Delete only if the key is still at -modify-index.
     #[arg(long, value_parser = go_bool, value_name = "BOOL")]
     pub(crate) cas: Option<bool>,
     /// The index for -cas.
     #[arg(long, default_value = "0", value_parser = go_uint, value_name = "INDEX")]
     pub(crate) modify_index: u64,
-    /// Deletes all keys under the prefix.
+    /// Delete all keys under the prefix.
     #[arg(long, value_parser = go_bool, value_name = "BOOL")]
     pub(crate) recurse: Option<bool>,
     #[command(flatten)]
@@ -298,21 +309,21 @@ pub(crate) struct KvExportFlags {
     pub(crate) http: HttpFlags,
     #[command(flatten)]
     pub(crate) tenant: TenantFlags,
-    /// The prefix; all keys by default.
+    /// The prefix; default all keys.
     #[arg(value_name = "PREFIX")]
     pub(crate) arguments: Vec<OsString>,
 }
 
 #[derive(Debug, Args)]
 pub(crate) struct KvImportFlags {
-    /// What to put before each key.
+    /// A prefix to add to each key.
     #[arg(long, default_value = "", hide_default_value = true)]
     pub(crate) prefix: String,
     #[command(flatten)]
     pub(crate) http: HttpFlags,
     #[command(flatten)]
     pub(crate) tenant: TenantFlags,
-    /// The JSON, @FILE or -.
+    /// The JSON, @FILE, or - for standard input.
     #[arg(value_name = "DATA")]
     pub(crate) arguments: Vec<OsString>,
 }
@@ -331,13 +342,13 @@ pub(crate) struct SnapshotInspectFlags {
     /// pretty or json.
     #[arg(long, default_value = "pretty")]
     pub(crate) format: String,
-    /// Prints what keys take, by the beginnings of their names.
+    /// Print the size of keys, grouped by prefix.
     #[arg(long, value_parser = go_bool, value_name = "BOOL")]
     pub(crate) kvdetails: Option<bool>,
-    /// With -kvdetails: how many parts of a name its beginning has.
+    /// With -kvdetails: the depth of the prefixes to group by.
     #[arg(long, default_value = "2", value_parser = go_count, value_name = "NUMBER")]
     pub(crate) kvdepth: usize,
-    /// With -kvdetails: only keys that begin with this.
+    /// With -kvdetails: only keys under this prefix.
     #[arg(long, default_value = "", value_name = "PREFIX", hide_default_value = true)]
     pub(crate) kvfilter: String,
     /// The file.
@@ -346,17 +357,11 @@ pub(crate) struct SnapshotInspectFlags {
 }
 
 #[derive(Debug, Args)]
-pub(crate) struct ListPeersFlags {
-    #[command(flatten)]
-    pub(crate) http: HttpFlags,
-}
-
-#[derive(Debug, Args)]
 pub(crate) struct VersionFlags {
     /// pretty or json.
     #[arg(long, default_value = "pretty")]
     pub(crate) format: String,
-    /// Consul passes these over.
+    /// Ignored, as in Consul.
     #[arg(hide = true)]
     pub(crate) arguments: Vec<OsString>,
 }
@@ -367,6 +372,12 @@ pub(crate) fn tree() -> clap::Command {
     let mut root = root.mut_subcommand("agent", |command| command.after_help(agent::after_help()));
     root.build();
     root
+}
+
+/// The name by which this program was called: `consul` through a symlink of that name, otherwise `quorate`.
+pub(crate) fn program(path: Option<&OsStr>) -> &'static str {
+    let name = path.map(Path::new).and_then(Path::file_name);
+    if name.is_some_and(|name| name == "consul") { "consul" } else { "quorate" }
 }
 
 /// Reads a command line, without the program's name.

@@ -1,4 +1,4 @@
-//! Go's grammar of flags, and what is said of lines that break it. The messages and codes are those of Consul 1.13.9.
+//! Go's flag syntax, and the messages for lines that break it. Messages and exit codes are those of Consul 1.13.9.
 
 use std::ffi::OsString;
 
@@ -53,7 +53,7 @@ fn the_first_argument_ends_the_flags() {
     assert_eq!(arguments("-- -k v"), ["-k", "v"]);
     assert_eq!(arguments("-"), ["-"]);
     assert_eq!(put("k -cas").cas, None);
-    // A command that takes none does not look at them, as in Consul.
+    // A command that takes no arguments ignores them, as in Consul.
     assert!(line("operator raft list-peers extra -nope").is_ok());
 }
 
@@ -73,10 +73,9 @@ fn mistakes_are_one_line() {
         ("kv put ---cas k", "bad flag syntax: ---cas"),
         ("kv put -=x k", "bad flag syntax: -=x"),
         ("kv get -modify-index=3 k", "flag provided but not defined: -modify-index"),
-        ("agent -http-port=x", "invalid value \"x\" for flag -http-port: invalid digit found in string"),
+        ("agent -http-port=x", "invalid value \"x\" for flag -http-port: parse error"),
         ("agent -http-prot=1", "flag provided but not defined: -http-prot; did you mean -http-port?"),
-        ("acl", "the command \"acl\" is not served yet"),
-        ("operator raft remove-peer", "the command \"operator raft remove-peer\" is not served yet"),
+        ("acl", "\"quorate acl\" is not available yet"),
     ] {
         assert_eq!(mistake(text), message, "{text}");
     }
@@ -103,6 +102,45 @@ fn help_shows_the_flags_and_an_example() {
 }
 
 #[test]
+fn unknown_commands_get_a_suggestion() {
+    for (text, suggestion) in [
+        (
+            "memebrs",
+            "unknown command \"memebrs\"; did you mean \"members\"?\nRun \"quorate -h\" for a list of commands.",
+        ),
+        (
+            "kv gte",
+            "unknown command \"kv gte\"; did you mean \"kv get\"?\nRun \"quorate kv -h\" for a list of commands.",
+        ),
+        ("quux", "unknown command \"quux\"\nRun \"quorate -h\" for a list of commands."),
+    ] {
+        let Err(Misuse::NoCommand { text: said, .. }) = line(text) else { panic!("{text}") };
+        assert_eq!(said, suggestion);
+    }
+}
+
+/// Consul's container image runs `consul --help WORD 2>&1 | grep "consul WORD"` to find out whether a word is a command.
+#[test]
+fn called_as_consul_the_help_of_each_command_says_so() {
+    let tree = tree();
+    let words = tree.get_subcommands().map(clap::Command::get_name).chain(["acl", "operator", "connect", "intention"]);
+    for word in words {
+        let said = match line(&format!("--help {word}")).map_err(|misuse| misuse.under("consul")) {
+            Err(Misuse::Help(said) | Misuse::Mistake(said)) => said,
+            other => panic!("{word}: {other:?}"),
+        };
+        assert!(said.contains(&format!("consul {word}")) && !said.contains("quorate "), "{said}");
+    }
+    for word in ["sh", "env", "/bin/true"] {
+        let said = line(&format!("--help {word}")).map_err(|misuse| misuse.under("consul"));
+        let Err(Misuse::NoCommand { text, .. }) = said else { panic!("{word}") };
+        assert!(!text.contains(&format!("consul {word}")), "{text}");
+    }
+    let program = |path: &str| program(Some(OsStr::new(path)));
+    assert_eq!((program("/bin/consul"), program("quorate"), program("/a/quorate-1")), ("consul", "quorate", "quorate"));
+}
+
+#[test]
 fn help_is_asked_for_anywhere_before_two_dashes() {
     let help = |text: &str| match line(text) {
         Err(Misuse::Help(help)) => help,
@@ -114,9 +152,9 @@ fn help_is_asked_for_anywhere_before_two_dashes() {
     }
     assert_eq!(help("-h kv"), help("kv -h"));
     assert_eq!(help("kv nope -h"), help("kv -h"));
-    assert_eq!(mistake("-h acl"), "the command \"acl\" is not served yet");
+    assert_eq!(mistake("-h acl"), "\"quorate acl\" is not available yet");
     assert_eq!(put("k -- -h").arguments.len(), 3);
-    assert!(help("agent -h").contains(" -retry-join "), "{}", help("agent -h"));
+    assert!(help("agent -h").contains(" -retry-join-wan "), "{}", help("agent -h"));
 }
 
 #[test]

@@ -1,11 +1,11 @@
-//! The values of flags as Go's `flag` package reads them, with its words for what it does not take.
+//! Parses the values of flags as Go's `flag` package does, with its error messages.
 
 use quorate_base::duration::GoDuration;
 
-/// What Go says of a text that is no value of the kind.
+/// Go's message for a value that it can't parse.
 const PARSE_ERROR: &str = "parse error";
 
-/// What Go says of a number that is too large.
+/// Go's message for a number that is too large.
 const OUT_OF_RANGE: &str = "value out of range";
 
 /// A boolean.
@@ -17,8 +17,8 @@ pub(crate) fn go_bool(text: &str) -> Result<bool, &'static str> {
     }
 }
 
-/// A number without a sign. Its prefix tells its base (`0x`, `0o`, `0b`, and `0` alone for 8), and a `_` may stand between
-/// its digits and behind the prefix.
+/// A number without a sign. The prefix sets the base (`0x`, `0o`, `0b`, and `0` alone for 8); `_` is allowed between digits and
+/// after the prefix.
 pub(crate) fn go_uint(text: &str) -> Result<u64, &'static str> {
     let lower = text.to_ascii_lowercase();
     let (base, digits) = match lower.as_bytes() {
@@ -56,7 +56,7 @@ pub(crate) fn go_port(text: &str) -> Result<u16, &'static str> {
     u16::try_from(go_int(text)?).map_err(|_| OUT_OF_RANGE)
 }
 
-/// How many there are of something.
+/// A number of things.
 pub(crate) fn go_count(text: &str) -> Result<usize, &'static str> {
     usize::try_from(go_int(text)?).map_err(|_| OUT_OF_RANGE)
 }
@@ -66,7 +66,7 @@ pub(crate) fn go_duration(text: &str) -> Result<GoDuration, &'static str> {
     GoDuration::parse(text).map_err(|_| PARSE_ERROR)
 }
 
-/// A pair of texts with `=` in between.
+/// A key and a value, separated by `=`.
 pub(crate) fn key_value(text: &str) -> Result<(String, String), String> {
     let pair = text.split_once('=').map(|(key, value)| (key.to_owned(), value.to_owned()));
     pair.ok_or_else(|| format!("Missing \"=\" value in argument: {text}"))

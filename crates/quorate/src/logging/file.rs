@@ -1,7 +1,7 @@
-//! The log file: replaced by a new one when it is large or old enough.
+//! The log file, which is replaced by a new one when it is large or old enough.
 //!
-//! As with Consul, each file has the time of its beginning in its name, `consul-1700000000000000000.log`, in nanoseconds
-//! since 1970; the newest is written to. A line that can't be written is lost: the log goes on on standard output.
+//! As in Consul, the name of each file has the time when it was started, `consul-1700000000000000000.log`, in nanoseconds since
+//! 1970; the newest is written to. A line that can't be written is lost here, but still goes to standard output.
 
 use std::fs::{File, OpenOptions};
 use std::io::{self, Write as _};
@@ -39,7 +39,7 @@ impl LogFile {
         let age = Duration::from_nanos(nanoseconds(now).saturating_sub(self.begun_ns));
         if is_full || age >= self.settings.age_max {
             prune(&self.settings)?;
-            // The clock may tell the same time twice, or go back; names must not.
+            // The clock may stand still or go back; names must not.
             self.begun_ns = nanoseconds(now).max(self.begun_ns + 1);
             self.file = create(&self.settings.path, self.begun_ns)?;
             self.bytes = 0;
@@ -61,7 +61,7 @@ fn nanoseconds(since_1970: Duration) -> u64 {
     u64::try_from(since_1970.as_nanos()).unwrap_or(u64::MAX)
 }
 
-/// What stands before and behind the time in the names of the files.
+/// The parts of the names of the files before and after the time.
 fn name_parts(path: &Path) -> (String, String) {
     let stem = path.file_stem().unwrap_or_default().to_string_lossy();
     let extension = path.extension().map_or("log".into(), |extension| extension.to_string_lossy());
@@ -73,10 +73,10 @@ fn directory(path: &Path) -> &Path {
 }
 
 fn create(path: &Path, begun_ns: u64) -> io::Result<File> {
-    let (before, behind) = name_parts(path);
-    let name = format!("{before}{begun_ns}{behind}");
-    // The group may read it, as with Consul; nobody else, since lines can tell what clients do.
-    OpenOptions::new().create(true).write(true).truncate(true).mode(0o640).open(directory(path).join(name))
+    let (before, after) = name_parts(path);
+    let name = format!("{before}{begun_ns}{after}");
+    // Lines can tell what clients do.
+    OpenOptions::new().create(true).write(true).truncate(true).mode(0o600).open(directory(path).join(name))
 }
 
 /// Removes the oldest files past the number that is kept.
@@ -84,12 +84,12 @@ fn prune(settings: &LogFileSettings) -> io::Result<()> {
     if settings.files_max == 0 {
         return Ok(());
     }
-    let (before, behind) = name_parts(&settings.path);
+    let (before, after) = name_parts(&settings.path);
     let mut old: Vec<(u64, PathBuf)> = Vec::new();
     for entry in std::fs::read_dir(directory(&settings.path))? {
         let entry = entry?;
         let name = entry.file_name().to_string_lossy().into_owned();
-        let time = name.strip_prefix(&before).and_then(|rest| rest.strip_suffix(&behind));
+        let time = name.strip_prefix(&before).and_then(|rest| rest.strip_suffix(&after));
         if let Some(time) = time.and_then(|time| time.parse().ok()) {
             old.push((time, entry.path()));
         }
@@ -104,6 +104,8 @@ fn prune(settings: &LogFileSettings) -> io::Result<()> {
 
 #[cfg(test)]
 mod tests {
+    use std::os::unix::fs::PermissionsExt as _;
+
     use super::*;
 
     #[test]
@@ -126,7 +128,9 @@ mod tests {
         };
         log.write_line(b"0123456789\n", second).unwrap();
         assert_eq!(names(), ["agent-1000000000.txt"]);
-        // The size is reached: the next line begins another file, even within the same nanosecond.
+        let mode = std::fs::metadata(directory.join("agent-1000000000.txt")).unwrap().permissions().mode();
+        assert_eq!(mode & 0o777, 0o600);
+        // The size is reached: the next line starts a new file, even within the same nanosecond.
         log.write_line(b"b\n", second).unwrap();
         log.write_line(b"c\n", 30 * second).unwrap();
         assert_eq!(names(), ["agent-1000000000.txt", "agent-1000000001.txt"]);

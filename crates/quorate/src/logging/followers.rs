@@ -1,5 +1,5 @@
-//! Those who follow the log over HTTP (`monitor`): each gets the lines from its level on, and one that is too slow is told
-//! how many it missed.
+//! Clients that follow the log over HTTP (`monitor`). Each gets the lines from its level up; one that is too slow learns how many
+//! lines it missed.
 
 use std::sync::Arc;
 
@@ -14,10 +14,10 @@ use super::{Entry, Fields, Reader, Wanted, now};
 /// How many lines wait for a slow follower; the oldest are dropped beyond that.
 const LINES_WAITING: usize = 512;
 
-/// How many lines are handed over at once.
+/// How many lines are handed over together.
 const LINES_HANDED: usize = 16;
 
-/// A line for followers; a form that none of them wants is empty.
+/// A line for followers. A format that none of them wants is empty.
 pub(super) struct Line {
     pub(super) level: Level,
     pub(super) target: &'static str,
@@ -37,8 +37,8 @@ impl Followers {
         Self { sender: broadcast::Sender::new(LINES_WAITING), wanted }
     }
 
-    /// Tells all of them a line.
-    pub(super) fn tell(&self, line: Line) {
+    /// Sends a line to all of them.
+    pub(super) fn send(&self, line: Line) {
         // It fails if the last follower has just gone.
         let _ = self.sender.send(Arc::new(line));
     }
@@ -51,7 +51,7 @@ impl LogSource for Followers {
         let following = Following::begin(&self.wanted, Reader { level, is_json: as_json });
         #[allow(clippy::disallowed_methods, reason = "the log is the process's and belongs to no host")]
         tokio::spawn(async move {
-            // All of it, not the one field that is read: its end is the reader's.
+            // Moves all of it, not only the field that is read: it is dropped when the follower is gone.
             let following = following;
             loop {
                 let line = tokio::select! {
@@ -65,7 +65,7 @@ impl LogSource for Followers {
                     Err(RecvError::Lagged(count)) => dropped(count).line(as_json).into(),
                     Err(RecvError::Closed) => return,
                 };
-                // One that was made before this reader came may lack its form.
+                // A line from before this follower came may lack its format.
                 if !bytes.is_empty() && sender.send(bytes).await.is_err() {
                     return;
                 }
@@ -81,7 +81,7 @@ fn dropped(count: u64) -> Entry<'static> {
     Entry { time: now(), level: Level::WARN, target: super::OWN, fields: Fields { message, others: Vec::new() } }
 }
 
-/// One follower's part in what is written for all of them, for as long as it follows.
+/// A follower, among those whose lines are wanted for as long as this lives.
 struct Following {
     reader: Reader,
     wanted: Arc<Wanted>,

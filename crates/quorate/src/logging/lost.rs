@@ -1,4 +1,4 @@
-//! How many lines were lost, for the metric `quorate.log.lines_lost`. The log is there before the metrics are.
+//! Counts lost lines for the metric `quorate.log.lines_lost`. Logging starts before there are metrics.
 
 use std::sync::atomic::{AtomicU64, Ordering};
 use std::sync::{Arc, OnceLock};

@@ -1,18 +1,18 @@
-//! Lines on their way to a place that may stall: a pipe that nobody reads, a disk that hangs.
+//! Queues of lines for places that may stall: a pipe that nobody reads, a disk that hangs.
 //!
-//! A line goes into the queue of each place, and the caller goes on; a thread for each place writes. What a full queue has no
-//! room for and what a place refuses is lost and counted, and when the place takes lines again, one says how many are missing.
-//! [`Queue::flush`] waits for the last lines at the end, and not for ever.
+//! A line goes into the queue of each place, and the caller continues; a thread for each place writes. Lines that a full queue has no
+//! room for, or that a place refuses, are lost and counted. When the place accepts lines again, one of them says how many are
+//! missing. [`Queue::flush`] waits for the last lines at the end, but not for ever.
 //!
-//! The crate `tracing-appender` does nearly this. Its guard prints to standard output when the queue is full at the end, which is
-//! to wait for ever on the very pipe that has stalled; and it bounds lines, not bytes, and counts no failed writes.
+//! The crate `tracing-appender` does nearly this. But if the queue is full at the end, its guard prints to standard output and waits for
+//! ever on the very pipe that has stalled. It also limits lines instead of bytes, and does not count failed writes.
 
 use std::sync::{Arc, Condvar, Mutex, MutexGuard, PoisonError};
 use std::time::Duration;
 
 use super::lost::Lost;
 
-/// How many bytes of lines wait for a place: some thousand lines, which a busy start may log at once.
+/// How many bytes of lines may wait for a place: some thousand lines, as many as a busy start may log.
 const BYTES_WAITING_MAX: usize = 1 << 20;
 
 /// A place that lines go to.
@@ -44,7 +44,7 @@ struct Waiting {
 }
 
 impl Queue {
-    /// Starts the thread of a place. `say_lost` makes the line about so many lost ones.
+    /// Starts the thread of a place. `say_lost` makes the line that reports a number of lost ones.
     pub(super) fn start(
         name: &str,
         place: impl Place,
@@ -89,7 +89,7 @@ impl Shared {
         self.waiting.lock().unwrap_or_else(PoisonError::into_inner)
     }
 
-    /// Writes what comes, for as long as the process lives.
+    /// Writes lines for as long as the process lives.
     fn write_to(&self, mut place: impl Place, say_lost: impl Fn(u64) -> String) {
         let mut missing = 0;
         loop {

@@ -1,7 +1,7 @@
-//! Where lines go: standard output, and a file and syslog if they are asked for.
+//! Where lines go: standard output, and a file and syslog if configured.
 //!
-//! Each has a queue or, as syslog, never waits: what one place does not take goes to the others all the same, and to log holds
-//! up nobody.
+//! Each has a queue or, like syslog, never waits. If one of them stalls, the others still get their lines, and logging delays
+//! nobody.
 
 use std::time::Duration;
 
@@ -17,12 +17,12 @@ use super::stdout::Stdout;
 use super::syslog::Syslog;
 use crate::config::settings::LogSettings;
 
-/// How long the end of the process waits for each place to take the last lines.
+/// How long the end of the process waits for the last lines at each place.
 const FLUSH_WAIT: Duration = Duration::from_secs(1);
 
 /// All places that lines go to.
 pub(super) struct Sinks {
-    /// Of standard output, and of the file if there is one.
+    /// That of standard output first, then that of the file if there is one.
     queues: Vec<Queue>,
     syslog: Option<Syslog>,
 }
@@ -41,11 +41,15 @@ impl Sinks {
             let queue = file.and_then(|file| Queue::start("log-file", file, lost.clone(), say_lost));
             queues.push(queue.map_err(failed(place))?);
         }
-        let syslog = settings.syslog.map(|facility| {
-            Syslog::connect(facility, lost.clone())
-                .map_err(|error| format!("syslog can't be reached at /dev/log: {error}"))
-        });
-        Ok(Self { queues, syslog: syslog.transpose()? })
+        let syslog = settings.syslog.map(|facility| Syslog::new(facility, lost.clone())).transpose();
+        Ok(Self { queues, syslog: syslog.map_err(failed("syslog".to_owned()))? })
+    }
+
+    /// Connects to syslog. If that fails, the other places get a warning, and the agent starts: syslog may start later.
+    pub(super) fn connect_syslog(&self) {
+        if let Some(Err(error)) = self.syslog.as_ref().map(Syslog::connect) {
+            tracing::warn!(%error, "can't reach syslog at /dev/log; it gets the log as soon as it runs");
+        }
     }
 
     /// Writes a line of a level.
@@ -55,6 +59,13 @@ impl Sinks {
         }
         if let Some(syslog) = &self.syslog {
             syslog.write(level, line);
+        }
+    }
+
+    /// Prints text on standard output only.
+    pub(super) fn print(&self, text: &str) {
+        if let Some(stdout) = self.queues.first() {
+            stdout.put(text.as_bytes());
         }
     }
 

@@ -1,4 +1,4 @@
-//! Standard output as a place of the log.
+//! Standard output as a destination of the log.
 
 use std::fs::File;
 use std::io::{self, Write as _};
@@ -6,7 +6,7 @@ use std::os::fd::AsFd as _;
 
 use super::queue::Place;
 
-/// Standard output, past the buffer and the lock of the standard library: a write that stalls holds up nobody else.
+/// Standard output without the buffer and the lock of the standard library, so that a write that stalls delays nobody else.
 pub(super) struct Stdout(File);
 
 impl Stdout {
@@ -19,7 +19,7 @@ impl Stdout {
 impl Place for Stdout {
     fn write(&mut self, lines: &[u8]) -> u64 {
         let failed = self.0.write_all(lines).is_err();
-        // How far it came is not known.
+        // Nobody knows how much of it was written.
         if failed { lines.iter().filter(|byte| **byte == b'\n').count() as u64 } else { 0 }
     }
 }

@@ -1,8 +1,8 @@
-//! Lines for syslog, over the datagram socket of the machine.
+//! Sends lines to syslog, over the datagram socket of the machine.
 
 use std::io;
 use std::os::unix::net::UnixDatagram;
-use std::path::Path;
+use std::path::PathBuf;
 use std::sync::atomic::{AtomicU64, Ordering};
 
 use tracing::Level;
@@ -14,9 +14,11 @@ use crate::config::settings::SyslogFacility;
 /// Where syslogs of Linux listen.
 const SOCKET: &str = "/dev/log";
 
-/// A connection to syslog.
+/// A connection to syslog, or the attempt to get one with each line.
 pub(super) struct Syslog {
     facility: SyslogFacility,
+    /// Where it listens.
+    path: PathBuf,
     socket: UnixDatagram,
     lost: Lost,
     /// How many lines were lost since the last that it took.
@@ -24,27 +26,32 @@ pub(super) struct Syslog {
 }
 
 impl Syslog {
-    pub(super) fn connect(facility: SyslogFacility, lost: Lost) -> io::Result<Self> {
-        Self::connect_to(facility, lost, Path::new(SOCKET))
+    /// That of this machine, not connected yet.
+    pub(super) fn new(facility: SyslogFacility, lost: Lost) -> io::Result<Self> {
+        Self::at(SOCKET.into(), facility, lost)
     }
 
-    fn connect_to(facility: SyslogFacility, lost: Lost, path: &Path) -> io::Result<Self> {
+    fn at(path: PathBuf, facility: SyslogFacility, lost: Lost) -> io::Result<Self> {
         let socket = UnixDatagram::unbound()?;
-        socket.connect(path)?;
-        // A syslog that does not read must not hold up the agent.
+        // A syslog that does not read must not delay the agent.
         socket.set_nonblocking(true)?;
-        Ok(Self { facility, socket, lost, missing: AtomicU64::new(0) })
+        Ok(Self { facility, path, socket, lost, missing: AtomicU64::new(0) })
     }
 
-    /// Sends a line. One that syslog has no room for is lost, and so is one it is not there for; it is said how many were when
-    /// it takes lines again.
+    /// Connects to it. After an error, each line tries again.
+    pub(super) fn connect(&self) -> io::Result<()> {
+        self.socket.connect(&self.path)
+    }
+
+    /// Sends a line. It is lost if syslog has no room for it or does not run. The next line that syslog accepts is preceded by one
+    /// that says how many were lost.
     pub(super) fn write(&self, level: Level, line: &[u8]) {
         let missing = self.missing.swap(0, Ordering::Relaxed);
         if missing > 0 && !self.send(WARNS_OF_LOSS, &lost_message(missing)) {
             self.missing.fetch_add(missing, Ordering::Relaxed);
         }
         let text = String::from_utf8_lossy(line);
-        // Syslog has its own time, and the level is in the number.
+        // Syslog adds the time itself, and the number contains the level.
         let text = text.split_once(']').filter(|_| !text.starts_with('{')).map_or(text.trim(), |(_, rest)| rest.trim());
         if !self.send(level, text) {
             self.missing.fetch_add(1, Ordering::Relaxed);
@@ -59,8 +66,8 @@ impl Syslog {
         match self.socket.send(message.as_bytes()) {
             Ok(_) => true,
             Err(error) if error.kind() == io::ErrorKind::WouldBlock => false,
-            // It was perhaps started anew; its socket then is a different one.
-            Err(_) => self.socket.connect(SOCKET).is_ok() && self.socket.send(message.as_bytes()).is_ok(),
+            // Syslog may have been started or restarted, and then has a new socket.
+            Err(_) => self.connect().is_ok() && self.socket.send(message.as_bytes()).is_ok(),
         }
     }
 }
@@ -81,11 +88,11 @@ mod tests {
     use super::*;
 
     #[test]
-    fn a_syslog_that_does_not_read_loses_lines_and_holds_up_nobody() {
+    fn a_syslog_that_does_not_read_loses_lines_and_delays_nobody() {
         let path = std::env::temp_dir().join(format!("quorate-syslog-{}", std::process::id()));
         let listener = UnixDatagram::bind(&path).unwrap();
         let lost = Lost::default();
-        let syslog = Syslog::connect_to(SyslogFacility(16), lost.clone(), &path).unwrap();
+        let syslog = Syslog::at(path.clone(), SyslogFacility(16), lost.clone()).unwrap();
         for number in 0..2_000 {
             syslog.write(Level::WARN, format!("TIME [WARN]  agent: {number}\n").as_bytes());
         }
@@ -94,7 +101,7 @@ mod tests {
         let length = listener.recv(&mut message).unwrap();
         let expected = format!("<132>consul[{}]: agent: 0", std::process::id());
         assert_eq!(std::str::from_utf8(&message[..length]).unwrap(), expected);
-        // Once it reads again it hears how many are missing.
+        // When it reads again, it learns how many are missing.
         let missing = lost.total();
         assert!(missing > 0);
         for _ in 1..2_000 - missing {
@@ -104,5 +111,24 @@ mod tests {
         let length = listener.recv(&mut message).unwrap();
         let expected = format!("<132>consul[{}]: {}", std::process::id(), lost_message(missing));
         assert_eq!(std::str::from_utf8(&message[..length]).unwrap(), expected);
+    }
+
+    #[test]
+    fn a_syslog_that_starts_after_the_agent_gets_the_lines_from_then_on() {
+        let path = std::env::temp_dir().join(format!("quorate-syslog-late-{}", std::process::id()));
+        let lost = Lost::default();
+        let syslog = Syslog::at(path.clone(), SyslogFacility(16), lost.clone()).unwrap();
+        assert_eq!(syslog.connect().unwrap_err().kind(), io::ErrorKind::NotFound);
+        syslog.write(Level::WARN, b"TIME [WARN]  agent: early\n");
+        assert_eq!(lost.total(), 1);
+        let listener = UnixDatagram::bind(&path).unwrap();
+        syslog.write(Level::WARN, b"TIME [WARN]  agent: late\n");
+        std::fs::remove_file(&path).unwrap();
+        for text in [&*lost_message(1), "agent: late"] {
+            let mut message = [0; 200];
+            let length = listener.recv(&mut message).unwrap();
+            let expected = format!("<132>consul[{}]: {text}", std::process::id());
+            assert_eq!(std::str::from_utf8(&message[..length]).unwrap(), expected);
+        }
     }
 }

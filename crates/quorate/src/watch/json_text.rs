@@ -1,11 +1,11 @@
-//! JSON as text, with other spaces: what a server answered, in its own order.
+//! Reformats JSON without decoding it, so that fields keep their order.
 
-/// Without any space.
+/// Without whitespace.
 pub(crate) fn compact(json: &str) -> String {
     rewritten(json, None)
 }
 
-/// With four spaces for each level, as Go's encoder writes it.
+/// Indented by four spaces per level, as Go's encoder does.
 pub(crate) fn indented(json: &str) -> String {
     rewritten(json, Some("    "))
 }
@@ -27,7 +27,7 @@ fn rewritten(json: &str, indent: Option<&str>) -> String {
             '{' | '[' => {
                 text.push(c);
                 while characters.next_if(|c| c.is_ascii_whitespace()).is_some() {}
-                // An empty one stays on its line.
+                // An empty one stays on one line.
                 match characters.next_if(|c| matches!(c, '}' | ']')) {
                     Some(end) => text.push(end),
                     None => {
@@ -52,7 +52,7 @@ fn rewritten(json: &str, indent: Option<&str>) -> String {
     text
 }
 
-/// Copies a string behind its opening quote.
+/// Copies a string. Its opening quote has been read already.
 fn string(text: &mut String, characters: &mut impl Iterator<Item = char>) {
     text.push('"');
     while let Some(c) = characters.next() {
@@ -70,7 +70,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn only_spaces_outside_of_strings_change() {
+    fn only_whitespace_outside_of_strings_changes() {
         let json = "[ {\"a b\\\" [,\": 1, \"c\":[ ]},{ } ]";
         assert_eq!(compact(json), "[{\"a b\\\" [,\":1,\"c\":[]},{}]");
         let expected = "[\n    {\n        \"a b\\\" [,\": 1,\n        \"c\": []\n    },\n    {}\n]";

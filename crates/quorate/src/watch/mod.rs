@@ -1,11 +1,11 @@
-//! Watching: asking a server again and again, and telling each other content once.
+//! Watches: queries that are repeated, and report each change once.
 //!
-//! A [`Question`] is what is asked, with the words of Consul's watches; a [`Plan`] asks it by the API's client and gives
-//! only news. The `watch` command runs one; the agent runs those of its configuration against its own listener.
+//! A [`Question`] is the query, with the parameters of Consul's watches. A [`Plan`] sends it with the API's client and returns
+//! only changes. The `watch` command runs one; the agent runs those in its configuration against its own listener.
 
 pub(crate) mod json_text;
 mod plan;
 mod question;
 
-pub(crate) use self::plan::{News, Plan};
+pub(crate) use self::plan::{NewAnswer, Plan};
 pub(crate) use self::question::{Question, Subject};

@@ -1,4 +1,4 @@
-//! Asks one question for as long as it is wanted.
+//! Repeats one query for as long as it is needed.
 
 use std::time::Duration;
 
@@ -7,22 +7,22 @@ use quorate_api::client::{Client, Query};
 use super::Question;
 use super::question::Answered;
 
-/// How long after a first failure to ask again; after the next ones, longer, up to the maximum. As with Consul.
+/// How long to wait after the first failure. The wait grows with each further one, up to the maximum, as in Consul.
 const RETRY: Duration = Duration::from_secs(5);
 const RETRY_MAX: Duration = Duration::from_secs(180);
 
-/// Content that differs from what was told before.
-pub(crate) struct News {
-    /// The index of the answer; 0 if its route has a hash in place of one.
+/// An answer that differs from the last one that was reported.
+pub(crate) struct NewAnswer {
+    /// The index of the answer; 0 on routes that have a hash instead.
     pub(crate) index: u64,
-    /// The answer as JSON without spaces; of events, only the new ones.
+    /// The answer as compact JSON. For events, only the new ones.
     pub(crate) json: String,
 }
 
-/// A question with what is known of its answers.
+/// A query and the state of its last answer.
 ///
-/// Whoever has it asks for [`news`](Self::news), handles them, and asks again: what changes in between is one piece of
-/// news, since the server is asked for anything behind the last answer.
+/// The caller waits for [`news`](Self::news), handles them, and waits again. All changes in between arrive as one, because the
+/// server is asked for anything after the last answer.
 pub(crate) struct Plan {
     client: Client,
     question: Question,
@@ -37,9 +37,9 @@ impl Plan {
         Self { client, question, query, failures: 0, seen: None, last_event: None }
     }
 
-    /// Waits for other content than that of the last news; the first answer is always news. `failed` is told of each
-    /// failure, and how long it will be until the next question.
-    pub(crate) async fn news(&mut self, failed: impl Fn(&str, Duration)) -> News {
+    /// Waits for a change. The first answer counts as one. `failed` is called for each failure, with the time until the next
+    /// try.
+    pub(crate) async fn news(&mut self, failed: impl Fn(&str, Duration)) -> NewAnswer {
         loop {
             match self.next().await {
                 Ok(news) => return news,
@@ -52,8 +52,8 @@ impl Plan {
         }
     }
 
-    /// The same, or why a question was not answered.
-    pub(crate) async fn next(&mut self) -> Result<News, String> {
+    /// The same, but returns the first failure.
+    pub(crate) async fn next(&mut self) -> Result<NewAnswer, String> {
         loop {
             let asked = self.question.ask(&self.client, &self.query).await;
             let Answered { index, hash, text } = asked.inspect_err(|_| {
@@ -62,7 +62,7 @@ impl Plan {
                 self.query.hash.clear();
             })?;
             self.failures = 0;
-            // An index that went back is that of another state. One of 0 would not wait at all.
+            // If the index went back, the servers' state was replaced. An index of 0 would not wait at all.
             self.query.index = if index < self.query.index || !hash.is_empty() { 0 } else { index.max(1) };
             self.query.hash = hash;
             if self.seen.as_ref() == Some(&text) {
@@ -70,7 +70,7 @@ impl Plan {
             }
             let json = self.question.news(&text, &mut self.last_event);
             self.seen = Some(text);
-            return Ok(News { index, json });
+            return Ok(NewAnswer { index, json });
         }
     }
 }
@@ -85,7 +85,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn it_asks_ever_more_rarely_after_failures() {
+    fn each_failure_makes_the_wait_longer() {
         let seconds = [1, 2, 3, 6, 7, u32::MAX].map(|failures| retry_after(failures).as_secs());
         assert_eq!(seconds, [5, 20, 45, 180, 180, 180]);
     }

@@ -1,4 +1,4 @@
-//! What a watch asks, and the form of its answers.
+//! The query of a watch, and the format of its answers.
 
 use quorate_api::KvPair;
 use quorate_api::client::{Client, Query};
@@ -6,7 +6,7 @@ use serde::Serialize;
 
 use super::json_text::compact;
 
-/// The words that say what is watched. Those that were not given are empty.
+/// The parameters that say what to watch. Those that were not given are empty.
 #[derive(Clone, Debug, Default)]
 pub(crate) struct Subject {
     pub(crate) kind: String,
@@ -22,7 +22,7 @@ pub(crate) struct Subject {
     pub(crate) tags: Vec<String>,
 }
 
-/// What is watched.
+/// A query to repeat.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub(crate) struct Question {
     kind: Kind,
@@ -30,13 +30,13 @@ pub(crate) struct Question {
     parameters: Vec<(&'static str, String)>,
 }
 
-/// An answer to a question.
+/// An answer to a query.
 pub(super) struct Answered {
-    /// The index to wait beyond; 0 if there is none.
+    /// The index to wait for a change after; 0 if there is none.
     pub(super) index: u64,
-    /// The hash to wait for another one of; empty if there is none.
+    /// The hash to wait for a change of; empty if there is none.
     pub(super) hash: String,
-    /// The answer in the form in which handlers get it.
+    /// The answer in the format that handlers get.
     pub(super) text: String,
 }
 
@@ -45,12 +45,12 @@ enum Kind {
     Key,
     KeyPrefix,
     Event,
-    /// What the server says is the answer.
+    /// The answer is passed on as it is.
     Plain,
 }
 
 impl Question {
-    /// A question from its words; an error says which of them are wrong.
+    /// Makes a query from its parameters. An error says which of them are wrong.
     pub(crate) fn new(subject: &Subject) -> Result<Self, String> {
         let given = |name: &'static str, value: &str| (!value.is_empty()).then(|| (name, value.to_owned()));
         let required = |value: &str, what: &str| match value {
@@ -58,13 +58,13 @@ impl Question {
             value => Ok(value.to_owned()),
         };
         let mut parameters = Vec::new();
-        // What each type takes beside its subject; anything else that was given is a mistake.
+        // The parameters that each type has. Any others are a mistake.
         let (kind, path, taken): (_, _, &[&str]) = match subject.kind.as_str() {
             "" => return Err("Watch type must be specified".to_owned()),
-            "key" => (Kind::Key, format!("/v1/kv/{}", required(&subject.key, "key")?), &["key"]),
+            "key" => (Kind::Key, kv_path(&required(&subject.key, "key")?), &["key"]),
             "keyprefix" => {
                 parameters.push(("recurse", String::new()));
-                (Kind::KeyPrefix, format!("/v1/kv/{}", required(&subject.prefix, "prefix")?), &["prefix"])
+                (Kind::KeyPrefix, kv_path(&required(&subject.prefix, "prefix")?), &["prefix"])
             }
             "services" => (Kind::Plain, "/v1/catalog/services".to_owned(), &["filter", "node_meta"]),
             "nodes" => (Kind::Plain, "/v1/catalog/nodes".to_owned(), &["filter", "node_meta"]),
@@ -83,7 +83,7 @@ impl Question {
                 };
                 (Kind::Plain, path, &["service", "state", "filter"])
             }
-            // It waits by a hash, since what an agent says of itself has no index.
+            // It waits for a different hash, since an agent's own services have no index.
             "agent_service" => {
                 let path = format!("/v1/agent/service/{}", required(&subject.service_id, "service_id")?);
                 (Kind::Plain, path, &["service_id"])
@@ -101,7 +101,7 @@ impl Question {
         Ok(Self { kind, path, parameters })
     }
 
-    /// Asks once.
+    /// Sends the query once.
     pub(super) async fn ask(&self, client: &Client, query: &Query) -> Result<Answered, String> {
         let parameters: Vec<(&str, &str)> =
             self.parameters.iter().map(|(name, value)| (*name, value.as_str())).collect();
@@ -116,7 +116,7 @@ impl Question {
         Ok(Answered { index, hash, text })
     }
 
-    /// The answer in the form in which handlers get it, without spaces.
+    /// The answer in the format that handlers get, without whitespace.
     fn text(&self, body: &[u8]) -> Result<String, serde_json::Error> {
         if body == b"null" || matches!(self.kind, Kind::Plain | Kind::Event) {
             return Ok(compact(&String::from_utf8_lossy(body)));
@@ -129,7 +129,7 @@ impl Question {
         }
     }
 
-    /// Of events, those behind the last one that was handled; of all else, all.
+    /// The part of an answer that is new: for events, those after the last one that was handled; otherwise everything.
     pub(super) fn news(&self, text: &str, last_event: &mut Option<String>) -> String {
         if self.kind != Kind::Event {
             return text.to_owned();
@@ -147,6 +147,11 @@ impl Question {
         *last_event = events.last().and_then(|event| id(event));
         format!("[{}]", fresh.iter().map(|event| event.get()).collect::<Vec<_>>().join(","))
     }
+}
+
+/// The path of a key or a prefix. A `/` before it is dropped, as `kv get` does: no key begins with one, but people type it.
+fn kv_path(key: &str) -> String {
+    format!("/v1/kv/{}", key.strip_prefix('/').unwrap_or(key))
 }
 
 /// Refuses words that mean nothing for the type.
@@ -168,7 +173,7 @@ fn refuse_others(subject: &Subject, taken: &[&str]) -> Result<(), String> {
     if others.is_empty() { Ok(()) } else { Err(format!("Invalid parameters: [{}]", others.join(" "))) }
 }
 
-/// A key as Consul's own client writes it.
+/// A key in the format of Consul's own client.
 #[derive(Serialize)]
 #[serde(rename_all = "PascalCase")]
 struct Pair<'a> {

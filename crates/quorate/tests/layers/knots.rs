@@ -1,11 +1,11 @@
-//! Finds the knots of a crate: modules side by side that import each other.
+//! Finds the knots of a crate: sibling modules that import each other.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::path::PathBuf;
 
 use crate::source::{Modules, Names};
 
-/// Modules side by side of which each imports each, if not directly.
+/// Sibling modules that all import each other, directly or indirectly.
 pub(crate) struct Knot {
     /// The module that they are in.
     pub(crate) parent: String,
@@ -30,7 +30,7 @@ pub(crate) fn of(modules: &Modules) -> Vec<Knot> {
     by_parent.into_iter().flat_map(|(parent, edges)| knots(&parent.join("::"), edges)).collect()
 }
 
-/// Every import between modules side by side, by the module that both are in.
+/// Every import between sibling modules, by their parent.
 fn edges_by_parent(modules: &Modules) -> BTreeMap<Names, Vec<Edge>> {
     let mut by_parent: BTreeMap<Names, Vec<Edge>> = BTreeMap::new();
     for (from, module) in &modules.by_path {
@@ -40,7 +40,7 @@ fn edges_by_parent(modules: &Modules) -> BTreeMap<Names, Vec<Edge>> {
             // One of the two is above the other, or they are the same.
             let (Some(one), Some(other)) = (from.get(shared), to.get(shared)) else { continue };
             let edges = by_parent.entry(from[..shared].to_vec()).or_default();
-            // A line that imports several items of one module is said once.
+            // A line that imports several items of one module counts once.
             let is_new = |last: &Edge| (&last.file, last.line, &last.to) != (&module.file, import.line, other);
             if edges.last().is_none_or(is_new) {
                 let (from, to, file) = (one.clone(), other.clone(), module.file.clone());

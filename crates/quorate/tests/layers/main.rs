@@ -1,11 +1,11 @@
 //! Keeps crates and modules from importing upwards.
 //!
 //! - Crates depend on each other as [`CRATES`] says and in no other way, so that ARCHITECTURE.md stays true.
-//! - The modules side by side in one folder, each with all that is below it, import in one direction: modules that import
-//!   each other, directly or in a circle, are a *knot*. A parent and its children count as one: a child may use what its
-//!   parent has. Code for tests alone does not count.
+//! - Sibling modules, each with everything below it, import in one direction. Modules that import each other, directly or in a
+//!   circle, are a *knot*. A parent and its children count as one: a child may use what its parent has. Code that is only for tests
+//!   does not count.
 //!
-//! The knots of today are in [`KNOTS`], with a reason each. The list only shrinks.
+//! The existing knots are in [`KNOTS`], each with a reason. The list only shrinks.
 
 mod knots;
 mod source;
@@ -26,20 +26,23 @@ const CRATES: &[(&str, &[&str])] = &[
     ("transcript", &[]),
     ("api", &["base"]),
     ("consensus", &["base"]),
+    ("gossip", &["base"]),
+    ("peer", &["base"]),
     ("state", &["base"]),
-    ("node", &["base", "consensus", "filter", "state"]),
+    ("archive", &["api", "base", "state"]),
+    ("node", &["archive", "base", "consensus", "filter", "gossip", "peer", "state"]),
     ("agent", &["api", "base", "node", "state"]),
     ("dns", &["base", "node", "state"]),
     ("http", &["agent", "api", "base", "filter", "node", "state"]),
-    ("quorate", &["agent", "api", "base", "dns", "hcl", "http", "node", "state"]),
-    ("sim", &["base", "consensus", "node", "state"]),
+    ("quorate", &["agent", "api", "base", "dns", "gossip", "hcl", "http", "node", "peer", "state"]),
+    ("sim", &["base", "consensus", "gossip", "node", "peer", "state"]),
     ("bench", &[]),
 ];
 
-/// A knot that is known: its crate, the module that its members are in, the members, and why it is still there.
+/// A known knot: its crate, the parent of its members, the members, and why it is still there.
 type Known = (&'static str, &'static str, &'static [&'static str], &'static str);
 
-/// The knots of today. When one is untied, it is taken out, or what is free of it.
+/// The existing knots. Remove those that are untied, and members that have left theirs.
 const KNOTS: &[Known] =
     &[("state", "", &["apply", "effects", "records", "state"], "the state has its commands as methods")];
 
@@ -81,7 +84,7 @@ fn modules_import_in_one_direction() {
 }
 
 fn key_of(&(name, parent, members, reason): &Known) -> (String, String, Vec<String>) {
-    assert!(!reason.is_empty(), "a knot stays with a reason only: {name} {members:?}");
+    assert!(!reason.is_empty(), "a knot needs a reason: {name} {members:?}");
     (name.to_owned(), parent.to_owned(), members.iter().map(|&member| member.to_owned()).collect())
 }
 

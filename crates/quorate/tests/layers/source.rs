@@ -9,7 +9,7 @@ use proc_macro2::{Delimiter, TokenStream, TokenTree};
 /// The path of a module or an item in its crate; empty for the root.
 pub(crate) type Names = Vec<String>;
 
-/// How many names in a row may stand for other names before what they mean is given up.
+/// How many names in a row may stand for other names before the search is given up.
 const BINDINGS_MAX: usize = 8;
 
 /// A crate: its modules by their paths.
@@ -60,7 +60,7 @@ impl Modules {
         }
     }
 
-    /// The module in which the item stands that a path names, as far as it is in this crate.
+    /// The module of the item that a path names, as far as it is in this crate.
     pub(crate) fn find(&self, import: &Import) -> Names {
         self.follow(&import.within, &import.names, BINDINGS_MAX)
     }
@@ -91,7 +91,7 @@ impl Modules {
         self.file_of(at)
     }
 
-    /// The module whose file a path is in: one within a file has none of its own.
+    /// The module whose file a path is in: a module inside a file has none of its own.
     fn file_of(&self, mut path: Names) -> Names {
         while !self.by_path.contains_key(&path) {
             path.pop();
@@ -203,7 +203,7 @@ fn is_punct(token: &TokenTree, expected: char) -> bool {
     matches!(token, TokenTree::Punct(punct) if punct.as_char() == expected)
 }
 
-/// Whether an attribute keeps its item to builds of tests.
+/// Whether an attribute restricts its item to tests.
 fn is_for_tests(attribute: &TokenStream) -> bool {
     let text: String = attribute.to_string().split_whitespace().collect();
     text == "cfg(test)" || text.starts_with("cfg(all(test,")

@@ -6,7 +6,7 @@ use std::process::{Child, Command, Output, Stdio};
 
 use super::{Agent, QUORATE};
 
-/// Runs a command to its end, which knows of no agent but by its arguments.
+/// Runs a command to its end. It can find an agent only through its arguments, not the environment.
 pub(crate) fn run(binary: impl AsRef<Path>, arguments: &[&str]) -> Output {
     Command::new(binary.as_ref()).args(arguments).env_remove("CONSUL_HTTP_ADDR").output().unwrap()
 }
@@ -16,7 +16,7 @@ pub(crate) fn text(bytes: &[u8]) -> String {
 }
 
 impl Agent {
-    /// Runs a command against it, which succeeds; gives its output.
+    /// Runs a command against it that must succeed, and returns the output.
     pub(crate) fn tell(&self, arguments: &[&str], input: &[u8]) -> String {
         let mut command = Command::new(QUORATE);
         command.args(arguments).env("CONSUL_HTTP_ADDR", self.address());
@@ -34,7 +34,7 @@ impl Agent {
         command.stdin(Stdio::null()).stdout(output).stderr(errors).spawn().unwrap()
     }
 
-    /// Runs a command against it to its end; gives its exit code, its output and what it complained of.
+    /// Runs a command against it to its end, and returns its exit code, output and errors.
     pub(crate) fn outcome(&self, arguments: &[&str]) -> (Option<i32>, String, String) {
         let output = self.spawn(arguments, Stdio::piped(), Stdio::piped()).wait_with_output().unwrap();
         (output.status.code(), text(&output.stdout), text(&output.stderr))

@@ -1,7 +1,6 @@
 //! A real agent that a test runs, and the directory in which it does so.
 //!
-//! What an agent is asked over HTTP is in [`requests`], what it is asked with the binary's own commands in
-//! [`commands`].
+//! [`requests`] talks to an agent over HTTP, [`commands`] with the binary's own commands.
 
 #![allow(dead_code, reason = "each test program uses a part of it")]
 
@@ -20,20 +19,20 @@ use nix::unistd::Pid;
 /// The binary under test.
 pub(crate) const QUORATE: &str = env!("CARGO_BIN_EXE_quorate");
 
-/// Nothing that a test waits for takes this long.
+/// How long to wait before a test fails.
 pub(crate) const PATIENCE: Duration = Duration::from_secs(30);
 
-/// What an agent logs when it has begun all that it does.
-const RUNNING: &str = "the agent is running";
+/// What an agent logs when it has started completely.
+pub(crate) const RUNNING: &str = "agent: Consul agent running!";
 
-/// What a server logs when the catalog has it.
+/// What a server logs when it is in the catalog.
 const REGISTERED: &str = "registered this server";
 
 /// An agent on a port of its own; killed with the test.
 pub(crate) struct Agent {
     pub(crate) process: Child,
     address: String,
-    /// The lines of its log from its start on.
+    /// The lines that it has logged since it was ready.
     log: Receiver<String>,
 }
 
@@ -42,31 +41,32 @@ impl Agent {
         Self::start_until(&[RUNNING], flags)
     }
 
-    /// One that keeps all in memory, and that the catalog has.
+    /// Starts one that keeps everything in memory, and waits until it is in the catalog.
     pub(crate) fn start_in_memory(flags: &[&str]) -> Self {
         Self::start_until(&[RUNNING, REGISTERED], &[&["-dev"], flags].concat())
     }
 
     /// Waits until it has logged each of these words.
-    fn start_until(words: &[&str], flags: &[&str]) -> Self {
+    pub(crate) fn start_until(words: &[&str], flags: &[&str]) -> Self {
         let port = free_port();
         let mut process = Command::new(QUORATE)
             .args(["agent", "-log-level=INFO", "-dns-port=-1", &format!("-http-port={port}")])
+            .args(ports_for_nodes())
             .args(flags)
             .stdout(Stdio::piped())
             .spawn()
             .unwrap();
-        let mut lines = BufReader::new(process.stdout.take().unwrap()).lines().map_while(Result::ok);
-        let mut missing = words.to_vec();
-        let is_ready = lines.by_ref().any(|line| {
-            missing.retain(|words| !line.contains(words));
-            missing.is_empty()
-        });
-        assert!(is_ready, "the agent ended before it was ready");
-        // Whoever logs to a closed pipe fails: the rest is read, wanted or not.
+        let lines = BufReader::new(process.stdout.take().unwrap()).lines().map_while(Result::ok);
         let (sender, log) = std::sync::mpsc::channel();
         std::thread::spawn(move || lines.for_each(|line| drop(sender.send(line))));
-        Self { process, address: format!("127.0.0.1:{port}"), log }
+        let agent = Self { process, address: format!("127.0.0.1:{port}"), log };
+        let mut missing = words.to_vec();
+        while !missing.is_empty() {
+            let line =
+                agent.log.recv_timeout(PATIENCE).unwrap_or_else(|_| panic!("the agent never logged {missing:?}"));
+            missing.retain(|words| !line.contains(words));
+        }
+        agent
     }
 
     /// Where it listens.
@@ -78,20 +78,20 @@ impl Agent {
         self::signal(&self.process, signal);
     }
 
-    /// Sends a signal, and gives what is logged from there up to a line with these words.
+    /// Sends a signal, and returns what is logged after it, up to a line with these words.
     pub(crate) fn signal_and_wait(&self, signal: Signal, words: &str) -> String {
         while self.log.try_recv().is_ok() {}
         self.signal(signal);
         let mut said = String::new();
         while !said.contains(words) {
             let line = self.log.recv_timeout(PATIENCE);
-            said.push_str(&line.unwrap_or_else(|_| panic!("{words:?} was not logged, but: {said}")));
+            said.push_str(&line.unwrap_or_else(|_| panic!("{words:?} is missing in: {said}")));
             said.push('\n');
         }
         said
     }
 
-    /// Ends it in good order.
+    /// Stops it gracefully.
     pub(crate) fn stop(mut self) -> ExitStatus {
         self.signal(Signal::SIGTERM);
         self.process.wait().unwrap()
@@ -110,33 +110,56 @@ pub(crate) fn signal(process: &Child, signal: Signal) {
     nix::sys::signal::kill(Pid::from_raw(process.id().try_into().unwrap()), signal).unwrap();
 }
 
+/// Whether a process is running. A zombie is not.
+pub(crate) fn runs(id: &str) -> bool {
+    let stat = std::fs::read_to_string(format!("/proc/{}/stat", id.trim())).unwrap_or_default();
+    stat.rsplit_once(") ").is_some_and(|(_, state)| !state.starts_with('Z'))
+}
+
+/// Waits until something is so; fails if it never is.
+pub(crate) fn wait_until(what: &str, mut is_so: impl FnMut() -> bool) {
+    const PAUSE: Duration = Duration::from_millis(20);
+    for _ in 0..PATIENCE.as_millis() / PAUSE.as_millis() {
+        if is_so() {
+            return;
+        }
+        std::thread::sleep(PAUSE);
+    }
+    panic!("never: {what}");
+}
+
 /// A port on which nobody listens.
 pub(crate) fn free_port() -> u16 {
     std::net::TcpListener::bind("127.0.0.1:0").unwrap().local_addr().unwrap().port()
 }
 
-/// Reads lines up to one with these words; gives that one.
+/// Flags for ports of its own on which an agent talks to others. The usual ones are for one agent on a machine.
+pub(crate) fn ports_for_nodes() -> [String; 2] {
+    [format!("-server-port={}", free_port()), format!("-serf-lan-port={}", free_port())]
+}
+
+/// Reads lines up to one with these words, and returns that one.
 pub(crate) fn until(reader: &mut impl BufRead, words: &str) -> String {
     lines_up_to(reader, words).split_inclusive('\n').next_back().unwrap().to_owned()
 }
 
-/// Reads lines up to one with these words; gives all of them.
+/// Reads lines up to one with these words, and returns all of them.
 pub(crate) fn lines_up_to(reader: &mut impl BufRead, words: &str) -> String {
     let mut said = String::new();
     loop {
         let line = said.len();
-        assert_ne!(reader.read_line(&mut said).unwrap(), 0, "{words:?} was not said, but: {said}");
+        assert_ne!(reader.read_line(&mut said).unwrap(), 0, "{words:?} is missing in: {said}");
         if said[line..].contains(words) {
             return said;
         }
     }
 }
 
-/// A directory that goes with the test.
+/// A directory that is removed after the test.
 pub(crate) struct Scratch(pub(crate) PathBuf);
 
 impl Scratch {
-    /// Its name is one of its own among the tests of a program.
+    /// Each test of a program needs a name of its own.
     pub(crate) fn new(name: &str) -> Self {
         let path = std::env::temp_dir().join(format!("quorate-{name}-{}", std::process::id()));
         std::fs::create_dir_all(&path).unwrap();
@@ -148,7 +171,20 @@ impl Scratch {
         self.0.join(name).display().to_string()
     }
 
-    /// Writes a file; gives its path.
+    /// A part of a shell script: starts a process in a session of its own, and so in a different process group, which runs these
+    /// words and then sleeps. Its id is a line of a file.
+    pub(crate) fn sleeps_apart(&self, name: &str, words: &str) -> String {
+        format!("setsid sh -c '{words} echo $$ >>{}; exec sleep 1000' &", self.path(name))
+    }
+
+    /// Waits until a file has at least so many lines, and returns all of them.
+    pub(crate) fn lines(&self, name: &str, count: usize) -> Vec<String> {
+        let read = || std::fs::read_to_string(self.path(name)).unwrap_or_default();
+        wait_until(&format!("{count} lines in {name}"), || read().lines().count() >= count);
+        read().lines().map(str::to_owned).collect()
+    }
+
+    /// Writes a file, and returns its path.
     pub(crate) fn file(&self, name: &str, content: &str) -> String {
         let path = self.path(name);
         std::fs::write(&path, content).unwrap();

@@ -1,4 +1,4 @@
-//! Checks: writing and removing them, and what their turning critical brings.
+//! Writes and removes checks, and ends the sessions of those that turn critical.
 
 use std::sync::Arc;
 
@@ -9,8 +9,8 @@ use crate::topic::NodeChange;
 use crate::{Check, CheckStatus, Stamp, State, Topic};
 
 impl State {
-    /// Writes a check of a node, or of a service on it, that is there. If it is critical, the sessions that live by it
-    /// end.
+    /// Writes a check of an existing node, or of an existing service on it. If the check is critical, the sessions that
+    /// depend on it end.
     pub(super) fn put_check(&mut self, mut check: Check, effects: &mut Effects) -> Outcome {
         if check.node.is_empty() || check.id.is_empty() {
             return Err("failed health check lookup: index error: object is missing a value for this index".to_owned());
@@ -25,7 +25,7 @@ impl State {
             check.service_tags.clone_from(&service.tags);
         }
         if check.status == CheckStatus::Critical {
-            self.end_sessions_living_by(&check.node, &check.id, effects);
+            self.end_sessions_depending_on(&check.node, &check.id, effects);
         }
         check.stamp = Stamp { created: effects.index, modified: effects.index };
         if let Some(old) = self.catalog.check(&check.node, &check.id) {
@@ -40,15 +40,15 @@ impl State {
         Ok(())
     }
 
-    /// Removes a check if it is there; the sessions that live by it end.
+    /// Removes a check if it exists. The sessions that depend on it end.
     pub(super) fn remove_check(&mut self, node: &str, id: &str, effects: &mut Effects) {
         let Some(check) = self.catalog.check(node, id).cloned() else { return };
         self.touch_check(&check, effects);
         self.catalog.remove_check(node, id);
-        self.end_sessions_living_by(node, id, effects);
+        self.end_sessions_depending_on(node, id, effects);
     }
 
-    /// A check appears, changes or goes. One of the node itself counts for every service on it.
+    /// Records that a check appears, changes or goes. A check of the node itself affects every service on it.
     fn touch_check(&self, check: &Check, effects: &mut Effects) {
         effects.touch(Topic::Checks);
         effects.touch(Topic::ChecksIn(check.status));
@@ -59,7 +59,7 @@ impl State {
         if check.service_id.is_empty() {
             effects.touch_services_on(&check.node, NodeChange::Checks);
         } else if let Some(service) = self.catalog.service(&check.node, &check.service_id) {
-            // The service may have got another name since the check was registered.
+            // The service may have been renamed since the check was registered.
             effects.touch(Topic::health(&service.name));
         }
     }

@@ -1,11 +1,12 @@
-//! Activating a format. What is written from then on is read only by those who know it, so there is no way back.
+//! Activates a format. From then on, only servers that know the format can read what is written, so there is no way
+//! back.
 
 use crate::apply::Outcome;
 use crate::{FORMAT_NEWEST, Format, State};
 
 impl State {
-    /// Raises the active format; an older one changes nothing. A server that does not know the format never gets here:
-    /// the command is written in it, and can't be decoded.
+    /// Raises the active format; an older one changes nothing. A server that doesn't know the format never gets here,
+    /// because the command is written in it and can't be decoded.
     pub(super) fn activate_format(&mut self, format: Format) -> Outcome {
         if format > FORMAT_NEWEST {
             return Err(format!(

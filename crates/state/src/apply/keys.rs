@@ -7,16 +7,16 @@ use crate::{
     Index, Key, KeyEntry, KeyOperation, KeyValue, KeyVerb, Refusal, Response, SessionId, SessionReference, Stamp, State,
 };
 
-/// What a write of a key came to.
+/// The result of writing a key.
 pub(crate) enum Written {
-    /// The key now has this entry; it may have had it before.
+    /// The key has this entry now, and may have had it before.
     Entry(Arc<KeyEntry>),
-    /// The condition did not hold.
+    /// The condition did not hold, so nothing was written.
     No,
 }
 
 impl State {
-    /// One verb on its own.
+    /// Applies a single verb, outside a transaction.
     pub(super) fn apply_key(&mut self, operation: KeyOperation, effects: &mut Effects) -> Response {
         let KeyOperation { key, verb } = operation;
         if key.as_bytes().is_empty() && verb != KeyVerb::DeleteTree {
@@ -39,7 +39,8 @@ impl State {
             }
             KeyVerb::Unlock(value, session) => match self.holder(&session) {
                 Ok(holder) => self.unlock(key, value, holder, effects),
-                // Whose session has ended holds nothing, and has lost the lock no less than to somebody else.
+                // A session that has ended holds nothing: to its client, the lock is as lost as if somebody else had
+                // taken it.
                 Err(Refusal::InvalidSession(_)) => Written::No,
                 Err(refusal) => return Response::Refused(refusal),
             },
@@ -57,19 +58,19 @@ impl State {
             | KeyVerb::GetTree
             | KeyVerb::CheckIndex(_)
             | KeyVerb::CheckSession(_)
-            | KeyVerb::CheckNotExists => return refused("a verb that only reads has its place in a transaction"),
+            | KeyVerb::CheckNotExists => return refused("verbs that only read are allowed only in a transaction"),
         };
         Response::Flag(matches!(written, Written::Entry(_)))
     }
 
-    /// Writes a key, whatever is there. The lock and its index stay as they are.
+    /// Writes a key unconditionally. The lock and its index stay as they are.
     pub(super) fn set(&mut self, key: Key, value: KeyValue, effects: &mut Effects) -> Arc<KeyEntry> {
         let old = self.keys.get(&key).cloned();
         let (session, lock_index) = lock_of(old.as_deref());
         self.write(key, value, old, session, lock_index, effects)
     }
 
-    /// Writes a key if it was last changed at `index`, or if there is none and `index` is 0.
+    /// Writes a key if it was last changed at `index`, or if it doesn't exist and `index` is 0.
     pub(super) fn cas(&mut self, key: Key, value: KeyValue, index: Index, effects: &mut Effects) -> Written {
         let old = self.keys.get(&key).cloned();
         if old.as_ref().map_or(0, |old| old.stamp.modified) != index {
@@ -79,21 +80,22 @@ impl State {
         Written::Entry(self.write(key, value, old, session, lock_index, effects))
     }
 
-    /// Writes a key and takes its lock, if nobody else holds it. The lock's index grows each time it changes hands.
+    /// Writes a key and takes its lock, unless a different session holds it. The lock index grows each time the lock
+    /// changes hands.
     pub(super) fn lock(&mut self, key: Key, value: KeyValue, session: SessionId, effects: &mut Effects) -> Written {
         let old = self.keys.get(&key).cloned();
         let (holder, lock_index) = lock_of(old.as_deref());
         let lock_index = match holder {
             Some(holder) if holder == session => lock_index,
             Some(_) => return Written::No,
-            // A restore may bring any number. One that can't grow stays, for a write may not be refused for it.
+            // A restore may bring any number. One that can't grow stays as it is: that is no reason to refuse a write.
             None => lock_index.saturating_add(1),
         };
         self.keys.end_delay(&key);
         Written::Entry(self.write(key, value, old, Some(session), lock_index, effects))
     }
 
-    /// Writes a key and gives its lock back, if the session holds it.
+    /// Writes a key and releases its lock, if the session holds it.
     pub(super) fn unlock(&mut self, key: Key, value: KeyValue, session: SessionId, effects: &mut Effects) -> Written {
         let old = self.keys.get(&key).cloned();
         match lock_of(old.as_deref()) {
@@ -112,7 +114,7 @@ impl State {
         }
     }
 
-    /// Deletes a key if it was last changed at `index`. One that is not there counts as deleted.
+    /// Deletes a key if it was last changed at `index`. A key that doesn't exist counts as deleted.
     pub(super) fn delete_cas(&mut self, key: &Key, index: Index, effects: &mut Effects) -> bool {
         match self.keys.get(key) {
             Some(old) if old.stamp.modified != index => return false,
@@ -122,7 +124,7 @@ impl State {
         true
     }
 
-    /// Deletes all keys that start so.
+    /// Deletes all keys with this prefix.
     pub(super) fn delete_tree(&mut self, prefix: &Key, effects: &mut Effects) {
         let keys: Vec<Key> = self.keys.under(prefix).map(|(key, _)| key.clone()).collect();
         for key in &keys {
@@ -130,7 +132,7 @@ impl State {
         }
     }
 
-    /// Takes the lock of a key from the session that held it.
+    /// Takes a key's lock away from the session that holds it.
     pub(super) fn release(&mut self, key: &Key, effects: &mut Effects) {
         if let Some(old) = self.keys.get(key) {
             let mut entry = KeyEntry::clone(old);
@@ -141,7 +143,7 @@ impl State {
         }
     }
 
-    /// Whether a key can't be acquired yet.
+    /// Whether a key can't be locked yet because of a lock delay.
     pub(super) fn is_delayed(&self, key: &Key) -> bool {
         self.keys.delayed_until(key) > self.header.clock_ms
     }
@@ -155,7 +157,7 @@ impl State {
         known.ok_or_else(|| Refusal::InvalidSession(session.0.clone()))
     }
 
-    /// Puts an entry in the place of `old`, unless it would be the same.
+    /// Replaces `old` with a new entry, unless the two are the same.
     fn write(
         &mut self,
         key: Key,
@@ -186,7 +188,7 @@ fn lock_of(entry: Option<&KeyEntry>) -> (Option<SessionId>, Index) {
     entry.map_or((None, 0), |entry| (entry.session, entry.lock_index))
 }
 
-/// What a verb without a key is answered.
+/// The error for a verb without a key.
 pub(super) const MISSING_KEY: &str = "Must provide key";
 
 fn refused(reason: &str) -> Response {

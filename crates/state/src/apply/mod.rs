@@ -1,6 +1,8 @@
-//! How a command changes the state, one file per family.
+//! How commands change the state, with one file per family.
 
+mod autopilot;
 mod checks;
+mod coordinates;
 mod format;
 mod keys;
 mod nodes;
@@ -20,17 +22,18 @@ pub(crate) use restore::Staging;
 pub use services::validate_tags;
 pub use txn::TXN_ANSWER_BYTES_MAX;
 
-/// The format since which commands are refused for what they make too large: the answer of a transaction that writes, the tags
-/// of a service, the data of a node. A server that replays older entries must come to what its peers came to.
+/// From this format on, commands are refused for making something too large: the answer of a transaction that writes,
+/// the tags of a service, the data of a node. Older entries are not, since a server that replays them must reach the
+/// same state as its peers did.
 pub(crate) const FORMAT_OF_BOUNDS: Format = 2;
 
-/// A step's outcome: its answer, or why it is not acceptable in the words that clients know.
+/// The outcome of a step: its result, or why it was refused, worded as clients expect.
 pub(crate) type Outcome<T = ()> = Result<T, String>;
 
 impl State {
-    /// Does what a command says and gives its answer; what it touched is added to `changes`. `log_index` is the
-    /// command's position in the log, which grows from call to call and is at least 2: the first entries of a log are
-    /// the cluster's own, which lets 1 stand for what never was.
+    /// Carries out a command, returns its response and adds what it touched to `changes`. `log_index` is the command's
+    /// position in the log. It grows from call to call and is at least 2: the first entry of a log is always the
+    /// cluster's own, so index 1 can stand for something that never existed.
     pub fn apply(&mut self, log_index: u64, command: Command, changes: &mut Changes) -> Response {
         self.header.clock_ms = self.header.clock_ms.max(command.now_ms);
         let index = log_index.saturating_add(self.header.offset);
@@ -57,20 +60,22 @@ impl State {
             }
             Operation::Restore(step) => done(self.restore(step, effects)),
             Operation::ActivateFormat(format) => done(self.activate_format(format)),
+            Operation::UpdateCoordinates(updates) => done(self.update_coordinates(updates, effects)),
+            Operation::SetAutopilot(autopilot, at) => self.set_autopilot(autopilot, at, effects),
         }
     }
 
-    /// Marks a topic that was touched at an index.
+    /// Records that a topic was touched at an index.
     pub(crate) fn mark(&mut self, topic: &Topic, index: Index) {
         match (topic, self.exists(topic)) {
-            // Its stamp has the index.
-            (Topic::Session(_), true) => self.marks.remove(topic),
+            // The entry's own stamp has the index.
+            (Topic::Session(_) | Topic::NodeCoordinate(_) | Topic::Autopilot, true) => self.marks.remove(topic),
             (_, true) => self.marks.set(topic, index, Existence::Present),
             (_, false) => self.marks.set(topic, index, Existence::Gone),
         }
     }
 
-    /// Whether what a topic stands for is there. The lists always are.
+    /// Whether the thing that a topic stands for exists. Lists always do.
     pub(crate) fn exists(&self, topic: &Topic) -> bool {
         match topic {
             Topic::Key(key) => self.keys.get(key).is_some(),
@@ -79,18 +84,21 @@ impl State {
             }
             Topic::Service(name) | Topic::Health(name) => self.catalog.nodes_of_service(name).next().is_some(),
             Topic::Session(id) => self.sessions.get(*id).is_some(),
+            Topic::NodeCoordinate(name) => self.coordinates.of(name).next().is_some(),
+            Topic::Autopilot => self.autopilot.is_some(),
             Topic::KeysUnder(_)
             | Topic::Nodes
             | Topic::Services
             | Topic::Instances
             | Topic::Checks
             | Topic::ChecksIn(_)
-            | Topic::Sessions => true,
+            | Topic::Sessions
+            | Topic::Coordinates => true,
         }
     }
 }
 
-/// The answer to a command that has none of its own.
+/// The response to a command that returns nothing.
 fn done(outcome: Outcome) -> Response {
     match outcome {
         Ok(()) => Response::Done,

@@ -1,4 +1,4 @@
-//! Nodes: writing and removing them, and who may have which name.
+//! Writes and removes nodes, and decides who may have which name.
 
 use std::sync::Arc;
 
@@ -7,26 +7,23 @@ use crate::effects::Effects;
 use crate::quote::quote;
 use crate::tables::fold;
 use crate::topic::NodeChange;
-use crate::{CheckStatus, Node, Service, Stamp, State, Topic};
+use crate::{CheckStatus, MEMBERSHIP_CHECK, Node, Service, Stamp, State, Topic};
 
-/// The id of the check by which the members of the cluster watch each other.
-const MEMBERSHIP_CHECK: &str = "serfHealth";
-
-/// How many bytes a node's own data may take. Each instance on it repeats them in answers, so without a bound a few requests
-/// could make answers of any size. Consul's bounds on metadata alone come to 40 KiB.
+/// How many bytes a node's own data may take. Answers repeat it for each instance on the node, so without a limit a few
+/// requests could make answers of any size. Consul's limits on metadata alone add up to 40 KiB.
 const NODE_BYTES_MAX: usize = 64 << 10;
 
-/// Whether a name may be taken from a node that has no id.
+/// Whether a node may take over the name of one that has no id.
 #[derive(Clone, Copy, PartialEq, Eq)]
-enum Nameless {
-    /// It is how such a node gets one.
+enum NodeWithoutId {
+    /// Yes: this is how a node without an id gets one.
     Upgrade,
-    /// A node that is renamed may not.
+    /// No: a node that is being renamed may not.
     Keep,
 }
 
 impl State {
-    /// Writes a node. One whose id is known under another name is renamed: what was on it goes.
+    /// Writes a node. If its id is known under a different name, it is renamed, and whatever was on it is removed.
     pub(super) fn put_node(&mut self, mut node: Node, effects: &mut Effects) -> Outcome {
         if self.header.format >= FORMAT_OF_BOUNDS {
             validate_size(&node)?;
@@ -34,13 +31,13 @@ impl State {
         let known = if node.id.is_empty() { None } else { self.catalog.node_by_id(&node.id).cloned() };
         if let Some(known) = &known {
             if fold(&known.name) != fold(&node.name) {
-                self.may_take_name(&node, Nameless::Keep).map_err(|reason| {
+                self.may_take_name(&node, NodeWithoutId::Keep).map_err(|reason| {
                     format!("Error while renaming Node ID: {} ({}): {reason}", quote(&node.id), node.address)
                 })?;
                 self.remove_node(&known.name, effects);
             }
         } else if !node.id.is_empty() {
-            self.may_take_name(&node, Nameless::Upgrade)
+            self.may_take_name(&node, NodeWithoutId::Upgrade)
                 .map_err(|reason| format!("Error while renaming Node ID: {}: {reason}", quote(&node.id)))?;
         }
         let old = known.or_else(|| self.catalog.node(&node.name).cloned());
@@ -59,12 +56,12 @@ impl State {
         Ok(())
     }
 
-    /// Refuses a name that a healthy node of another id has.
-    fn may_take_name(&self, node: &Node, nameless: Nameless) -> Outcome {
+    /// Refuses a name that belongs to a healthy node with a different id.
+    fn may_take_name(&self, node: &Node, without_id: NodeWithoutId) -> Outcome {
         let Some(other) = self.catalog.node(&node.name).filter(|other| other.id != node.id) else { return Ok(()) };
         let check = self.catalog.check(&other.name, MEMBERSHIP_CHECK);
         let healthy = check.is_some_and(|check| check.status != CheckStatus::Critical);
-        if !healthy || (other.id.is_empty() && nameless == Nameless::Upgrade) {
+        if !healthy || (other.id.is_empty() && without_id == NodeWithoutId::Upgrade) {
             return Ok(());
         }
         Err(format!(
@@ -73,7 +70,7 @@ impl State {
         ))
     }
 
-    /// Removes a node if it is there, with its services, checks and sessions.
+    /// Removes a node if it exists, with its services, checks, sessions and coordinates.
     pub(super) fn remove_node(&mut self, name: &str, effects: &mut Effects) {
         let Some(node) = self.catalog.node(name).cloned() else { return };
         touch_node(&node.name, effects);
@@ -86,6 +83,7 @@ impl State {
         for check in checks {
             self.remove_check(name, &check.id, effects);
         }
+        self.remove_coordinates(name, effects);
         self.catalog.remove_node(name);
         self.marks.forget_node(&fold(name));
         self.end_sessions_on(name, effects);
@@ -108,14 +106,15 @@ fn validate_size(node: &Node) -> Outcome {
     Ok(())
 }
 
-/// A node appears, changes or goes, which answers about the services on it show.
+/// Records that a node appears, changes or goes. Answers about the services on it show that too.
 fn touch_node(name: &str, effects: &mut Effects) {
     effects.touch(Topic::Nodes);
     effects.touch(Topic::node(name));
     effects.touch_services_on(name, NodeChange::Itself);
 }
 
-/// A node appears or goes: from then on, its topics have marks that are kept or may be forgotten, all alike.
+/// Records that a node appears or goes. That decides, for all its topics alike, whether their marks are kept or may be
+/// forgotten.
 fn touch_all_asked_about(name: &str, effects: &mut Effects) {
     effects.touch(Topic::node_checks(name));
     effects.touch(Topic::node_sessions(name));

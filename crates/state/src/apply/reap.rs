@@ -1,12 +1,13 @@
-//! Forgetting what nobody needs to be told any more.
+//! Forgets what no client needs any more.
 
 use crate::{Index, Key, State};
 
 impl State {
-    /// Forgets the tombstones and the marks of what is gone up to an index, and the lock delays that are over.
+    /// Forgets the tombstones, and the marks of things that are gone, up to an index; also the lock delays that are
+    /// over.
     ///
-    /// Whatever is absent afterwards answers with the floor, which is no less than any index forgotten, so that no
-    /// answer goes back.
+    /// From then on, anything absent is answered with the floor. That is at least as high as any index forgotten here,
+    /// so no answer goes back.
     pub(super) fn reap(&mut self, up_to: Index) {
         while let Some(index) = self.keys.reap_tombstone(up_to) {
             self.header.floor = self.header.floor.max(index);

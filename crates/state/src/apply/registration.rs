@@ -1,4 +1,4 @@
-//! Registering and deregistering: what a request may name, and in which order it takes place.
+//! Registering and deregistering: what a request may name, and in which order it is carried out.
 
 use crate::apply::Outcome;
 use crate::effects::Effects;
@@ -7,7 +7,7 @@ use crate::tables::fold;
 use crate::{Check, Deregistration, Node, Registration, Service, State};
 
 impl State {
-    /// Registers a node, and on it a service and checks: all of it or nothing.
+    /// Registers a node, and optionally a service and checks on it: all of them or nothing.
     pub(super) fn register(&mut self, mut registration: Registration, effects: &mut Effects) -> Outcome {
         self.prepare(&mut registration)?;
         self.atomically(effects, |state, effects| {
@@ -63,7 +63,7 @@ impl State {
         self.catalog.service(node, id).is_some_and(|service| service.id == id)
     }
 
-    /// Removes a service, a check or a node; none of them need be there.
+    /// Removes a service, a check or a node. It is no error if it doesn't exist.
     pub(super) fn deregister(&mut self, what: &Deregistration, effects: &mut Effects) -> Outcome {
         let Deregistration { node, service_id, check_id } = what;
         if node.is_empty() {
@@ -80,7 +80,7 @@ impl State {
     }
 }
 
-/// Refuses a node that can't be one.
+/// Refuses an invalid node.
 pub(super) fn validate_node(node: &Node) -> Outcome {
     if node.name.is_empty() {
         return Err("Must provide node".to_owned());
@@ -91,7 +91,7 @@ pub(super) fn validate_node(node: &Node) -> Outcome {
     validate_uuid(&node.id).map_err(|reason| format!("Bad node ID: {reason}"))
 }
 
-/// Refuses what is no UUID of the usual form, in Consul's words.
+/// Refuses anything but a UUID in the usual form, in Consul's words.
 fn validate_uuid(text: &str) -> Outcome {
     const LENGTH: usize = 36;
     const HYPHENS: [usize; 4] = [8, 13, 18, 23];
@@ -112,7 +112,7 @@ fn validate_uuid(text: &str) -> Outcome {
     }
 }
 
-/// Fills in a service's id and refuses a service that can't be one.
+/// Fills in a service's id and refuses an invalid service.
 pub(super) fn prepare_service(service: &mut Service) -> Outcome {
     if service.id.is_empty() {
         service.id.clone_from(&service.name);

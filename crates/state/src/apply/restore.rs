@@ -1,7 +1,7 @@
-//! Replacing the whole state, step by step.
+//! Replaces the whole state, step by step.
 //!
-//! What arrives is built into a state of its own that nobody sees, so that the last step only has to swap it in. That
-//! keeps the step short however large the state is, and a restore that never ends costs memory but no consistency.
+//! What arrives is built into a separate state that nobody sees, and the last step swaps it in. So that step is short
+//! however large the state is, and a restore that never ends costs memory but not consistency.
 
 use std::sync::Arc;
 
@@ -14,16 +14,16 @@ use crate::records::StateBuilder;
 use crate::{Header, Index, Key, Record, RestoreStep, State};
 
 /// The largest index that a restored state may bring. It leaves room for indices to grow by one each nanosecond for
-/// well over a century, so that no archive can drive them to where they stand still.
+/// well over a century, so that no archive can push them to where they can't grow any more.
 const INDEX_MAX: Index = 1 << 62;
 
-/// A restore that is under way.
+/// A restore in progress.
 #[derive(Clone, Debug, PartialEq)]
 pub(crate) struct Staging {
     pub(crate) id: Uuid,
     /// How many steps were added.
     pub(crate) steps: u64,
-    /// What they made so far.
+    /// The state built so far.
     pub(crate) state: State,
 }
 
@@ -44,20 +44,20 @@ impl State {
     }
 
     fn add_to_restore(&mut self, id: Uuid, number: u64, records: Vec<Record>) -> Outcome {
-        let staging = self.staging.as_mut().filter(|staging| staging.id == id).ok_or_else(|| not_under_way(id))?;
+        let staging = self.staging.as_mut().filter(|staging| staging.id == id).ok_or_else(|| not_in_progress(id))?;
         if number > staging.steps {
-            return Err(format!("step {number} of restore {id} came when step {} was due", staging.steps));
+            return Err(format!("step {number} of restore {id} arrived when step {} was due", staging.steps));
         }
         if number < staging.steps {
-            // Proposed twice, since its sender could not see that it took place.
+            // A repeated proposal, from a sender that couldn't see whether the first one was applied.
             return Ok(());
         }
         let staging = Arc::make_mut(staging);
         let mut builder = StateBuilder::continuing(std::mem::take(&mut staging.state));
         for record in records {
             match record {
-                // Every answer will be at least the index of the restore, which is larger than all of these. And what
-                // was being restored when the archive was made is no part of the state it holds.
+                // After the restore every answer has at least the restore's index, which is larger than all of these.
+                // And a restore that was in progress when the archive was made is not part of the state.
                 Record::Tombstone(..) | Record::Mark(..) | Record::Staging(..) | Record::Staged(_) => {}
                 record => builder.push(record),
             }
@@ -67,17 +67,17 @@ impl State {
         Ok(())
     }
 
-    /// Swaps the new state in. Its entries keep their indices; all answers from now on are at least the index of this
-    /// command, which exceeds what either state has given out so far.
+    /// Swaps the new state in. Its entries keep their indices. From now on all answers have at least the index of this
+    /// command, which is larger than any that either state has given out.
     fn commit_restore(&mut self, id: Uuid, steps: u64, effects: &mut Effects) -> Outcome {
-        let staging = self.staging.as_ref().filter(|staging| staging.id == id).ok_or_else(|| not_under_way(id))?;
+        let staging = self.staging.as_ref().filter(|staging| staging.id == id).ok_or_else(|| not_in_progress(id))?;
         if staging.steps != steps {
-            return Err(format!("restore {id} ends after {steps} steps, but {} came", staging.steps));
+            return Err(format!("restore {id} ends after {steps} steps, but {} arrived", staging.steps));
         }
         let mut restored = StateBuilder::continuing(staging.state.clone()).finish();
         let saved = restored.header;
         if saved.index >= INDEX_MAX {
-            return Err(format!("restore {id} brings index {}, which is beyond {INDEX_MAX}", saved.index));
+            return Err(format!("restore {id} has index {}, and the limit is {INDEX_MAX}", saved.index));
         }
         let index = effects.index.max(saved.index + 1);
         let clock_ms = self.header.clock_ms;
@@ -87,11 +87,12 @@ impl State {
             floor: index,
             restored: index,
             clock_ms,
-            // It is the cluster's: its servers, not the archive, decide what is written from now on.
+            // The format belongs to the cluster: its servers, not the archive, decide how entries are written from now
+            // on.
             format: self.header.format,
         };
-        // A delay goes on for as long as it had to when the state was saved, whatever the clock said there. None is longer than
-        // the longest that a session may ask for: an archive could lock a key for ever.
+        // A delay lasts as long as it had left when the state was saved, whatever that clock said. It is capped at the
+        // longest delay that a session may ask for, or an archive could lock a key for ever.
         let left_ms_max = if self.header.format >= FORMAT_OF_BOUNDS { LOCK_DELAY_MS_MAX } else { u64::MAX };
         let delays: Vec<(Key, u64)> = restored.keys.delays().map(|(key, until)| (key.clone(), *until)).collect();
         for (key, until_ms) in delays {
@@ -104,6 +105,6 @@ impl State {
     }
 }
 
-fn not_under_way(id: Uuid) -> String {
-    format!("restore {id} is not under way")
+fn not_in_progress(id: Uuid) -> String {
+    format!("restore {id} is not in progress")
 }

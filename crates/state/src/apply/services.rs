@@ -1,4 +1,4 @@
-//! Services: writing and removing them.
+//! Writes and removes services.
 
 use std::collections::BTreeMap;
 use std::sync::Arc;
@@ -8,28 +8,28 @@ use crate::effects::Effects;
 use crate::tables::fold;
 use crate::{Service, Stamp, State, Topic, Weights};
 
-/// How many pairs a service's metadata may have, and how long their keys and values may be. They are Consul's.
+/// How many pairs a service's metadata may have, and how long keys and values may be. These are Consul's limits.
 const META_PAIRS_MAX: usize = 64;
 const META_KEY_BYTES_MAX: usize = 128;
 const META_VALUE_BYTES_MAX: usize = 512;
 
-/// Keys that begin so are Consul's own.
+/// Keys with this prefix are reserved for Consul itself.
 const META_KEY_RESERVED: &str = "consul-";
-/// Those of them that a mesh gateway may carry all the same.
+/// Reserved keys that a mesh gateway may have all the same.
 const META_KEYS_OF_MESH_GATEWAYS: [&str; 1] = ["consul-wan-federation"];
 const MESH_GATEWAY: &str = "mesh-gateway";
 
-/// How many bytes a service's tags may take in an answer. Each of its checks repeats them there, so without a bound a few
-/// requests could make answers and snapshots of any size.
+/// How many bytes a service's tags may take in an answer. Each of its checks repeats them there, so without a limit a
+/// few requests could make answers and snapshots of any size.
 const TAGS_BYTES_MAX: usize = 64 << 10;
-/// What a tag takes in an answer beside its text.
+/// What a tag takes in an answer besides its text.
 const QUOTES_AND_COMMA: usize = 3;
 
-/// The largest weight that fits a DNS answer.
+/// The largest weight that fits into a DNS answer.
 const WEIGHT_MAX: i64 = 65535;
 
 impl State {
-    /// Writes a service of a node that is there.
+    /// Writes a service of an existing node.
     pub(super) fn put_service(&mut self, mut service: Service, effects: &mut Effects) -> Outcome {
         validate_meta(&service).map_err(|reason| {
             format!("Invalid Service Meta for node {} and serviceID {}: {reason}", service.node, service.id)
@@ -56,7 +56,7 @@ impl State {
         Ok(())
     }
 
-    /// Removes a service if it is there, with its checks.
+    /// Removes a service if it exists, with its checks.
     pub(super) fn remove_service(&mut self, node: &str, id: &str, effects: &mut Effects) {
         let Some(service) = self.catalog.service(node, id).cloned() else { return };
         let checks: Vec<_> = self.catalog.checks_of(node, id).cloned().collect();
@@ -86,13 +86,13 @@ fn same(new: &Service, old: &Service) -> bool {
     as_old == *old
 }
 
-/// The weights, or the default ones if they are out of bounds.
+/// The weights, or the default ones if these are out of range.
 fn usable(weights: Weights) -> Weights {
     let usable = (1..=WEIGHT_MAX).contains(&weights.passing) && (0..=WEIGHT_MAX).contains(&weights.warning);
     if usable { weights } else { Weights::default() }
 }
 
-/// Refuses tags that are too long together.
+/// Refuses tags that are too long in total.
 pub fn validate_tags(service_id: &str, tags: &[String]) -> Result<(), String> {
     let bytes: usize = tags.iter().map(|tag| tag.len() + QUOTES_AND_COMMA).sum();
     if bytes > TAGS_BYTES_MAX {
@@ -106,7 +106,7 @@ pub fn validate_tags(service_id: &str, tags: &[String]) -> Result<(), String> {
 fn validate_meta(service: &Service) -> Outcome {
     let meta: &BTreeMap<String, String> = &service.meta;
     if meta.len() > META_PAIRS_MAX {
-        // Consul says so of services, too.
+        // Consul says "Node" for services, too.
         return Err(format!("Node metadata cannot contain more than {META_PAIRS_MAX} key/value pairs"));
     }
     for (key, value) in meta {

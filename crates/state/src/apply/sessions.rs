@@ -1,4 +1,4 @@
-//! Creating and ending sessions.
+//! Creates and ends sessions.
 
 use std::sync::Arc;
 
@@ -11,11 +11,11 @@ pub(super) const LOCK_DELAY_MS_MAX: u64 = 60_000;
 const NS_PER_MS: u64 = 1_000_000;
 
 impl State {
-    /// Creates a session, if its node and all its checks are there and none of these is critical.
+    /// Creates a session if its node and all its checks exist and no check is critical.
     pub(super) fn create_session(&mut self, mut session: Session, effects: &mut Effects) -> Response {
         let id = session.id;
         if let Some(old) = self.sessions.get(id) {
-            // A proposal may come twice if its sender could not see that the first one took place.
+            // A proposal may arrive twice, if its sender couldn't see whether the first one was applied.
             session.stamp = old.stamp;
             return if **old == session { Response::Session(id) } else { refused(format!("Session '{id}' exists")) };
         }
@@ -47,7 +47,7 @@ impl State {
         Ok(())
     }
 
-    /// Ends a session if there is such a one: its keys are released or deleted, and can't be acquired for its delay.
+    /// Ends a session if it exists. Its keys are released or deleted, and can't be locked until its lock delay is over.
     pub(super) fn end_session(&mut self, id: SessionId, effects: &mut Effects) {
         let Some(session) = self.sessions.remove(id) else { return };
         touch(&session, effects);
@@ -64,15 +64,15 @@ impl State {
         }
     }
 
-    /// Ends the sessions that live by a check.
-    pub(super) fn end_sessions_living_by(&mut self, node: &str, check: &str, effects: &mut Effects) {
-        let ids: Vec<SessionId> = self.sessions.living_by(node, check).map(|session| session.id).collect();
+    /// Ends the sessions that depend on a check.
+    pub(super) fn end_sessions_depending_on(&mut self, node: &str, check: &str, effects: &mut Effects) {
+        let ids: Vec<SessionId> = self.sessions.depending_on(node, check).map(|session| session.id).collect();
         for id in ids {
             self.end_session(id, effects);
         }
     }
 
-    /// Ends the sessions of a node.
+    /// Ends all sessions of a node.
     pub(super) fn end_sessions_on(&mut self, node: &str, effects: &mut Effects) {
         let ids: Vec<SessionId> = self.sessions.on(node).map(|session| session.id).collect();
         for id in ids {

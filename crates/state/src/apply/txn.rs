@@ -1,12 +1,12 @@
-//! Transactions: several verbs that take place all together or not at all.
+//! Transactions: several verbs that are carried out all together or not at all.
 //!
-//! As in 1.13.9 there are two passes. The first looks at each operation by itself, against the state as it is; if one of
-//! them can't be, the errors of all such are the answer. The second carries the operations out one after the other, goes
-//! on after an error, and if there was any takes everything back and answers with all of them.
+//! As in Consul 1.13.9 there are two passes. The first looks at each operation on its own, against the current state.
+//! If any of them is invalid, the answer is the errors of all that are. The second pass carries the operations out in
+//! order and continues after an error; if there was any, it rolls everything back and answers with all errors.
 //!
-//! What the reads of a transaction give back is bounded together ([`TXN_ANSWER_BYTES_MAX`]), since a few operations can
-//! each read a large tree. Where the transaction writes, the bound decides what the state becomes. So it holds since
-//! [`FORMAT_OF_BOUNDS`], when all servers know it.
+//! A few operations can each read a large tree, so there is a limit on everything a transaction reads
+//! ([`TXN_ANSWER_BYTES_MAX`]). In a transaction that writes, the limit affects the state. So there it applies only from
+//! [`FORMAT_OF_BOUNDS`] on, when all servers know it.
 
 use std::sync::Arc;
 
@@ -20,27 +20,26 @@ use crate::{
     TxnResult, ValueShown,
 };
 
-/// How many bytes the keys and values that a transaction reads may have together, with [`READ_BYTES`] for each of them.
-/// It is room for 128 of the largest values that there are by default, and an answer of that size takes some 100 MB as
-/// JSON.
+/// How many bytes a transaction may read: the keys and values, plus [`READ_BYTES`] for each entry. That is enough for
+/// 128 values of the default maximum size. As JSON, such an answer takes some 100 MB.
 pub const TXN_ANSWER_BYTES_MAX: usize = 64 << 20;
 
-/// What an entry counts for in addition to its key and value: about what the rest of it takes as JSON.
+/// What an entry counts for besides its key and value: roughly the size of its other fields as JSON.
 const READ_BYTES: usize = 128;
 
-/// How much more the reads of a transaction may give back.
-struct Room(usize);
+/// How many more bytes a transaction may read.
+struct ReadBudget(usize);
 
-impl Room {
-    /// What a transaction may have.
+impl ReadBudget {
+    /// What a transaction may read in total.
     const WHOLE: Self = Self(TXN_ANSWER_BYTES_MAX);
 
-    /// What a transaction that writes may have in a format.
+    /// What a transaction that writes may read, in a given format.
     fn of_write(format: Format) -> Self {
         if format >= FORMAT_OF_BOUNDS { Self::WHOLE } else { Self(usize::MAX) }
     }
 
-    /// Takes what an entry counts for. The first that finds too little leaves nothing for those after it.
+    /// Takes what an entry counts for. Once an entry doesn't fit, nothing after it does either.
     fn take(&mut self, key: &Key, entry: &KeyEntry, shown: ValueShown) -> Outcome {
         let value = if shown == ValueShown::Yes { entry.value.len() } else { 0 };
         match self.0.checked_sub(READ_BYTES + key.as_bytes().len() + value) {
@@ -51,8 +50,8 @@ impl Room {
             None => {
                 self.0 = 0;
                 Err(format!(
-                    "what this transaction reads takes more than {TXN_ANSWER_BYTES_MAX} bytes; read less, or in several \
-                     transactions"
+                    "this transaction reads more than {TXN_ANSWER_BYTES_MAX} bytes; read less, or use several \
+                    transactions"
                 ))
             }
         }
@@ -66,19 +65,19 @@ impl State {
         operations: Vec<TxnOperation>,
         effects: &mut Effects,
     ) -> Result<Vec<TxnResult>, Vec<TxnError>> {
-        self.carry_out_txn(operations, Room::of_write(self.header.format), effects)
+        self.carry_out_txn(operations, ReadBudget::of_write(self.header.format), effects)
     }
 
     fn carry_out_txn(
         &mut self,
         mut operations: Vec<TxnOperation>,
-        mut room: Room,
+        mut budget: ReadBudget,
         effects: &mut Effects,
     ) -> Result<Vec<TxnResult>, Vec<TxnError>> {
         collect(operations.iter_mut().map(|operation| self.prepare_txn(operation).map(|()| Vec::new())))?;
         self.atomically(effects, |state, effects| {
             collect(operations.into_iter().map(|operation| match operation {
-                TxnOperation::Key(operation) => state.txn_key(operation, &mut room, effects),
+                TxnOperation::Key(operation) => state.txn_key(operation, &mut budget, effects),
                 TxnOperation::Node(verb, node) => state.txn_node(verb, *node, effects),
                 TxnOperation::Service(verb, service) => state.txn_service(verb, *service, effects),
                 TxnOperation::Check(verb, check) => state.txn_check(verb, *check, effects),
@@ -86,26 +85,26 @@ impl State {
         })
     }
 
-    /// What a transaction would be answered now. Nothing comes of it.
+    /// What the answer to a transaction would be now. The state stays as it is.
     pub fn rehearse_txn(&self, operations: Vec<TxnOperation>) -> Result<Vec<TxnResult>, Vec<TxnError>> {
         let mut effects = Effects::new(self.header.index.saturating_add(1));
-        self.clone().carry_out_txn(operations, Room::WHOLE, &mut effects)
+        self.clone().carry_out_txn(operations, ReadBudget::WHOLE, &mut effects)
     }
 
-    /// The error of the first operation whose tree has no more room in the answer, by the state as it is. In the first
-    /// format no transaction that writes fails for that once it is in the log, so this is asked before it is proposed.
+    /// The error of the first operation whose tree no longer fits into the answer, judging by the current state. In
+    /// format 1 a transaction that writes can't fail for that once it is in the log, so call this before proposing it.
     pub fn too_large_for_txn(&self, operations: &[TxnOperation]) -> Option<TxnError> {
-        let mut room = Room::WHOLE;
+        let mut budget = ReadBudget::WHOLE;
         operations.iter().enumerate().find_map(|(operation, step)| match step {
             TxnOperation::Key(KeyOperation { key, verb: KeyVerb::GetTree }) => {
-                let reason = self.txn_tree(key, &mut room, |_, _| ()).err()?;
+                let reason = self.txn_tree(key, &mut budget, |_, _| ()).err()?;
                 Some(TxnError { operation, reason })
             }
             _ => None,
         })
     }
 
-    /// The errors of operations that are none whatever the others are; if there are any, no operation is carried out.
+    /// The errors of operations that are invalid whatever the others do. If there are any, no operation is carried out.
     pub fn unacceptable_in_txn(&self, operations: &[TxnOperation]) -> Vec<TxnError> {
         let prepared = operations.iter().map(|operation| self.prepare_txn(&mut operation.clone()).map(|()| Vec::new()));
         collect(prepared).err().unwrap_or_default()
@@ -114,9 +113,9 @@ impl State {
     /// Answers a transaction that only reads. A verb that writes is an error.
     pub fn read_txn(&self, operations: &[TxnOperation]) -> Result<Vec<TxnResult>, Vec<TxnError>> {
         collect(operations.iter().map(|operation| self.prepare_read(operation).map(|()| Vec::new())))?;
-        let mut room = Room::WHOLE;
+        let mut budget = ReadBudget::WHOLE;
         collect(operations.iter().map(|operation| match operation {
-            TxnOperation::Key(operation) => self.txn_key_read(operation, &mut room),
+            TxnOperation::Key(operation) => self.txn_key_read(operation, &mut budget),
             TxnOperation::Node(CatalogVerb::Get, node) => self.txn_node_get(node),
             TxnOperation::Service(CatalogVerb::Get, service) => self.txn_service_get(service),
             TxnOperation::Check(CatalogVerb::Get, check) => self.txn_check_get(check),
@@ -124,7 +123,7 @@ impl State {
         }))
     }
 
-    /// What an operation must be whatever the others are; fills in what it may leave out.
+    /// Checks what doesn't depend on the other operations, and fills in what an operation may leave out.
     fn prepare_txn(&self, operation: &mut TxnOperation) -> Outcome {
         match operation {
             TxnOperation::Node(verb, node) if *verb != CatalogVerb::Get => validate_node(node),
@@ -148,7 +147,12 @@ impl State {
         Ok(())
     }
 
-    fn txn_key(&mut self, operation: KeyOperation, room: &mut Room, effects: &mut Effects) -> Outcome<Vec<TxnResult>> {
+    fn txn_key(
+        &mut self,
+        operation: KeyOperation,
+        budget: &mut ReadBudget,
+        effects: &mut Effects,
+    ) -> Outcome<Vec<TxnResult>> {
         let KeyOperation { key, verb } = operation;
         let name = key.clone();
         let failed = |verb: &str, why: &str| format!("failed to {verb} key {}, {why}", quote(name.as_bytes()));
@@ -184,16 +188,16 @@ impl State {
                 self.delete_tree(&key, effects);
                 Ok(Vec::new())
             }
-            read => self.txn_key_read(&KeyOperation { key, verb: read }, room),
+            read => self.txn_key_read(&KeyOperation { key, verb: read }, budget),
         }
     }
 
-    fn txn_key_read(&self, operation: &KeyOperation, room: &mut Room) -> Outcome<Vec<TxnResult>> {
+    fn txn_key_read(&self, operation: &KeyOperation, budget: &mut ReadBudget) -> Outcome<Vec<TxnResult>> {
         let KeyOperation { key, verb } = operation;
         let found = self.keys.get(key);
         let name = quote(key.as_bytes());
         let mut shown = |entry: &Arc<KeyEntry>, shown| {
-            room.take(key, entry, shown)?;
+            budget.take(key, entry, shown)?;
             Ok(vec![TxnResult::Key(key.clone(), entry.clone(), shown)])
         };
         match (verb, found) {
@@ -201,7 +205,7 @@ impl State {
             (KeyVerb::Get, None) => Err(format!("key {name} doesn't exist")),
             (KeyVerb::GetOrEmpty, None) => shown(&Arc::new(nothing()), ValueShown::Yes),
             (KeyVerb::GetTree, _) => {
-                self.txn_tree(key, room, |key, entry| TxnResult::Key(key.clone(), entry.clone(), ValueShown::Yes))
+                self.txn_tree(key, budget, |key, entry| TxnResult::Key(key.clone(), entry.clone(), ValueShown::Yes))
             }
             (KeyVerb::CheckIndex(_), None) => Err(format!("failed to check index, key {name} doesn't exist")),
             (KeyVerb::CheckIndex(index), Some(entry)) if entry.stamp.modified != *index => Err(format!(
@@ -221,17 +225,22 @@ impl State {
         }
     }
 
-    /// Something of each key that starts so, as far as there is room for all of them.
-    fn txn_tree<T>(&self, prefix: &Key, room: &mut Room, of: impl Fn(&Key, &Arc<KeyEntry>) -> T) -> Outcome<Vec<T>> {
+    /// Calls `of` for each key with this prefix, as long as they all fit.
+    fn txn_tree<T>(
+        &self,
+        prefix: &Key,
+        budget: &mut ReadBudget,
+        of: impl Fn(&Key, &Arc<KeyEntry>) -> T,
+    ) -> Outcome<Vec<T>> {
         let keys = self.keys.under(prefix);
-        keys.map(|(key, entry)| room.take(key, entry, ValueShown::Yes).map(|()| of(key, entry))).collect()
+        keys.map(|(key, entry)| budget.take(key, entry, ValueShown::Yes).map(|()| of(key, entry))).collect()
     }
 }
 
-/// What a verb that writes is answered where only reads are.
+/// The error for a verb that writes where only reads are allowed.
 pub(super) const READS_ONLY: &str = "cannot write in a transaction that only reads";
 
-/// Runs all operations; the results of all, or the errors of all that failed.
+/// Runs all operations. Returns the results of all, or the errors of all that failed.
 fn collect(outcomes: impl Iterator<Item = Outcome<Vec<TxnResult>>>) -> Result<Vec<TxnResult>, Vec<TxnError>> {
     let (mut results, mut errors) = (Vec::new(), Vec::new());
     for (operation, outcome) in outcomes.enumerate() {
@@ -247,7 +256,7 @@ fn written(key: &Key, entry: Arc<KeyEntry>) -> Vec<TxnResult> {
     vec![TxnResult::Key(key.clone(), entry, ValueShown::No)]
 }
 
-/// Whether that session holds the lock; no session at all is the holder of a lock that nobody holds.
+/// Whether this session holds the lock. An empty reference stands for nobody, and matches a lock that is free.
 fn holds(entry: &KeyEntry, session: &SessionReference) -> bool {
     match session.id() {
         Some(id) => entry.session == Some(id),
@@ -255,7 +264,7 @@ fn holds(entry: &KeyEntry, session: &SessionReference) -> bool {
     }
 }
 
-/// The entry of a key that is not there.
+/// The entry returned for a key that doesn't exist.
 fn nothing() -> KeyEntry {
     KeyEntry { value: Box::default(), flags: 0, session: None, lock_index: 0, stamp: Stamp::default() }
 }
@@ -282,19 +291,19 @@ mod tests {
     }
 
     /// A state with a tree of [`TREE_BYTES`].
-    fn planted() -> State {
+    fn with_tree() -> State {
         let mut state = State::new();
         let sets = (0..VALUES).map(|number| set(&format!("tree/{number}"), TREE_BYTES / VALUES)).collect();
         assert!(matches!(apply(&mut state, Operation::Txn(sets)), Response::Txn(Ok(_))));
         state
     }
 
-    /// A transaction that reads the tree so often.
+    /// A transaction that reads the tree this many times.
     fn reads(times: usize) -> Vec<TxnOperation> {
         vec![on_key("tree/", KeyVerb::GetTree); times]
     }
 
-    /// As often as it has no room any more: the values alone would just have it.
+    /// One read too many: the values alone would just fit, but not with their keys.
     const TOO_OFTEN: usize = TXN_ANSWER_BYTES_MAX / TREE_BYTES;
 
     fn is_too_large(errors: &[TxnError]) -> bool {
@@ -303,9 +312,9 @@ mod tests {
     }
 
     #[test]
-    fn reads_have_a_bound_together() {
-        let state = planted();
-        let read = state.read_txn(&reads(TOO_OFTEN - 1)).expect("there is room for these");
+    fn the_reads_of_a_transaction_have_a_common_limit() {
+        let state = with_tree();
+        let read = state.read_txn(&reads(TOO_OFTEN - 1)).expect("these fit");
         assert_eq!(read.len(), (TOO_OFTEN - 1) * VALUES);
         assert!(is_too_large(&state.read_txn(&reads(TOO_OFTEN)).unwrap_err()));
         assert_eq!(state.too_large_for_txn(&reads(TOO_OFTEN - 1)), None);
@@ -313,13 +322,13 @@ mod tests {
     }
 
     #[test]
-    fn a_transaction_that_writes_has_the_bound_since_format_2_and_copies_no_value_before() {
-        let mut state = planted();
+    fn from_format_2_on_the_limit_applies_to_a_transaction_that_writes() {
+        let mut state = with_tree();
         let writing = || [vec![set("written", 1)], reads(TOO_OFTEN)].concat();
         let Response::Txn(Ok(results)) = apply(&mut state, Operation::Txn(writing())) else {
-            panic!("format 1 knows no bound")
+            panic!("format 1 has no limit")
         };
-        let first = state.key(b"tree/0").expect("it is there");
+        let first = state.key(b"tree/0").expect("the key exists");
         let same = |result: &&TxnResult| matches!(result, TxnResult::Key(_, entry, _) if Arc::ptr_eq(entry, first));
         assert_eq!(results.iter().filter(same).count(), TOO_OFTEN);
 
@@ -327,7 +336,7 @@ mod tests {
         let written_at = state.key(b"written").map(|entry| entry.stamp);
         let again = [vec![set("written", 2)], reads(TOO_OFTEN)].concat();
         let Response::Txn(Err(errors)) = apply(&mut state, Operation::Txn(again)) else {
-            panic!("format 2 has the bound")
+            panic!("format 2 has the limit")
         };
         assert!(matches!(&*errors, [TxnError { operation: TOO_OFTEN, .. }]), "{errors:?}");
         assert_eq!(state.key(b"written").map(|entry| entry.stamp), written_at);

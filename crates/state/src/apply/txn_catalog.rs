@@ -32,7 +32,7 @@ impl State {
         }
     }
 
-    /// The node that an operation names: by its id if it gives one, else by its name.
+    /// The node that an operation names: by its id if there is one, otherwise by its name.
     fn named(&self, node: &Node) -> Option<&Arc<Node>> {
         if node.id.is_empty() {
             return self.catalog.node(&node.name);
@@ -106,12 +106,12 @@ impl State {
     }
 }
 
-/// Whether an entry may be written that was last changed at that index; 0: that is not there.
+/// Whether an entry may be written: it was last changed at `index`, or it doesn't exist and `index` is 0.
 fn may_write(old: Option<Stamp>, index: Index) -> bool {
     old.map_or(0, |stamp| stamp.modified) == index
 }
 
-/// Whether an entry may be deleted: it is there and was last changed at that index.
+/// Whether an entry may be deleted: it exists and was last changed at `index`.
 fn may_delete(old: Option<Stamp>, index: Index) -> bool {
     old.is_some_and(|stamp| stamp.modified == index)
 }

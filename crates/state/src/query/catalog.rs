@@ -1,17 +1,17 @@
-//! Questions about the catalog. Names match without regard to case.
+//! Questions about the catalog. Names match regardless of case.
 
 use std::net::IpAddr;
 use std::sync::Arc;
 
 use crate::{Check, CheckStatus, Node, Service, State};
 
-/// How long a text must be to be tried as the beginning of a node's id.
+/// How long a text must be to be tried as a prefix of a node's id.
 const NODE_ID_PREFIX_BYTES_MIN: usize = 2;
 
 /// How many hyphens such a text may have.
 const NODE_ID_HYPHENS_MAX: usize = 4;
 
-/// The beginning of an id with its hyphens where ids have them.
+/// A prefix of an id, with hyphens where ids have them.
 fn hyphenated(prefix: &str) -> String {
     let mut text = String::with_capacity(prefix.len() + NODE_ID_HYPHENS_MAX);
     for character in prefix.chars().filter(|character| *character != '-') {
@@ -24,19 +24,19 @@ fn hyphenated(prefix: &str) -> String {
 }
 
 impl State {
-    /// The node of that name.
+    /// The node with this name.
     pub fn node(&self, name: &str) -> Option<&Arc<Node>> {
         self.catalog.node(name)
     }
 
-    /// The node of that id.
+    /// The node with this id.
     pub fn node_by_id(&self, id: &str) -> Option<&Arc<Node>> {
         self.catalog.node_by_id(id)
     }
 
-    /// The node of that name or, if there is none, the only one whose id starts so. As in 1.13.9 such a beginning is at
-    /// least two characters, and of an odd number the last one is not looked at; without its hyphens, of which there
-    /// are four at most wherever they stand, it must then be of an even number.
+    /// The node with this name or, if there is none, the only node whose id starts with the text. As in Consul 1.13.9,
+    /// such a prefix has at least two characters, and the last one is ignored if their number is odd. It may have up to
+    /// four hyphens, anywhere, and must have an even number of characters without them.
     pub fn node_by_name_or_id_prefix(&self, text: &str) -> Option<&Arc<Node>> {
         if let Some(node) = self.catalog.node(text) {
             return Some(node);
@@ -53,7 +53,7 @@ impl State {
         found.next().filter(|_| found.next().is_none())
     }
 
-    /// The nodes whose address is this one, however it is written; by name.
+    /// The nodes at this address, however they spell it; by name.
     pub fn nodes_at(&self, address: IpAddr) -> impl Iterator<Item = &Arc<Node>> + use<'_> {
         self.catalog.nodes_at(address)
     }
@@ -63,7 +63,7 @@ impl State {
         self.catalog.node_count()
     }
 
-    /// How many instances of services there are.
+    /// How many service instances there are.
     pub fn instance_count(&self) -> usize {
         self.catalog.service_count()
     }
@@ -88,17 +88,17 @@ impl State {
         self.catalog.instances(service_name)
     }
 
-    /// The services whose own address is this one, however it is written; by node and id.
+    /// The services whose own address is this one, however they spell it; by node and id.
     pub fn services_at(&self, address: IpAddr) -> impl Iterator<Item = &Arc<Service>> + use<'_> {
         self.catalog.services_at(address)
     }
 
-    /// The names of services, sorted, each once; `Web` and `web` are two, as they are in 1.13.9.
+    /// The names of all services, sorted, each once. `Web` and `web` are two names, as in Consul 1.13.9.
     pub fn service_names(&self) -> impl Iterator<Item = &str> + use<'_> {
         self.catalog.names().filter(|(_, tag)| tag.is_none()).map(|(name, _)| name)
     }
 
-    /// Each name of a service, once without a tag and then once with each tag that an instance has; sorted.
+    /// Each service name, first without a tag and then once with each tag that an instance has; sorted.
     pub fn service_tags(&self) -> impl Iterator<Item = (&str, Option<&str>)> + use<'_> {
         self.catalog.names()
     }
@@ -138,7 +138,7 @@ impl State {
         self.catalog.checks()
     }
 
-    /// The checks in a state, by node and id.
+    /// The checks with this status, by node and id.
     pub fn checks_in(&self, status: CheckStatus) -> impl Iterator<Item = &Arc<Check>> + use<'_> {
         self.catalog.checks_in(status)
     }

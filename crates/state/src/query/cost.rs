@@ -1,22 +1,23 @@
-//! Whether commands take long, so that they can be applied on a thread where nobody waits for it.
+//! Estimates whether commands take long, so that those that do can be applied on a thread where nobody has to wait.
 
 use crate::tables::fold;
 use crate::{Deregistration, Key, KeyOperation, KeyVerb, Operation, RestoreStep, SessionId, State, TxnOperation};
 
-/// How many entries the commands of a batch may change together before it counts as long. Each takes some 2 µs to 5 µs,
-/// so that a batch stays well below the 5 ms within which heartbeats do not suffer.
+/// How many entries the commands of a batch may change in total before it counts as long. Each takes 2 µs to 5 µs, so a
+/// batch stays well below 5 ms, which doesn't affect heartbeats.
 const SHORT_ENTRIES_MAX: usize = 1_000;
 
-/// How many entries creating a session counts for: it takes some 12 µs among a million.
+/// How many entries creating a session counts for. It takes some 12 µs among a million sessions.
 const SESSION_ENTRIES: usize = 4;
 
-/// How many entries a node, a service or a check counts for: each of them is in several tables, and a service with a check
-/// takes some 50 µs among 100,000.
+/// How many entries a node, a service or a check counts for. Each of them is in several tables, and registering a
+/// service with a check takes some 50 µs among 100,000.
 const CATALOG_ENTRIES: usize = 8;
 
 impl State {
-    /// Whether applying these one after the other may take more than some 5 ms. The look itself is bounded: it counts no
-    /// further than what would make it long. It goes by the state before them, and may err where one builds on another.
+    /// Whether applying these in order may take more than some 5 ms. The estimate itself is quick, because it stops
+    /// counting as soon as the answer is yes. It looks at the state before the first of them, so it may be wrong if one
+    /// builds on another.
     pub fn is_long<'a>(&self, operations: impl IntoIterator<Item = &'a Operation>) -> bool {
         let mut left = SHORT_ENTRIES_MAX;
         operations.into_iter().any(|operation| self.operation_exceeds(operation, &mut left))
@@ -40,7 +41,7 @@ impl State {
             Operation::SessionDestroy(id) => self.session_exceeds(*id, left),
             Operation::Register(registration) => {
                 let name = &registration.node.name;
-                // Known under a different name, it is renamed, and what was on it goes.
+                // A node whose id is known under a different name is renamed, which removes everything on it.
                 let renamed = self.catalog.node_by_id(&registration.node.id);
                 let renamed = renamed.filter(|known| fold(&known.name) != fold(name));
                 let parts = 1 + usize::from(registration.service.is_some()) + registration.checks.len();
@@ -67,7 +68,8 @@ impl State {
             }
             Operation::Restore(RestoreStep::Commit { .. }) => true,
             Operation::Restore(RestoreStep::Add { records, .. }) => takes(records.len(), left),
-            Operation::Restore(_) | Operation::ActivateFormat(_) => takes(1, left),
+            Operation::UpdateCoordinates(updates) => takes(updates.len(), left),
+            Operation::Restore(_) | Operation::ActivateFormat(_) | Operation::SetAutopilot(..) => takes(1, left),
         }
     }
 
@@ -79,17 +81,18 @@ impl State {
         }
     }
 
-    /// A node with all that is on it, and what the end of its sessions brings.
+    /// A node with everything on it, including the locks of its sessions.
     fn node_exceeds(&self, name: &str, left: &mut usize) -> bool {
         exceeds(self.catalog.services_on(name), left)
             || exceeds(self.catalog.checks_on(name), left)
+            || exceeds(self.coordinates.of(name), left)
             || self.sessions.on(name).any(|session| self.session_exceeds(session.id, left))
     }
 
-    /// A check counts for every service of its node, and sessions may live by it.
+    /// A check affects every service on its node, and sessions may depend on it.
     fn check_exceeds(&self, node: &str, id: &str, left: &mut usize) -> bool {
         exceeds(self.catalog.services_on(node), left)
-            || self.sessions.living_by(node, id).any(|session| self.session_exceeds(session.id, left))
+            || self.sessions.depending_on(node, id).any(|session| self.session_exceeds(session.id, left))
     }
 
     fn session_exceeds(&self, id: SessionId, left: &mut usize) -> bool {
@@ -97,7 +100,7 @@ impl State {
     }
 }
 
-/// Takes so many from what is left, and says whether that was too little.
+/// Subtracts `entries` from what is left, and returns whether that was too little.
 fn takes(entries: usize, left: &mut usize) -> bool {
     match left.checked_sub(entries) {
         Some(fewer) => {
@@ -108,7 +111,7 @@ fn takes(entries: usize, left: &mut usize) -> bool {
     }
 }
 
-/// Takes as many as there are from what is left, and says whether that was too little.
+/// Subtracts the number of entries from what is left, and returns whether that was too little.
 fn exceeds(mut entries: impl Iterator, left: &mut usize) -> bool {
     entries.any(|_| takes(1, left))
 }

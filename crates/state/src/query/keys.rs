@@ -12,17 +12,17 @@ impl State {
         self.keys.get(&Key::from(key))
     }
 
-    /// All keys that start so, in order.
+    /// All keys with this prefix, in order.
     pub fn keys_under<'a>(&'a self, prefix: &[u8]) -> impl Iterator<Item = (&'a Key, &'a Arc<KeyEntry>)> + use<'a> {
         self.keys.under(&Key::from(prefix))
     }
 
-    /// The names of the keys that start so, up to the first separator after the prefix, each once and in order. What shares a
-    /// name is passed over, however much that is.
+    /// The names of the keys with this prefix, each cut off after the first separator that follows the prefix; in
+    /// order, each once. Keys that share a name are skipped quickly, however many there are.
     pub fn key_names(&self, prefix: &[u8], separator: &[u8]) -> Vec<Key> {
-        /// From so many keys of one name on, finding the next name is quicker than going through them.
+        /// Once this many keys had the same name, a search for the next name is quicker than visiting the rest.
         const STEPS_MAX: usize = 32;
-        // In time linear in the name, however long the separator is.
+        // Takes linear time, however long the separator is.
         let finder = memmem::Finder::new(separator);
         let prefix_key = Key::from(prefix);
         let mut keys = self.keys.under_from(&prefix_key, &prefix_key).peekable();
@@ -52,7 +52,7 @@ impl State {
     }
 }
 
-/// The first possible key after all that start with `name`; none if there is no larger one.
+/// The first possible key after all keys that start with `name`; `None` if no key is larger.
 fn after_all_under(name: &[u8]) -> Option<Key> {
     let last = name.iter().rposition(|byte| *byte < u8::MAX)?;
     let mut next = name[..=last].to_vec();

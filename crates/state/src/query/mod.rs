@@ -1,6 +1,7 @@
-//! What the state can be asked, one file per family.
+//! Questions to the state, with one file per family.
 
 mod catalog;
+mod cluster;
 mod cost;
 mod keys;
 mod sessions;

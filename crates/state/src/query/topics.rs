@@ -3,8 +3,8 @@
 use crate::{Index, State, Topic};
 
 impl State {
-    /// The index of the last change of what a topic stands for, as far as that is remembered: never less than 1, and
-    /// never less than it was for the same topic.
+    /// The index of the last change to a topic, as far as it is remembered. It is never less than 1, and never less
+    /// than an earlier answer for the same topic.
     pub fn last_change(&self, topic: &Topic) -> Index {
         let header = &self.header;
         let changed = match topic {
@@ -17,6 +17,13 @@ impl State {
                 Some(session) => session.stamp.modified,
                 None => self.marks.get(topic).unwrap_or(header.floor),
             },
+            Topic::NodeCoordinate(name) => {
+                match self.coordinates.of(name).map(|coordinate| coordinate.modified).max() {
+                    Some(modified) => modified,
+                    None => self.marks.get(topic).unwrap_or(header.floor),
+                }
+            }
+            Topic::Autopilot => self.autopilot.as_ref().map_or(0, |autopilot| autopilot.stamp.modified),
             Topic::Service(name) => self.marked(topic).max(self.last_change_of_nodes(name)),
             Topic::Health(name) => {
                 self.marked(topic).max(self.last_change_of_nodes(name)).max(self.last_change_of_own_checks(name))
@@ -26,19 +33,24 @@ impl State {
         changed.max(header.restored).max(1)
     }
 
-    /// When a topic was last marked. What is there and was never marked came with a restore.
+    /// The index of the last change to any node, instance or check. No service's health changed later.
+    pub fn last_change_of_catalog(&self) -> Index {
+        [Topic::Nodes, Topic::Instances, Topic::Checks].iter().map(|topic| self.last_change(topic)).max().unwrap_or(1)
+    }
+
+    /// When a topic was last marked. Something that exists but was never marked came with a restore.
     fn marked(&self, topic: &Topic) -> Index {
         let unmarked = || if self.exists(topic) { 0 } else { self.header.floor };
         self.marks.get(topic).unwrap_or_else(unmarked)
     }
 
-    /// The last change of the nodes that a service's instances are on.
+    /// The last change to the nodes that run a service's instances.
     fn last_change_of_nodes(&self, service: &str) -> Index {
         let nodes = self.catalog.nodes_of_service(service).filter_map(|node| self.catalog.node(node));
         nodes.map(|node| node.stamp.modified).max().unwrap_or(0)
     }
 
-    /// The last change of the own checks of the nodes that a service's instances are on.
+    /// The last change to the own checks of the nodes that run a service's instances.
     fn last_change_of_own_checks(&self, service: &str) -> Index {
         self.catalog.nodes_of_service(service).map(|node| self.marks.own_checks(node)).max().unwrap_or(0)
     }

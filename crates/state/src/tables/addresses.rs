@@ -1,4 +1,4 @@
-//! Which entries of the catalog are at an address: what a reverse lookup asks, which would search all of it otherwise.
+//! Finds the entries of the catalog at an address. Without this, a reverse lookup would search the whole catalog.
 
 use std::cmp::Ordering;
 use std::net::IpAddr;
@@ -7,8 +7,8 @@ use equivalent::{Comparable, Equivalent};
 
 use crate::tables::Set;
 
-/// Keys of entries by their address. An address is compared as what it means, not as it is written
-/// (`::ffff:10.0.0.1` is 10.0.0.1); an entry whose address is a host name, or none, is not here.
+/// The keys of entries, by address. Addresses are compared by meaning, not by spelling: `::ffff:10.0.0.1` is 10.0.0.1.
+/// Entries without an address, or with a host name for one, are not included.
 #[derive(Clone, Debug, PartialEq)]
 pub(crate) struct Addresses<K: Ord>(Set<(IpAddr, K)>);
 
@@ -19,21 +19,21 @@ impl<K: Ord> Default for Addresses<K> {
 }
 
 impl<K: Ord + Clone> Addresses<K> {
-    /// Notes that an entry is at an address.
+    /// Adds an entry at an address.
     pub(crate) fn insert(&mut self, address: &str, key: K) {
         if let Ok(address) = address.parse::<IpAddr>() {
             self.0.insert((address.to_canonical(), key), ());
         }
     }
 
-    /// Forgets that an entry is at an address.
+    /// Removes an entry from an address.
     pub(crate) fn remove(&mut self, address: &str, key: K) {
         if let Ok(address) = address.parse::<IpAddr>() {
             self.0.remove(&(address.to_canonical(), key));
         }
     }
 
-    /// The keys of what is at an address, in their order.
+    /// The keys of the entries at an address, in order.
     pub(crate) fn at(&self, address: IpAddr) -> impl Iterator<Item = &K> + use<'_, K> {
         let address = address.to_canonical();
         self.0
@@ -43,7 +43,7 @@ impl<K: Ord + Clone> Addresses<K> {
     }
 }
 
-/// Where the entries of an address begin: before each of them, behind those of all smaller addresses.
+/// Where the entries of an address begin: before all of them, and after those of all smaller addresses.
 struct Start(IpAddr);
 
 impl<K> Equivalent<(IpAddr, K)> for Start {

@@ -1,4 +1,4 @@
-//! Nodes, services and checks, with the indices that questions about them need.
+//! Nodes, services and checks, with the indices needed to answer questions about them.
 
 use std::collections::BTreeSet;
 use std::net::IpAddr;
@@ -7,14 +7,15 @@ use std::sync::Arc;
 use crate::tables::{Addresses, Lookup, Name, Names, Set, Table, fold};
 use crate::{Check, CheckStatus, Node, Service};
 
-/// The catalog family. All names in keys are folded, but those of `names`.
+/// The catalog family. Names in keys are folded, except in `names`.
 ///
-/// - A service's node is in `nodes`; a check's too, and its service, if it names one, is in `services`.
-/// - All tables but `nodes`, `services` and `checks` are those three seen from another side.
+/// - A service's node is always in `nodes`. A check's node is, too, and if the check names a service, that is in
+///   `services`.
+/// - All other tables are indices of `nodes`, `services` and `checks`.
 #[derive(Clone, Debug, Default, PartialEq)]
 pub(crate) struct Catalog {
     nodes: Table<Name, Arc<Node>>,
-    /// By id and name. Only records that no sound state gives let two nodes have one id; the first name counts then.
+    /// By id and name. Two nodes can share an id only if damaged records say so; then the first name counts.
     node_ids: Set<Names<2>>,
     /// By address and name.
     nodes_by_address: Addresses<Name>,
@@ -22,14 +23,14 @@ pub(crate) struct Catalog {
     services: Table<Names<2>, Arc<Service>>,
     /// By name, node and id.
     instances: Set<Names<3>>,
-    /// By address of its own, node and id.
+    /// By the service's own address, node and id.
     services_by_address: Addresses<Names<2>>,
-    /// How many instances have a name, under `None`, and how many of them have a tag. Names and tags are as registered:
-    /// `Web` and `web` are listed as two.
+    /// How many instances have each name (under `None`) and how many of those have each tag. Names and tags are spelt
+    /// as registered, so `Web` and `web` are listed as two.
     names: Table<(Name, Option<Name>), usize>,
     /// By node and id.
     checks: Table<Names<2>, Arc<Check>>,
-    /// By node, service id (empty for the node's own) and id.
+    /// By node, service id (empty for the node's own checks) and check id.
     checks_by_instance: Set<Names<3>>,
     /// By service name, node and id.
     checks_by_service: Set<Names<3>>,
@@ -37,19 +38,19 @@ pub(crate) struct Catalog {
 }
 
 impl Catalog {
-    /// The node of that name.
+    /// The node with this name.
     pub(crate) fn node(&self, name: &str) -> Option<&Arc<Node>> {
         self.nodes.get(&*fold(name))
     }
 
-    /// The node of that id.
+    /// The node with this id.
     pub(crate) fn node_by_id(&self, id: &str) -> Option<&Arc<Node>> {
         let id = fold(id);
         let (key, ()) = self.node_ids.starting_at(&Lookup([&id, ""])).next()?;
         if key.name(0) == id { self.nodes.get(key.name(1)) } else { None }
     }
 
-    /// The nodes whose id starts so, in the order of their ids.
+    /// The nodes whose id has this prefix, by id.
     pub(crate) fn nodes_by_id_prefix(&self, prefix: &str) -> impl Iterator<Item = &Arc<Node>> + use<'_> {
         let prefix = fold(prefix).into_owned();
         self.node_ids
@@ -68,7 +69,7 @@ impl Catalog {
         self.nodes.len()
     }
 
-    /// How many services there are on all nodes.
+    /// How many services all nodes have in total.
     pub(crate) fn service_count(&self) -> usize {
         self.services.len()
     }
@@ -97,7 +98,7 @@ impl Catalog {
         self.services.values()
     }
 
-    /// The services that have this address of their own, by node and id.
+    /// The services whose own address is this one, by node and id.
     pub(crate) fn services_at(&self, address: IpAddr) -> impl Iterator<Item = &Arc<Service>> + use<'_> {
         self.services_by_address.at(address).filter_map(|key| self.services.get(key))
     }
@@ -110,7 +111,7 @@ impl Catalog {
         })
     }
 
-    /// The nodes that instances of a service are on, by name, folded, each once.
+    /// The folded names of the nodes that run instances of a service, each once.
     pub(crate) fn nodes_of_service(&self, name: &str) -> impl Iterator<Item = &str> + use<'_> {
         let mut last = None;
         self.instance_keys(name).map(|key| key.name(1)).filter(move |node| last.replace(*node) != Some(*node))
@@ -124,7 +125,7 @@ impl Catalog {
             .map(|(key, ())| key)
     }
 
-    /// The names of services and, after each, its tags; sorted.
+    /// The names of services, each followed by its tags; sorted.
     pub(crate) fn names(&self) -> impl Iterator<Item = (&str, Option<&str>)> + use<'_> {
         self.names.iter().map(|((name, tag), _)| (&**name, tag.as_deref()))
     }
@@ -143,7 +144,7 @@ impl Catalog {
             .map(|(_, check)| check)
     }
 
-    /// The checks of an instance, or those of the node itself if the id is empty; by id.
+    /// The checks of an instance, or of the node itself if `service` is empty; by id.
     pub(crate) fn checks_of(&self, node: &str, service: &str) -> impl Iterator<Item = &Arc<Check>> + use<'_> {
         let (node, service) = (fold(node).into_owned(), fold(service).into_owned());
         self.checks_by_instance
@@ -166,7 +167,7 @@ impl Catalog {
         self.checks.values()
     }
 
-    /// The checks in a state, by node and id.
+    /// The checks with this status, by node and id.
     pub(crate) fn checks_in(&self, status: CheckStatus) -> impl Iterator<Item = &Arc<Check>> + use<'_> {
         self.checks_by_status
             .starting_at(&(status, Names::new(["", ""])))
@@ -174,7 +175,7 @@ impl Catalog {
             .filter_map(|((_, key), ())| self.checks.get(key))
     }
 
-    /// Puts a node in the place of the one of that name.
+    /// Adds a node, replacing any with the same name.
     pub(crate) fn put_node(&mut self, node: Arc<Node>) {
         let name: Name = fold(&node.name).into();
         let id = fold(&node.id);
@@ -187,7 +188,7 @@ impl Catalog {
         self.nodes_by_address.insert(&node.address, name);
     }
 
-    /// Removes a node, on which nothing is left.
+    /// Removes a node that has nothing left on it.
     pub(crate) fn remove_node(&mut self, name: &str) {
         let name: Name = fold(name).into();
         if let Some(old) = self.nodes.remove(&*name) {
@@ -200,7 +201,8 @@ impl Catalog {
         self.nodes_by_address.remove(&old.address, name.clone());
     }
 
-    /// Puts a service in the place of the one of that node and id. Tells whether a name or a tag appeared or went.
+    /// Adds a service, replacing any with the same node and id. Returns whether a name or a tag appeared or
+    /// disappeared.
     pub(crate) fn put_service(&mut self, service: Arc<Service>) -> bool {
         let key = Names::new([&fold(&service.node), &fold(&service.id)]);
         let appeared = self.add_names(&service);
@@ -213,21 +215,21 @@ impl Catalog {
         appeared || went
     }
 
-    /// Removes a service. Tells whether a name or a tag went.
+    /// Removes a service. Returns whether a name or a tag disappeared.
     pub(crate) fn remove_service(&mut self, node: &str, id: &str) -> bool {
         let key = Names::new([&fold(node), &fold(id)]);
         let Some(old) = self.services.remove(&key) else { return false };
         self.remove_service_indices(&key, &old)
     }
 
-    /// Removes a service from all tables but that of services. Tells whether a name or a tag went.
+    /// Removes a service from all tables except `services`. Returns whether a name or a tag disappeared.
     fn remove_service_indices(&mut self, key: &Names<2>, old: &Service) -> bool {
         self.instances.remove(&instance_key(old));
         self.services_by_address.remove(&old.address, key.clone());
         self.remove_names(old)
     }
 
-    /// Puts a check in the place of the one of that node and id.
+    /// Adds a check, replacing any with the same node and id.
     pub(crate) fn put_check(&mut self, check: Arc<Check>) {
         let key = Names::new([&fold(&check.node), &fold(&check.id)]);
         if let Some(old) = self.checks.insert(key.clone(), check.clone()) {
@@ -256,7 +258,7 @@ impl Catalog {
         self.checks_by_status.remove(&(old.status, key.clone()));
     }
 
-    /// Counts an instance's name and tags; tells whether one of them is new.
+    /// Counts an instance's name and tags. Returns whether any of them is new.
     fn add_names(&mut self, service: &Service) -> bool {
         let mut appeared = false;
         for key in counted_names(service) {
@@ -267,7 +269,7 @@ impl Catalog {
         appeared
     }
 
-    /// Takes an instance's name and tags from the counts; tells whether one of them was the last.
+    /// Subtracts an instance's name and tags from the counts. Returns whether any of them disappeared.
     fn remove_names(&mut self, service: &Service) -> bool {
         let mut went = false;
         for key in counted_names(service) {
@@ -289,7 +291,7 @@ fn instance_key(service: &Service) -> Names<3> {
     Names::new([&fold(&service.name), &fold(&service.node), &fold(&service.id)])
 }
 
-/// What an instance counts for: its name, and its name with each tag, once.
+/// What an instance is counted under: its name, and its name with each of its tags.
 fn counted_names(service: &Service) -> BTreeSet<(Name, Option<Name>)> {
     let name: Name = (&*service.name).into();
     let tags = service.tags.iter().map(|tag| Some(Name::from(&**tag)));

@@ -1,4 +1,4 @@
-//! The keys, what was deleted of them, who holds their locks and which locks are delayed.
+//! Keys, tombstones of deleted keys, who holds which locks, and lock delays.
 
 use std::sync::Arc;
 
@@ -8,9 +8,9 @@ use crate::{Index, Key, KeyEntry, SessionId};
 
 /// The key-value family.
 ///
-/// - A key is in `entries` or in `tombstones` or in neither, never in both.
-/// - `tombstones_by_index` and `held_by` are `tombstones` and `entries` seen from the other side.
-/// - `spans` has the newest change of each part of both.
+/// - A key is in `entries`, in `tombstones` or in neither, but never in both.
+/// - `tombstones_by_index` and `held_by` are indices of `tombstones` and `entries`.
+/// - `spans` knows the newest change in each range of both.
 #[derive(Clone, Debug, Default, PartialEq)]
 pub(crate) struct Keys {
     entries: Table<Key, Arc<KeyEntry>>,
@@ -18,7 +18,7 @@ pub(crate) struct Keys {
     tombstones_by_index: Set<(Index, Key)>,
     held_by: Set<(SessionId, Key)>,
     spans: Spans,
-    /// Until when, in the state's milliseconds, a key can't be acquired.
+    /// When each key can be locked again, in milliseconds of the state's clock.
     delays: Table<Key, u64>,
 }
 
@@ -28,12 +28,12 @@ impl Keys {
         self.entries.get(key)
     }
 
-    /// All keys that start so, in order.
+    /// All keys with this prefix, in order.
     pub(crate) fn under<'a>(&'a self, prefix: &Key) -> impl Iterator<Item = (&'a Key, &'a Arc<KeyEntry>)> + use<'a> {
         self.under_from(prefix, prefix)
     }
 
-    /// The keys that start so, from one on.
+    /// The keys with this prefix, starting at `from`.
     pub(crate) fn under_from<'a>(
         &'a self,
         prefix: &Key,
@@ -58,13 +58,13 @@ impl Keys {
         self.entries.last().map(|(key, _)| key)
     }
 
-    /// When a key that is not there was deleted, unless that is forgotten.
+    /// When a key that doesn't exist was deleted, unless that was forgotten.
     pub(crate) fn tombstone(&self, key: &Key) -> Option<Index> {
         self.tombstones.get(key).copied()
     }
 
-    /// When a key that starts so was last written or deleted. It may be a deletion that is forgotten by now, and 0 if there
-    /// was none.
+    /// When a key with this prefix was last written or deleted; 0 if never. The deletion may be one whose tombstone was
+    /// forgotten.
     pub(crate) fn last_change_under(&self, prefix: &Key) -> Index {
         let (newest, parts) = self.spans.under(prefix);
         let is_under = |(key, _): &(&Key, Index)| key.as_bytes().starts_with(prefix.as_bytes());
@@ -75,19 +75,19 @@ impl Keys {
         })
     }
 
-    /// The keys of a part that are there, each with its last change.
+    /// The existing keys of a part, each with its last change.
     fn entries_in<'a>(&'a self, part: &'a Part) -> impl Iterator<Item = (&'a Key, Index)> {
         let entries = self.entries.starting_at(&part.from).map(|(key, entry)| (key, entry.stamp.modified));
         entries.take_while(|(key, _)| part.until.as_ref().is_none_or(|until| *key < until))
     }
 
-    /// The keys of a part that are known to be deleted, each with the time of it.
+    /// The keys of a part that have a tombstone, each with the index of its deletion.
     fn tombstones_in<'a>(&'a self, part: &'a Part) -> impl Iterator<Item = (&'a Key, Index)> {
         let tombstones = self.tombstones.starting_at(&part.from).map(|(key, index)| (key, *index));
         tombstones.take_while(|(key, _)| part.until.as_ref().is_none_or(|until| *key < until))
     }
 
-    /// A key was written or deleted; `is_new` if it was neither there nor known to be deleted.
+    /// Records that a key was written or deleted. `is_new` means that it had neither an entry nor a tombstone.
     fn changed(&mut self, key: &Key, index: Index, is_new: bool) {
         if let Some(part) = self.spans.note(key, index, is_new) {
             let changes = self.entries_in(&part).chain(self.tombstones_in(&part));
@@ -106,7 +106,7 @@ impl Keys {
             .map(|((_, key), ())| key)
     }
 
-    /// Puts an entry in the place of what was there, a tombstone included.
+    /// Sets the entry of a key, replacing an old entry or a tombstone.
     pub(crate) fn put(&mut self, key: Key, entry: Arc<KeyEntry>) {
         let (now, index) = (entry.session, entry.stamp.modified);
         let old = self.entries.insert(key.clone(), entry);
@@ -115,7 +115,7 @@ impl Keys {
         self.changed(&key, index, is_new);
     }
 
-    /// Puts entries, keys in growing order, none of them there yet. See [`Table::extend_sorted`].
+    /// Adds entries that don't exist yet, with keys in ascending order. See [`Table::extend_sorted`].
     pub(crate) fn extend_sorted(&mut self, entries: Vec<(Key, Arc<KeyEntry>)>) {
         let Some((first, _)) = entries.first() else { return };
         let last = self.entries.last().map(|(key, _)| key).max(self.tombstones.last().map(|(key, _)| key));
@@ -142,14 +142,14 @@ impl Keys {
         }
     }
 
-    /// Leaves a tombstone for a key that is not there.
+    /// Leaves a tombstone for a key that doesn't exist.
     pub(crate) fn put_tombstone(&mut self, key: Key, index: Index) {
         let is_new = !self.forget_tombstone(&key);
         self.bury(key.clone(), index);
         self.changed(&key, index, is_new);
     }
 
-    /// Forgets the oldest tombstone if it is not younger than `up_to`, and gives its index.
+    /// Forgets the oldest tombstone, unless it is newer than `up_to`. Returns its index.
     pub(crate) fn reap_tombstone(&mut self, up_to: Index) -> Option<Index> {
         let (oldest, ()) = self.tombstones_by_index.first()?;
         let (index, key) = oldest.clone();
@@ -160,7 +160,7 @@ impl Keys {
         Some(index)
     }
 
-    /// The tombstones that are not younger than an index, oldest first.
+    /// The tombstones up to an index, oldest first.
     pub(crate) fn tombstones_up_to(&self, up_to: Index) -> impl Iterator<Item = &(Index, Key)> + use<'_> {
         self.tombstones_by_index.keys().take_while(move |(index, _)| *index <= up_to)
     }
@@ -170,12 +170,12 @@ impl Keys {
         self.tombstones.iter()
     }
 
-    /// All locks that are held: by whom, and which key.
+    /// All locks that are held, with their holders.
     pub(crate) fn holds(&self) -> impl Iterator<Item = &(SessionId, Key)> + use<'_> {
         self.held_by.keys()
     }
 
-    /// Until when a key can't be acquired; 0 if it can.
+    /// Until when a key can't be locked; 0 if it can be.
     pub(crate) fn delayed_until(&self, key: &Key) -> u64 {
         self.delays.get(key).copied().unwrap_or(0)
     }
@@ -185,17 +185,17 @@ impl Keys {
         self.delays.iter()
     }
 
-    /// Lets a key not be acquired before that time.
+    /// Keeps a key from being locked before this time.
     pub(crate) fn delay(&mut self, key: Key, until_ms: u64) {
         self.delays.insert(key, until_ms);
     }
 
-    /// Forgets the delay of a key.
+    /// Ends the lock delay of a key.
     pub(crate) fn end_delay(&mut self, key: &Key) {
         self.delays.remove(key);
     }
 
-    /// Moves the session that holds a key's lock in the index of holders.
+    /// Updates the index of lock holders.
     fn hold(&mut self, key: &Key, from: Option<SessionId>, to: Option<SessionId>) {
         if from == to {
             return;
@@ -213,7 +213,7 @@ impl Keys {
         self.tombstones_by_index.insert((index, key), ());
     }
 
-    /// Tells whether there was one.
+    /// Returns whether there was one.
     fn forget_tombstone(&mut self, key: &Key) -> bool {
         let Some(index) = self.tombstones.remove(key) else { return false };
         self.tombstones_by_index.remove(&(index, key.clone()));
@@ -229,10 +229,10 @@ mod tests {
     use super::*;
     use crate::Stamp;
 
-    /// More keys than three spans hold.
+    /// Enough keys for more than three spans.
     const KEYS: u32 = 4_000;
 
-    /// A key with three parts.
+    /// A key with three segments.
     fn key(number: u32) -> Key {
         Key::from(&*format!("{}/{}/{}", number % 7, number % 61, number))
     }
@@ -242,7 +242,7 @@ mod tests {
         Arc::new(KeyEntry { value: Default::default(), flags: 0, session: None, lock_index: 0, stamp })
     }
 
-    /// The same, with a look at every key.
+    /// The same answer, found by looking at every key.
     fn looked_up(keys: &Keys, prefix: &str) -> Index {
         let all = keys.entries().map(|(key, entry)| (key, entry.stamp.modified));
         let all = all.chain(keys.tombstones().map(|(key, index)| (key, *index)));
@@ -254,7 +254,7 @@ mod tests {
         #![proptest_config(ProptestConfig::with_cases(24))]
 
         #[test]
-        fn the_last_change_under_a_prefix_is_that_of_its_keys(
+        fn the_last_change_under_a_prefix_is_the_last_change_of_its_keys(
             loaded in 0..KEYS,
             changes in vec((0..KEYS, any::<bool>()), 0..6_000),
             reaped_up_to in 0..8_000_u64,

@@ -1,11 +1,12 @@
-//! What the state is made of: persistent tables, grouped by family, each with the indices that questions need.
+//! The tables of the state: persistent maps, grouped by family, each with the indices needed to answer questions.
 //!
-//! A [`Table`] is a B+ tree whose nodes are shared between clones. A clone costs one reference count, and a write to a
-//! table that has clones copies the nodes on the path to the entry. So readers hold a whole state without a lock, and a
-//! transaction works on a clone that it throws away if it fails.
+//! A [`Table`] is a B+ tree whose nodes are shared between clones. A clone increments one reference count, and a write
+//! to a table that has clones copies the nodes on the path to the entry. So a reader can hold a whole state without a
+//! lock, and a transaction can work on a clone that is thrown away if it fails.
 
 mod addresses;
 mod catalog;
+mod coordinates;
 mod keys;
 mod names;
 mod sessions;
@@ -14,7 +15,9 @@ mod table;
 
 pub(crate) use addresses::Addresses;
 pub(crate) use catalog::Catalog;
+pub(crate) use coordinates::Coordinates;
 pub(crate) use keys::Keys;
-pub(crate) use names::{Lookup, Name, Names, fold};
+pub use names::fold;
+pub(crate) use names::{Lookup, Name, Names};
 pub(crate) use sessions::Sessions;
 pub(crate) use table::{Set, Table};

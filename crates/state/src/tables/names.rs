@@ -1,4 +1,4 @@
-//! Names as the catalog compares them, and the compound keys made of them.
+//! Names as the catalog compares them, and compound keys made of names.
 
 use std::borrow::Cow;
 use std::cmp::Ordering;
@@ -6,11 +6,11 @@ use std::sync::Arc;
 
 use equivalent::{Comparable, Equivalent};
 
-/// A name in lower case, shared by the tables that it is in.
+/// A folded name, shared by the tables that contain it.
 pub(crate) type Name = Arc<str>;
 
-/// A name as it is compared: without regard to case.
-pub(crate) fn fold(name: &str) -> Cow<'_, str> {
+/// Folds the name of a node or service, which match regardless of case. Two names are the same if they are equal after this.
+pub fn fold(name: &str) -> Cow<'_, str> {
     if name.bytes().all(|byte| byte.is_ascii() && !byte.is_ascii_uppercase()) {
         Cow::Borrowed(name)
     } else {
@@ -18,20 +18,19 @@ pub(crate) fn fold(name: &str) -> Cow<'_, str> {
     }
 }
 
-/// A key of `N` names, ordered by the first, then by the second and so on.
+/// A key made of `N` names, ordered by the first, then by the second and so on.
 ///
-/// They are one text on the heap, since a write copies the nodes of its tables that are shared with readers: for each
-/// key in them it counts one more reference and no more, and finding a key looks at one place in memory for each
-/// comparison.
+/// All names are one text on the heap. A write copies those nodes of its tables that readers share, and so increments
+/// only one reference count for each key in them; and a comparison reads only one place in memory.
 #[derive(Clone, PartialEq, Eq)]
 pub(crate) struct Names<const N: usize> {
     joined: Arc<str>,
-    /// Where each name ends. A name comes from a request or a record, which are far shorter than 4 GiB.
+    /// Where each name ends. Names come from requests and records, which are far shorter than 4 GiB.
     ends: [u32; N],
 }
 
 impl<const N: usize> Names<N> {
-    /// The key of these names, which are folded already.
+    /// The key of these names, which must be folded.
     pub(crate) fn new(names: [&str; N]) -> Self {
         let mut end = 0;
         let ends = names.map(|name| {
@@ -70,8 +69,8 @@ impl<const N: usize> std::fmt::Debug for Names<N> {
     }
 }
 
-/// The same key, borrowed, for looking up. A name that is empty sorts before all others, so that a lookup with trailing
-/// empty names starts a scan.
+/// The same key, borrowed, for lookups. An empty name sorts before all others, so a lookup that ends in empty names is
+/// the start of a range.
 pub(crate) struct Lookup<'a, const N: usize>(pub(crate) [&'a str; N]);
 
 impl<const N: usize> Equivalent<Names<N>> for Lookup<'_, N> {

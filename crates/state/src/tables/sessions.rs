@@ -1,12 +1,12 @@
-//! The sessions, by their node and by the checks they live by.
+//! The sessions, indexed by their node and by the checks they depend on.
 
 use std::sync::Arc;
 
 use crate::tables::{Lookup, Name, Names, Set, Table, fold};
 use crate::{Session, SessionId};
 
-/// The session family. `by_node` and `by_check` are `all` seen from the other side, with folded names; neither has an
-/// empty set. They are tables of sets, and not sets of pairs, so that a name is there once and not once for each session.
+/// The session family. `by_node` and `by_check` are indices of `all`, with folded names, and never contain an empty
+/// set. They are tables of sets rather than sets of pairs, so that each name is stored once and not once per session.
 #[derive(Clone, Debug, Default, PartialEq)]
 pub(crate) struct Sessions {
     all: Table<SessionId, Arc<Session>>,
@@ -16,23 +16,23 @@ pub(crate) struct Sessions {
 }
 
 impl Sessions {
-    /// The session of that id.
+    /// The session with this id.
     pub(crate) fn get(&self, id: SessionId) -> Option<&Arc<Session>> {
         self.all.get(&id)
     }
 
-    /// All, in the order of their ids.
+    /// All sessions, by id.
     pub(crate) fn iter(&self) -> impl Iterator<Item = &Arc<Session>> + use<'_> {
         self.all.values()
     }
 
-    /// Those of a node, in the order of their ids.
+    /// The sessions of a node, by id.
     pub(crate) fn on(&self, node: &str) -> impl Iterator<Item = &Arc<Session>> + use<'_> {
         self.each_of(self.by_node.get(&*fold(node)))
     }
 
-    /// Those that live by a check, in the order of their ids.
-    pub(crate) fn living_by(&self, node: &str, check: &str) -> impl Iterator<Item = &Arc<Session>> + use<'_> {
+    /// The sessions that depend on a check, by id.
+    pub(crate) fn depending_on(&self, node: &str, check: &str) -> impl Iterator<Item = &Arc<Session>> + use<'_> {
         self.each_of(self.by_check.get(&Lookup([&fold(node), &fold(check)])))
     }
 
@@ -40,7 +40,7 @@ impl Sessions {
         ids.into_iter().flat_map(Set::keys).filter_map(|id| self.all.get(id))
     }
 
-    /// Adds a session that is not there.
+    /// Adds a session that doesn't exist yet.
     pub(crate) fn put(&mut self, session: Arc<Session>) {
         let id = session.id;
         let node = fold(&session.node);

@@ -1,45 +1,45 @@
-//! When the keys under a prefix last changed, without a look at each of them.
+//! When the keys under a prefix last changed, without looking at each of them.
 //!
-//! All keys that could be are cut into *spans* that follow each other. A span knows its newest change. A prefix covers whole
-//! spans, of which that is read off, and parts of at most two others, whose keys are looked at.
+//! The range of all possible keys is cut into *spans*, and each span knows its newest change. A prefix covers whole
+//! spans, for which the answer is known, and parts of at most two others, whose keys are looked at.
 //!
-//! A span does not forget the deletion of a key whose tombstone was reaped. That changes no answer: none is older than the
-//! floor, and no reaped tombstone was newer than that.
+//! A span still remembers the deletion of a key after the tombstone was reaped. That changes no answer: answers are
+//! never below the floor, and the floor is at least as high as any reaped tombstone.
 
 use crate::tables::Table;
 use crate::{Index, Key};
 
-/// How many keys a span may have. More make the keys looked at more, fewer make the spans more.
+/// How many keys a span may have. Larger spans mean more keys to look at, smaller ones more spans.
 const KEYS_MAX: usize = 1024;
 
-/// The spans, by their first possible key. The first of them begins at the empty key.
+/// The spans, by their first possible key. The first one begins at the empty key.
 #[derive(Clone, Debug, Default)]
 pub(super) struct Spans(Table<Key, Span>);
 
 #[derive(Clone, Copy, Debug)]
 struct Span {
-    /// When a key of it last changed.
+    /// When one of its keys last changed.
     newest: Index,
-    /// How many keys it has at most, deleted ones included.
+    /// An upper bound on the number of its keys, including deleted ones.
     keys_max: usize,
 }
 
-/// Where keys are cut depends on the order in which they came, and says nothing about them.
+/// The cuts depend on the order in which keys arrived, and have no meaning.
 impl PartialEq for Spans {
     fn eq(&self, _: &Self) -> bool {
         true
     }
 }
 
-/// The keys from one on, up to another or to the end.
+/// The keys from `from` up to `until`, or to the end.
 pub(super) struct Part {
     pub(super) from: Key,
     pub(super) until: Option<Key>,
 }
 
 impl Spans {
-    /// A key changed; `is_new` if it was neither there nor known to be deleted. Gives a span that has too many keys since then,
-    /// for [`Self::divide`].
+    /// Records a change to a key; `is_new` means that it had neither an entry nor a tombstone. Returns the span if it
+    /// has too many keys now, for [`Self::divide`].
     pub(super) fn note(&mut self, key: &Key, index: Index, is_new: bool) -> Option<Part> {
         let Some((from, span)) = self.0.last_up_to_mut(key) else {
             self.0.insert(Key::from(""), Span { newest: index, keys_max: 1 });
@@ -55,7 +55,7 @@ impl Spans {
         Some(Part { from, until })
     }
 
-    /// Counts the keys of a span, given in order with their last changes, and makes two spans of it if they are many.
+    /// Recounts the keys of a span, given in order with their last changes, and splits it if there are many.
     pub(super) fn divide(&mut self, from: Key, changes: &[(Key, Index)]) {
         let is_crowded = changes.len() > KEYS_MAX / 2;
         let (first, second) = changes.split_at(if is_crowded { changes.len() / 2 } else { changes.len() });
@@ -65,7 +65,7 @@ impl Spans {
         self.0.insert(from, Span::of(first));
     }
 
-    /// Adds keys in order that are larger than all there are.
+    /// Adds keys that are in order and larger than all existing ones.
     pub(super) fn append(&mut self, changes: &[(Key, Index)]) {
         for part in changes.chunks(KEYS_MAX / 2) {
             let start = if self.0.len() == 0 { Key::from("") } else { part[0].0.clone() };
@@ -73,7 +73,7 @@ impl Spans {
         }
     }
 
-    /// The newest change in the spans that a prefix covers whole, and the parts of others that it covers.
+    /// The newest change in the spans that a prefix covers completely, and the parts of other spans that it covers.
     pub(super) fn under(&self, prefix: &Key) -> (Index, Vec<Part>) {
         let is_under = |key: &Key| key.as_bytes().starts_with(prefix.as_bytes());
         let mut starts = self.0.starting_at(prefix).take_while(|(start, _)| is_under(start));

@@ -1,4 +1,4 @@
-//! A sorted map whose clones share what they have in common.
+//! A sorted map whose clones share memory.
 
 use std::fmt::{Debug, Formatter};
 use std::ops::Bound;
@@ -8,7 +8,7 @@ use imbl::OrdMap;
 use imbl::ordmap::RangedIter;
 use imbl::shared_ptr::DefaultSharedPtr;
 
-/// A sorted map. Cloning it is one reference count.
+/// A sorted map. Cloning it increments one reference count.
 #[derive(Clone, PartialEq)]
 pub(crate) struct Table<K: Ord, V>(OrdMap<K, V>);
 
@@ -33,17 +33,17 @@ impl<K: Ord + Clone, V: Clone> Table<K, V> {
         self.0.get(key)
     }
 
-    /// Sets the value of a key and gives the one it had.
+    /// Sets the value of a key and returns the old one.
     pub(crate) fn insert(&mut self, key: K, value: V) -> Option<V> {
         self.0.insert(key, value)
     }
 
-    /// Removes a key and gives the value it had.
+    /// Removes a key and returns its value.
     pub(crate) fn remove<Q: Comparable<K> + ?Sized>(&mut self, key: &Q) -> Option<V> {
         self.0.remove(key)
     }
 
-    /// The value of a key, to be changed in place; `key` makes the key of a value that is not there yet.
+    /// The value of a key, for changing it in place. `key` makes the key if there is none yet.
     pub(crate) fn get_or_default<Q: Comparable<K> + ?Sized>(&mut self, lookup: &Q, key: impl FnOnce() -> K) -> &mut V
     where
         V: Default,
@@ -51,16 +51,16 @@ impl<K: Ord + Clone, V: Clone> Table<K, V> {
         if self.0.get(lookup).is_none() {
             self.0.insert(key(), V::default());
         }
-        self.0.get_mut(lookup).expect("it was there or has just been put there")
+        self.0.get_mut(lookup).expect("the key exists or was just inserted")
     }
 
-    /// Inserts entries whose keys grow, fast and without waste.
+    /// Inserts entries with ascending keys, quickly and without wasting memory.
     ///
-    /// Insertion in order splits each leaf in the middle and leaves both halves half full for good. Here every second
-    /// entry goes first, and those between them then fill the halves. It is done by the window, so that both passes
-    /// work on leaves that are still in the cache.
+    /// Inserting in order would split each leaf in the middle and leave both halves half full for good. Here every
+    /// second entry goes first, and the ones in between then fill the halves. This is done window by window, so that
+    /// both passes work on leaves that are still in the cache.
     pub(crate) fn extend_sorted(&mut self, entries: Vec<(K, V)>) {
-        /// Some 128 leaves of 16 entries.
+        /// About 128 leaves of 16 entries.
         const WINDOW_ENTRIES: usize = 2048;
         let mut between = Vec::with_capacity(WINDOW_ENTRIES / 2);
         for (position, (key, value)) in entries.into_iter().enumerate() {
@@ -106,7 +106,7 @@ impl<K: Ord + Clone, V: Clone> Table<K, V> {
         self.0.range::<(Bound<&Q>, Bound<&Q>), Q>((Bound::Included(key), Bound::Unbounded))
     }
 
-    /// The last entry up to a key, to be changed in place.
+    /// The last entry up to and including a key, for changing it in place.
     pub(crate) fn last_up_to_mut<Q: Comparable<K> + ?Sized>(&mut self, key: &Q) -> Option<(&K, &mut V)> {
         self.0.get_prev_mut(key)
     }
@@ -123,7 +123,7 @@ impl<K: Ord + Clone, V: Clone> Table<K, V> {
 }
 
 impl<K: Ord + Clone, T: Ord + Clone> Table<K, Set<T>> {
-    /// Removes an item from the set of a key, and the set if that was the last.
+    /// Removes an item from the set of a key, and the set once it is empty.
     pub(crate) fn remove_from<Q: Comparable<K> + ?Sized>(&mut self, key: &Q, item: &T) {
         if let Some(set) = self.0.get_mut(key) {
             set.remove(item);

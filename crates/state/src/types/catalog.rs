@@ -1,24 +1,30 @@
-//! Nodes, their services and the checks of both.
+//! Nodes, their services, and the checks of both.
 
 use std::collections::BTreeMap;
 use std::sync::Arc;
 
 use super::Stamp;
 
+/// The service through which clients find the servers.
+pub const SERVER_SERVICE: &str = "consul";
+
+/// The check that the leader keeps for each member of the cluster, and for no other node.
+pub const MEMBERSHIP_CHECK: &str = "serfHealth";
+
 /// A host.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Hash)]
 pub struct Node {
-    /// Its UUID as registered; empty if the registration gave none.
+    /// The UUID it was registered with; empty if there was none.
     pub id: String,
-    /// Its name, unique without regard to case.
+    /// The name, unique regardless of case.
     pub name: String,
-    /// Its address: an IP or a host name.
+    /// The address: an IP or a host name.
     pub address: String,
     /// Addresses by purpose: `lan`, `wan`, `lan_ipv4` and so on.
     pub tagged_addresses: BTreeMap<String, String>,
-    /// Free key-value pairs.
+    /// Arbitrary key-value pairs.
     pub meta: BTreeMap<String, String>,
-    /// Its region and zone as JSON, given back as they came; empty for none.
+    /// The region and zone as JSON, returned as registered; empty for none.
     pub locality: String,
     /// When it was created and last changed.
     pub stamp: Stamp,
@@ -33,33 +39,33 @@ pub struct Service {
     pub id: String,
     /// The name under which it is discovered.
     pub name: String,
-    /// Labels, in the order given. Its checks share them.
+    /// Labels, in the order given. The service's checks share them.
     pub tags: Arc<[String]>,
-    /// Its own address; empty means its node's.
+    /// The service's own address; if empty, its node's address applies.
     pub address: String,
     /// Addresses by purpose, each with a port.
     pub tagged_addresses: BTreeMap<String, ServiceAddress>,
-    /// Free key-value pairs.
+    /// Arbitrary key-value pairs.
     pub meta: BTreeMap<String, String>,
     /// Its port; 0 for none.
     pub port: i64,
     /// The path of its Unix socket; empty for none.
     pub socket_path: String,
-    /// How much traffic it wants beside its peers.
+    /// How much traffic it wants compared to other instances.
     pub weights: Weights,
     /// Whether others may change its tags in the catalog.
     pub enable_tag_override: bool,
-    /// The kind (`connect-proxy` and so on), given back as it came; empty for a typical service.
+    /// The kind (`connect-proxy` and so on), returned as registered; empty for a typical service.
     pub kind: String,
-    /// The proxy part of the registration as JSON, given back as it came; empty for none.
+    /// The `Proxy` part of the registration as JSON, returned as registered; empty for none.
     pub proxy: String,
-    /// The connect part of the registration as JSON, given back as it came; empty for none.
+    /// The `Connect` part of the registration as JSON, returned as registered; empty for none.
     pub connect: String,
-    /// Its named ports as JSON, given back as they came; empty for none.
+    /// The named ports as JSON, returned as registered; empty for none.
     pub ports: String,
-    /// Its region and zone as JSON, given back as they came; empty for none.
+    /// The region and zone as JSON, returned as registered; empty for none.
     pub locality: String,
-    /// Its part for agents of artificial intelligence as JSON, given back as it came; empty for none.
+    /// The part of the registration for AI agents as JSON, returned as registered; empty for none.
     pub ai: String,
     /// When it was created and last changed.
     pub stamp: Stamp,
@@ -74,12 +80,12 @@ pub struct ServiceAddress {
     pub port: i64,
 }
 
-/// How much traffic an instance wants beside its peers, by its state.
+/// How much traffic an instance wants compared to others, by its health.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Hash)]
 pub struct Weights {
-    /// While it passes.
+    /// The weight while it is passing.
     pub passing: i64,
-    /// While it warns.
+    /// The weight while it has warnings.
     pub warning: i64,
 }
 
@@ -89,23 +95,23 @@ impl Default for Weights {
     }
 }
 
-/// The state of a check.
+/// The status of a check.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, PartialOrd, Ord, Hash)]
 pub enum CheckStatus {
     /// Healthy.
     Passing,
-    /// Worth a look, still in service.
+    /// Needs attention, but still in service.
     Warning,
-    /// Out of service. Also what a check is until it says otherwise.
+    /// Out of service. This is also the status of a check that hasn't run yet.
     #[default]
     Critical,
 }
 
 impl CheckStatus {
-    /// All of them.
+    /// Every status.
     pub const ALL: [Self; 3] = [Self::Passing, Self::Warning, Self::Critical];
 
-    /// The word for it in the API, in DNS metadata and in configuration.
+    /// The word used in the API, in DNS metadata and in configuration.
     pub fn as_str(self) -> &'static str {
         match self {
             Self::Passing => "passing",
@@ -114,7 +120,7 @@ impl CheckStatus {
         }
     }
 
-    /// The status of that word.
+    /// The status that this word stands for.
     pub fn from_word(word: &str) -> Option<Self> {
         Self::ALL.into_iter().find(|status| status.as_str() == word)
     }
@@ -127,13 +133,13 @@ pub struct Check {
     pub node: String,
     /// Unique on its node.
     pub id: String,
-    /// A name for people.
+    /// A name for people to read.
     pub name: String,
     /// Its state.
     pub status: CheckStatus,
-    /// A description for people.
+    /// A description for people to read.
     pub notes: String,
-    /// What the last run said.
+    /// The output of the last run.
     pub output: String,
     /// The service it checks; empty for the node itself.
     pub service_id: String,
@@ -141,15 +147,15 @@ pub struct Check {
     pub service_name: String,
     /// That service's tags, filled in by the state.
     pub service_tags: Arc<[String]>,
-    /// What kind of check it is (`http`, `ttl`, ...), for people; may be empty.
+    /// The type of check (`http`, `ttl`, ...), for people to read; may be empty.
     pub kind: String,
-    /// How often it runs, as text, for people; may be empty.
+    /// How often the check runs, for people to read; may be empty.
     pub interval: String,
-    /// How long a run may take, as text, for people; may be empty.
+    /// How long a run may take, for people to read; may be empty.
     pub timeout: String,
     /// The port that exposes it through a proxy; 0 for none.
     pub exposed_port: i64,
-    /// Its definition as JSON, given back as it came; empty for none.
+    /// The definition as JSON, returned as registered; empty for none.
     pub definition: String,
     /// When it was created and last changed.
     pub stamp: Stamp,

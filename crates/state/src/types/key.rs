@@ -5,11 +5,11 @@ use std::sync::Arc;
 
 use super::{Index, SessionId, Stamp};
 
-/// Bytes of a key that are kept in place. With the tag and the length a key is 40 bytes, and copying a node of the
-/// table on write then touches no other memory; longer keys are shared on the heap.
+/// How many bytes of a key are stored inline. With the tag and the length, that makes a key 40 bytes, and copying a
+/// node of the table touches no other memory. Longer keys are shared on the heap.
 const INLINE_BYTES_MAX: usize = 38;
 
-/// A key: any bytes, ordered as bytes.
+/// A key: arbitrary bytes, in byte order.
 #[derive(Clone)]
 pub struct Key(Repr);
 
@@ -61,10 +61,10 @@ impl PartialOrd for Key {
 }
 
 impl Ord for Key {
-    /// Finding a key compares it some twenty times, mostly with others in place. These are filled up with zeroes, so
-    /// they compare word by word, and only two that differ in trailing zeroes need their lengths.
+    /// Finding a key takes some twenty comparisons, mostly between inline keys. Those are padded with zeroes, so they
+    /// can be compared word by word; the lengths matter only if two keys differ in trailing zeroes.
     fn cmp(&self, other: &Self) -> Ordering {
-        /// Where the words begin; the last one overlaps, since the bytes are no multiple of eight.
+        /// Where the words begin. The last one overlaps, since the length is not a multiple of eight.
         const WORDS: [usize; 5] = [0, 8, 16, 24, INLINE_BYTES_MAX - 8];
         match (&self.0, &other.0) {
             (Repr::Inline { length, bytes }, Repr::Inline { length: other_length, bytes: other_bytes }) => {
@@ -81,7 +81,7 @@ impl Ord for Key {
     }
 }
 
-/// Eight bytes as a number of the same order.
+/// Eight bytes as a number that sorts the same way.
 #[inline(always)]
 fn word(bytes: &[u8; INLINE_BYTES_MAX], at: usize) -> u64 {
     let mut word = [0; 8];
@@ -101,16 +101,16 @@ impl std::fmt::Debug for Key {
     }
 }
 
-/// What a key holds.
+/// The content of a key.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct KeyEntry {
-    /// The value; any bytes, possibly none.
+    /// The value: arbitrary bytes, possibly none.
     pub value: Box<[u8]>,
-    /// A number for the client's own use.
+    /// A number that means something to the client only.
     pub flags: u64,
     /// The session that holds the lock.
     pub session: Option<SessionId>,
-    /// How often the lock was acquired. Kept by plain writes, so that it can fence.
+    /// How often the lock was acquired. Plain writes leave it alone, so clients can use it as a fencing token.
     pub lock_index: Index,
     /// When it was created and last changed.
     pub stamp: Stamp,
@@ -121,9 +121,9 @@ mod tests {
     use super::*;
 
     #[test]
-    fn keys_of_all_lengths_read_back_and_order_as_bytes() {
+    fn keys_of_all_lengths_are_read_back_and_sort_like_bytes() {
         let mut texts: Vec<Vec<u8>> = (0..100).map(|n| vec![b'a' + (n % 3) as u8; n]).collect();
-        // Trailing zeroes are bytes as others are.
+        // Trailing zeroes count like any other bytes.
         texts.extend(
             (0..60).flat_map(|n| [vec![0; n], [&b"key"[..], &vec![0; n]].concat(), [&vec![0; n][..], b"b"].concat()]),
         );

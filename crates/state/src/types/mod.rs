@@ -1,17 +1,19 @@
-//! What the state holds, one file per family.
+//! The types of what the state holds, with one file per family.
 
 mod catalog;
+mod cluster;
 mod key;
 mod session;
 
 pub use catalog::*;
+pub use cluster::*;
 pub use key::*;
 pub use session::*;
 
-/// A position in the history of the state. 0 is before everything; answers carry at least 1.
+/// A position in the history of the state. 0 is before everything; answers have at least 1.
 pub type Index = u64;
 
-/// When an entry came to be and when it last changed.
+/// When an entry was created and when it last changed.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Hash)]
 pub struct Stamp {
     /// The index of the command that created the entry.

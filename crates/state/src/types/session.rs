@@ -2,16 +2,16 @@
 
 use super::Stamp;
 
-/// A session's id. Never all zeroes, which lets an absent holder take no room.
+/// A session's id. It is never all zeroes, so `Option<SessionId>` takes no extra memory.
 pub type SessionId = uuid::NonNilUuid;
 
-/// What happens to the keys that a session holds when it ends.
+/// What happens to a session's keys when it ends.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Hash)]
 pub enum SessionBehavior {
     /// Their locks are released; the keys stay.
     #[default]
     Release,
-    /// They are deleted.
+    /// The keys are deleted.
     Delete,
 }
 
@@ -20,42 +20,43 @@ pub enum SessionBehavior {
 pub struct Session {
     /// Its id.
     pub id: SessionId,
-    /// A name for people; may be empty and need not be unique.
+    /// A name for people to read; may be empty and need not be unique.
     pub name: String,
-    /// The node it lives on; it ends when that node goes.
+    /// The node it belongs to. The session ends when the node is removed.
     pub node: String,
-    /// How long a key that this session lost can't be acquired, in nanoseconds; 0 and less for not at all.
+    /// How long a key can't be locked after this session lost it, in nanoseconds; no delay if 0 or less.
     pub lock_delay_ns: i64,
     /// What happens to its keys when it ends.
     pub behavior: SessionBehavior,
-    /// The time-to-live as the client wrote it, for giving it back; empty for none.
+    /// The time-to-live as the client wrote it, for returning it unchanged; empty for none.
     pub ttl: String,
-    /// The same in milliseconds; 0 for none.
+    /// The time-to-live in milliseconds; 0 for none.
     pub ttl_ms: u64,
-    /// Ids of checks of the node whose turning critical ends the session. None and an empty list mean the same, and
-    /// are given back as they came.
+    /// Ids of checks of the node. The session ends when one of them turns critical. `None` and an empty list mean the
+    /// same, but are returned as the client sent them.
     pub node_checks: Option<Vec<String>>,
-    /// More of the same, under the older name that the client used for them.
+    /// More of the same, given under the field's older name.
     pub checks: Vec<String>,
-    /// Checks of services of the node whose turning critical ends the session; as with `node_checks`, none is empty.
+    /// Checks of services on the node. The session ends when one of them turns critical. `None` and an empty list
+    /// differ only as in `node_checks`.
     pub service_checks: Option<Vec<ServiceCheckReference>>,
     /// When it was created and last changed.
     pub stamp: Stamp,
 }
 
 impl Session {
-    /// The ids of all checks that the session lives by.
+    /// The ids of all checks that the session depends on.
     pub fn all_checks(&self) -> impl Iterator<Item = &str> {
         let of_node = self.node_checks.iter().flatten().chain(&self.checks);
         of_node.map(String::as_str).chain(self.service_checks.iter().flatten().map(|check| &*check.id))
     }
 }
 
-/// A service's check as a session names it.
+/// A service's check, as a session refers to it.
 #[derive(Clone, Debug, PartialEq, Eq, Hash)]
 pub struct ServiceCheckReference {
     /// The check's id.
     pub id: String,
-    /// The namespace the client named, given back as it came.
+    /// The namespace that the client named, returned unchanged.
     pub namespace: String,
 }

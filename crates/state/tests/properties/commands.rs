@@ -1,21 +1,22 @@
-//! Commands over so few names that they meet.
+//! Commands that use so few names that they often affect each other.
 
 use proptest::prelude::*;
 use proptest::sample::select;
+use quorate_base::Coordinate;
 use quorate_state::{
-    CatalogVerb, Check, CheckStatus, Command, Deregistration, Header, Key, KeyEntry, KeyOperation, KeyValue, KeyVerb,
-    Node, Operation, Record, Registration, RestoreStep, Service, ServiceCheckReference, Session, SessionBehavior,
-    SessionId, SessionReference, Stamp, Topic, TxnOperation,
+    Autopilot, CatalogVerb, Check, CheckStatus, Command, Deregistration, Header, Key, KeyEntry, KeyOperation, KeyValue,
+    KeyVerb, Node, NodeCoordinate, Operation, Record, Registration, RestoreStep, Service, ServiceCheckReference,
+    Session, SessionBehavior, SessionId, SessionReference, Stamp, Topic, TxnOperation,
 };
 use uuid::Uuid;
 
-/// One of them is longer than what is kept in place, one begins like another, one is empty.
+/// One is too long to be stored inline, one is a prefix of another, one is empty.
 pub(crate) const KEYS: [&str; 7] =
     ["a", "a/b", "a/bc", "b", "c/d", "a/key/that/is/longer/than/what/a/table/keeps/in/place", ""];
 pub(crate) const NODES: [&str; 5] = ["n1", "N1", "n2", "n3", ""];
 pub(crate) const SERVICES: [&str; 4] = ["web", "Web", "db", "api"];
 pub(crate) const SESSIONS: u128 = 5;
-/// Two of them stand there in two ways each; one is a name and one is nothing.
+/// Two of these occur in two spellings each. One is a name, and one is nothing at all.
 pub(crate) const ADDRESSES: [&str; 7] =
     ["10.0.0.1", "10.0.0.2", "::ffff:10.0.0.1", "fd00::1", "FD00:0::1", "host.example", ""];
 const CHECKS: [&str; 5] = ["c1", "C1", "c2", "serfHealth", ""];
@@ -24,7 +25,7 @@ const NODE_IDS: [&str; 5] =
     ["", "", "00000000-0000-0000-0000-0000000000a1", "00000000-0000-0000-0000-0000000000A2", "no-id"];
 
 pub(crate) fn session(number: u128) -> SessionId {
-    SessionId::new(Uuid::from_u128(number)).expect("not zero")
+    SessionId::new(Uuid::from_u128(number)).expect("not nil")
 }
 
 /// Any command at all.
@@ -32,13 +33,13 @@ pub(crate) fn any() -> impl Strategy<Value = Command> {
     at_times(prop_oneof![6 => lively_operation(), 1 => restore().prop_map(Operation::Restore)])
 }
 
-/// Commands without restores, after two nodes and two sessions with a lock each are there.
+/// Commands other than restores, following a prologue that creates two nodes and two sessions with a lock each.
 pub(crate) fn lively() -> impl Strategy<Value = Vec<Command>> {
     prop::collection::vec(at_times(lively_operation()), 1..crate::COMMANDS_MAX)
         .prop_map(|commands| prologue().into_iter().chain(commands).collect())
 }
 
-/// Two nodes with a service and a check each, and on each a session that lives by the check and holds a lock.
+/// Two nodes, each with a service, a check, and a session that depends on the check and holds a lock.
 fn prologue() -> Vec<Command> {
     let mut operations = Vec::new();
     for (number, node, key) in [(1, "n1", "a"), (2, "n2", "a/b")] {
@@ -98,7 +99,7 @@ pub(crate) fn on_keys() -> impl Strategy<Value = Command> {
     ])
 }
 
-/// The clock moves, stands still or, with another leader, goes back.
+/// The clock advances, stands still or, with a new leader, goes back.
 fn at_times(operation: impl Strategy<Value = Operation>) -> impl Strategy<Value = Command> {
     (0..40_000u64, operation).prop_map(|(now_ms, operation)| Command { now_ms, operation })
 }
@@ -112,7 +113,24 @@ fn lively_operation() -> impl Strategy<Value = Operation> {
         8 => registration().prop_map(|registration| Operation::Register(Box::new(registration))),
         2 => deregistration().prop_map(Operation::Deregister),
         1 => index().prop_map(Operation::Reap),
+        3 => prop::collection::vec(coordinate(), 0..4).prop_map(Operation::UpdateCoordinates),
+        2 => (autopilot(), prop::option::of(index())).prop_map(|(autopilot, at)| Operation::SetAutopilot(autopilot, at)),
     ]
+}
+
+/// Some can't be calculated with.
+fn coordinate() -> impl Strategy<Value = NodeCoordinate> {
+    let height = select(&[1e-5, 1e-5, 0.01, f64::NAN][..]);
+    (name(&NODES), name(&["", "", "a", "A"]), height).prop_map(|(node, segment, height)| NodeCoordinate {
+        node,
+        segment,
+        coordinate: Coordinate { height, ..Coordinate::default() },
+        modified: 0,
+    })
+}
+
+fn autopilot() -> impl Strategy<Value = Autopilot> {
+    (0..3u64).prop_map(|min_quorum| Autopilot { min_quorum, ..Autopilot::default() })
 }
 
 fn index() -> impl Strategy<Value = u64> {
@@ -212,7 +230,7 @@ fn a_session() -> impl Strategy<Value = Session> {
 }
 
 fn node() -> impl Strategy<Value = Node> {
-    // One without an address is refused: here it has one most of the time.
+    // A node without an address is refused, so most have one.
     let address = prop_oneof![4 => name(&ADDRESSES[..6]), 1 => Just(String::new())];
     (name(&NODES), name(&NODE_IDS), address).prop_map(|(name, id, address)| Node {
         id,
@@ -285,7 +303,7 @@ fn restore() -> impl Strategy<Value = RestoreStep> {
     ]
 }
 
-/// Any record, whether or not it fits others.
+/// Any record, whether or not it fits the others.
 fn record() -> impl Strategy<Value = Record> {
     let holder = prop::option::of(session_id());
     prop_oneof![
@@ -301,6 +319,10 @@ fn record() -> impl Strategy<Value = Record> {
         (service(), stamp()).prop_map(|(service, stamp)| Record::Service(Service { stamp, ..service }.into())),
         (check(), stamp()).prop_map(|(check, stamp)| Record::Check(Check { stamp, ..check }.into())),
         (a_session(), stamp()).prop_map(|(session, stamp)| Record::Session(Session { stamp, ..session }.into())),
+        (coordinate(), 1..40u64)
+            .prop_map(|(coordinate, modified)| Record::Coordinate(NodeCoordinate { modified, ..coordinate }.into())),
+        (autopilot(), stamp())
+            .prop_map(|(autopilot, stamp)| Record::Autopilot(Autopilot { stamp, ..autopilot }.into())),
         (key(), 0..90_000u64).prop_map(|(key, until_ms)| Record::LockDelay(key, until_ms)),
         index().prop_map(|index| Record::Mark(Topic::Nodes, index)),
         Just(Record::Staging(Uuid::from_u128(9), 0)),

@@ -1,4 +1,4 @@
-//! The laws that any sequence of commands keeps.
+//! The laws that hold for any sequence of commands.
 
 use std::net::IpAddr;
 use std::sync::Arc;
@@ -15,11 +15,12 @@ use crate::questions;
 
 type Law = Result<(), TestCaseError>;
 
-/// What all questions were answered at one time.
+/// The answers to all questions at one moment.
 struct Answers {
     index: u64,
     keys: Vec<(Vec<u8>, Arc<KeyEntry>)>,
     each: Vec<(String, u64)>,
+    catalog: u64,
 }
 
 pub(crate) fn check(commands: Vec<Command>) -> Law {
@@ -28,23 +29,23 @@ pub(crate) fn check(commands: Vec<Command>) -> Law {
     let mut before = answers(&state, &topics);
     let mut restored = false;
     for (position, command) in commands.into_iter().enumerate() {
-        // Positions in the log have gaps: leaders change. The first two are the cluster's own.
+        // Positions in the log have gaps, because leaders change. The first two belong to the cluster itself.
         let log_index = position as u64 * 2 + 2;
-        reads_of_a_transaction_need_no_log(&state, &command.operation)?;
+        reading_transactions_need_no_log(&state, &command.operation)?;
         let mut changes = Changes::default();
         let response = state.apply(log_index, command.clone(), &mut changes);
         let after = answers(&state, &topics);
         let what = format!("{command:?} answered {response:?}");
         restored |= changes.everything;
-        answers_tell_of_their_changes(&topics, &before, &after, &changes, &command.operation, &what)?;
+        an_index_rises_with_its_answer(&topics, &before, &after, &changes, &command.operation, &what)?;
         an_index_means_a_change(&before, &after, &changes, &command.operation, &response, &what)?;
         lock_indices_only_grow(&before, &after, &changes, &what)?;
-        parents_are_there(&state, &what)?;
-        addresses_lead_to_all_that_is_there(&state, &what)?;
+        parents_exist(&state, &what)?;
+        addresses_lead_to_their_entries(&state, &what)?;
         if !restored {
-            sessions_live_by_their_checks(&state, &what)?;
+            sessions_end_with_their_checks(&state, &what)?;
         }
-        prop_assert_eq!(&rebuilt(&state), &state, "its records build another state after {}", what);
+        prop_assert_eq!(&rebuilt(&state), &state, "its records build a different state after {}", what);
         before = after;
     }
     Ok(())
@@ -55,12 +56,13 @@ fn answers(state: &State, topics: &[Topic]) -> Answers {
         index: state.index(),
         keys: state.keys_under(b"").map(|(key, entry)| (key.as_bytes().to_vec(), entry.clone())).collect(),
         each: topics.iter().map(|topic| (questions::answer(state, topic), state.last_change(topic))).collect(),
+        catalog: state.last_change_of_catalog(),
     }
 }
 
-/// A question's index never goes back; it rises, and its topic is touched, if its answer changes; and it rises for no
-/// other reason than that its topic was touched, something was forgotten, or the state was replaced.
-fn answers_tell_of_their_changes(
+/// A question's index never goes back. If the answer changes, the index rises and the topic is touched. The index rises
+/// only if the topic was touched, something was forgotten, or the state was replaced.
+fn an_index_rises_with_its_answer(
     topics: &[Topic],
     before: &Answers,
     after: &Answers,
@@ -69,14 +71,19 @@ fn answers_tell_of_their_changes(
     what: &str,
 ) -> Law {
     for (topic, (old, new)) in topics.iter().zip(before.each.iter().zip(&after.each)) {
-        prop_assert!(old.1 >= 1 && new.1 >= old.1, "{topic:?} went from {} to {} by {what}", old.1, new.1);
+        prop_assert!(old.1 >= 1 && new.1 >= old.1, "{topic:?} went from {} to {} after {what}", old.1, new.1);
         let touched = changes.everything || is_touched(topic, changes);
         if old.0 != new.0 {
-            prop_assert!(new.1 > old.1, "{topic:?} has another answer at the same index by {what}");
-            prop_assert!(touched, "{topic:?} has another answer untouched by {what}");
+            prop_assert!(new.1 > old.1, "{topic:?} has a different answer at the same index after {what}");
+            prop_assert!(touched, "{topic:?} has a different answer but was not touched by {what}");
+            let is_health = matches!(topic, Topic::Health(_));
+            prop_assert!(
+                !is_health || after.catalog > before.catalog,
+                "{topic:?} changed but the catalog did not, after {what}"
+            );
         }
         let forgets = matches!(operation, Operation::Reap(_));
-        prop_assert!(new.1 == old.1 || touched || forgets, "{topic:?} rose without a reason by {what}");
+        prop_assert!(new.1 == old.1 || touched || forgets, "the index of {topic:?} rose without a reason after {what}");
     }
     Ok(())
 }
@@ -91,8 +98,8 @@ fn is_touched(topic: &Topic, changes: &Changes) -> bool {
     }
 }
 
-/// A command that is refused, or that leaves all answers as they were, uses up no index and touches nothing. (The steps
-/// of a transaction may each take back what another did; that costs an index.)
+/// A command that is refused, or that leaves all answers as they were, uses up no index and touches nothing. (One step
+/// of a transaction may undo another; that does cost an index.)
 fn an_index_means_a_change(
     before: &Answers,
     after: &Answers,
@@ -101,19 +108,19 @@ fn an_index_means_a_change(
     response: &Response,
     what: &str,
 ) -> Law {
-    prop_assert!(after.index >= before.index, "the index went back by {what}");
+    prop_assert!(after.index >= before.index, "the index went back after {what}");
     let failed = matches!(response, Response::Refused(_) | Response::Flag(false) | Response::Txn(Err(_)));
     let same = before.each.iter().zip(&after.each).all(|(old, new)| old.0 == new.0);
-    prop_assert!(!failed || same, "answers changed by {what}");
+    prop_assert!(!failed || same, "answers changed after {what}");
     let may_cost = changes.everything || (matches!(operation, Operation::Txn(_)) && !failed);
     if same && !may_cost {
         prop_assert_eq!(after.index, before.index, "an index was used up by {}", what);
-        prop_assert!(changes.is_empty(), "{changes:?} without a change by {what}");
+        prop_assert!(changes.is_empty(), "{changes:?} reported without a change after {what}");
     }
     Ok(())
 }
 
-/// While a key lives, its lock index only grows, and grows whenever the lock gets another holder.
+/// While a key exists, its lock index never falls, and rises whenever the lock gets a new holder.
 fn lock_indices_only_grow(before: &Answers, after: &Answers, changes: &Changes, what: &str) -> Law {
     if changes.everything {
         return Ok(());
@@ -122,18 +129,18 @@ fn lock_indices_only_grow(before: &Answers, after: &Answers, changes: &Changes, 
         let same_life =
             |(other, new): &&(Vec<u8>, Arc<KeyEntry>)| other == key && new.stamp.created == old.stamp.created;
         let Some((_, new)) = after.keys.iter().find(same_life) else { continue };
-        prop_assert!(new.lock_index >= old.lock_index, "the lock index of {key:?} fell by {what}");
+        prop_assert!(new.lock_index >= old.lock_index, "the lock index of {key:?} fell after {what}");
         let taken = new.session.is_some() && new.session != old.session;
-        prop_assert!(!taken || new.lock_index > old.lock_index, "{key:?} was taken at an old lock index by {what}");
+        prop_assert!(!taken || new.lock_index > old.lock_index, "{key:?} was locked at an old lock index after {what}");
     }
     Ok(())
 }
 
-/// Who holds a lock is there, and what a session, a service or a check is on.
-fn parents_are_there(state: &State, what: &str) -> Law {
+/// The holder of each lock exists, and so do the parents of sessions, services and checks.
+fn parents_exist(state: &State, what: &str) -> Law {
     for (key, entry) in state.keys_under(b"") {
         if let Some(session) = entry.session {
-            prop_assert!(state.session(session).is_some(), "{key:?} is held by nobody after {what}");
+            prop_assert!(state.session(session).is_some(), "{key:?} is held by a missing session after {what}");
             prop_assert!(entry.lock_index > 0);
         }
     }
@@ -143,6 +150,9 @@ fn parents_are_there(state: &State, what: &str) -> Law {
     for service in state.services() {
         prop_assert!(state.node(&service.node).is_some(), "{service:?} has no node after {what}");
     }
+    for coordinate in state.coordinates() {
+        prop_assert!(state.node(&coordinate.node).is_some(), "{coordinate:?} has no node after {what}");
+    }
     for check in state.checks() {
         prop_assert!(state.node(&check.node).is_some(), "{check:?} has no node after {what}");
         let service = state.service_on(&check.node, &check.service_id);
@@ -151,34 +161,34 @@ fn parents_are_there(state: &State, what: &str) -> Law {
     Ok(())
 }
 
-/// What is at an address is what has it, whoever had it before, and however it is written.
-fn addresses_lead_to_all_that_is_there(state: &State, what: &str) -> Law {
+/// A lookup by address finds exactly the entries that have it now, however they spell it.
+fn addresses_lead_to_their_entries(state: &State, what: &str) -> Law {
     for text in ADDRESSES {
         let Ok(address) = text.parse::<IpAddr>() else { continue };
         let is_at = |text: &str| text.parse::<IpAddr>().is_ok_and(|at| at.to_canonical() == address.to_canonical());
         let nodes = state.nodes().filter(|node| is_at(&node.address));
-        prop_assert!(state.nodes_at(address).eq(nodes), "other nodes are at {address} after {what}");
+        prop_assert!(state.nodes_at(address).eq(nodes), "the wrong nodes are at {address} after {what}");
         let services = state.services().filter(|service| is_at(&service.address));
-        prop_assert!(state.services_at(address).eq(services), "other services are at {address} after {what}");
+        prop_assert!(state.services_at(address).eq(services), "the wrong services are at {address} after {what}");
     }
     Ok(())
 }
 
-/// No session outlives one of its checks, or its being critical. (A restore may bring such a session, if whoever wrote
-/// the archive did.)
-fn sessions_live_by_their_checks(state: &State, what: &str) -> Law {
+/// No session outlives any of its checks, or survives one that turns critical. (A restore may bring such a session if
+/// the archive has one.)
+fn sessions_end_with_their_checks(state: &State, what: &str) -> Law {
     for session in state.sessions() {
         for id in session.all_checks() {
             let status = state.check(&session.node, id).map(|check| check.status);
             let alive = status.is_some_and(|status| status != CheckStatus::Critical);
-            prop_assert!(alive, "{session:?} lives on after {what}");
+            prop_assert!(alive, "{session:?} still exists after {what}");
         }
     }
     Ok(())
 }
 
-/// A transaction of reads has the same answer without the log.
-fn reads_of_a_transaction_need_no_log(state: &State, operation: &Operation) -> Law {
+/// A transaction that only reads has the same answer with and without the log.
+fn reading_transactions_need_no_log(state: &State, operation: &Operation) -> Law {
     let Operation::Txn(operations) = operation else { return Ok(()) };
     let reads: Vec<TxnOperation> = operations.iter().filter(|operation| only_reads(operation)).cloned().collect();
     let direct = state.read_txn(&reads);
@@ -210,9 +220,9 @@ fn rebuilt(state: &State) -> State {
     builder.finish()
 }
 
-/// A restore that brings what another state holds brings all of it.
+/// A restore brings back everything that the saved state held.
 #[test]
-fn a_restored_state_answers_as_the_one_that_was_saved() {
+fn a_restored_state_answers_like_the_saved_one() {
     let mut runner = proptest::test_runner::TestRunner::new(crate::config());
     let outcome = runner.run(&crate::commands::lively(), |commands| {
         let mut saved = State::new();

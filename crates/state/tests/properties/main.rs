@@ -1,6 +1,6 @@
-//! What holds for any sequence of commands.
+//! Properties that hold for any sequence of commands.
 //!
-//! `PROPTEST_CASES=20000 cargo test -p quorate-state --test properties` looks longer; a failure prints the shortest
+//! `PROPTEST_CASES=20000 cargo test -p quorate-state --test properties` searches longer. A failure prints the shortest
 //! sequence that shows it.
 
 mod commands;
@@ -12,7 +12,7 @@ mod records;
 use proptest::prelude::*;
 use proptest::test_runner::Config;
 
-/// How many sequences each property is tried with, unless `PROPTEST_CASES` says otherwise.
+/// How many sequences to try for each property, unless `PROPTEST_CASES` is set.
 const CASES: u32 = 96;
 /// How many commands a sequence has at most.
 const COMMANDS_MAX: usize = 50;
@@ -26,25 +26,25 @@ fn config() -> Config {
 proptest! {
     #![proptest_config(config())]
 
-    /// Whatever is asked of the state, its answers obey the laws of [`laws`].
+    /// Whatever is asked of the state, its answers obey the laws in [`laws`].
     #[test]
     fn any_commands_keep_the_laws(commands in prop::collection::vec(commands::any(), 1..COMMANDS_MAX)) {
         laws::check(commands)?;
     }
 
-    /// The same, where there is something to change from the first command on.
+    /// The same, with something to change from the first command on.
     #[test]
     fn lively_commands_keep_the_laws(commands in commands::lively()) {
         laws::check(commands)?;
     }
 
-    /// Keys, locks and delays are those of a model that a child could check.
+    /// Keys, locks and delays behave like a model that is too simple to be wrong.
     #[test]
-    fn keys_are_those_of_the_model(commands in prop::collection::vec(commands::on_keys(), 1..COMMANDS_MAX)) {
+    fn keys_match_the_model(commands in prop::collection::vec(commands::on_keys(), 1..COMMANDS_MAX)) {
         model::check(commands)?;
     }
 
-    /// Records build the same state in any order that has parents first.
+    /// Records build the same state in any order in which parents come first.
     #[test]
     fn records_build_the_same_state_in_any_order(
         commands in commands::lively(),

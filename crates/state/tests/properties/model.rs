@@ -1,4 +1,4 @@
-//! Keys, locks and lock delays, written down as plainly as can be.
+//! Keys, locks and lock delays, written as plainly as possible.
 
 use std::collections::{BTreeMap, BTreeSet};
 
@@ -18,7 +18,7 @@ struct Model {
     written: BTreeSet<Vec<u8>>,
 }
 
-/// What a verb comes to.
+/// The result of a verb.
 #[derive(Debug, PartialEq)]
 enum Verdict {
     Yes,
@@ -65,7 +65,7 @@ impl Model {
         self.clock_ms = self.clock_ms.max(command.now_ms);
         match command.operation {
             Operation::Key(KeyOperation { key, verb }) => {
-                // Whose session has ended may release all the same, and is told that it holds nothing.
+                // A session that has ended may still release a lock. The answer is that it doesn't hold it.
                 let unknown = matches!(&verb, KeyVerb::Lock(_, session) if self.known(session).is_none());
                 let nobody = matches!(&verb, KeyVerb::Unlock(_, session) if session.0.is_empty());
                 if missing(&key, &verb) || is_read(&verb) || (unknown && !self.is_delayed(&key)) || nobody {
@@ -192,7 +192,7 @@ impl Model {
                     self.keys.remove(&key);
                 }
                 SessionBehavior::Release => {
-                    let entry = self.keys.get_mut(&key).expect("it is held");
+                    let entry = self.keys.get_mut(&key).expect("the key is held");
                     entry.session = None;
                     entry.stamp.modified = index;
                 }

@@ -1,4 +1,4 @@
-//! All questions over the names of [`crate::commands`], and their answers.
+//! All questions about the names in [`crate::commands`], and their answers.
 
 use std::fmt::Debug;
 
@@ -6,14 +6,16 @@ use quorate_state::{CheckStatus, Key, State, Topic};
 
 use crate::commands::{KEYS, NODES, SERVICES, SESSIONS, session};
 
-/// Each thing that can be waited for.
+/// Everything that can be waited for.
 pub(crate) fn all() -> Vec<Topic> {
     let mut topics = vec![Topic::Nodes, Topic::Services, Topic::Instances, Topic::Checks, Topic::Sessions];
+    topics.extend([Topic::Coordinates, Topic::Autopilot]);
     topics.extend(KEYS.map(|key| Topic::Key(key.into())));
     topics.extend(["", "a", "a/", "c", "nothing"].map(|prefix| Topic::KeysUnder(Key::from(prefix))));
     topics.extend(CheckStatus::ALL.map(Topic::ChecksIn));
     for node in NODES {
         topics.extend([Topic::node(node), Topic::node_checks(node), Topic::node_sessions(node)]);
+        topics.push(Topic::node_coordinate(node));
     }
     for service in SERVICES {
         topics.extend([Topic::service(service), Topic::health(service)]);
@@ -47,6 +49,9 @@ pub(crate) fn answer(state: &State, topic: &Topic) -> String {
         Topic::Sessions => text(state.sessions()),
         Topic::NodeSessions(name) => text(state.sessions_on(name)),
         Topic::Session(id) => text([state.session(*id)]),
+        Topic::Coordinates => text(state.coordinates()),
+        Topic::NodeCoordinate(name) => text(state.coordinates_of(name)),
+        Topic::Autopilot => text([state.autopilot()]),
     }
 }
 

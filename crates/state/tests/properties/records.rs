@@ -1,4 +1,4 @@
-//! Records in any order that has parents before what is on them.
+//! Records in any order in which parents come before what is on them.
 
 use proptest::prelude::*;
 use proptest::test_runner::TestCaseError;
@@ -18,7 +18,7 @@ pub(crate) fn check(commands: Vec<Command>, seed: u64) -> Result<(), TestCaseErr
     Ok(())
 }
 
-/// Nodes come first, then what is on them, then all else.
+/// Nodes come first, then what is on them, then everything else.
 fn rank(record: &Record) -> u8 {
     match record {
         Record::Node(_) => 0,
@@ -28,7 +28,7 @@ fn rank(record: &Record) -> u8 {
     }
 }
 
-/// An order that follows from the seed (a linear congruential generator is random enough for that).
+/// An order that follows from the seed. A linear congruential generator is random enough here.
 fn shuffle<T>(items: &mut [T], mut seed: u64) {
     for last in (1..items.len()).rev() {
         seed = seed.wrapping_mul(6_364_136_223_846_793_005).wrapping_add(1_442_695_040_888_963_407);

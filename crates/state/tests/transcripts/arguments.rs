@@ -1,10 +1,11 @@
-//! The words of a command: plain ones, and `name=value` pairs.
+//! The words of a command: plain words and `name=value` pairs.
 
 use std::collections::BTreeMap;
 
+use quorate_base::Coordinate;
 use quorate_state::{
-    Check, CheckStatus, Key, KeyValue, Node, Service, ServiceCheckReference, Session, SessionBehavior, SessionId,
-    SessionReference, Stamp,
+    Autopilot, Check, CheckStatus, Key, KeyValue, Node, NodeCoordinate, Service, ServiceCheckReference, Session,
+    SessionBehavior, SessionId, SessionReference, Stamp,
 };
 use uuid::Uuid;
 
@@ -15,7 +16,7 @@ pub(crate) struct Arguments<'a> {
 }
 
 impl<'a> Arguments<'a> {
-    /// Splits a line at spaces. `""` is an empty word; `\xNN` and `\s` are a byte and a space.
+    /// Splits a line at spaces. `""` is an empty word, `\xNN` a byte and `\s` a space.
     pub(crate) fn new(line: &'a str) -> Self {
         let mut arguments = Self { line, words: Default::default(), pairs: BTreeMap::new() };
         for word in line.split_whitespace() {
@@ -41,7 +42,7 @@ impl<'a> Arguments<'a> {
         !self.words.is_empty()
     }
 
-    /// Takes a word if it is there.
+    /// Takes a word if it is present.
     pub(crate) fn flag(&mut self, name: &str) -> bool {
         let at = self.words.iter().position(|word| word == name);
         at.map(|at| self.words.remove(at)).is_some()
@@ -57,7 +58,7 @@ impl<'a> Arguments<'a> {
 
     pub(crate) fn number(&mut self, name: &str) -> u64 {
         let text = self.get(name).unwrap_or_else(|| panic!("{:?} lacks {name}", self.line));
-        text.parse().unwrap_or_else(|_| panic!("{:?}: {name} is no number", self.line))
+        text.parse().unwrap_or_else(|_| panic!("{:?}: {name} is not a number", self.line))
     }
 
     pub(crate) fn number_or(&mut self, name: &str, default: u64) -> u64 {
@@ -69,15 +70,15 @@ impl<'a> Arguments<'a> {
             .map_or_else(Vec::new, |list| list.split(',').filter(|item| !item.is_empty()).map(str::to_owned).collect())
     }
 
-    /// The pairs whose names begin so, without that beginning.
+    /// The pairs whose names have this prefix, without the prefix.
     fn map(&mut self, prefix: &str) -> BTreeMap<String, String> {
         let names: Vec<String> = self.pairs.keys().filter(|name| name.starts_with(prefix)).cloned().collect();
         names.iter().map(|name| (name[prefix.len()..].to_owned(), self.text(name))).collect()
     }
 
-    /// Panics if something was not understood.
+    /// Panics if anything is left over.
     pub(crate) fn end(&self) {
-        assert!(self.words.is_empty() && self.pairs.is_empty(), "{:?}: not understood: {:?}", self.line, self.pairs);
+        assert!(self.words.is_empty() && self.pairs.is_empty(), "{:?}: unknown arguments: {:?}", self.line, self.pairs);
     }
 
     pub(crate) fn key(&mut self) -> Key {
@@ -105,7 +106,7 @@ impl<'a> Arguments<'a> {
             behavior: match &*self.text("behavior") {
                 "" | "release" => SessionBehavior::Release,
                 "delete" => SessionBehavior::Delete,
-                other => panic!("no behavior: {other}"),
+                other => panic!("unknown behavior: {other}"),
             },
             ttl: String::new(),
             ttl_ms: 0,
@@ -158,6 +159,20 @@ impl<'a> Arguments<'a> {
             interval: self.text("interval"),
             ..Check::default()
         }
+    }
+
+    /// A coordinate on a line: `ms` from the origin.
+    pub(crate) fn coordinate(&mut self) -> NodeCoordinate {
+        let mut coordinate = Coordinate { height: 0.0, ..Coordinate::default() };
+        coordinate.position[0] = self.text("ms").parse::<f64>().expect("a number") / 1_000.0;
+        let of_node =
+            NodeCoordinate { node: self.text("node"), segment: self.text("segment"), coordinate, modified: 0 };
+        self.end();
+        of_node
+    }
+
+    pub(crate) fn autopilot(&mut self) -> Autopilot {
+        Autopilot { min_quorum: self.number("min_quorum"), ..Autopilot::default() }
     }
 }
 

@@ -11,12 +11,12 @@ use uuid::Uuid;
 use crate::arguments::{Arguments, session_id};
 use crate::print;
 
-/// When the clock of every transcript starts.
+/// The time at which every transcript starts.
 const START_MS: u64 = 1_000_000;
-/// The entries of the log before the first command, so that no index is taken for the 1 that nothing answers with.
+/// The log entries before the first command. They keep real indices apart from 1, which stands for "never changed".
 const START_LOG_INDEX: u64 = 10;
 
-/// A state, its log and what was saved of it.
+/// A state, its log, and what was saved of it.
 pub(crate) struct Machine {
     state: State,
     log_index: u64,
@@ -31,7 +31,7 @@ impl Default for Machine {
 }
 
 impl Machine {
-    /// Runs one command and gives its output, each line ended.
+    /// Runs one command and returns its output, with every line ended.
     pub(crate) fn run(&mut self, line: &str, more: &[&str]) -> String {
         let mut arguments = Arguments::new(line);
         let verb = arguments.word();
@@ -45,6 +45,13 @@ impl Machine {
             })),
             "session-create" => Some(Operation::SessionCreate(arguments.session())),
             "session-destroy" => session_id(&arguments.word()).map(Operation::SessionDestroy),
+            "update-coordinates" => {
+                Some(Operation::UpdateCoordinates(more.iter().map(|line| Arguments::new(line).coordinate()).collect()))
+            }
+            "set-autopilot" => {
+                let at = arguments.get("at").map(|index| index.parse().expect("an index"));
+                Some(Operation::SetAutopilot(arguments.autopilot(), at))
+            }
             "reap" => Some(Operation::Reap(arguments.number("up_to"))),
             "restore" => Some(Operation::Restore(self.restore_step(&mut arguments))),
             "get-alone" => Some(Operation::Key(KeyOperation { key: arguments.key(), verb: KeyVerb::Get })),
@@ -56,7 +63,7 @@ impl Machine {
         };
         arguments.end();
         let again = rebuilt(&self.state);
-        assert!(again == self.state, "{line}: not the same from its records:\n{:?}\n{:?}", again, self.state);
+        assert!(again == self.state, "{line}: its records build a different state:\n{:?}\n{:?}", again, self.state);
         output
     }
 
@@ -146,7 +153,7 @@ impl Machine {
             }
             "commit" => RestoreStep::Commit { id, steps: arguments.number("steps") },
             "abandon" => RestoreStep::Abandon(id),
-            other => panic!("no step of a restore: {other}"),
+            other => panic!("unknown restore step: {other}"),
         }
     }
 }
@@ -189,9 +196,18 @@ fn ask_catalog(state: &State, verb: &str, arguments: &mut Arguments<'_>) -> Vec<
         },
         "node-checks" => state.checks_on(&arguments.word()).map(|check| print::check(check)).collect(),
         "service-checks" => state.checks_of_service(&arguments.word()).map(|check| print::check(check)).collect(),
+        "coordinates" => state.coordinates().map(|coordinate| print::coordinate(coordinate)).collect(),
+        "coordinates-of" => {
+            state.coordinates_of(&arguments.word()).map(|coordinate| print::coordinate(coordinate)).collect()
+        }
+        "round-trip" => {
+            let time = state.round_trip_time(&arguments.word(), &arguments.word());
+            time.map(|time| format!("{time:?}\n")).into_iter().collect()
+        }
+        "autopilot" => state.autopilot().map(|autopilot| print::autopilot(autopilot)).into_iter().collect(),
         "sessions" => state.sessions().map(|session| print::session(session)).collect(),
         "sessions-on" => state.sessions_on(&arguments.word()).map(|session| print::session(session)).collect(),
-        other => panic!("no command: {other}"),
+        other => panic!("unknown command: {other}"),
     }
 }
 
@@ -253,7 +269,7 @@ fn read_verb(verb: &str, arguments: &mut Arguments<'_>) -> (quorate_state::Key, 
         "check-index" => KeyVerb::CheckIndex(arguments.number("index")),
         "check-session" => KeyVerb::CheckSession(arguments.session_reference()),
         "check-not-exists" => KeyVerb::CheckNotExists,
-        other => panic!("no verb: {other}"),
+        other => panic!("unknown verb: {other}"),
     };
     (key, verb)
 }
@@ -265,7 +281,7 @@ fn catalog_verb(arguments: &mut Arguments<'_>) -> CatalogVerb {
         "get" => CatalogVerb::Get,
         "delete" => CatalogVerb::Delete,
         "delete-cas" => CatalogVerb::DeleteCas(arguments.number("index")),
-        other => panic!("no verb: {other}"),
+        other => panic!("unknown verb: {other}"),
     }
 }
 
@@ -277,7 +293,7 @@ fn registration(arguments: &mut Arguments<'_>, more: &[&str]) -> Operation {
         match &*arguments.word() {
             "service" => registration.service = Some(arguments.service()),
             "check" => registration.checks.push(arguments.check()),
-            other => panic!("no part of a registration: {other}"),
+            other => panic!("unknown part of a registration: {other}"),
         }
         arguments.end();
     }
@@ -301,6 +317,9 @@ fn topic(text: &str) -> Topic {
         "sessions" => Topic::Sessions,
         "node-sessions" => Topic::node_sessions(name),
         "session" => Topic::Session(session_id(name).expect("s and a number")),
-        other => panic!("no topic: {other}"),
+        "coordinates" => Topic::Coordinates,
+        "node-coordinate" => Topic::node_coordinate(name),
+        "autopilot" => Topic::Autopilot,
+        other => panic!("unknown topic: {other}"),
     }
 }

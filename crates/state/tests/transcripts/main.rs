@@ -1,9 +1,9 @@
-//! Transcripts: text files of commands, each with the whole output it brings.
+//! Transcripts: text files of commands, each followed by its full output.
 //!
-//! A command that changes the state prints its answer, the index if it rose, and the topics it touched. After each command
-//! the state is taken apart into records and built again, and both must be equal.
+//! A command that changes the state prints its answer, the index if it rose, and the topics it touched. After each
+//! command the state is turned into records and built again from them, and both states must be equal.
 //!
-//! `UPDATE=1 cargo test -p quorate-state --test transcripts` writes the output into the files; read the diff.
+//! `UPDATE=1 cargo test -p quorate-state --test transcripts` writes the output into the files; review the diff.
 
 mod arguments;
 mod machine;
@@ -15,7 +15,9 @@ use machine::Machine;
 
 quorate_transcript::transcripts!(
     play: addresses,
+    autopilot,
     catalog,
+    coordinates,
     health,
     indices,
     keys,

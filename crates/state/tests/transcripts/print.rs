@@ -1,8 +1,8 @@
-//! How a transcript shows what the state answers.
+//! How transcripts print the state's answers.
 
 use quorate_state::{
-    Check, Header, Key, KeyEntry, Node, Record, Response, Service, Session, SessionId, Stamp, Topic, TxnError,
-    TxnResult, ValueShown,
+    Autopilot, Check, Header, Key, KeyEntry, Node, NodeCoordinate, Record, Response, Service, Session, SessionId,
+    Stamp, Topic, TxnError, TxnResult, ValueShown,
 };
 
 pub(crate) fn response(response: &Response) -> String {
@@ -92,9 +92,19 @@ pub(crate) fn session(session: &Session) -> String {
     let mut line = format!("session {} on {}", session_id(session.id), session.node);
     let checks: Vec<&str> = session.all_checks().collect();
     if !checks.is_empty() {
-        line += &format!(" lives by {}", checks.join(","));
+        line += &format!(" depends on {}", checks.join(","));
     }
     line + &stamp(&session.stamp)
+}
+
+pub(crate) fn coordinate(of_node: &NodeCoordinate) -> String {
+    let NodeCoordinate { node, segment, coordinate, modified } = of_node;
+    let segment = if segment.is_empty() { String::new() } else { format!(" in {segment}") };
+    format!("coordinate {node}{segment} at {} ms @{modified}\n", coordinate.position[0] * 1_000.0)
+}
+
+pub(crate) fn autopilot(autopilot: &Autopilot) -> String {
+    format!("autopilot min quorum {}{}", autopilot.min_quorum, stamp(&autopilot.stamp))
 }
 
 fn stamp(stamp: &Stamp) -> String {
@@ -115,6 +125,8 @@ pub(crate) fn record(record: &Record) -> String {
         Record::LockDelay(name, until_ms) => format!("lock delay {} until {until_ms}\n", show(name.as_bytes())),
         Record::Mark(of, index) => format!("mark {} @{index}\n", topic(of)),
         Record::Staging(id, steps) => format!("staging {} steps {steps}\n", id.as_u128()),
+        Record::Coordinate(entry) => coordinate(entry),
+        Record::Autopilot(entry) => autopilot(entry),
         Record::Staged(inner) => format!("staged {}", self::record(inner)),
     }
 }
@@ -135,6 +147,9 @@ pub(crate) fn topic(topic: &Topic) -> String {
         Topic::Sessions => "sessions".to_owned(),
         Topic::NodeSessions(name) => format!("node-sessions:{name}"),
         Topic::Session(id) => format!("session:{}", session_id(*id)),
+        Topic::Coordinates => "coordinates".to_owned(),
+        Topic::NodeCoordinate(name) => format!("node-coordinate:{name}"),
+        Topic::Autopilot => "autopilot".to_owned(),
     }
 }
 
@@ -142,7 +157,7 @@ fn session_id(id: SessionId) -> String {
     format!("s{}", id.get().as_u128())
 }
 
-/// Bytes as text; what is no plain text is escaped.
+/// Bytes as text, with unprintable ones escaped.
 fn show(bytes: &[u8]) -> String {
     if bytes.is_empty() { "(empty)".to_owned() } else { bytes.escape_ascii().to_string() }
 }

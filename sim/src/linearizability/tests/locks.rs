@@ -1,4 +1,4 @@
-//! Locks known to be right and to be wrong.
+//! Histories of locks that are known to be right or wrong.
 
 use super::super::*;
 
@@ -22,7 +22,7 @@ fn read(called: u64, value: u64, holder: Option<u64>, lock_index: u64) -> Op {
 
 /// A session that may end by itself from this moment on.
 fn may_end(called: u64, session: u64) -> Op {
-    Operation { client: 0, called, call: LockCall::SessionEnds(session), answer: None }
+    Operation { client: 0, called, call: LockCall::SessionEnds { session, deletes: false }, answer: None }
 }
 
 fn accepts(history: &[Op]) -> bool {
@@ -42,14 +42,14 @@ fn a_holder_may_take_its_lock_again() {
     let again = [acquire(0, 1, true), acquire(2, 1, true)];
     assert!(accepts(&again));
     assert!(accepts(&[again.as_slice(), &[read(4, 2, Some(1), 1)]].concat()));
-    assert!(!accepts(&[again.as_slice(), &[read(4, 2, Some(1), 2)]].concat()), "taken once, counted twice");
+    assert!(!accepts(&[again.as_slice(), &[read(4, 2, Some(1), 2)]].concat()), "taken once but counted twice");
 }
 
 #[test]
-fn only_the_holder_gives_a_lock_back() {
+fn only_the_holder_releases_a_lock() {
     assert!(accepts(&[acquire(0, 1, true), release(2, 2, false)]));
     assert!(!accepts(&[acquire(0, 1, true), release(2, 2, true)]));
-    assert!(!accepts(&[release(0, 1, true)]), "nobody had taken it");
+    assert!(!accepts(&[release(0, 1, true)]), "nobody held it");
 }
 
 #[test]
@@ -57,7 +57,15 @@ fn a_session_that_may_have_ended_explains_the_next_holder() {
     assert!(accepts(&[acquire(0, 1, true), may_end(2, 1), acquire(4, 2, true)]));
     assert!(!accepts(&[acquire(0, 1, true), acquire(2, 2, true), may_end(4, 1)]), "not before it could end");
     let back = [acquire(0, 1, true), may_end(2, 1), acquire(4, 2, true), release(6, 2, true), acquire(8, 1, true)];
-    assert!(!accepts(&back), "an ended session took it");
+    assert!(!accepts(&back), "an ended session took the lock");
+}
+
+#[test]
+fn the_end_of_a_session_may_delete_the_keys_that_it_holds() {
+    let end = |session| op(2, LockCall::SessionEnds { session, deletes: true }, LockAnswer::Done(true));
+    let gone = op(4, LockCall::Get, LockAnswer::Entry(None));
+    assert!(accepts(&[acquire(0, 1, true), end(1), gone.clone()]));
+    assert!(!accepts(&[acquire(0, 1, true), end(2), gone]));
 }
 
 #[test]
@@ -68,11 +76,11 @@ fn a_lock_delay_refuses_only_after_a_holder_ended() {
 }
 
 #[test]
-fn a_lock_index_never_goes_back_in_the_life_of_a_key() {
+fn a_lock_index_never_goes_back_while_the_key_exists() {
     let taken_twice = [acquire(0, 1, true), release(2, 1, true), acquire(4, 2, true)];
     assert!(accepts(&[taken_twice.as_slice(), &[read(6, 4, Some(2), 2)]].concat()));
     assert!(!accepts(&[taken_twice.as_slice(), &[read(6, 4, Some(2), 1)]].concat()));
     let put = op(6, LockCall::Put(9), LockAnswer::Done(true));
     assert!(accepts(&[taken_twice.as_slice(), &[put.clone(), read(8, 9, Some(2), 2)]].concat()));
-    assert!(!accepts(&[taken_twice.as_slice(), &[put, read(8, 9, Some(2), 0)]].concat()), "a write took it down");
+    assert!(!accepts(&[taken_twice.as_slice(), &[put, read(8, 9, Some(2), 0)]].concat()), "a write lowered it");
 }

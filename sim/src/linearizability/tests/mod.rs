@@ -1,4 +1,4 @@
-//! Histories known to be good and to be bad, and properties of the checker.
+//! Histories that are known to be right or wrong, and properties of the checker.
 
 mod locks;
 mod properties;
@@ -27,14 +27,14 @@ fn calls_that_overlap_may_take_effect_in_either_order() {
     for seen in [None, Some(1)] {
         assert!(accepts(&[op(1, Put(1), 4, Written(true)), read(seen)]));
     }
-    assert!(!accepts(&[op(1, Put(1), 4, Written(true)), read(Some(2))]), "a value that nobody wrote");
+    assert!(!accepts(&[op(1, Put(1), 4, Written(true)), read(Some(2))]), "nobody wrote this value");
 }
 
 #[test]
 fn a_stale_read_is_not_explained() {
     let history = [op(1, Put(1), 2, Written(true)), op(3, Put(2), 4, Written(true)), op(5, Get, 6, Value(Some(1)))];
     let account = check(&Register, &history).unwrap_err().to_string();
-    let expected = "no order of the calls explains these answers, whatever the other 0 were answered:\n\
+    let expected = "no order of the calls explains these answers, whatever the other 0 calls returned:\n\
                     1..2 client 0: Put(1) -> Written(true)\n\
                     3..4 client 0: Put(2) -> Written(true)\n\
                     5..6 client 0: Get -> Value(Some(1))";
@@ -54,7 +54,7 @@ fn a_lost_write_is_not_explained() {
 }
 
 #[test]
-fn two_that_compare_with_the_same_do_not_both_write() {
+fn two_writes_with_the_same_expectation_do_not_both_succeed() {
     let cas = |called, value| op(called, Cas(value, Expected::Value(1)), called + 5, Written(true));
     assert!(!accepts(&[op(1, Put(1), 2, Written(true)), cas(3, 2), cas(4, 3)]));
     let lost = op(4, Cas(3, Expected::Value(1)), 9, Written(false));
@@ -76,10 +76,10 @@ fn a_call_without_answer_may_take_effect_late_once_or_never() {
     assert!(accepts(&[write.clone(), read(2, None), read(9, None)]));
     let between = op(5, Put(2), 6, Written(true));
     assert!(!accepts(&[write.clone(), read(2, Some(1)), between.clone(), read(7, Some(2)), read(9, Some(1))]));
-    assert!(!accepts(&[read(0, Some(1)), unknown(2, Put(1))]), "before it was made");
+    assert!(!accepts(&[read(0, Some(1)), unknown(2, Put(1))]), "read before the write was made");
 }
 
-/// A long history without fault: four clients that overlap, and now and then a write whose outcome is unknown.
+/// A long, correct history of four clients whose calls overlap, with an occasional write of unknown outcome.
 fn long_history(calls: u64) -> Vec<Op> {
     let mut history = Vec::new();
     let mut value = None;
@@ -109,27 +109,27 @@ fn long_histories_take_a_few_steps_per_call() {
 }
 
 #[test]
-fn the_account_of_a_long_history_is_short() {
+fn the_explanation_for_a_long_history_is_short() {
     let mut history = long_history(700);
-    // One read among them tells what was overwritten long before.
+    // One read among them returns a value that was overwritten long before.
     history[201].call = Get;
     history[201].answer = Some((2_011, Value(Some(3))));
     let Err(Violation::NotLinearizable { answers, others }) = check(&Register, &history) else { panic!("accepted") };
     assert!(answers.len() <= 4, "{answers:#?}");
     assert!(answers.iter().any(|line| line == "30..65 client 3: Put(3) -> Written(true)"), "{answers:#?}");
     assert_eq!(answers.last().map(String::as_str), Some("2010..2011 client 1: Get -> Value(Some(3))"));
-    // What was called after the last of these answers is not counted.
+    // Calls made after the last of these answers are not counted.
     assert_eq!(answers.len() + others, 202);
 }
 
 #[test]
-fn an_end_and_a_beginning_at_one_moment_overlap() {
+fn an_end_and_a_beginning_at_the_same_moment_overlap() {
     assert!(accepts(&[op(1, Put(1), 2, Written(true)), op(2, Get, 3, Value(None))]));
     assert!(!accepts(&[op(1, Put(1), 2, Written(true)), op(3, Get, 4, Value(None))]));
 }
 
 #[test]
-fn a_write_without_answer_is_not_seen_twice_with_another_between() {
+fn a_write_without_answer_does_not_take_effect_twice() {
     let read = |called, value| op(called, Get, called + 1, Value(value));
     let writes = [unknown(1, Put(1)), unknown(1, Put(2))];
     let history = |reads: [u64; 3]| -> Vec<Op> {

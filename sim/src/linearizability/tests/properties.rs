@@ -1,4 +1,4 @@
-//! The checker against trying all orders, and against histories that did happen.
+//! Compares the checker with trying all orders, and runs it on histories that really happened.
 
 use proptest::prelude::*;
 
@@ -34,7 +34,7 @@ fn all_orders<M: Model>(model: &M, history: &[Operation<M::Call, M::Answer>]) ->
     brute_force(model, history, &model.initial(), &mut (0..history.len()).collect())
 }
 
-/// Gives calls and answers moments that overlap at random; some answers never come.
+/// Gives calls and answers random, overlapping moments. Some answers never come.
 fn any_moments<C: std::fmt::Debug, A: std::fmt::Debug>(
     asked: impl Strategy<Value = (C, A)>,
     calls_max: usize,
@@ -55,6 +55,7 @@ fn any_register_call() -> impl Strategy<Value = (RegisterCall, RegisterAnswer)> 
         2 => (Just(RegisterCall::Get), proptest::option::of(value()).prop_map(RegisterAnswer::Value)),
         1 => (value().prop_map(RegisterCall::Put), Just(RegisterAnswer::Written(true))),
         1 => ((value(), expected).prop_map(|(value, expected)| RegisterCall::Cas(value, expected)), written()),
+        1 => (value().prop_map(RegisterCall::Swap), proptest::option::of(value()).prop_map(RegisterAnswer::Value)),
         1 => (Just(RegisterCall::Delete), Just(RegisterAnswer::Written(true))),
     ]
 }
@@ -68,7 +69,7 @@ fn any_lock_call() -> impl Strategy<Value = LockCall> {
         (value(), session()).prop_map(|(value, session)| LockCall::Acquire { value, session }),
         (value(), session()).prop_map(|(value, session)| LockCall::Release { value, session }),
         Just(LockCall::Delete),
-        session().prop_map(LockCall::SessionEnds),
+        (session(), any::<bool>()).prop_map(|(session, deletes)| LockCall::SessionEnds { session, deletes }),
     ]
 }
 
@@ -77,13 +78,13 @@ fn any_lock_answer(call: &LockCall) -> BoxedStrategy<LockAnswer> {
     let entry = entry.prop_map(|(value, holder, lock_index)| Entry { value, holder, lock_index });
     match call {
         LockCall::Get => proptest::option::of(entry).prop_map(LockAnswer::Entry).boxed(),
-        LockCall::Put(_) | LockCall::Delete | LockCall::SessionEnds(_) => Just(LockAnswer::Done(true)).boxed(),
+        LockCall::Put(_) | LockCall::Delete | LockCall::SessionEnds { .. } => Just(LockAnswer::Done(true)).boxed(),
         LockCall::Acquire { .. } | LockCall::Release { .. } => any::<bool>().prop_map(LockAnswer::Done).boxed(),
     }
 }
 
-/// Runs calls one at a time, each at a moment of its own, and tells of each a little less than is true: that it was
-/// made before and answered after, or not answered at all.
+/// Runs calls one at a time, then reports slightly less than is known about each: that it was called earlier and
+/// answered later, or not answered at all.
 fn observed<M: Model>(
     model: &M,
     calls: Vec<(M::Call, u64, u64, bool)>,
@@ -107,7 +108,7 @@ fn observed_calls<C: std::fmt::Debug>(
     proptest::collection::vec((call, 0..40u64, 0..40u64, proptest::bool::weighted(0.9)), 0..200)
 }
 
-/// The answer that is right for a call. Each model has a handful to choose from.
+/// The correct answer to a call. Each model has only a few possible ones.
 fn register_answer(state: &Option<u64>, call: &RegisterCall) -> RegisterAnswer {
     let written = [true, false].map(RegisterAnswer::Written);
     let right = written.into_iter().find(|answer| Register.step(state, call, Some(answer)).is_some());
@@ -120,13 +121,13 @@ fn lock_answer(state: &<Lock as Model>::State, call: &LockCall) -> LockAnswer {
     right.unwrap_or(LockAnswer::Entry(state.entry()))
 }
 
-/// The answers of an account as a history of their own, with the other calls made and never answered.
-fn weakened<C: Clone, A: Clone>(history: &[Operation<C, A>], told: &[String]) -> Vec<Operation<C, A>>
+/// The reported answers as a history of their own, with all other calls unanswered.
+fn weakened<C: Clone, A: Clone>(history: &[Operation<C, A>], reported: &[String]) -> Vec<Operation<C, A>>
 where
     Operation<C, A>: std::fmt::Display,
 {
     let weaken = |operation: &Operation<C, A>| {
-        let kept = told.contains(&operation.to_string());
+        let kept = reported.contains(&operation.to_string());
         Operation { answer: operation.answer.clone().filter(|_| kept), ..operation.clone() }
     };
     history.iter().map(weaken).collect()
@@ -134,12 +135,12 @@ where
 
 proptest! {
     #[test]
-    fn agrees_with_all_orders_of_register_calls(history in any_moments(any_register_call(), 7)) {
+    fn agrees_with_brute_force_on_register_calls(history in any_moments(any_register_call(), 7)) {
         prop_assert_eq!(check(&Register, &history).is_ok(), all_orders(&Register, &history));
     }
 
     #[test]
-    fn agrees_with_all_orders_of_lock_calls(
+    fn agrees_with_brute_force_on_lock_calls(
         history in any_moments(any_lock_call().prop_flat_map(|call| (Just(call.clone()), any_lock_answer(&call))), 7)
     ) {
         prop_assert_eq!(check(&Lock, &history).is_ok(), all_orders(&Lock, &history));
@@ -155,9 +156,9 @@ proptest! {
         prop_assert_eq!(check(&Lock, &observed(&Lock, calls, lock_answer)), Ok(()));
     }
 
-    /// One wrong answer in what happened is found or not as all orders say.
+    /// If one answer in a real history is changed, the checker agrees with brute force on whether that can be noticed.
     #[test]
-    fn agrees_with_all_orders_on_one_wrong_answer(
+    fn agrees_with_brute_force_on_one_wrong_answer(
         calls in proptest::collection::vec((any_register_call(), 0..40u64, 0..40u64, proptest::bool::weighted(0.9)), 1..8),
         place in any::<prop::sample::Index>(),
         wrong in any_register_call().prop_map(|(_, answer)| answer),
@@ -171,17 +172,17 @@ proptest! {
         prop_assert_eq!(check(&Register, &history).is_ok(), all_orders(&Register, &history));
     }
 
-    /// The answers that an account tells contradict each other, and each of them is needed for that.
+    /// The reported answers contradict each other, and every one of them is needed for that.
     #[test]
-    fn accounts_are_contradictions_and_minimal(history in any_moments(any_register_call(), 7)) {
-        // Told apart by their clients, so that an account's line means one call.
+    fn reported_contradictions_are_real_and_minimal(history in any_moments(any_register_call(), 7)) {
+        // Each has a different client, so that each reported line identifies one call.
         let numbered = history.into_iter().enumerate().map(|(client, o)| Operation { client: client as u64, ..o });
         let history: Vec<_> = numbered.collect();
         let Err(Violation::NotLinearizable { answers, .. }) = check(&Register, &history) else { return Ok(()) };
         prop_assert!(!all_orders(&Register, &weakened(&history, &answers)), "{:#?}", answers);
-        // What was called later is no part of the account.
-        let told = history.iter().filter(|operation| answers.contains(&operation.to_string()));
-        let last = told.filter_map(|operation| operation.answer.as_ref()).map(|(moment, _)| *moment).max();
+        // Calls made later are not part of the report.
+        let reported = history.iter().filter(|operation| answers.contains(&operation.to_string()));
+        let last = reported.filter_map(|operation| operation.answer.as_ref()).map(|(moment, _)| *moment).max();
         for without in 0..answers.len() {
             let mut fewer = answers.clone();
             fewer.remove(without);

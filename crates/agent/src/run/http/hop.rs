@@ -1,4 +1,4 @@
-//! One request of those that a redirected check makes: what goes along from one server to the next, and what does not.
+//! One request of an HTTP check, and what it passes on to the next one after a redirect.
 
 use std::net::IpAddr;
 
@@ -16,26 +16,26 @@ use hyper::{Method, Request, StatusCode, Uri};
 use super::Url;
 use crate::definition::Http;
 
-/// Headers that are about the body; they go with it.
+/// Headers that describe the body, and are sent only with it.
 const OF_BODY: [HeaderName; 4] = [CONTENT_ENCODING, CONTENT_LANGUAGE, CONTENT_LOCATION, CONTENT_TYPE];
-/// Headers that are for the first server alone, as in Go.
+/// Headers that only the first host gets, as in Go.
 const SECRET: [HeaderName; 5] = [AUTHORIZATION, COOKIE, WWW_AUTHENTICATE, PROXY_AUTHORIZATION, PROXY_AUTHENTICATE];
-/// Headers that the exchange sets for itself.
+/// Headers that this module or hyper sets.
 const OF_EXCHANGE: [HeaderName; 4] = [HOST, CONTENT_LENGTH, TRANSFER_ENCODING, TRAILER];
 
-/// A request that is to be made.
+/// A request.
 pub(super) struct Hop<'a> {
     pub(super) check: &'a Http,
     pub(super) url: Url,
     method: &'a str,
     has_body: bool,
-    /// Whether it still may have what was meant for the first server: once told elsewhere, it never is again.
+    /// Whether it may have the secrets meant for the first host. After a redirect to a different host it never may again.
     has_secrets: bool,
-    /// The host that the check names in its headers.
+    /// The `Host` header of the definition.
     host: Option<&'a str>,
-    /// Who sent it here.
+    /// The URL that redirected here.
     referrer: Option<String>,
-    /// Where the first request went to.
+    /// The host of the first request.
     first_host: String,
 }
 
@@ -47,7 +47,7 @@ impl<'a> Hop<'a> {
         Self { check, url, method: &check.method, has_body: true, has_secrets: true, host, referrer: None, first_host }
     }
 
-    /// The request that an answer with this status and `Location` sends on to.
+    /// The request that follows a redirect with this status and `Location`.
     pub(super) fn next(&self, location: &str, status: StatusCode) -> Result<Self, String> {
         let url = self.url.join(location)?;
         let keeps_method = matches!(status, StatusCode::TEMPORARY_REDIRECT | StatusCode::PERMANENT_REDIRECT);
@@ -65,16 +65,19 @@ impl<'a> Hop<'a> {
         })
     }
 
-    /// Whether the answer may come packed: whoever says how it is to come, or asks for a part, gets it as it is.
+    /// Whether to ask for gzip. Definitions that name an encoding or a range get the answer as it is.
     pub(super) fn accepts_gzip(&self) -> bool {
         let is_given =
             |name: HeaderName| self.check.headers.iter().any(|(given, _)| given.eq_ignore_ascii_case(name.as_str()));
         self.method != "HEAD" && !is_given(ACCEPT_ENCODING) && !is_given(RANGE)
     }
 
+    fn body(&self) -> &str {
+        if self.has_body { &self.check.body } else { "" }
+    }
+
     pub(super) fn request(&self) -> Result<Request<Full<Bytes>>, String> {
-        let body = if self.has_body { self.check.body.clone() } else { String::new() };
-        let mut request = Request::new(Full::new(Bytes::from(body)));
+        let mut request = Request::new(Full::new(Bytes::from(self.body().to_owned())));
         *request.method_mut() = Method::from_bytes(self.method.as_bytes())
             .map_err(|_| format!("net/http: invalid method {:?}", self.method))?;
         let target = self.url.target();
@@ -85,7 +88,7 @@ impl<'a> Hop<'a> {
         Ok(request)
     }
 
-    /// The headers of the definition.
+    /// Adds the headers of the definition.
     fn set_given(&self, headers: &mut HeaderMap) -> Result<(), String> {
         for (name, value) in &self.check.headers {
             let no_name = |_| format!("net/http: invalid header field name {name:?}");
@@ -102,7 +105,7 @@ impl<'a> Hop<'a> {
         Ok(())
     }
 
-    /// The headers that are sent where the definition has none.
+    /// Adds headers that the definition doesn't have.
     fn set_own(&self, headers: &mut HeaderMap) {
         let mut default = |name: HeaderName, value: &str| {
             if let Ok(value) = HeaderValue::from_bytes(value.as_bytes()) {
@@ -113,6 +116,10 @@ impl<'a> Hop<'a> {
         default(USER_AGENT, "Consul Health Check");
         default(ACCEPT, "text/plain, text/*, */*");
         default(CONNECTION, "close");
+        // hyper sends no length for an empty body, and many servers answer 411 without one.
+        if matches!(self.method, "POST" | "PUT" | "PATCH") && self.body().is_empty() {
+            default(CONTENT_LENGTH, "0");
+        }
         if self.accepts_gzip() {
             default(ACCEPT_ENCODING, "gzip");
         }
@@ -125,7 +132,7 @@ impl<'a> Hop<'a> {
     }
 }
 
-/// Whether a host is another one or below it. Addresses have nothing below them.
+/// Whether a host is `of` or a subdomain of it. Addresses have no subdomains.
 fn is_within(host: &str, of: &str) -> bool {
     let below = || host.strip_suffix(of).is_some_and(|labels| labels.ends_with('.'));
     host == of || (of.parse::<IpAddr>().is_err() && below())
@@ -137,7 +144,7 @@ mod tests {
 
     #[test]
     fn secrets_stay_with_their_host() {
-        for (url, location, is_told) in [
+        for (url, location, is_sent) in [
             ("http://a.b/", "/x", true),
             ("http://a.b/", "http://A.B:81/x", true),
             ("http://a.b/", "http://c.a.b/", true),
@@ -152,11 +159,11 @@ mod tests {
             let next = first.next(location, StatusCode::TEMPORARY_REDIRECT).unwrap();
             let request = next.request().unwrap();
             let has = |name: HeaderName| request.headers().contains_key(name);
-            assert_eq!((has(AUTHORIZATION), has(COOKIE), has(HeaderName::from_static("x"))), (is_told, is_told, true));
+            assert_eq!((has(AUTHORIZATION), has(COOKIE), has(HeaderName::from_static("x"))), (is_sent, is_sent, true));
             assert_eq!(request.headers()[REFERER], first.url.referrer());
-            // Nor are they told again by one that they were kept from.
+            // A host that didn't get them can't redirect them to anyone.
             let back = next.next(url, StatusCode::FOUND).unwrap();
-            assert_eq!(back.request().unwrap().headers().contains_key(AUTHORIZATION), is_told);
+            assert_eq!(back.request().unwrap().headers().contains_key(AUTHORIZATION), is_sent);
             assert_eq!(back.request().unwrap().method(), Method::GET);
         }
     }

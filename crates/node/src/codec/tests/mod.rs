@@ -1,5 +1,6 @@
-//! What the codec promises: every value reads back, damage is refused, and format 1 stays what it was.
+//! What the codec promises: every value is read back, damage is refused, and format 1 never changes.
 
+pub(crate) mod added;
 mod formats;
 mod frozen;
 pub(crate) mod values;
@@ -8,7 +9,7 @@ use quorate_state::{KeyOperation, KeyValue, KeyVerb, Operation};
 
 use super::*;
 
-/// The bytes of the fixture of that name. A line has a kind, a name and bytes in hexadecimal digits.
+/// The bytes of the fixture with this name. Each line has a kind, a name, and bytes as hexadecimal digits.
 pub(crate) fn fixture(fixtures: &str, kind: &str, name: &str) -> Vec<u8> {
     let is_it = |line: &&str| line.split(' ').take(2).eq([kind, name]);
     let line = fixtures.lines().find(is_it).unwrap_or_else(|| panic!("there is no fixture of {kind} {name}"));
@@ -26,21 +27,21 @@ fn records() -> impl Iterator<Item = Record> {
 }
 
 fn encode(command: &Command) -> Bytes {
-    encode_command(command, FORMAT_FIRST).expect("format 1 has a place for it")
+    encode_command(command, FORMAT_FIRST).expect("format 1 can express it")
 }
 
 #[test]
-fn every_command_reads_back() {
+fn every_command_is_read_back() {
     for command in commands() {
         for format in FORMAT_FIRST..=FORMAT_NEWEST {
-            let bytes = encode_command(&command, format).expect("format 1 has a place for it");
+            let bytes = encode_command(&command, format).expect("format 1 can express it");
             assert_eq!((bytes[0], decode_command(&bytes).as_ref()), (format, Ok(&command)));
         }
     }
 }
 
 #[test]
-fn every_record_reads_back() {
+fn every_record_is_read_back() {
     for record in records() {
         for format in FORMAT_FIRST..=FORMAT_NEWEST {
             let mut bytes = Vec::new();
@@ -77,19 +78,19 @@ fn damaged_bytes_never_panic() {
 }
 
 #[test]
-fn a_newer_layout_is_named_and_staged_records_do_not_nest() {
-    let newer = Malformed::Newer { found: 3 };
-    assert_eq!(decode_command(&[3, 0]), Err(newer));
-    assert_eq!(decode_record(&[1], 3), Err(newer));
-    let sentence = "format 3, and this Quorate reads formats up to 2; start the version of Quorate that wrote it, or a \
+fn a_newer_format_is_named_and_staged_records_do_not_nest() {
+    let newer = Malformed::Newer { found: 4 };
+    assert_eq!(decode_command(&[4, 0]), Err(newer));
+    assert_eq!(decode_record(&[1], 4), Err(newer));
+    let sentence = "format 4, and this Quorate reads formats up to 3; start the version of Quorate that wrote it, or a \
                     later one";
     assert_eq!(newer.to_string(), sentence);
     assert_eq!(decode_record(&[11; 100_000], FORMAT_NEWEST), Err(Malformed::Tag(11)));
 }
 
-/// The bytes that are on people's disks: this test fails when the layout changes without a new version.
+/// These bytes are on people's disks. This test fails if the layout changes without a new format.
 #[test]
-fn the_layout_is_what_it_was() {
+fn the_layout_never_changes() {
     let command = Command {
         now_ms: 300,
         operation: Operation::Key(KeyOperation {

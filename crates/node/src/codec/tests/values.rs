@@ -1,5 +1,5 @@
-//! A value of every variant of commands and records that format 1 has, with no field left at its default: what the
-//! fixtures hold. Nothing here ever changes; what a later format adds has its own values.
+//! A value of each variant of commands and records in format 1, with no field left at its default. The fixtures contain
+//! these. Nothing here ever changes; additions in later formats have their own values.
 
 use std::collections::BTreeMap;
 use std::sync::Arc;

@@ -1,8 +1,13 @@
-//! What messages promise: every request and reply reads back, damage is refused, and version 1 stays what it was.
-//! `v1.txt` was written by its own encoder, one message a line, and is never written again: servers of two releases
-//! speak to each other while a cluster is upgraded.
+//! What messages promise: every request and reply is read back, damage is refused, and version 1 never changes.
+//! `v1.txt` was written by its own encoder, one message per line, and never changes: while a cluster is upgraded,
+//! servers of two releases talk to each other.
 
+mod added;
 mod values;
+
+use std::path::Path;
+
+use quorate_transcript::frozen;
 
 use super::*;
 use crate::codec::FORMAT_FIRST;
@@ -11,25 +16,25 @@ use values::{replies, requests};
 
 const FIXTURES: &str = include_str!("v1.txt");
 
-/// The bytes of every message of version 1.
+/// The encoded messages of version 1.
 fn messages() -> impl Iterator<Item = (&'static str, String, Bytes)> {
-    let request = |request: Request| encode_request(&request, FORMAT_FIRST).expect("format 1 has a place for it");
+    let request = |request: Request| encode_request(&request, FORMAT_FIRST).expect("format 1 can express it");
     let requests = requests().into_iter().map(move |(name, value)| ("request", name, request(value)));
     requests.chain(replies().into_iter().map(|(name, value)| ("reply", name, encode_reply(&value, FORMAT_FIRST))))
 }
 
 #[test]
-fn messages_of_version_1_are_written_as_ever() {
+fn messages_of_version_1_are_written_as_before() {
     let mut count = 0;
     for (kind, name, bytes) in messages() {
         assert_eq!(bytes[..], fixture(FIXTURES, kind, &name), "{kind} {name}");
         count += 1;
     }
-    assert_eq!(count, FIXTURES.lines().filter(|line| !line.starts_with('#')).count(), "each fixture is looked at");
+    assert_eq!(count, FIXTURES.lines().filter(|line| !line.starts_with('#')).count(), "every fixture is used");
 }
 
 #[test]
-fn requests_of_version_1_are_read_as_ever() {
+fn requests_of_version_1_are_read_as_before() {
     for (name, request) in requests() {
         let bytes = fixture(FIXTURES, "request", &name);
         assert_eq!(decode_request(&bytes), Ok((request, FORMAT_FIRST)), "{name}");
@@ -37,20 +42,49 @@ fn requests_of_version_1_are_read_as_ever() {
 }
 
 #[test]
-fn replies_of_version_1_are_read_as_ever() {
+fn replies_of_version_1_are_read_as_before() {
     for (name, reply) in replies() {
         let bytes = fixture(FIXTURES, "reply", &name);
         let read = decode_reply(&bytes).expect("a reply");
-        // A reply holds what cannot be compared, an archive; what it shows is all that it has.
+        // Replies can't be compared, because one may contain an archive. Their debug output shows everything else.
         assert_eq!(format!("{read:?}"), format!("{reply:?}"), "{name}");
     }
 }
 
+/// What format 3 added, in a file of its own: the first has only what format 1 can express.
 #[test]
-fn each_format_of_the_values_reads_back() {
+fn messages_with_values_of_format_3_are_read_and_written_as_before() {
+    let hex = |bytes: &[u8]| bytes.iter().map(|byte| format!("{byte:02x}")).collect::<String>();
+    let mut text = String::new();
+    for (name, request) in added::requests() {
+        let bytes = encode_request(&request, 3).expect("format 3 can express it");
+        text += &format!("request {name} {}\n", hex(&bytes));
+        assert_eq!(decode_request(&bytes), Ok((request, 3)), "{name}");
+    }
+    for (name, reply) in added::replies() {
+        let bytes = encode_reply(&Ok(reply), 3);
+        text += &format!("reply {name} {}\n", hex(&bytes));
+        let read = decode_reply(&bytes).expect("a reply").expect("no refusal");
+        assert_eq!(hex(&encode_reply(&Ok(read), 3)), hex(&bytes), "{name}");
+    }
+    frozen(&Path::new(env!("CARGO_MANIFEST_DIR")).join("src/message/tests/v1-format3.txt"), text.as_bytes());
+}
+
+#[test]
+fn an_older_server_gets_a_question_without_the_wish_for_an_order() {
+    let (_, request) = added::requests().remove(0);
+    let Body::Ask(ask) = &request.body else { panic!("a question") };
+    assert!(ask.near.is_some());
+    let bytes = encode_request(&request, 2).expect("format 2 can express the rest");
+    let (read, _) = decode_request(&bytes).expect("a request");
+    assert_eq!(read.body, Body::Ask(Ask { near: None, ..ask.clone() }));
+}
+
+#[test]
+fn values_are_read_back_in_every_format() {
     for format in FORMAT_FIRST..=FORMAT_NEWEST {
         for (name, request) in requests() {
-            let bytes = encode_request(&request, format).expect("format 1 has a place for it");
+            let bytes = encode_request(&request, format).expect("format 1 can express it");
             assert_eq!(decode_request(&bytes), Ok((request, format)), "{name}");
         }
     }
@@ -71,7 +105,7 @@ fn a_message_cut_anywhere_or_too_long_is_refused() {
 }
 
 #[test]
-fn a_version_or_format_that_nobody_knows_is_refused() {
+fn an_unknown_version_or_format_is_refused() {
     let (_, _, bytes) = messages().next().expect("there are messages");
     let with = |place: usize, value| {
         let mut bytes = bytes.to_vec();
@@ -83,7 +117,7 @@ fn a_version_or_format_that_nobody_knows_is_refused() {
 }
 
 #[test]
-fn a_message_past_the_limit_is_not_sent() {
+fn a_message_over_the_limit_is_not_sent() {
     let event = Event {
         id: uuid::Uuid::nil(),
         name: String::new(),
@@ -93,7 +127,7 @@ fn a_message_past_the_limit_is_not_sent() {
         tag_filter: String::new(),
         lamport_time: 0,
     };
-    let fire = Request::local(Body::Fire { event: event.clone(), is_for_this_agent: false });
+    let fire = Request::local(Body::Fire(event.clone()));
     assert!(matches!(encode_request(&fire, FORMAT_FIRST), Err(Unsendable::TooLong { .. })));
     let reply = Ok(Reply::Events(EventList { index: 1, events: vec![event] }));
     let Ok(Err(Refusal::Other(reason))) = decode_reply(&encode_reply(&reply, FORMAT_FIRST)) else {

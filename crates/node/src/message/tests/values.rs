@@ -1,5 +1,5 @@
-//! A request and a reply of every variant of version 1, with no field left at its default: what the fixtures hold.
-//! Nothing here ever changes; what a later version adds has its own values.
+//! A request and a reply of every variant in version 1, with no field left at its default. The fixtures contain these.
+//! Nothing here ever changes; additions in later versions have their own values.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
@@ -13,8 +13,8 @@ use uuid::Uuid;
 use crate::codec::tests::values::{check, key, key_entry, node, operations, service, session, session_id};
 use crate::{
     Answer, Answered, Ask, AskEvents, Body, Busy, Caller, Consistency, Counts, Event, EventList, FilterText, Freshness,
-    HealthQuestion, Indexed, Instance, Knowing, NodeEntries, NodeMeta, NodeServices, Proposal, Question, ReadError,
-    Refusal, Reply, Request, Server, Status, Tags, TooManyWatches, Txn, TxnAnswer, Wait, Wanted,
+    HealthQuestion, Indexed, Instance, NodeEntries, NodeMeta, NodeServices, Proposal, Question, ReadError, Refusal,
+    Reply, Request, Server, Status, StatusFreshness, Tags, TooManyWatches, Txn, TxnAnswer, Wait, Wanted,
 };
 
 type Named<T> = Vec<(String, T)>;
@@ -105,7 +105,7 @@ fn txn() -> Txn {
 
 fn bodies() -> Named<Body> {
     let proposal = |term| move |operation| Body::Propose(Proposal { operation, term });
-    let ask = |consistency, wait| move |question| Body::Ask(Ask { question, consistency, wait });
+    let ask = |consistency, wait| move |question| Body::Ask(Ask { question, consistency, wait, near: None });
     let mut bodies: Named<Body> = Vec::new();
     bodies.extend(
         operations().into_iter().map(|(name, operation)| (format!("propose-{name}"), proposal(None)(operation))),
@@ -117,7 +117,7 @@ fn bodies() -> Named<Body> {
     ));
     bodies.extend(named(
         "knowing",
-        consistencies().map(|(name, consistency)| (name, Body::Status(Knowing::After(consistency)))),
+        consistencies().map(|(name, consistency)| (name, Body::Status(StatusFreshness::After(consistency)))),
     ));
     bodies.extend(named(
         "body",
@@ -125,10 +125,10 @@ fn bodies() -> Named<Body> {
             ("propose-in-term", proposal(Some(7))(Operation::SessionDestroy(session_id()))),
             ("txn", Body::Txn(txn())),
             ("renew-session", Body::RenewSession(session_id())),
-            ("fire", Body::Fire { event: event(), is_for_this_agent: true }),
+            ("fire", Body::Fire(event())),
             ("events", Body::Events(AskEvents { name: "deploy".into(), wait: wait() })),
             ("save", Body::Save(Consistency::Default)),
-            ("status", Body::Status(Knowing::Local)),
+            ("status", Body::Status(StatusFreshness::Local)),
             ("counts", Body::Counts),
             ("datacenters", Body::Datacenters),
         ],

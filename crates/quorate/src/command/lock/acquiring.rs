@@ -1,4 +1,4 @@
-//! A lock or a place in a semaphore: acquired, watched, given back.
+//! Acquires a lock or a slot of a semaphore, watches it, and releases it.
 
 use std::time::Duration;
 
@@ -8,17 +8,17 @@ use quorate_api::client::{Delete, PutCondition, Write};
 use super::holding::{Holding, HoldingError};
 use super::semaphore;
 
-/// What marks a key as one of a lock, for all clients.
+/// The flags by which all clients recognize the key of a lock.
 const LOCK_FLAGS: u64 = 0x2ddc_cbc0_58a5_0c18;
 
-/// How long to wait before a server that failed is asked again.
+/// How long to wait before the next request to a server that failed.
 const RETRY: Duration = Duration::from_secs(1);
 
-/// How long to wait for a lock that is free and yet can't be had: its last holder's lock delay is not over.
+/// How long to wait before the next try if a lock is free but its lock delay is not over.
 const DELAYED_RETRY: Duration = Duration::from_secs(1);
 
 impl Holding<'_> {
-    /// Waits until it is held. Gives the index at which it was.
+    /// Waits until it is acquired. Returns the index after which it can be lost.
     pub(super) async fn acquire(&self) -> Result<u64, HoldingError> {
         if self.limit > 1 {
             return semaphore::acquire(self).await;
@@ -42,7 +42,7 @@ impl Holding<'_> {
             if self.put(&self.key, b"", &write).await? {
                 return Ok(self.read(0).await?.0);
             }
-            // Somebody else was faster, whose end is waited for; or it is free, and its last holder's lock delay is not over.
+            // Either somebody else was faster, or the lock is free and its lock delay is not over.
             let (now, pair) = self.read(0).await?;
             index = match pair {
                 Some(pair) if !pair.session.is_empty() && pair.session != self.session => now,
@@ -54,7 +54,7 @@ impl Holding<'_> {
         }
     }
 
-    /// Resolves when it is not held any more, or when nobody can tell any more whether it is.
+    /// Resolves when it is lost, or when that can't be ruled out any more.
     pub(super) async fn lost(&self, mut index: u64, retries: i64) {
         let mut failures = 0;
         loop {
@@ -80,7 +80,7 @@ impl Holding<'_> {
         if self.limit > 1 { semaphore::is_holder(pair, self.session) } else { pair.session == self.session }
     }
 
-    /// Gives it back.
+    /// Releases it.
     pub(super) async fn release(&self) -> Result<(), HoldingError> {
         if self.limit > 1 {
             return semaphore::release(self).await;
@@ -90,25 +90,25 @@ impl Holding<'_> {
         if held && self.client.kv_put(&self.key, b"", &write).await? { Ok(()) } else { Err(HoldingError::NotHeld) }
     }
 
-    /// Takes part no more, neither as a holder nor waiting. What stays behind ends with the session.
+    /// Stops being a contender. If this fails, the end of the session does it.
     pub(super) async fn withdraw(&self) {
         if self.limit > 1 {
             semaphore::withdraw(self).await;
         }
     }
 
-    /// Gives up while it is being acquired: whoever stops waiting may hold it already, and a session that ends with a lock
-    /// keeps everybody else from it for the lock delay.
+    /// Stops acquiring it. If it was acquired already, it is released: a session that ends while it holds a lock blocks everybody
+    /// else for the lock delay.
     pub(super) async fn give_up(&self) {
         let was_held = self.release().await.is_ok();
         self.withdraw().await;
         if was_held {
-            // Who waits for it finds it free, with its key or without.
+            // The lock is free, whether this deletes its key or not.
             let _ = self.clean_up().await;
         }
     }
 
-    /// Removes its key if nobody holds it or waits for it; whether that was so.
+    /// Deletes its key unless it is in use. Returns whether it was deleted.
     pub(super) async fn clean_up(&self) -> Result<bool, HoldingError> {
         let Some(pair) = self.read(0).await?.1 else { return Ok(true) };
         if self.limit <= 1 && pair.flags != LOCK_FLAGS {

@@ -1,32 +1,32 @@
-//! What can be held: its keys, and how they are read and written.
+//! The keys of a lock or a semaphore, and how they are read and written.
 
 use quorate_api::KvPair;
 use quorate_api::client::{Client, Consistency, Error, Query, Write};
 use tokio::sync::Mutex;
 
-/// Something that few can hold at once.
+/// A lock, or a slot of a semaphore.
 pub(super) struct Holding<'a> {
     pub(super) client: &'a Client,
-    /// The key of the lock, or of what the semaphore knows.
+    /// The key of the lock, or the one with the semaphore's state.
     pub(super) key: String,
     pub(super) prefix: String,
     pub(super) session: &'a str,
-    /// How many can hold it.
+    /// How many sessions can hold it at the same time.
     pub(super) limit: i64,
-    /// Taken for as long as a write is on its way, which may make it a holder.
+    /// Locked while a write is under way that may acquire it.
     writing: Mutex<()>,
 }
 
-/// Why it can't be had.
+/// Why it can't be acquired or released.
 #[derive(Debug, thiserror::Error)]
 pub(super) enum HoldingError {
     #[error(transparent)]
     Api(#[from] Error),
-    #[error("the key {0:?} is there and belongs to no lock of this kind")]
+    #[error("the key {0:?} exists and is not a lock of this kind")]
     OtherUse(String),
     #[error("the semaphore at {key:?} has the limit {found}, not {wanted}")]
     OtherLimit { key: String, found: i64, wanted: i64 },
-    #[error("the lock is not held any more")]
+    #[error("the lock is no longer held")]
     NotHeld,
 }
 
@@ -36,18 +36,18 @@ impl<'a> Holding<'a> {
         Self { client, key: format!("{prefix}.lock"), prefix, session, limit, writing: Mutex::default() }
     }
 
-    /// Writes a key. Whoever gives up waits until that is answered, by [`Self::written`].
+    /// Writes a key. [`Self::written`] waits until this is done.
     pub(super) async fn put(&self, key: &str, value: &[u8], write: &Write) -> Result<bool, Error> {
         let _writing = self.writing.lock().await;
         self.client.kv_put(key, value, write).await
     }
 
-    /// Resolves when no write is on its way.
+    /// Resolves when no write is under way.
     pub(super) async fn written(&self) {
         drop(self.writing.lock().await);
     }
 
-    /// The key, once it has changed since `index`.
+    /// Reads the key, as soon as it has changed after `index`.
     pub(super) async fn read(&self, index: u64) -> Result<(u64, Option<KvPair<'static>>), Error> {
         let query = Query { index, consistency: Consistency::Consistent, ..Query::default() };
         let answer = self.client.kv_get(&self.key, &query).await?;

@@ -1,4 +1,4 @@
-//! A semaphore: who holds a place stands in one key, which is changed with check-and-set alone.
+//! A semaphore. The holders of its slots are listed in one key, which is changed only by check-and-set.
 
 use std::collections::BTreeMap;
 
@@ -8,24 +8,24 @@ use serde::{Deserialize, Serialize};
 
 use super::holding::{Holding, HoldingError};
 
-/// What marks a key as one of a semaphore, for all clients.
+/// The flags by which all clients recognize the keys of a semaphore.
 const SEMAPHORE_FLAGS: u64 = 0xe0f6_9a2b_aa41_4de0;
 
-/// What the key says.
+/// The content of that key.
 #[derive(Debug, Serialize, Deserialize)]
 #[serde(rename_all = "PascalCase")]
-struct Places {
+struct Slots {
     limit: i64,
     /// By session.
     #[serde(default)]
     holders: BTreeMap<String, bool>,
 }
 
-fn places(pair: &KvPair<'_>) -> Option<Places> {
+fn slots(pair: &KvPair<'_>) -> Option<Slots> {
     (pair.flags == SEMAPHORE_FLAGS).then(|| serde_json::from_slice(pair.value_bytes()).ok()).flatten()
 }
 
-/// Waits until a place is held. Gives the index at which it was.
+/// Waits until a slot is acquired. Returns the index after which it can be lost.
 pub(super) async fn acquire(holding: &Holding<'_>) -> Result<u64, HoldingError> {
     let entry = contender(holding);
     let write = Write { flags: SEMAPHORE_FLAGS, condition: PutCondition::Acquire(holding.session.to_owned()) };
@@ -37,24 +37,24 @@ pub(super) async fn acquire(holding: &Holding<'_>) -> Result<u64, HoldingError> 
         let query = Query { index, ..Query::default() };
         let listed = holding.client.kv_list(&holding.prefix, &query).await?;
         index = listed.index;
-        let (mut places, modify_index) = current(holding, &listed.value)?;
-        if places.holders.len() as i64 >= holding.limit {
+        let (mut slots, modify_index) = current(holding, &listed.value)?;
+        if slots.holders.len() as i64 >= holding.limit {
             continue;
         }
-        places.holders.insert(holding.session.to_owned(), true);
-        if put(holding, &places, modify_index).await? {
+        slots.holders.insert(holding.session.to_owned(), true);
+        if put(holding, &slots, modify_index).await? {
             return Ok(holding.read(0).await?.0);
         }
         index = 0;
     }
 }
 
-/// Who holds a place and takes part still, and the index to change that at.
-fn current(holding: &Holding<'_>, pairs: &[KvPair<'_>]) -> Result<(Places, u64), HoldingError> {
+/// The holders whose sessions still exist, and the index for the next check-and-set.
+fn current(holding: &Holding<'_>, pairs: &[KvPair<'_>]) -> Result<(Slots, u64), HoldingError> {
     let Some(pair) = pairs.iter().find(|pair| pair.key == holding.key) else {
-        return Ok((Places { limit: holding.limit, holders: BTreeMap::new() }, 0));
+        return Ok((Slots { limit: holding.limit, holders: BTreeMap::new() }, 0));
     };
-    let mut found = places(pair).ok_or_else(|| HoldingError::OtherUse(holding.key.clone()))?;
+    let mut found = slots(pair).ok_or_else(|| HoldingError::OtherUse(holding.key.clone()))?;
     if found.limit != holding.limit {
         return Err(HoldingError::OtherLimit { key: holding.key.clone(), found: found.limit, wanted: holding.limit });
     }
@@ -62,40 +62,40 @@ fn current(holding: &Holding<'_>, pairs: &[KvPair<'_>]) -> Result<(Places, u64),
     Ok((found, pair.modify_index))
 }
 
-async fn put(holding: &Holding<'_>, places: &Places, modify_index: u64) -> Result<bool, Error> {
-    // A map of texts always becomes JSON.
-    let value = serde_json::to_vec(places).unwrap_or_default();
+async fn put(holding: &Holding<'_>, slots: &Slots, modify_index: u64) -> Result<bool, Error> {
+    // This can't fail: the keys of the map are strings.
+    let value = serde_json::to_vec(slots).unwrap_or_default();
     let write = Write { flags: SEMAPHORE_FLAGS, condition: PutCondition::Cas(modify_index) };
     holding.put(&holding.key, &value, &write).await
 }
 
-/// Whether a session holds a place.
+/// Whether a session holds a slot.
 pub(super) fn is_holder(pair: &KvPair<'_>, session: &str) -> bool {
-    places(pair).is_some_and(|places| places.holders.contains_key(session))
+    slots(pair).is_some_and(|slots| slots.holders.contains_key(session))
 }
 
-/// Whether no place is held.
+/// Whether all slots are free.
 pub(super) fn is_empty(pair: &KvPair<'_>) -> bool {
-    places(pair).is_some_and(|places| places.holders.is_empty())
+    slots(pair).is_some_and(|slots| slots.holders.is_empty())
 }
 
-/// Gives the place back.
+/// Releases the slot.
 pub(super) async fn release(holding: &Holding<'_>) -> Result<(), HoldingError> {
     loop {
         let Some(pair) = holding.read(0).await?.1 else { break Err(HoldingError::NotHeld) };
-        let Some(mut places) = places(&pair) else { break Err(HoldingError::OtherUse(holding.key.clone())) };
-        if places.holders.remove(holding.session).is_none() {
+        let Some(mut slots) = slots(&pair) else { break Err(HoldingError::OtherUse(holding.key.clone())) };
+        if slots.holders.remove(holding.session).is_none() {
             break Err(HoldingError::NotHeld);
         }
-        if put(holding, &places, pair.modify_index).await? {
+        if put(holding, &slots, pair.modify_index).await? {
             break Ok(());
         }
     }
 }
 
-/// Takes part no more.
+/// Stops being a contender.
 pub(super) async fn withdraw(holding: &Holding<'_>) {
-    // If it fails, the key loses its session with the session's end, and counts no more.
+    // If it fails, the key counts no more once its session has ended.
     let _ = holding.client.kv_delete(&contender(holding), Delete::Key).await;
 }
 

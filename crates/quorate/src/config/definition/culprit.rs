@@ -1,14 +1,15 @@
-//! Finds the key of a service or check that the agent's words are about: the agent knows no files and no lines.
+//! Finds the key of a service or check that a message of the agent is about: the agent knows neither files nor lines.
 
-use std::path::Path;
+use std::path::PathBuf;
+use std::sync::Arc;
 
 use quorate_agent::AgentError;
 use quorate_hcl::{Kind as Tree, Member, Object, Value};
 use serde_json::json;
 
-use super::{ConfigError, Definition, DefinitionKind, service_of, shape};
+use super::{Definition, DefinitionKind, Finding, service_of, shape};
 
-/// The beginnings of what the agent says of a definition, and the key that each is about.
+/// How the agent's messages about a definition begin, and the key that each is about.
 const ABOUT: &[(&str, &str)] = &[
     ("Bad check status", "status"),
     ("FailuresBeforeWarning", "failures_before_warning"),
@@ -33,37 +34,37 @@ const ABOUT: &[(&str, &str)] = &[
 
 /// A block of a file and its place there.
 pub(super) struct Block<'a> {
-    file: &'a Path,
+    file: &'a Arc<PathBuf>,
     path: String,
     line: usize,
     values: &'a Object,
 }
 
 impl Block<'_> {
-    /// An error at the line of one of its keys, which may be one of a block within, behind a dot. If it has not that key,
-    /// the error is at the block that the key belongs into; its own has its name.
-    pub(super) fn error(&self, key: &str, problem: impl std::fmt::Display) -> ConfigError {
+    /// A finding at the line of one of its keys, which may be one of an inner block after a dot. If it lacks that key, the
+    /// finding is at the block that the key belongs into; one about the whole block names it.
+    pub(super) fn finding(&self, key: &str, problem: impl std::fmt::Display) -> Finding {
         let path = &self.path;
         let around = key.rsplit_once('.').map_or("", |(around, _)| around);
         for key in [key, around] {
             if let Some(line) = line(self.values, key) {
                 let path = format!("{path}.{key}");
-                return shape::error_at(self.file, line, format_args!("{path:?}: {problem}"));
+                return Finding::at(self.file, line, format_args!("{path:?}: {problem}"));
             }
         }
         let name = ["id", "name"].into_iter().find_map(|key| text(self.values, key)).filter(|name| !name.is_empty());
         let name = name.map(|name| format!(" of {name:?}")).unwrap_or_default();
-        shape::error_at(self.file, self.line, format_args!("{path:?}{name}: {problem}"))
+        Finding::at(self.file, self.line, format_args!("{path:?}{name}: {problem}"))
     }
 
-    /// An error in the agent's words, at the key that they are about.
-    fn blame(&self, problem: &str) -> ConfigError {
+    /// A mistake in the agent's words, at the key that they are about.
+    fn blame(&self, problem: &str) -> Finding {
         let problem = problem.strip_prefix("Invalid check: ").unwrap_or(problem);
         // A list of problems: one line has the first.
         let problem = problem.split_once("\n\t* ").map_or(problem, |(_, first)| first);
         let problem = problem.lines().next().unwrap_or_default();
         let about = ABOUT.iter().find(|(beginning, _)| problem.starts_with(beginning));
-        self.error(about.map_or("", |(_, key)| key), problem)
+        self.finding(about.map_or("", |(_, key)| key), problem)
     }
 }
 
@@ -72,8 +73,8 @@ impl Definition {
         Block { file: &self.file, path: self.path.clone(), line: self.line, values: &self.values }
     }
 
-    /// An error about it in the words of the agent that could not convert it.
-    pub(in crate::config) fn blame(&self, problem: &str) -> ConfigError {
+    /// What is wrong with it, in the words of the agent that could not convert it.
+    pub(in crate::config) fn blame(&self, problem: &str) -> Finding {
         // A check that can't be converted with its service alone is the culprit.
         let culprit = self.checks().find(|check| {
             let check = shape::json(&Value { line: check.line, kind: Tree::Object(check.values.clone()) });
@@ -82,25 +83,25 @@ impl Definition {
         culprit.unwrap_or_else(|| self.block()).blame(problem)
     }
 
-    /// An error about it in the words of the agent that would not take it.
-    pub(in crate::config) fn refused(&self, error: &AgentError) -> ConfigError {
+    /// What is wrong with it, in the words of the agent that would refuse it.
+    pub(in crate::config) fn refused(&self, error: &AgentError) -> Finding {
         let whole = self.block();
         match error {
             AgentError::Scripts | AgentError::RemoteScripts => {
                 let script = self.checks().find(|check| asks(check.values, "args"));
-                script.unwrap_or(whole).error("args", error)
+                script.unwrap_or(whole).finding("args", error)
             }
-            AgentError::NoService(_) => whole.error("service_id", error),
+            AgentError::NoService(_) => whole.finding("service_id", error),
             AgentError::Protected(id) => {
                 let named =
                     |block: &Block<'_>| ["id", "name"].into_iter().find(|key| text(block.values, key) == Some(id));
                 let culprit = std::iter::once(whole).chain(self.checks()).find_map(|block| {
                     let key = named(&block)?;
-                    Some(block.error(key, error))
+                    Some(block.finding(key, error))
                 });
-                culprit.unwrap_or_else(|| self.error("", error))
+                culprit.unwrap_or_else(|| self.finding("", error))
             }
-            _ => whole.error("", error),
+            _ => whole.finding("", error),
         }
     }
 

@@ -1,4 +1,4 @@
-//! Access control: nothing of it is served yet.
+//! Access control, which is not served yet.
 
 use super::Kind::{Any, Blocks, Bool, Duration, Text};
 use super::Treatment::{MootIf, Refused, Renamed, WarnedThat};

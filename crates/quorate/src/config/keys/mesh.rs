@@ -1,4 +1,4 @@
-//! The mesh, peering and what Consul has in its Enterprise version alone.
+//! The mesh, peering, and what only Consul Enterprise has.
 
 use super::Kind::{Any, AnyObject, BlockMap, Blocks, Bool, Duration, Int, List, Text};
 use super::Treatment::{Moot, MootIf, Renamed, WarnedThat};

@@ -9,6 +9,8 @@ pub(super) static KEYS: &[Key] = &[
     key("addresses.https", Text, Served),
     key("enable_syslog", Bool, Served),
     key("http_config.allow_write_http_from", List, Served),
+    // Our own.
+    key("http_config.allowed_origins", List, Served),
     key("http_config.block_endpoints", List, Served),
     key("http_config.max_header_bytes", Int, Served),
     key("http_config.response_headers", TextMap, Served),

@@ -1,22 +1,15 @@
-//! TLS and the encryption of gossip. HTTPS is served; servers do not speak to each other yet, and gRPC is not served.
+//! TLS, for HTTPS and between nodes. There is no gRPC, so nothing is exposed by ignoring what protects that.
 
 use super::Kind::{Bool, List, Text, TextMap};
 use super::Treatment::{MootIf, Refused, Renamed, Served, WarnedThat};
-use super::{Key, NO_AUTO, NO_GOSSIP, key};
+use super::{GRPC, Key, NO_AUTO, key};
 
-const AUTO: &str = "certificates are not handed out yet, and an agent that ignored this would speak in the clear";
-const AUTO_CERT: &str = "certificates are not handed out yet; give cert_file and key_file";
-const GOSSIP: &str =
-    "gossip and its encryption are not served yet, and an agent that ignored this would speak in the clear";
-const GRPC: &str = "there is no gRPC interface yet";
-const RPC: &str = "servers do not speak to each other yet";
-const OUTGOING: &str = "servers do not speak to each other yet, so nothing would be verified; leave it out";
-const HOSTNAME: &str = "it belongs into tls.internal_rpc, which is not served yet";
-const UNVERIFIED_GRPC: &str = "there is no gRPC interface yet, so nothing would be verified; leave it out";
-const UNVERIFIED_RPC: &str = "servers do not speak to each other yet, so nothing would be verified; leave it out";
+const AUTO_CERT: &str = "certificates are not handed out yet; use cert_file and key_file";
+const AUTO_CONFIG: &str = "servers don't hand out certificates yet; use ca_file, cert_file and key_file";
+const BETWEEN_NODES: &str = "it is about connections between nodes; set it in tls.internal_rpc";
 
 pub(super) static KEYS: &[Key] = &[
-    key("auto_config.authorization.enabled", Bool, Refused(AUTO)),
+    key("auto_config.authorization.enabled", Bool, MootIf("false", NO_AUTO)),
     key("auto_config.authorization.static.allow_reuse", Bool, WarnedThat(NO_AUTO)),
     key("auto_config.authorization.static.bound_audiences", List, WarnedThat(NO_AUTO)),
     key("auto_config.authorization.static.bound_issuer", Text, WarnedThat(NO_AUTO)),
@@ -33,66 +26,63 @@ pub(super) static KEYS: &[Key] = &[
     key("auto_config.authorization.static.oidc_discovery_ca_cert", Text, WarnedThat(NO_AUTO)),
     key("auto_config.authorization.static.oidc_discovery_url", Text, WarnedThat(NO_AUTO)),
     key("auto_config.dns_sans", List, WarnedThat(NO_AUTO)),
-    key("auto_config.enabled", Bool, Refused(AUTO)),
+    key("auto_config.enabled", Bool, Refused(AUTO_CONFIG)),
     key("auto_config.intro_token", Text, WarnedThat(NO_AUTO)),
     key("auto_config.intro_token_file", Text, WarnedThat(NO_AUTO)),
     key("auto_config.ip_sans", List, WarnedThat(NO_AUTO)),
     key("auto_config.server_addresses", List, WarnedThat(NO_AUTO)),
-    key("auto_encrypt.allow_tls", Bool, Refused(AUTO)),
+    key("auto_encrypt.allow_tls", Bool, MootIf("false", NO_AUTO)),
     key("auto_encrypt.dns_san", List, WarnedThat(NO_AUTO)),
     key("auto_encrypt.ip_san", List, WarnedThat(NO_AUTO)),
-    key("auto_encrypt.tls", Bool, Refused(AUTO)),
+    key("auto_encrypt.tls", Bool, Refused(AUTO_CONFIG)),
     key("ca_file", Text, Renamed("tls.defaults.ca_file")),
     key("ca_path", Text, Renamed("tls.defaults.ca_path")),
     key("cert_file", Text, Renamed("tls.defaults.cert_file")),
-    key("encrypt", Text, Refused(GOSSIP)),
-    key("encrypt_verify_incoming", Bool, WarnedThat(NO_GOSSIP)),
-    key("encrypt_verify_outgoing", Bool, WarnedThat(NO_GOSSIP)),
     key("key_file", Text, Renamed("tls.defaults.key_file")),
-    key("server_name", Text, WarnedThat(RPC)),
+    key("server_name", Text, WarnedThat("checks present no certificate")),
     key("tls.defaults.ca_file", Text, Served),
     key("tls.defaults.ca_path", Text, Served),
     key("tls.defaults.cert_file", Text, Served),
     key("tls.defaults.key_file", Text, Served),
     key("tls.defaults.tls_cipher_suites", Text, Served),
     key("tls.defaults.tls_min_version", Text, Served),
-    key("tls.defaults.use_auto_cert", Bool, Refused(AUTO_CERT)),
+    key("tls.defaults.use_auto_cert", Bool, MootIf("false", AUTO_CERT)),
     key("tls.defaults.verify_incoming", Bool, Served),
-    key("tls.defaults.verify_outgoing", Bool, Refused(OUTGOING)),
-    key("tls.defaults.verify_server_hostname", Bool, Refused(HOSTNAME)),
+    key("tls.defaults.verify_outgoing", Bool, Served),
+    key("tls.defaults.verify_server_hostname", Bool, Served),
     key("tls.grpc.ca_file", Text, WarnedThat(GRPC)),
     key("tls.grpc.ca_path", Text, WarnedThat(GRPC)),
     key("tls.grpc.cert_file", Text, WarnedThat(GRPC)),
     key("tls.grpc.key_file", Text, WarnedThat(GRPC)),
     key("tls.grpc.tls_cipher_suites", Text, WarnedThat(GRPC)),
     key("tls.grpc.tls_min_version", Text, WarnedThat(GRPC)),
-    key("tls.grpc.use_auto_cert", Bool, Refused(AUTO_CERT)),
-    key("tls.grpc.verify_incoming", Bool, Refused(UNVERIFIED_GRPC)),
-    key("tls.grpc.verify_outgoing", Bool, Refused(UNVERIFIED_GRPC)),
-    key("tls.grpc.verify_server_hostname", Bool, Refused(UNVERIFIED_GRPC)),
+    key("tls.grpc.use_auto_cert", Bool, MootIf("false", AUTO_CERT)),
+    key("tls.grpc.verify_incoming", Bool, MootIf("false", GRPC)),
+    key("tls.grpc.verify_outgoing", Bool, MootIf("false", GRPC)),
+    key("tls.grpc.verify_server_hostname", Bool, Refused(BETWEEN_NODES)),
     key("tls.https.ca_file", Text, Served),
     key("tls.https.ca_path", Text, Served),
     key("tls.https.cert_file", Text, Served),
     key("tls.https.key_file", Text, Served),
     key("tls.https.tls_cipher_suites", Text, Served),
     key("tls.https.tls_min_version", Text, Served),
-    key("tls.https.use_auto_cert", Bool, Refused(AUTO_CERT)),
+    key("tls.https.use_auto_cert", Bool, MootIf("false", AUTO_CERT)),
     key("tls.https.verify_incoming", Bool, Served),
-    key("tls.https.verify_outgoing", Bool, Refused(OUTGOING)),
-    key("tls.https.verify_server_hostname", Bool, Refused(HOSTNAME)),
-    key("tls.internal_rpc.ca_file", Text, WarnedThat(RPC)),
-    key("tls.internal_rpc.ca_path", Text, WarnedThat(RPC)),
-    key("tls.internal_rpc.cert_file", Text, WarnedThat(RPC)),
-    key("tls.internal_rpc.key_file", Text, WarnedThat(RPC)),
-    key("tls.internal_rpc.tls_cipher_suites", Text, WarnedThat(RPC)),
-    key("tls.internal_rpc.tls_min_version", Text, WarnedThat(RPC)),
-    key("tls.internal_rpc.use_auto_cert", Bool, Refused(AUTO_CERT)),
-    key("tls.internal_rpc.verify_incoming", Bool, Refused(UNVERIFIED_RPC)),
-    key("tls.internal_rpc.verify_outgoing", Bool, Refused(UNVERIFIED_RPC)),
-    key("tls.internal_rpc.verify_server_hostname", Bool, Refused(UNVERIFIED_RPC)),
+    key("tls.https.verify_outgoing", Bool, MootIf("false", BETWEEN_NODES)),
+    key("tls.https.verify_server_hostname", Bool, Refused(BETWEEN_NODES)),
+    key("tls.internal_rpc.ca_file", Text, Served),
+    key("tls.internal_rpc.ca_path", Text, Served),
+    key("tls.internal_rpc.cert_file", Text, Served),
+    key("tls.internal_rpc.key_file", Text, Served),
+    key("tls.internal_rpc.tls_cipher_suites", Text, Served),
+    key("tls.internal_rpc.tls_min_version", Text, Served),
+    key("tls.internal_rpc.use_auto_cert", Bool, MootIf("false", AUTO_CERT)),
+    key("tls.internal_rpc.verify_incoming", Bool, Served),
+    key("tls.internal_rpc.verify_outgoing", Bool, Served),
+    key("tls.internal_rpc.verify_server_hostname", Bool, Served),
     key("tls_cipher_suites", Text, Renamed("tls.defaults.tls_cipher_suites")),
     key("tls_min_version", Text, Renamed("tls.defaults.tls_min_version")),
-    key("tls_prefer_server_cipher_suites", Bool, MootIf("false", "the server's order is not preferred")),
+    key("tls_prefer_server_cipher_suites", Bool, MootIf("false", "the client's order decides")),
     key("verify_incoming", Bool, Renamed("tls.defaults.verify_incoming")),
     key("verify_incoming_https", Bool, Renamed("tls.https.verify_incoming")),
     key("verify_incoming_rpc", Bool, Renamed("tls.internal_rpc.verify_incoming")),

@@ -1,35 +1,43 @@
-//! Whether all listeners find a place.
+//! Whether each listener has an address of its own.
 
 use std::net::SocketAddr;
 
-use super::{Addresses, ConfigError, DnsSettings, HttpSettings, Resolver};
+use super::{Addresses, DnsSettings, HttpSettings, Resolver};
 use crate::config::Entry;
+
+/// The key of a port, the keys of the addresses that it is opened on, and where that is.
+type Listener<'a> = (&'static str, [&'static str; 2], &'a [SocketAddr]);
 
 impl Resolver<'_> {
     /// Refuses two listeners on one address and port, also where one of them takes all addresses.
-    pub(super) fn check_listeners(
-        &self,
-        addresses: &Addresses,
-        http: &HttpSettings,
-        dns: &DnsSettings,
-    ) -> Result<(), ConfigError> {
-        let listeners = [("ports.dns", &dns.addresses), ("ports.http", &addresses.http), ("ports.https", &http.https)];
-        for (position, (path, own)) in listeners.iter().enumerate() {
-            for (other, others) in listeners.iter().take(position) {
+    pub(super) fn check_listeners(&self, addresses: &Addresses, http: &HttpSettings, dns: &DnsSettings) {
+        let nodes: &[SocketAddr] = if self.is_server() { &[addresses.nodes] } else { &[] };
+        let listeners: [Listener<'_>; 5] = [
+            ("ports.serf_lan", ["serf_lan", "bind_addr"], &[addresses.gossip]),
+            ("ports.server", ["server", "bind_addr"], nodes),
+            ("ports.dns", ["addresses.dns", "client_addr"], &dns.addresses),
+            ("ports.http", ["addresses.http", "client_addr"], &addresses.http),
+            ("ports.https", ["addresses.https", "client_addr"], &http.https),
+        ];
+        // Without those whose place can't be read.
+        let is_placed =
+            |listener: &Listener<'_>| self.is_read(listener.0) && listener.1.iter().all(|key| self.is_read(key));
+        let listeners: Vec<_> = listeners.into_iter().filter(is_placed).collect();
+        for (position, (path, _, own)) in listeners.iter().enumerate() {
+            for (other, _, others) in listeners.iter().take(position) {
                 let taken = own.iter().find(|address| others.iter().any(|other| overlap(address, other)));
                 if let Some(address) = taken {
-                    return Err(self.twice(path, other, address));
+                    self.taken_twice(path, other, address);
                 }
             }
         }
-        Ok(())
     }
 
-    /// An error about two keys that name one address; a default is nobody's mistake.
-    fn twice(&self, path: &str, other: &str, address: &SocketAddr) -> ConfigError {
+    /// Notes that two keys name one address; a default is nobody's mistake.
+    fn taken_twice(&self, path: &str, other: &str, address: &SocketAddr) {
         let (path, other) = if self.entry(path).is_some() { (path, other) } else { (other, path) };
         let other = self.entry(other).map_or_else(|| format!("the default of {other:?}"), Entry::culprit);
-        self.wrong(path, format_args!("{address} is taken already, by {other}"))
+        self.mistake(path, format_args!("{address} is taken already, by {other}"));
     }
 }
 

@@ -1,82 +1,79 @@
-//! What the node is called, and what it tells about itself.
+//! What the node is called, and what it says about itself.
 
 use std::collections::BTreeMap;
 
-use super::{ConfigError, NodeSettings, Resolver};
-use crate::config::Warning;
+use super::{NodeSettings, Resolver};
 use crate::config::network::Machine;
 
 impl Resolver<'_> {
-    pub(super) fn datacenter(&mut self) -> Result<String, ConfigError> {
+    pub(super) fn datacenter(&self) -> String {
         let datacenter = self.text("datacenter").unwrap_or("dc1").to_ascii_lowercase();
         let fits = |c: char| c.is_ascii_lowercase() || c.is_ascii_digit() || matches!(c, '-' | '_');
         if datacenter.is_empty() || !datacenter.chars().all(fits) {
-            return Err(self.wrong("datacenter", "it takes letters, digits, - and _"));
+            self.mistake("datacenter", "it takes letters, digits, - and _");
         }
-        if let Some(entry) = self.entry("primary_datacenter")
-            && let Some(primary) = entry.value.as_str()
-            && !primary.is_empty()
-            && !primary.eq_ignore_ascii_case(&datacenter)
-        {
-            self.warnings
-                .push(Warning::of(entry, format_args!("it has no effect: {datacenter:?} is the only datacenter yet")));
+        let primary = self.text("primary_datacenter").filter(|primary| !primary.is_empty());
+        if primary.is_some_and(|primary| !primary.eq_ignore_ascii_case(&datacenter)) {
+            let problem = format_args!("it has no effect: {datacenter:?} is the only datacenter so far");
+            self.warn("primary_datacenter", problem);
         }
-        Ok(datacenter)
+        datacenter
     }
 
-    pub(super) fn node(&mut self, machine: &Machine) -> Result<NodeSettings, ConfigError> {
+    pub(super) fn node(&self, machine: &Machine) -> NodeSettings {
         let name = self.text("node_name").map(str::trim).unwrap_or(&machine.hostname).to_owned();
         if name.is_empty() {
-            return Err(self.wrong("node_name", "it is empty"));
+            self.mistake("node_name", "it is empty");
         }
         if let Some(why) = no_label(&name) {
-            self.warn("node_name", format_args!("DNS won't find the node {name:?}: {why}"));
+            self.warn("node_name", format_args!("DNS can't find the node {name:?}: {why}"));
         }
-        let id = match self.text("node_id").filter(|id| !id.is_empty()) {
-            None => None,
-            Some(id) => Some(uuid::Uuid::try_parse(id).map_err(|_| self.wrong("node_id", "it must be a UUID"))?),
-        };
+        let id = self.text("node_id").filter(|id| !id.is_empty()).and_then(|id| {
+            let wrong = |_| self.mistake("node_id", "it must be a UUID");
+            uuid::Uuid::try_parse(id).map_err(wrong).ok()
+        });
         if self.flag("disable_host_node_id") == Some(false) {
-            self.warn("disable_host_node_id", "ids are random and kept in the data directory; the host's is not used");
+            self.warn(
+                "disable_host_node_id",
+                "node ids are random and kept in the data directory; the host's id is not used",
+            );
         }
-        Ok(NodeSettings { name, id, meta: self.node_meta()? })
+        NodeSettings { name, id, meta: self.node_meta() }
     }
 
-    fn node_meta(&self) -> Result<BTreeMap<String, String>, ConfigError> {
+    fn node_meta(&self) -> BTreeMap<String, String> {
         let Some(entries) = self.entry("node_meta").and_then(|entry| entry.value.as_object()) else {
-            return Ok(BTreeMap::new());
+            return BTreeMap::new();
         };
         if entries.len() > META_PAIRS_MAX {
             let problem = format_args!("{} pairs, more than the {META_PAIRS_MAX} allowed", entries.len());
-            return Err(self.wrong("node_meta", problem));
+            self.mistake("node_meta", problem);
         }
         let mut meta = BTreeMap::new();
         for (key, value) in entries {
-            let wrong = |problem: String| Err(self.wrong_part("node_meta", key, problem));
+            let wrong = |problem: String| self.mistake_in("node_meta", key, problem);
             let value = value.as_str().unwrap_or_default();
             let fits = |c: char| c.is_ascii_alphanumeric() || matches!(c, '-' | '_');
             if key.is_empty() || key.len() > META_KEY_BYTES_MAX || !key.chars().all(fits) {
-                return wrong(format!("the key {key:?} must be 1 to {META_KEY_BYTES_MAX} letters, digits, - and _"));
-            }
-            if key.starts_with("consul-") {
-                return wrong(format!("the key {key:?} is reserved: it begins with \"consul-\""));
-            }
-            if value.len() > META_VALUE_BYTES_MAX {
-                return wrong(format!("the value of {key:?} is longer than {META_VALUE_BYTES_MAX} bytes"));
+                wrong(format!("the key {key:?} must be 1 to {META_KEY_BYTES_MAX} letters, digits, - and _"));
+            } else if key.starts_with("consul-") {
+                wrong(format!("the key {key:?} is reserved: it begins with \"consul-\""));
+            } else if value.len() > META_VALUE_BYTES_MAX {
+                wrong(format!("the value of {key:?} is longer than {META_VALUE_BYTES_MAX} bytes"));
             }
             meta.insert(key.clone(), value.to_owned());
         }
-        Ok(meta)
+        meta
     }
 }
 
-/// Why a name is no label of a DNS name.
+/// Why a name can't be a label of a DNS name.
 fn no_label(name: &str) -> Option<String> {
     if name.len() > DNS_LABEL_BYTES_MAX {
         return Some(format!("it is longer than {DNS_LABEL_BYTES_MAX} bytes"));
     }
     let wrong = name.chars().find(|c| !c.is_ascii_alphanumeric() && *c != '-');
-    wrong.map(|c| format!("it has {c:?}, and a name of DNS has letters, digits and - alone"))
+    wrong.map(|c| format!("it contains {c:?}, and DNS names consist of letters, digits and -"))
 }
 
 /// The longest label of a DNS name.

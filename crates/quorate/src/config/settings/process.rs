@@ -1,26 +1,26 @@
-//! The process: what it logs and where to, how it leaves, where it sends measurements.
+//! The process: what it logs and where, how it leaves, where it sends metrics.
 
 use std::path::PathBuf;
 use std::time::Duration;
 
 use quorate_base::duration::GoDuration;
 
-use super::{ConfigError, Resolver};
+use super::Resolver;
 
-/// How the process lives with its machine.
+/// How the process behaves on its machine.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub(crate) struct ProcessSettings {
     /// The file that its id is written to.
     pub(crate) pid_file: Option<PathBuf>,
-    /// Whether SIGTERM makes it leave the cluster before it stops; not by default for a server.
+    /// Whether SIGTERM makes it leave the cluster before it stops; by default only a client agent does.
     pub(crate) leave_on_terminate: bool,
-    /// Whether SIGINT makes it stop without leaving; so by default for a server.
+    /// Whether SIGINT makes it stop without leaving; by default only a server does.
     pub(crate) skip_leave_on_interrupt: bool,
-    /// Where measurements are sent.
+    /// Where metrics are sent.
     pub(crate) telemetry: TelemetrySettings,
 }
 
-/// What is logged, and where to beside standard output.
+/// What is logged, and where in addition to standard output.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub(crate) struct LogSettings {
     /// The least important level that is logged.
@@ -33,7 +33,7 @@ pub(crate) struct LogSettings {
     pub(crate) syslog: Option<SyslogFacility>,
 }
 
-/// A log file that is replaced by a new one now and then.
+/// A log file that is replaced by a new one from time to time.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub(crate) struct LogFileSettings {
     /// The file; the time it was begun is put before its extension. A directory, by its `/`, stands for `consul.log` there.
@@ -50,27 +50,27 @@ pub(crate) struct LogFileSettings {
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(crate) struct SyslogFacility(pub(crate) u8);
 
-/// Where measurements are sent, and which.
+/// Where metrics are sent, and which.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub(crate) struct TelemetrySettings {
     /// `host:port` of a statsd, over UDP.
     pub(crate) statsd: Option<String>,
     /// The same of a DogStatsD, which takes tags.
     pub(crate) dogstatsd: Option<String>,
-    /// What each measurement has for tags, `name:value`, with DogStatsD.
+    /// The tags of each metric, `name:value`, with DogStatsD.
     pub(crate) dogstatsd_tags: Vec<String>,
-    /// What every name begins with; `consul` by default.
+    /// How every name begins; `consul` by default.
     pub(crate) prefix: String,
-    /// Whether the host's name stands in the names of gauges; it does by default.
+    /// Whether the names of gauges contain the machine's name, as Consul's do; by default they do.
     pub(crate) has_hostname: bool,
-    /// Whether a name that no rule speaks of is sent; it is by default.
+    /// Whether a name is sent that no rule is about; by default it is.
     pub(crate) sends_by_default: bool,
-    /// Beginnings of names, and whether they are sent; the longest one counts.
+    /// Prefixes of names, and whether they are sent; the longest one counts.
     pub(crate) rules: Vec<(String, bool)>,
 }
 
 impl TelemetrySettings {
-    /// Whether measurements are sent anywhere.
+    /// Whether metrics are sent anywhere.
     pub(crate) fn has_target(&self) -> bool {
         self.statsd.is_some() || self.dogstatsd.is_some()
     }
@@ -83,62 +83,61 @@ const FACILITIES: &[&str] = &[
 ];
 
 impl Resolver<'_> {
-    pub(super) fn process(&mut self) -> Result<ProcessSettings, ConfigError> {
-        let leave_on_terminate = self.flag("leave_on_terminate").unwrap_or(false);
-        let skip_leave_on_interrupt = self.flag("skip_leave_on_interrupt").unwrap_or(true);
-        Ok(ProcessSettings {
+    pub(super) fn process(&self) -> ProcessSettings {
+        let leave_on_terminate = self.flag("leave_on_terminate").unwrap_or(!self.is_server());
+        let skip_leave_on_interrupt = self.flag("skip_leave_on_interrupt").unwrap_or(self.is_server());
+        ProcessSettings {
             pid_file: self.text("pid_file").filter(|path| !path.is_empty()).map(PathBuf::from),
             leave_on_terminate,
             skip_leave_on_interrupt,
             telemetry: self.telemetry(),
-        })
+        }
     }
 
-    pub(super) fn log(&self) -> Result<LogSettings, ConfigError> {
-        let default = if self.is_dev { "DEBUG" } else { "INFO" };
-        let level = self.text("log_level").filter(|text| !text.is_empty()).unwrap_or(default);
-        let level = level_by_name(level)
-            .ok_or_else(|| self.wrong("log_level", "it must be TRACE, DEBUG, INFO, WARN or ERR"))?;
-        Ok(LogSettings {
-            level,
+    pub(super) fn log(&self) -> LogSettings {
+        let default = if self.is_dev { tracing::Level::DEBUG } else { tracing::Level::INFO };
+        let level = self.text("log_level").filter(|text| !text.is_empty()).map_or(Some(default), level_by_name);
+        if level.is_none() {
+            self.mistake("log_level", "it must be TRACE, DEBUG, INFO, WARN or ERROR");
+        }
+        LogSettings {
+            level: level.unwrap_or(default),
             is_json: self.flag("log_json").unwrap_or(false),
-            file: self.log_file()?,
-            syslog: self.syslog()?,
-        })
+            file: self.log_file(),
+            syslog: self.syslog(),
+        }
     }
 
-    fn log_file(&self) -> Result<Option<LogFileSettings>, ConfigError> {
-        let Some(path) = self.text("log_file").filter(|path| !path.is_empty()) else { return Ok(None) };
+    fn log_file(&self) -> Option<LogFileSettings> {
+        let path = self.text("log_file").filter(|path| !path.is_empty())?;
         let path = if path.ends_with('/') { format!("{path}consul.log") } else { path.to_owned() };
         let day = GoDuration(24 * 3_600 * GoDuration::SECOND.0);
-        let age_max = match self.text("log_rotate_duration") {
-            None => day,
-            // Any length will do here: months of a log are no harm.
-            Some(text) => GoDuration::parse(text).map_err(|error| self.wrong("log_rotate_duration", error))?,
-        };
-        let age_max = if age_max.0 <= 0 { day } else { age_max };
-        let bytes_max = self.number("log_rotate_bytes", 0, i64::MIN..=i64::MAX)?;
-        Ok(Some(LogFileSettings {
+        // Any length will do here: a log of months does no harm.
+        let given = self.text("log_rotate_duration").and_then(|text| GoDuration::parse(text).ok());
+        let age_max = given.filter(|age| age.0 > 0).unwrap_or(day);
+        let bytes_max = self.number("log_rotate_bytes", 0, i64::MIN..=i64::MAX);
+        Some(LogFileSettings {
             path: PathBuf::from(path),
             bytes_max: u64::try_from(bytes_max).unwrap_or(0),
             age_max: age_max.to_std(),
-            files_max: self.number("log_rotate_max_files", 0, i64::MIN..=i64::MAX)?,
-        }))
+            files_max: self.number("log_rotate_max_files", 0, i64::MIN..=i64::MAX),
+        })
     }
 
-    fn syslog(&self) -> Result<Option<SyslogFacility>, ConfigError> {
+    fn syslog(&self) -> Option<SyslogFacility> {
         let name = self.text("syslog_facility").filter(|name| !name.is_empty()).unwrap_or("LOCAL0");
         let known = FACILITIES.iter().position(|known| known.eq_ignore_ascii_case(name));
         let facility = known.and_then(|number| u8::try_from(number).ok());
-        let facility =
-            facility.ok_or_else(|| self.wrong("syslog_facility", format_args!("there is no facility {name:?}")))?;
-        Ok(self.flag("enable_syslog").unwrap_or(false).then_some(SyslogFacility(facility)))
+        if facility.is_none() {
+            self.mistake("syslog_facility", format_args!("there is no facility {name:?}"));
+        }
+        facility.filter(|_| self.flag("enable_syslog").unwrap_or(false)).map(SyslogFacility)
     }
 
-    fn telemetry(&mut self) -> TelemetrySettings {
+    fn telemetry(&self) -> TelemetrySettings {
         let address = |path| {
             let text = self.text(path).filter(|address| !address.is_empty())?;
-            // StatsD's own port stands where none does.
+            // Without a port, it is that of StatsD.
             Some(if text.contains(':') { text.to_owned() } else { format!("{text}:8125") })
         };
         let (statsd, dogstatsd) = (address("telemetry.statsd_address"), address("telemetry.dogstatsd_addr"));

@@ -1,58 +1,77 @@
 //! What kind of agent it is, and where its data is.
 
+use std::path::Path;
+
 use super::{Mode, Resolver};
-use crate::config::{ConfigError, Purpose, Warning};
+use crate::config::{Finding, Purpose};
 
 impl Resolver<'_> {
-    /// Whether requests may have registered services that no file defines: with an agent that runs, or with one before,
+    /// Whether requests may have registered services that no file defines: with an agent that runs, or with an earlier one,
     /// which kept them in the data directory.
     pub(super) fn may_have_registered(&self, purpose: Purpose) -> bool {
-        let kept = || self.text("data_dir").is_some_and(|path| std::path::Path::new(path).join("agent").exists());
-        purpose == Purpose::Reload || (!self.is_dev && kept())
+        let kept = || self.text("data_dir").is_some_and(|path| Path::new(path).join("agent").exists());
+        purpose == Purpose::Reload || (!self.is_dev && (!self.is_read("data_dir") || kept()))
     }
 
-    /// Where the data is, and whether this server may begin a cluster alone.
-    pub(super) fn role(&mut self, purpose: Purpose) -> Result<(Mode, bool), ConfigError> {
-        const NO_CLUSTER: &str = "a cluster of several servers is not served yet; one server takes -bootstrap-expect=1";
-        let expect = self.number("bootstrap_expect", 0, 0..=i64::from(u16::MAX))?;
-        let bootstrap = self.flag("bootstrap").unwrap_or(false);
-        if expect > 0 && self.is_dev {
-            return Err(self.wrong("bootstrap_expect", "not together with -dev, which is one server in memory"));
-        }
-        if expect > 1 {
-            return Err(self.wrong("bootstrap_expect", NO_CLUSTER));
-        }
-        let mode = self.mode()?;
-        if !self.is_dev && !self.flag("server").unwrap_or(false) {
-            self.no_server(purpose)?;
-        }
-        Ok((mode, self.is_dev || bootstrap || expect == 1))
+    /// Whether it is a server, as with `-dev` it always is.
+    pub(super) fn is_server(&self) -> bool {
+        self.is_dev || self.flag("server").unwrap_or(false)
     }
 
-    fn mode(&mut self) -> Result<Mode, ConfigError> {
+    /// How many new servers form a cluster together.
+    pub(super) fn servers_expected(&self, purpose: Purpose) -> usize {
+        let is_bootstrap = self.flag("bootstrap").unwrap_or(false);
+        let expected = self.number("bootstrap_expect", 0, 0..=i64::from(u32::MAX)) as usize;
+        if self.is_dev {
+            if expected > 1 {
+                self.mistake("bootstrap_expect", "with -dev there is only one server");
+            }
+            return 1;
+        }
+        if !self.is_server() && (is_bootstrap || expected > 0) {
+            self.no_server(if is_bootstrap { "bootstrap" } else { "bootstrap_expect" }, purpose);
+        }
+        match (is_bootstrap, expected) {
+            (true, 0 | 1) => return 1,
+            (true, _) => {
+                self.mistake("bootstrap", "it starts a cluster of one server, but bootstrap_expect waits for more")
+            }
+            (false, 2) => {
+                self.warn("bootstrap_expect", "a cluster of 2 servers stops when either of them fails; use 3")
+            }
+            (false, even) if even > 0 && even % 2 == 0 => {
+                let problem = format_args!("{even} servers survive no more failures than {}", even - 1);
+                self.warn("bootstrap_expect", problem);
+            }
+            _ => {}
+        }
+        expected
+    }
+
+    /// A client agent can't start a cluster. Files that are validated may leave it to a flag to say that this is a server.
+    fn no_server(&self, path: &str, purpose: Purpose) {
+        const PROBLEM: &str = "only a server can start a cluster; add -server (or \"server\" = true)";
+        if self.entry("server").is_none() && purpose == Purpose::Validate {
+            self.warn(path, PROBLEM);
+        } else if self.is_read("server") {
+            self.mistake(path, PROBLEM);
+        }
+    }
+
+    /// Where the data is.
+    pub(super) fn mode(&self) -> Mode {
         let data_dir = self.text("data_dir").filter(|path| !path.is_empty());
-        match (self.is_dev, data_dir) {
-            (false, None) => {
-                Err(ConfigError("-data-dir (or \"data_dir\") is missing: where the data is kept".to_owned()))
-            }
-            (false, Some(path)) => Ok(Mode::Disk(path.into())),
-            (true, None) => Ok(Mode::Dev),
-            (true, Some(_)) => {
+        if self.is_dev {
+            if data_dir.is_some() {
                 self.warn("data_dir", "nothing is written there: -dev keeps everything in memory");
-                Ok(Mode::Dev)
             }
+            return Mode::Dev;
         }
-    }
-
-    /// Nothing said that the agent is a server.
-    fn no_server(&mut self, purpose: Purpose) -> Result<(), ConfigError> {
-        const HINT: &str = "start with -server -bootstrap-expect=1, or with -dev";
-        let said = self.entry("server").map(|entry| format!("{}: ", entry.culprit())).unwrap_or_default();
-        let problem = format!("{said}client agents are not served yet; {HINT}");
-        if purpose == Purpose::Validate {
-            self.warnings.push(Warning::new(problem));
-            return Ok(());
-        }
-        Err(ConfigError(if said.is_empty() { format!("this agent is no server: {problem}") } else { problem }))
+        let Some(path) = data_dir else {
+            const MISSING: &str = "-data-dir (or \"data_dir\") is missing: the directory for the data";
+            self.add_mistake(Finding::new(MISSING));
+            return Mode::Dev;
+        };
+        Mode::Disk(path.into())
     }
 }

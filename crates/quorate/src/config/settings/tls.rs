@@ -1,112 +1,153 @@
-//! What HTTPS needs: `tls.https`, and `tls.defaults` for what that does not say.
+//! What the configuration says about TLS on one interface: `tls.https` or `tls.internal_rpc`, and `tls.defaults` where that is
+//! silent.
 
 use std::path::PathBuf;
 
-use quorate_http::tls::{CipherSuite, TlsFiles, TlsVersion};
+use quorate_http::tls::{CipherSuite, TlsError, TlsFiles, TlsVersion};
 
-use super::{ConfigError, Resolver};
+use super::Resolver;
+
+const DEFAULTS: &str = "tls.defaults";
+
+/// How messages name the key of each file.
+pub(super) type Culprits = Vec<(PathBuf, String)>;
+
+/// Why a file can't be used, with the place of the key that names it.
+pub(super) fn explained(culprits: &Culprits, error: &TlsError) -> String {
+    let named = culprits.iter().find(|(path, _)| error.file().starts_with(path));
+    named.map(|(_, culprit)| format!("{culprit}: {error}")).unwrap_or_else(|| error.to_string())
+}
+
+/// A group of keys, such as `tls.https`.
+#[derive(Clone, Copy)]
+pub(super) struct TlsGroup<'r, 'a> {
+    resolver: &'r Resolver<'a>,
+    name: &'static str,
+}
 
 impl<'a> Resolver<'a> {
+    pub(super) fn tls(&self, name: &'static str) -> TlsGroup<'_, 'a> {
+        TlsGroup { resolver: self, name }
+    }
+
     /// The certificates and rules of HTTPS; none without a certificate.
-    pub(super) fn https_files(&mut self) -> Result<Option<TlsFiles>, ConfigError> {
-        // Looked at also where they will not be used: what is wrong would be found out with the first certificate.
-        let version_min = self.tls_version()?;
-        let cipher_suites = self.cipher_suites(version_min)?;
-        let path = |key: &str| self.tls(key).map(|(_, text)| PathBuf::from(text));
-        let (certificate, key) = (path("cert_file"), path("key_file"));
-        let verify_clients = self.flag("tls.https.verify_incoming").or(self.flag("tls.defaults.verify_incoming"));
-        let verify_clients = verify_clients.unwrap_or(false);
-        let (authority_file, authority_directory) = (path("ca_file"), path("ca_path"));
-        if verify_clients && authority_file.is_none() && authority_directory.is_none() {
-            return Err(self.tls_error("verify_incoming", "it needs the authority of the clients: ca_file or ca_path"));
-        }
-        let (certificate_file, key_file) = match (certificate, key) {
-            (Some(certificate), Some(key)) => (certificate, key),
-            (None, None) if verify_clients => {
-                return Err(self.tls_error("verify_incoming", "it needs a certificate: cert_file and key_file"));
-            }
-            (None, None) => return Ok(None),
-            (Some(_), None) => return Err(self.tls_error("cert_file", "it needs its key: key_file")),
-            (None, Some(_)) => return Err(self.tls_error("key_file", "it needs its certificate: cert_file")),
-        };
-        if self.flag("tls.defaults.verify_incoming") == Some(true) {
-            let problem = "it holds for HTTPS alone: servers do not speak to each other yet, and there is no gRPC";
-            self.warn("tls.defaults.verify_incoming", problem);
-        }
-        Ok(Some(TlsFiles {
+    pub(super) fn https_files(&self) -> Option<TlsFiles> {
+        let group = self.tls("tls.https");
+        // Checked even if there is no certificate: the first one would bring the mistakes out.
+        let (version_min, cipher_suites) = (group.version(), group.cipher_suites());
+        group.check_authority(&["verify_incoming"]);
+        let (certificate_file, key_file) = group.certificate()?;
+        Some(TlsFiles {
             certificate_file,
             key_file,
-            authority_file,
-            authority_directory,
-            verify_clients,
+            authority_file: group.file("ca_file"),
+            authority_directory: group.file("ca_path"),
+            verify_clients: group.flag("verify_incoming"),
             version_min,
             cipher_suites,
-        }))
-    }
-
-    /// The files of TLS and the keys that name them.
-    pub(super) fn tls_culprits(&self, files: Option<&TlsFiles>) -> Vec<(PathBuf, String)> {
-        let keys = ["cert_file", "key_file", "ca_file", "ca_path"].into_iter().filter(|_| files.is_some());
-        let named = keys.filter_map(|key| {
-            let (path, text) = self.tls(key)?;
-            Some((PathBuf::from(text), self.entry(&path)?.culprit()))
-        });
-        named.collect()
-    }
-
-    /// What is said for HTTPS, with the whole key; empty texts say nothing.
-    fn tls(&self, key: &str) -> Option<(String, &'a str)> {
-        ["tls.https", "tls.defaults"].into_iter().find_map(|group| {
-            let path = format!("{group}.{key}");
-            let text = self.text(&path).filter(|text| !text.is_empty())?;
-            Some((path, text))
         })
-    }
-
-    fn tls_error(&self, key: &str, problem: impl std::fmt::Display) -> ConfigError {
-        let path = format!("tls.https.{key}");
-        let path = if self.entry(&path).is_some() { path } else { format!("tls.defaults.{key}") };
-        self.wrong(&path, problem)
-    }
-
-    fn tls_version(&mut self) -> Result<TlsVersion, ConfigError> {
-        let Some((path, text)) = self.tls("tls_min_version") else { return Ok(TlsVersion::V1_2) };
-        match text {
-            "TLS_AUTO" | "TLSv1_2" | "tls12" => Ok(TlsVersion::V1_2),
-            "TLSv1_3" | "tls13" => Ok(TlsVersion::V1_3),
-            "TLSv1_0" | "TLSv1_1" | "tls10" | "tls11" => {
-                self.warn(&path, format_args!("{text} is not spoken any more; the oldest is TLSv1_2"));
-                Ok(TlsVersion::V1_2)
-            }
-            _ => Err(self.wrong(&path, format_args!("{text:?}: it must be TLS_AUTO, TLSv1_2 or TLSv1_3"))),
-        }
-    }
-
-    /// The suites of TLS 1.2 that may be used; empty if nothing was said. Those of TLS 1.3 can't be chosen.
-    fn cipher_suites(&mut self, version_min: TlsVersion) -> Result<Vec<CipherSuite>, ConfigError> {
-        let Some((path, text)) = self.tls("tls_cipher_suites") else { return Ok(Vec::new()) };
-        if version_min == TlsVersion::V1_3 {
-            return Err(self.wrong(&path, "the cipher suites of TLS 1.3 can't be chosen"));
-        }
-        let mut suites = Vec::new();
-        for name in text.split(',').map(str::trim) {
-            match CipherSuite::by_name(name) {
-                Some(suite) => suites.push(suite),
-                None if UNSPOKEN_SUITES.contains(&name) => {
-                    self.warn(&path, format_args!("{name} is left out: suites with CBC are not spoken"));
-                }
-                None => return Err(self.wrong(&path, format_args!("there is no cipher suite {name:?}"))),
-            }
-        }
-        if suites.is_empty() {
-            return Err(self.wrong(&path, "none of these cipher suites is spoken"));
-        }
-        Ok(suites)
     }
 }
 
-/// Suites that Consul can be told to use and that are not safe enough to be spoken here.
-const UNSPOKEN_SUITES: &[&str] = &[
+impl<'a> TlsGroup<'_, 'a> {
+    /// The path of a key that holds here: the group's own if it is given, even as an empty text.
+    fn path(self, key: &str) -> String {
+        let own = format!("{}.{key}", self.name);
+        if self.resolver.entry(&own).is_some() { own } else { format!("{DEFAULTS}.{key}") }
+    }
+
+    fn text(self, key: &str) -> Option<&'a str> {
+        self.resolver.text(&self.path(key)).filter(|text| !text.is_empty())
+    }
+
+    pub(super) fn file(self, key: &str) -> Option<PathBuf> {
+        self.text(key).map(PathBuf::from)
+    }
+
+    pub(super) fn flag(self, key: &str) -> bool {
+        self.resolver.flag(&self.path(key)).unwrap_or(false)
+    }
+
+    fn mistake(self, key: &str, problem: impl std::fmt::Display) {
+        self.resolver.mistake(&self.path(key), problem);
+    }
+
+    /// Notes that those of these flags that are on need an authority, if there is none.
+    pub(super) fn check_authority(self, flags: &[&str]) {
+        if self.text("ca_file").or(self.text("ca_path")).is_none() {
+            let verifying = flags.iter().filter(|flag| self.flag(flag));
+            verifying.for_each(|flag| self.mistake(flag, "it needs an authority: ca_file or ca_path"));
+        }
+    }
+
+    /// The files of the own certificate and its key. Notes what is missing.
+    pub(super) fn certificate(self) -> Option<(PathBuf, PathBuf)> {
+        match (self.file("cert_file"), self.file("key_file")) {
+            (Some(certificate), Some(key)) => return Some((certificate, key)),
+            (Some(_), None) => self.mistake("cert_file", "it needs its key: key_file"),
+            (None, Some(_)) => self.mistake("key_file", "it needs its certificate: cert_file"),
+            (None, None) if self.flag("verify_incoming") => {
+                self.mistake("verify_incoming", "it needs a certificate: cert_file and key_file");
+            }
+            (None, None) => {}
+        }
+        None
+    }
+
+    pub(super) fn culprits(self) -> Culprits {
+        let named = |key| Some((self.file(key)?, self.resolver.entry(&self.path(key))?.culprit()));
+        ["cert_file", "key_file", "ca_file", "ca_path"].into_iter().filter_map(named).collect()
+    }
+
+    pub(super) fn version(self) -> TlsVersion {
+        let Some(text) = self.text("tls_min_version") else { return TlsVersion::V1_2 };
+        match text {
+            "TLS_AUTO" | "TLSv1_2" | "tls12" => {}
+            "TLSv1_3" | "tls13" => return TlsVersion::V1_3,
+            "TLSv1_0" | "TLSv1_1" | "tls10" | "tls11" => {
+                let problem = format_args!("{text} is not supported; the oldest version is TLSv1_2");
+                self.resolver.warn(&self.path("tls_min_version"), problem);
+            }
+            _ => self.mistake("tls_min_version", format_args!("{text:?}: it must be TLS_AUTO, TLSv1_2 or TLSv1_3")),
+        }
+        TlsVersion::V1_2
+    }
+
+    /// The suites of TLS 1.2 that may be used; empty if none are chosen. Those of TLS 1.3 can't be chosen.
+    pub(super) fn cipher_suites(self) -> Vec<CipherSuite> {
+        const KEY: &str = "tls_cipher_suites";
+        let Some(text) = self.text(KEY) else { return Vec::new() };
+        if self.version() == TlsVersion::V1_3 {
+            // Those of the defaults are for groups that still have TLS 1.2.
+            let is_for_others =
+                self.path(KEY).starts_with(DEFAULTS) && self.resolver.tls(DEFAULTS).version() != TlsVersion::V1_3;
+            if !is_for_others {
+                self.mistake(KEY, "the cipher suites of TLS 1.3 can't be chosen");
+            }
+            return Vec::new();
+        }
+        let (mut suites, mut unsafe_suites) = (Vec::new(), 0);
+        for name in text.split(',').map(str::trim) {
+            match CipherSuite::by_name(name) {
+                Some(suite) => suites.push(suite),
+                None if UNSAFE_SUITES.contains(&name) => {
+                    unsafe_suites += 1;
+                    let problem = format_args!("{name} is left out: suites with CBC are not supported");
+                    self.resolver.warn(&self.path(KEY), problem);
+                }
+                None => self.mistake(KEY, format_args!("there is no cipher suite {name:?}")),
+            }
+        }
+        // Without any, all would be used, which is not what was asked for.
+        if suites.is_empty() && unsafe_suites > 0 {
+            self.mistake(KEY, "none of these cipher suites is supported");
+        }
+        suites
+    }
+}
+
+/// Suites that Consul can use and that are not safe enough to be used here.
+const UNSAFE_SUITES: &[&str] = &[
     "TLS_ECDHE_ECDSA_WITH_AES_128_CBC_SHA",
     "TLS_ECDHE_ECDSA_WITH_AES_256_CBC_SHA",
     "TLS_ECDHE_RSA_WITH_AES_128_CBC_SHA",

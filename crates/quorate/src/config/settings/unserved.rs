@@ -1,28 +1,31 @@
-//! What is not served: refused where it asks for protection, else warned about.
+//! Keys that are not served: refused if the agent would be open where the key asks for protection, otherwise warned about.
 
 use quorate_base::duration::GoDuration;
 use serde_json::Value;
 
 use super::Resolver;
-use crate::config::{ConfigError, Kind, Treatment, Warning};
+use crate::config::{Finding, Kind, Treatment};
 
 impl Resolver<'_> {
-    /// Refuses what is no duration, also where it would have no effect. Files were checked when they were read.
-    pub(super) fn check_durations(&self) -> Result<(), ConfigError> {
+    /// Refuses durations that can't be read, even where they would have no effect. Those in files were checked when they were
+    /// read; those of flags are left.
+    pub(super) fn check_durations(&self) {
         for (path, entry) in self.merged {
-            if let (Kind::Duration, Some(text)) = (entry.key.kind, entry.value.as_str()) {
-                GoDuration::parse(text).map_err(|error| self.wrong(path, error))?;
+            if let (Kind::Duration, Some(text)) = (entry.key.kind, entry.value.as_str())
+                && let Err(problem) = GoDuration::parse(text)
+            {
+                self.mistake(path, problem);
             }
         }
-        Ok(())
     }
 
-    /// Refuses what asks for protection that is not there, and warns of old names and of what has no effect.
-    pub(super) fn treat_unserved(&mut self) -> Result<(), ConfigError> {
+    /// Refuses what asks for protection that is not there, and warns about old names and about what has no effect.
+    pub(super) fn treat_unserved(&self) {
         for entry in self.merged.values() {
             let no_effect = match entry.key.treatment {
                 Treatment::Refused(reason) if asks(&entry.value) => {
-                    return Err(ConfigError(format!("{}: {reason}", entry.culprit())));
+                    self.add_mistake(Finding::of(entry, reason));
+                    continue;
                 }
                 Treatment::MootIf(value, _) if is_json(&entry.value, value) => None,
                 Treatment::MootIf(_, why) | Treatment::WarnedThat(why) => Some(why),
@@ -31,13 +34,12 @@ impl Resolver<'_> {
             let now = entry.key.path;
             let problem = match (no_effect, entry.old_name()) {
                 (None, None) => continue,
-                (None, Some(_)) => format!("it is an old name; write {now:?}"),
+                (None, Some(_)) => format!("this is an old name; use {now:?}"),
                 (Some(why), None) => format!("it has no effect: {why}"),
-                (Some(why), Some(_)) => format!("it is an old name of {now:?}, which has no effect: {why}"),
+                (Some(why), Some(_)) => format!("this is an old name of {now:?}, which has no effect: {why}"),
             };
-            self.warnings.push(Warning::of(entry, problem));
+            self.add_warning(Finding::of(entry, problem));
         }
-        Ok(())
     }
 }
 

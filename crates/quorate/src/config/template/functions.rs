@@ -83,7 +83,7 @@ impl Arguments<'_> {
     fn text(&mut self) -> Result<String, String> {
         match self.values.next() {
             Some(Value::Text(text)) => Ok(text),
-            _ => self.wants("a text here"),
+            _ => self.wants("a string here"),
         }
     }
 
@@ -116,7 +116,7 @@ fn filtered(addresses: Addresses, selector: &str, parameter: &str, keep: bool) -
     Ok(kept)
 }
 
-/// What others can reach, private or public; the interface that leads out first, and the largest network.
+/// What others can reach, private or public: first the interface with the default route, then the largest network.
 fn reachable(all: &[InterfaceAddress], private: bool) -> Result<Addresses, String> {
     let up = filtered(filtered(all.to_vec(), "flag", "forwardable", true)?, "flag", "up", true)?;
     let sorted = sorted(up, "default,type,size")?;
@@ -140,7 +140,7 @@ fn spaced(addresses: impl Iterator<Item = InterfaceAddress>) -> Value {
     Value::Text(addresses.map(|one| one.address.to_string()).collect::<Vec<_>>().join(" "))
 }
 
-/// Those from a place on; a negative one counts from the end.
+/// Those from an index on; a negative one counts from the end.
 fn offset(mut addresses: Addresses, count: i64) -> Result<Addresses, String> {
     let places = usize::try_from(count.unsigned_abs()).unwrap_or(usize::MAX);
     if places > addresses.len() {
@@ -150,7 +150,7 @@ fn offset(mut addresses: Addresses, count: i64) -> Result<Addresses, String> {
     Ok(addresses.split_off(start))
 }
 
-/// What `attr` tells of an address.
+/// What `attr` gives for an address.
 fn attribute(one: &InterfaceAddress, name: &str) -> Result<String, String> {
     let (network, last) = bounds(one);
     let text = match name.to_ascii_lowercase().as_str() {
@@ -162,7 +162,7 @@ fn attribute(one: &InterfaceAddress, name: &str) -> Result<String, String> {
         "type" => if one.address.is_ipv4() { "IPv4" } else { "IPv6" }.to_owned(),
         _ => {
             let known = "address, broadcast, host, mask_bits, name, network and type";
-            return Err(format!("{name:?} is not served as an attribute of an address; those served are {known}"));
+            return Err(format!("{name:?} is not an attribute of an address; there are {known}"));
         }
     };
     Ok(text)
@@ -182,8 +182,8 @@ fn bounds(one: &InterfaceAddress) -> (IpAddr, IpAddr) {
     }
 }
 
-/// An address further on, from itself ("address") or within its network ("network"), where a negative number counts from
-/// the end.
+/// An address at a distance from itself ("address") or from the start of its network ("network"), where a negative number counts
+/// from the end.
 fn math(one: InterfaceAddress, operation: &str, number: &str) -> Result<InterfaceAddress, String> {
     let count: i128 = match number.parse() {
         Ok(count) if number.starts_with(['+', '-']) => count,

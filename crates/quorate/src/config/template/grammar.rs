@@ -27,7 +27,7 @@ pub(super) enum Argument {
     Pipeline(Vec<Call>),
 }
 
-/// Pipelines in parentheses inside one another; people write one.
+/// How deep pipelines in parentheses may be nested; people write one.
 const DEPTH_MAX: usize = 8;
 
 type Parsed<T> = winnow::Result<T, EmptyError>;
@@ -36,19 +36,19 @@ type Parsed<T> = winnow::Result<T, EmptyError>;
 pub(super) fn parse(template: &str) -> Result<Vec<Part<'_>>, String> {
     let mut parts = Vec::new();
     let mut rest = template;
-    while let Some((text, behind)) = rest.split_once("{{") {
-        let Some((inside, behind)) = behind.split_once("}}") else {
+    while let Some((text, after)) = rest.split_once("{{") {
+        let Some((inside, after)) = after.split_once("}}") else {
             return Err("the template's \"{{\" has no \"}}\"".to_owned());
         };
-        // A dash at either end takes away the space outside.
+        // A dash at either end removes the space outside.
         let text = if inside.starts_with("- ") { text.trim_end() } else { text };
-        let behind = if inside.ends_with(" -") { behind.trim_start() } else { behind };
+        let after = if inside.ends_with(" -") { after.trim_start() } else { after };
         let inside = inside.strip_prefix('-').unwrap_or(inside);
         let inside = inside.strip_suffix('-').unwrap_or(inside);
         let pipeline = (|input: &mut &str| pipeline(input, 0)).parse(inside);
         let pipeline = pipeline.map_err(|_| format!("{{{{{inside}}}}} can't be read as a template of addresses"))?;
         parts.extend([Part::Text(text), Part::Pipeline(pipeline)]);
-        rest = behind;
+        rest = after;
     }
     parts.push(Part::Text(rest));
     Ok(parts)
@@ -81,7 +81,7 @@ fn argument(input: &mut &str, depth: usize) -> Parsed<Argument> {
     .parse_next(input)
 }
 
-/// A text in quotes, with `\"` and `\\`.
+/// A string in quotes, with `\"` and `\\`.
 fn quoted(input: &mut &str) -> Parsed<String> {
     let mut text = String::new();
     loop {

@@ -16,9 +16,9 @@ pub(crate) struct InterfaceAddress {
     pub(crate) flags: InterfaceFlags,
     /// Its address.
     pub(crate) address: IpAddr,
-    /// How many bits of it are the network's.
+    /// How many of its bits name the network.
     pub(crate) prefix: u8,
-    /// Whether the interface leads out of the machine.
+    /// Whether the interface has the default route.
     pub(crate) is_default: bool,
 }
 
@@ -60,7 +60,7 @@ fn ones(mask: IpAddr) -> u8 {
     u8::try_from(ones).unwrap_or(u8::MAX)
 }
 
-/// The interface of the IPv4 route to everywhere, as the kernel tells it.
+/// The interface of the default IPv4 route, according to the kernel.
 fn default_interface() -> Option<String> {
     let routes = std::fs::read_to_string("/proc/net/route").ok()?;
     routes.lines().skip(1).find_map(|route| {

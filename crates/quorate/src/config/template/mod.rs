@@ -3,15 +3,15 @@
 //!
 //! ```text
 //! template = { text | "{{" pipeline "}}" }
-//! pipeline = call { "|" call }             what one gives is the last argument of the next
+//! pipeline = call { "|" call }             the result of one is the last argument of the next
 //! call     = "." | function { argument }
 //! argument = text in quotes or backquotes | number | "(" pipeline ")"
 //! ```
 //!
 //! - [`grammar`]: text to pipelines;
 //! - [`functions`]: what each function gives;
-//! - [`select`]: which addresses a filter lets through, and their order;
-//! - [`networks`]: the networks that RFCs set aside;
+//! - [`select`]: which addresses pass a filter, and in which order;
+//! - [`networks`]: the networks that RFCs reserve;
 //! - [`interfaces`]: the addresses that this machine has.
 
 mod functions;
@@ -33,12 +33,12 @@ enum Value {
     Number(i64),
 }
 
-/// Whether a text is a template at all.
+/// Whether a string contains a template.
 pub(crate) fn is_template(text: &str) -> bool {
     text.contains("{{")
 }
 
-/// The text that a template gives on a machine with these addresses. An error is the end of a sentence about it.
+/// The string that a template gives on a machine with these addresses. An error is the end of a sentence about the template.
 pub(crate) fn expand(template: &str, addresses: &[InterfaceAddress]) -> Result<String, String> {
     let mut expanded = String::new();
     for part in grammar::parse(template)? {
@@ -48,7 +48,7 @@ pub(crate) fn expand(template: &str, addresses: &[InterfaceAddress]) -> Result<S
                 Value::Text(text) => expanded.push_str(&text),
                 Value::Number(number) => expanded.push_str(&number.to_string()),
                 Value::Addresses(_) => {
-                    return Err("the template gives interfaces; end it with attr or join to have text".to_owned());
+                    return Err("the template gives interfaces; end it with attr or join to get a string".to_owned());
                 }
             },
         }

@@ -1,4 +1,4 @@
-//! The networks that RFCs set aside, with the numbers by which templates ask for them.
+//! The networks that RFCs reserve, with the numbers by which templates ask for them.
 
 use std::net::IpAddr;
 
@@ -29,7 +29,7 @@ const BY_RFC: &[(u32, &[Network])] = &[
     ]),
 ];
 
-/// What no router forwards.
+/// Networks that routers don't forward to.
 const NOT_FORWARDED: &[Network] = &[
     ("0.0.0.0", 8),
     ("127.0.0.0", 8),
@@ -51,7 +51,7 @@ const NOT_FORWARDED: &[Network] = &[
 /// Whether an address is in one of the networks of an RFC.
 pub(super) fn is_of_rfc(address: IpAddr, number: &str) -> Result<bool, String> {
     let rfc = number.trim().parse().ok().and_then(|number: u32| BY_RFC.iter().find(|(known, _)| *known == number));
-    let (_, networks) = rfc.ok_or_else(|| format!("RFC {number:?} sets no network aside that is known here"))?;
+    let (_, networks) = rfc.ok_or_else(|| format!("RFC {number:?} reserves no network that is known here"))?;
     Ok(is_in_any(address, networks))
 }
 

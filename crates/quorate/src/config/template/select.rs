@@ -1,4 +1,4 @@
-//! Which addresses a filter lets through, and in which order they stand.
+//! Which addresses pass a filter, and in which order.
 
 use std::cmp::Ordering;
 use std::net::IpAddr;
@@ -19,25 +19,23 @@ pub(super) fn passes(one: &InterfaceAddress, selector: &str, parameter: &str) ->
         "rfc" | "rfcs" => any(parameter, |number| networks::is_of_rfc(one.address, number)),
         "size" => match parameter.parse::<u8>() {
             Ok(size) => Ok(one.prefix == size),
-            Err(_) => Err(format!("{parameter:?} is no size of a network mask")),
+            Err(_) => Err(format!("{parameter:?} is not the size of a network mask")),
         },
         "type" => any(&parameter.to_ascii_lowercase(), |kind| match kind {
             "ip" => Ok(true),
             "ipv4" => Ok(one.address.is_ipv4()),
             "ipv6" => Ok(one.address.is_ipv6()),
             "unix" => Ok(false),
-            _ => Err(format!("{kind:?} is no type of address")),
+            _ => Err(format!("{kind:?} is not a type of address")),
         }),
-        _ => Err(format!(
-            "there is no filter {selector:?}; those there are: address, flag, name, network, rfc, size, type"
-        )),
+        _ => Err(format!("there is no filter {selector:?}; there are address, flag, name, network, rfc, size, type")),
     }
 }
 
 fn matches(pattern: &str, text: &str) -> Result<bool, String> {
     Regex::new(pattern)
         .map(|pattern| pattern.is_match(text))
-        .map_err(|_| format!("{pattern:?} is no regular expression"))
+        .map_err(|_| format!("{pattern:?} is not a regular expression"))
 }
 
 /// Whether one of the alternatives between bars passes.
@@ -50,7 +48,7 @@ fn any(parameter: &str, passes: impl Fn(&str) -> Result<bool, String>) -> Result
 }
 
 fn is_in(address: IpAddr, network: &str) -> Result<bool, String> {
-    let wrong = || format!("{network:?} is no network");
+    let wrong = || format!("{network:?} is not a network");
     let (network, prefix) = network.split_once('/').unwrap_or((network, ""));
     let network: IpAddr = network.parse().map_err(|_| wrong())?;
     let prefix = match prefix {
@@ -66,7 +64,7 @@ fn is_in(address: IpAddr, network: &str) -> Result<bool, String> {
     Ok(networks::contains(network, prefix, address))
 }
 
-/// Whether the interface has all the flags that are its own, or the address one of those that are an address's.
+/// Whether the interface has all flags that interfaces have, or the address one of those that addresses have.
 fn has_flags(one: &InterfaceAddress, flags: &str) -> Result<bool, String> {
     let mut wanted = InterfaceFlags::empty();
     let mut of_interface = false;
@@ -114,7 +112,7 @@ fn is_global_unicast(ip: IpAddr) -> bool {
     !(is_broadcast || ip.is_unspecified() || ip.is_loopback() || ip.is_multicast() || is_link_local(ip))
 }
 
-/// The addresses in the order that the clauses between commas ask for; a minus turns a clause around.
+/// The addresses in the order that the clauses between commas ask for; a minus reverses a clause.
 pub(super) fn sorted(mut addresses: Addresses, clauses: &str) -> Result<Addresses, String> {
     let mut orders = Vec::new();
     for clause in clauses.split(',').map(|clause| clause.trim().to_ascii_lowercase()) {
@@ -140,7 +138,7 @@ pub(super) fn sorted(mut addresses: Addresses, clauses: &str) -> Result<Addresse
     Ok(addresses)
 }
 
-/// Whether no address of the open Internet is it.
+/// Whether it is not an address of the public Internet.
 pub(super) fn is_private(one: &InterfaceAddress) -> bool {
     networks::is_of_rfc(one.address, "6890").unwrap_or(false)
 }

@@ -65,15 +65,15 @@ fn mistakes_are_sentences() {
     for (template, problem) in [
         ("{{ GetPrivateIP", "the template's \"{{\" has no \"}}\""),
         ("{{ GetPrivateIPP }}", "there is no function \"GetPrivateIPP\" for addresses"),
-        ("{{ GetInterfaceIP }}", "GetInterfaceIP takes a text here"),
+        ("{{ GetInterfaceIP }}", "GetInterfaceIP takes a string here"),
         ("{{ GetPrivateIP \"x\" }}", "GetPrivateIP takes fewer arguments"),
-        ("{{ GetAllInterfaces }}", "the template gives interfaces; end it with attr or join to have text"),
+        ("{{ GetAllInterfaces }}", "the template gives interfaces; end it with attr or join to get a string"),
         (
             "{{ GetAllInterfaces | include \"colour\" \"red\" | attr \"address\" }}",
-            "there is no filter \"colour\"; those there are: address, flag, name, network, rfc, size, type",
+            "there is no filter \"colour\"; there are address, flag, name, network, rfc, size, type",
         ),
         ("{{ 'x' }}", "{{ 'x' }} can't be read as a template of addresses"),
-        ("{{ GetAllInterfaces | include \"name\" \"(\" | attr \"address\" }}", "\"(\" is no regular expression"),
+        ("{{ GetAllInterfaces | include \"name\" \"(\" | attr \"address\" }}", "\"(\" is not a regular expression"),
     ] {
         assert_eq!(expand(template, &machine()), Err(problem.to_owned()), "{template}");
     }

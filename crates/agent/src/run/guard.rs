@@ -1,0 +1,156 @@
+//! A small process that ends scripts when the agent is killed: those of checks, and handlers of watches.
+//!
+//! An agent that stops ends its scripts itself; one that gets SIGKILL can't. So with its first script it starts the *guard*:
+//! the same program, started again to call [`guard_scripts`]. The agent names the running scripts on a socket. When the
+//! socket closes, the agent is gone, and the guard kills the scripts that are left.
+//!
+//! ```text
+//! +1234    the script with this process id has started
+//! -1234    it has ended
+//! ```
+
+use std::collections::{HashMap, HashSet};
+use std::io::{self, BufRead, Write as _};
+use std::os::fd::OwnedFd;
+use std::os::unix::net::UnixStream;
+use std::os::unix::process::CommandExt as _;
+use std::process::{Child, Command, Stdio};
+use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
+
+use rustix::process::Pid;
+
+use super::descendants::{LastingId, process_id};
+
+/// The first argument of the program when it is started as the guard.
+pub const GUARD_COMMAND: &str = "guard-scripts";
+
+/// The program that is running, even if its file has been replaced since.
+const THIS_PROGRAM: &str = "/proc/self/exe";
+
+/// The agent's side of the guard, which starts with the first script.
+#[derive(Default)]
+pub struct Guard {
+    state: Mutex<State>,
+}
+
+#[derive(Default)]
+struct State {
+    /// The scripts that run.
+    running: HashSet<Pid>,
+    process: Option<Process>,
+    /// Whether the last attempt to start the guard failed. Each script makes a new one.
+    has_failed: bool,
+}
+
+struct Process {
+    child: Child,
+    /// Never waited for: a guard that does not read is replaced.
+    socket: UnixStream,
+}
+
+/// A script that the guard knows, until this is dropped.
+pub(super) struct Guarded {
+    guard: Arc<Guard>,
+    script: Pid,
+}
+
+impl Guard {
+    /// Has a script killed if this process is.
+    pub(super) fn watch(self: &Arc<Self>, script: Pid) -> Guarded {
+        let mut state = self.state();
+        state.running.insert(script);
+        state.send(&format!("+{script}\n"));
+        Guarded { guard: self.clone(), script }
+    }
+
+    fn state(&self) -> MutexGuard<'_, State> {
+        // It is consistent between its methods, so a panic elsewhere does no harm.
+        self.state.lock().unwrap_or_else(PoisonError::into_inner)
+    }
+}
+
+impl Drop for Guarded {
+    fn drop(&mut self) {
+        let mut state = self.guard.state();
+        state.running.remove(&self.script);
+        state.send(&format!("-{}\n", self.script));
+    }
+}
+
+impl State {
+    fn send(&mut self, line: &str) {
+        if let Some(process) = &mut self.process {
+            if process.socket.write_all(line.as_bytes()).is_ok() {
+                return;
+            }
+            // It was killed, or does not read. Both calls fail only if it has ended.
+            let _ = process.child.kill();
+            let _ = process.child.wait();
+            self.process = None;
+        }
+        if self.running.is_empty() {
+            return;
+        }
+        let started = start(&self.running);
+        if let Err(error) = &started
+            && !self.has_failed
+        {
+            tracing::warn!(%error, "can't start the script guard; until it starts, scripts keep running if the agent is killed");
+        }
+        self.has_failed = started.is_err();
+        self.process = started.ok();
+    }
+}
+
+/// Starts the guard and names the scripts that run.
+fn start(running: &HashSet<Pid>) -> io::Result<Process> {
+    let (mut socket, theirs) = UnixStream::pair()?;
+    socket.set_nonblocking(true)?;
+    // Written before the guard starts: one that has read only part of this would kill those scripts when this fails.
+    let lines: String = running.iter().map(|script| format!("+{script}\n")).collect();
+    socket.write_all(lines.as_bytes())?;
+    let mut command = Command::new(THIS_PROGRAM);
+    // In a process group of its own, since Ctrl-C goes to all of the agent's.
+    command.arg0("quorate").arg(GUARD_COMMAND).process_group(0);
+    let child = command.stdin(OwnedFd::from(theirs)).stdout(Stdio::null()).stderr(Stdio::null()).spawn()?;
+    Ok(Process { child, socket })
+}
+
+/// The guard itself: keeps track of the scripts named on standard input, and kills those that are left when it closes.
+pub fn guard_scripts() {
+    guard(io::stdin().lock());
+}
+
+fn guard(agent: impl BufRead) {
+    let mut running = HashMap::new();
+    for line in agent.lines().map_while(Result::ok) {
+        let Some((change, script)) = line.split_at_checked(1) else { continue };
+        let Some(script) = process_id(script) else { continue };
+        match change {
+            "+" => running.insert(script, LastingId::of(script)),
+            _ => running.remove(&script),
+        };
+    }
+    running.into_values().flatten().for_each(LastingId::kill);
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    fn sleeping() -> (Child, Pid) {
+        let child = Command::new("sleep").arg("600").process_group(0).spawn().unwrap();
+        let pid = Pid::from_child(&child);
+        (child, pid)
+    }
+
+    #[test]
+    fn scripts_that_are_left_are_killed() {
+        let ((mut ended, ended_pid), (mut left, left_pid)) = (sleeping(), sleeping());
+        guard(format!("+{ended_pid}\n+{left_pid}\n-{ended_pid}\nodd\n").as_bytes());
+        assert!(!left.wait().unwrap().success());
+        assert_eq!(ended.try_wait().unwrap(), None);
+        ended.kill().unwrap();
+        ended.wait().unwrap();
+    }
+}

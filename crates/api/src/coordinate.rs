@@ -1,0 +1,91 @@
+//! Network coordinates: `/v1/coordinate`.
+
+use std::borrow::Cow;
+
+use serde::{Deserialize, Serialize};
+
+/// A position in the space of round-trip times. A number that is missing is 0.
+#[derive(Clone, Debug, PartialEq, Serialize, Deserialize)]
+#[serde(rename = "coordinate.Coordinate", rename_all = "PascalCase")]
+pub struct Coordinate {
+    /// The position, in seconds.
+    #[serde(rename = "Vec", default)]
+    pub position: Vec<f64>,
+    /// The uncertainty of the position; 1.5 means that nothing is known.
+    #[serde(default)]
+    pub error: f64,
+    /// A correction learned over time.
+    #[serde(default)]
+    pub adjustment: f64,
+    /// The distance that all paths from this node have in common.
+    #[serde(default)]
+    pub height: f64,
+}
+
+impl Default for Coordinate {
+    /// Where every node starts.
+    fn default() -> Self {
+        quorate_base::Coordinate::default().into()
+    }
+}
+
+impl From<quorate_base::Coordinate> for Coordinate {
+    fn from(from: quorate_base::Coordinate) -> Self {
+        let quorate_base::Coordinate { position, error, adjustment, height } = from;
+        Self { position: position.to_vec(), error, adjustment, height }
+    }
+}
+
+impl Coordinate {
+    /// The same, to calculate with; `None` if its space has a different number of dimensions.
+    pub fn to_base(&self) -> Option<quorate_base::Coordinate> {
+        let Self { ref position, error, adjustment, height } = *self;
+        Some(quorate_base::Coordinate { position: position[..].try_into().ok()?, error, adjustment, height })
+    }
+}
+
+/// The coordinate of a node.
+#[derive(Clone, Debug, Default, PartialEq, Serialize, Deserialize)]
+#[serde(rename_all = "PascalCase", default)]
+pub struct NodeCoordinate<'a> {
+    /// The node's name.
+    pub node: Cow<'a, str>,
+    /// The network segment that it belongs to; empty for the default one.
+    pub segment: Cow<'a, str>,
+    /// The coordinate.
+    #[serde(rename = "Coord")]
+    pub coordinate: Coordinate,
+}
+
+/// The coordinates of a datacenter's servers. They can be compared with others of the same area.
+#[derive(Clone, Debug, Default, PartialEq, Serialize, Deserialize)]
+#[serde(rename_all = "PascalCase", default)]
+pub struct DatacenterCoordinates<'a> {
+    /// The datacenter.
+    pub datacenter: Cow<'a, str>,
+    /// The area in which they were measured.
+    #[serde(rename = "AreaID")]
+    pub area_id: Cow<'a, str>,
+    /// The servers' coordinates.
+    pub coordinates: Vec<NodeCoordinate<'a>>,
+}
+
+/// The body of `PUT /v1/coordinate/update`.
+#[derive(Clone, Debug, Default, PartialEq, Serialize, Deserialize)]
+#[serde(rename = "structs.CoordinateUpdateRequest", rename_all = "PascalCase", default)]
+pub struct CoordinateUpdate {
+    /// The datacenter; the agent's if empty.
+    #[serde(skip_serializing_if = "String::is_empty")]
+    pub datacenter: String,
+    /// The node's name.
+    pub node: String,
+    /// The network segment; empty for the default one.
+    #[serde(skip_serializing_if = "String::is_empty")]
+    pub segment: String,
+    /// The coordinate.
+    #[serde(rename = "Coord")]
+    pub coordinate: Option<Coordinate>,
+    /// A token in the body. It is accepted where Consul accepts it, and ignored while there are no ACLs.
+    #[serde(skip_serializing)]
+    pub token: String,
+}

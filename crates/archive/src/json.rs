@@ -1,0 +1,75 @@
+//! Between JSON and the values of an archive.
+
+use quorate_base::msgpack::{Value, put_bool, put_float, put_list, put_map, put_signed, put_text, put_unsigned};
+use serde_json::Value as Json;
+
+/// Floats represent every integer up to this one.
+const FLOAT_INTEGER_MAX: f64 = (1_u64 << 53) as f64;
+
+/// The same as JSON, without fields that are nil: to Go, nil and absent are the same.
+pub(crate) fn to_json(value: &Value<'_>) -> Json {
+    match value {
+        Value::Nil => Json::Null,
+        Value::Bool(flag) => (*flag).into(),
+        Value::Unsigned(number) => (*number).into(),
+        Value::Signed(number) => (*number).into(),
+        // Go reads all numbers in arbitrary settings as floats, and writes whole ones without a fraction.
+        Value::Float(number) if number.fract() == 0.0 && number.abs() < FLOAT_INTEGER_MAX => (*number as i64).into(),
+        Value::Float(number) => (*number).into(),
+        Value::Bytes(_) => value.text().into(),
+        Value::List(items) => items.iter().map(to_json).collect(),
+        Value::Map(pairs) => {
+            let present = pairs.iter().filter(|(_, value)| *value != Value::Nil);
+            Json::Object(present.map(|(name, value)| (name.text(), to_json(value))).collect())
+        }
+    }
+}
+
+/// Writes a value at the end of `out`.
+pub(crate) fn put(out: &mut Vec<u8>, value: &Json) {
+    match value {
+        Json::Null => out.push(0xc0),
+        Json::Bool(flag) => put_bool(out, *flag),
+        Json::Number(number) => match (number.as_u64(), number.as_i64()) {
+            (Some(number), _) => put_unsigned(out, number),
+            (None, Some(number)) => put_signed(out, number),
+            (None, None) => put_float(out, number.as_f64().unwrap_or_default()),
+        },
+        Json::String(text) => put_text(out, text.as_bytes()),
+        Json::Array(items) => {
+            put_list(out, items.len());
+            items.iter().for_each(|item| put(out, item));
+        }
+        Json::Object(fields) => {
+            put_map(out, fields.len());
+            for (name, value) in fields {
+                put_text(out, name.as_bytes());
+                put(out, value);
+            }
+        }
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use quorate_base::msgpack::Scan;
+    use serde_json::json;
+
+    use super::*;
+
+    #[test]
+    fn every_type_and_size_reads_back() {
+        let long = "x".repeat(70_000);
+        let numbers = [0_u64, 127, 128, 255, 256, 65_535, 65_536, u32::MAX.into(), 1 << 32, u64::MAX];
+        let value = json!({
+            "numbers": numbers, "negative": [-1, -32, -33, i64::MIN], "float": 1.5, "flags": [true, false],
+            "texts": ["", "a", &long[..31], &long[..32], &long[..300], long], "many": vec![1; 70_000],
+            "nested": {"deeper": {"empty": {}, "list": []}},
+        });
+        let mut bytes = Vec::new();
+        put(&mut bytes, &value);
+        assert_eq!(to_json(&Value::read(&bytes).expect("it is well formed")), value);
+        let mut scan = Scan::default();
+        assert_eq!(scan.end(&bytes), Ok(Some(bytes.len())));
+    }
+}

@@ -1,0 +1,92 @@
+//! The kinds of entries in `state.bin`.
+
+/// The kind of an entry. The numbers are Consul's. So are the names, which its `snapshot inspect` prints.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Hash)]
+pub struct Kind(u8);
+
+/// What happens to an entry here.
+#[derive(Clone, Copy, PartialEq, Eq)]
+enum Use {
+    /// It is restored.
+    Restored,
+    /// It is Consul's internal bookkeeping, which nobody would miss.
+    Bookkeeping,
+    /// Quorate has no place for it yet.
+    LeftOut,
+}
+
+use Use::{Bookkeeping, LeftOut, Restored};
+
+/// The description of all other kinds.
+const UNKNOWN: &str = "entries that only newer or Enterprise releases of Consul write";
+
+/// The number, Consul's name, a description and the use of each kind that Consul 1.8 to 1.13 writes.
+const KINDS: &[(u8, &str, &str, Use)] = &[
+    (0, "Register", "nodes, services and checks", Restored),
+    (2, "KVS", "keys", Restored),
+    (3, "Session", "sessions", Restored),
+    (4, "ACL", "tokens of the old ACL system", LeftOut),
+    (5, "Tombstone", "deleted keys", Restored),
+    (6, "CoordinateBatchUpdate", "network coordinates", Restored),
+    (7, "PreparedQuery", "prepared queries", LeftOut),
+    (9, "Autopilot", "autopilot configurations", Restored),
+    (11, "ACLBootstrap", "marks that ACLs were bootstrapped", LeftOut),
+    (12, "Intention", "intentions", LeftOut),
+    (13, "ConnectCA", "root certificates of the mesh", LeftOut),
+    (14, "ConnectCAProviderState", "states of the mesh's certificate authority", LeftOut),
+    (15, "ConnectCAConfig", "configurations of the mesh's certificate authority", LeftOut),
+    (16, "Index", "last changes of tables", Bookkeeping),
+    (17, "ACLToken", "ACL tokens", LeftOut),
+    (19, "ACLPolicy", "ACL policies", LeftOut),
+    (22, "ConfigEntry", "config entries", LeftOut),
+    (23, "ACLRole", "ACL roles", LeftOut),
+    (25, "ACLBindingRule", "ACL binding rules", LeftOut),
+    (27, "ACLAuthMethod", "ACL auth methods", LeftOut),
+    (29, "ChunkingState", "unfinished writes", Bookkeeping),
+    (30, "FederationState", "marks of datacenters", Bookkeeping),
+    (31, "SystemMetadata", "marks of upgrades", Bookkeeping),
+    (32, "ServiceVirtualIP", "virtual addresses of services", LeftOut),
+    (33, "FreeVirtualIP", "free virtual addresses", Bookkeeping),
+    (34, "KindServiceNames", "names of services by kind", Bookkeeping),
+    (35, "PeeringWrite", "peerings", LeftOut),
+    (38, "PeeringTrustBundleWrite", "trust bundles of peerings", LeftOut),
+    (40, "PeeringSecretsWrite", "secrets of peerings", LeftOut),
+];
+
+impl Kind {
+    /// A node, alone or with one of its services or checks.
+    pub const REGISTRATION: Self = Self(0);
+    /// A key.
+    pub const KEY: Self = Self(2);
+    /// A session.
+    pub const SESSION: Self = Self(3);
+    /// A key that was deleted.
+    pub const TOMBSTONE: Self = Self(5);
+    /// Network coordinates of nodes.
+    pub const COORDINATES: Self = Self(6);
+    /// How autopilot looks after the servers.
+    pub const AUTOPILOT: Self = Self(9);
+
+    /// The kind with this number.
+    pub(crate) fn from_number(number: u8) -> Self {
+        Self(number)
+    }
+
+    pub(crate) fn number(self) -> u8 {
+        self.0
+    }
+
+    fn row(self) -> Option<&'static (u8, &'static str, &'static str, Use)> {
+        KINDS.iter().find(|(number, ..)| *number == self.0)
+    }
+
+    /// Consul's name for it.
+    pub fn name(self) -> &'static str {
+        self.row().map_or("Unknown", |(_, name, ..)| name)
+    }
+
+    /// A description of it, if Quorate has no place for it yet.
+    pub fn left_out(self) -> Option<&'static str> {
+        self.row().map_or(Some(UNKNOWN), |(_, _, what, used)| (*used == LeftOut).then_some(*what))
+    }
+}

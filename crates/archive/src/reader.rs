@@ -1,0 +1,148 @@
+//! Reads an archive as it arrives.
+
+use std::io;
+
+use quorate_base::msgpack::{Malformed, Scan, Value};
+use quorate_state::{Header, Record};
+
+use crate::container::{Broken, Meta, Part, Unpacker};
+use crate::entry::EntryReader;
+use crate::extras;
+use crate::kind::Kind;
+
+/// The most bytes in one entry. No registration or value that servers accept is larger.
+const ENTRY_BYTES_MAX: usize = 64 << 20;
+
+/// Why an archive can't be restored.
+#[derive(Clone, Debug, PartialEq, Eq, thiserror::Error)]
+pub enum ArchiveError {
+    /// It is damaged, or not an archive.
+    #[error("the snapshot is damaged: {0}")]
+    Damaged(String),
+    /// It ends early.
+    #[error("the snapshot is cut short")]
+    CutShort,
+    /// It was written by a newer release, in a format that this one does not know.
+    #[error("the snapshot is from a newer release: {0}")]
+    Newer(String),
+}
+
+impl From<Broken> for ArchiveError {
+    fn from(broken: Broken) -> Self {
+        match broken {
+            Broken::Gzip(error) if error.kind() == io::ErrorKind::UnexpectedEof => Self::CutShort,
+            other => Self::Damaged(other.to_string()),
+        }
+    }
+}
+
+impl From<Malformed> for ArchiveError {
+    fn from(malformed: Malformed) -> Self {
+        Self::Damaged(format!("state.bin: {malformed}"))
+    }
+}
+
+/// Something read from an archive.
+#[derive(Clone, Debug, PartialEq)]
+pub enum Next {
+    /// What it says about itself. This comes first.
+    Meta(Meta),
+    /// An entry, whose records were appended.
+    Entry {
+        /// Its kind.
+        kind: Kind,
+        /// Its size in bytes.
+        bytes: usize,
+        /// A description of it, if Quorate has no place for it yet.
+        left_out: Option<&'static str>,
+    },
+    /// More bytes must be fed first.
+    Starved,
+    /// The archive is complete and its checksums match.
+    End,
+}
+
+/// Reads an archive as it arrives: feed it bytes, take records.
+#[derive(Default)]
+pub struct ArchiveReader {
+    unpacker: Unpacker,
+    /// A part of `state.bin`, which was read up to `read`.
+    state: Vec<u8>,
+    read: usize,
+    /// Looks for the end of the value at `read`.
+    scan: Scan,
+    has_header: bool,
+    entries: EntryReader,
+}
+
+impl ArchiveReader {
+    /// Whether no bytes have arrived yet.
+    pub fn is_unfed(&self) -> bool {
+        self.unpacker.gunzip.is_unfed()
+    }
+
+    /// Adds the next bytes of the archive.
+    pub fn feed(&mut self, bytes: &[u8]) {
+        self.unpacker.gunzip.feed(bytes);
+    }
+
+    /// Says that no more bytes will arrive.
+    pub fn end_input(&mut self) {
+        self.unpacker.gunzip.end_input();
+    }
+
+    /// Reads on, and appends what is restored to `records`.
+    pub fn next(&mut self, records: &mut Vec<Record>) -> Result<Next, ArchiveError> {
+        loop {
+            if let Some(entry) = self.next_entry(records)? {
+                return Ok(entry);
+            }
+            self.state.drain(..std::mem::take(&mut self.read));
+            if self.state.len() > ENTRY_BYTES_MAX {
+                return Err(ArchiveError::Damaged(format!("an entry has more than {ENTRY_BYTES_MAX} bytes")));
+            }
+            match self.unpacker.next(&mut self.state)? {
+                Part::Meta(meta) => return Ok(Next::Meta(meta)),
+                Part::State => {}
+                Part::Extras(header) => {
+                    let damaged = || ArchiveError::Damaged("an extended header of its tar is malformed".to_owned());
+                    extras::read(&header, records).ok_or_else(damaged)?;
+                }
+                Part::Starved => return Ok(Next::Starved),
+                Part::End if self.state.is_empty() && self.has_header => return Ok(Next::End),
+                Part::End => return Err(ArchiveError::Damaged("state.bin ends within an entry".to_owned())),
+            }
+        }
+    }
+
+    /// The next entry; `None` if it is incomplete.
+    fn next_entry(&mut self, records: &mut Vec<Record>) -> Result<Option<Next>, ArchiveError> {
+        let rest = &self.state[self.read..];
+        if !self.has_header {
+            let Some(length) = self.scan.end(rest)? else { return Ok(None) };
+            let header = Value::read(&rest[..length])?;
+            let last_index = header.fields().find(|(name, _)| *name == b"LastIndex");
+            let index = last_index.map_or(0, |(_, index)| index.unsigned());
+            self.entries.last_index = index;
+            records.push(Record::Header(Header { index, ..Header::default() }));
+            self.has_header = true;
+            self.advance(length);
+            return self.next_entry(records);
+        }
+        let Some((&number, rest)) = rest.split_first() else { return Ok(None) };
+        let kind = Kind::from_number(number);
+        let Some(length) = self.scan.end(rest)? else { return Ok(None) };
+        let left_out = match kind.left_out() {
+            Some(what) => Some(what),
+            None => self.entries.read(kind, &Value::read(&rest[..length])?, records),
+        };
+        let bytes = 1 + length;
+        self.advance(bytes);
+        Ok(Some(Next::Entry { kind, bytes, left_out }))
+    }
+
+    fn advance(&mut self, length: usize) {
+        self.read += length;
+        self.scan = Scan::default();
+    }
+}

@@ -1,0 +1,147 @@
+//! What a follower owes its leader, and why a leader may answer reads without asking anyone.
+//!
+//! For `Config::election_ms_min` after each message from its leader, a server helps nobody else to replace it: it votes
+//! for no other server, and does not run itself. A majority keeps that promise, so a leader knows that nobody has
+//! replaced it for as long after it *sent* a message that a majority answered. It answers reads alone for three quarters
+//! of that time ([`lease`]). The rest is for clocks that run at different rates.
+//!
+//! Whatever makes a server start an election (a time-out, a notice that the leader is gone) may therefore be wrong
+//! without harm: the voters check their promises. There are two exceptions.
+//! - The leader asks for the election itself. It has given up its lease for the rest of its term by then.
+//! - The candidate is the leader to whom the promise was made.
+//!
+//! A server that restarts has forgotten its promises. It acts as if its leader had spoken just then.
+//!
+//! A vote and an answer to the leader must not overtake each other: if a server voted while it was about to answer, the
+//! leader would count on a promise that was just broken. So votes are cast one at a time ([`Promise::casting`]), and an
+//! answer waits for the vote being cast, and then says so.
+
+use std::sync::{Mutex, MutexGuard, PoisonError};
+use std::time::Duration;
+
+use tokio::time::Instant;
+
+use crate::protocol::NodeId;
+
+/// How long a leader may answer reads alone after it sent something that a majority answered.
+pub(crate) fn lease(election_ms_min: u64) -> Duration {
+    Duration::from_millis(election_ms_min * 3 / 4)
+}
+
+/// See the module's description.
+pub(crate) struct Promise {
+    /// How long it lasts.
+    length: Duration,
+    made: Mutex<Made>,
+    casting: tokio::sync::Mutex<()>,
+}
+
+#[derive(Clone, Copy, Default)]
+struct Made {
+    /// To whom the last one was made, and when.
+    last: Option<(NodeId, Instant)>,
+    /// When a leader was last heard from, or this server led, since it started.
+    contact: Option<Instant>,
+}
+
+impl Promise {
+    /// `forgotten` is the leader to whom this server may have made a promise before it started.
+    pub(crate) fn new(length: Duration, forgotten: Option<NodeId>) -> Self {
+        let last = forgotten.map(|leader| (leader, Instant::now()));
+        Self { length, made: Mutex::new(Made { last, contact: None }), casting: tokio::sync::Mutex::default() }
+    }
+
+    fn made(&self) -> MutexGuard<'_, Made> {
+        // Each change is a single step.
+        self.made.lock().unwrap_or_else(PoisonError::into_inner)
+    }
+
+    /// Makes the promise again: the leader has spoken. Call this before acting on its message.
+    pub(crate) fn renew(&self, leader: NodeId) {
+        let now = Instant::now();
+        *self.made() = Made { last: Some((leader, now)), contact: Some(now) };
+    }
+
+    /// Notes that this server has just ceased to lead.
+    pub(crate) fn stop_leading(&self) {
+        self.made().contact = Some(Instant::now());
+    }
+
+    /// When a leader was last heard from, or this server led, since it started.
+    pub(crate) fn contact(&self) -> Option<Instant> {
+        self.made().contact
+    }
+
+    /// Until when this server must not help `candidate` into office. `None` if it may.
+    pub(crate) fn bars(&self, candidate: NodeId) -> Option<Instant> {
+        let (leader, at) = self.made().last?;
+        let until = at + self.length;
+        (leader != candidate && Instant::now() < until).then_some(until)
+    }
+
+    /// Waits until this server may help `candidate` into office. Returns false if the leader turns out to be alive.
+    pub(crate) async fn run_out(&self, candidate: NodeId) -> bool {
+        // A leader's last message may arrive after the news of its end. Heartbeats come more often than this.
+        let last_words = Instant::now() + self.length / 4;
+        while let Some(until) = self.bars(candidate) {
+            if self.contact() > Some(last_words) {
+                return false;
+            }
+            tokio::time::sleep_until(until).await;
+        }
+        true
+    }
+
+    /// Held while a vote is cast, and taken once before the leader is answered.
+    pub(crate) async fn casting(&self) -> tokio::sync::MutexGuard<'_, ()> {
+        self.casting.lock().await
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    const LENGTH: Duration = Duration::from_millis(300);
+
+    fn node(number: u128) -> NodeId {
+        NodeId::from_u128(number)
+    }
+
+    async fn pass(ms: u64) {
+        tokio::time::sleep(Duration::from_millis(ms)).await;
+    }
+
+    #[tokio::test(start_paused = true)]
+    async fn it_bars_everyone_but_the_leader_until_it_runs_out() {
+        let promise = Promise::new(LENGTH, None);
+        assert_eq!(promise.bars(node(2)), None);
+        promise.renew(node(1));
+        pass(299).await;
+        assert!(promise.bars(node(2)).is_some());
+        assert_eq!(promise.bars(node(1)), None);
+        pass(1).await;
+        assert_eq!(promise.bars(node(2)), None);
+    }
+
+    #[tokio::test(start_paused = true)]
+    async fn a_forgotten_one_counts_from_the_start_but_is_no_contact() {
+        let promise = Promise::new(LENGTH, Some(node(1)));
+        assert!(promise.bars(node(2)).is_some());
+        assert_eq!(promise.contact(), None);
+        assert!(promise.run_out(node(2)).await);
+    }
+
+    #[tokio::test(start_paused = true)]
+    async fn last_words_are_no_sign_of_life_and_a_later_heartbeat_is() {
+        let promise = Promise::new(LENGTH, None);
+        promise.renew(node(1));
+        let speak = async |after_ms| {
+            pass(after_ms).await;
+            promise.renew(node(1));
+        };
+        assert!(tokio::join!(promise.run_out(node(2)), speak(50)).0);
+        promise.renew(node(1));
+        assert!(!tokio::join!(promise.run_out(node(2)), speak(100)).0);
+    }
+}

@@ -1,0 +1,107 @@
+//! Reads that are never stale, on any server.
+//!
+//! A reader gets a position in the log from the leader, waits until its own server has applied it, and reads there. The
+//! position is what the leader has applied: that includes every acknowledged write, and every other reader has seen that
+//! much at most, since the leader applies an entry before it tells a follower to.
+//!
+//! [`Consensus::lease_position`] costs nothing but relies on clocks: see [`crate::promise`].
+//! [`Consensus::confirmed_position`] asks a majority.
+
+use std::time::Duration;
+
+use openraft::async_runtime::WatchReceiver as _;
+use openraft::errors::{LinearizableReadError, RaftError};
+use openraft::rt::Instant as _;
+use openraft::{ReadPolicy, ServerState};
+use tokio::time::Instant;
+
+use crate::application::Application;
+use crate::error::ReadError;
+use crate::handle::{Consensus, Server, leader};
+use crate::promise::lease;
+use crate::protocol::LogId;
+use crate::raft::type_config::RaftId;
+
+impl<A: Application> Consensus<A> {
+    /// Whether the leader's lease guarantees that the local state is current. If so, reading it is as good as asking a
+    /// majority first. Cheap: no waiting, no messages.
+    pub fn check_lease(&self) -> Result<(), ReadError> {
+        self.0.check_lease()
+    }
+
+    /// The index that a server must have applied before it may answer a read, according to the leader's lease. Only the
+    /// leader knows it. Cheap: no waiting, no messages. One answer serves all reads that began before the question.
+    pub fn lease_position(&self) -> Result<u64, ReadError> {
+        self.0.check_lease()?;
+        // A leader that has its lease has applied an entry.
+        self.0.machine.last_applied().map(|id| id.index).ok_or(ReadError::Unconfirmed)
+    }
+
+    /// The same, after a majority has confirmed that this server leads. Concurrent calls share the messages.
+    pub async fn confirmed_position(&self) -> Result<u64, ReadError> {
+        let server = &self.0;
+        server.check_running().map_err(|reason| ReadError::Stopped { reason })?;
+        server.served.verified.increment();
+        let bound = Duration::from_millis(server.config.proposal_timeout_ms);
+        match tokio::time::timeout(bound, server.raft.get_read_linearizer(ReadPolicy::ReadIndex)).await {
+            Ok(Ok(confirmed)) => Ok(confirmed.read_log_id().index()),
+            Ok(Err(RaftError::APIError(LinearizableReadError::ForwardToLeader(to)))) => {
+                Err(ReadError::NotLeader { leader: leader(to) })
+            }
+            Ok(Err(RaftError::APIError(LinearizableReadError::QuorumNotEnough(_)))) | Err(_) => {
+                Err(ReadError::Unconfirmed)
+            }
+            Ok(Err(RaftError::Fatal(fatal))) => Err(ReadError::Stopped { reason: server.reason(&fatal) }),
+        }
+    }
+
+    /// Waits until readers of this server's state see the entry at `position`, but not past `deadline`.
+    pub async fn applied(&self, position: u64, deadline: Instant) -> Result<(), ReadError> {
+        let applied = self.0.machine.applied();
+        let is_reached = |applied: &Option<LogId>| applied.is_some_and(|id| id.index >= position);
+        if is_reached(&applied.borrow()) {
+            return Ok(());
+        }
+        if let Ok(Ok(_)) = tokio::time::timeout_at(deadline, applied.subscribe().wait_for(is_reached)).await {
+            return Ok(());
+        }
+        self.0.check_running().map_err(|reason| ReadError::Stopped { reason })?;
+        Err(ReadError::Behind { position, applied: applied.borrow().map(|id| id.index) })
+    }
+
+    /// Waits until a majority confirms this leader and the local state includes everything committed before the call.
+    pub async fn read_index(&self) -> Result<(), ReadError> {
+        let deadline = Instant::now() + Duration::from_millis(self.0.config.proposal_timeout_ms);
+        let position = self.confirmed_position().await?;
+        self.applied(position, deadline).await
+    }
+}
+
+impl Server {
+    /// Whether this server leads, has applied an entry of its own term, and knows that nobody has replaced it.
+    fn check_lease(&self) -> Result<(), ReadError> {
+        let me = RaftId(self.config.id);
+        let metrics = self.metrics.borrow_watched();
+        if let Err(fatal) = &metrics.running_state {
+            return Err(ReadError::Stopped { reason: self.reason(fatal) });
+        }
+        if metrics.state != ServerState::Leader {
+            drop(metrics);
+            return Err(ReadError::NotLeader { leader: self.known_leader() });
+        }
+        let term = metrics.current_term;
+        let own_entry_applied = metrics.last_applied.is_some_and(|applied| applied.leader_id == term);
+        let voters = metrics.membership_config.membership().get_joint_config();
+        if !own_entry_applied || self.transfer.began_in(term) || !voters.iter().any(|set| set.contains(&me)) {
+            return Err(ReadError::Unconfirmed);
+        }
+        // openraft keeps no lease for a leader that is a majority on its own.
+        if voters.iter().all(|set| set.len() == 1 && set.contains(&me)) {
+            return Ok(());
+        }
+        match metrics.last_quorum_acked {
+            Some(acked) if acked.elapsed() < lease(self.config.election_ms_min) => Ok(()),
+            _ => Err(ReadError::Unconfirmed),
+        }
+    }
+}

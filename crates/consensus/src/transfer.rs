@@ -1,0 +1,149 @@
+//! Passes leadership on: to a chosen server on request, and to whomever the others choose if no majority answers.
+//!
+//! While leadership moves, proposals wait instead of failing. openraft accepts none in a term in which a transfer began,
+//! even if the successor never takes over. So a leader whose transfer failed starts a new term for itself at once. The
+//! others owe it their votes, since their promise is to this very server (see [`crate::promise`]), and whatever the
+//! successor may still send belongs to an older term.
+
+use std::time::Duration;
+
+use futures_util::future::join_all;
+use openraft::ServerState;
+use openraft::async_runtime::WatchReceiver as _;
+use openraft::raft::VoteRequest;
+use tokio::sync::oneshot;
+use tokio::time::Instant;
+
+use crate::application::Application;
+use crate::error::ChangeError;
+use crate::handle::{Consensus, Server};
+use crate::protocol::{LogId, NodeId, Rpc, TransferLeader, Vote};
+use crate::raft::convert;
+use crate::raft::type_config::RaftId;
+
+impl<A: Application> Consensus<A> {
+    /// Hands leadership to `to`, or else to the voter that is furthest along, and returns who leads then. Refused if
+    /// that server is not ready to lead. If it doesn't take over after all, the next one is tried; if none does, this
+    /// server leads on. Dropping the future stops nothing.
+    pub async fn transfer_leader(&self, to: Option<NodeId>) -> Result<NodeId, ChangeError> {
+        let server = self.0.clone();
+        let (sender, receiver) = oneshot::channel();
+        // A transfer that ended halfway would leave a leader that accepts no writes.
+        self.0.host.spawn(async move {
+            // The caller may have given up.
+            let _ = sender.send(server.transfer_leader(to).await);
+        });
+        receiver.await.unwrap_or_else(|_| Err(ChangeError::Stopped { reason: "it was shut down".to_owned() }))
+    }
+}
+
+impl Server {
+    async fn transfer_leader(&self, to: Option<NodeId>) -> Result<NodeId, ChangeError> {
+        let busy = || ChangeError::Refused("leadership is being transferred already".to_owned());
+        let _under_way = self.transfer.begin().ok_or_else(busy)?;
+        let successors = self.successors(to)?;
+        let started = Instant::now();
+        for successor in successors {
+            if let Some(leader) = self.hand_over(successor).await? {
+                return Ok(leader);
+            }
+            if self.metrics.borrow_watched().state != ServerState::Leader {
+                break;
+            }
+            tracing::warn!(%successor, "a server that was to take over leadership did not; this one leads on");
+        }
+        if let Some((leader, _)) = self.known_leader().filter(|(leader, _)| *leader != self.config.id) {
+            return Ok(leader);
+        }
+        Err(ChangeError::Timeout { waited_ms: started.elapsed().as_millis() as u64 })
+    }
+
+    /// The voters that may take over, the best first.
+    fn successors(&self, to: Option<NodeId>) -> Result<Vec<NodeId>, ChangeError> {
+        if self.metrics.borrow_watched().state != ServerState::Leader {
+            return Err(ChangeError::NotLeader { leader: self.known_leader() });
+        }
+        let members = self.status.borrow().members.clone();
+        let mut followers = self.followers();
+        followers.retain(|id, _| members.is_voter(*id));
+        if let Some(to) = to {
+            let refused = |why: String| ChangeError::Refused(format!("{to} can't lead: {why}"));
+            let follower = followers.get(&to).ok_or_else(|| refused("it is not one of the other voters".to_owned()))?;
+            return follower.check_ready(self.config.election_ms_min).map(|()| vec![to]).map_err(refused);
+        }
+        let mut ready: Vec<_> =
+            followers.iter().filter(|(_, other)| other.check_ready(self.config.election_ms_min).is_ok()).collect();
+        ready.sort_by_key(|(_, follower)| follower.lag);
+        if ready.is_empty() {
+            return Err(ChangeError::Refused("no other voter is ready to lead".to_owned()));
+        }
+        Ok(ready.into_iter().map(|(id, _)| *id).collect())
+    }
+
+    /// Asks `to` to take over, and returns the new leader. `None` if nobody took over and this server leads on.
+    async fn hand_over(&self, to: NodeId) -> Result<Option<NodeId>, ChangeError> {
+        let standing = self.current_vote();
+        self.transfer.begin_in(standing.term);
+        let stopped = |fatal| ChangeError::Stopped { reason: self.reason(&fatal) };
+        self.raft.trigger().transfer_leader(RaftId(to)).await.map_err(stopped)?;
+        if let Some(leader) = self.next_leader(standing.term).await {
+            return Ok(Some(leader));
+        }
+        self.step_down(standing).await;
+        self.run_for_office(self.current_vote()).await;
+        Ok(self.next_leader(standing.term).await.filter(|leader| *leader != self.config.id))
+    }
+
+    /// Waits for the leader of a term after `term`, but only for half of `election_ms_min`, because clients wait, too.
+    async fn next_leader(&self, term: u64) -> Option<NodeId> {
+        let mut metrics = self.metrics.clone();
+        let elected = async {
+            loop {
+                {
+                    let now = metrics.borrow_and_update();
+                    if let Some(leader) = now.current_leader.filter(|_| now.current_term > term) {
+                        return Some(leader.0);
+                    }
+                }
+                metrics.changed().await.ok()?;
+            }
+        };
+        tokio::time::timeout(Duration::from_millis(self.config.election_ms_min / 2), elected).await.ok()?
+    }
+
+    /// Ends this server's leadership, if it still stands by `standing`. openraft lets a leader go only for a newer term,
+    /// so this votes for nobody in the next one.
+    async fn step_down(&self, standing: Vote) {
+        if !standing.committed || standing.node != self.config.id || self.current_vote() != standing {
+            return;
+        }
+        let nobody = Vote { term: standing.term + 1, node: NodeId::nil(), committed: false };
+        let longest = LogId { term: u64::MAX, index: u64::MAX };
+        let request = VoteRequest {
+            vote: convert::raft_vote(nobody),
+            last_log_id: Some(convert::raft_log_id(longest)),
+            leadership_transfer: true,
+        };
+        // An error means that the server has stopped, and then it doesn't lead either.
+        let _ = self.raft.vote(request).await;
+    }
+
+    /// Gives up leadership because no majority answers. The others may still hear this server, as if all were well, so
+    /// it tells them.
+    pub(crate) async fn resign(&self) {
+        let standing = self.current_vote();
+        tracing::warn!(
+            term = standing.term,
+            "no majority has answered this leader for {} ms; it steps down until one does",
+            self.config.election_ms_max
+        );
+        self.step_down(standing).await;
+        let members = self.status.borrow().members.clone();
+        let resignation = TransferLeader { from: standing, to: None, last_log: None };
+        let others = members.members.iter().filter(|(id, _)| **id != self.config.id);
+        let calls = others.map(|(id, member)| self.others.call(*id, member, Rpc::TransferLeader(resignation.clone())));
+        // Most likely nobody can answer.
+        let heartbeat = Duration::from_millis(self.config.heartbeat_ms);
+        let _ = tokio::time::timeout(heartbeat, join_all(calls)).await;
+    }
+}

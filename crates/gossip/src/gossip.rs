@@ -1,0 +1,299 @@
+//! A member of a pool, with its sockets, files and tasks.
+//!
+//! [`Gossip`] puts a [`Pool`] on a [`Host`]. There is one socket for datagrams, and one for streams at the same address.
+//! One task, the `driver`, feeds the pool and does what it asks for; each stream has a task of its own (`streams`,
+//! `joining`), as have changes of keys (`keys`), answers of the owner, and the file with what outlives a restart
+//! (`saving`).
+//!
+//! ```text
+//! datagrams ─▶ driver ◀─▶ Pool ◀─ handles (Gossip)
+//! streams ───▶ a task for each ─┘
+//! ```
+
+mod capacity;
+mod driver;
+mod events;
+mod joining;
+mod keys;
+mod metrics;
+mod queries;
+mod saving;
+mod settings;
+mod shared;
+mod start;
+mod streams;
+mod throttle;
+mod totals;
+
+use std::collections::BTreeSet;
+use std::net::SocketAddr;
+use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
+use std::time::Duration;
+
+use quorate_base::{Coordinate, Host};
+use tokio::sync::{broadcast, mpsc, watch};
+use tokio::time::timeout;
+
+use crate::keyring::Key;
+use crate::pool::{Ask, AskError, Member, UnknownMember};
+use crate::swim::{Class, InvalidConfig, TooLong};
+use crate::wire::message::Name;
+use crate::wire::serf::{Event, LamportTime, Question, Status, Tags, encode_key};
+use shared::Shared;
+
+pub use capacity::HELD_BYTES_MAX;
+pub use events::Events;
+pub use joining::{JoinError, JoinProblem};
+pub use keys::KeyReport;
+pub use queries::{Response, Responses};
+pub use saving::FILE as MEMBERS_FILE;
+pub use settings::{Limits, Owner, Settings, StartError};
+
+/// A member of a pool. Clones are handles on the same member, which stops when the last one is dropped.
+#[derive(Clone)]
+pub struct Gossip {
+    shared: Arc<Shared>,
+    _last: Arc<StopWithTheLast>,
+}
+
+/// Ends the tasks when nobody has a handle any more.
+struct StopWithTheLast(Arc<Shared>);
+
+impl Drop for StopWithTheLast {
+    fn drop(&mut self) {
+        self.0.is_stopped.send_replace(true);
+    }
+}
+
+/// The others did not hear in time that this member leaves. Some will take it for dead.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, thiserror::Error)]
+#[error("the other members did not hear within {0:?} that this one leaves")]
+pub struct LeaveTimeout(Duration);
+
+impl Gossip {
+    /// Starts a member. It is alone until it [joins](Self::join) a pool or others join it, unless it finds the pool again
+    /// in which it was before.
+    pub fn start(host: &Host, settings: Settings, owner: Arc<dyn Owner>) -> Result<Self, StartError> {
+        let shared = start::start(host, settings, owner)?;
+        Ok(Self { _last: Arc::new(StopWithTheLast(shared.clone())), shared })
+    }
+
+    /// Joins the pool of the member at this address. Once this returns, both know all members. To join twice does no
+    /// harm.
+    ///
+    /// A member that was never in a pool does not get the events from before.
+    pub async fn join(&self, address: SocketAddr) -> Result<(), JoinError> {
+        self.shared.join(address).await
+    }
+
+    /// Joins a pool, and gets the events from before, too, as far as the others remember them.
+    pub async fn join_with_history(&self, address: SocketAddr) -> Result<(), JoinError> {
+        self.shared.with_pool(|pool, _| pool.want_history());
+        self.join(address).await
+    }
+
+    /// Leaves the pool, and waits until the others know. It takes about two seconds. The member still has to be
+    /// [stopped](Self::stop).
+    pub async fn leave(&self, limit: Duration) -> Result<(), LeaveTimeout> {
+        let mut changes = self.changes();
+        self.shared.with_pool(|pool, now| pool.leave(now));
+        let has_left = || locked(&self.shared.pool).member(self.name()).is_none_or(|me| me.status == Status::Left);
+        let left = timeout(limit, changes.wait_for(|_| has_left())).await;
+        if let Ok(Ok(_)) = left { Ok(()) } else { Err(LeaveTimeout(limit)) }
+    }
+
+    /// Ends all tasks, closes the sockets, and saves what should outlive a restart. The others will notice that this
+    /// member is gone, and take it for dead unless it has left.
+    pub async fn stop(&self) {
+        self.shared.is_stopped.send_replace(true);
+        self.shared.is_stopped.closed().await;
+    }
+
+    /// This member's name.
+    pub fn name(&self) -> &Name {
+        &self.shared.name
+    }
+
+    /// Where the others reach this member.
+    pub fn address(&self) -> SocketAddr {
+        self.shared.address
+    }
+
+    /// The members by their names, with this one and those that are gone.
+    pub fn members(&self) -> Vec<Member> {
+        locked(&self.shared.pool).members().cloned().collect()
+    }
+
+    /// A member.
+    pub fn member(&self, name: &str) -> Option<Member> {
+        locked(&self.shared.pool).member(name).cloned()
+    }
+
+    /// The time in which [`Member::since`] is.
+    pub fn now(&self) -> Duration {
+        self.shared.now()
+    }
+
+    /// Says when members, their tags or their status have changed. The first call of `changed` returns immediately, so
+    /// a loop that begins with it misses nothing:
+    ///
+    /// ```
+    /// # async fn watch(gossip: quorate_gossip::Gossip) {
+    /// let mut changes = gossip.changes();
+    /// while changes.changed().await.is_ok() {
+    ///     println!("{} members", gossip.members().len());
+    /// }
+    /// # }
+    /// ```
+    pub fn changes(&self) -> watch::Receiver<u64> {
+        let mut changes = self.shared.changes.clone();
+        changes.mark_changed();
+        changes
+    }
+
+    /// Changes what this member says about itself, and tells everyone.
+    pub fn set_tags(&self, tags: Tags) -> Result<(), InvalidConfig> {
+        self.shared.with_pool(|pool, now| pool.set_tags(now, tags))
+    }
+
+    /// Tells all members, this one included, that something happened. Returns its time, by which all members know it.
+    pub fn fire(&self, event: Event) -> Result<LamportTime, TooLong> {
+        self.shared.with_pool(|pool, now| pool.fire(now, event))
+    }
+
+    /// The events from now on.
+    pub fn events(&self) -> Events {
+        let sender = self.shared.events.upgrade();
+        // After the end, there are none.
+        let receiver = sender.map_or_else(|| broadcast::channel(1).1, |sender| sender.subscribe());
+        Events { receiver, missed: self.shared.metrics.events_missed.clone() }
+    }
+
+    /// Asks the members. Their owners answer with [`Owner::answer`].
+    pub fn ask(&self, ask: Ask) -> Result<Responses, AskError> {
+        let (sender, receiver) = mpsc::channel(queries::ANSWERS_WAITING_MAX);
+        self.shared.with_pool(|pool, now| {
+            let id = pool.ask(now, ask)?;
+            // Before anybody can answer, because the pool is still locked.
+            locked(&self.shared.askers).insert(id, sender);
+            Ok(Responses(receiver))
+        })
+    }
+
+    /// Tells everyone that a member won't come back. With `prune`, all forget it immediately. One that is alive
+    /// contradicts; one that has died unnoticed will count as one that left.
+    pub fn force_leave(&self, name: &str, prune: bool) -> Result<(), UnknownMember> {
+        self.shared.with_pool(|pool, now| pool.force_leave(now, name, prune))
+    }
+
+    /// Gives all members a key with which they can read what is encrypted with it. As with the next three, each answer
+    /// comes directly and through `relay_factor` others.
+    pub async fn install_key(&self, key: &Key, relay_factor: u8) -> Result<KeyReport, AskError> {
+        self.ask_about_keys(Question::InstallKey, Some(key), relay_factor).await
+    }
+
+    /// Has all members encrypt with an installed key.
+    pub async fn use_key(&self, key: &Key, relay_factor: u8) -> Result<KeyReport, AskError> {
+        self.ask_about_keys(Question::UseKey, Some(key), relay_factor).await
+    }
+
+    /// Has all members forget a key.
+    pub async fn remove_key(&self, key: &Key, relay_factor: u8) -> Result<KeyReport, AskError> {
+        self.ask_about_keys(Question::RemoveKey, Some(key), relay_factor).await
+    }
+
+    /// Asks all members which keys they have.
+    pub async fn list_keys(&self, relay_factor: u8) -> Result<KeyReport, AskError> {
+        self.ask_about_keys(Question::ListKeys, None, relay_factor).await
+    }
+
+    async fn ask_about_keys(
+        &self,
+        question: Question,
+        key: Option<&Key>,
+        relay_factor: u8,
+    ) -> Result<KeyReport, AskError> {
+        let members = self.members().into_iter().filter(|member| !member.is_gone());
+        let mut silent: BTreeSet<Name> = members.map(|member| member.name().clone()).collect();
+        let mut report = KeyReport { members: silent.len(), ..KeyReport::default() };
+        let (name, payload) = (question.name().to_owned(), encode_key(key));
+        let mut responses = self.ask(Ask { name, payload, relay_factor, ..Ask::default() })?;
+        while !silent.is_empty()
+            && let Some(response) = responses.next().await
+        {
+            if let Response::Answered(from, payload) = response {
+                silent.remove(&from);
+                report.add(from, &payload);
+            }
+        }
+        report.add_silent(silent);
+        Ok(report)
+    }
+
+    /// Where this member is in the space of round-trip times.
+    pub fn coordinate(&self) -> Coordinate {
+        self.coordinate_of(self.name()).unwrap_or_default()
+    }
+
+    /// The same of another member, once it has answered a ping of this one.
+    pub fn coordinate_of(&self, name: &str) -> Option<Coordinate> {
+        locked(&self.shared.pool).coordinate(name)
+    }
+
+    /// The estimated round-trip time between two members.
+    pub fn round_trip_time(&self, one: &str, other: &str) -> Option<Duration> {
+        Some(self.coordinate_of(one)?.distance_to(&self.coordinate_of(other)?))
+    }
+
+    /// How this member is doing: 0 is healthy. The higher it is, the more time this member gives the others.
+    pub fn health(&self) -> u32 {
+        locked(&self.shared.pool).swim().health()
+    }
+
+    /// Numbers for people who wonder what this member does.
+    pub fn statistics(&self) -> Statistics {
+        let pool = locked(&self.shared.pool);
+        let count = |status| pool.members().filter(|member| member.status == status).count();
+        Statistics {
+            members: pool.members().len(),
+            failed: count(Status::Failed),
+            left: count(Status::Left),
+            times: pool.times(),
+            waiting: CLASSES.map(|class| pool.swim().waiting(Some(class))),
+            health: pool.swim().health(),
+            is_encrypted: self.is_encrypted(),
+        }
+    }
+
+    /// Whether gossip is encrypted.
+    pub fn is_encrypted(&self) -> bool {
+        !self.shared.keys.current().is_empty()
+    }
+}
+
+/// The classes of news in the order in which [`Statistics`] has them.
+const CLASSES: [Class; 3] = [Class::Intent, Class::Event, Class::Query];
+
+/// What a member does, in numbers.
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
+pub struct Statistics {
+    /// How many members it knows, with itself and those that are gone.
+    pub members: usize,
+    /// How many of them have failed.
+    pub failed: usize,
+    /// How many have left.
+    pub left: usize,
+    /// The Lamport times that come next: of members, of events, of queries.
+    pub times: [LamportTime; 3],
+    /// How much news it still passes on: about members that join or leave, events, queries.
+    pub waiting: [usize; 3],
+    /// See [`Gossip::health`].
+    pub health: u32,
+    /// See [`Gossip::is_encrypted`].
+    pub is_encrypted: bool,
+}
+
+/// Nothing in here panics while it holds a lock, and if it did the members would still be members.
+fn locked<T>(mutex: &Mutex<T>) -> MutexGuard<'_, T> {
+    mutex.lock().unwrap_or_else(PoisonError::into_inner)
+}

@@ -1,0 +1,209 @@
+//! The task that runs a member's pool: it feeds it with datagrams and the time, and does what it asks for.
+
+use std::io;
+use std::net::SocketAddr;
+use std::sync::Arc;
+use std::time::Duration;
+
+use bytes::Bytes;
+use quorate_base::network::Datagrams;
+use tokio::sync::mpsc::error::TrySendError;
+use tokio::sync::{broadcast, watch};
+use tokio::time::{Instant, sleep, sleep_until, timeout};
+
+use super::locked;
+use super::queries::Response;
+use super::shared::{Shared, stopped};
+use crate::pool::{Asked, Effect, Member, QueryId, Report};
+use crate::wire::codec;
+use crate::wire::message::Message;
+use crate::wire::packet;
+use crate::wire::serf::{Event, LamportTime};
+
+/// More than the longest datagram.
+const BUFFER_BYTES: usize = 1 << 16;
+
+/// How long to wait after an error of the socket, which may come back immediately.
+const RETRY_AFTER: Duration = Duration::from_millis(100);
+
+pub(super) struct Driver {
+    pub(super) shared: Arc<Shared>,
+    pub(super) socket: Box<dyn Datagrams>,
+    pub(super) changes: watch::Sender<u64>,
+    pub(super) events: broadcast::Sender<(LamportTime, Event)>,
+}
+
+impl Driver {
+    /// Runs until the member is stopped.
+    pub(super) async fn run(self, mut is_stopped: watch::Receiver<bool>) {
+        let mut buffer = vec![0; BUFFER_BYTES];
+        loop {
+            let deadline = locked(&self.shared.pool).deadline();
+            tokio::select! {
+                biased;
+                () = stopped(&mut is_stopped) => break,
+                () = self.wait_until(deadline) => self.tick(),
+                () = self.shared.used.notified() => {}
+                received = self.socket.receive_from(&mut buffer) => self.receive(received, &buffer).await,
+            }
+            self.perform_effects().await;
+        }
+        // So that nobody waits for answers any more.
+        locked(&self.shared.askers).clear();
+    }
+
+    async fn wait_until(&self, deadline: Option<Duration>) {
+        match deadline {
+            Some(deadline) => sleep_until(self.shared.started + deadline).await,
+            None => std::future::pending().await,
+        }
+    }
+
+    fn tick(&self) {
+        locked(&self.shared.pool).tick(self.shared.now());
+    }
+
+    async fn receive(&self, received: io::Result<(usize, SocketAddr)>, buffer: &[u8]) {
+        let shared = &self.shared;
+        let (length, from) = match received {
+            Ok(received) => received,
+            Err(error) => {
+                let write = |left_out| tracing::warn!("gossip can't be received: {error}{left_out}");
+                shared.throttles.network.write(shared.now(), write);
+                return sleep(RETRY_AFTER).await;
+            }
+        };
+        shared.metrics.bytes_received.add(length as f64);
+        match packet::open(&buffer[..length], &shared.keys.current(), &shared.options) {
+            Ok(opened) => {
+                if opened.malformed > 0 {
+                    shared.metrics.packets_dropped.increment();
+                }
+                locked(&shared.pool).receive(shared.now(), from, &opened.messages);
+            }
+            Err(reason) => {
+                shared.metrics.packets_dropped.increment();
+                let write = |left_out| tracing::warn!("dropped a gossip packet from {from}: {reason}{left_out}");
+                shared.throttles.dropped.write(shared.now(), write);
+            }
+        }
+    }
+
+    async fn perform_effects(&self) {
+        loop {
+            let Some(effect) = locked(&self.shared.pool).next_effect() else { return };
+            match effect {
+                Effect::Send { to, messages } => self.send(&[to], &messages).await,
+                Effect::Spread { to, messages } => {
+                    let begun = Instant::now();
+                    self.send(&to, &messages).await;
+                    self.shared.metrics.round_time.record_duration(begun.elapsed());
+                }
+                Effect::PingByStream { to, node, sequence, timeout } => {
+                    self.shared.spawn(self.shared.clone().ping(to, node, sequence, timeout));
+                }
+                Effect::Exchange { with, .. } => self.shared.spawn(self.shared.clone().exchange_regularly(with)),
+                Effect::Report(report) => self.hear(report),
+            }
+        }
+    }
+
+    /// Sends the same datagram to some members.
+    async fn send(&self, to: &[SocketAddr], messages: &[Message]) {
+        let shared = &self.shared;
+        let encoded: Vec<Bytes> = messages.iter().map(codec::encode).collect();
+        let sealed = packet::seal(&encoded, shared.nonce(), &shared.keys.current(), &shared.options);
+        let bytes = match sealed {
+            Ok(bytes) => bytes,
+            // The pool knows how much fits.
+            Err(error) => return tracing::error!("gossip can't be sent: {error}"),
+        };
+        for to in to {
+            if let Err(error) = self.socket.send_to(&bytes, *to).await {
+                let write = |left_out| tracing::warn!("gossip can't be sent to {to}: {error}{left_out}");
+                shared.throttles.network.write(shared.now(), write);
+            }
+            shared.metrics.bytes_sent.add(bytes.len() as f64);
+        }
+        for message in messages {
+            if let Message::User(message) = message {
+                shared.metrics.messages_sent.record(message.len() as f64);
+            }
+        }
+    }
+
+    fn hear(&self, report: Report) {
+        let shared = &self.shared;
+        match report {
+            Report::Joined(member) => self.hear_change(&member, "joined"),
+            Report::Changed(member) => self.hear_change(&member, &format!("changed, and is {}", member.status)),
+            Report::Failed(member) => self.hear_change(&member, "failed"),
+            Report::Left(member) => self.hear_change(&member, "left"),
+            Report::Reaped(member) => self.hear_change(&member, "is forgotten"),
+            Report::Conflict { node, known, other } => shared.throttles.names.write(shared.now(), |left_out| {
+                tracing::warn!("the members at {known} and {other} are both named {node}; rename one{left_out}");
+            }),
+            Report::NameLost => {
+                tracing::error!(
+                    "another member has the same name, so the others ignore this one; give it a different name"
+                );
+                shared.owner.name_lost();
+            }
+            Report::RoundTrip(time) => shared.metrics.probe_time.record_duration(time),
+            Report::Event(time, event) => self.pass_on_event(time, event),
+            Report::Asked(asked) => {
+                let answer = shared.owner.answer(&asked);
+                self.answer(asked, answer);
+            }
+            Report::KeysAsked { question, key, asked } => {
+                let shared = shared.clone();
+                let answer = async move { Some(shared.keys.answer(&shared.host, question, key).await.encode()) };
+                self.answer(asked, answer);
+            }
+            Report::Acknowledged { query, from } => self.pass_on_response(query, Response::Received(from)),
+            Report::Answered { query, from, payload } => {
+                self.pass_on_response(query, Response::Answered(from, payload));
+            }
+            Report::QueryEnded(query) => drop(locked(&shared.askers).remove(&query)),
+            Report::Rejoin(address) => shared.spawn(shared.clone().rejoin(address)),
+            Report::Departed => tracing::info!("left the pool"),
+        }
+    }
+
+    fn hear_change(&self, member: &Member, what: &str) {
+        tracing::info!("member {} at {} {what}", member.name(), member.address());
+        self.changes.send_modify(|changes| *changes += 1);
+        self.shared.unsaved.notify_one();
+    }
+
+    fn pass_on_event(&self, time: LamportTime, event: Event) {
+        self.shared.metrics.events.increment();
+        self.shared.unsaved.notify_one();
+        // An error means that nobody listens.
+        let _ = self.events.send((time, event));
+    }
+
+    fn pass_on_response(&self, query: QueryId, response: Response) {
+        let sent = locked(&self.shared.askers).get(&query).map(|asker| asker.try_send(response));
+        if let Some(Err(TrySendError::Full(_))) = sent {
+            self.shared.metrics.answers_missed.increment();
+        }
+    }
+
+    /// Sends the answer to a query, if there is one in time.
+    fn answer(&self, asked: Asked, answer: impl Future<Output = Option<Bytes>> + Send + 'static) {
+        let shared = self.shared.clone();
+        let Ok(place) = shared.answering.clone().try_acquire_owned() else {
+            return tracing::warn!("too many queries at a time; did not answer {} of {}", asked.name, asked.from);
+        };
+        self.shared.spawn(async move {
+            let _place = place;
+            let left = asked.until.saturating_sub(shared.now());
+            let Ok(Some(payload)) = timeout(left, answer).await else { return };
+            let (name, from) = (asked.name.clone(), asked.from.clone());
+            if let Err(error) = shared.with_pool(|pool, now| pool.answer(now, asked, payload)) {
+                tracing::warn!("the answer to query {name} of {from} was not sent: {error}");
+            }
+        });
+    }
+}

@@ -1,0 +1,30 @@
+//! Events that members have fired, for those who want to handle them.
+
+use quorate_base::metrics::Counter;
+use tokio::sync::broadcast::Receiver;
+use tokio::sync::broadcast::error::RecvError;
+
+use crate::wire::serf::{Event, LamportTime};
+
+/// Events as they arrive.
+pub struct Events {
+    pub(super) receiver: Receiver<(LamportTime, Event)>,
+    pub(super) missed: Counter,
+}
+
+impl Events {
+    /// Waits for the next one, with its time; `None` when the member is stopped. Whoever is too slow misses the oldest
+    /// ones, which are counted.
+    pub async fn next(&mut self) -> Option<(LamportTime, Event)> {
+        loop {
+            match self.receiver.recv().await {
+                Ok(heard) => return Some(heard),
+                Err(RecvError::Lagged(count)) => {
+                    tracing::warn!("{count} events were missed, because they came faster than they were handled");
+                    self.missed.add(count as f64);
+                }
+                Err(RecvError::Closed) => return None,
+            }
+        }
+    }
+}

@@ -1,0 +1,141 @@
+//! The keys of this member, and changing those of all.
+//!
+//! A key is replaced in three steps, which the owner takes one by one: install the new one everywhere, make it the primary
+//! one everywhere, remove the old one. After each step, [`KeyReport`] says which members it did not reach.
+
+use std::collections::{BTreeMap, BTreeSet};
+use std::io;
+use std::path::{Path, PathBuf};
+use std::sync::{Arc, Mutex};
+
+use quorate_base::Host;
+use tokio::sync::Mutex as Turn;
+
+use super::locked;
+use super::settings::StartError;
+use crate::keyring::{FILE, Key, Keyring, KeyringError};
+use crate::wire::message::Name;
+use crate::wire::serf::{KeyAnswer, Question};
+
+/// This member's keys, and where they are kept.
+pub(super) struct Keys {
+    current: Mutex<Arc<Keyring>>,
+    directory: Option<PathBuf>,
+    /// Changes happen one after the other.
+    turn: Turn<()>,
+}
+
+impl Keys {
+    /// Loads the keys of `directory`. If there are none, `first` becomes the only one.
+    pub(super) fn load(host: &Host, directory: Option<PathBuf>, first: Option<Key>) -> Result<Self, StartError> {
+        let keyring = match &directory {
+            Some(directory) => load_or_create(host, directory, first)
+                .map_err(|error| StartError::Keys { file: directory.join(FILE), error })?,
+            None => first.map(Keyring::new).unwrap_or_default(),
+        };
+        Ok(Self { current: Mutex::new(Arc::new(keyring)), directory, turn: Turn::default() })
+    }
+
+    pub(super) fn current(&self) -> Arc<Keyring> {
+        locked(&self.current).clone()
+    }
+
+    /// Does what a member asks for.
+    pub(super) async fn answer(&self, host: &Host, question: Question, key: Option<Key>) -> KeyAnswer {
+        if self.current().is_empty() {
+            let message = "this member does not encrypt gossip; start it with a key first".to_owned();
+            return KeyAnswer { message, ..KeyAnswer::default() };
+        }
+        let changed = match (question, key) {
+            (Question::InstallKey, Some(key)) => self.change(host, |keys| keys.install(key)).await,
+            (Question::UseKey, Some(key)) => self.change(host, |keys| keys.make_primary(&key)).await,
+            (Question::RemoveKey, Some(key)) => self.change(host, |keys| keys.remove(&key)).await,
+            (Question::ListKeys, _) => return KeyAnswer::listing(&self.current()),
+            _ => Err("the question has no key".to_owned()),
+        };
+        KeyAnswer { is_done: changed.is_ok(), message: changed.err().unwrap_or_default(), ..KeyAnswer::default() }
+    }
+
+    /// Changes the keys. If they can't be saved, the old ones stay.
+    async fn change(
+        &self,
+        host: &Host,
+        change: impl FnOnce(&mut Keyring) -> Result<(), KeyringError>,
+    ) -> Result<(), String> {
+        let _turn = self.turn.lock().await;
+        let mut keyring = Keyring::clone(&self.current());
+        change(&mut keyring).map_err(|error| error.to_string())?;
+        let keyring = Arc::new(keyring);
+        if let Some(directory) = self.directory.clone() {
+            let (disk, saved) = (host.disk.clone(), keyring.clone());
+            let saving = host.offload(move || saved.save(&*disk, &directory)).await;
+            let ending = || Err(io::Error::other("this member is stopping"));
+            saving.unwrap_or_else(ending).map_err(|error| format!("the keys can't be saved: {error}"))?;
+        }
+        *locked(&self.current) = keyring;
+        Ok(())
+    }
+}
+
+fn load_or_create(host: &Host, directory: &Path, first: Option<Key>) -> io::Result<Keyring> {
+    match (Keyring::load(&*host.disk, directory)?, first) {
+        (Some(keyring), first) => {
+            if first.is_some_and(|first| !keyring.keys().contains(&first)) {
+                let file = directory.join(FILE);
+                tracing::warn!("the configured gossip key is ignored, because {} has different ones", file.display());
+            }
+            Ok(keyring)
+        }
+        (None, Some(first)) => {
+            let keyring = Keyring::new(first);
+            keyring.save(&*host.disk, directory)?;
+            Ok(keyring)
+        }
+        (None, None) => Ok(Keyring::default()),
+    }
+}
+
+/// What the members said when they were asked about their keys, or told to change them.
+#[derive(Clone, Debug, Default, PartialEq, Eq)]
+pub struct KeyReport {
+    /// How many members were asked: all that are there.
+    pub members: usize,
+    /// How many have answered.
+    pub answers: usize,
+    /// What went wrong, by member. If this is empty, all have done it.
+    pub failures: BTreeMap<Name, String>,
+    /// What members said although they have done it.
+    pub remarks: BTreeMap<Name, String>,
+    /// How many members have each key, by the key in base64. Only if they were asked for their keys.
+    pub keys: BTreeMap<String, usize>,
+    /// The same for the keys that encrypt.
+    pub primary_keys: BTreeMap<String, usize>,
+}
+
+impl KeyReport {
+    /// Counts a member's answer.
+    pub(super) fn add(&mut self, from: Name, payload: &[u8]) {
+        self.answers += 1;
+        let answer = match KeyAnswer::decode(payload) {
+            Ok(answer) => answer,
+            Err(error) => return drop(self.failures.insert(from, format!("its answer can't be read: {error}"))),
+        };
+        if !answer.is_done {
+            self.failures.insert(from, answer.message);
+        } else if !answer.message.is_empty() {
+            self.remarks.insert(from, answer.message);
+        }
+        for key in &answer.keys {
+            *self.keys.entry(key.to_base64()).or_default() += 1;
+        }
+        if let Some(primary) = &answer.primary {
+            *self.primary_keys.entry(primary.to_base64()).or_default() += 1;
+        }
+    }
+
+    /// These have not answered in time.
+    pub(super) fn add_silent(&mut self, silent: BTreeSet<Name>) {
+        let failure = |node| (node, "it did not answer in time".to_owned());
+        self.failures.extend(silent.into_iter().map(failure));
+    }
+}

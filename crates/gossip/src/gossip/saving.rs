@@ -1,0 +1,66 @@
+//! The file with what a member remembers when it is restarted: see [`SavedState`].
+
+use std::path::{Path, PathBuf};
+use std::sync::Arc;
+use std::time::Duration;
+
+use quorate_base::Host;
+use tokio::sync::watch;
+use tokio::time::timeout;
+
+use super::locked;
+use super::shared::{Shared, stopped};
+use crate::file;
+use crate::pool::{SAVED_MEMBERS_MAX, SavedState};
+
+/// The name of the file.
+pub const FILE: &str = "local.members";
+
+/// What changes is saved together after this time. An event that came later than that before a crash comes again.
+const SAVE_AFTER: Duration = Duration::from_secs(5);
+
+/// The most bytes of the file that are read: the longest address has 60.
+const FILE_BYTES_MAX: usize = 128 + 64 * SAVED_MEMBERS_MAX;
+
+/// Loads the file. It only saves time, so a member starts without it, too.
+pub(super) fn load(host: &Host, directory: &Path) -> SavedState {
+    let path = directory.join(FILE);
+    let text = match file::read(&*host.disk, &path, FILE_BYTES_MAX) {
+        Ok(Some(text)) => text,
+        Ok(None) => return SavedState::default(),
+        Err(error) => return without(&path, &error),
+    };
+    SavedState::from_text(&text).unwrap_or_else(|error| without(&path, &error))
+}
+
+fn without(path: &Path, error: &dyn std::error::Error) -> SavedState {
+    tracing::warn!("{} can't be read, so this member does not find its pool by itself: {error}", path.display());
+    SavedState::default()
+}
+
+/// Keeps the file up to date until the member is stopped, and once more then.
+pub(super) async fn keep(shared: Arc<Shared>, directory: PathBuf, mut is_stopped: watch::Receiver<bool>) {
+    let mut saved = SavedState::default();
+    let mut is_over = false;
+    while !is_over {
+        tokio::select! {
+            biased;
+            () = stopped(&mut is_stopped) => {}
+            () = shared.unsaved.notified() => {}
+        }
+        is_over = timeout(SAVE_AFTER, stopped(&mut is_stopped)).await.is_ok();
+        let state = locked(&shared.pool).saved_state();
+        if state != saved {
+            save(&shared.host, &directory, &state).await;
+            saved = state;
+        }
+    }
+}
+
+async fn save(host: &Host, directory: &Path, state: &SavedState) {
+    let (disk, text, target) = (host.disk.clone(), state.to_text(), directory.to_owned());
+    if let Some(Err(error)) = host.offload(move || file::replace(&*disk, &target, FILE, &text)).await {
+        let path = directory.join(FILE);
+        tracing::warn!("{} can't be written, so a restarted member may not find its pool: {error}", path.display());
+    }
+}

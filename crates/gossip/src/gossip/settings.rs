@@ -1,0 +1,128 @@
+//! How a member is started.
+
+use std::io;
+use std::net::SocketAddr;
+use std::path::PathBuf;
+
+use bytes::Bytes;
+use futures_util::future::{BoxFuture, ready};
+use quorate_base::metrics::Registry;
+
+use crate::keyring::Key;
+use crate::pool::{Asked, Candidate, Config};
+use crate::swim::InvalidConfig;
+use crate::wire::Options;
+use crate::wire::serf::Tags;
+
+/// What a member needs to know to start.
+pub struct Settings {
+    /// Its name, which no other member of the pool may have.
+    pub name: String,
+    /// Where it listens, for datagrams and streams. Port 0 means any free one.
+    pub bind: SocketAddr,
+    /// Where the others reach it, if that is not `bind`. Port 0 means that of `bind`.
+    pub advertise: Option<SocketAddr>,
+    /// What it says about itself: at most 512 bytes, encoded.
+    pub tags: Tags,
+    /// The key that encrypts gossip; `None` for no encryption. Once there is a file with keys, they count instead.
+    pub key: Option<Key>,
+    /// Where the keys and the addresses of other members are kept; `None` to keep nothing.
+    pub directory: Option<PathBuf>,
+    /// Whether the keys are kept there, too. If not, `key` counts at each start.
+    pub keeps_keys: bool,
+    /// What all members agree on about the wrapping of their messages.
+    pub options: Options,
+    /// How it watches the others, and how long it remembers them.
+    pub config: Config,
+    /// How much of it others may use.
+    pub limits: Limits,
+    /// Where its metrics go.
+    pub metrics: Registry,
+}
+
+impl Settings {
+    /// A member with default settings, which encrypts nothing and keeps nothing.
+    pub fn new(name: impl Into<String>, bind: SocketAddr) -> Self {
+        Self {
+            name: name.into(),
+            bind,
+            advertise: None,
+            tags: Tags::new(),
+            key: None,
+            directory: None,
+            keeps_keys: true,
+            options: Options::default(),
+            config: Config::default(),
+            limits: Limits::default(),
+            metrics: Registry::default(),
+        }
+    }
+}
+
+/// How much of a member others may use. What they send over streams takes at most
+/// [`HELD_BYTES_MAX`](crate::HELD_BYTES_MAX) in addition.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub struct Limits {
+    /// How many streams from others may be open. Each lasts for some milliseconds, or at most 10 s. 16 to 65,536; beyond
+    /// that, new ones are closed.
+    pub streams_max: usize,
+    /// How many of them may come from one address. At least as many as members on one machine that join together.
+    pub streams_per_address_max: usize,
+}
+
+impl Default for Limits {
+    fn default() -> Self {
+        Self { streams_max: 512, streams_per_address_max: 128 }
+    }
+}
+
+/// What the owner of a member decides.
+pub trait Owner: Send + Sync + 'static {
+    /// Says whether somebody may be a member, or else why not. The words follow "member … is not accepted:", and both
+    /// sides hear them.
+    ///
+    /// It is called while the members are locked, so it must not ask for them, and should be quick.
+    fn admit(&self, _candidate: Candidate<'_>) -> Result<(), String> {
+        Ok(())
+    }
+
+    /// Answers a query of a member's user, or does not. After [`Asked::until`] nobody waits any more, and the future is
+    /// dropped.
+    fn answer(&self, _asked: &Asked) -> BoxFuture<'static, Option<Bytes>> {
+        Box::pin(ready(None))
+    }
+
+    /// Others say that this member's name belongs to somebody else. They ignore this member, so it needs a different name.
+    /// As long as that lasts, this is called again and again.
+    fn name_lost(&self) {}
+}
+
+/// Admits everyone, and answers nothing.
+impl Owner for () {}
+
+/// Why a member did not start.
+#[derive(Debug, thiserror::Error)]
+pub enum StartError {
+    /// A setting makes no sense.
+    #[error("gossip can't start: {0}")]
+    Setting(#[from] InvalidConfig),
+    /// Nobody could reach it.
+    #[error("gossip can't start: {0} stands for all addresses of this machine; set the one to advertise")]
+    NoAddress(SocketAddr),
+    /// The address is in use, for example.
+    #[error("gossip can't listen at {address}: {error}")]
+    Listen {
+        /// The address.
+        address: SocketAddr,
+        /// What the system says.
+        error: io::Error,
+    },
+    /// Without its keys, the member would not understand the others.
+    #[error("the gossip keys in {file} can't be read or written: {error}", file = file.display())]
+    Keys {
+        /// The file.
+        file: PathBuf,
+        /// What is wrong.
+        error: io::Error,
+    },
+}

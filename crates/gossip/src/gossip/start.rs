@@ -1,0 +1,101 @@
+//! Starting a member: files, sockets, then tasks.
+
+use std::net::SocketAddr;
+use std::sync::{Arc, Mutex};
+
+use quorate_base::Host;
+use quorate_base::network::{Datagrams, Listener};
+use tokio::sync::{Notify, Semaphore, broadcast, watch};
+use tokio::time::Instant;
+
+use super::capacity::Capacity;
+use super::driver::Driver;
+use super::keys::Keys;
+use super::metrics::Metrics;
+use super::saving;
+use super::settings::{Owner, Settings, StartError};
+use super::shared::Shared;
+use super::throttle::Throttles;
+use super::totals;
+use crate::pool::{Candidate, Identity, Pool, SavedState};
+
+/// How many events wait for each of those who want them. Beyond that, the oldest are lost and counted.
+const EVENTS_WAITING_MAX: usize = 1_024;
+
+/// How many queries of others the owner may work on at a time. More are not answered.
+const ANSWERING_MAX: usize = 64;
+
+/// How often to look for a port that is free for datagrams and streams.
+const PORTS_TRIED_MAX: usize = 16;
+
+pub(super) fn start(host: &Host, settings: Settings, owner: Arc<dyn Owner>) -> Result<Arc<Shared>, StartError> {
+    let keys = Keys::load(host, settings.directory.clone().filter(|_| settings.keeps_keys), settings.key.clone())?;
+    let saved = settings.directory.as_ref().map_or_else(SavedState::default, |directory| saving::load(host, directory));
+    let (socket, listener, bound) = listen(host, settings.bind)?;
+    let address = advertised(bound, settings.advertise)?;
+    let name = settings.name.clone().into();
+    let me = Identity { name, address, tags: settings.tags.clone() };
+    let (judge, started) = (owner.clone(), Instant::now());
+    let admit = Box::new(move |candidate: Candidate<'_>| judge.admit(candidate));
+    let pool = Pool::new(settings.config.clone(), me, admit, saved, host.random.number(), started.elapsed())?;
+
+    let (changes, seen) = watch::channel(0);
+    let events = broadcast::Sender::new(EVENTS_WAITING_MAX);
+    let shared = Arc::new(Shared {
+        host: host.clone(),
+        owner,
+        name: pool.name().clone(),
+        address,
+        options: settings.options,
+        metrics: Metrics::new(&settings.metrics),
+        started,
+        pool: Mutex::new(pool),
+        keys,
+        used: Notify::new(),
+        unsaved: Notify::new(),
+        is_stopped: watch::Sender::new(false),
+        changes: seen,
+        events: events.downgrade(),
+        askers: Mutex::default(),
+        answering: Arc::new(Semaphore::new(ANSWERING_MAX)),
+        capacity: Capacity::new(settings.limits),
+        throttles: Throttles::default(),
+    });
+    totals::publish(&settings.metrics, Arc::downgrade(&shared));
+    let driver = Driver { shared: shared.clone(), socket, changes, events };
+    host.spawn(driver.run(shared.is_stopped.subscribe()));
+    shared.spawn(shared.clone().accept(listener));
+    if let Some(directory) = settings.directory {
+        host.spawn(saving::keep(shared.clone(), directory, shared.is_stopped.subscribe()));
+    }
+    Ok(shared)
+}
+
+type Sockets = (Box<dyn Datagrams>, Box<dyn Listener>, SocketAddr);
+
+/// Opens both sockets at the same port.
+fn listen(host: &Host, bind: SocketAddr) -> Result<Sockets, StartError> {
+    let mut tries = if bind.port() == 0 { PORTS_TRIED_MAX } else { 1 };
+    loop {
+        tries -= 1;
+        let opened = host.network.listen(bind).and_then(|listener| {
+            let bound = listener.local_address()?;
+            Ok((host.network.bind(bound)?, listener, bound))
+        });
+        match opened {
+            Ok(sockets) => return Ok(sockets),
+            Err(error) if tries == 0 => return Err(StartError::Listen { address: bind, error }),
+            // The free port was free for streams alone.
+            Err(_) => {}
+        }
+    }
+}
+
+/// Where the others reach this member.
+fn advertised(bound: SocketAddr, advertise: Option<SocketAddr>) -> Result<SocketAddr, StartError> {
+    let mut address = advertise.unwrap_or(bound);
+    if address.port() == 0 {
+        address.set_port(bound.port());
+    }
+    if address.ip().is_unspecified() { Err(StartError::NoAddress(address)) } else { Ok(address) }
+}

@@ -1,0 +1,211 @@
+//! Streams between members: exchanges of all states, and pings for those whose datagrams get lost. Each stream carries one
+//! request and its answer.
+
+use std::io;
+use std::net::SocketAddr;
+use std::sync::Arc;
+use std::time::Duration;
+
+use quorate_base::account::NoRoom;
+use quorate_base::network::{Accepted, Listener, Stream};
+use tokio::io::{AsyncReadExt as _, AsyncWriteExt as _};
+use tokio::time::{sleep, timeout};
+
+use super::shared::Shared;
+use crate::wire::message::{Message, Name, Ping};
+use crate::wire::stream::{self, Frame, ReceiveError, Sealed, Turn};
+use crate::wire::{Dropped, Unsendable};
+
+/// How long a request and its answer may take, with connecting. Memberlist gives as much.
+const TIMEOUT: Duration = Duration::from_secs(10);
+
+/// Longer messages are encoded and decoded on a separate thread, because that takes milliseconds.
+const LARGE_BYTES: usize = 32 << 10;
+
+/// The size of a member in an exchange, in bytes, to guess the length of a message before it is encoded.
+const MEMBER_BYTES: usize = 256;
+
+/// How long to wait after a stream could not be accepted. Usually file descriptors have run out.
+const ACCEPT_RETRY: Duration = Duration::from_millis(100);
+
+/// How long, and up to how many bytes, to read on after refusing a request. If a stream is closed while the other side
+/// still sends, it may never see the answer.
+const DRAIN: (Duration, u64) = (Duration::from_secs(1), 1 << 20);
+
+/// Why a request over a stream is not answered, or not read.
+#[derive(Debug, thiserror::Error)]
+pub(super) enum RequestError {
+    #[error("can't connect: {0}")]
+    Connect(io::Error),
+    #[error("the connection broke: {0}")]
+    Broken(io::Error),
+    #[error("no answer within {} s", TIMEOUT.as_secs())]
+    Timeout,
+    #[error("the answer can't be read: {0}")]
+    Dropped(#[from] Dropped),
+    #[error(transparent)]
+    NoRoom(#[from] NoRoom),
+    #[error(transparent)]
+    Unsendable(#[from] Unsendable),
+    #[error("this member is stopping")]
+    Stopping,
+}
+
+impl From<ReceiveError> for RequestError {
+    fn from(error: ReceiveError) -> Self {
+        match error {
+            ReceiveError::Stream(error) => Self::Broken(error),
+            ReceiveError::Dropped(reason) => Self::Dropped(reason),
+            ReceiveError::NoRoom(reason) => Self::NoRoom(reason),
+        }
+    }
+}
+
+impl Shared {
+    /// Accepts the streams of others.
+    pub(super) async fn accept(self: Arc<Self>, mut listener: Box<dyn Listener>) {
+        loop {
+            match listener.accept().await {
+                Ok(accepted) => self.take(accepted),
+                Err(error) => {
+                    let write = |left_out| tracing::warn!("a gossip stream could not be accepted: {error}{left_out}");
+                    self.throttles.network.write(self.now(), write);
+                    sleep(ACCEPT_RETRY).await;
+                }
+            }
+        }
+    }
+
+    fn take(self: &Arc<Self>, (mut stream, from): Accepted) {
+        let place = (self.capacity.streams.clone().try_acquire_owned(), self.capacity.clients.enter(Some(from.ip())));
+        let (Ok(total), Some(own)) = place else { return self.metrics.streams_refused.increment() };
+        self.metrics.streams_accepted.increment();
+        let shared = self.clone();
+        self.spawn(async move {
+            let _place = (total, own);
+            if let Ok(Err(error)) = timeout(TIMEOUT, shared.serve(&mut *stream, from)).await {
+                tracing::debug!("a gossip stream of {from} ended: {error}");
+            }
+        });
+    }
+
+    async fn serve(&self, stream: &mut dyn Stream, from: SocketAddr) -> Result<(), RequestError> {
+        let mut charge = self.capacity.account.open(Some(from.ip()));
+        let (keyring, options) = (self.keys.current(), &self.options);
+        let request = match stream::receive(stream, Turn::Request, &keyring, options, &mut charge).await {
+            Ok(sealed) => self.open(sealed).await,
+            Err(error) => Err(error.into()),
+        };
+        match request {
+            Ok(request) => {
+                let Some(answer) = self.answer_request(from, request) else { return Ok(()) };
+                self.send(stream, answer, Turn::Answer).await
+            }
+            Err(RequestError::Dropped(reason)) => self.refuse(stream, from, &reason).await,
+            Err(error) => Err(error),
+        }
+    }
+
+    fn answer_request(&self, from: SocketAddr, request: Frame) -> Option<Frame> {
+        match request {
+            Frame::Ping(ping) => match self.with_pool(|pool, _| pool.answer_by_stream(&ping))? {
+                Message::Ack { sequence, .. } => Some(Frame::Ack { sequence }),
+                _ => None,
+            },
+            Frame::Exchange(remote) => Some(self.with_pool(|pool, now| match pool.merge(now, &remote) {
+                // After the merge, so that the other side hears if somebody thinks that it is dead.
+                Ok(()) => Frame::Exchange(pool.exchange(remote.is_join)),
+                Err(refused) => {
+                    let write =
+                        |left_out| tracing::warn!("refused to exchange members with {from}: {refused}{left_out}");
+                    self.throttles.refused.write(now, write);
+                    Frame::Error(refused.to_string())
+                }
+            })),
+            Frame::User(message) => {
+                self.with_pool(|pool, now| pool.receive(now, from, &[Message::User(message)]));
+                None
+            }
+            Frame::Ack { .. } | Frame::Error(_) => None,
+        }
+    }
+
+    /// Tells the other side why its request can't be read. If that is about keys, it can't read this either; but then it
+    /// knows.
+    async fn refuse(&self, stream: &mut dyn Stream, from: SocketAddr, reason: &Dropped) -> Result<(), RequestError> {
+        self.metrics.packets_dropped.increment();
+        let write = |left_out| tracing::warn!("dropped a gossip request from {from}: {reason}{left_out}");
+        self.throttles.dropped.write(self.now(), write);
+        self.send(stream, Frame::Error(format!("the request was dropped: {reason}")), Turn::Answer).await?;
+        stream.shutdown().await.map_err(RequestError::Broken)?;
+        let (mut rest, mut nowhere) = (stream.take(DRAIN.1), tokio::io::sink());
+        // It does not matter how that ends.
+        let _ = timeout(DRAIN.0, tokio::io::copy(&mut rest, &mut nowhere)).await;
+        Ok(())
+    }
+
+    /// Sends a request and waits for its answer.
+    pub(super) async fn request(&self, to: SocketAddr, request: Frame) -> Result<Frame, RequestError> {
+        let answer = async {
+            let mut stream = self.host.network.connect(to).await.map_err(RequestError::Connect)?;
+            self.send(&mut *stream, request, Turn::Request).await?;
+            // This member asked for it, so the other one does not pay.
+            let mut charge = self.capacity.account.open(None);
+            let (keyring, options) = (self.keys.current(), &self.options);
+            let sealed = stream::receive(&mut *stream, Turn::Answer, &keyring, options, &mut charge).await?;
+            self.open(sealed).await
+        };
+        timeout(TIMEOUT, answer).await.map_err(|_| RequestError::Timeout)?
+    }
+
+    async fn send(&self, stream: &mut dyn Stream, frame: Frame, turn: Turn) -> Result<(), RequestError> {
+        let bytes = self.seal(frame, turn).await?;
+        self.metrics.stream_bytes_sent.add(bytes.len() as f64);
+        stream.write_all(&bytes).await.map_err(RequestError::Broken)?;
+        stream.flush().await.map_err(RequestError::Broken)
+    }
+
+    async fn seal(&self, frame: Frame, turn: Turn) -> Result<Vec<u8>, RequestError> {
+        let (nonce, keyring, options) = (self.nonce(), self.keys.current(), self.options.clone());
+        let bytes = if let Frame::Exchange(exchange) = &frame {
+            exchange.nodes.len() * MEMBER_BYTES + exchange.user_state.len()
+        } else {
+            0
+        };
+        Ok(self.work(bytes, move || stream::seal(&frame, turn, nonce, &keyring, &options)).await??)
+    }
+
+    async fn open(&self, sealed: Sealed) -> Result<Frame, RequestError> {
+        let (keyring, options) = (self.keys.current(), self.options.clone());
+        let opened = self.work(sealed.length(), move || sealed.open(&keyring, &options)).await?;
+        Ok(opened?)
+    }
+
+    /// Encodes or decodes a message of about this length, on a separate thread if it is large.
+    async fn work<T: Send + 'static>(
+        &self,
+        bytes: usize,
+        work: impl FnOnce() -> T + Send + 'static,
+    ) -> Result<T, RequestError> {
+        if bytes < LARGE_BYTES {
+            return Ok(work());
+        }
+        let place = self.capacity.large.clone().acquire_owned().await;
+        let work = move || {
+            // Until the work is done, even if nobody waits for it any more.
+            let _place = place;
+            work()
+        };
+        self.host.offload(work).await.ok_or(RequestError::Stopping)
+    }
+
+    /// Asks a member over a stream whether it is there.
+    pub(super) async fn ping(self: Arc<Self>, to: SocketAddr, node: Name, sequence: u32, limit: Duration) {
+        let ping = Frame::Ping(Ping { sequence, node, source: None });
+        if let Ok(Ok(Frame::Ack { sequence: answered })) = timeout(limit, self.request(to, ping)).await
+            && answered == sequence
+        {
+            self.with_pool(|pool, now| pool.stream_answered(now, sequence));
+        }
+    }
+}

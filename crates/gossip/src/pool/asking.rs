@@ -1,0 +1,125 @@
+//! Queries of this member: who has answered, and until when answers count.
+
+use std::collections::{BTreeMap, BTreeSet};
+use std::time::Duration;
+
+use super::query::{Ask, Purpose, QUERY_TIMEOUT_MAX, QueryId};
+use super::report::Report;
+use super::{Pool, filter};
+use crate::swim::{Class, MEMBERS_MAX, TooLong};
+use crate::wire::message::Name;
+use crate::wire::serf::{LamportTime, Message, Query, Response};
+
+/// The most queries of this member under way.
+pub const QUERIES_MAX: usize = 64;
+
+/// How many rounds of gossip the members have to hear a query and to answer, for each digit of their number: 3.2 s in a
+/// pool of up to 9 members, 6.4 s up to 99. Serf gives as much.
+const ROUNDS_TO_ANSWER: u32 = 16;
+
+/// Why nobody is asked.
+#[derive(Clone, Debug, PartialEq, thiserror::Error)]
+pub enum AskError {
+    /// Others must end first.
+    #[error("this member already waits for answers to {QUERIES_MAX} queries; try again later")]
+    TooMany,
+    /// It must fit into a datagram.
+    #[error(transparent)]
+    TooLong(#[from] TooLong),
+    /// No member could read it.
+    #[error("a filter has no valid regular expression: {0}")]
+    Expression(#[from] regex::Error),
+}
+
+/// A query under way.
+pub(super) struct Running {
+    time: LamportTime,
+    until: Duration,
+    purpose: Purpose,
+    acknowledged: BTreeSet<Name>,
+    answered: BTreeSet<Name>,
+}
+
+/// The queries under way.
+pub(super) type Queries = BTreeMap<QueryId, Running>;
+
+impl Pool {
+    /// Asks the members. [`Report::Acknowledged`], [`Report::Answered`] and finally [`Report::QueryEnded`] follow.
+    pub fn ask(&mut self, now: Duration, ask: Ask) -> Result<QueryId, AskError> {
+        filter::check(&ask.filters)?;
+        let id = self.begin_query(now, ask, Purpose::Owner)?;
+        self.settle(now);
+        Ok(id)
+    }
+
+    pub(super) fn begin_query(&mut self, now: Duration, ask: Ask, purpose: Purpose) -> Result<QueryId, AskError> {
+        if self.asking.len() >= QUERIES_MAX {
+            return Err(AskError::TooMany);
+        }
+        let timeout = ask.timeout.unwrap_or_else(|| self.time_to_answer()).min(QUERY_TIMEOUT_MAX);
+        // Whoever does not know the number can't answer.
+        let id = self.random.small();
+        let query = Query {
+            time: self.query_clock.next(),
+            id,
+            address: self.address,
+            source: self.name.clone(),
+            filters: ask.filters,
+            wants_ack: ask.wants_ack,
+            no_broadcast: false,
+            relay_factor: ask.relay_factor,
+            timeout,
+            name: ask.name,
+            payload: ask.payload,
+        };
+        self.swim.broadcast(now, Class::Query, None, Message::Query(query.clone()).encode())?;
+        let (time, acknowledged, answered) = (query.time, BTreeSet::new(), BTreeSet::new());
+        self.asking.insert(id, Running { time, until: now + timeout, purpose, acknowledged, answered });
+        self.hear_query(now, query);
+        Ok(id)
+    }
+
+    fn time_to_answer(&self) -> Duration {
+        let digits = self.swim.present().checked_ilog10().unwrap_or(0) + 1;
+        self.config.swim.gossip_interval * ROUNDS_TO_ANSWER * digits
+    }
+
+    /// Counts each member's answer once.
+    pub(super) fn hear_response(&mut self, response: Response) {
+        let Response { time, id, from, is_ack, payload } = response;
+        let Some(running) = self.asking.get_mut(&id).filter(|running| running.time == time) else {
+            self.counters.late_answers += 1;
+            return;
+        };
+        let heard = if is_ack { &mut running.acknowledged } else { &mut running.answered };
+        // There can't be more members that answer.
+        if heard.len() >= MEMBERS_MAX || !heard.insert(from.clone()) {
+            return;
+        }
+        match &mut running.purpose {
+            Purpose::Name(votes) => votes.count(&payload),
+            Purpose::Owner if is_ack => self.report(Report::Acknowledged { query: id, from }),
+            Purpose::Owner => self.report(Report::Answered { query: id, from, payload }),
+        }
+    }
+
+    /// When the next query ends.
+    pub(super) fn next_query_end(&self) -> Option<Duration> {
+        self.asking.values().map(|running| running.until).min()
+    }
+
+    /// Ends the queries whose time is over.
+    pub(super) fn end_queries(&mut self, now: Duration) {
+        let ended: Vec<_> = self.asking.extract_if(.., |_, running| running.until <= now).collect();
+        for (id, running) in ended {
+            match running.purpose {
+                Purpose::Owner => self.report(Report::QueryEnded(id)),
+                Purpose::Name(votes) => self.decide_conflict(&votes),
+            }
+        }
+    }
+
+    pub(super) fn asks_for_its_name(&self) -> bool {
+        self.asking.values().any(|running| matches!(running.purpose, Purpose::Name(_)))
+    }
+}

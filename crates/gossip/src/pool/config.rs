@@ -1,0 +1,48 @@
+//! The settings of a pool.
+
+use std::time::Duration;
+
+use crate::swim::{self, InvalidConfig, within};
+
+/// How a member watches the others, and how long it remembers those that are gone.
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub struct Config {
+    /// How members watch each other and spread news.
+    pub swim: swim::Config,
+    /// How long a failed member is remembered, and tried again from time to time, unless it says otherwise in its tag
+    /// [`RECONNECT_TIMEOUT_TAG`]. 1 min to 1 year; 72 h in Consul. If a partition lasts longer than this, the two parts
+    /// don't find each other again.
+    pub reconnect_timeout: Duration,
+    /// How long a member that left is remembered, so that old news doesn't revive it. 1 min to 1 year; 24 h in Consul.
+    pub tombstone_timeout: Duration,
+    /// Whether a member that has left finds its pool again when it is restarted.
+    pub rejoin_after_leave: bool,
+}
+
+/// The tag by which a member says how long the others should remember it, as a duration of Go.
+pub const RECONNECT_TIMEOUT_TAG: &str = "rc_tm";
+
+/// The tag by which a member is known to be the same after a restart with a different address. Consul has the node's id in
+/// it. As soon as the old address does not answer, the member is there again.
+pub const ID_TAG: &str = "id";
+
+impl Default for Config {
+    fn default() -> Self {
+        Self {
+            swim: swim::Config::default(),
+            reconnect_timeout: Duration::from_hours(72),
+            tombstone_timeout: Duration::from_hours(24),
+            rejoin_after_leave: false,
+        }
+    }
+}
+
+impl Config {
+    /// Checks that each setting is in its range.
+    pub fn check(&self) -> Result<(), InvalidConfig> {
+        let (least, most) = (Duration::from_mins(1), Duration::from_hours(365 * 24));
+        within("reconnect_timeout", self.reconnect_timeout, least, most)?;
+        within("tombstone_timeout", self.tombstone_timeout, least, most)?;
+        self.swim.check()
+    }
+}

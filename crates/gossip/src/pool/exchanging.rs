@@ -1,0 +1,97 @@
+//! The exchange of all states with one member: memberlist's, and what serf adds.
+
+use std::collections::BTreeSet;
+use std::time::Duration;
+
+use super::Pool;
+use super::intents::Intent;
+use crate::swim::Refused;
+use crate::wire::message::Exchange;
+use crate::wire::serf::{EventsAt, LamportTime, Message, State, Status};
+
+impl Pool {
+    /// All that this member knows, for somebody else.
+    pub fn exchange(&self, is_join: bool) -> Exchange {
+        let mut exchange = self.swim.exchange(is_join);
+        exchange.user_state = self.state().encode();
+        exchange
+    }
+
+    fn state(&self) -> State {
+        let members = self.members.iter();
+        let left = self.members.values().filter(|entry| entry.member.status == Status::Left);
+        let events = self.events.iter().map(|(time, events)| EventsAt { time, events: events.to_vec() });
+        State {
+            time: self.clock.next(),
+            changes: members.map(|(name, entry)| (name.clone(), entry.heard)).collect(),
+            left: left.map(|entry| entry.member.name().clone()).collect(),
+            event_time: self.event_clock.next(),
+            events: events.collect(),
+            query_time: self.query_clock.next(),
+        }
+    }
+
+    /// Takes over what somebody else knows. If one of its members may not be in this pool, nothing changes.
+    pub fn merge(&mut self, now: Duration, remote: &Exchange) -> Result<(), Refused> {
+        self.swim.merge(now, remote)?;
+        // The members first: the rest is about them.
+        self.settle(now);
+        match State::decode(&remote.user_state) {
+            Ok(state) => self.take_over(now, state),
+            // Members of memberlist alone have none.
+            Err(_) if remote.user_state.is_empty() => {}
+            Err(_) => self.counters.refused += 1,
+        }
+        self.settle(now);
+        Ok(())
+    }
+
+    /// Takes over the answer to this member's wish to join, and tells everyone that it has come. Some may still know that
+    /// it left.
+    pub fn join(&mut self, now: Duration, answer: &Exchange) -> Result<(), Refused> {
+        self.merge(now, answer)?;
+        if self.departure.is_none() {
+            self.announce(now, |time, node| Message::Join { time, node });
+        }
+        self.settle(now);
+        Ok(())
+    }
+
+    /// When this member first joins, it will also hear earlier events, as far as the others remember them.
+    pub fn want_history(&mut self) {
+        self.knows_events = true;
+    }
+
+    fn take_over(&mut self, now: Duration, state: State) {
+        // These are the times of what happens next.
+        let times = [state.time, state.event_time, state.query_time].map(|time| time.saturating_sub(1));
+        let clocks = [&mut self.clock, &mut self.event_clock, &mut self.query_clock];
+        if !clocks.into_iter().zip(times).all(|(clock, time)| clock.witness(time)) {
+            self.counters.refused += 1;
+            return;
+        }
+        self.take_over_intents(now, &state);
+        if !std::mem::replace(&mut self.knows_events, true) {
+            self.events.ignore_before(state.event_time);
+        }
+        for EventsAt { time, events } in state.events {
+            for event in events {
+                self.hear_event(time, event);
+            }
+        }
+    }
+
+    /// The others hear the same in their own exchanges, so nothing of this is passed on.
+    fn take_over_intents(&mut self, now: Duration, state: &State) {
+        let left: BTreeSet<_> = state.left.iter().collect();
+        for (node, time) in &state.changes {
+            if left.contains(node) {
+                // The time is that of its last intent, and it left after that.
+                let time: LamportTime = time.saturating_add(1);
+                self.hear_intent(now, node, time, Intent::Leave { prune: false });
+            } else {
+                self.hear_intent(now, node, *time, Intent::Join);
+            }
+        }
+    }
+}

@@ -1,0 +1,92 @@
+//! Leaving the pool, and having a dead member leave.
+//!
+//! A member that leaves first says that it means to, then memberlist's goodbye. Without the first, members of serf would
+//! take the second for a death. Then it stays for a moment, because some may still ask for it.
+
+use std::time::Duration;
+
+use super::Pool;
+use super::intents::Intent;
+use super::report::Report;
+use crate::swim::Class;
+use crate::wire::message::Name;
+use crate::wire::serf::{Message, Status};
+
+/// How long a member answers pings after its goodbye. Serf waits as long.
+const LINGERS_FOR: Duration = Duration::from_secs(1);
+
+/// How far this member has come with leaving.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub(super) enum Departure {
+    /// It tells the others that it means to leave.
+    Announcing,
+    /// It says goodbye.
+    SayingGoodbye,
+    /// It still answers, until this time.
+    Lingering(Duration),
+    Done,
+}
+
+/// There is nobody with this name.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, thiserror::Error)]
+#[error("no member has this name")]
+pub struct UnknownMember;
+
+impl Pool {
+    /// Leaves the pool. [`Report::Departed`] follows when the others know.
+    pub fn leave(&mut self, now: Duration) {
+        if self.departure.is_some() {
+            return;
+        }
+        self.departure = Some(Departure::Announcing);
+        self.change_status(now, &self.name.clone(), Status::Alive, Status::Leaving);
+        self.announce(now, |time, node| Message::Leave { time, node, prune: false });
+        self.settle(now);
+    }
+
+    /// Whether this member has begun to leave.
+    pub fn is_leaving(&self) -> bool {
+        self.departure.is_some()
+    }
+
+    /// Goes on with leaving. Returns whether there is something new to deal with.
+    pub(super) fn continue_leaving(&mut self, now: Duration) -> bool {
+        let is_alone = self.swim.present() <= 1;
+        match self.departure {
+            Some(Departure::Announcing) if is_alone || !self.swim.is_spreading(Class::Intent, &self.name) => {
+                self.departure = Some(Departure::SayingGoodbye);
+                self.swim.leave(now);
+                true
+            }
+            Some(Departure::Lingering(until)) if is_alone || until <= now => {
+                self.departure = Some(Departure::Done);
+                self.change_status(now, &self.name.clone(), Status::Leaving, Status::Left);
+                self.report(Report::Departed);
+                false
+            }
+            _ => false,
+        }
+    }
+
+    /// The goodbye has been said.
+    pub(super) fn hear_departed(&mut self, now: Duration) {
+        self.departure = Some(Departure::Lingering(now + LINGERS_FOR));
+    }
+
+    pub(super) fn next_step_of_leaving(&self) -> Option<Duration> {
+        if let Some(Departure::Lingering(until)) = self.departure { Some(until) } else { None }
+    }
+
+    /// Tells everyone that a member will not come back. With `prune`, all forget it immediately. One that is alive
+    /// contradicts; one that has died unnoticed will count as one that left.
+    pub fn force_leave(&mut self, now: Duration, node: &str, prune: bool) -> Result<(), UnknownMember> {
+        if !self.members.contains_key(node) {
+            return Err(UnknownMember);
+        }
+        let (node, time) = (Name::from(node), self.clock.next());
+        let message = Message::Leave { time, node: node.clone(), prune }.encode();
+        self.pass_on_intent(now, &node, (time, Intent::Leave { prune }), message);
+        self.settle(now);
+        Ok(())
+    }
+}

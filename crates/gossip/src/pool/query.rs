@@ -1,0 +1,76 @@
+//! Queries as those who ask and those who answer know them.
+
+use std::net::SocketAddr;
+use std::time::Duration;
+
+use bytes::Bytes;
+
+use crate::wire::message::Name;
+use crate::wire::serf::{Filter, LamportTime, NamedMember, Status};
+
+/// The longest time for answers.
+pub const QUERY_TIMEOUT_MAX: Duration = Duration::from_hours(1);
+
+/// The number of a query of this member.
+pub type QueryId = u32;
+
+/// A question to all members, or some.
+#[derive(Clone, Debug, Default, PartialEq, Eq)]
+pub struct Ask {
+    /// Its name.
+    pub name: String,
+    /// What those who answer get.
+    pub payload: Bytes,
+    /// Who is asked: members that match all of these.
+    pub filters: Vec<Filter>,
+    /// Whether each member that is asked confirms it immediately.
+    pub wants_ack: bool,
+    /// How many other members take each answer to this one, in addition to the direct way.
+    pub relay_factor: u8,
+    /// How long answers count; `None` for a time that fits the size of the pool. At most [`QUERY_TIMEOUT_MAX`].
+    pub timeout: Option<Duration>,
+}
+
+/// A query that this member may answer, once.
+#[derive(Debug, PartialEq, Eq)]
+pub struct Asked {
+    /// The name of the query.
+    pub name: String,
+    /// What comes with it.
+    pub payload: Bytes,
+    /// Who asks. Older releases do not say.
+    pub from: Name,
+    /// Until when an answer counts.
+    pub until: Duration,
+    pub(super) time: LamportTime,
+    pub(super) id: u32,
+    pub(super) address: SocketAddr,
+    pub(super) relay_factor: u8,
+}
+
+/// Who wants to know.
+pub(super) enum Purpose {
+    Owner,
+    /// Who has this member's name?
+    Name(Votes),
+}
+
+/// What the others say about who has this member's name.
+pub(super) struct Votes {
+    pub(super) address: SocketAddr,
+    pub(super) for_me: usize,
+    pub(super) against_me: usize,
+}
+
+impl Votes {
+    pub(super) fn count(&mut self, payload: &[u8]) {
+        // Whoever knows of nobody, or only of somebody who is gone, has no opinion: this member may have come back with a
+        // new address.
+        let Ok(Some(member)) = NamedMember::decode(payload) else { return };
+        match member.status {
+            Some(Status::Alive | Status::Leaving) if member.address == self.address => self.for_me += 1,
+            Some(Status::Alive | Status::Leaving) => self.against_me += 1,
+            _ => {}
+        }
+    }
+}

@@ -1,0 +1,79 @@
+//! What the owner of a pool wants to know, and what it is asked to do.
+
+use std::net::SocketAddr;
+use std::time::Duration;
+
+use bytes::Bytes;
+
+use super::member::Member;
+use super::query::{Asked, QueryId};
+use crate::keyring::Key;
+use crate::wire::message::Name;
+use crate::wire::serf::{Event, LamportTime, Question};
+
+/// Something that the owner of a pool wants to know, or has to do.
+#[derive(Debug, PartialEq, Eq)]
+pub enum Report {
+    /// A member has come, or has come back.
+    Joined(Member),
+    /// A member has a new address, tags or status.
+    Changed(Member),
+    /// A member has died.
+    Failed(Member),
+    /// A member has left.
+    Left(Member),
+    /// A member that was gone is forgotten.
+    Reaped(Member),
+    /// Two members claim the same name.
+    Conflict {
+        /// The name. It may be that of this member.
+        node: Name,
+        /// Where the member with this name is.
+        known: SocketAddr,
+        /// Where the other one is.
+        other: SocketAddr,
+    },
+    /// Others say that this member's name belongs to somebody else. They ignore this member.
+    NameLost,
+
+    /// A member has answered a ping after this time.
+    RoundTrip(Duration),
+
+    /// Somebody, maybe this member, has fired an event.
+    Event(LamportTime, Event),
+    /// A member's user asks something. Answer with [`Pool::answer`](super::Pool::answer), or not at all.
+    Asked(Asked),
+    /// A member asks about the keys, or has them changed. Answer with a [`KeyAnswer`](crate::wire::serf::KeyAnswer).
+    KeysAsked {
+        /// What it wants.
+        question: Question,
+        /// The key that this is about.
+        key: Option<Key>,
+        /// For the answer.
+        asked: Asked,
+    },
+
+    /// A member has received a query of this one.
+    Acknowledged {
+        /// The query.
+        query: QueryId,
+        /// The member.
+        from: Name,
+    },
+    /// A member has answered a query of this one.
+    Answered {
+        /// The query.
+        query: QueryId,
+        /// The member.
+        from: Name,
+        /// Its answer.
+        payload: Bytes,
+    },
+    /// The time for answers to a query is over.
+    QueryEnded(QueryId),
+
+    /// Join the pool through this address, where a member was before this one was restarted.
+    Rejoin(SocketAddr),
+    /// This member has left, and nobody expects answers from it any more.
+    Departed,
+}

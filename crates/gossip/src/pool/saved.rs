@@ -1,0 +1,186 @@
+//! What a member remembers when it is restarted: where the others were, so that it finds them again without being told,
+//! and how far the clocks had come, so that it hears what it has missed, and nothing twice.
+//!
+//! ```text
+//! Quorate gossip 1
+//! times 12 7 3                 the next Lamport times of members, events and queries
+//! member 10.0.0.2:8301
+//! ```
+//!
+//! Version 1 is frozen in `fixtures/v1`.
+
+use std::fmt::Write as _;
+use std::net::SocketAddr;
+use std::time::Duration;
+
+use super::Pool;
+use super::report::Report;
+use crate::swim::Random;
+use crate::wire::serf::{LamportTime, Status};
+
+/// So many members are remembered: those that have been there longest, as they will probably stay. One of them must be
+/// there after the restart.
+pub const SAVED_MEMBERS_MAX: usize = 256;
+
+/// The first line. The number is the version of the format.
+const HEAD: &str = "Quorate gossip 1";
+
+/// What a member remembers when it is restarted.
+#[derive(Clone, Debug, Default, PartialEq, Eq)]
+pub struct SavedState {
+    /// The next Lamport times of members, events and queries. That of events is 0 if the member has never been in a pool.
+    pub times: [LamportTime; 3],
+    /// Where other members were.
+    pub members: Vec<SocketAddr>,
+}
+
+/// Why a text is not a saved.
+#[derive(Clone, Debug, PartialEq, Eq, thiserror::Error)]
+pub enum SavedStateError {
+    /// It is from a later release, or something else.
+    #[error("the first line is not {HEAD:?}")]
+    Version,
+    /// A line can't be read.
+    #[error("line {0} can't be read")]
+    Line(usize),
+}
+
+impl SavedState {
+    /// The text of the file.
+    pub fn to_text(&self) -> String {
+        let [members, events, queries] = self.times;
+        let mut text = format!("{HEAD}\ntimes {members} {events} {queries}\n");
+        for address in &self.members {
+            // Writing to a String can't fail.
+            let _ = writeln!(text, "member {address}");
+        }
+        text
+    }
+
+    /// Reads the text of the file.
+    pub fn from_text(text: &str) -> Result<Self, SavedStateError> {
+        let mut lines = text.lines();
+        if lines.next() != Some(HEAD) {
+            return Err(SavedStateError::Version);
+        }
+        let mut saved = Self::default();
+        for (number, line) in lines.enumerate() {
+            saved.read_line(line).ok_or(SavedStateError::Line(number + 2))?;
+        }
+        saved.members.truncate(SAVED_MEMBERS_MAX);
+        Ok(saved)
+    }
+
+    fn read_line(&mut self, line: &str) -> Option<()> {
+        let (what, rest) = line.split_once(' ')?;
+        match what {
+            "times" => {
+                let times: Vec<LamportTime> = rest.split(' ').map(str::parse).collect::<Result<_, _>>().ok()?;
+                self.times = times.try_into().ok()?;
+            }
+            "member" => self.members.push(rest.parse().ok()?),
+            _ => return None,
+        }
+        Some(())
+    }
+}
+
+/// The longest pause between two tries to find the pool again.
+const PAUSE_MAX: Duration = Duration::from_secs(30);
+/// The first pause. Each further one is twice as long.
+const PAUSE_MIN: Duration = Duration::from_millis(250);
+
+/// Finds the pool again, through one remembered address after the other.
+pub(super) struct Search {
+    addresses: Vec<SocketAddr>,
+    next: Duration,
+    pause: Duration,
+}
+
+impl Search {
+    pub(super) fn new(mut addresses: Vec<SocketAddr>, random: &mut Random, now: Duration) -> Self {
+        // Members that are restarted together should not all ask the same one first.
+        let first = random.below(addresses.len());
+        addresses.rotate_left(first);
+        Self { addresses, next: now, pause: PAUSE_MIN }
+    }
+
+    pub(super) fn due(&self) -> Option<Duration> {
+        (!self.addresses.is_empty()).then_some(self.next)
+    }
+}
+
+impl Pool {
+    /// What this member should remember when it is restarted.
+    pub fn saved_state(&self) -> SavedState {
+        // Without events, this member is still new to any pool.
+        let event_time = if self.knows_events { self.event_clock.next() } else { 0 };
+        let times = [self.clock.next(), event_time, self.query_clock.next()];
+        if self.departure.is_some() && !self.config.rejoin_after_leave {
+            return SavedState { times, members: Vec::new() };
+        }
+        let is_there = |status| matches!(status, Status::Alive | Status::Leaving);
+        let others = self.members.values().map(|entry| &entry.member).filter(|member| *member.name() != self.name);
+        let mut there: Vec<_> = others.filter(|member| is_there(member.status)).collect();
+        there.sort_by_key(|member| member.since);
+        let members = there.iter().take(SAVED_MEMBERS_MAX).map(|member| member.address());
+        // As long as nobody was found, the old ones are still the best.
+        let sought = self.search.addresses.iter().copied().filter(|_| there.is_empty());
+        SavedState { times, members: members.chain(sought).collect() }
+    }
+
+    /// Asks to join through the next remembered address, as long as this member is alone.
+    pub(super) fn search_if_due(&mut self, now: Duration) {
+        if self.search.due().is_none_or(|due| now < due) {
+            return;
+        }
+        if self.swim.present() > 1 || self.departure.is_some() {
+            self.search.addresses.clear();
+            return;
+        }
+        self.search.next = now + self.search.pause;
+        self.search.pause = PAUSE_MAX.min(self.search.pause * 2);
+        self.search.addresses.rotate_left(1);
+        self.report(Report::Rejoin(self.search.addresses[0]));
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use proptest::prelude::*;
+    use quorate_transcript::{fixtures, frozen};
+
+    use super::*;
+
+    #[test]
+    fn version_1_is_frozen() {
+        let members = vec!["10.0.0.2:8301".parse().unwrap(), "[2001:db8::1]:8301".parse().unwrap()];
+        let saved = SavedState { times: [12, 7, 3], members };
+        let path = fixtures(env!("CARGO_MANIFEST_DIR"), 1).join("local.members");
+        frozen(&path, saved.to_text().as_bytes());
+        assert_eq!(SavedState::from_text(&std::fs::read_to_string(path).unwrap()), Ok(saved));
+    }
+
+    #[test]
+    fn a_text_that_can_not_be_read_says_where() {
+        let error = |text: &str| SavedState::from_text(text).unwrap_err().to_string();
+        assert_eq!(error(""), "the first line is not \"Quorate gossip 1\"");
+        assert_eq!(error("Quorate gossip 2\n"), "the first line is not \"Quorate gossip 1\"");
+        for line in ["times 1 2", "times 1 2 3 4", "times 1 2 -3", "member 10.0.0.1", "friend 10.0.0.1:8301", ""] {
+            assert_eq!(error(&format!("Quorate gossip 1\ntimes 1 2 3\n{line}\n")), "line 3 can't be read");
+        }
+    }
+
+    proptest! {
+        #[test]
+        fn what_was_written_is_read(times: [u64; 3], members: Vec<(std::net::IpAddr, u16)>) {
+            let saved = SavedState { times, members: members.into_iter().map(SocketAddr::from).collect() };
+            prop_assert_eq!(SavedState::from_text(&saved.to_text()), Ok(saved));
+        }
+
+        #[test]
+        fn any_text_is_read_or_refused(text: String) {
+            let _ = SavedState::from_text(&format!("{HEAD}\n{text}"));
+        }
+    }
+}

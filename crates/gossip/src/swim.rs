@@ -1,0 +1,417 @@
+//! Who is in the pool: SWIM with the extensions of Lifeguard, on the wire of memberlist.
+//!
+//! [`Swim`] is one member's view, as a machine without task, socket or clock. It is fed with messages and the time.
+//! After each call, take its [`Effect`]s until there are none, and call [`Swim::tick`] at [`Swim::deadline`].
+//!
+//! - `probing`: asking members whether they are there; `answering`: being asked; `relaying`: asking for others;
+//!   `neighbours`: who is asked regularly;
+//! - `news`: what members say about each other; `suspicion`: how long a suspect has to contradict;
+//! - `spreading`: passing on the news; `rumours`: the queue of it; `exchanging`: all states at once;
+//! - `table`, `index`, `graves`: the members; `clock`, `health`: how this one is doing.
+//!
+//! # How fast a death is known
+//!
+//! Everyone shall know of a death within 10 s, in a pool of 10,000, too. Yet a member that pauses for 4 s must not be
+//! called dead, whatever the network loses. Memberlist gives a suspect `4 · log₁₀ n` seconds, 16 s in such a pool,
+//! because its news takes long and its time-outs can't tell an absent member from an absent observer. Here, with the
+//! default settings, a death takes at most about:
+//!
+//! | | seconds | |
+//! |---|---|---|
+//! | the next probe | 2 | random probes alone sometimes take more than 5, so two neighbours ask, too |
+//! | no answer | 1 | to the ping, over a stream, and to three others |
+//! | time to contradict | 5 | four probe intervals, and a round of gossip for each digit of the pool's size |
+//! | the news of the death | 0.7 | the first round comes at once, so nearly everyone knows after 0.1 s |
+//!
+//! That the time to contradict is so short has three conditions. First, the shortest time needs two others who agree
+//! with the first accuser. Neighbours and random probes usually find them in time, but not always, so those who were
+//! asked to help form an opinion of their own (`relaying`). Second, a contradiction must reach everyone in much less
+//! than that time, and it does, like all news (`spreading`). Third, a member that was absent itself must not judge
+//! others by deadlines that passed meanwhile (`clock`). With 1,000 members, the simulation in `tests/simulated`
+//! fails without the neighbours, and without the clock.
+//!
+//! The messages are those of memberlist, so its members can be in the same pool. They wait longer themselves, but
+//! believe others who say that somebody is dead.
+
+mod answering;
+mod clock;
+mod config;
+mod counters;
+mod effect;
+mod exchanging;
+mod graves;
+mod health;
+mod index;
+mod member;
+mod neighbours;
+mod news;
+mod owner;
+mod probing;
+mod random;
+mod relaying;
+mod rumours;
+mod size;
+mod spreading;
+mod suspicion;
+mod table;
+#[cfg(test)]
+mod tests;
+
+use std::collections::VecDeque;
+use std::net::SocketAddr;
+use std::sync::Arc;
+use std::time::Duration;
+
+use bytes::Bytes;
+
+use crate::wire::message::{Alive, Claim, Condition, Exchange, Message, Name, Ping};
+use clock::Clock;
+use graves::Graves;
+use health::Health;
+use neighbours::Neighbours;
+use probing::Probes;
+use relaying::Relays;
+use rumours::Rumours;
+use suspicion::Suspicions;
+use table::Table;
+
+pub(crate) use config::within;
+pub use config::{Config, InvalidConfig};
+pub use counters::Counters;
+pub use effect::{Effect, Event};
+pub use exchanging::Refused;
+pub use member::{Member, Profile};
+pub use owner::{Admit, IsSame, Keep, Owner};
+pub(crate) use random::Random;
+pub use rumours::Class;
+pub use size::bytes_max;
+pub use table::MEMBERS_MAX;
+
+/// Whether this member takes part.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+enum Presence {
+    Here,
+    /// It tells the others that it leaves.
+    Leaving,
+    Gone,
+}
+
+/// A message of the layer above is too long for a datagram.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, thiserror::Error)]
+#[error("the message has {bytes} bytes, and {limit} fit into a datagram")]
+pub struct TooLong {
+    bytes: usize,
+    limit: usize,
+}
+
+/// A member's view of its pool.
+pub struct Swim {
+    config: Arc<Config>,
+    owner: Arc<Owner>,
+    /// How this member describes itself. The table has the same `Arc`.
+    me: Arc<Profile>,
+    incarnation: u32,
+    /// When this member last described itself to all.
+    described_at: Duration,
+    presence: Presence,
+    clock: Clock,
+    health: Health,
+    random: Random,
+    table: Table,
+    neighbours: Neighbours,
+    probes: Probes,
+    relays: Relays,
+    suspicions: Suspicions,
+    graves: Graves,
+    rumours: Rumours,
+    last_round: Duration,
+    next_round: Option<Duration>,
+    next_exchange: Duration,
+    ack_payload: Bytes,
+    /// Whether there was never a member that can't read checksums.
+    all_read_checksums: bool,
+    counters: Counters,
+    effects: VecDeque<Effect>,
+    /// The next deadline, in the clock's time.
+    due: Option<Duration>,
+}
+
+impl Swim {
+    /// A member that is alone. `now`, here and everywhere, is the time since some start, and `seed` is random.
+    ///
+    /// To join a pool, [`exchange`](Self::exchange) all states with one of its members and [`merge`](Self::merge) its
+    /// answer.
+    pub fn new(
+        config: Arc<Config>,
+        owner: Arc<Owner>,
+        me: &Alive,
+        seed: u64,
+        now: Duration,
+    ) -> Result<Self, InvalidConfig> {
+        config.check()?;
+        let profile = (owner.keep)(me);
+        config::check_profile(&profile)?;
+        let mut random = Random::new(seed);
+        let mut table = Table::new(random.number());
+        table.add(profile.clone(), me.incarnation, table::moment(now));
+        let first_turn = now + random.part_of(config.probe_interval);
+        Ok(Self {
+            incarnation: me.incarnation,
+            described_at: now,
+            presence: Presence::Here,
+            clock: Clock::new(now),
+            health: Health::new(config.awareness_max_multiplier),
+            neighbours: Neighbours::of(&profile.node),
+            probes: Probes::new(first_turn, &mut random),
+            relays: Relays::default(),
+            suspicions: Suspicions::default(),
+            graves: Graves::default(),
+            rumours: Rumours::default(),
+            last_round: Duration::ZERO,
+            next_round: None,
+            next_exchange: now + random.part_of(config.push_pull_interval),
+            ack_payload: Bytes::new(),
+            all_read_checksums: true,
+            counters: Counters::default(),
+            effects: VecDeque::new(),
+            due: None,
+            me: profile,
+            config,
+            owner,
+            random,
+            table,
+        })
+    }
+
+    /// The messages of a datagram have arrived.
+    pub fn receive(&mut self, now: Duration, from: SocketAddr, messages: &[Message]) {
+        self.wake(now);
+        messages.iter().for_each(|message| self.hear(from, message));
+        self.settle();
+    }
+
+    /// Does what is due. Call this at [`deadline`](Self::deadline): whoever comes much later was absent.
+    pub fn tick(&mut self, now: Duration) {
+        self.wake(now);
+        self.continue_probes();
+        self.end_relays();
+        self.end_suspicions();
+        self.take_turn();
+        self.exchange_if_due();
+        self.run_round();
+        self.settle();
+    }
+
+    /// A member has answered [`Effect::PingByStream`].
+    pub fn stream_answered(&mut self, now: Duration, sequence: u32) {
+        self.wake(now);
+        self.hear_stream_answer(sequence);
+        self.settle();
+    }
+
+    /// When [`tick`](Self::tick) should be called. It changes with each call of anything else.
+    pub fn deadline(&self) -> Option<Duration> {
+        self.due.map(|due| self.clock.outside(due))
+    }
+
+    /// The next thing to do.
+    pub fn next_effect(&mut self) -> Option<Effect> {
+        let effect = self.effects.pop_front();
+        if effect.is_none() {
+            // A merge may have had thousands.
+            self.effects = VecDeque::new();
+        }
+        effect
+    }
+
+    /// All that this member knows, for somebody else. The layer above may add its own.
+    pub fn exchange(&self, is_join: bool) -> Exchange {
+        self.all_states(is_join)
+    }
+
+    /// Takes over what somebody else knows. If one of its members may not be in this pool, nothing changes.
+    pub fn merge(&mut self, now: Duration, remote: &Exchange) -> Result<(), Refused> {
+        self.wake(now);
+        let result = self.take_over(remote);
+        self.settle();
+        result
+    }
+
+    /// Tells the others that this member leaves. [`Event::Departed`] follows when they know.
+    pub fn leave(&mut self, now: Duration) {
+        self.wake(now);
+        if self.presence == Presence::Here {
+            self.presence = Presence::Leaving;
+            let (node, from) = (self.me.node.clone(), self.me.node.clone());
+            let goodbye = Message::Dead(Claim { incarnation: self.incarnation, node, from });
+            self.spread(None, Some(self.me.node.clone()), goodbye);
+        }
+        self.settle();
+    }
+
+    /// Changes what the layer above says about this member, and tells everyone. A member that leaves does not change.
+    pub fn set_meta(&mut self, now: Duration, meta: Bytes) -> Result<(), InvalidConfig> {
+        config::check_meta(&meta)?;
+        self.wake(now);
+        // Whoever has said goodbye must not seem to come back.
+        if self.presence == Presence::Here {
+            self.me = (self.owner.keep)(&Alive { meta, ..self.me.alive(self.incarnation) });
+            self.describe_me(self.incarnation);
+        }
+        self.settle();
+        Ok(())
+    }
+
+    /// Sets what this member's answers to pings contain.
+    pub fn set_ack_payload(&mut self, payload: Bytes) {
+        self.ack_payload = payload;
+    }
+
+    /// Tells everyone something of the layer above. It replaces what was said before about the same subject of that
+    /// class.
+    pub fn broadcast(
+        &mut self,
+        now: Duration,
+        class: Class,
+        subject: Option<Name>,
+        message: Bytes,
+    ) -> Result<(), TooLong> {
+        let message = self.fit(message)?;
+        self.wake(now);
+        self.spread(Some(class), subject, message);
+        self.settle();
+        Ok(())
+    }
+
+    /// Tells one member something of the layer above, with one datagram.
+    pub fn tell(&mut self, to: SocketAddr, message: Bytes) -> Result<(), TooLong> {
+        let message = self.fit(message)?;
+        self.send(to, vec![message]);
+        Ok(())
+    }
+
+    /// Forgets a member that is gone. Returns whether there was one.
+    pub fn forget(&mut self, now: Duration, node: &str) -> bool {
+        self.wake(now);
+        let was_there = self.forget_one(node);
+        self.settle();
+        was_there
+    }
+
+    /// Has a member that failed count as one that left. Returns whether there was one.
+    pub fn set_left(&mut self, now: Duration, node: &str) -> bool {
+        self.wake(now);
+        let was_there = self.move_to_left(node);
+        self.settle();
+        was_there
+    }
+
+    /// The answer to a ping that came over a stream, unless it was meant for somebody else.
+    pub fn answer_by_stream(&self, ping: &Ping) -> Option<Message> {
+        self.is_for_me(ping).then(|| Message::Ack { sequence: ping.sequence, payload: Bytes::new() })
+    }
+
+    /// All members, with this one and those that are gone.
+    pub fn members(&self) -> impl ExactSizeIterator<Item = Member> {
+        self.table.iter().map(|entry| entry.member())
+    }
+
+    /// A member.
+    pub fn member(&self, node: &str) -> Option<Member> {
+        self.table.find(node).map(|place| self.table.get(place).member())
+    }
+
+    /// Random members that are alive and suit, without this one: as many as wanted, if there are enough.
+    pub fn choose(&mut self, wanted: usize, suits: impl Fn(&Profile) -> bool) -> Vec<Arc<Profile>> {
+        self.pick(wanted, |entry| entry.condition == Condition::Alive && suits(&entry.profile))
+    }
+
+    /// The number of members that are alive or suspects, with this one.
+    pub fn present(&self) -> usize {
+        self.table.present()
+    }
+
+    /// Whether packets may have a checksum ([`Options::checksum`](crate::wire::Options::checksum)): all members so far
+    /// could read it. Those of memberlist before 2017 can't.
+    pub fn all_read_checksums(&self) -> bool {
+        self.all_read_checksums
+    }
+
+    /// How this member is doing: 0 is healthy.
+    pub fn health(&self) -> u32 {
+        self.health.score()
+    }
+
+    /// Whether some members still have to hear what the layer above says about a subject of that class.
+    pub fn is_spreading(&self, class: Class, subject: &Name) -> bool {
+        self.rumours.has(Some(class), subject)
+    }
+
+    /// The number of rumours that wait, of a class of the layer above or, for `None`, about members.
+    pub fn waiting(&self, class: Option<Class>) -> usize {
+        self.rumours.count(class)
+    }
+
+    /// What happened so far.
+    pub fn counters(&self) -> &Counters {
+        &self.counters
+    }
+
+    /// Moves the clock on.
+    fn wake(&mut self, now: Duration) {
+        let away = self.clock.advance(now, self.due);
+        if away.is_zero() {
+            return;
+        }
+        self.counters.absences += 1;
+        self.health.worsen(1);
+        // There may have been more news than a socket holds.
+        if away > self.config.probe_interval * self.config.suspicion_mult {
+            self.next_exchange = self.clock.now();
+        }
+    }
+
+    /// Prepares for the next call.
+    fn settle(&mut self) {
+        if self.presence == Presence::Leaving && (self.is_alone() || !self.rumours.has(None, &self.me.node)) {
+            self.presence = Presence::Gone;
+            self.report(Event::Departed);
+        }
+        // What became possible only now was not due before.
+        self.due = self.next_due().map(|due| due.max(self.clock.now()));
+    }
+
+    fn next_due(&self) -> Option<Duration> {
+        let watches = self.presence == Presence::Here && !self.is_alone();
+        let regular = watches.then(|| self.probes.next_turn().min(self.next_exchange));
+        let others = [self.probes.due(), self.relays.due(), self.suspicions.due(), self.next_round];
+        others.into_iter().flatten().chain(regular).min()
+    }
+
+    fn is_alone(&self) -> bool {
+        self.table.present() <= 1
+    }
+
+    fn hear(&mut self, from: SocketAddr, message: &Message) {
+        match message {
+            Message::Ping(ping) => self.hear_ping(from, ping),
+            Message::IndirectPing(request) => self.hear_indirect_ping(from, request),
+            Message::Ack { sequence, payload } => self.hear_ack(*sequence, payload),
+            Message::Nack { sequence } => self.hear_nack(*sequence),
+            Message::Suspect(claim) => self.hear_suspect(claim),
+            Message::Alive(alive) => self.hear_alive(alive, news::Audience::Everyone),
+            Message::Dead(claim) => self.hear_dead(claim),
+            Message::User(message) => self.report(Event::Message { from, message: message.clone() }),
+            // Errors come over streams.
+            Message::Error(_) => self.counters.refused += 1,
+        }
+    }
+
+    fn fit(&self, message: Bytes) -> Result<Message, TooLong> {
+        let bytes = message.len();
+        let message = Message::User(message);
+        let around = bytes_max(&message) - bytes;
+        let limit = self.room() - around;
+        if bytes > limit { Err(TooLong { bytes, limit }) } else { Ok(message) }
+    }
+}

@@ -1,0 +1,161 @@
+//! The settings of a pool.
+//!
+//! The first six are those of Consul's `gossip_lan`, with its names and defaults; then come memberlist's. All members
+//! should have the same ones: a member that suspects others sooner than they expect calls them dead before they can
+//! object.
+
+use std::fmt::Debug;
+use std::time::Duration;
+
+use super::member::Profile;
+use crate::wire::message::META_BYTES_MAX;
+
+/// The longest name of a member, in bytes: that of a host.
+pub(super) const NAME_BYTES_MAX: usize = 255;
+
+/// How a member watches the others and spreads news.
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub struct Config {
+    /// The shortest time between two rounds of telling others the news. The first round after a quiet time comes at
+    /// once. 10 ms to 10 s; 200 ms is typical. Longer: fewer packets, slower news, and suspects get more time.
+    pub gossip_interval: Duration,
+    /// How many members hear of the news in each round. 1 to 32; typically 3.
+    pub gossip_nodes: u32,
+    /// How often a member asks a random other one whether it is there. In between it asks a neighbour, so each member
+    /// is asked about twice in this time. 100 ms to 60 s; 1 s is typical. Shorter: deaths are noticed sooner, with more
+    /// packets.
+    pub probe_interval: Duration,
+    /// How long to wait for an answer before asking through others. Above the round-trip time of 99 in 100 packets, and
+    /// below [`probe_interval`](Self::probe_interval), because the others need the rest; 500 ms is typical.
+    pub probe_timeout: Duration,
+    /// How many probe intervals a suspect has at least to contradict. 3 to 100; typically 4. Lower: members that pause
+    /// are called dead. Higher: deaths are known later. Two less is the number of members that must agree.
+    pub suspicion_mult: u32,
+    /// How often each member passes on a piece of news, times the number of digits of the pool's size. 1 to 16;
+    /// typically 4. Lower: some members miss it. Higher: more packets.
+    pub retransmit_mult: u32,
+
+    /// How many others are asked to reach a member that does not answer. 0 to 16; typically 3.
+    pub indirect_checks: u32,
+    /// If nobody agrees, a suspect has this many times as long. 1 to 100; typically 6.
+    pub suspicion_max_timeout_mult: u32,
+    /// How often a member exchanges all states with a random other one, in a pool of up to 64 members. In larger pools
+    /// it is less often, so that the load stays the same. 1 s to 1 h; 30 s is typical.
+    pub push_pull_interval: Duration,
+    /// Whether to do without a ping over a stream for members that do not answer datagrams. Then a network that loses
+    /// datagrams gives false suspicions.
+    pub disable_tcp_pings: bool,
+    /// How many times longer a member in trouble takes for its probes, at most. 1 to 64; typically 8.
+    pub awareness_max_multiplier: u32,
+    /// How long the dead still hear the news, in case that they are not dead. 0 s to 1 h; 30 s is typical.
+    pub gossip_to_the_dead_time: Duration,
+    /// How long a member must have been dead before somebody else with its name may have a different address. At once if
+    /// it left. 0 s for never, up to 24 h; 30 s in Consul.
+    pub dead_node_reclaim_time: Duration,
+    /// The most bytes of a datagram, without the pool's label. 900 to 65,507; 1,400 fits into every Ethernet. With fewer,
+    /// there would be no room for the longest description of a member, so nobody would hear of it.
+    pub udp_buffer_size: usize,
+}
+
+impl Default for Config {
+    fn default() -> Self {
+        Self {
+            gossip_interval: Duration::from_millis(200),
+            gossip_nodes: 3,
+            probe_interval: Duration::from_secs(1),
+            probe_timeout: Duration::from_millis(500),
+            suspicion_mult: 4,
+            retransmit_mult: 4,
+            indirect_checks: 3,
+            suspicion_max_timeout_mult: 6,
+            push_pull_interval: Duration::from_secs(30),
+            disable_tcp_pings: false,
+            awareness_max_multiplier: 8,
+            gossip_to_the_dead_time: Duration::from_secs(30),
+            dead_node_reclaim_time: Duration::from_secs(30),
+            udp_buffer_size: 1_400,
+        }
+    }
+}
+
+/// A setting that no pool can work with.
+#[derive(Clone, Debug, PartialEq, Eq, thiserror::Error)]
+#[error("{setting} is {value}, but must be {range}")]
+pub struct InvalidConfig {
+    setting: &'static str,
+    value: String,
+    range: String,
+}
+
+impl Config {
+    /// Checks that each setting is in its range.
+    pub fn check(&self) -> Result<(), InvalidConfig> {
+        let (ms, second, hour) = (Duration::from_millis, Duration::from_secs(1), Duration::from_hours(1));
+        within("gossip_interval", self.gossip_interval, ms(10), 10 * second)?;
+        within("gossip_nodes", self.gossip_nodes, 1, 32)?;
+        within("probe_interval", self.probe_interval, ms(100), 60 * second)?;
+        within("probe_timeout", self.probe_timeout, ms(10), self.probe_interval.saturating_sub(ms(1)))?;
+        within("suspicion_mult", self.suspicion_mult, 3, 100)?;
+        within("retransmit_mult", self.retransmit_mult, 1, 16)?;
+        within("indirect_checks", self.indirect_checks, 0, 16)?;
+        within("suspicion_max_timeout_mult", self.suspicion_max_timeout_mult, 1, 100)?;
+        within("push_pull_interval", self.push_pull_interval, second, hour)?;
+        within("awareness_max_multiplier", self.awareness_max_multiplier, 1, 64)?;
+        within("gossip_to_the_dead_time", self.gossip_to_the_dead_time, Duration::ZERO, hour)?;
+        within("dead_node_reclaim_time", self.dead_node_reclaim_time, Duration::ZERO, 24 * hour)?;
+        within("udp_buffer_size", self.udp_buffer_size, 900, 65_507)
+    }
+}
+
+/// Checks what a member says about itself: no packet could hold more.
+pub(super) fn check_profile(profile: &Profile) -> Result<(), InvalidConfig> {
+    within("the length of the node's name", profile.node.len(), 1, NAME_BYTES_MAX)?;
+    check_meta(&profile.meta)
+}
+
+pub(super) fn check_meta(meta: &[u8]) -> Result<(), InvalidConfig> {
+    within("the length of the encoded tags", meta.len(), 0, META_BYTES_MAX)
+}
+
+pub(crate) fn within<T: PartialOrd + Debug>(
+    setting: &'static str,
+    value: T,
+    least: T,
+    most: T,
+) -> Result<(), InvalidConfig> {
+    if least <= value && value <= most {
+        return Ok(());
+    }
+    Err(InvalidConfig { setting, value: format!("{value:?}"), range: format!("from {least:?} to {most:?}") })
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+    use crate::swim::size::{AROUND_BYTES, bytes_max};
+    use crate::wire::message::{Alive, Message};
+
+    #[test]
+    fn the_smallest_datagram_has_room_for_the_longest_description() {
+        let alive = Alive {
+            incarnation: u32::MAX,
+            node: "n".repeat(NAME_BYTES_MAX).into(),
+            address: "[2001:db8::1]:65535".parse().unwrap(),
+            meta: vec![0; META_BYTES_MAX].into(),
+            versions: [1, 5, 2, 2, 5, 4],
+        };
+        let bytes = AROUND_BYTES + bytes_max(&Message::Alive(alive));
+        let with_room_for = |udp_buffer_size| Config { udp_buffer_size, ..Config::default() }.check();
+        assert!(with_room_for(bytes - 1).is_err());
+        assert_eq!(with_room_for(900), Ok(()));
+        assert!(bytes <= 900);
+    }
+
+    #[test]
+    fn a_setting_out_of_its_range_is_named_with_the_range() {
+        assert_eq!(Config::default().check(), Ok(()));
+        let config = Config { probe_timeout: Duration::from_secs(2), ..Config::default() };
+        let message = config.check().unwrap_err().to_string();
+        assert_eq!(message, "probe_timeout is 2s, but must be from 10ms to 999ms");
+    }
+}

@@ -1,0 +1,104 @@
+//! What the core asks for, and what it reports to the layer above. That layer asks for the same things, but reports
+//! something else.
+
+use std::net::SocketAddr;
+use std::sync::Arc;
+use std::time::Duration;
+
+use bytes::Bytes;
+
+use super::member::{Member, Profile};
+use crate::wire::message::{Message, Name};
+
+/// Something to do outside of the core.
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub enum Effect<Report = Event> {
+    /// Send these messages as one datagram.
+    Send {
+        /// The receiver.
+        to: SocketAddr,
+        /// The messages.
+        messages: Vec<Message>,
+    },
+    /// Send the same datagram to several members.
+    Spread {
+        /// The receivers.
+        to: Vec<SocketAddr>,
+        /// The messages.
+        messages: Vec<Message>,
+    },
+    /// Send a ping over a stream. If the answer comes in time, call [`Swim::stream_answered`](super::Swim).
+    PingByStream {
+        /// The receiver.
+        to: SocketAddr,
+        /// The member that is meant.
+        node: Name,
+        /// The number of the ping.
+        sequence: u32,
+        /// How long it may take, with connecting.
+        timeout: Duration,
+    },
+    /// Exchange all states with a member: send [`Swim::exchange`](super::Swim) over a stream, and give the answer to
+    /// [`Swim::merge`](super::Swim).
+    Exchange {
+        /// Where it is.
+        with: SocketAddr,
+        /// Its name.
+        node: Name,
+    },
+    /// Tell the layer above.
+    Report(Report),
+}
+
+impl<Report> Effect<Report> {
+    /// The report, or else the effect, which is then the same in every layer.
+    pub(crate) fn into_report<Other>(self) -> Result<Report, Effect<Other>> {
+        Err(match self {
+            Self::Report(report) => return Ok(report),
+            Self::Send { to, messages } => Effect::Send { to, messages },
+            Self::Spread { to, messages } => Effect::Spread { to, messages },
+            Self::PingByStream { to, node, sequence, timeout } => Effect::PingByStream { to, node, sequence, timeout },
+            Self::Exchange { with, node } => Effect::Exchange { with, node },
+        })
+    }
+}
+
+/// Something that the layer above wants to know.
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub enum Event {
+    /// A member has come, or has come back.
+    Joined(Member),
+    /// A member describes itself differently.
+    Changed(Member),
+    /// A member has died.
+    Failed(Member),
+    /// A member has left.
+    Left(Member),
+    /// A member that was gone is forgotten.
+    Reaped(Member),
+    /// Two members use the same name.
+    Conflict {
+        /// The one that we know. It may be this one.
+        known: Arc<Profile>,
+        /// The other one's address.
+        other: SocketAddr,
+    },
+    /// A member answered a ping that went directly to it.
+    RoundTrip {
+        /// The member.
+        node: Name,
+        /// How long that took.
+        time: Duration,
+        /// What the layer above of that member added.
+        payload: Bytes,
+    },
+    /// A message from the layer above of another member.
+    Message {
+        /// Who sent the packet. A rumour may have begun elsewhere.
+        from: SocketAddr,
+        /// The message.
+        message: Bytes,
+    },
+    /// The others know that this member leaves.
+    Departed,
+}

@@ -1,0 +1,54 @@
+//! How well this member itself seems to do, after Lifeguard.
+//!
+//! A member whose probes fail, or that has to contradict claims about itself, may be the one with the problem. The more
+//! of that happens, the more slowly it probes, and the more time it gives the others to answer.
+
+use std::time::Duration;
+
+/// 0 is healthy.
+pub(super) struct Health {
+    score: u32,
+    /// One more than the worst score.
+    limit: u32,
+}
+
+impl Health {
+    pub(super) fn new(limit: u32) -> Self {
+        Self { score: 0, limit }
+    }
+
+    pub(super) fn score(&self) -> u32 {
+        self.score
+    }
+
+    pub(super) fn improve(&mut self) {
+        self.score = self.score.saturating_sub(1);
+    }
+
+    pub(super) fn worsen(&mut self, by: u32) {
+        self.score = self.score.saturating_add(by).min(self.limit - 1);
+    }
+
+    /// A time-out, as long as this member's health asks for.
+    pub(super) fn stretch(&self, timeout: Duration) -> Duration {
+        timeout * (self.score + 1)
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn timeouts_grow_up_to_the_limit_and_recover() {
+        let second = Duration::from_secs(1);
+        let mut health = Health::new(8);
+        assert_eq!(health.stretch(second), second);
+        health.worsen(3);
+        assert_eq!(health.stretch(second), 4 * second);
+        health.worsen(100);
+        assert_eq!(health.stretch(second), 8 * second);
+        health.improve();
+        assert_eq!(health.score(), 6);
+    }
+}

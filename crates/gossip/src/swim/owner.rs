@@ -1,0 +1,36 @@
+//! What the owner of a member decides.
+
+use std::sync::Arc;
+
+use super::member::Profile;
+use crate::wire::message::Alive;
+
+/// Says whether somebody may be a member, or else why not, as a sentence.
+pub type Admit = dyn Fn(&Alive) -> Result<(), String> + Send + Sync;
+
+/// Says whether somebody who describes itself at a new address is the member that we know, and not just has its name.
+pub type IsSame = dyn Fn(&Profile, &Alive) -> bool + Send + Sync;
+
+/// Gives what a member says about itself a place in memory.
+pub type Keep = dyn Fn(&Alive) -> Arc<Profile> + Send + Sync;
+
+/// What the owner of a [`Swim`](super::Swim) decides.
+pub struct Owner {
+    /// Asked about each member that is new or describes itself differently, before anything changes.
+    pub admit: Box<Admit>,
+    /// A member that moves to a new address has to wait for less time if it is the same one.
+    pub is_same: Box<IsSame>,
+    /// A process with many members keeps equal profiles once.
+    pub keep: Box<Keep>,
+}
+
+impl Default for Owner {
+    /// Admits everyone, and knows members only by their names.
+    fn default() -> Self {
+        Self {
+            admit: Box::new(|_| Ok(())),
+            is_same: Box::new(|_, _| false),
+            keep: Box::new(|alive| Arc::new(Profile::of(alive))),
+        }
+    }
+}

@@ -1,0 +1,227 @@
+//! The table of all members, this one included: 24 bytes for each, and about 7 to find it by name.
+//!
+//! Those that are present, which are the alive and the suspects, come first. So a random one is found at once, however
+//! many are gone. A *place* is valid until the table next changes.
+
+use std::sync::Arc;
+use std::time::Duration;
+
+use super::index::{Index, PLACES_MAX};
+use super::member::{Member, Profile};
+use crate::wire::message::Condition;
+
+/// The most members, those that are gone included: more than six times the largest pool that we test. Packets can name
+/// any number. In a full table, a newcomer takes the place of the one that has been gone longest.
+pub const MEMBERS_MAX: usize = 65_536;
+
+const _: () = assert!(MEMBERS_MAX < PLACES_MAX);
+const _: () = assert!(size_of::<Entry>() == 24);
+
+/// What is known about a member.
+pub(super) struct Entry {
+    /// What it says about itself. Processes with several tables share it.
+    pub(super) profile: Arc<Profile>,
+    pub(super) incarnation: u32,
+    /// When its condition last changed, as a [`moment`].
+    pub(super) since: u32,
+    hash: u32,
+    pub(super) condition: Condition,
+}
+
+impl Entry {
+    pub(super) fn member(&self) -> Member {
+        Member { profile: self.profile.clone(), incarnation: self.incarnation, condition: self.condition }
+    }
+
+    pub(super) fn is_present(&self) -> bool {
+        matches!(self.condition, Condition::Alive | Condition::Suspect)
+    }
+}
+
+/// A time in tenths of a second, which is exact enough for a change, and lasts for 13 years.
+pub(super) fn moment(time: Duration) -> u32 {
+    u32::try_from(time.as_millis() / 100).unwrap_or(u32::MAX)
+}
+
+pub(super) struct Table {
+    entries: Vec<Entry>,
+    /// How many are present.
+    present: usize,
+    index: Index,
+    /// Others don't know it, so they can't choose names whose hashes collide.
+    key: u64,
+}
+
+impl Table {
+    pub(super) fn new(key: u64) -> Self {
+        Self { entries: Vec::new(), present: 0, index: Index::default(), key }
+    }
+
+    pub(super) fn len(&self) -> usize {
+        self.entries.len()
+    }
+
+    pub(super) fn is_full(&self) -> bool {
+        self.len() >= MEMBERS_MAX
+    }
+
+    /// How many members are present. They have the places below this.
+    pub(super) fn present(&self) -> usize {
+        self.present
+    }
+
+    pub(super) fn find(&self, node: &str) -> Option<usize> {
+        let hash = self.hash(node);
+        self.index.find(hash, |place| {
+            let entry = &self.entries[place];
+            entry.hash == hash && *entry.profile.node == *node
+        })
+    }
+
+    pub(super) fn get(&self, place: usize) -> &Entry {
+        &self.entries[place]
+    }
+
+    /// For changes of everything but the condition.
+    pub(super) fn get_mut(&mut self, place: usize) -> &mut Entry {
+        &mut self.entries[place]
+    }
+
+    pub(super) fn iter(&self) -> impl ExactSizeIterator<Item = &Entry> {
+        self.entries.iter()
+    }
+
+    pub(super) fn iter_present(&self) -> impl ExactSizeIterator<Item = &Entry> {
+        self.entries[..self.present].iter()
+    }
+
+    /// Makes room for this many more, at most as many as there may be.
+    pub(super) fn reserve(&mut self, more: usize) {
+        let count = (self.len() + more).min(MEMBERS_MAX);
+        if count > self.entries.capacity() {
+            // By an eighth instead of the double: with many members, and many tables in one process, that matters.
+            let with_spare = count.max(self.len() + self.len() / 8 + 4);
+            self.entries.reserve_exact(with_spare - self.len());
+        }
+        self.index.reserve(count, self.entries.iter().map(|entry| entry.hash));
+    }
+
+    /// Adds a member that is alive and not in the table. Returns its place, if there was room.
+    pub(super) fn add(&mut self, profile: Arc<Profile>, incarnation: u32, since: u32) -> Option<usize> {
+        if self.is_full() {
+            return None;
+        }
+        self.reserve(1);
+        let (hash, place) = (self.hash(&profile.node), self.len());
+        self.entries.push(Entry { profile, incarnation, since, hash, condition: Condition::Alive });
+        self.index.insert(hash, place);
+        self.swap(place, self.present);
+        self.present += 1;
+        Some(self.present - 1)
+    }
+
+    /// Changes a member's condition, which may move it and others. Returns its place from now on.
+    pub(super) fn set_condition(&mut self, place: usize, condition: Condition, since: u32) -> usize {
+        let entry = &mut self.entries[place];
+        let was_present = entry.is_present();
+        entry.condition = condition;
+        entry.since = since;
+        match (was_present, entry.is_present()) {
+            (true, false) => {
+                self.present -= 1;
+                self.swap(place, self.present);
+                self.present
+            }
+            (false, true) => {
+                self.swap(place, self.present);
+                self.present += 1;
+                self.present - 1
+            }
+            _ => place,
+        }
+    }
+
+    /// Removes a member that is gone.
+    pub(super) fn remove(&mut self, place: usize) {
+        let last = self.len() - 1;
+        self.swap(place, last);
+        let hash = self.entries[last].hash;
+        self.index.remove(hash, last, |place| self.entries[place].hash);
+        self.entries.pop();
+    }
+
+    fn swap(&mut self, one: usize, other: usize) {
+        if one != other {
+            self.index.swap((self.entries[one].hash, one), (self.entries[other].hash, other));
+            self.entries.swap(one, other);
+        }
+    }
+
+    /// A hash that depends on the key: each word of the name is mixed in by a long multiplication, of which both halves
+    /// are kept.
+    fn hash(&self, node: &str) -> u32 {
+        let mix = |hash: u64, word: u64| {
+            let product = u128::from(hash ^ word) * u128::from(self.key | 1);
+            // Both casts keep half of the bits.
+            (product >> 64) as u64 ^ product as u64
+        };
+        let mut hash = mix(node.len() as u64, self.key);
+        for part in node.as_bytes().chunks(8) {
+            let mut word = [0; 8];
+            word[..part.len()].copy_from_slice(part);
+            hash = mix(hash, u64::from_le_bytes(word));
+        }
+        // A quarter of a million cells need fewer bits than these.
+        (hash >> 32) as u32
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use bytes::Bytes;
+    use proptest::prelude::*;
+
+    use super::*;
+
+    fn profile(node: &str) -> Arc<Profile> {
+        let address = "10.0.0.1:8301".parse().unwrap();
+        Arc::new(Profile { node: node.into(), address, meta: Bytes::new(), versions: [1, 5, 2, 2, 5, 4] })
+    }
+
+    const CONDITIONS: [Condition; 4] = [Condition::Alive, Condition::Suspect, Condition::Dead, Condition::Left];
+
+    proptest! {
+        #[test]
+        fn finds_everyone_and_keeps_the_present_in_front(
+            steps in prop::collection::vec((0_usize..40, 0_usize..5), 0..300),
+        ) {
+            let mut table = Table::new(3);
+            let mut expected = std::collections::BTreeMap::new();
+            for (number, what) in steps {
+                let node = format!("node-{number}");
+                match (table.find(&node), CONDITIONS.get(what)) {
+                    (None, _) => {
+                        prop_assert!(table.add(profile(&node), 1, 0).is_some());
+                        expected.insert(node, Condition::Alive);
+                    }
+                    (Some(place), Some(&condition)) => {
+                        table.set_condition(place, condition, 0);
+                        expected.insert(node, condition);
+                    }
+                    (Some(place), None) if !table.get(place).is_present() => {
+                        table.remove(place);
+                        expected.remove(&node);
+                    }
+                    (Some(_), None) => {}
+                }
+                prop_assert_eq!(table.len(), expected.len());
+                prop_assert!(table.iter_present().all(Entry::is_present));
+                prop_assert!(!table.iter().skip(table.present()).any(Entry::is_present));
+                for (node, condition) in &expected {
+                    let entry = table.get(table.find(node).unwrap());
+                    prop_assert_eq!((&*entry.profile.node, entry.condition), (node.as_str(), *condition));
+                }
+            }
+        }
+    }
+}

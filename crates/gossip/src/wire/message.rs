@@ -1,0 +1,141 @@
+//! The messages of memberlist, as plain data. [`super::codec`] has their bytes.
+
+use std::net::SocketAddr;
+use std::sync::Arc;
+
+use bytes::Bytes;
+
+/// A member's name. Many tables refer to it, so it is shared.
+pub type Name = Arc<str>;
+
+/// What members send each other.
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub enum Message {
+    /// Are you there?
+    Ping(Ping),
+    /// Ask somebody else for me whether they are there.
+    IndirectPing(IndirectPing),
+    /// I am here. The payload belongs to the layer above.
+    Ack {
+        /// The number of the ping.
+        sequence: u32,
+        /// Its coordinate, for example.
+        payload: Bytes,
+    },
+    /// I asked for you, and there was no answer in time.
+    Nack {
+        /// The number of the indirect ping.
+        sequence: u32,
+    },
+    /// Somebody does not answer.
+    Suspect(Claim),
+    /// A member is there, with these properties.
+    Alive(Alive),
+    /// A member is gone. It says so itself when it leaves.
+    Dead(Claim),
+    /// A message of the layer above.
+    User(Bytes),
+    /// The other side of a stream could not do what was asked.
+    Error(String),
+}
+
+/// A question whether a member is there.
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub struct Ping {
+    /// Comes back in the answer.
+    pub sequence: u32,
+    /// The member that is meant. After a restart, a different one may have the address. Empty for whoever is there.
+    pub node: Name,
+    /// Who asks, from newer releases.
+    pub source: Option<Source>,
+}
+
+/// A request to ping a member on somebody's behalf.
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub struct IndirectPing {
+    /// Comes back in the answer.
+    pub sequence: u32,
+    /// Where the member is.
+    pub target: SocketAddr,
+    /// The member that is meant.
+    pub node: Name,
+    /// Whether to answer if the member does not.
+    pub wants_nack: bool,
+    /// Who asks, from newer releases.
+    pub source: Option<Source>,
+}
+
+/// Who sent a ping, and where the answer goes.
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub struct Source {
+    /// Its address.
+    pub address: SocketAddr,
+    /// Its name.
+    pub node: Name,
+}
+
+/// What one member says about another's absence.
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub struct Claim {
+    /// The incarnation that it is about.
+    pub incarnation: u32,
+    /// The member that it is about.
+    pub node: Name,
+    /// Who says so.
+    pub from: Name,
+}
+
+/// A member as it describes itself.
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub struct Alive {
+    /// Only the member itself raises this number, to contradict claims about it.
+    pub incarnation: u32,
+    /// Its name.
+    pub node: Name,
+    /// Where it is.
+    pub address: SocketAddr,
+    /// What the layer above says about it: its tags. At most [`META_BYTES_MAX`].
+    pub meta: Bytes,
+    /// The protocols that it speaks.
+    pub versions: Versions,
+}
+
+/// The most bytes of [`Alive::meta`].
+pub const META_BYTES_MAX: usize = 512;
+
+/// The least, the greatest and the current version of memberlist's protocol, then the same of the layer above.
+pub type Versions = [u8; 6];
+
+/// What a member thinks of another.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+#[repr(u8)]
+pub enum Condition {
+    /// It answers.
+    Alive = 0,
+    /// It did not answer, and has some time to contradict.
+    Suspect = 1,
+    /// It is gone.
+    Dead = 2,
+    /// It said that it would leave.
+    Left = 3,
+}
+
+/// A member in an exchange of all states.
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub struct NodeState {
+    /// The member.
+    pub node: Alive,
+    /// What the sender thinks of it.
+    pub condition: Condition,
+}
+
+/// All that one side knows, sent over a stream when somebody joins, and from time to time.
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub struct Exchange {
+    /// Whether the sender is joining.
+    pub is_join: bool,
+    /// All members.
+    pub nodes: Vec<NodeState>,
+    /// What the layer above adds.
+    pub user_state: Bytes,
+}

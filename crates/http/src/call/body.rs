@@ -1,0 +1,87 @@
+//! Reading a request's body within its bound and its client's share of the memory.
+
+use bytes::Bytes;
+use hyper::header::CONTENT_LENGTH;
+use quorate_api::go_json;
+use quorate_base::account::{COUNTED_BYTES_MIN, NoRoom};
+use serde::de::DeserializeOwned;
+
+use super::Call;
+use crate::body::Pace;
+use crate::reply::Refused;
+
+/// How most routes begin the error for a body that they can't read.
+pub(crate) const DECODE_FAILED: &str = "Request decode failed";
+
+impl Call {
+    /// The length of the body, if the client announced one.
+    pub(crate) fn content_length(&self) -> Option<u64> {
+        self.head.headers.get(CONTENT_LENGTH)?.to_str().ok()?.parse().ok()
+    }
+
+    /// Whether the client announced a body that is not empty. Some routes ignore a body of unknown length.
+    pub(crate) fn has_sized_body(&self) -> bool {
+        self.content_length().is_some_and(|length| length > 0)
+    }
+
+    /// Reads the body. One that is too large is refused by its announced length before anything is kept, or else as
+    /// soon as it has grown too large.
+    pub(crate) async fn take_body(
+        &mut self,
+        bytes_max: usize,
+        too_large: impl Fn(Option<u64>) -> Refused,
+    ) -> Result<Bytes, Refused> {
+        let announced = self.content_length();
+        if announced.is_some_and(|length| length > bytes_max as u64) {
+            return Err(too_large(announced));
+        }
+        let mut pace = Pace::new(self.server.settings.stall_timeout);
+        let mut whole = Vec::new();
+        while let Some(piece) = pace.next_piece(&mut self.body).await? {
+            if whole.len() + piece.len() > bytes_max {
+                return Err(too_large(None));
+            }
+            let is_all = whole.is_empty() && self.body.is_at_end();
+            self.charge(if is_all { piece.len() } else { growth(&whole, piece.len()) })?;
+            if is_all {
+                // The piece is part of the connection's buffer. It has to be copied before it is kept.
+                return Ok(piece);
+            }
+            whole.extend_from_slice(&piece);
+        }
+        Ok(whole.into())
+    }
+
+    /// Charges the client for what the server is about to hold of its body, until the request is answered.
+    fn charge(&mut self, bytes: usize) -> Result<(), NoRoom> {
+        if bytes < COUNTED_BYTES_MIN { Ok(()) } else { self.held.add(bytes) }
+    }
+
+    /// Reads a JSON body, up to the limit for those.
+    pub(crate) async fn take_json_body(&mut self) -> Result<Bytes, Refused> {
+        let bytes_max = self.server.settings.body_bytes_max;
+        self.take_body(bytes_max, |_| {
+            Refused::too_large(format!("Request body too large, max size: {bytes_max} bytes"))
+        })
+        .await
+    }
+
+    /// Reads a JSON body and decodes it. The error begins with `failed`.
+    pub(crate) async fn take_decoded<T: DeserializeOwned + Send + 'static>(
+        &mut self,
+        failed: &'static str,
+    ) -> Result<T, Refused> {
+        let body = self.take_json_body().await?;
+        let decode = move |body: &[u8]| {
+            go_json::from_slice(body).map_err(|error| Refused::bad_request(format!("{failed}: {error}")))
+        };
+        self.server.decode(body, decode).await
+    }
+}
+
+/// How much more memory a body takes with its next piece. The buffer grows by doubling, and each step is charged when
+/// it happens; the small pieces in between fit.
+fn growth(whole: &Vec<u8>, piece_bytes: usize) -> usize {
+    let needed = whole.len() + piece_bytes;
+    if needed <= whole.capacity() { 0 } else { needed.max(2 * whole.capacity()) - whole.capacity() }
+}

@@ -1,0 +1,203 @@
+//! How autopilot looks after the servers, and how they are: `/v1/operator/autopilot/`.
+
+use std::collections::BTreeMap;
+
+use hyper::StatusCode;
+use quorate_api as api;
+use quorate_base::duration::GoDuration;
+use quorate_node::{
+    self as node, Answer, Body, ClusterHealth, Consistency, PoolMember, Presence, Question, Reply, ServerHealth,
+};
+use quorate_state::{Autopilot, Operation, Response, Stamp};
+
+use super::pool::member_named;
+use super::{Action, HandlerFuture};
+use crate::ask;
+use crate::call::Call;
+use crate::date;
+use crate::go;
+use crate::reply::{Outcome, Refused};
+use crate::views;
+
+pub(super) const GET: Action = Action::Do(|call| Box::pin(get(call)) as HandlerFuture);
+pub(super) const PUT: Action = Action::Do(|call| Box::pin(put(call)) as HandlerFuture);
+pub(super) const HEALTH: Action = Action::Do(|call| Box::pin(health(call)) as HandlerFuture);
+pub(super) const STATE: Action = Action::Do(|call| Box::pin(state(call)) as HandlerFuture);
+
+async fn get(call: Call) -> Result<Outcome, Refused> {
+    let consistency = call.options()?.consistency;
+    let ask = node::Ask { question: Question::Autopilot, consistency, wait: None, near: None };
+    match call.serve_now(Body::Ask(ask)).await? {
+        Reply::Answered(answered) => match &answered.answer.answer {
+            Answer::Autopilot(Some(set)) => Ok(Outcome::Ready(call.json(&views::autopilot(set)))),
+            _ => Ok(Outcome::Ready(call.json(&views::autopilot(&Autopilot::default())))),
+        },
+        other => Err(ask::unexpected(&other)),
+    }
+}
+
+async fn put(mut call: Call) -> Result<Outcome, Refused> {
+    let body: api::AutopilotConfiguration<'static> = call.take_decoded("Error parsing autopilot config").await?;
+    let at = match call.parameters.has("cas") {
+        true => Some(
+            go::parse_unsigned(&call.parameters.first("cas"))
+                .map_err(|error| Refused::bad_request(format!("Error parsing cas value: {error}")))?,
+        ),
+        false => None,
+    };
+    match super::propose(&call, Operation::SetAutopilot(wanted(body), at)).await? {
+        Response::Flag(held) => Ok(Outcome::Ready(call.json(&held))),
+        Response::Refused(refusal) => Err(Refused::internal(refusal.to_string())),
+        other => Err(super::unexpected(&other)),
+    }
+}
+
+fn wanted(body: api::AutopilotConfiguration<'static>) -> Autopilot {
+    Autopilot {
+        cleanup_dead_servers: body.cleanup_dead_servers,
+        last_contact_threshold_ns: body.last_contact_threshold.0,
+        max_trailing_logs: body.max_trailing_logs,
+        min_quorum: body.min_quorum,
+        server_stabilization_time_ns: body.server_stabilization_time.0,
+        redundancy_zone_tag: body.redundancy_zone_tag.into_owned(),
+        disable_upgrade_migration: body.disable_upgrade_migration,
+        upgrade_version_tag: body.upgrade_version_tag.into_owned(),
+        stamp: Stamp::default(),
+    }
+}
+
+/// A server, as the leader sees it, and what this agent's gossip knows of it.
+type Known = (ServerHealth, Option<PoolMember>);
+
+/// How the servers are, together and each of them.
+async fn servers(call: &Call) -> Result<(ClusterHealth, Vec<Known>), Refused> {
+    call.options()?;
+    let servers = match call.serve_now(Body::Servers).await? {
+        Reply::Servers(servers) => servers,
+        other => return Err(ask::unexpected(&other)),
+    };
+    let (together, mut known) = (ClusterHealth::of(&servers), Vec::new());
+    for server in servers {
+        let member = member_named(call, &server.name).await?;
+        known.push((server, member));
+    }
+    Ok((together, known))
+}
+
+/// What gossip says about a server, in serf's words.
+fn serf_status(member: Option<&PoolMember>) -> &'static str {
+    match member.map(|member| member.presence) {
+        Some(Presence::Alive) => "alive",
+        Some(Presence::Leaving) => "leaving",
+        Some(Presence::Left) => "left",
+        Some(Presence::Failed) => "failed",
+        None => "none",
+    }
+}
+
+/// The version of the API that a server serves.
+fn version(member: Option<&PoolMember>) -> String {
+    let build = member.and_then(|member| member.tags.get("build"));
+    build.and_then(|build| build.split(':').next()).unwrap_or_default().to_owned()
+}
+
+fn last_contact(server: &ServerHealth) -> GoDuration {
+    GoDuration::from_ms(server.last_contact_ms.unwrap_or(0))
+}
+
+async fn health(call: Call) -> Result<Outcome, Refused> {
+    let (ClusterHealth { healthy, failure_tolerance }, servers) = servers(&call).await?;
+    let view = |(server, member): &Known| api::ServerHealth {
+        id: server.id.to_string().into(),
+        name: server.name.clone().into(),
+        address: server.address.clone().into(),
+        serf_status: serf_status(member.as_ref()).into(),
+        version: version(member.as_ref()).into(),
+        leader: server.leader,
+        last_contact: last_contact(server),
+        last_term: server.last_log.map_or(0, |last| last.term),
+        last_index: server.last_log.map_or(0, |last| last.index),
+        healthy: server.healthy,
+        voter: server.voter,
+        // Without a fraction, as in Consul.
+        stable_since: date::json_text(server.stable_since_ms / 1_000 * 1_000).into(),
+    };
+    let servers = servers.iter().map(view).collect();
+    let mut reply = call.json(&api::AutopilotHealth { healthy, failure_tolerance, servers });
+    if !healthy {
+        *reply.status_mut() = StatusCode::TOO_MANY_REQUESTS;
+    }
+    Ok(Outcome::Ready(reply))
+}
+
+async fn state(call: Call) -> Result<Outcome, Refused> {
+    let (ClusterHealth { healthy, failure_tolerance }, known) = servers(&call).await?;
+    let mut servers = BTreeMap::new();
+    for (server, member) in &known {
+        let meta = metadata(&call, &server.name).await?;
+        servers.insert(server.id.to_string().into(), view(server, member.as_ref(), meta));
+    }
+    let mut voters: Vec<&ServerHealth> = known.iter().map(|(server, _)| server).filter(|server| server.voter).collect();
+    voters.sort_by_key(|server| (!server.leader, server.id));
+    let leader = known.iter().find(|(server, _)| server.leader);
+    let state = api::AutopilotState {
+        healthy,
+        failure_tolerance,
+        optimistic_failure_tolerance: failure_tolerance,
+        servers,
+        leader: leader.map(|(server, _)| server.id.to_string()).unwrap_or_default().into(),
+        voters: voters.into_iter().map(|server| server.id.to_string().into()).collect(),
+    };
+    Ok(Outcome::Ready(call.json(&state)))
+}
+
+fn view(
+    server: &ServerHealth,
+    member: Option<&PoolMember>,
+    meta: BTreeMap<String, String>,
+) -> api::AutopilotServer<'static> {
+    api::AutopilotServer {
+        id: server.id.to_string().into(),
+        name: server.name.clone().into(),
+        address: server.address.clone().into(),
+        node_status: serf_status(member).into(),
+        version: version(member).into(),
+        last_contact: last_contact(server),
+        last_term: server.last_log.map_or(0, |last| last.term),
+        last_index: server.last_log.map_or(0, |last| last.index),
+        healthy: server.healthy,
+        stable_since: date::json_text(server.stable_since_ms).into(),
+        read_replica: false,
+        status: match (server.leader, server.voter) {
+            (true, _) => "leader",
+            (false, true) => "voter",
+            (false, false) => "non-voter",
+        }
+        .into(),
+        meta: meta.into_iter().map(|(key, value)| (key.into(), value.into())).collect(),
+        node_type: "voter".into(),
+    }
+}
+
+/// The metadata of a node in the catalog.
+async fn metadata(call: &Call, node: &str) -> Result<BTreeMap<String, String>, Refused> {
+    let question = Question::NodeEntries(node.into());
+    let ask = node::Ask { question, consistency: Consistency::STALE, wait: None, near: None };
+    match call.serve_now(Body::Ask(ask)).await? {
+        Reply::Answered(answered) => match &answered.answer.answer {
+            Answer::NodeEntries(entries) => Ok(entries.node.as_ref().map(|node| node.meta.clone()).unwrap_or_default()),
+            _ => Ok(BTreeMap::new()),
+        },
+        other => Err(ask::unexpected(&other)),
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn what_a_request_leaves_out_is_what_holds_without_one() {
+        assert_eq!(wanted(api::AutopilotConfiguration::default()), Autopilot::default());
+    }
+}

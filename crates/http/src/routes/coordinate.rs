@@ -1,0 +1,83 @@
+//! Network coordinates: `/v1/coordinate/`.
+
+use hyper::StatusCode;
+use quorate_api as api;
+use quorate_node::{self as node, Answer, Body, Consistency, Proposal, Question, Reply};
+use quorate_state::{NodeCoordinate, Operation};
+
+use super::status::servers_status;
+use super::{Action, HandlerFuture};
+use crate::ask::{self, Ask};
+use crate::call::{Call, DECODE_FAILED};
+use crate::render::Form;
+use crate::reply::{self, Outcome, Refused};
+
+pub(super) const DATACENTERS: Action = Action::Do(|call| Box::pin(datacenters(call)) as HandlerFuture);
+pub(super) const NODES: Action = Action::Ask(ask_nodes);
+pub(super) const NODE: Action = Action::Ask(ask_node);
+pub(super) const UPDATE: Action = Action::Do(|call| Box::pin(update(call)) as HandlerFuture);
+
+/// The area in which the servers of all datacenters are compared.
+const WIDE_AREA: &str = "wan";
+
+fn ask_nodes(call: &Call) -> Result<Ask, Refused> {
+    let options = call.options()?;
+    call.refuse_partition()?;
+    Ok(Ask { question: Question::Coordinates(segment(call)), options, form: Form::Coordinates })
+}
+
+fn ask_node(call: &Call) -> Result<Ask, Refused> {
+    let options = call.options()?;
+    call.refuse_partition()?;
+    let question = Question::NodeCoordinate { node: call.rest_text().into(), segment: segment(call) };
+    Ok(Ask { question, options, form: Form::NodeCoordinate })
+}
+
+/// The only segment that is wanted. An empty name stands for the default one.
+fn segment(call: &Call) -> Option<Box<str>> {
+    call.parameters.has("segment").then(|| call.parameters.first("segment").into())
+}
+
+/// There is only this datacenter. Its servers have no other coordinates than those among all of its nodes.
+async fn datacenters(call: Call) -> Result<Outcome, Refused> {
+    let mut servers = servers_status(&call).await?.servers;
+    servers.sort_by(|one, other| one.name.cmp(&other.name));
+    let mut coordinates = Vec::new();
+    for server in servers {
+        let coordinate = coordinate_of(&call, &server.name).await?.unwrap_or_default();
+        coordinates.push(api::NodeCoordinate { node: server.name.into(), segment: "".into(), coordinate });
+    }
+    let datacenter = call.server.node.datacenter().into();
+    let own = api::DatacenterCoordinates { datacenter, area_id: WIDE_AREA.into(), coordinates };
+    Ok(Outcome::Ready(call.json(&[own])))
+}
+
+/// The coordinate of a node in the default segment, as far as this server knows.
+async fn coordinate_of(call: &Call, node: &str) -> Result<Option<api::Coordinate>, Refused> {
+    let question = Question::NodeCoordinate { node: node.into(), segment: Some("".into()) };
+    let ask = node::Ask { question, consistency: Consistency::STALE, wait: None, near: None };
+    match call.serve_in("", Body::Ask(ask)).await.reply().await? {
+        Reply::Answered(answered) => match &answered.answer.answer {
+            Answer::Coordinates(found) => Ok(found.first().map(|found| found.coordinate.into())),
+            _ => Ok(None),
+        },
+        other => Err(ask::unexpected(&other)),
+    }
+}
+
+async fn update(mut call: Call) -> Result<Outcome, Refused> {
+    let body: api::CoordinateUpdate = call.take_decoded(DECODE_FAILED).await?;
+    call.refuse_namespace()?;
+    let datacenter = match call.parameters.first("dc") {
+        dc if dc.is_empty() => body.datacenter,
+        dc => dc.into_owned(),
+    };
+    let update = body.coordinate.ok_or("invalid coordinate").and_then(|coordinate| {
+        let coordinate = coordinate.to_base().ok_or("incompatible coordinate")?;
+        Ok(NodeCoordinate { node: body.node, segment: body.segment, coordinate, modified: 0 })
+    });
+    let operation = Operation::UpdateCoordinates(vec![update.map_err(Refused::internal)?]);
+    let proposal = Body::Propose(Proposal { operation, term: None });
+    super::done(super::written(call.serve_in(&datacenter, proposal).await.reply().await?)?)?;
+    Ok(Outcome::Ready(reply::empty(StatusCode::OK)))
+}

@@ -1,0 +1,74 @@
+//! The servers of the cluster, for operators: `/v1/operator/raft/`.
+
+use quorate_api as api;
+use quorate_node::{Body, Consistency, Govern, Server};
+
+use super::agent_services::done;
+use super::status::cluster_status;
+use super::{Action, HandlerFuture};
+use crate::call::Call;
+use crate::go;
+use crate::reply::{Outcome, Refused};
+use crate::stream::ClientAddress;
+
+pub(super) const CONFIGURATION: Action = Action::Do(|call| Box::pin(configuration(call)) as HandlerFuture);
+pub(super) const REMOVE: Action = Action::Do(|call| Box::pin(remove(call)) as HandlerFuture);
+pub(super) const TRANSFER: Action = Action::Do(|call| Box::pin(transfer(call)) as HandlerFuture);
+
+/// The version of Consul's Raft protocol that this corresponds to: servers are identified by id.
+const PROTOCOL_VERSION: &str = "3";
+
+async fn configuration(call: Call) -> Result<Outcome, Refused> {
+    let options = call.options()?;
+    let status = cluster_status(&call, options.consistency).await?;
+    let servers = status.servers.iter().map(|server| api::RaftServer {
+        id: server.id.to_string().into(),
+        node: (&*server.name).into(),
+        address: (&*server.address).into(),
+        leader: server.leader,
+        protocol_version: PROTOCOL_VERSION.into(),
+        voter: server.voter,
+    });
+    let configuration = api::RaftConfiguration { servers: servers.collect(), index: 0 };
+    Ok(Outcome::Ready(call.json(&configuration)))
+}
+
+/// The server with this id or address.
+async fn server(call: &Call, name: &str, wanted: &str) -> Result<Server, Refused> {
+    let status = cluster_status(call, Consistency::Default).await?;
+    let is_it = |server: &Server| match name {
+        "id" => server.id.to_string() == wanted,
+        _ => server.address == wanted,
+    };
+    status.servers.into_iter().find(is_it).ok_or_else(|| {
+        Refused::internal(format!("{name} {} was not found in the Raft configuration", go::go_quoted(wanted)))
+    })
+}
+
+async fn remove(call: Call) -> Result<Outcome, Refused> {
+    let name = match ["id", "address"].map(|name| call.parameters.has(name)) {
+        [true, true] => return Err(Refused::bad_request("Must specify only one of ?id or ?address")),
+        [true, false] => "id",
+        [false, true] => "address",
+        [false, false] => {
+            return Err(Refused::bad_request(
+                "Must specify either ?id with the server's ID or ?address with IP:port of peer to remove",
+            ));
+        }
+    };
+    let server = server(&call, name, &call.parameters.first(name)).await?;
+    let client = ClientAddress(call.peer);
+    tracing::info!(server = server.name, id = %server.id, %client, "removal of a server requested over HTTP");
+    call.serve_now(Body::Govern(Govern::Remove(server.id))).await?;
+    Ok(done())
+}
+
+async fn transfer(call: Call) -> Result<Outcome, Refused> {
+    let to = match &*call.parameters.first("id") {
+        "" => None,
+        id => Some(server(&call, "id", id).await?.id),
+    };
+    tracing::info!(?to, client = %ClientAddress(call.peer), "transfer of leadership requested over HTTP");
+    call.serve_now(Body::Govern(Govern::TransferLeadership(to))).await?;
+    Ok(Outcome::Ready(call.json(&api::LeaderTransfer { success: true })))
+}

@@ -1,0 +1,109 @@
+//! Quorate's earlier archive format, which can still be read.
+//!
+//! A stream of frames (`base::framing::stream`) that begins with `QUORATE\n`. Its version is the format of the records, which
+//! `codec` describes. The fields of its head are the index (u64), the time in ms (u64) and the writer's version as text.
+
+use quorate_archive::{ArchiveError, Kind, Meta, Next};
+use quorate_base::framing::head::FileKind;
+use quorate_base::framing::stream::{Part, StreamKind, StreamReader, Unreadable};
+use quorate_state::{FORMAT_FIRST, Header, Record};
+
+use crate::codec::{self, FORMAT_NEWEST, Format};
+
+/// The files of these archives.
+pub(super) const KIND: StreamKind = StreamKind {
+    file: FileKind { magic: *b"QUORATE\n", newest_version: FORMAT_NEWEST as u32, fields_bytes_max: HEADER_BYTES_MAX },
+    record_bytes_max: RECORD_BYTES_MAX,
+};
+/// Two numbers and the name of a version, however long that gets.
+const HEADER_BYTES_MAX: usize = 4096;
+/// The most bytes in one record. No registration or value that servers accept is larger.
+const RECORD_BYTES_MAX: usize = 64 << 20;
+
+/// Reads such an archive as it arrives.
+pub(super) struct NativeReader {
+    stream: StreamReader,
+    /// From the head, which comes before all records.
+    format: Format,
+    has_input_ended: bool,
+}
+
+impl Default for NativeReader {
+    fn default() -> Self {
+        Self { stream: StreamReader::new(KIND), format: Format::default(), has_input_ended: false }
+    }
+}
+
+impl NativeReader {
+    pub(super) fn feed(&mut self, bytes: &[u8]) {
+        self.stream.feed(bytes);
+    }
+
+    pub(super) fn end_input(&mut self) {
+        self.has_input_ended = true;
+    }
+
+    /// Reads on, like [`ArchiveReader::next`](super::ArchiveReader::next).
+    pub(super) fn next(&mut self, records: &mut Vec<Record>) -> Result<Next, ArchiveError> {
+        loop {
+            match self.stream.next_part().map_err(archive_error)? {
+                Some(Part::Head { version, fields }) => {
+                    let known = Format::try_from(version).ok().and_then(|format| codec::known(format).ok());
+                    self.format = known.ok_or_else(|| newer(version))?;
+                    let damaged = || ArchiveError::Damaged("it has no header".to_owned());
+                    return read_header(fields).map(Next::Meta).ok_or_else(damaged);
+                }
+                Some(Part::Record(bytes)) => {
+                    let damaged = |error| ArchiveError::Damaged(format!("a record: {error}"));
+                    let record = codec::decode_record(bytes, self.format).map_err(damaged)?;
+                    let (kind, bytes) = (kind_of(&record), bytes.len());
+                    records.push(match record {
+                        // The cluster that restores the archive decides which format is active.
+                        Record::Header(header) => Record::Header(Header { format: FORMAT_FIRST, ..header }),
+                        record => record,
+                    });
+                    if let Some(kind) = kind {
+                        return Ok(Next::Entry { kind, bytes, left_out: None });
+                    }
+                }
+                // More bytes after this are an error.
+                Some(Part::End(_)) => {}
+                None if !self.has_input_ended => return Ok(Next::Starved),
+                None => return self.stream.finish().map(|()| Next::End).map_err(archive_error),
+            }
+        }
+    }
+}
+
+/// The kind of entry that holds such a record in Consul's format.
+fn kind_of(record: &Record) -> Option<Kind> {
+    match record {
+        Record::Node(_) | Record::Service(_) | Record::Check(_) => Some(Kind::REGISTRATION),
+        Record::Key(..) => Some(Kind::KEY),
+        Record::Tombstone(..) => Some(Kind::TOMBSTONE),
+        Record::Session(_) => Some(Kind::SESSION),
+        Record::Coordinate(_) => Some(Kind::COORDINATES),
+        Record::Autopilot(_) => Some(Kind::AUTOPILOT),
+        Record::Header(_) | Record::LockDelay(..) | Record::Mark(..) | Record::Staging(..) | Record::Staged(_) => None,
+    }
+}
+
+fn newer(version: u32) -> ArchiveError {
+    ArchiveError::Newer(format!("it is of format {version}; this Quorate reads formats up to {FORMAT_NEWEST}"))
+}
+
+fn archive_error(unreadable: Unreadable) -> ArchiveError {
+    match unreadable {
+        Unreadable::Foreign => ArchiveError::Damaged("it does not start like one".to_owned()),
+        Unreadable::Version(version) => newer(version),
+        Unreadable::Damaged { offset, what } => ArchiveError::Damaged(format!("at byte {offset}: {what}")),
+        Unreadable::CutShort(_) => ArchiveError::CutShort,
+    }
+}
+
+fn read_header(bytes: &[u8]) -> Option<Meta> {
+    let (index, rest) = bytes.split_first_chunk()?;
+    let (created_ms, _) = rest.split_first_chunk()?;
+    let (index, created_ms) = (u64::from_le_bytes(*index), u64::from_le_bytes(*created_ms));
+    Some(Meta { version: 0, id: format!("{index}-{created_ms}"), index, term: 0, size: 0 })
+}

@@ -1,0 +1,64 @@
+//! Answers what an agent's gossip pool is asked.
+
+use quorate_gossip::Gossip;
+use quorate_gossip::keyring::Key;
+use quorate_gossip::pool::UnknownMember;
+
+use crate::cluster::join_once;
+use crate::error::Refusal;
+use crate::handle::Handle;
+use crate::members::Member;
+use crate::pool::{KeyRequest, PoolReply, PoolRequest, PoolStatistics};
+
+/// So many members are read in place. Decoding the tags of one takes some microseconds.
+const MEMBERS_AT_ONCE: usize = 500;
+
+impl Handle {
+    /// How many members the pool has now, this one included.
+    pub fn members_alive(&self) -> usize {
+        self.gossip().map_or(1, |gossip| gossip.members().iter().filter(|member| !member.is_gone()).count())
+    }
+
+    pub(crate) async fn ask_pool(&self, request: &PoolRequest) -> Result<PoolReply, Refusal> {
+        let gossip = self.gossip().ok_or_else(Refusal::no_pool)?;
+        match request {
+            PoolRequest::Members => {
+                let members = gossip.members();
+                let is_long = members.len() > MEMBERS_AT_ONCE;
+                let read = move || members.iter().map(Member::from).collect();
+                Ok(PoolReply::Members(self.here_or_in_turn(is_long, read).await?))
+            }
+            PoolRequest::Member(name) => Ok(PoolReply::Members(gossip.member(name).iter().map(Member::from).collect())),
+            PoolRequest::Statistics => Ok(PoolReply::Statistics(Box::new(PoolStatistics::of(gossip)))),
+            PoolRequest::Join(addresses) => {
+                let own = gossip.address();
+                // With itself, this agent is in a pool already. Scripts use the same list on all machines.
+                let is_own = |text: &&String| **text == own.to_string() || **text == own.ip().to_string();
+                let (owns, others): (Vec<_>, Vec<_>) = addresses.iter().partition(is_own);
+                let others: Vec<String> = others.into_iter().cloned().collect();
+                let (joined, problems) = join_once(self.host(), gossip, &others, own.port()).await;
+                match (joined + owns.len(), problems.first_key_value()) {
+                    (0, Some((address, problem))) => Err(Refusal::Other(format!("{address}: {problem}"))),
+                    (joined, _) => Ok(PoolReply::Joined(joined)),
+                }
+            }
+            PoolRequest::ForceLeave { node, prune } => match gossip.force_leave(node, *prune) {
+                Ok(()) => Ok(PoolReply::Done),
+                // Consul's words.
+                Err(UnknownMember) => Err(Refusal::Other(format!("agent: No node found with name '{node}'"))),
+            },
+            PoolRequest::Keys { request, relay_factor } => ask_about_keys(gossip, request, *relay_factor).await,
+        }
+    }
+}
+
+async fn ask_about_keys(gossip: &Gossip, request: &KeyRequest, relay_factor: u8) -> Result<PoolReply, Refusal> {
+    let key = |text: &str| Key::from_base64(text).map_err(|error| Refusal::Other(error.to_string()));
+    let report = match request {
+        KeyRequest::List => gossip.list_keys(relay_factor).await,
+        KeyRequest::Install(text) => gossip.install_key(&key(text)?, relay_factor).await,
+        KeyRequest::Use(text) => gossip.use_key(&key(text)?, relay_factor).await,
+        KeyRequest::Remove(text) => gossip.remove_key(&key(text)?, relay_factor).await,
+    };
+    report.map(PoolReply::Keys).map_err(|error| Refusal::Other(error.to_string()))
+}

@@ -1,0 +1,60 @@
+//! What a client agent has instead of a state: copies of what it was asked for (`views`), the questions that wait at
+//! servers (`waits`), and whether servers answer (`contact`). [`client_answers`](crate::client_answers) uses them.
+
+mod contact;
+mod rate;
+mod views;
+mod waits;
+
+use quorate_base::Host;
+use quorate_base::host::Task;
+use tokio::sync::mpsc;
+
+use crate::error::Refusal;
+use contact::Contact;
+use rate::Throttle;
+use views::Views;
+use waits::Waits;
+
+pub use rate::RequestRate;
+pub use views::Subject;
+#[cfg(test)]
+pub(crate) use views::VIEWS_MAX;
+pub(crate) use views::{Known, Part, Use};
+pub(crate) use waits::{Answer, Key};
+
+/// See the module's description.
+pub(crate) struct Client {
+    pub(crate) contact: Contact,
+    pub(crate) waits: Waits,
+    pub(crate) views: Views,
+    throttle: Option<Throttle>,
+    /// Starts tasks on the runtime of the node, whichever thread asks for them: that of DNS may end earlier.
+    tasks: mpsc::UnboundedSender<Task>,
+}
+
+impl Client {
+    /// For a client agent that starts on the current runtime.
+    pub(crate) fn new(host: &Host, rate: Option<RequestRate>) -> Self {
+        // Each task is short, or belongs to a view, whose number is limited.
+        let (tasks, mut wanted) = mpsc::unbounded_channel::<Task>();
+        let there = host.clone();
+        host.spawn(async move {
+            while let Some(task) = wanted.recv().await {
+                there.spawn(task);
+            }
+        });
+        let throttle = rate.map(Throttle::new);
+        Self { contact: Contact::default(), waits: Waits::default(), views: Views::default(), throttle, tasks }
+    }
+
+    /// Whether one more request may be sent to a server now.
+    pub(crate) fn admit(&self) -> Result<(), Refusal> {
+        self.throttle.as_ref().map_or(Ok(()), Throttle::admit)
+    }
+
+    pub(crate) fn spawn(&self, task: impl Future<Output = ()> + Send + 'static) {
+        // An error means that the node has stopped.
+        let _ = self.tasks.send(Box::pin(task));
+    }
+}

@@ -1,0 +1,270 @@
+//! What a client agent knows of the catalog: a little state for each service and node that it was asked for.
+//!
+//! Each is complete for its subject, so the usual look-ups and evaluations work on it. Readers take no lock. The number of views and their size
+//! are limited. Names that don't exist are followed, too, but never take the place of anything else, so invented names push nothing out.
+
+use std::collections::HashMap;
+use std::net::IpAddr;
+use std::sync::atomic::{AtomicBool, Ordering};
+use std::sync::{Arc, Mutex, PoisonError};
+
+use arc_swap::ArcSwap;
+use quorate_state::{Changes, Index, Record, State, Topic, fold};
+use tokio::sync::Notify;
+
+use crate::question::{Answer, FilterText, HealthQuestion, Indexed, NodeMeta, Question, Tags};
+use crate::watch::WatchTable;
+
+/// The most views. Each has a question waiting at a server.
+pub(crate) const VIEWS_MAX: usize = 1_024;
+/// The most entries of all views together: nodes, instances and checks. They take up to some 100 MB. A single view may have a quarter.
+const ENTRIES_MAX: usize = 200_000;
+
+/// What a name or an address in DNS can lead to.
+#[derive(Clone, Debug, PartialEq, Eq, Hash)]
+pub enum Subject {
+    /// The instances of a service, with their nodes and checks.
+    Service(Arc<str>),
+    /// A node, without what is on it.
+    Node(Arc<str>),
+    /// The nodes and the instances at an address. These are not followed: any node could get that address.
+    Address(IpAddr),
+}
+
+impl Subject {
+    /// The service with this name, regardless of case.
+    pub fn service(name: &str) -> Self {
+        Self::Service(fold(name).into())
+    }
+
+    /// The node with this name, regardless of case.
+    pub fn node(name: &str) -> Self {
+        Self::Node(fold(name).into())
+    }
+
+    /// What one must know to answer a question, if there is a view for that.
+    pub(crate) fn of(question: &Question) -> Option<Self> {
+        match question {
+            Question::Health(question) => Some(Self::service(&question.service)),
+            _ => None,
+        }
+    }
+
+    /// The questions whose answers are all there is to know.
+    pub(crate) fn questions(&self) -> Vec<Question> {
+        let filter = FilterText::default();
+        match self {
+            Self::Service(service) => vec![Question::Health(Box::new(HealthQuestion {
+                service: (**service).into(),
+                tags: Tags::default(),
+                only_passing: false,
+                is_imported: false,
+                meta: NodeMeta::default(),
+                filter,
+            }))],
+            Self::Node(node) => vec![Question::NodeServices { node: (**node).into(), filter }],
+            Self::Address(address) => vec![Question::NodesAt(*address), Question::InstancesAt(*address)],
+        }
+    }
+
+    pub(crate) fn is_followed(&self) -> bool {
+        !matches!(self, Self::Address(_))
+    }
+
+    /// What changes with it.
+    fn topics(&self) -> Vec<Topic> {
+        match self {
+            // The second one says when the catalog last changed.
+            Self::Service(name) => vec![Topic::health(name), Topic::Checks],
+            Self::Node(name) => vec![Topic::node(name), Topic::Nodes],
+            Self::Address(_) => vec![Topic::Nodes],
+        }
+    }
+}
+
+/// What is known about a subject.
+pub(crate) struct Part {
+    /// A state that has nothing else.
+    pub(crate) state: Arc<State>,
+    /// The index of the answers that it was made of.
+    pub(crate) index: Index,
+    entries: usize,
+}
+
+impl Part {
+    /// Puts a state together. This takes about a microsecond for each entry.
+    pub(crate) fn new(subject: &Subject, answers: &[Arc<Indexed>]) -> Self {
+        let mut builder = State::from_records();
+        for answer in answers {
+            records(subject, &answer.answer).into_iter().for_each(|record| builder.push(record));
+        }
+        let index = answers.iter().map(|answer| answer.index).max().unwrap_or(1);
+        subject.topics().into_iter().for_each(|topic| builder.push(Record::Mark(topic, index)));
+        let entries = answers.iter().map(|answer| answer.answer.entries()).sum();
+        Self { state: Arc::new(builder.finish()), index, entries }
+    }
+
+    pub(crate) fn entries(&self) -> usize {
+        self.entries
+    }
+
+    /// Whether there is anything to know.
+    fn exists(&self) -> bool {
+        self.entries > 0
+    }
+}
+
+/// The entries in an answer, nodes first.
+fn records(subject: &Subject, answer: &Answer) -> Vec<Record> {
+    match answer {
+        Answer::Health(instances) => instances
+            .iter()
+            .flat_map(|instance| {
+                let place = [Record::Node(instance.node.clone()), Record::Service(instance.service.clone())];
+                place.into_iter().chain(instance.checks.iter().cloned().map(Record::Check))
+            })
+            .collect(),
+        Answer::Instances(instances) => instances
+            .iter()
+            .flat_map(|(node, service)| [Record::Node(node.clone()), Record::Service(service.clone())])
+            .collect(),
+        Answer::Nodes(nodes) => nodes.iter().cloned().map(Record::Node).collect(),
+        // Servers also find nodes by a part of their id. Those have a different name.
+        Answer::NodeServices(Some(found)) if *subject == Subject::node(&found.node.name) => {
+            vec![Record::Node(found.node.clone())]
+        }
+        _ => Vec::new(),
+    }
+}
+
+/// Whether a view is still needed.
+#[derive(Default)]
+pub(crate) struct Use {
+    /// Whether somebody has looked at it since this was last asked.
+    is_recent: AtomicBool,
+    /// Notified when it has to make room for others.
+    pub(crate) over: Notify,
+}
+
+impl Use {
+    /// Whether somebody has looked at the view since the last call.
+    pub(crate) fn take(&self) -> bool {
+        self.is_recent.swap(false, Ordering::Relaxed)
+    }
+}
+
+struct View {
+    part: Arc<Part>,
+    used: Arc<Use>,
+}
+
+impl Clone for View {
+    fn clone(&self) -> Self {
+        Self { part: self.part.clone(), used: self.used.clone() }
+    }
+}
+
+/// All views at one moment.
+#[derive(Clone, Default)]
+pub(crate) struct Known {
+    views: HashMap<Subject, View>,
+    entries: usize,
+    /// The largest index so far.
+    pub(crate) index: Index,
+}
+
+impl Known {
+    /// What is known about a subject.
+    pub(crate) fn get(&self, subject: &Subject) -> Option<&Arc<Part>> {
+        let view = self.views.get(subject)?;
+        // Writing each time would keep the other processors' threads from reading it.
+        if !view.used.is_recent.load(Ordering::Relaxed) {
+            view.used.is_recent.store(true, Ordering::Relaxed);
+        }
+        Some(&view.part)
+    }
+
+    fn remove(&mut self, subject: &Subject) {
+        if let Some(view) = self.views.remove(subject) {
+            self.entries -= view.part.entries;
+            view.used.over.notify_one();
+        }
+    }
+
+    /// Makes room for one more view of this size, if it is worth it.
+    fn make_room(&mut self, part: &Part) -> bool {
+        let has_room = |known: &Self| known.views.len() < VIEWS_MAX && known.entries + part.entries <= ENTRIES_MAX;
+        while !has_room(self) {
+            let is_idle = |view: &View| !view.part.exists() || !view.used.is_recent.load(Ordering::Relaxed);
+            let idle = self.views.iter().filter(|_| part.exists()).find(|(_, view)| is_idle(view));
+            let Some(idle) = idle.map(|(subject, _)| subject.clone()) else { return false };
+            self.remove(&idle);
+        }
+        true
+    }
+}
+
+/// The views, as they change.
+#[derive(Default)]
+pub(crate) struct Views {
+    known: ArcSwap<Known>,
+    /// Held by whoever changes them.
+    changing: Mutex<()>,
+}
+
+impl Views {
+    /// What is known now.
+    pub(crate) fn known(&self) -> Arc<Known> {
+        self.known.load_full()
+    }
+
+    /// What is known about a subject.
+    pub(crate) fn get(&self, subject: &Subject) -> Option<Arc<Part>> {
+        self.known.load().get(subject).cloned()
+    }
+
+    /// Adds a view, if there is room for it and it is new. Whoever gets its use has to keep it current.
+    pub(crate) fn add(&self, subject: &Subject, part: Arc<Part>, watches: &WatchTable) -> Option<Arc<Use>> {
+        self.change(subject, watches, |known| {
+            if known.views.contains_key(subject) || part.entries > ENTRIES_MAX / 4 || !known.make_room(&part) {
+                return None;
+            }
+            let used = Arc::new(Use { is_recent: true.into(), over: Notify::new() });
+            known.insert(subject, View { part, used: used.clone() });
+            Some(used)
+        })
+    }
+
+    /// Replaces a view by a newer one. Returns whether it is still wanted.
+    pub(crate) fn replace(&self, subject: &Subject, part: Arc<Part>, watches: &WatchTable) -> bool {
+        self.change(subject, watches, |known| {
+            let used = known.views.get(subject)?.used.clone();
+            known.entries -= known.views.remove(subject)?.part.entries;
+            known.insert(subject, View { part, used });
+            Some(())
+        })
+        .is_some()
+    }
+
+    /// Forgets a view.
+    pub(crate) fn forget(&self, subject: &Subject, watches: &WatchTable) {
+        self.change(subject, watches, |known| known.remove(subject));
+    }
+
+    /// Changes the view of a subject, and wakes whoever watches it.
+    fn change<T>(&self, subject: &Subject, watches: &WatchTable, change: impl FnOnce(&mut Known) -> T) -> T {
+        let _changing = self.changing.lock().unwrap_or_else(PoisonError::into_inner);
+        let mut known = Known::clone(&self.known.load());
+        let result = change(&mut known);
+        watches.publish(&Changes::of(subject.topics()), || self.known.store(Arc::new(known)));
+        result
+    }
+}
+
+impl Known {
+    fn insert(&mut self, subject: &Subject, view: View) {
+        self.entries += view.part.entries;
+        self.index = self.index.max(view.part.index);
+        self.views.insert(subject.clone(), view);
+    }
+}

@@ -1,0 +1,102 @@
+//! Identical questions that wait for a change share one that waits at a server.
+//!
+//! The answer is shared, the deadlines are not. An answer counts only for those who came before its question was sent: for others, it might lack
+//! something that had been acknowledged before they came. They ask once more, together, as soon as there is news.
+
+use std::collections::HashMap;
+use std::sync::atomic::{AtomicU64, Ordering};
+use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
+
+use futures_util::FutureExt as _;
+use futures_util::future::{BoxFuture, Shared, WeakShared};
+use tokio::sync::watch;
+
+use crate::error::Refusal;
+use crate::request::{Answered, Ask, Caller};
+
+/// Who asks what. Waits are equal if they wait for the same change.
+pub(crate) type Key = (Caller, Ask);
+
+/// The answer to a question, for all who wait for it.
+pub(crate) type Answer = Shared<BoxFuture<'static, Result<Answered, Refusal>>>;
+
+/// The questions that are at a server. Each has somebody who waits for it here.
+#[derive(Default)]
+pub(crate) struct Waits {
+    sent: Arc<Mutex<HashMap<Key, Sent>>>,
+    /// Counts the questions and those who come with them, which says who was first.
+    last: AtomicU64,
+    /// Changes when all waits are to end.
+    ends: watch::Sender<()>,
+}
+
+/// A question at a server.
+struct Sent {
+    number: u64,
+    answer: WeakShared<BoxFuture<'static, Result<Answered, Refusal>>>,
+}
+
+/// Removes a question from the table when it was answered, or when nobody waits for it any more.
+struct Listed {
+    table: Arc<Mutex<HashMap<Key, Sent>>>,
+    key: Key,
+    number: u64,
+}
+
+impl Drop for Listed {
+    fn drop(&mut self) {
+        let mut table = lock(&self.table);
+        // By now the same question may have been sent again.
+        if table.get(&self.key).is_some_and(|sent| sent.number == self.number) {
+            table.remove(&self.key);
+        }
+    }
+}
+
+fn lock(table: &Mutex<HashMap<Key, Sent>>) -> MutexGuard<'_, HashMap<Key, Sent>> {
+    // It is consistent between statements, so a panic elsewhere does no harm.
+    table.lock().unwrap_or_else(PoisonError::into_inner)
+}
+
+impl Waits {
+    /// Ends all waits. Each is answered as things are.
+    pub(crate) fn end(&self) {
+        self.ends.send_replace(());
+    }
+
+    /// Says when all waits are to end.
+    pub(crate) fn ends(&self) -> watch::Receiver<()> {
+        self.ends.subscribe()
+    }
+
+    /// A number for somebody who comes now.
+    pub(crate) fn next(&self) -> u64 {
+        self.last.fetch_add(1, Ordering::Relaxed)
+    }
+
+    /// The answer to a question, which `send` sends unless it is at a server already. Also returns the question's number.
+    pub(crate) fn join(
+        &self,
+        key: &Key,
+        send: impl FnOnce() -> BoxFuture<'static, Result<Answered, Refusal>>,
+    ) -> (u64, Answer) {
+        let mut table = lock(&self.sent);
+        if let Some(sent) = table.get(key)
+            && let Some(answer) = sent.answer.upgrade()
+        {
+            return (sent.number, answer);
+        }
+        let number = self.next();
+        let listed = Listed { table: self.sent.clone(), key: key.clone(), number };
+        let sent = send();
+        let answer = async move {
+            let _listed = listed;
+            sent.await
+        };
+        let answer = answer.boxed().shared();
+        if let Some(weak) = answer.downgrade() {
+            table.insert(key.clone(), Sent { number, answer: weak });
+        }
+        (number, answer)
+    }
+}

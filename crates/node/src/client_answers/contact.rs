@@ -1,0 +1,52 @@
+//! Looks for a server when none answers.
+
+use std::time::Duration;
+
+use tokio::time::sleep;
+
+use crate::freshness::Consistency;
+use crate::handle::{Handle, WeakHandle};
+use crate::request::{Body, Reply, Request, StatusFreshness};
+
+/// The pause before asking servers again that did not answer.
+const RETRY: Duration = Duration::from_millis(250);
+
+impl Handle {
+    /// A server has answered this client agent.
+    pub(crate) fn contact_proved(&self, reply: &Reply) {
+        // A server without a leader still answers some questions.
+        let is_proof = !matches!(reply, Reply::Answered(answered) if !answered.freshness.known_leader);
+        if let Some(client) = self.client().filter(|_| is_proof) {
+            client.contact.regain();
+        }
+    }
+
+    /// A server has not answered this client agent.
+    pub(crate) fn contact_lost(&self) {
+        if let Some(client) = self.client().filter(|client| client.contact.lose()) {
+            client.spawn(find_contact(self.downgrade()));
+        }
+    }
+}
+
+/// Asks until a server answers.
+async fn find_contact(node: WeakHandle) {
+    let mut is_reported = false;
+    while let Some(node) = node.upgrade()
+        && let Some(since) = node.client().and_then(|client| client.contact.lost_since())
+    {
+        let status = Request::local(Body::Status(StatusFreshness::After(Consistency::Default)));
+        if node.serve(status).await.reply().await.is_ok() {
+            if is_reported {
+                tracing::info!(seconds = since.elapsed().as_secs(), "a server answers again");
+            }
+            return;
+        }
+        if !std::mem::replace(&mut is_reported, true) {
+            tracing::warn!(
+                "no server answers, or none knows a leader; DNS and stale questions are answered from what this agent knows"
+            );
+        }
+        sleep(RETRY).await;
+    }
+}

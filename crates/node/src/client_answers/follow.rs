@@ -1,0 +1,83 @@
+//! Keeps views current: for each, a question waits for changes at a server.
+
+use std::sync::Arc;
+use std::time::Duration;
+
+use tokio::time::sleep;
+
+use super::sharing;
+use crate::client::{Client, Part, Subject, Use};
+use crate::error::Refusal;
+use crate::freshness::Consistency;
+use crate::handle::Handle;
+use crate::question::Indexed;
+use crate::request::{Ask, Caller, Wait};
+
+/// A view that nobody has looked at for so long, or up to twice as long, is forgotten.
+const IDLE: Duration = Duration::from_mins(3);
+/// How long to wait for a change before asking again.
+const WAIT: Duration = Duration::from_mins(10);
+/// The pause after no server has answered.
+const RETRY: Duration = Duration::from_secs(1);
+/// How long to collect changes, for each entry. A service with ten thousand instances always changes, and each time all of it is sent.
+const COLLECT_PER_ENTRY: Duration = Duration::from_micros(20);
+
+/// Asks servers about a subject, and follows it from now on if there is room for it.
+pub(crate) async fn learn(node: &Handle, subject: &Subject, consistency: Consistency) -> Result<Arc<Part>, Refusal> {
+    let Some(client) = node.client() else { return Err(Refusal::stopping()) };
+    let answers = subject.questions().into_iter().map(async |question| {
+        let ask = Ask { question, consistency, wait: None, near: None };
+        sharing::current(node, Caller::anonymous(), ask).await.map(|answered| answered.answer)
+    });
+    let part = build(node, subject, futures_util::future::try_join_all(answers).await?).await?;
+    if subject.is_followed()
+        && let Some(used) = client.views.add(subject, part.clone(), &node.shared().watches)
+    {
+        client.spawn(follow(node.clone(), subject.clone(), part.clone(), used));
+    }
+    Ok(part)
+}
+
+async fn build(node: &Handle, subject: &Subject, answers: Vec<Arc<Indexed>>) -> Result<Arc<Part>, Refusal> {
+    let is_long = answers.iter().any(|answer| answer.answer.is_long());
+    let subject = subject.clone();
+    node.here_or_in_turn(is_long, move || Arc::new(Part::new(&subject, &answers))).await
+}
+
+/// Keeps a view current until nobody needs it any more.
+async fn follow(node: Handle, subject: Subject, part: Arc<Part>, used: Arc<Use>) {
+    let Some(client) = node.client() else { return };
+    let unused = async {
+        while used.take() {
+            sleep(IDLE).await;
+        }
+    };
+    tokio::select! {
+        () = unused => client.views.forget(&subject, &node.shared().watches),
+        // It had to make room.
+        () = used.over.notified() => {}
+        () = keep_current(client, &node, &subject, part) => {}
+    }
+}
+
+async fn keep_current(client: &Client, node: &Handle, subject: &Subject, mut part: Arc<Part>) {
+    let Some(question) = subject.questions().pop() else { return };
+    // The leader knows the newest answer, so a view never gets older.
+    let ask = Ask { question, consistency: Consistency::Default, wait: None, near: None };
+    loop {
+        let wait = Wait { seen: part.index, at_most: WAIT };
+        let news = match sharing::wait(node, Caller::anonymous(), ask.clone(), wait).await {
+            Ok(answered) => build(node, subject, vec![answered.answer]).await,
+            Err(refusal) => Err(refusal),
+        };
+        let Ok(news) = news else {
+            sleep(RETRY).await;
+            continue;
+        };
+        if news.index != part.index && !client.views.replace(subject, news.clone(), &node.shared().watches) {
+            return;
+        }
+        part = news;
+        sleep(COLLECT_PER_ENTRY * u32::try_from(part.entries()).unwrap_or(u32::MAX)).await;
+    }
+}

@@ -1,0 +1,77 @@
+//! How a client agent answers: from what it knows, or by asking servers.
+//!
+//! Most requests are simply forwarded ([`forward`](crate::forward)). Two kinds of questions are not:
+//! - those that wait for a change. Identical ones share one that waits at a server (`sharing`);
+//! - those about services and nodes that may be answered from an older state. The agent keeps a copy of what it was
+//!   asked for ([`client`](crate::client)) and has servers report changes (`follow`). DNS is answered from there, too.
+//!
+//! `contact` looks for a server when none answers.
+
+mod contact;
+mod follow;
+mod sharing;
+#[cfg(test)]
+mod tests;
+
+use crate::asked::Asked;
+use crate::client::Subject;
+use crate::error::ReadError;
+use crate::freshness::Freshness;
+use crate::handle::Handle;
+use crate::request::{Ask, Reply, Request};
+use crate::served::Served;
+
+pub(crate) use follow::learn;
+
+/// Answers a question on a client agent. An error that names a server means that the question must be forwarded.
+pub(crate) async fn ask(node: &Handle, request: &Request, ask: &Ask) -> Served {
+    let asked = Asked { caller: request.caller.clone(), question: ask.question.clone() };
+    if let Some(wait) = ask.wait {
+        // A wait at a server is one here, too.
+        let place = match node.parked().take_place(request.client) {
+            Ok(place) => place,
+            Err(refusal) => return Served::Now(Err(refusal)),
+        };
+        let (node, ask) = (node.clone(), Ask { wait: None, ..ask.clone() });
+        return Served::Later(Box::pin(async move {
+            let _place = place;
+            let refusal = match sharing::wait(&node, asked.caller.clone(), ask.clone(), wait).await {
+                Ok(answered) => return Ok(Reply::Answered(answered)),
+                Err(refusal) => refusal,
+            };
+            // If all servers are gone, what is known may still do.
+            let Some(freshness) = view_of(&node, &ask).await else { return Err(refusal) };
+            match node.answer(asked, freshness).await {
+                Ok(Reply::Answered(known)) if known.answer.index < wait.seen => Err(refusal),
+                reply => reply,
+            }
+        }));
+    }
+    match view_of(node, ask).await {
+        Some(freshness) => Served::Now(node.answer(asked, freshness).await),
+        None => Served::Now(Err(no_state(node).into())),
+    }
+}
+
+/// Makes sure that this agent can answer a question itself, and says how fresh the answer will be. `None` if it can't.
+async fn view_of(node: &Handle, ask: &Ask) -> Option<Freshness> {
+    let subject = Subject::of(&ask.question).filter(|_| ask.near.is_none())?;
+    let client = node.client()?;
+    let freshness = client.contact.freshness_within(ask.consistency)?;
+    if client.views.get(&subject).is_none() {
+        learn(node, &subject, ask.consistency).await.ok()?;
+    }
+    // There may have been no room for it.
+    client.views.get(&subject).map(|_| freshness)
+}
+
+/// Why a client agent does not answer by itself: the server that can, or that there is none.
+pub(crate) fn no_state(node: &Handle) -> ReadError {
+    match node.server_to_ask() {
+        Some(leader) => ReadError::NotLeader { leader },
+        None => {
+            node.contact_lost();
+            ReadError::NoLeader
+        }
+    }
+}

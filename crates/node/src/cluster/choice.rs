@@ -1,0 +1,77 @@
+//! Which server a client agent asks.
+
+use std::collections::BTreeMap;
+use std::sync::{Mutex, PoisonError};
+use std::time::Duration;
+
+use quorate_consensus::NodeId;
+use tokio::time::Instant;
+
+use crate::members::{Presence, Server};
+use crate::peers::Fault;
+
+/// How long a server that has failed is asked after the others.
+const AVOIDED_FOR: Duration = Duration::from_secs(5);
+
+/// Remembers which servers have failed, how, and when to forget that.
+#[derive(Default)]
+pub(super) struct Choice(Mutex<BTreeMap<NodeId, (Fault, Instant)>>);
+
+impl Choice {
+    /// The server to ask next. It stays the same one as long as it answers.
+    pub(super) fn best<'a>(&self, client: NodeId, servers: &'a [Server]) -> Option<&'a Server> {
+        let mut avoided = self.0.lock().unwrap_or_else(PoisonError::into_inner);
+        let now = Instant::now();
+        avoided.retain(|_, (_, until)| *until > now);
+        let there = servers.iter().filter(|server| server.presence != Presence::Left && server.cluster.is_some());
+        // Each client prefers the servers in an order of its own. That spreads the load, and only few clients move when a server
+        // comes or goes. Those that gossip has lost are asked last: it may be wrong, or the last to notice that one is back.
+        // If all have failed, each gets its turn, and the ones that are certainly there first: they may have a leader by now.
+        there.min_by_key(|server| {
+            let is_lost = server.presence != Presence::Alive;
+            (is_lost, avoided.get(&server.id).copied(), preference(client, server.id))
+        })
+    }
+
+    /// Notes that a server has failed.
+    pub(super) fn avoid(&self, server: NodeId, fault: Fault) {
+        let until = Instant::now() + AVOIDED_FOR;
+        self.0.lock().unwrap_or_else(PoisonError::into_inner).insert(server, (fault, until));
+    }
+}
+
+/// Where a server stands in a client's order: a number that mixes both ids.
+fn preference(client: NodeId, server: NodeId) -> u64 {
+    const ODD: u128 = 0x9e37_79b9_7f4a_7c15_f39c_c060_5ced_c835;
+    let mixed = (client.as_u128() ^ server.as_u128().rotate_left(64)).wrapping_mul(ODD);
+    (mixed >> 64) as u64 ^ mixed as u64
+}
+
+#[cfg(test)]
+mod tests {
+    use super::super::formation::tests::server;
+    use super::*;
+
+    #[tokio::test(start_paused = true)]
+    async fn servers_that_have_failed_take_turns() {
+        let client = NodeId::from_u128(9);
+        let servers: Vec<_> =
+            (1..=3).map(|id| Server { cluster: Some(NodeId::from_u128(1)), ..server(id, 3) }).collect();
+        let choice = Choice::default();
+        let ask = |fault| {
+            let chosen = choice.best(client, &servers).expect("there are servers").id;
+            choice.avoid(chosen, fault);
+            chosen
+        };
+        let dead = ask(Fault::Silent);
+        let mut others = Vec::new();
+        for _ in 0..4 {
+            tokio::time::sleep(Duration::from_millis(250)).await;
+            others.push(ask(Fault::Refused));
+        }
+        assert!(!others.contains(&dead), "the others are certainly there");
+        assert_eq!((others[0] != others[1], others[0], others[1]), (true, others[2], others[3]));
+        tokio::time::sleep(AVOIDED_FOR).await;
+        assert_eq!(ask(Fault::Refused), dead, "it is the first choice again");
+    }
+}

@@ -1,0 +1,170 @@
+//! How new servers form a cluster, once and together.
+//!
+//! Each server knows how many there will be (`bootstrap_expect`). When it sees that many new ones in the pool, it proposes them to each
+//! other as the founders. A server that has agreed to some founders agrees to no others for a while, so two different
+//! groups that have a server in common never both succeed. When all founders have agreed, the first of them writes the first membership. The others
+//! would write the same, and do if the first one is slow.
+//!
+//! Nothing is formed while the pool has a server that already belongs to a cluster: its leader will add the new ones.
+
+use std::time::Duration;
+
+use tokio::time::Instant;
+use uuid::Uuid;
+
+use crate::members::{Presence, Server};
+
+/// How long a server that has agreed to some founders agrees to no others. Well above the time that a founder takes to ask all
+/// others.
+pub(crate) const AGREEMENT_LASTS: Duration = Duration::from_secs(5);
+
+/// The founders of a new cluster, in the order of their ids.
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub(crate) struct Founders(Vec<Server>);
+
+/// What a new server can do.
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub(crate) enum Prospect {
+    /// Ask these to form a cluster together.
+    Form(Founders),
+    /// Wait for more new servers.
+    TooFew {
+        /// How many there are, with this one.
+        present: usize,
+        /// How many there must be.
+        expected: usize,
+    },
+    /// Wait until the leader of this server's cluster adds this one.
+    Join(String),
+    /// Other servers expect a different number, so no group can agree.
+    Disagreement {
+        /// One of them.
+        name: String,
+        /// The number that it expects.
+        expected: usize,
+    },
+}
+
+/// What a new server can do, given the servers in the pool, itself included.
+pub(crate) fn prospect(own: Uuid, servers: &[Server]) -> Option<Prospect> {
+    let alive = || servers.iter().filter(|server| server.presence == Presence::Alive);
+    // Servers of the cluster that this one was about to found have nothing of it either, or its leader will add this one.
+    if let Some(member) = servers.iter().find(|server| server.cluster.is_some_and(|cluster| cluster != own)) {
+        return Some(Prospect::Join(member.name.clone()));
+    }
+    let expected = alive().find(|server| server.id == own)?.expected;
+    if expected == 0 {
+        return None;
+    }
+    let mut founders: Vec<Server> = alive().filter(|server| server.expected > 0).cloned().collect();
+    if let Some(other) = founders.iter().find(|server| server.expected != expected) {
+        return Some(Prospect::Disagreement { name: other.name.clone(), expected: other.expected });
+    }
+    if founders.len() < expected {
+        return Some(Prospect::TooFew { present: founders.len(), expected });
+    }
+    // The rest is added later, like any other new server.
+    founders.sort_by_key(|server| server.id);
+    founders.truncate(expected);
+    // A cluster with members that are not founders was formed long ago, and this server has lost its log.
+    let is_stranger = |server: &&Server| server.cluster.is_some() && !founders.iter().any(|it| it.id == server.id);
+    if let Some(member) = servers.iter().find(is_stranger) {
+        return Some(Prospect::Join(member.name.clone()));
+    }
+    founders.iter().any(|server| server.id == own).then_some(Prospect::Form(Founders(founders)))
+}
+
+impl Founders {
+    pub(crate) fn servers(&self) -> &[Server] {
+        &self.0
+    }
+
+    /// Their ids, which is what they agree on.
+    pub(crate) fn ids(&self) -> Vec<Uuid> {
+        self.0.iter().map(|server| server.id).collect()
+    }
+
+    /// The first of them, which writes the first membership and gives the cluster its id.
+    pub(crate) fn first(&self) -> Option<Uuid> {
+        self.0.first().map(|server| server.id)
+    }
+}
+
+/// What a new server has agreed to.
+#[derive(Debug, Default)]
+pub(crate) struct Agreement(Option<(Vec<Uuid>, Instant)>);
+
+impl Agreement {
+    /// Agrees to these founders, unless it has agreed to others a moment ago.
+    pub(crate) fn agree(&mut self, founders: &[Uuid], now: Instant) -> bool {
+        let is_bound = self.0.as_ref().is_some_and(|(ids, until)| ids != founders && now < *until);
+        if !is_bound {
+            self.0 = Some((founders.to_vec(), now + AGREEMENT_LASTS));
+        }
+        !is_bound
+    }
+}
+
+#[cfg(test)]
+pub(super) mod tests {
+    use super::*;
+
+    pub(in super::super) fn server(id: u128, expected: usize) -> Server {
+        Server {
+            id: Uuid::from_u128(id),
+            name: format!("s{id}"),
+            address: ([10, 0, 0, id as u8], 8300).into(),
+            presence: Presence::Alive,
+            cluster: None,
+            expected,
+            format_newest: 3,
+        }
+    }
+
+    fn ask(own: u128, servers: &[Server]) -> Option<Prospect> {
+        prospect(Uuid::from_u128(own), servers)
+    }
+
+    #[test]
+    fn the_expected_number_of_new_servers_forms_a_cluster() {
+        let two = [server(3, 3), server(1, 3)];
+        assert_eq!(ask(3, &two), Some(Prospect::TooFew { present: 2, expected: 3 }));
+        let servers = [server(3, 3), server(1, 3), server(4, 3), server(2, 3)];
+        let Some(Prospect::Form(founders)) = ask(3, &servers) else { panic!("three of them can") };
+        assert_eq!(founders.ids(), [1, 2, 3].map(Uuid::from_u128));
+        assert_eq!(founders.first(), Some(Uuid::from_u128(1)));
+        assert_eq!(ask(4, &servers), None, "the fourth is added later");
+        let silent = Server { presence: Presence::Failed, ..server(2, 3) };
+        assert!(matches!(ask(3, &[server(3, 3), server(1, 3), silent]), Some(Prospect::TooFew { .. })));
+    }
+
+    #[test]
+    fn nothing_is_formed_beside_a_cluster_or_without_a_common_number() {
+        let old = Server { cluster: Some(Uuid::from_u128(9)), presence: Presence::Failed, ..server(1, 3) };
+        let servers = [old, server(2, 3), server(3, 3), server(4, 3)];
+        assert_eq!(ask(2, &servers), Some(Prospect::Join("s1".into())), "even if it does not answer now");
+        let servers = [server(1, 3), server(2, 3), server(3, 5)];
+        assert_eq!(ask(1, &servers), Some(Prospect::Disagreement { name: "s3".into(), expected: 5 }));
+        assert_eq!(ask(1, &[server(1, 0)]), None, "it only joins");
+    }
+
+    #[test]
+    fn a_founder_that_was_interrupted_goes_on() {
+        let begun = |id| Server { cluster: Some(Uuid::from_u128(1)), ..server(id, 3) };
+        let servers = [begun(1), begun(2), server(3, 3)];
+        assert!(matches!(ask(1, &servers), Some(Prospect::Form(_))));
+        assert_eq!(ask(3, &servers), Some(Prospect::Join("s1".into())), "the others wait for it");
+        let grown = [Server { expected: 1, ..begun(1) }, Server { expected: 0, ..begun(2) }];
+        assert_eq!(ask(1, &grown), Some(Prospect::Join("s2".into())), "it was alone when it founded its cluster");
+    }
+
+    #[tokio::test(start_paused = true)]
+    async fn a_server_agrees_to_one_group_at_a_time() {
+        let (one, other) = ([Uuid::from_u128(1)], [Uuid::from_u128(2)]);
+        let mut agreement = Agreement::default();
+        let now = Instant::now();
+        assert!(agreement.agree(&one, now) && agreement.agree(&one, now + AGREEMENT_LASTS / 2));
+        assert!(!agreement.agree(&other, now + AGREEMENT_LASTS));
+        assert!(agreement.agree(&other, now + AGREEMENT_LASTS * 2));
+    }
+}

@@ -1,0 +1,134 @@
+//! Carries out what [`formation`](super::formation) decides: asks the founders, and writes the first membership.
+
+use std::sync::{Arc, Mutex, PoisonError};
+use std::time::Duration;
+
+use bytes::Bytes;
+use quorate_consensus::{BootstrapError, Member};
+use tokio::time::Instant;
+use tracing::{error, info, warn};
+use uuid::Uuid;
+
+use super::formation::{Agreement, Founders, Prospect, prospect};
+use super::identity::ClusterId;
+use super::ways::{FOUND, Ways};
+use crate::handle::Handle;
+use crate::members::Server;
+
+/// How long a founder may take to answer.
+const ANSWER_TIMEOUT: Duration = Duration::from_secs(1);
+/// The pause before asking founders again that did not all agree.
+const RETRY: Duration = Duration::from_millis(100);
+/// How long the others wait for the first founder's log before they write the same membership. It may have stopped after a moment.
+const PATIENCE: Duration = Duration::from_secs(2);
+/// How often they look.
+const LOOK: Duration = Duration::from_millis(50);
+
+/// A new server's part in forming a cluster.
+pub(super) struct Founding {
+    own: Uuid,
+    cluster: Arc<ClusterId>,
+    agreement: Mutex<Agreement>,
+}
+
+impl Founding {
+    pub(super) fn new(own: Uuid, cluster: Arc<ClusterId>) -> Self {
+        Self { own, cluster, agreement: Mutex::default() }
+    }
+
+    /// Whether this server takes part in forming a cluster of these.
+    pub(super) fn agree(&self, node: &Handle, founders: &[Uuid]) -> bool {
+        let mut agreement = self.agreement.lock().unwrap_or_else(PoisonError::into_inner);
+        // The first founder may have lost power after the others had joined it, but before it had anything on its disk.
+        let is_free = self.cluster.get().is_none_or(|cluster| Some(&cluster) == founders.first() && node.has_no_log());
+        is_free && founders.contains(&self.own) && agreement.agree(founders, Instant::now())
+    }
+
+    /// Whether this server has a part in forming a cluster: it belongs to none, or has founded one of which it has nothing.
+    fn is_pending(&self, node: &Handle) -> bool {
+        self.cluster.get().is_none_or(|cluster| cluster == self.own && node.has_no_log())
+    }
+
+    /// Forms a cluster with the others as soon as there are enough. Ends when this server belongs to one.
+    pub(super) async fn run(self: Arc<Self>, node: Handle, ways: Arc<Ways>) {
+        let mut servers = ways.servers.clone();
+        let mut cluster = self.cluster.watch();
+        let mut reported = None;
+        while self.is_pending(&node) {
+            let found = servers.borrow_and_update().clone();
+            let prospect = prospect(self.own, &found);
+            if reported.as_ref() != Some(&prospect) {
+                report(prospect.as_ref());
+                reported = Some(prospect.clone());
+            }
+            if let Some(Prospect::Form(founders)) = prospect
+                && !self.form(&node, &ways, &founders).await
+            {
+                tokio::time::sleep(RETRY).await;
+                continue;
+            }
+            tokio::select! {
+                changed = servers.changed() => if changed.is_err() { return },
+                _ = cluster.changed() => {}
+            }
+        }
+    }
+
+    /// Forms a cluster of these, if all agree. Returns whether to wait for something else than time.
+    async fn form(&self, node: &Handle, ways: &Ways, founders: &Founders) -> bool {
+        let ids = founders.ids();
+        let Some(first) = founders.first().filter(|_| self.agree(node, &ids)) else { return false };
+        let others = founders.servers().iter().filter(|server| server.id != self.own);
+        let answers = futures_util::future::join_all(others.map(|server| ask(ways, server, &ids))).await;
+        if !answers.into_iter().all(|agrees| agrees) {
+            return false;
+        }
+        let begun = async {
+            while node.has_no_log() && self.cluster.get().is_none_or(|cluster| cluster == first) {
+                tokio::time::sleep(LOOK).await;
+            }
+        };
+        if first != self.own && tokio::time::timeout(PATIENCE, begun).await.is_ok() {
+            return true;
+        }
+        if let Err(problem) = self.cluster.join(first).await {
+            error!("forming the cluster failed: {problem}");
+            return false;
+        }
+        let member = |server: &Server| Member { name: server.name.clone(), address: server.address.to_string() };
+        let members = founders.servers().iter().map(|server| (server.id, member(server))).collect();
+        match node.form(members).await {
+            Ok(()) | Err(BootstrapError::AlreadyMember) => info!(servers = ids.len(), "formed a new cluster"),
+            Err(error) => error!(%error, "forming the cluster failed; restart this server to try again"),
+        }
+        true
+    }
+}
+
+/// Whether a server agrees to these founders.
+async fn ask(ways: &Ways, server: &Server, founders: &[Uuid]) -> bool {
+    let request: Bytes = founders.iter().flat_map(|id| id.into_bytes()).collect();
+    let target = ways.target(server.id, &server.address.to_string());
+    match ways.call(target, FOUND, request, ANSWER_TIMEOUT).await {
+        Ok(answer) => *answer == [1],
+        Err(error) => {
+            warn!(server = server.name, %error, "a server that is to form the cluster with this one can't be reached yet");
+            false
+        }
+    }
+}
+
+/// Says what a new server waits for.
+fn report(prospect: Option<&Prospect>) {
+    match prospect {
+        None => info!("waiting to be added to a cluster"),
+        Some(Prospect::Form(founders)) => info!(servers = founders.servers().len(), "all expected servers are here"),
+        Some(Prospect::TooFew { present, expected }) => {
+            info!(present, expected, "waiting for more servers before they form a new cluster (bootstrap_expect)");
+        }
+        Some(Prospect::Join(server)) => info!(server, "waiting for the leader of the cluster to add this server"),
+        Some(Prospect::Disagreement { name, expected }) => {
+            warn!(server = name, expected, "no cluster can be formed: that server has a different bootstrap_expect");
+        }
+    }
+}

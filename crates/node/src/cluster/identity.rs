@@ -1,0 +1,58 @@
+//! The cluster that this server belongs to: none at first, then one for good.
+//!
+//! The id of a cluster is that of the server that founded it. It keeps apart what must not mix: two servers of different clusters refuse each
+//! other's calls and gossip, so no mistake in a list of addresses can join two clusters.
+
+use std::sync::Arc;
+
+use quorate_base::Host;
+use tokio::sync::{Mutex, watch};
+use uuid::Uuid;
+
+/// Keeps the id of the cluster where a restart finds it. It must be durable on return, together with whatever else marks the data
+/// as part of a cluster: from then on this server may vote.
+pub type KeepCluster = dyn Fn(Uuid) -> std::io::Result<()> + Send + Sync;
+
+/// The cluster that this server belongs to.
+pub(super) struct ClusterId {
+    host: Host,
+    keep: Arc<KeepCluster>,
+    current: watch::Sender<Option<Uuid>>,
+    /// Held while the id is being written.
+    joining: Mutex<()>,
+}
+
+impl ClusterId {
+    pub(super) fn new(host: Host, known: Option<Uuid>, keep: Arc<KeepCluster>) -> Self {
+        Self { host, keep, current: watch::Sender::new(known), joining: Mutex::default() }
+    }
+
+    /// The cluster, now and when it changes.
+    pub(super) fn watch(&self) -> watch::Receiver<Option<Uuid>> {
+        self.current.subscribe()
+    }
+
+    pub(super) fn get(&self) -> Option<Uuid> {
+        *self.current.borrow()
+    }
+
+    /// Makes this server part of a cluster, unless it belongs to a different one. When this returns, a restart knows it, too.
+    pub(super) async fn join(&self, cluster: Uuid) -> Result<(), String> {
+        if self.get() == Some(cluster) {
+            return Ok(());
+        }
+        let _joining = self.joining.lock().await;
+        match self.get() {
+            Some(own) if own == cluster => return Ok(()),
+            Some(own) => return Err(format!("this server belongs to cluster {own}, not to {cluster}")),
+            None => {}
+        }
+        let keep = self.keep.clone();
+        let kept = self.host.offload(move || keep(cluster)).await;
+        let kept = kept.unwrap_or_else(|| Err(std::io::Error::other("the server is stopping")));
+        kept.map_err(|error| format!("this server can't note which cluster it belongs to: {error}"))?;
+        tracing::info!(%cluster, "this server belongs to a cluster now");
+        self.current.send_replace(Some(cluster));
+        Ok(())
+    }
+}

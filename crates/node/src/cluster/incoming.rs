@@ -1,0 +1,101 @@
+//! Answers the calls of other nodes.
+
+use std::sync::Arc;
+
+use bytes::Bytes;
+use futures_util::FutureExt as _;
+use futures_util::future::BoxFuture;
+use quorate_consensus::wire;
+use quorate_peer::{CallStream, Handler, Peer, Refusal, Request, Role};
+use uuid::Uuid;
+
+use super::founding::Founding;
+use super::identity::ClusterId;
+use super::ways::{ARCHIVE, CONSENSUS, FOUND, REQUEST, with_length};
+use crate::forward::Asker;
+use crate::handle::Handle;
+
+/// What it takes to answer other nodes.
+#[derive(Clone)]
+pub(super) struct Incoming {
+    pub(super) node: Handle,
+    pub(super) cluster: Arc<ClusterId>,
+    pub(super) founding: Arc<Founding>,
+}
+
+impl Handler for Incoming {
+    fn call(&self, request: Request) -> BoxFuture<'static, Result<Bytes, Refusal>> {
+        let this = self.clone();
+        async move {
+            match request.kind {
+                CONSENSUS => this.take_part(&request).await,
+                REQUEST => Ok(this.node.serve_bytes(&request.body, asker(&request.from)).await),
+                FOUND => this.agree(&request),
+                kind => Err(Refusal::Refused(format!(
+                    "calls of kind {kind} are unknown here; run one release on all nodes"
+                ))),
+            }
+        }
+        .boxed()
+    }
+
+    fn stream(&self, request: Request, mut stream: CallStream) -> BoxFuture<'static, Result<(), Refusal>> {
+        let node = self.node.clone();
+        async move {
+            if request.kind != ARCHIVE {
+                let kind = request.kind;
+                return Err(Refusal::Refused(format!(
+                    "streams of kind {kind} are unknown here; run one release on all nodes"
+                )));
+            }
+            let (head, archive) = node.serve_archive(&request.body, asker(&request.from)).await;
+            let gone = |_| Refusal::Unanswered("the node that asked is gone".to_owned());
+            stream.send(with_length(&head)).await.map_err(gone)?;
+            let Some(mut archive) = archive else { return Ok(()) };
+            while let Some(piece) = archive.recv().await {
+                stream.send(piece).await.map_err(gone)?;
+            }
+            Ok(())
+        }
+        .boxed()
+    }
+}
+
+impl Incoming {
+    /// Answers a message of consensus. A new server first joins the cluster of whoever sent it, for good.
+    async fn take_part(&self, request: &Request) -> Result<Bytes, Refusal> {
+        let from = &request.from.identity;
+        check_server(&request.from)?;
+        let Some(cluster) = from.cluster else {
+            return Err(Refusal::Refused("a server without a cluster can't take part in consensus".to_owned()));
+        };
+        self.cluster.join(cluster).await.map_err(Refusal::Refused)?;
+        let rpc = wire::decode_request(&request.body).map_err(|error| Refusal::Refused(error.to_string()))?;
+        Ok(wire::encode_reply(&self.node.handle_rpc(from.id, rpc).await))
+    }
+
+    /// Answers a new server that proposes founders: one byte, 1 for yes.
+    fn agree(&self, request: &Request) -> Result<Bytes, Refusal> {
+        check_server(&request.from)?;
+        let (ids, rest) = request.body.as_chunks::<16>();
+        if !rest.is_empty() {
+            return Err(Refusal::Refused("a list of founders that can't be read".to_owned()));
+        }
+        let founders: Vec<Uuid> = ids.iter().map(|id| Uuid::from_bytes(*id)).collect();
+        Ok(vec![self.founding.agree(&self.node, &founders).into()].into())
+    }
+}
+
+fn check_server(peer: &Peer) -> Result<(), Refusal> {
+    match peer.identity.role {
+        Role::Server => Ok(()),
+        Role::Client => Err(Refusal::Refused("only servers may ask this".to_owned())),
+    }
+}
+
+fn asker(peer: &Peer) -> Asker {
+    match peer.identity.role {
+        Role::Server => Asker::Server,
+        Role::Client => Asker::Client(peer.address.ip()),
+    }
+}

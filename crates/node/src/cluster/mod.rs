@@ -1,0 +1,21 @@
+//! This node among the others: the gossip pool, the connections to servers, and the cluster that the servers form.
+//!
+//! - `joining`: finds the pool;
+//! - `ways`: calls to servers; `choice`: which one a client agent asks; `incoming`: the calls of others;
+//! - `elections`: notices that the leader is gone;
+//! - `identity`: the cluster that a server belongs to; `formation` and `founding`: how new servers form one.
+
+mod choice;
+mod elections;
+mod formation;
+mod founding;
+mod identity;
+mod incoming;
+mod joining;
+mod start;
+mod ways;
+
+pub use identity::KeepCluster;
+pub(crate) use joining::join_once;
+pub use joining::{Joining, NotJoined};
+pub use start::{Cluster, ClusterConfig, ClusterError, start};

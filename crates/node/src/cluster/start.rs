@@ -1,0 +1,281 @@
+//! Starts a node among others.
+//!
+//! The ports come first, so that nothing else happens if they are taken. Then the node itself; then it answers other nodes; and only then does it
+//! look for them, so that whoever finds it can talk to it.
+
+use std::net::{IpAddr, SocketAddr};
+use std::sync::Arc;
+use std::time::Duration;
+
+use quorate_base::Host;
+use quorate_consensus::{NodeId, StartError};
+use quorate_gossip::pool::Candidate;
+use quorate_gossip::{Gossip, Owner};
+use quorate_peer::{Endpoint, Identity, Limits, Role, Server, Tls};
+use tokio::sync::{mpsc, watch};
+use uuid::Uuid;
+
+use super::elections;
+use super::founding::Founding;
+use super::identity::{ClusterId, KeepCluster};
+use super::incoming::Incoming;
+use super::joining::{Joining, NotJoined, join, join_once};
+use super::ways::Ways;
+use crate::config::Config;
+use crate::coordinate_tasks;
+use crate::coordinates::CoordinateConfig;
+use crate::handle::Handle;
+use crate::leader::Duty;
+use crate::members::{Own, OwnServer, Presence, Tags, follow_servers, servers};
+
+/// How long a new server looks for an existing cluster before it helps to form one.
+const FIRST_LOOK: Duration = Duration::from_secs(2);
+
+/// How a node finds others and talks to them.
+pub struct ClusterConfig {
+    /// Where this server listens for other nodes. Client agents listen nowhere.
+    pub bind: SocketAddr,
+    /// How many servers must be there before they form a new cluster; 0 to join an existing one only. For servers.
+    pub expected: usize,
+    /// The cluster that this server belongs to already, as [`KeepCluster`] was told.
+    pub cluster: Option<Uuid>,
+    /// See [`KeepCluster`].
+    pub keep_cluster: Arc<KeepCluster>,
+    /// How gossip works. This module sets its tags.
+    pub gossip: quorate_gossip::Settings,
+    /// How TLS is used between nodes.
+    pub tls: Arc<Tls>,
+    /// How much of this server others may use.
+    pub limits: Limits,
+    /// Whether members may be at this address.
+    pub is_allowed: Arc<dyn Fn(IpAddr) -> bool + Send + Sync>,
+    /// The addresses that must answer for the node to start.
+    pub join: Vec<String>,
+    /// The addresses that are tried until one answers.
+    pub retry_join: Joining,
+    /// How often network coordinates are reported and written.
+    pub coordinates: CoordinateConfig,
+    /// The version of this program.
+    pub version: String,
+    /// The version of Consul whose interface it has.
+    pub consul_version: String,
+    /// More tags, which only tools need.
+    pub tags: Tags,
+}
+
+/// Why a node could not start among others.
+#[derive(Debug, thiserror::Error)]
+pub enum ClusterError {
+    /// Gossip did not start.
+    #[error(transparent)]
+    Gossip(#[from] quorate_gossip::StartError),
+    /// The port for other nodes is taken, for example.
+    #[error("this server can't listen for other nodes at {address}: {error}")]
+    Listen {
+        /// The address.
+        address: SocketAddr,
+        /// What the system says.
+        error: std::io::Error,
+    },
+    /// Consensus did not start.
+    #[error(transparent)]
+    Consensus(#[from] StartError),
+    /// One of the addresses that must answer did not.
+    #[error(transparent)]
+    NotJoined(#[from] NotJoined),
+}
+
+/// A node's connections to the others, to be ended with it.
+pub struct Cluster {
+    gossip: Gossip,
+    server: Option<Server>,
+    /// Why nobody could be reached, once the attempts are over.
+    not_joined: mpsc::Receiver<NotJoined>,
+}
+
+/// Starts a node, and then looks for the others. With a configuration for consensus it is a server, otherwise a client agent.
+pub async fn start(
+    mut config: Config,
+    cluster: ClusterConfig,
+    duties: Vec<Arc<dyn Duty>>,
+    host: &Host,
+) -> Result<(Handle, Cluster), ClusterError> {
+    let is_server = config.consensus.is_some();
+    let id = Arc::new(ClusterId::new(host.clone(), cluster.cluster, cluster.keep_cluster.clone()));
+    let own = own(&config, &cluster);
+    let gossip = quorate_gossip::Settings { tags: own.tags(), ..cluster.gossip };
+    let gossip = Gossip::start(
+        host,
+        gossip,
+        Arc::new(Rules { own: own.clone(), cluster: id.clone(), is_allowed: cluster.is_allowed.clone() }),
+    )?;
+    let (sender, known) = watch::channel(servers(&gossip));
+    host.spawn(follow_servers(gossip.clone(), sender));
+
+    let identity = Identity {
+        id: config.id,
+        name: config.name.clone(),
+        datacenter: config.datacenter.clone(),
+        role: if is_server { Role::Server } else { Role::Client },
+        cluster: cluster.cluster,
+    };
+    let endpoint = Endpoint::new(host.clone(), identity, cluster.tls.clone(), &config.metrics);
+    let rpc_timeout = config.consensus.as_ref().map_or(Duration::ZERO, |it| Duration::from_millis(it.rpc_timeout_ms));
+    let ways = Arc::new(Ways::new(host.clone(), endpoint.clone(), known, config.id, rpc_timeout));
+    config.peers = Some(ways.clone());
+    config.gossip = Some(gossip.clone());
+    let node = Handle::start(config, duties, host.clone(), ways.clone()).await?;
+
+    let mut server = None;
+    if is_server {
+        let founding = Arc::new(Founding::new(node.id(), id.clone()));
+        let handler = Incoming { node: node.clone(), cluster: id.clone(), founding: founding.clone() };
+        let listen = endpoint.listen(cluster.bind, cluster.limits, Arc::new(handler));
+        server = Some(listen.map_err(|error| ClusterError::Listen { address: cluster.bind, error })?);
+        host.spawn(announce(own, id, gossip.clone(), endpoint));
+        host.spawn(found(founding, node.clone(), ways.clone(), gossip.clone(), cluster.retry_join.addresses.clone()));
+        host.spawn(coordinate_tasks::write(node.downgrade(), cluster.coordinates.clone()));
+        host.spawn(elections::watch_leaders(node.clone(), ways));
+    }
+    if cluster.coordinates.is_enabled {
+        host.spawn(coordinate_tasks::report(node.downgrade(), cluster.coordinates));
+    }
+    let not_joined = look_for_others(host, &gossip, node.id(), cluster.join, cluster.retry_join).await?;
+    Ok((node, Cluster { gossip, server, not_joined }))
+}
+
+/// Takes part in forming a cluster, after a first look at those that may belong to one already.
+async fn found(founding: Arc<Founding>, node: Handle, ways: Arc<Ways>, gossip: Gossip, addresses: Vec<String>) {
+    if !addresses.is_empty() {
+        let look = join_once(node.host(), &gossip, &addresses, gossip.address().port());
+        // Whoever does not answer by then is not there.
+        let _ = tokio::time::timeout(FIRST_LOOK, look).await;
+    }
+    founding.run(node, ways).await;
+}
+
+fn own(config: &Config, cluster: &ClusterConfig) -> Own {
+    let (port, expected) = (cluster.bind.port(), cluster.expected);
+    Own {
+        id: config.id,
+        datacenter: config.datacenter.clone(),
+        version: cluster.version.clone(),
+        consul_version: cluster.consul_version.clone(),
+        format_newest: config.format_newest,
+        server: config.consensus.is_some().then_some(OwnServer { port, expected, cluster: cluster.cluster }),
+        others: cluster.tags.clone(),
+    }
+}
+
+/// Joins the pool through the addresses that must answer, and begins to try the others.
+async fn look_for_others(
+    host: &Host,
+    gossip: &Gossip,
+    own: NodeId,
+    must: Vec<String>,
+    mut may: Joining,
+) -> Result<mpsc::Receiver<NotJoined>, NotJoined> {
+    let port = gossip.address().port();
+    if !must.is_empty() {
+        let (joined, problems) = join_once(host, gossip, &must, port).await;
+        if joined == 0 {
+            return Err(NotJoined { waited_ms: 0, problems });
+        }
+    }
+    let (failed, not_joined) = mpsc::channel(1);
+    if !may.addresses.is_empty() {
+        let (there, gossip) = (host.clone(), gossip.clone());
+        host.spawn(async move {
+            loop {
+                if let Err(error) = join(&there, &gossip, &may, port).await {
+                    // Nobody may be interested.
+                    let _ = failed.send(error).await;
+                    return;
+                }
+                may.retries_max = 0;
+                // Nobody looks for members that have left, but they may be back.
+                tokio::time::sleep(may.interval).await;
+                while has_other_server(&gossip, own) {
+                    tokio::time::sleep(may.interval).await;
+                }
+            }
+        });
+    }
+    Ok(not_joined)
+}
+
+fn has_other_server(gossip: &Gossip, own: NodeId) -> bool {
+    servers(gossip).iter().any(|server| server.id != own && server.presence == Presence::Alive)
+}
+
+/// Tells the others which cluster this server belongs to, once it does.
+async fn announce(mut own: Own, id: Arc<ClusterId>, gossip: Gossip, endpoint: Endpoint) {
+    let mut clusters = id.watch();
+    while clusters.changed().await.is_ok() {
+        let cluster = *clusters.borrow_and_update();
+        endpoint.set_cluster(cluster);
+        own.server = own.server.map(|server| OwnServer { cluster, ..server });
+        if let Err(error) = gossip.set_tags(own.tags()) {
+            tracing::error!(%error, "the other nodes can't be told which cluster this server belongs to");
+        }
+    }
+}
+
+/// Who may be in this node's pool.
+struct Rules {
+    own: Own,
+    cluster: Arc<ClusterId>,
+    is_allowed: Arc<dyn Fn(IpAddr) -> bool + Send + Sync>,
+}
+
+impl Owner for Rules {
+    fn admit(&self, candidate: Candidate<'_>) -> Result<(), String> {
+        let address = candidate.address.ip();
+        if !(self.is_allowed)(address) {
+            return Err(format!(
+                "{address} is in none of the networks that members may be in (serf_lan_allowed_cidrs)"
+            ));
+        }
+        self.own.admit(candidate.name, address, candidate.tags, self.cluster.get())
+    }
+
+    fn name_lost(&self) {
+        tracing::error!(
+            "another node has this node's name, and the others believe it; give each node a name of its own"
+        );
+    }
+}
+
+impl Cluster {
+    /// Waits until it is clear that nobody can be reached.
+    pub async fn not_joined(&mut self) -> NotJoined {
+        match self.not_joined.recv().await {
+            Some(error) => error,
+            None => std::future::pending().await,
+        }
+    }
+
+    /// Leaves for good, so that the others neither wait for this node nor count on its vote.
+    pub async fn leave(&self, node: &Handle, limit: Duration) {
+        match tokio::time::timeout(limit, node.retire()).await {
+            Ok(Ok(())) => {}
+            Ok(Err(error)) => {
+                tracing::warn!(%error, "the other servers still count on this one; remove it with quorate operator raft")
+            }
+            Err(_) => tracing::warn!(
+                "the other servers did not remove this one in time; remove it with quorate operator raft"
+            ),
+        }
+        if let Err(error) = self.gossip.leave(limit).await {
+            tracing::warn!(%error, "some of them will take this node for dead");
+        }
+    }
+
+    /// Ends all connections. Requests of others get `grace` to finish.
+    pub async fn stop(&mut self, grace: Duration) {
+        self.gossip.stop().await;
+        if let Some(server) = self.server.take() {
+            server.stop(grace).await;
+        }
+    }
+}

@@ -1,0 +1,341 @@
+//! The catalog follows the gossip pool: who is alive, who failed, who left.
+//!
+//! The leader compares the two whenever one of them changes, and from time to time. What differs is corrected: a member that is alive has a
+//! node with a passing [`MEMBERSHIP_CHECK`], one that failed a critical one, and one that left has no node at all. Nodes that were registered
+//! from outside have no such check, and are left alone.
+
+use std::collections::{BTreeSet, HashMap};
+use std::time::Duration;
+
+use futures_util::StreamExt as _;
+use quorate_consensus::BoxFuture;
+use quorate_gossip::pool as gossip;
+use quorate_gossip::wire::message::Name;
+use quorate_state::{
+    Check, CheckStatus, Deregistration, Key, MEMBERSHIP_CHECK, Node, Operation, Registration, Response, SERVER_SERVICE,
+    Service, State, Topic, Weights,
+};
+use tokio::time::Instant;
+use tracing::{info, warn};
+
+use super::{Duty, Leader, interval, touched};
+use crate::members::{Member, Presence};
+
+/// How often the leader compares everything even if nothing seems to have changed; as often as Consul's does.
+const RECONCILE_INTERVAL: Duration = Duration::from_secs(60);
+/// How long to collect changes of the pool. Members often come and go together.
+const COLLECT: Duration = Duration::from_millis(50);
+/// How long this server must have been in the pool before it judges who is not. After a start it finds the others one by one.
+const ACQUAINTED_AFTER: Duration = Duration::from_secs(60);
+/// How many corrections are proposed at once. They share the log's syncs.
+const TOGETHER_MAX: usize = 64;
+
+/// The outputs of the check, which people and programs know from Consul.
+const ALIVE_OUTPUT: &str = "Agent alive and reachable";
+const FAILED_OUTPUT: &str = "Agent not live or unreachable";
+
+/// Keeps the nodes of members in the catalog as the pool says.
+pub(super) struct FollowMembers;
+
+impl Duty for FollowMembers {
+    fn run(&self, leader: Leader) -> BoxFuture<'_, ()> {
+        Box::pin(async move {
+            let Some(gossip) = leader.node().gossip().cloned() else { return };
+            let mut changes = gossip.changes();
+            // No command writes the empty key, so this wakes only when the whole state is replaced, with other nodes in it. Without
+            // a watch, because too much is being watched, the regular comparison has to do.
+            let mut restores = leader.node().watch(&[Topic::Key(Key::from(""))]).ok();
+            let mut regularly = interval(RECONCILE_INTERVAL);
+            let mut seen = HashMap::new();
+            loop {
+                let strangers_go = tokio::select! {
+                    changed = changes.changed() => {
+                        if changed.is_err() {
+                            return;
+                        }
+                        tokio::time::sleep(COLLECT).await;
+                        changes.borrow_and_update();
+                        false
+                    }
+                    () = touched(&mut restores) => {
+                        seen.clear();
+                        true
+                    }
+                    _ = regularly.tick() => {
+                        seen.clear();
+                        gossip.now() >= ACQUAINTED_AFTER
+                    }
+                };
+                let started = Instant::now();
+                follow(&leader, gossip.members(), &mut seen, strangers_go).await;
+                leader.node().metrics().reconcile_time.record_duration(started.elapsed());
+            }
+        })
+    }
+}
+
+/// Corrects what differs between the catalog and the members that have changed since they were `seen`. If `strangers_go`, the nodes of
+/// agents that are not in the pool are removed.
+async fn follow(
+    leader: &Leader,
+    members: Vec<gossip::Member>,
+    seen: &mut HashMap<Name, gossip::Member>,
+    strangers_go: bool,
+) {
+    let changed: Vec<Member> =
+        members.iter().filter(|member| seen.get(member.name()) != Some(member)).map(Member::from).collect();
+    *seen = members.into_iter().map(|member| (member.name().clone(), member)).collect();
+    let (state, own) = (leader.node().snapshot(), leader.node().registration().node.name.clone());
+    // With ten thousand members this takes too long for the runtime's thread.
+    let compare = move || corrections(&state, &changed, &own, strangers_go);
+    let Some(corrections) = leader.node().host().offload(compare).await else { return };
+    let proposed = futures_util::stream::iter(corrections).for_each_concurrent(TOGETHER_MAX, async |correction| {
+        let Correction { node, what, operations } = correction;
+        let times = &leader.node().metrics().reconcile_member_time;
+        for operation in operations {
+            match leader.propose_timed(&operation, times).await {
+                Ok(Response::Refused(refusal)) => {
+                    return warn!(node, %refusal, "{what}, but the catalog refuses the change");
+                }
+                Ok(_) => {}
+                Err(error) => {
+                    return warn!(node, %error, "{what}, but the catalog could not be changed; the next attempt is in a minute");
+                }
+            }
+        }
+        info!(node, "{what}");
+    });
+    proposed.await;
+}
+
+/// A change that makes the catalog agree with the pool.
+struct Correction {
+    node: String,
+    /// What happened, for the log.
+    what: &'static str,
+    /// One after the other.
+    operations: Vec<Operation>,
+}
+
+/// What differs between the catalog and these members. If `strangers_go`, they are all there are, and nodes of other agents are removed. The
+/// leader's own entry is a duty of its own.
+fn corrections(state: &State, members: &[Member], own: &str, strangers_go: bool) -> Vec<Correction> {
+    let mut corrections = Vec::new();
+    for member in members.iter().filter(|member| !member.name.eq_ignore_ascii_case(own)) {
+        corrections.extend(match member.presence {
+            Presence::Alive | Presence::Leaving => join(state, member),
+            Presence::Failed => fail(state, member),
+            Presence::Left => remove(state, &member.name, "member left; its node is removed from the catalog"),
+        });
+    }
+    if !strangers_go {
+        return corrections;
+    }
+    let known: BTreeSet<String> = members.iter().map(|member| member.name.to_lowercase()).collect();
+    let is_known = |name: &str| known.contains(&name.to_lowercase()) || name.eq_ignore_ascii_case(own);
+    let strangers = state.nodes().map(|node| &node.name).filter(|name| !is_known(name));
+    let reaped = "node removed from the catalog: its agent has been gone for too long, or was never in this pool";
+    corrections.extend(strangers.filter_map(|name| remove(state, name, reaped)));
+    corrections
+}
+
+fn join(state: &State, member: &Member) -> Option<Correction> {
+    let present = state.node(&member.name);
+    let predecessor = present.filter(|node| !has_id(node, member));
+    let service = server_service(member);
+    let is_right = present.is_some()
+        && predecessor.is_none()
+        && service.as_ref().is_none_or(|service| has_service(state, service))
+        && state.check(&member.name, MEMBERSHIP_CHECK).is_some_and(|check| check.status == CheckStatus::Passing);
+    if is_right {
+        return None;
+    }
+    let address = member.address.ip().to_string();
+    let node = Node { id: id_of(member), name: member.name.clone(), address, ..Node::default() };
+    let checks = vec![membership_check(&member.name, CheckStatus::Passing)];
+    // The agent writes what it says about its node by itself, perhaps at this moment. So only a node that does not exist, or belonged to a
+    // different machine, is written here.
+    let registration = Registration { node, skip_node_update: predecessor.is_none(), service, checks };
+    let mut operations = vec![Operation::Register(Box::new(registration))];
+    operations.splice(0..0, predecessor.map(|node| give_up_name(node)));
+    Some(Correction { node: member.name.clone(), what: "member joined, marking health alive", operations })
+}
+
+/// Takes the id from a node whose name belongs to a different machine now. The catalog reserves the name of a healthy node for its id.
+fn give_up_name(node: &Node) -> Operation {
+    let node = Node { id: String::new(), ..node.clone() };
+    Operation::Register(Box::new(Registration { node, ..Registration::default() }))
+}
+
+fn fail(state: &State, member: &Member) -> Option<Correction> {
+    let node = state.node(&member.name)?;
+    let check = state.check(&member.name, MEMBERSHIP_CHECK);
+    if check.is_some_and(|check| check.status == CheckStatus::Critical) {
+        return None;
+    }
+    let registration = Registration {
+        node: (**node).clone(),
+        skip_node_update: true,
+        service: None,
+        checks: vec![membership_check(&member.name, CheckStatus::Critical)],
+    };
+    let operation = Operation::Register(Box::new(registration));
+    Some(Correction {
+        node: member.name.clone(),
+        what: "member failed, marking health critical",
+        operations: vec![operation],
+    })
+}
+
+/// Removes a node that an agent had.
+fn remove(state: &State, name: &str, what: &'static str) -> Option<Correction> {
+    state.check(name, MEMBERSHIP_CHECK)?;
+    let node = state.node(name)?.name.clone();
+    let operation = Operation::Deregister(Deregistration { node: node.clone(), ..Deregistration::default() });
+    Some(Correction { node, what, operations: vec![operation] })
+}
+
+fn id_of(member: &Member) -> String {
+    member.id().map(|id| id.to_string()).unwrap_or_default()
+}
+
+fn has_id(node: &Node, member: &Member) -> bool {
+    member.id().is_none_or(|id| node.id.eq_ignore_ascii_case(&id.to_string()))
+}
+
+fn membership_check(node: &str, status: CheckStatus) -> Check {
+    let output = if status == CheckStatus::Passing { ALIVE_OUTPUT } else { FAILED_OUTPUT };
+    Check {
+        node: node.to_owned(),
+        id: MEMBERSHIP_CHECK.to_owned(),
+        name: "Serf Health Status".to_owned(),
+        status,
+        output: output.to_owned(),
+        ..Check::default()
+    }
+}
+
+/// The service under which clients find a server; `None` if the member is none.
+fn server_service(member: &Member) -> Option<Service> {
+    let server = member.server()?;
+    let tag = |name: &str| member.tags.get(name).cloned().unwrap_or_default();
+    let [least, greatest, current, ..] = member.versions;
+    let meta = [
+        ("non_voter", "false".to_owned()),
+        ("raft_version", tag("raft_vsn")),
+        ("read_replica", "false".to_owned()),
+        ("serf_protocol_current", current.to_string()),
+        ("serf_protocol_max", greatest.to_string()),
+        ("serf_protocol_min", least.to_string()),
+        ("version", tag("build").split(':').next().unwrap_or_default().to_owned()),
+    ];
+    Some(Service {
+        node: member.name.clone(),
+        id: SERVER_SERVICE.to_owned(),
+        name: SERVER_SERVICE.to_owned(),
+        meta: meta.map(|(key, value)| (key.to_owned(), value)).into(),
+        port: server.address.port().into(),
+        weights: Weights::default(),
+        ..Service::default()
+    })
+}
+
+fn has_service(state: &State, wanted: &Service) -> bool {
+    let present = state.service_on(&wanted.node, &wanted.id);
+    present.is_some_and(|present| present.port == wanted.port && present.meta == wanted.meta)
+}
+
+#[cfg(test)]
+mod tests {
+    use quorate_state::{Changes, Command};
+
+    use super::*;
+
+    fn member(name: &str, presence: Presence, role: &str) -> Member {
+        let tags = [("role", role), ("id", "11111111-0000-4000-8000-000000000000"), ("port", "8300"), ("format", "3")];
+        Member {
+            name: name.into(),
+            address: "10.0.0.1:8301".parse().unwrap(),
+            presence,
+            tags: tags.map(|(name, value)| (name.to_owned(), value.to_owned())).into(),
+            versions: [1, 5, 2, 2, 5, 4],
+        }
+    }
+
+    fn apply(state: &mut State, operation: Operation) {
+        let response = state.apply(state.index() + 1, Command { now_ms: 1, operation }, &mut Changes::default());
+        assert!(!matches!(response, Response::Refused(_)), "{response:?}");
+    }
+
+    /// Makes the catalog agree with these members. Returns how many changes that took.
+    fn follow(state: &mut State, members: &[Member]) -> usize {
+        let corrections = corrections(state, members, "leader", true);
+        let count = corrections.len();
+        corrections
+            .into_iter()
+            .flat_map(|correction| correction.operations)
+            .for_each(|operation| apply(state, operation));
+        count
+    }
+
+    fn health(state: &State, node: &str) -> Option<(CheckStatus, String)> {
+        state.check(node, MEMBERSHIP_CHECK).map(|check| (check.status, check.output.clone()))
+    }
+
+    #[test]
+    fn the_catalog_follows_a_members_life() {
+        let mut state = State::new();
+        let web = |presence| [member("web", presence, "node")];
+        assert_eq!(follow(&mut state, &web(Presence::Alive)), 1);
+        assert_eq!(follow(&mut state, &web(Presence::Alive)), 0, "nothing to correct");
+        assert_eq!(health(&state, "web"), Some((CheckStatus::Passing, ALIVE_OUTPUT.into())));
+        assert_eq!(follow(&mut state, &web(Presence::Failed)), 1);
+        assert_eq!(follow(&mut state, &web(Presence::Failed)), 0);
+        assert_eq!(health(&state, "web"), Some((CheckStatus::Critical, FAILED_OUTPUT.into())));
+        assert_eq!(follow(&mut state, &web(Presence::Alive)), 1);
+        assert_eq!(health(&state, "web"), Some((CheckStatus::Passing, ALIVE_OUTPUT.into())));
+        assert_eq!(follow(&mut state, &web(Presence::Left)), 1);
+        assert_eq!((health(&state, "web"), state.node_count()), (None, 0));
+    }
+
+    #[test]
+    fn a_member_that_was_forgotten_is_removed_and_what_was_registered_from_outside_stays() {
+        let mut state = State::new();
+        follow(&mut state, &[member("web", Presence::Alive, "node")]);
+        let outside = Node { name: "database".into(), address: "10.0.0.9".into(), ..Node::default() };
+        let registration = Registration { node: outside, ..Registration::default() };
+        apply(&mut state, Operation::Register(Box::new(registration)));
+        assert_eq!(follow(&mut state, &[]), 1);
+        assert_eq!(state.nodes().map(|node| &*node.name).collect::<Vec<_>>(), ["database"]);
+    }
+
+    #[test]
+    fn a_server_has_the_service_of_the_servers() {
+        let mut state = State::new();
+        follow(&mut state, &[member("s2", Presence::Alive, "consul")]);
+        let service = state.service_on("s2", SERVER_SERVICE).expect("it is registered");
+        assert_eq!((service.port, service.meta["raft_version"].as_str()), (8300, ""));
+        let mut upgraded = member("s2", Presence::Alive, "consul");
+        upgraded.tags.insert("build".into(), "1.14.0:".into());
+        assert_eq!(follow(&mut state, &[upgraded]), 1);
+        assert_eq!(state.service_on("s2", SERVER_SERVICE).map(|service| &*service.meta["version"]), Some("1.14.0"));
+    }
+
+    #[test]
+    fn what_an_agent_says_about_its_node_stays_until_another_machine_has_the_name() {
+        let mut state = State::new();
+        let first = member("web", Presence::Alive, "node");
+        let meta = [("rack".to_owned(), "7".to_owned())].into();
+        let node = Node { id: id_of(&first), name: "web".into(), address: "10.0.0.7".into(), meta, ..Node::default() };
+        apply(&mut state, Operation::Register(Box::new(Registration { node, ..Registration::default() })));
+        assert_eq!(follow(&mut state, std::slice::from_ref(&first)), 1);
+        let node = state.node("web").expect("it is registered");
+        assert_eq!((&*node.address, node.meta.len()), ("10.0.0.7", 1));
+        let mut second = first;
+        second.tags.insert("id".into(), "22222222-0000-4000-8000-000000000000".into());
+        assert_eq!(follow(&mut state, &[second.clone()]), 1);
+        let node = state.node("web").expect("it is registered");
+        assert_eq!((&node.id, &*node.address, node.meta.len()), (&id_of(&second), "10.0.0.1", 0));
+        assert_eq!(follow(&mut state, &[second]), 0);
+    }
+}

@@ -1,0 +1,30 @@
+//! A leader whose disk is full lets a different server lead. Otherwise nobody could write, although the others have room.
+
+use quorate_consensus::BoxFuture;
+use tracing::{info, warn};
+
+use super::{Duty, Leader, RETRY_DELAY};
+
+/// Hands over when the disk is full.
+pub(super) struct LeadWithRoom;
+
+impl Duty for LeadWithRoom {
+    fn run(&self, leader: Leader) -> BoxFuture<'_, ()> {
+        Box::pin(async move {
+            let mut status = leader.consensus().status();
+            // An error means that the server has stopped.
+            while status.wait_for(|status| status.disk_full).await.is_ok() {
+                let is_alone = leader.node().status().servers.iter().filter(|server| server.voter).count() < 2;
+                if !is_alone {
+                    match leader.consensus().transfer_leader(None).await {
+                        Ok(successor) => {
+                            info!(%successor, "the disk of this server is full, so a different one leads now")
+                        }
+                        Err(error) => warn!(%error, "the disk of this server is full, but no other one can lead"),
+                    }
+                }
+                tokio::time::sleep(RETRY_DELAY).await;
+            }
+        })
+    }
+}

@@ -1,0 +1,251 @@
+//! What the members of the gossip pool are to the cluster, as their tags say.
+//!
+//! The tags have Consul's names, so that people and tools read them as ever. A member without our own tag [`PROGRAM`] runs something
+//! else, and does not belong here.
+
+use std::collections::BTreeMap;
+use std::net::{IpAddr, SocketAddr};
+
+use quorate_gossip::wire::serf::Status;
+use quorate_state::Format;
+use uuid::Uuid;
+
+/// Names and values.
+pub type Tags = BTreeMap<String, String>;
+
+/// The tag that only Quorate has: its version.
+pub(crate) const PROGRAM: &str = "quorate";
+/// Consul's tag for a server that forms a cluster alone.
+const ALONE: &str = "bootstrap";
+const CLUSTER: &str = "cluster";
+const DATACENTER: &str = "dc";
+const EXPECTED: &str = "expect";
+const FORMAT: &str = "format";
+const ID: &str = "id";
+const PORT: &str = "port";
+pub(super) const ROLE: &str = "role";
+
+/// The role of servers.
+pub(super) const SERVER: &str = "consul";
+/// The role of client agents.
+const CLIENT: &str = "node";
+
+/// Whether a member of the pool is there.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub enum Presence {
+    /// It is there.
+    Alive,
+    /// It has said that it leaves.
+    Leaving,
+    /// It has left.
+    Left,
+    /// It does not answer.
+    Failed,
+}
+
+/// A member of the gossip pool.
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub struct Member {
+    /// Its name.
+    pub name: String,
+    /// Where its gossip is.
+    pub address: SocketAddr,
+    /// Whether it is there.
+    pub presence: Presence,
+    /// What it says about itself.
+    pub tags: Tags,
+    /// The versions that it speaks: the least, the greatest and the current one of memberlist's protocol, then of serf's.
+    pub versions: [u8; 6],
+}
+
+impl From<&quorate_gossip::pool::Member> for Member {
+    fn from(member: &quorate_gossip::pool::Member) -> Self {
+        Self {
+            name: member.name().to_string(),
+            address: member.address(),
+            presence: member.status.into(),
+            tags: member.tags(),
+            versions: member.versions(),
+        }
+    }
+}
+
+impl From<Status> for Presence {
+    fn from(status: Status) -> Self {
+        match status {
+            Status::Alive => Self::Alive,
+            Status::Leaving => Self::Leaving,
+            Status::Left => Self::Left,
+            Status::Failed => Self::Failed,
+        }
+    }
+}
+
+impl Member {
+    /// Its identity, unless it has a wrong one.
+    pub fn id(&self) -> Option<Uuid> {
+        Uuid::try_parse(self.tags.get(ID)?).ok()
+    }
+
+    /// What it is as a server; `None` if it is none.
+    pub(crate) fn server(&self) -> Option<Server> {
+        let tag = |name| self.tags.get(name);
+        if tag(ROLE)? != SERVER {
+            return None;
+        }
+        Some(Server {
+            id: self.id()?,
+            name: self.name.clone(),
+            address: SocketAddr::new(self.address.ip(), tag(PORT)?.parse().ok()?),
+            presence: self.presence,
+            cluster: tag(CLUSTER).and_then(|id| Uuid::try_parse(id).ok()),
+            expected: match tag(EXPECTED) {
+                Some(number) => number.parse().ok()?,
+                None => usize::from(tag(ALONE).is_some()),
+            },
+            format_newest: tag(FORMAT)?.parse().ok()?,
+        })
+    }
+}
+
+/// A server, as gossip knows it.
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub(crate) struct Server {
+    pub(crate) id: Uuid,
+    pub(crate) name: String,
+    /// Where it listens for other nodes.
+    pub(crate) address: SocketAddr,
+    pub(crate) presence: Presence,
+    /// The cluster that it belongs to. A new server belongs to none.
+    pub(crate) cluster: Option<Uuid>,
+    /// How many servers it expects before they form a new cluster; 0 if it only joins an existing one.
+    pub(crate) expected: usize,
+    /// The newest format that it can read.
+    pub(crate) format_newest: Format,
+}
+
+/// What this node says about itself.
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub(crate) struct Own {
+    pub(crate) id: Uuid,
+    pub(crate) datacenter: String,
+    /// The version of this program.
+    pub(crate) version: String,
+    /// The version of Consul whose interface it has.
+    pub(crate) consul_version: String,
+    pub(crate) format_newest: Format,
+    /// What it is as a server; `None` for a client agent.
+    pub(crate) server: Option<OwnServer>,
+    /// Tags that the node itself doesn't need.
+    pub(crate) others: Tags,
+}
+
+/// What this server says about itself.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub(crate) struct OwnServer {
+    pub(crate) port: u16,
+    pub(crate) expected: usize,
+    pub(crate) cluster: Option<Uuid>,
+}
+
+impl Own {
+    /// The tags of this node.
+    pub(crate) fn tags(&self) -> Tags {
+        let role = if self.server.is_some() { SERVER } else { CLIENT };
+        let mut tags: Tags = [
+            (ROLE, role),
+            (DATACENTER, &self.datacenter),
+            (PROGRAM, &self.version),
+            ("build", &format!("{}:", self.consul_version)),
+            ("segment", ""),
+            ("vsn", "2"),
+            ("vsn_max", "3"),
+            ("vsn_min", "2"),
+        ]
+        .map(|(name, value)| (name.to_owned(), value.to_owned()))
+        .into();
+        tags.insert(ID.to_owned(), self.id.to_string());
+        tags.insert(FORMAT.to_owned(), self.format_newest.to_string());
+        if let Some(server) = &self.server {
+            tags.insert(PORT.to_owned(), server.port.to_string());
+            tags.insert("raft_vsn".to_owned(), "3".to_owned());
+            match server.expected {
+                0 => None,
+                1 => tags.insert(ALONE.to_owned(), "1".to_owned()),
+                more => tags.insert(EXPECTED.to_owned(), more.to_string()),
+            };
+            tags.extend(server.cluster.map(|id| (CLUSTER.to_owned(), id.to_string())));
+        }
+        tags.extend(self.others.clone());
+        tags
+    }
+
+    /// Whether a member with these tags may be in the pool of this node, which belongs to cluster `own`; or else why not, as a sentence
+    /// for both logs. `address` is where it says it is.
+    pub(crate) fn admit(&self, name: &str, address: IpAddr, tags: &Tags, own: Option<Uuid>) -> Result<(), String> {
+        let tag = |name| tags.get(name).map(String::as_str).unwrap_or_default();
+        if tag(PROGRAM).is_empty() {
+            let program = if tag("build").is_empty() { "no agent of Quorate" } else { "an agent of Consul" };
+            return Err(format!("{name:?} at {address} is {program}; each needs a pool of its own"));
+        }
+        if tag(DATACENTER) != self.datacenter {
+            let (there, here) = (tag(DATACENTER), &self.datacenter);
+            return Err(format!("{name:?} at {address} is in datacenter {there:?}, and this pool in {here:?}"));
+        }
+        match (own, Uuid::try_parse(tag(CLUSTER)).ok()) {
+            (Some(own), Some(other)) if own != other => Err(format!(
+                "server {name:?} at {address} belongs to a different cluster ({other}, not {own}); to move it here, remove its \
+                 data directory first"
+            )),
+            _ => Ok(()),
+        }
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    fn own(server: Option<OwnServer>) -> Own {
+        Own {
+            id: Uuid::from_u128(7),
+            datacenter: "dc1".into(),
+            version: "0.2.0".into(),
+            consul_version: "1.13.9".into(),
+            format_newest: 3,
+            server,
+            others: Tags::new(),
+        }
+    }
+
+    fn member(own: &Own) -> Member {
+        let address = "10.0.0.1:8301".parse().unwrap();
+        Member { name: "n1".into(), address, presence: Presence::Alive, tags: own.tags(), versions: [1, 5, 2, 2, 5, 4] }
+    }
+
+    #[test]
+    fn a_server_is_recognised_by_its_tags() {
+        let facts = OwnServer { port: 8300, expected: 3, cluster: Some(Uuid::from_u128(9)) };
+        let server = member(&own(Some(facts))).server().expect("a server");
+        assert_eq!((server.id, server.cluster), (Uuid::from_u128(7), Some(Uuid::from_u128(9))));
+        assert_eq!((server.address, server.expected), ("10.0.0.1:8300".parse().unwrap(), 3));
+        assert_eq!(member(&own(None)).server(), None);
+        for expected in [0, 1, 5] {
+            let server = member(&own(Some(OwnServer { expected, ..facts }))).server();
+            assert_eq!(server.map(|server| server.expected), Some(expected));
+        }
+    }
+
+    #[test]
+    fn strangers_are_refused_with_the_reason() {
+        let cluster = |id| own(Some(OwnServer { port: 8300, expected: 3, cluster: Some(Uuid::from_u128(id)) }));
+        let admit = |tags: &Tags| cluster(1).admit("n2", [10, 0, 0, 2].into(), tags, Some(Uuid::from_u128(1)));
+        let refusal = |tags: &Tags| admit(tags).unwrap_err();
+        assert_eq!((admit(&own(None).tags()), admit(&cluster(1).tags())), (Ok(()), Ok(())));
+        assert!(refusal(&cluster(2).tags()).contains("belongs to a different cluster"));
+        let elsewhere = Own { datacenter: "dc2".into(), ..own(None) };
+        assert!(refusal(&elsewhere.tags()).contains("in datacenter \"dc2\""));
+        let consul = Tags::from([("role".into(), "consul".into()), ("build".into(), "1.13.9:a".into())]);
+        assert_eq!(refusal(&consul), "\"n2\" at 10.0.0.2 is an agent of Consul; each needs a pool of its own");
+    }
+}

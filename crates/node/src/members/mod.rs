@@ -1,0 +1,8 @@
+//! The members of the gossip pool: what each says about itself, and which of them are servers.
+
+mod member;
+mod servers;
+
+pub use member::{Member, Presence, Tags};
+pub(crate) use member::{Own, OwnServer, Server};
+pub(crate) use servers::{Servers, find as servers, follow as follow_servers};

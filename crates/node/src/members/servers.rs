@@ -1,0 +1,41 @@
+//! The servers that gossip knows, picked out of a pool that may have ten thousand members.
+
+use std::sync::Arc;
+use std::time::Duration;
+
+use quorate_gossip::Gossip;
+use tokio::sync::watch;
+
+use super::member::{Member, ROLE, SERVER, Server};
+
+/// How long to collect changes for each member of the pool. In a large one something always changes, and looking at all members takes time.
+const COLLECT_PER_MEMBER: Duration = Duration::from_micros(50);
+
+/// The servers, by their ids.
+pub(crate) type Servers = watch::Receiver<Arc<[Server]>>;
+
+/// The servers among the members.
+pub(crate) fn find(gossip: &Gossip) -> Arc<[Server]> {
+    let members = gossip.members();
+    let servers = members.iter().filter(|member| member.has_tag(ROLE, SERVER));
+    let mut servers: Vec<Server> = servers.filter_map(|member| Member::from(member).server()).collect();
+    servers.sort_by_key(|server| server.id);
+    servers.into()
+}
+
+/// Keeps the list of servers as the pool says. Ends with the pool.
+pub(crate) async fn follow(gossip: Gossip, servers: watch::Sender<Arc<[Server]>>) {
+    let mut changes = gossip.changes();
+    while changes.changed().await.is_ok() {
+        let found = find(&gossip);
+        servers.send_if_modified(|known| {
+            let is_new = **known != *found;
+            if is_new {
+                *known = found;
+            }
+            is_new
+        });
+        let members = u32::try_from(gossip.members().len()).unwrap_or(u32::MAX);
+        tokio::time::sleep(COLLECT_PER_MEMBER * members).await;
+    }
+}

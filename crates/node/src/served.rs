@@ -1,0 +1,33 @@
+//! What becomes of a request.
+
+use quorate_consensus::BoxFuture;
+
+use crate::error::Refusal;
+use crate::request::Reply;
+
+/// What becomes of a request.
+pub enum Served {
+    /// It is answered.
+    Now(Result<Reply, Refusal>),
+    /// The answer may take minutes.
+    Later(Waiting),
+}
+
+/// The reply to a request that waits. Dropping it ends the wait.
+pub type Waiting = BoxFuture<'static, Result<Reply, Refusal>>;
+
+impl Served {
+    /// The reply, once it is there.
+    pub async fn reply(self) -> Result<Reply, Refusal> {
+        match self {
+            Self::Now(reply) => reply,
+            Self::Later(waiting) => waiting.await,
+        }
+    }
+}
+
+/// A server answered what does not belong to the request.
+pub(crate) fn unexpected_reply(reply: &Reply) -> Refusal {
+    tracing::error!(?reply, "a server gave an answer that does not belong to the request");
+    Refusal::Other("a server gave an answer that does not belong to the request".to_owned())
+}

@@ -1,0 +1,69 @@
+//! Commits operations. Only the leader can.
+
+use quorate_consensus::{Command as Proposal, Consensus, NodeId, Role};
+use quorate_state::{Command, Operation, Refusal, Response};
+use tokio::time::Instant;
+
+use crate::application::Replicated;
+use crate::clocks::Clocks;
+use crate::codec;
+use crate::error::ProposeError;
+use crate::handle::Handle;
+
+impl Handle {
+    /// Commits and applies an operation, and returns the state's response. If there is no leader, waits a little for
+    /// one.
+    pub(crate) async fn commit(&self, operation: &Operation, term: Option<u64>) -> Result<Response, ProposeError> {
+        let metrics = self.metrics();
+        metrics.proposals.increment();
+        let started = Instant::now();
+        let deadline = self.patience(started);
+        let response = loop {
+            // Each attempt gets a new timestamp, or the waiting time would shorten the deadlines that the command sets.
+            match self.propose_once(operation, term).await {
+                Err(ProposeError::NotLeader { leader: None }) if Instant::now() < deadline => {
+                    self.next_try(deadline).await;
+                }
+                applied => break applied?,
+            }
+        };
+        metrics.commit_time.record_duration(started.elapsed());
+        Ok(response)
+    }
+
+    async fn propose_once(&self, operation: &Operation, term: Option<u64>) -> Result<Response, ProposeError> {
+        let Some(consensus) = self.consensus() else {
+            return Err(ProposeError::NotLeader { leader: self.server_to_ask() });
+        };
+        let now_ms = self.command_time_ms(consensus)?;
+        let bytes = match codec::encode_operation(now_ms, operation, self.published().format()) {
+            Ok(bytes) => bytes,
+            Err(error) => return Ok(Response::Refused(Refusal::Invalid(error.to_string()))),
+        };
+        // This server applies the original command; only the others decode it.
+        let command = Proposal::with_bytes(Command { now_ms, operation: operation.clone() }, bytes);
+        let applied = match term {
+            None => consensus.propose(command).await,
+            Some(term) => consensus.propose_in_term(command, term).await,
+        };
+        Ok(applied?.response)
+    }
+
+    /// The timestamp for a command proposed now. Only a leader can provide one: with any other, a lock delay could end
+    /// too early.
+    pub(crate) fn command_time_ms(&self, consensus: &Consensus<Replicated>) -> Result<u64, ProposeError> {
+        let term = {
+            let status = consensus.status();
+            let status = status.borrow();
+            if status.role != Role::Leader && status.role != Role::Stopped {
+                let leader = status.leader.filter(|leader| *leader != status.id);
+                let known = |id: NodeId| Some((id, status.members.members.get(&id)?.clone()));
+                return Err(ProposeError::NotLeader { leader: leader.and_then(known) });
+            }
+            status.term
+        };
+        let wall_ms = self.host().wall.now_ms();
+        let clocks = Clocks { monotonic: Instant::now(), wall_ms, state_ms: self.published().clock_ms() };
+        Ok(self.shared().clock.now_ms(term, clocks))
+    }
+}

@@ -1,0 +1,64 @@
+//! Three servers and two client agents that find each other, talk and fail.
+
+mod views;
+mod waits;
+mod world;
+
+use std::time::Duration;
+
+use quorate_node::{Answer, Consistency, NodeId, Question};
+use world::*;
+
+#[tokio::test(start_paused = true)]
+async fn a_client_agent_reads_what_another_one_wrote() {
+    let world = World::start().await;
+    world.write(4, "a", "1").await.unwrap();
+    assert_eq!(world.read(5, "a").await.unwrap(), "1");
+}
+
+/// How long client agents can't write because of what `harm` does to a server.
+async fn outage(world: &World, harm: impl Fn(&World, u8)) -> Duration {
+    let mut longest = Duration::ZERO;
+    for server in SERVERS {
+        harm(world, server);
+        for client in CLIENTS {
+            // Each attempt that fails must do so soon, too.
+            let written = until("it can write again", async || world.write(client, "a", "1").await.is_ok());
+            longest = longest.max(timed(written).await.1);
+        }
+        world.mend();
+        world.thaw(server);
+        tokio::time::sleep(Duration::from_secs(30)).await;
+    }
+    longest
+}
+
+#[tokio::test(start_paused = true)]
+async fn client_agents_soon_turn_to_a_different_server() {
+    let world = World::start().await;
+    let frozen = outage(&world, |world, server| world.freeze(server)).await;
+    assert!(frozen < Duration::from_millis(2_500), "a server was frozen, and nobody could write for {frozen:?}");
+    let leaderless = outage(&world, |world, server| world.cut(server, &SERVERS)).await;
+    assert!(leaderless < Duration::from_millis(2_500), "a server was cut off from the others: {leaderless:?}");
+    let cut = outage(&world, |world, server| world.cut(server, &[1, 2, 3, 4, 5])).await;
+    assert!(cut < Duration::from_millis(4_000), "a server was cut off from everyone: {cut:?}");
+    world.kill(world.leader());
+    let (_, dead) = timed(until("it can write again", async || world.write(4, "a", "2").await.is_ok())).await;
+    assert!(dead < Duration::from_millis(1_500), "the leader died: {dead:?}");
+}
+
+#[tokio::test(start_paused = true)]
+async fn the_catalog_has_the_coordinates_of_all_nodes() {
+    let world = World::start().await;
+    until("all nodes have reported", async || {
+        let answered = world.ask(4, now(Question::Coordinates(None), Consistency::Default)).await.unwrap();
+        matches!(&answered.answer.answer, Answer::Coordinates(found) if found.len() == 5)
+    })
+    .await;
+}
+
+#[tokio::test(start_paused = true)]
+async fn founders_that_were_interrupted_form_their_cluster_after_all() {
+    let world = World::start_in(Some(NodeId::from_u128(1))).await;
+    assert!(SERVERS.contains(&world.leader()));
+}

@@ -1,0 +1,91 @@
+//! What a client agent answers by itself.
+
+use std::time::Duration;
+
+use quorate_node::{
+    Answer, Ask, Caller, Consistency, FilterText, HealthQuestion, NodeMeta, Question, Subject, Tags, View,
+};
+use quorate_state::{Deregistration, Node, Operation, Registration, Service};
+
+use crate::world::*;
+
+fn register(node: &str, service: &str) -> Operation {
+    let node = Node { name: node.into(), address: "10.1.0.1".into(), ..Node::default() };
+    let service = Service { name: service.into(), ..Service::default() };
+    Operation::Register(Box::new(Registration { node, service: Some(service), ..Registration::default() }))
+}
+
+fn health(consistency: Consistency) -> Ask {
+    let question = HealthQuestion {
+        service: "Web".into(),
+        tags: Tags::default(),
+        only_passing: true,
+        is_imported: false,
+        meta: NodeMeta::default(),
+        filter: FilterText::default(),
+    };
+    now(Question::Health(Box::new(question)), consistency)
+}
+
+fn at_most(seconds: u64) -> Consistency {
+    Consistency::Stale(Some(Duration::from_secs(seconds)))
+}
+
+/// What a client agent knows now.
+fn view(world: &World, client: u8) -> View {
+    world.node(client).view_now(&Caller::anonymous(), Consistency::STALE).expect("it takes no waiting")
+}
+
+/// On how many nodes a client agent knows a service to be; `None` if it knows nothing.
+fn known(world: &World, client: u8, service: &str) -> Option<usize> {
+    Some(view(world, client).about_service(service)?.instances(service).count())
+}
+
+#[tokio::test(start_paused = true)]
+async fn a_service_is_followed_once_it_was_asked_for() {
+    let world = World::start().await;
+    world.propose(5, register("one", "web")).await;
+    assert_eq!(known(&world, 4, "web"), None);
+    let subjects = vec![Subject::service("WEB"), Subject::node("one"), Subject::Address([10, 1, 0, 1].into())];
+    let learnt = world.node(4).complete(view(&world, 4), Consistency::STALE, subjects).await.unwrap();
+    assert_eq!(learnt.about_service("web").map(|state| state.instances("web").count()), Some(1));
+    assert!(learnt.about_node("One").is_some_and(|state| state.node("one").is_some()));
+    assert_eq!(
+        learnt.about_address([10, 1, 0, 1].into()).map(|state| state.nodes_at([10, 1, 0, 1].into()).count()),
+        Some(1)
+    );
+    let index = view(&world, 4).index();
+    for (node, count) in [("two", 2), ("three", 3)] {
+        world.propose(5, register(node, "web")).await;
+        let ((), lag) = timed(until("it is known", async || known(&world, 4, "web") == Some(count))).await;
+        assert!(lag < Duration::from_millis(50), "{lag:?}");
+    }
+    let gone = Deregistration { node: "one".into(), ..Deregistration::default() };
+    world.propose(5, Operation::Deregister(gone)).await;
+    until("it is gone", async || known(&world, 4, "web") == Some(2)).await;
+    until("it is gone", async || view(&world, 4).about_node("one").is_some_and(|state| state.node("one").is_none()))
+        .await;
+    assert!(view(&world, 4).index() > index);
+}
+
+#[tokio::test(start_paused = true)]
+async fn stale_questions_are_answered_without_servers_for_as_long_as_they_allow() {
+    let world = World::start().await;
+    world.propose(5, register("one", "web")).await;
+    let count = async |consistency| {
+        let answered = world.ask(4, health(consistency)).await.ok()?;
+        let Answer::Health(instances) = &answered.answer.answer else { panic!("{answered:?}") };
+        Some((instances.len(), answered.freshness))
+    };
+    let (instances, fresh) = count(Consistency::STALE).await.expect("it is answered");
+    assert_eq!((instances, fresh.known_leader, fresh.last_contact_ms), (1, true, 0));
+    SERVERS.iter().for_each(|server| world.kill(*server));
+    tokio::time::sleep(Duration::from_secs(60)).await;
+    let (instances, old) = count(at_most(100)).await.expect("it is answered");
+    assert_eq!((instances, old.known_leader), (1, false));
+    assert!((55_000..70_000).contains(&old.last_contact_ms), "{old:?}");
+    for consistency in [at_most(30), Consistency::Default, Consistency::Consistent] {
+        let (answer, waited) = timed(count(consistency)).await;
+        assert!(answer.is_none() && waited < Duration::from_secs(1), "{consistency:?} {waited:?}");
+    }
+}

@@ -1,0 +1,106 @@
+//! Questions that wait for a change, on a client agent.
+
+use std::time::Duration;
+
+use futures_util::future::join_all;
+use quorate_base::memory_network::Weather;
+use quorate_node::{Answer, Ask, Consistency, Question};
+
+use crate::world::*;
+
+const LONG: Duration = Duration::from_secs(300);
+
+fn key() -> Ask {
+    now(Question::Key("a".into()), Consistency::Default)
+}
+
+#[tokio::test(start_paused = true)]
+async fn identical_ones_share_one_at_a_server_and_keep_their_deadlines() {
+    let world = World::start().await;
+    world.write(4, "a", "1").await.unwrap();
+    let seen = world.ask(4, key()).await.unwrap().answer.index;
+    let waits = join_all((0..20).map(|_| world.ask(4, newer(key(), seen, LONG))));
+    let impatient = timed(world.ask(4, newer(key(), seen, Duration::from_secs(5))));
+    let write = async {
+        tokio::time::sleep(Duration::from_secs(10)).await;
+        assert_eq!(SERVERS.map(|server| world.waits_at(server)).iter().sum::<u64>(), 1);
+        world.write(5, "a", "2").await.unwrap();
+    };
+    let (answers, (early, waited), ()) = tokio::join!(waits, impatient, write);
+    for answered in answers {
+        let answer = answered.unwrap().answer;
+        assert!(answer.index > seen && matches!(&answer.answer, Answer::Key(Some(entry)) if &*entry.value == b"2"));
+    }
+    assert_eq!(early.unwrap().answer.index, seen);
+    assert_eq!(waited.as_secs(), 5);
+    until("nothing waits", async || SERVERS.iter().all(|server| world.waits_at(*server) == 0)).await;
+}
+
+#[tokio::test(start_paused = true)]
+async fn quiet_servers_know_that_their_leader_is_there() {
+    let world = World::start().await;
+    world.write(4, "a", "1").await.unwrap();
+    let seen = world.ask(4, key()).await.unwrap().answer.index;
+    let minute = Duration::from_secs(60);
+    for server in SERVERS {
+        let (answered, waited) = timed(world.ask(server, newer(key(), seen, minute))).await;
+        assert_eq!((answered.unwrap().answer.index, waited.as_secs()), (seen, 60), "nothing has changed");
+        let stale = world.ask(server, now(Question::Key("a".into()), Consistency::STALE)).await.unwrap();
+        assert!(stale.freshness.known_leader && stale.freshness.last_contact_ms < 500, "{:?}", stale.freshness);
+    }
+}
+
+#[tokio::test(start_paused = true)]
+async fn a_lost_server_is_replaced_unnoticed() {
+    let world = World::start().await;
+    world.write(4, "a", "1").await.unwrap();
+    let seen = world.ask(4, key()).await.unwrap().answer.index;
+    let wait = timed(world.ask(4, newer(key(), seen, LONG)));
+    let harm = async {
+        let there = || SERVERS.into_iter().find(|server| world.waits_at(*server) == 1);
+        until("it waits at a server", async || there().is_some()).await;
+        let first = there().unwrap();
+        world.kill(first);
+        let moved = || SERVERS.into_iter().any(|server| server != first && world.waits_at(server) == 1);
+        until("it waits at another one", async || moved()).await;
+        until("there is a leader", async || world.write(5, "a", "2").await.is_ok()).await;
+    };
+    let ((answered, waited), ()) = tokio::join!(wait, harm);
+    assert!(answered.unwrap().answer.index > seen && waited < Duration::from_secs(5), "{waited:?}");
+}
+
+#[tokio::test(start_paused = true)]
+async fn an_answer_has_everything_that_was_acknowledged_before_the_question() {
+    let world = World::start().await;
+    // So an answer to an earlier question is often still on its way.
+    world.set_weather(Weather { slow_per_mille: 300, slow_ms: 50, ..Weather::FAIR });
+    for round in 0..50 {
+        let seen = world.ask(4, key()).await.unwrap().answer.index;
+        let earlier = world.ask(4, newer(key(), seen, LONG));
+        let later = async {
+            for value in ["first", "second"] {
+                world.write(5, "a", &format!("{value} {round}")).await.unwrap();
+            }
+            world.ask(4, newer(key(), seen, LONG)).await
+        };
+        let (_, later) = tokio::join!(earlier, later);
+        let Answer::Key(Some(entry)) = &later.unwrap().answer.answer else { panic!("the key exists") };
+        assert_eq!(String::from_utf8_lossy(&entry.value), format!("second {round}"));
+    }
+}
+
+#[tokio::test(start_paused = true)]
+async fn a_stale_answer_is_never_older_than_the_one_that_its_client_has() {
+    let world = World::start().await;
+    world.write(4, "a", "1").await.unwrap();
+    let follower = SERVERS.into_iter().find(|server| *server != world.leader()).unwrap();
+    let others: Vec<u8> = (1..=5).filter(|number| *number != follower).collect();
+    world.cut(follower, &others);
+    until("there is a new value", async || world.write(5, "a", "2").await.is_ok()).await;
+    let seen = world.ask(5, key()).await.unwrap().answer.index;
+    let stale = Ask { consistency: Consistency::STALE, ..key() };
+    assert!(world.ask(follower, stale.clone()).await.unwrap().answer.index < seen, "it knows only the first one");
+    // The client moves to the server that is cut off, which ends all waits when it misses its leader.
+    let moved = world.ask(follower, newer(stale, seen, LONG)).await;
+    assert!(moved.is_err(), "{moved:?}");
+}

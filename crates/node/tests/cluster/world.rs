@@ -1,0 +1,299 @@
+//! A cluster in one process: machines with real nodes on a network and on disks in memory, with a paused clock.
+//!
+//! Machines 1 to 3 are servers, 4 and 5 are client agents; machine N is at 10.0.0.N. Each can be killed, frozen or cut off.
+
+use std::future::Future;
+use std::net::IpAddr;
+use std::pin::Pin;
+use std::sync::atomic::{AtomicBool, Ordering};
+use std::sync::{Arc, Mutex};
+use std::task::{Context, Poll, Waker};
+use std::time::Duration;
+
+use quorate_base::host::{Spawn, Task};
+use quorate_base::memory_network::Weather;
+use quorate_base::metrics::{Registry, Value};
+use quorate_base::{Host, MemoryDisk, MemoryNetwork};
+use quorate_node::*;
+use quorate_peer::{Limits, Tls, TlsSettings};
+use quorate_state::{KeyOperation, KeyValue, KeyVerb, Node, Operation, Registration, Response};
+use tokio::time::{Instant, sleep, timeout};
+
+/// Longer than anything that a test waits for. The clock jumps when nothing else happens, so this costs no time.
+const PATIENCE: Duration = Duration::from_secs(60);
+
+pub(crate) const SERVERS: [u8; 3] = [1, 2, 3];
+pub(crate) const CLIENTS: [u8; 2] = [4, 5];
+
+/// The cluster.
+pub(crate) struct World {
+    network: MemoryNetwork,
+    machines: Vec<Machine>,
+}
+
+/// A machine with its node.
+struct Machine {
+    node: Handle,
+    metrics: Registry,
+    life: Arc<Life>,
+    /// Keeps the node's port open.
+    _cluster: Cluster,
+}
+
+impl World {
+    /// Starts all machines, and returns when the client agents can write.
+    pub(crate) async fn start() -> Self {
+        Self::start_in(None).await
+    }
+
+    /// The same for servers that have noted that they belong to a cluster, but have nothing of it.
+    pub(crate) async fn start_in(cluster: Option<NodeId>) -> Self {
+        let network = MemoryNetwork::new(1);
+        let mut machines = Vec::new();
+        for number in SERVERS.into_iter().chain(CLIENTS) {
+            machines.push(Machine::start(&network, number, cluster.filter(|_| SERVERS.contains(&number))).await);
+        }
+        let world = Self { network, machines };
+        for client in CLIENTS {
+            until("it can write", async || world.write(client, "started", "").await.is_ok()).await;
+        }
+        world
+    }
+
+    /// The node of a machine.
+    pub(crate) fn node(&self, number: u8) -> &Handle {
+        &self.machines[usize::from(number) - 1].node
+    }
+
+    /// The server that leads.
+    pub(crate) fn leader(&self) -> u8 {
+        SERVERS.into_iter().find(|number| self.node(*number).status().leads()).expect("one of them leads")
+    }
+
+    /// Ends a machine at once.
+    pub(crate) fn kill(&self, number: u8) {
+        self.life(number).set(Power::Off);
+        self.network.crash(ip(number));
+    }
+
+    /// Stops all tasks of a machine. Its system still accepts connections.
+    pub(crate) fn freeze(&self, number: u8) {
+        self.life(number).set(Power::Frozen);
+    }
+
+    /// Lets a frozen machine go on.
+    pub(crate) fn thaw(&self, number: u8) {
+        self.life(number).set(Power::On);
+    }
+
+    /// Cuts a machine off from these, in both directions.
+    pub(crate) fn cut(&self, number: u8, others: &[u8]) {
+        for other in others.iter().filter(|other| **other != number) {
+            self.network.cut(ip(number), ip(*other));
+            self.network.cut(ip(*other), ip(number));
+        }
+    }
+
+    /// Mends all cuts.
+    pub(crate) fn mend(&self) {
+        self.network.mend();
+    }
+
+    /// How many questions wait for a change at a server.
+    pub(crate) fn waits_at(&self, server: u8) -> u64 {
+        self.node(server).refresh_metrics();
+        let readings = self.machines[usize::from(server) - 1].metrics.read().readings;
+        let waits = readings.iter().find(|reading| reading.name.name == "consul.rpc.queries_blocking");
+        match waits.map(|reading| &reading.value) {
+            Some(Value::Gauge(waits)) => *waits as u64,
+            other => panic!("{other:?}"),
+        }
+    }
+
+    /// Makes the network worse.
+    pub(crate) fn set_weather(&self, weather: Weather) {
+        self.network.set_weather(weather);
+    }
+
+    fn life(&self, number: u8) -> &Life {
+        &self.machines[usize::from(number) - 1].life
+    }
+
+    /// Has a node write a key.
+    pub(crate) async fn write(&self, by: u8, key: &str, value: &str) -> Result<(), ProposeError> {
+        let value = KeyValue { value: value.as_bytes().into(), flags: 0 };
+        let operation = Operation::Key(KeyOperation { key: key.into(), verb: KeyVerb::Set(value) });
+        self.node(by).propose(operation).await.map(drop)
+    }
+
+    /// Has a node read a key, as fresh as can be.
+    pub(crate) async fn read(&self, by: u8, key: &str) -> Result<String, Refusal> {
+        let answered = self.ask(by, now(Question::Key(key.into()), Consistency::Default)).await?;
+        match &answered.answer.answer {
+            Answer::Key(Some(entry)) => Ok(String::from_utf8_lossy(&entry.value).into_owned()),
+            other => panic!("{other:?}"),
+        }
+    }
+
+    /// Has a node change the catalog.
+    pub(crate) async fn propose(&self, by: u8, operation: Operation) {
+        let response = self.node(by).propose(operation).await.expect("it is committed");
+        assert!(matches!(response, Response::Done), "{response:?}");
+    }
+
+    /// Asks a node.
+    pub(crate) async fn ask(&self, node: u8, ask: Ask) -> Result<Answered, Refusal> {
+        match self.node(node).serve(Request::local(Body::Ask(ask))).await.reply().await? {
+            Reply::Answered(answered) => Ok(answered),
+            other => panic!("{other:?}"),
+        }
+    }
+}
+
+/// A question that is answered immediately.
+pub(crate) fn now(question: Question, consistency: Consistency) -> Ask {
+    Ask { question, consistency, wait: None, near: None }
+}
+
+/// The same, waiting for an answer that is newer than `seen`.
+pub(crate) fn newer(ask: Ask, seen: u64, at_most: Duration) -> Ask {
+    Ask { wait: Some(Wait { seen, at_most }), ..ask }
+}
+
+/// Waits until something is so.
+pub(crate) async fn until(what: &str, is_so: impl AsyncFn() -> bool) {
+    let reached = async {
+        while !is_so().await {
+            sleep(Duration::from_millis(1)).await;
+        }
+    };
+    timeout(PATIENCE, reached).await.unwrap_or_else(|_| panic!("never happened: {what}"));
+}
+
+/// How long something takes.
+pub(crate) async fn timed<T>(work: impl Future<Output = T>) -> (T, Duration) {
+    let started = Instant::now();
+    (work.await, started.elapsed())
+}
+
+fn ip(number: u8) -> IpAddr {
+    [10, 0, 0, number].into()
+}
+
+impl Machine {
+    async fn start(network: &MemoryNetwork, number: u8, known: Option<NodeId>) -> Self {
+        let (disk, life) = (MemoryDisk::new(64 << 20), Arc::new(Life::default()));
+        let host = Host {
+            disk: Arc::new(disk),
+            network: network.switch_on(ip(number), life.powered.clone()),
+            tasks: Arc::new(Tasks(life.clone())),
+            ..Host::real()
+        };
+        host.disk.create_directory("/".as_ref()).expect("the disk is empty");
+        let metrics = Registry::default();
+        let (config, cluster) =
+            (config(number, metrics.clone()), ClusterConfig { cluster: known, ..cluster(&host, number) });
+        let (node, cluster) = start_cluster(config, cluster, Vec::new(), &host).await.expect("it starts");
+        Self { node, metrics, life, _cluster: cluster }
+    }
+}
+
+fn config(number: u8, metrics: Registry) -> Config {
+    let (id, name) = (NodeId::from_u128(number.into()), format!("n{number}"));
+    let consensus = ConsensusConfig { log_writer: LogWriter::Inline, ..ConsensusConfig::new(id, "/raft") };
+    let node = Node { id: id.to_string(), name: name.clone(), address: ip(number).to_string(), ..Node::default() };
+    Config {
+        consensus: SERVERS.contains(&number).then(|| consensus.with_segment_bytes(1 << 20)),
+        registration: Registration { node, ..Registration::default() },
+        ..Config::new(id, name, metrics)
+    }
+}
+
+fn cluster(host: &Host, number: u8) -> ClusterConfig {
+    let first = format!("{}:8301", ip(SERVERS[0]));
+    ClusterConfig {
+        is_allowed: std::sync::Arc::new(|_| true),
+        bind: (ip(number), 8300).into(),
+        expected: SERVERS.len(),
+        cluster: None,
+        keep_cluster: Arc::new(|_| Ok(())),
+        gossip: quorate_gossip::Settings::new(format!("n{number}"), (ip(number), 8301).into()),
+        tls: Arc::new(Tls::new(host, TlsSettings::default()).expect("nothing to check")),
+        limits: Limits::default(),
+        join: Vec::new(),
+        retry_join: Joining { addresses: vec![first], interval: Duration::from_secs(1), retries_max: 0 },
+        coordinates: CoordinateConfig::default(),
+        version: "0.0.0".into(),
+        consul_version: "0.0.0".into(),
+        tags: PoolTags::new(),
+    }
+}
+
+/// What happens to the tasks of a machine.
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
+enum Power {
+    #[default]
+    On,
+    Frozen,
+    Off,
+}
+
+/// Runs the tasks of a machine as long as it has power.
+struct Life {
+    powered: Arc<AtomicBool>,
+    /// With the tasks that wait for the machine to go on.
+    state: Mutex<(Power, Vec<Waker>)>,
+}
+
+impl Default for Life {
+    fn default() -> Self {
+        Self { powered: Arc::new(AtomicBool::new(true)), state: Mutex::default() }
+    }
+}
+
+impl Life {
+    fn set(&self, power: Power) {
+        self.powered.store(power != Power::Off, Ordering::Release);
+        let mut state = self.state.lock().unwrap();
+        state.0 = power;
+        state.1.drain(..).for_each(Waker::wake);
+    }
+
+    /// Whether a task may run now, may run later, or never will.
+    fn admit(&self, context: &Context<'_>) -> Power {
+        let mut state = self.state.lock().unwrap();
+        if state.0 == Power::Frozen {
+            state.1.push(context.waker().clone());
+        }
+        state.0
+    }
+}
+
+struct Tasks(Arc<Life>);
+
+impl Spawn for Tasks {
+    #[allow(clippy::disallowed_methods, reason = "this is the test's side of the seam")]
+    fn spawn(&self, task: Task) {
+        tokio::spawn(Mortal(self.0.clone(), task));
+    }
+
+    fn spawn_blocking(&self, work: Box<dyn FnOnce() + Send + 'static>) {
+        // In a task of its own, so that the caller continues first, as on a real machine.
+        self.spawn(Box::pin(async move { work() }));
+    }
+}
+
+/// A task of a machine.
+struct Mortal(Arc<Life>, Task);
+
+impl Future for Mortal {
+    type Output = ();
+
+    fn poll(mut self: Pin<&mut Self>, context: &mut Context<'_>) -> Poll<()> {
+        match self.0.admit(context) {
+            Power::On => self.1.as_mut().poll(context),
+            Power::Frozen => Poll::Pending,
+            Power::Off => Poll::Ready(()),
+        }
+    }
+}

@@ -1,0 +1,172 @@
+//! Greets the nodes that connect to this one, and refuses those that don't belong here.
+
+use std::net::SocketAddr;
+use std::sync::Arc;
+use std::time::Duration;
+
+use quorate_base::network::Stream;
+use tokio::io::{AsyncReadExt as _, AsyncWriteExt as _};
+use tokio::time::timeout;
+
+use crate::foreign;
+use crate::greet::{self, GreetError};
+use crate::identity::{Identity, Role};
+use crate::inbound::Peer;
+use crate::local::Local;
+use crate::quota::{Limits, Place, Quota};
+use crate::turns::Turns;
+use crate::wire::{Greeting, PROTOCOL, SECURED, VERSION_NEWEST, VERSION_OLDEST};
+
+/// How long a refused caller may take to read why.
+const DENIAL_TIMEOUT: Duration = Duration::from_secs(1);
+
+/// What this node needs to greet others.
+pub(crate) struct Greeter {
+    local: Arc<Local>,
+    turns: Turns,
+    calls_max: u32,
+    servers: Arc<Quota>,
+    clients: Arc<Quota>,
+}
+
+/// A connection whose other side belongs here.
+pub(crate) struct Accepted {
+    pub(crate) stream: Box<dyn Stream>,
+    pub(crate) peer: Peer,
+    /// The quota of its role.
+    pub(crate) quota: Arc<Quota>,
+    pub(crate) place: Place,
+}
+
+/// Why a connection was refused, for the log.
+#[derive(Debug, thiserror::Error)]
+pub(crate) enum NotAccepted {
+    #[error("it is {0}")]
+    Foreign(&'static str),
+    #[error("{0}")]
+    Denied(String),
+    /// Its certificate is not accepted, or it doesn't accept ours.
+    #[error("TLS failed: {0}")]
+    Tls(String),
+    /// It ended, or sent nonsense. Port scanners do that.
+    #[error(transparent)]
+    Failed(GreetError),
+}
+
+impl From<GreetError> for NotAccepted {
+    fn from(error: GreetError) -> Self {
+        match error {
+            GreetError::Tls(error) => Self::Tls(error.to_string()),
+            error => Self::Failed(error),
+        }
+    }
+}
+
+impl From<std::io::Error> for NotAccepted {
+    fn from(error: std::io::Error) -> Self {
+        GreetError::from(error).into()
+    }
+}
+
+impl Greeter {
+    pub(crate) fn new(local: Arc<Local>, limits: Limits) -> Self {
+        let turns = Turns::new(local.host.clone());
+        let [servers, clients] = [(); 2].map(|()| Arc::new(Quota::new(limits)));
+        Self { local, turns, calls_max: limits.calls_per_connection_max, servers, clients }
+    }
+
+    /// Finds out who is calling, and whether it may.
+    pub(crate) async fn greet(
+        &self,
+        mut stream: Box<dyn Stream>,
+        address: SocketAddr,
+    ) -> Result<Accepted, NotAccepted> {
+        let tls = self.local.tls.current();
+        let mut doubt = None;
+        let mut first = stream.read_u8().await?;
+        if first == SECURED {
+            if !tls.is_offered() {
+                let text = "this server has no certificate and accepts only connections without TLS";
+                return deny(stream, text.to_owned()).await;
+            }
+            greet::write(&mut stream, &[], &Greeting::Secured).await?;
+            (stream, doubt) = self.turns.run(tls.accept(stream)).await?;
+            first = stream.read_u8().await?;
+        } else if first == PROTOCOL && tls.is_required {
+            // Read first: unread bytes would reset the connection, and the caller would never see the reason.
+            greet::read(&mut stream).await?;
+            let text = "this server accepts only connections with TLS (its verify_incoming is set); \
+                        set verify_outgoing on the calling node";
+            return deny(stream, text.to_owned()).await;
+        }
+        if first != PROTOCOL {
+            return Err(NotAccepted::Foreign(foreign::name(first).unwrap_or("TLS within TLS")));
+        }
+        let Greeting::Hello { oldest, newest, identity } = greet::read(&mut stream).await? else {
+            return deny(stream, "it did not begin with a hello".to_owned()).await;
+        };
+        let here = self.local.identity();
+        let quota = match identity.role {
+            Role::Server => &self.servers,
+            Role::Client => &self.clients,
+        };
+        let accepted = choose_version(oldest, newest).and_then(|version| {
+            check(&here, &identity, doubt)?;
+            Ok((version, quota.connect(address.ip())?))
+        });
+        let (version, place) = match accepted {
+            Ok(accepted) => accepted,
+            Err(text) => return deny(stream, text).await,
+        };
+        let welcome = Greeting::Welcome { version, calls_max: self.calls_max, identity: here };
+        greet::write(&mut stream, &[], &welcome).await?;
+        Ok(Accepted { stream, peer: Peer { identity, address }, quota: quota.clone(), place })
+    }
+}
+
+/// The newest version that both sides speak.
+fn choose_version(oldest: u8, newest: u8) -> Result<u8, String> {
+    let version = newest.min(VERSION_NEWEST);
+    if version >= oldest.max(VERSION_OLDEST) {
+        return Ok(version);
+    }
+    Err(format!(
+        "this server speaks versions {VERSION_OLDEST} to {VERSION_NEWEST} of the protocol between nodes, and the calling \
+         node {oldest} to {newest}; upgrade the older one"
+    ))
+}
+
+/// Whether the caller belongs here. `doubt` says why it can't be a server.
+fn check(here: &Identity, caller: &Identity, doubt: Option<String>) -> Result<(), String> {
+    if here.datacenter != caller.datacenter {
+        let (here, there) = (&here.datacenter, &caller.datacenter);
+        return Err(format!("this server is in datacenter {here:?}, and the calling node in {there:?}"));
+    }
+    if let (Some(here), Some(there)) = (here.cluster, caller.cluster)
+        && here != there
+    {
+        return Err(format!(
+            "this server belongs to cluster {here}, and the calling node to cluster {there}, which was formed separately; \
+             to move a server from one to the other, stop it, delete its data directory and start it again"
+        ));
+    }
+    match doubt {
+        Some(doubt) if caller.role == Role::Server => Err(format!("{caller} is not accepted as a server: {doubt}")),
+        _ => Ok(()),
+    }
+}
+
+/// Tells the caller why it is refused.
+async fn deny<T>(mut stream: Box<dyn Stream>, text: String) -> Result<T, NotAccepted> {
+    let denial = Greeting::Denial(text.clone());
+    let told = async {
+        greet::write(&mut stream, &[], &denial).await?;
+        stream.shutdown().await?;
+        // Until the caller has closed the connection, it may not have read the reason.
+        while stream.read(&mut [0; 256]).await? > 0 {}
+        std::io::Result::Ok(())
+    };
+    // The log has the reason, whether the caller reads it or not.
+    let _ = timeout(DENIAL_TIMEOUT, told).await;
+    Err(NotAccepted::Denied(text))
+}

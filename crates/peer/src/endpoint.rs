@@ -1,0 +1,107 @@
+//! This node's end of all connections to others: it makes calls and, if it listens, answers them.
+
+use std::io;
+use std::net::SocketAddr;
+use std::sync::Arc;
+use std::time::Duration;
+
+use bytes::Bytes;
+use quorate_base::Host;
+use quorate_base::metrics::Registry;
+use tokio::time::Instant;
+use uuid::Uuid;
+
+use crate::dial::Target;
+use crate::error::CallError;
+use crate::identity::Identity;
+use crate::inbound::Handler;
+use crate::links::Links;
+use crate::local::Local;
+use crate::metrics::Metrics;
+use crate::monitor::Monitor;
+use crate::outbound::{Call, NotStarted, Outbound};
+use crate::quota::Limits;
+use crate::server::Server;
+use crate::stream::CallStream;
+use crate::tls::Tls;
+
+/// How long a call waits for a connection that is being opened. A frozen machine accepts it and then says nothing, while a different one could
+/// do what is asked. The attempt goes on, for later calls.
+const CONNECTION_WAIT: Duration = Duration::from_millis(500);
+
+/// Calls other nodes, each over the one connection to that node, and answers their calls. Clones share all of it.
+///
+/// A connection is opened for the first call and kept until it has been idle for five minutes.
+#[derive(Clone)]
+pub struct Endpoint {
+    local: Arc<Local>,
+    links: Arc<Links>,
+}
+
+impl Endpoint {
+    /// An endpoint without connections. They will live on the runtime on which this is called, whatever thread makes the
+    /// calls. `identity` is what this node says about itself.
+    pub fn new(host: Host, identity: Identity, tls: Arc<Tls>, registry: &Registry) -> Self {
+        let metrics = Metrics::new(registry, identity.role);
+        let local = Arc::new(Local::new(host, identity, tls, metrics));
+        Self { links: Arc::new(Links::new(local.clone())), local }
+    }
+
+    /// Listens at one of this machine's addresses, and answers calls.
+    pub fn listen(&self, at: SocketAddr, limits: Limits, handler: Arc<dyn Handler>) -> io::Result<Server> {
+        Server::start(self.local.clone(), self.links.clone(), at, limits, handler)
+    }
+
+    /// Says from now on that this node belongs to this cluster, or to none. All connections are replaced by new ones, and
+    /// servers of other clusters refuse those. Calls in progress continue.
+    pub fn set_cluster(&self, cluster: Option<Uuid>) {
+        if self.local.set_cluster(cluster) {
+            self.links.replace_connections();
+        }
+    }
+
+    /// Waits until a node is connected. Calls do the same, so this is for callers that have something else to do if it takes long.
+    pub async fn reach(&self, to: &Target) -> Result<(), CallError> {
+        self.links.to(to).open(to, Instant::now() + CONNECTION_WAIT).await.map(drop)
+    }
+
+    /// Sends a request and returns the answer. Dropping the future cancels the call.
+    pub async fn call(&self, to: &Target, call: Call) -> Result<Bytes, CallError> {
+        let timing = self.local.metrics.calls.begin(call.is_urgent);
+        let answer = async { self.start(to, call, Outbound::call).await?.wait().await }.await;
+        timing.end(&answer);
+        answer
+    }
+
+    /// Opens a stream. [`Call::request`] is what the handler gets first, at most 16 KiB.
+    pub async fn stream(&self, to: &Target, call: Call) -> Result<CallStream, CallError> {
+        self.start(to, call, Outbound::stream).await
+    }
+
+    /// Keeps a node connected and reports whether it can be reached, until the returned value is dropped.
+    ///
+    /// If nothing arrives from the node for as long as `silence`, its connection is given up and a new one is opened. That
+    /// should be well above the longest round trip, and above the time for which a busy process may stand still. Less than
+    /// 100 ms counts as that, and more than 10 s as 10 s.
+    pub fn monitor(&self, node: &Target, silence: Duration) -> Monitor {
+        Monitor::new(self.links.to(node), node, silence)
+    }
+
+    async fn start<T>(
+        &self,
+        to: &Target,
+        call: Call,
+        start: impl Fn(&Arc<Outbound>, Call) -> Result<T, NotStarted>,
+    ) -> Result<T, CallError> {
+        let link = self.links.to(to);
+        loop {
+            let connection = link.open(to, call.deadline.min(Instant::now() + CONNECTION_WAIT)).await?;
+            match start(&connection, call.clone()) {
+                Ok(started) => return Ok(started),
+                Err(NotStarted::Refused(error)) => return Err(error),
+                // It ended in this moment.
+                Err(NotStarted::Over) => {}
+            }
+        }
+    }
+}

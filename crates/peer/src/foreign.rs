@@ -1,0 +1,33 @@
+//! Names what connects to the server port by mistake, from the first byte.
+
+use crate::wire::{PROTOCOL, SECURED};
+
+/// What a connection is that begins with this byte; `None` if it is one of ours.
+pub(crate) fn name(first: u8) -> Option<&'static str> {
+    Some(match first {
+        PROTOCOL | SECURED => return None,
+        // The kinds of connection between Consul's own nodes.
+        0 => "a Consul agent (RPC); Consul and Quorate can't be members of one cluster",
+        1 => "a Consul server (Raft); Consul and Quorate can't be members of one cluster",
+        2 | 4 => "a Consul agent (multiplexed RPC); Consul and Quorate can't be members of one cluster",
+        3 | 7 => "a Consul agent (RPC over TLS); Consul and Quorate can't be members of one cluster",
+        5 => "a Consul agent (snapshot); Consul and Quorate can't be members of one cluster",
+        6 => "a Consul agent (gossip); Consul and Quorate can't be members of one cluster",
+        8 | 9 => "a Consul agent (gRPC or forwarded Raft); Consul and Quorate can't be members of one cluster",
+        0x16 => "a TLS client, such as Consul's or a browser; this port is only for Quorate's own nodes",
+        b'A'..=b'Z' => "perhaps an HTTP client; HTTP has a port of its own (8500 by default)",
+        _ => "unknown; this port is only for Quorate's own nodes",
+    })
+}
+
+#[cfg(test)]
+mod tests {
+    use super::name;
+
+    #[test]
+    fn the_own_protocol_is_not_foreign() {
+        assert_eq!((name(b'Q'), name(b'T')), (None, None));
+        assert!((0..10).all(|byte| name(byte).unwrap().contains("Consul")));
+        assert!(name(b'G').unwrap().contains("HTTP"));
+    }
+}

@@ -1,0 +1,37 @@
+//! Who a node is, as it says itself.
+
+use std::fmt;
+
+use uuid::Uuid;
+
+/// What a node does in the cluster.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub enum Role {
+    /// It keeps the cluster's state.
+    Server,
+    /// It forwards what it is asked to the servers.
+    Client,
+}
+
+/// Who a node is.
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub struct Identity {
+    /// Its identity, which it keeps for good.
+    pub id: Uuid,
+    /// Its name, for people.
+    pub name: String,
+    /// The datacenter it belongs to.
+    pub datacenter: String,
+    /// What it does there.
+    pub role: Role,
+    /// The cluster whose state it keeps. `None` for a server that belongs to no cluster yet, and for client agents.
+    /// Servers of different clusters refuse each other.
+    pub cluster: Option<Uuid>,
+}
+
+impl fmt::Display for Identity {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        // Quoted, because the other side chose the name.
+        write!(f, "{:?} ({})", self.name, self.id)
+    }
+}

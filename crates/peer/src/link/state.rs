@@ -1,0 +1,271 @@
+//! What is known about the way to one node, and when to try again.
+
+use std::sync::Arc;
+use std::time::Duration;
+
+use quorate_base::Random;
+use tokio::time::Instant;
+
+use crate::dial::Target;
+use crate::error::{DialError, DialProblem};
+use crate::identity::Role;
+use crate::outbound::Outbound;
+
+/// The shortest time between two attempts.
+const PAUSE_MIN: Duration = Duration::from_millis(30);
+/// The longest pause. It bounds how long a node stays out of reach after a broken network is mended.
+const PAUSE_MAX: Duration = Duration::from_secs(1);
+/// Servers wait for each other, and there are few. So they pause only for this part of the time for which a node has been
+/// out of reach, and one that restarts within a second is found within 50 ms.
+const SERVER_PAUSE_PART: u32 = 40;
+/// A connection that ended earlier than this changes nothing about the pauses.
+pub(super) const STABLE_AFTER: Duration = Duration::from_secs(1);
+
+/// Whether a monitored node can be reached.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub enum Reach {
+    /// There has been no connection yet.
+    Connecting,
+    /// There is a connection.
+    Open,
+    /// The connection ended, and there is no new one yet. The node may be alive.
+    Lost,
+    /// The connection ended, and the node's address refuses a new one: its process is gone, or about to be.
+    Gone,
+}
+
+impl Reach {
+    /// After an attempt that failed.
+    fn after(self, problem: &DialProblem) -> Self {
+        match (self, problem) {
+            (Self::Lost, DialProblem::NobodyListens) => Self::Gone,
+            (Self::Gone, DialProblem::NobodyListens | DialProblem::Unreachable(_) | DialProblem::Unresolved(_)) => self,
+            // Something answers there again.
+            (Self::Gone, _) => Self::Lost,
+            _ => self,
+        }
+    }
+}
+
+/// What is known about the way to a node.
+pub(crate) struct State {
+    /// Where the node was last said to be.
+    pub(super) target: Target,
+    pub(super) connection: Connection,
+    /// Whether a task looks after this link.
+    pub(super) has_task: bool,
+    /// The longest silences that are allowed, one for each monitor.
+    silences: Vec<Duration>,
+    pub(crate) reach: Reach,
+    /// Since when there has been no connection that lasted.
+    out_since: Option<Instant>,
+    /// Whether the log says that the node can't be reached.
+    is_reported: bool,
+}
+
+/// The connection to a node.
+pub(super) enum Connection {
+    /// There is none.
+    Closed,
+    /// One is being opened. The attempt may be waiting for a machine that was off when it began, so it is replaced if it
+    /// still lasts at `until`.
+    Opening { since: Instant, until: Option<Instant> },
+    /// There is one.
+    Open(Arc<Outbound>),
+    /// None could be opened at `tried_at`. The next attempt is not made before `retry_at`.
+    Failed { error: DialError, tried_at: Instant, retry_at: Instant },
+}
+
+impl Connection {
+    fn opening(now: Instant) -> Self {
+        Self::Opening { since: now, until: None }
+    }
+}
+
+impl State {
+    pub(super) fn new(target: Target) -> Self {
+        Self {
+            target,
+            connection: Connection::Closed,
+            has_task: false,
+            silences: Vec::new(),
+            reach: Reach::Connecting,
+            out_since: None,
+            is_reported: false,
+        }
+    }
+
+    /// Notes where the node is. Returns whether that is news.
+    pub(super) fn update(&mut self, target: &Target) -> bool {
+        if self.target == *target {
+            return false;
+        }
+        if self.target.address != target.address {
+            self.hurry();
+        }
+        self.target = target.clone();
+        true
+    }
+
+    /// There is reason to believe that the next attempt succeeds.
+    pub(super) fn hurry(&mut self) {
+        match &mut self.connection {
+            Connection::Failed { tried_at, retry_at, .. } => *retry_at = (*retry_at).min(*tried_at + PAUSE_MIN),
+            Connection::Opening { since, until } => *until = Some(*since + PAUSE_MIN),
+            // If it belongs to an earlier life of the node, it ends now.
+            Connection::Open(connection) => connection.ping(),
+            Connection::Closed => {}
+        }
+    }
+
+    /// Somebody needs a connection. Returns whether a task must be started. If so, it counts as started.
+    pub(super) fn need(&mut self, now: Instant) -> bool {
+        if self.has_task {
+            return false;
+        }
+        let is_pausing = matches!(&self.connection, Connection::Failed { retry_at, .. } if now < *retry_at);
+        if !is_pausing {
+            self.connection = Connection::opening(now);
+        }
+        // For a monitor, the task waits until the pause is over. A call fails instead.
+        self.has_task = !is_pausing || self.is_monitored();
+        self.has_task
+    }
+
+    /// The task is about to make an attempt. Returns whether it should. If not, it counts as ended.
+    pub(super) fn begin_attempt(&mut self, now: Instant) -> bool {
+        self.has_task = self.is_monitored() || !matches!(self.connection, Connection::Failed { .. });
+        if self.has_task {
+            self.connection = Connection::opening(now);
+        }
+        self.has_task
+    }
+
+    pub(super) fn opened(&mut self, connection: &Arc<Outbound>) {
+        connection.monitor(self.silence());
+        if std::mem::take(&mut self.is_reported) {
+            tracing::info!(node = %self.target.id, address = self.target.address, "connected to the node again");
+        }
+        self.connection = Connection::Open(connection.clone());
+        self.reach = Reach::Open;
+    }
+
+    /// The connection takes no more calls. If it has lasted, there is no pause. Returns whether the task continues.
+    pub(super) fn closed(&mut self, has_lasted: bool, now: Instant, pause: impl Fn(Duration) -> Duration) -> bool {
+        self.reach = Reach::Lost;
+        self.has_task = self.is_monitored();
+        if has_lasted {
+            self.out_since = None;
+        }
+        self.connection = match self.out_since {
+            Some(out_since) => {
+                let problem = DialProblem::NotGreeted("the last connection ended soon after it was opened".to_owned());
+                let error = DialError { address: self.target.address.clone(), problem };
+                Connection::Failed { error, tried_at: now, retry_at: now + pause(now - out_since) }
+            }
+            None if self.has_task => Connection::opening(now),
+            None => Connection::Closed,
+        };
+        self.out_since.get_or_insert(now);
+        self.has_task
+    }
+
+    /// No connection could be opened. Returns whether the task continues.
+    pub(super) fn failed(&mut self, error: DialError, now: Instant, pause: impl Fn(Duration) -> Duration) -> bool {
+        self.reach = self.reach.after(&error.problem);
+        if !std::mem::replace(&mut self.is_reported, true) {
+            tracing::warn!(node = %self.target.id, "a node can't be reached: {error}");
+        }
+        let out_since = *self.out_since.get_or_insert(now);
+        self.connection = Connection::Failed { error, tried_at: now, retry_at: now + pause(now - out_since) };
+        self.has_task = self.is_monitored();
+        self.has_task
+    }
+
+    pub(super) fn add_monitor(&mut self, silence: Duration) {
+        if !self.is_monitored() && !matches!(self.connection, Connection::Open(_)) {
+            // What happened before doesn't count.
+            self.reach = Reach::Connecting;
+        }
+        self.silences.push(silence);
+        self.apply_silence();
+    }
+
+    pub(super) fn remove_monitor(&mut self, silence: Duration) {
+        if let Some(position) = self.silences.iter().position(|other| *other == silence) {
+            self.silences.swap_remove(position);
+        }
+        self.apply_silence();
+    }
+
+    fn apply_silence(&self) {
+        if let Connection::Open(connection) = &self.connection {
+            connection.monitor(self.silence());
+        }
+    }
+
+    fn is_monitored(&self) -> bool {
+        !self.silences.is_empty()
+    }
+
+    fn silence(&self) -> Option<Duration> {
+        self.silences.iter().min().copied()
+    }
+}
+
+/// How long to pause if a node has been out of reach for so long: longer and longer, and never the same for all callers.
+pub(super) fn pause(out_for: Duration, caller: Role, random: &dyn Random) -> Duration {
+    let wanted = match caller {
+        Role::Server => out_for / SERVER_PAUSE_PART,
+        // Twice as long each time: there are thousands of client agents, and they have other servers to turn to.
+        Role::Client => out_for,
+    };
+    let longest = wanted.clamp(PAUSE_MIN, PAUSE_MAX);
+    // Between half of it and all of it; at most a second, so nothing is cut off.
+    longest / 2 + Duration::from_micros(random.below(longest.as_micros() as u64 / 2))
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    struct Fixed(u64);
+
+    impl Random for Fixed {
+        fn fill(&self, bytes: &mut [u8]) {
+            bytes.copy_from_slice(&self.0.to_le_bytes()[..bytes.len()]);
+        }
+    }
+
+    /// How many attempts somebody makes who always gets the shortest pause.
+    fn attempts(within_ms: u64, caller: Role) -> u32 {
+        let (mut out_for, mut attempts) = (Duration::ZERO, 0);
+        while out_for < Duration::from_millis(within_ms) {
+            out_for += pause(out_for, caller, &Fixed(0));
+            attempts += 1;
+        }
+        attempts
+    }
+
+    #[test]
+    fn a_dead_address_is_asked_less_and_less_often() {
+        assert!(attempts(1_000, Role::Server) <= 70);
+        assert!(attempts(60_000, Role::Server) <= 450);
+        assert!(attempts(1_000, Role::Client) <= 12);
+        assert!(attempts(60_000, Role::Client) <= 130);
+    }
+
+    #[test]
+    fn pauses_differ_and_have_a_limit() {
+        assert!(pause(Duration::ZERO, Role::Server, &Fixed(14_999)) < PAUSE_MIN);
+        assert!(pause(Duration::MAX, Role::Client, &Fixed(499_999)) < PAUSE_MAX);
+    }
+
+    #[test]
+    fn a_process_is_gone_until_something_answers() {
+        let refused = |reach: Reach| reach.after(&DialProblem::NobodyListens);
+        assert_eq!((refused(Reach::Connecting), refused(Reach::Lost)), (Reach::Connecting, Reach::Gone));
+        assert_eq!(Reach::Gone.after(&DialProblem::Unreachable(String::new())), Reach::Gone);
+        assert_eq!(Reach::Gone.after(&DialProblem::Denied(String::new())), Reach::Lost);
+    }
+}

@@ -1,0 +1,48 @@
+//! What this node is and has, for all of its connections.
+
+use std::sync::Arc;
+
+use quorate_base::Host;
+use tokio::sync::watch;
+use uuid::Uuid;
+
+use crate::identity::Identity;
+use crate::metrics::Metrics;
+use crate::tls::Tls;
+
+/// This node.
+pub(crate) struct Local {
+    pub(crate) host: Host,
+    pub(crate) tls: Arc<Tls>,
+    pub(crate) metrics: Metrics,
+    identity: watch::Sender<Identity>,
+}
+
+impl Local {
+    pub(crate) fn new(host: Host, identity: Identity, tls: Arc<Tls>, metrics: Metrics) -> Self {
+        Self { host, tls, metrics, identity: watch::Sender::new(identity) }
+    }
+
+    /// What this node says about itself now.
+    pub(crate) fn identity(&self) -> Identity {
+        self.identity.borrow().clone()
+    }
+
+    /// For a connection, which lasts only as long as what was said at its beginning is true.
+    pub(crate) fn identities(&self) -> watch::Receiver<Identity> {
+        self.identity.subscribe()
+    }
+
+    /// Returns whether that is news.
+    pub(crate) fn set_cluster(&self, cluster: Option<Uuid>) -> bool {
+        self.identity.send_if_modified(|identity| std::mem::replace(&mut identity.cluster, cluster) != cluster)
+    }
+}
+
+/// Waits until this node says something different about itself.
+pub(crate) async fn changed(identities: &mut watch::Receiver<Identity>) {
+    if identities.changed().await.is_err() {
+        // The node is gone, which others notice.
+        std::future::pending().await
+    }
+}

@@ -1,0 +1,246 @@
+//! Accepts connections from other nodes and answers their calls.
+
+use std::convert::Infallible;
+use std::io;
+use std::net::{IpAddr, Ipv4Addr, SocketAddr};
+use std::pin::pin;
+use std::sync::{Arc, Mutex, PoisonError};
+use std::time::Duration;
+
+use quorate_base::clients::Clients;
+use quorate_base::network::{self, Listener};
+use tokio::sync::{OwnedSemaphorePermit, Semaphore, mpsc, watch};
+use tokio::time::{Instant, sleep, timeout};
+
+use crate::accept::{Accepted, Greeter, NotAccepted};
+use crate::drive::drive;
+use crate::identity::{Identity, Role};
+use crate::inbound::{Handler, Inbound, Shared};
+use crate::links::Links;
+use crate::local::{Local, changed};
+use crate::log_limit::LogLimit;
+use crate::machine::Ended;
+use crate::quota::Limits;
+
+/// How long to wait after a connection could not be accepted. Usually file descriptors have run out, and others must
+/// close first.
+const ACCEPT_RETRY: Duration = Duration::from_millis(100);
+/// How many callers may be about to say who they are. The next ones wait in the system's queue.
+const GREETINGS_MAX: usize = 1_024;
+
+/// Accepts connections until it is stopped or dropped.
+pub struct Server {
+    address: SocketAddr,
+    stage: watch::Sender<Stage>,
+    /// Closes when all connections have ended.
+    ended: mpsc::Receiver<Infallible>,
+}
+
+/// How far the server has come with stopping.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
+enum Stage {
+    Running,
+    /// Takes no more connections or calls.
+    Closing,
+    /// Ends the calls, too.
+    Over,
+}
+
+/// What all connections share.
+struct Inner {
+    local: Arc<Local>,
+    links: Arc<Links>,
+    greeter: Greeter,
+    greeting_timeout: Duration,
+    /// A permit for each caller that may be about to say who it is, and how many of them each address has.
+    greetings: Arc<Semaphore>,
+    greeting_addresses: Arc<Clients>,
+    shared: Arc<Shared>,
+    log_limit: Mutex<LogLimit>,
+    started_at: Instant,
+}
+
+impl Server {
+    pub(crate) fn start(
+        local: Arc<Local>,
+        links: Arc<Links>,
+        at: SocketAddr,
+        limits: Limits,
+        handler: Arc<dyn Handler>,
+    ) -> io::Result<Self> {
+        let listener = local.host.network.listen(at)?;
+        let address = listener.local_address()?;
+        let inner = Arc::new(Inner {
+            links,
+            greeter: Greeter::new(local.clone(), limits),
+            greeting_timeout: limits.greeting_timeout,
+            greetings: Arc::new(Semaphore::new(GREETINGS_MAX)),
+            greeting_addresses: Arc::new(Clients::new(limits.connections_per_address_max)),
+            shared: Arc::new(Shared { local: local.clone(), handler }),
+            log_limit: Mutex::default(),
+            started_at: Instant::now(),
+            local: local.clone(),
+        });
+        let stage = watch::Sender::new(Stage::Running);
+        let (end, ended) = mpsc::channel(1);
+        local.host.spawn(inner.accept(listener, stage.subscribe(), end));
+        Ok(Self { address, stage, ended })
+    }
+
+    /// Where it listens.
+    pub fn address(&self) -> SocketAddr {
+        self.address
+    }
+
+    /// Stops: refuses new connections, tells the callers to make no more calls here, and gives those in progress some
+    /// time. Callers know of each call whether it was taken.
+    pub async fn stop(mut self, grace: Duration) {
+        self.stage.send_replace(Stage::Closing);
+        // Nothing is ever sent, so this waits until the last connection has ended.
+        if timeout(grace, self.ended.recv()).await.is_err() {
+            self.stage.send_replace(Stage::Over);
+            // Now they end at once, and the port is free.
+            self.ended.recv().await;
+        }
+    }
+}
+
+/// Waits until the server has come this far, or was dropped.
+async fn reached(stages: &mut watch::Receiver<Stage>, stage: Stage) {
+    // An error means that it was dropped.
+    let _ = stages.wait_for(|now| *now >= stage).await;
+}
+
+impl Inner {
+    async fn accept(
+        self: Arc<Self>,
+        mut listener: Box<dyn Listener>,
+        mut stages: watch::Receiver<Stage>,
+        end: mpsc::Sender<Infallible>,
+    ) {
+        loop {
+            let next = async {
+                let greeting = self.greetings.clone().acquire_owned().await.map_err(io::Error::other)?;
+                Ok((greeting, listener.accept().await?))
+            };
+            let next: io::Result<_> = tokio::select! {
+                biased;
+                () = reached(&mut stages, Stage::Closing) => return,
+                next = next => next,
+            };
+            match next {
+                Ok((greeting, accepted)) => {
+                    self.local.metrics.accepted.increment();
+                    let (inner, stages, end) = (self.clone(), stages.clone(), end.clone());
+                    self.local.host.spawn(async move {
+                        inner.serve(accepted, greeting, stages).await;
+                        drop(end);
+                    });
+                }
+                Err(error) => {
+                    // This is about no address in particular.
+                    self.warn(Ipv4Addr::UNSPECIFIED.into(), || {
+                        tracing::warn!(%error, "connections from other nodes can't be accepted");
+                    });
+                    sleep(ACCEPT_RETRY).await;
+                }
+            }
+        }
+    }
+
+    /// Serves one connection to its end.
+    async fn serve(
+        &self,
+        (stream, address): network::Accepted,
+        greeting: OwnedSemaphorePermit,
+        mut stages: watch::Receiver<Stage>,
+    ) {
+        // Before the greeting, which says what is true now.
+        let identities = self.local.identities();
+        // Boxed, because otherwise an open connection would keep the memory that TLS needs to begin.
+        let accepted = Box::pin(async {
+            tokio::select! {
+                biased;
+                () = reached(&mut stages, Stage::Closing) => None,
+                accepted = self.greet(stream, address, greeting) => accepted,
+            }
+        });
+        let Some(accepted) = accepted.await else { return };
+        if accepted.peer.identity.role == Role::Server {
+            self.links.returned(accepted.peer.identity.id);
+        }
+        let (_open, node) = (self.local.metrics.incoming.enter(), accepted.peer.identity.to_string());
+        match self.answer(accepted, stages, identities).await {
+            Ended::Malformed(error) => self.warn(address.ip(), || {
+                tracing::warn!(node, %address, "closed the connection of a node: {error}");
+            }),
+            ended => tracing::debug!(node, %address, reason = %ended, "a node's connection ended"),
+        }
+    }
+
+    /// Finds out who is calling; `None` if the connection was refused or failed.
+    async fn greet(
+        &self,
+        stream: Box<dyn network::Stream>,
+        address: SocketAddr,
+        _greeting: OwnedSemaphorePermit,
+    ) -> Option<Accepted> {
+        let greeting = async {
+            let Some(_place) = self.greeting_addresses.enter(Some(address.ip())) else {
+                return Err(NotAccepted::Denied("too many connections from there have said nothing yet".to_owned()));
+            };
+            self.greeter.greet(stream, address).await
+        };
+        match timeout(self.greeting_timeout, greeting).await {
+            Ok(Ok(accepted)) => return Some(accepted),
+            Ok(Err(NotAccepted::Failed(error))) => {
+                tracing::debug!(%address, %error, "a connection failed before it was ready");
+            }
+            Ok(Err(reason)) => {
+                self.local.metrics.refused.increment();
+                self.warn(address.ip(), || {
+                    tracing::warn!(%address, "refused a connection to the server port: {reason}");
+                });
+            }
+            Err(_) => tracing::debug!(%address, "a caller took too long to say who it is"),
+        }
+        None
+    }
+
+    /// Answers a node's calls until its connection ends.
+    async fn answer(
+        &self,
+        Accepted { stream, peer, quota, place: _place }: Accepted,
+        mut stages: watch::Receiver<Stage>,
+        mut identities: watch::Receiver<Identity>,
+    ) -> Ended {
+        let inbound = Inbound::new(self.shared.clone(), peer, quota);
+        let mut driven = pin!(drive(stream, &inbound, &self.local.metrics));
+        let reason = tokio::select! {
+            ended = &mut driven => Err(ended),
+            () = reached(&mut stages, Stage::Closing) => Ok("the node is stopping"),
+            // The caller connects again, and both learn what is true now.
+            () = changed(&mut identities) => Ok("the node has joined a cluster; try again"),
+        };
+        let ended = match reason {
+            Err(ended) => ended,
+            Ok(reason) => {
+                inbound.close(reason);
+                tokio::select! {
+                    ended = driven => ended,
+                    () = reached(&mut stages, Stage::Over) => Ended::Finished,
+                }
+            }
+        };
+        inbound.end();
+        ended
+    }
+
+    /// Writes a line about an address to the log, but not too often.
+    fn warn(&self, address: IpAddr, write: impl FnOnce()) {
+        let mut limit = self.log_limit.lock().unwrap_or_else(PoisonError::into_inner);
+        if limit.allows(self.started_at.elapsed(), address) {
+            write();
+        }
+    }
+}

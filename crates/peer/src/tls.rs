@@ -1,0 +1,309 @@
+//! TLS between nodes: which certificates are shown, and which are accepted.
+//!
+//! The settings are Consul's: `verify_incoming`, `verify_outgoing` and `verify_server_hostname`. They can be
+//! [replaced](Tls::replace) at any time, for new connections; open ones keep what they started with. Without them,
+//! connections are plain.
+//!
+//! A certificate is checked against our own authorities and, if `verify_server_hostname` is set, must be valid for
+//! `server.DATACENTER.DOMAIN`. Addresses play no role, because they change. A connection *to* a server is checked by the
+//! caller. A connection *from* a node that says it is a server is checked here, so that a client agent's certificate is
+//! not enough to take part in elections.
+
+use std::fmt;
+use std::sync::{Arc, PoisonError, RwLock};
+use std::time::Duration;
+
+use quorate_base::network::Stream;
+use quorate_base::{Host, WallClock};
+use rustls::client::danger::{HandshakeSignatureValid, ServerCertVerified, ServerCertVerifier};
+use rustls::client::{Resumption, verify_server_cert_signed_by_trust_anchor, verify_server_name};
+use rustls::crypto::{CryptoProvider, WebPkiSupportedAlgorithms, ring, verify_tls12_signature, verify_tls13_signature};
+use rustls::pki_types::{CertificateDer, PrivateKeyDer, ServerName, UnixTime};
+use rustls::server::{ParsedCertificate, WebPkiClientVerifier};
+use rustls::time_provider::TimeProvider;
+use rustls::{
+    ClientConfig, DigitallySignedStruct, RootCertStore, ServerConfig, SignatureScheme, SupportedProtocolVersion,
+};
+use tokio_rustls::{TlsAcceptor, TlsConnector};
+
+/// How TLS is used between nodes.
+#[derive(Debug)]
+pub struct TlsSettings {
+    /// What this node shows. Without it, it accepts only plain connections.
+    pub own: Option<OwnCertificate>,
+    /// Who signs the certificates of other nodes.
+    pub authorities: Vec<CertificateDer<'static>>,
+    /// Whether other nodes must use TLS and show a certificate.
+    pub verify_incoming: bool,
+    /// Whether to use TLS to reach other nodes, which must show a certificate.
+    pub verify_outgoing: bool,
+    /// The name that the certificates of servers must be valid for: `server.DATACENTER.DOMAIN` if
+    /// `verify_server_hostname` is set. That implies `verify_outgoing`.
+    pub server_name: Option<String>,
+    /// The versions of TLS that are spoken.
+    pub versions: Vec<&'static SupportedProtocolVersion>,
+    /// The cryptography, with the cipher suites that may be used.
+    pub provider: CryptoProvider,
+}
+
+/// A certificate with its key.
+#[derive(Debug)]
+pub struct OwnCertificate {
+    /// The certificate, followed by its intermediates.
+    pub chain: Vec<CertificateDer<'static>>,
+    /// Its key.
+    pub key: PrivateKeyDer<'static>,
+}
+
+impl Default for TlsSettings {
+    /// Plain connections only.
+    fn default() -> Self {
+        Self {
+            own: None,
+            authorities: Vec::new(),
+            verify_incoming: false,
+            verify_outgoing: false,
+            server_name: None,
+            versions: rustls::DEFAULT_VERSIONS.to_vec(),
+            provider: ring::default_provider(),
+        }
+    }
+}
+
+/// Why the settings can't be used.
+#[derive(Clone, Debug, PartialEq, Eq, thiserror::Error)]
+pub enum TlsError {
+    /// Other nodes are to be verified, and nobody is trusted to sign their certificates.
+    #[error("certificates can't be verified without an authority (ca_file or ca_path)")]
+    NoAuthority,
+    /// TLS is required of other nodes, and this one can't speak it.
+    #[error("verify_incoming needs a certificate and its key (cert_file and key_file)")]
+    NoCertificate,
+    /// The name is not a DNS name.
+    #[error("{0:?} is not a name that a certificate can be valid for")]
+    Name(String),
+    /// The certificate, its key or an authority can't be used.
+    #[error("{0}")]
+    Unusable(String),
+}
+
+/// How TLS is used between nodes, now.
+pub struct Tls {
+    wall: Arc<dyn WallClock>,
+    current: RwLock<Arc<Current>>,
+}
+
+/// What new connections start with.
+#[derive(Clone)]
+pub(crate) struct Current {
+    /// What callers who ask for TLS get.
+    incoming: Option<Arc<ServerConfig>>,
+    /// Whether callers must ask for it.
+    pub(crate) is_required: bool,
+    /// Whether, and how, to use TLS to reach others.
+    outgoing: Option<Arc<ClientConfig>>,
+    server_name: Option<ServerName<'static>>,
+}
+
+impl Tls {
+    /// Checks the settings. `host` says when certificates expire.
+    pub fn new(host: &Host, settings: TlsSettings) -> Result<Self, TlsError> {
+        let wall = host.wall.clone();
+        let current = Current::new(&wall, settings)?;
+        Ok(Self { wall, current: RwLock::new(Arc::new(current)) })
+    }
+
+    /// Uses different settings for new connections. If they can't be used, the old ones stay in force.
+    pub fn replace(&self, settings: TlsSettings) -> Result<(), TlsError> {
+        let fresh = Arc::new(Current::new(&self.wall, settings)?);
+        *self.current.write().unwrap_or_else(PoisonError::into_inner) = fresh;
+        Ok(())
+    }
+
+    pub(crate) fn current(&self) -> Arc<Current> {
+        self.current.read().unwrap_or_else(PoisonError::into_inner).clone()
+    }
+}
+
+impl fmt::Debug for Tls {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        f.debug_struct("Tls").finish_non_exhaustive()
+    }
+}
+
+impl Current {
+    fn new(wall: &Arc<dyn WallClock>, settings: TlsSettings) -> Result<Self, TlsError> {
+        let TlsSettings { own, authorities, verify_incoming, verify_outgoing, .. } = settings;
+        let server_name = settings.server_name.map(|name| match ServerName::try_from(name.clone()) {
+            Ok(ServerName::DnsName(dns)) => Ok(ServerName::DnsName(dns)),
+            _ => Err(TlsError::Name(name)),
+        });
+        let server_name = server_name.transpose()?;
+        let is_outgoing = verify_outgoing || server_name.is_some();
+        if authorities.is_empty() && (verify_incoming || is_outgoing) {
+            return Err(TlsError::NoAuthority);
+        }
+        let mut roots = RootCertStore::empty();
+        for authority in authorities {
+            roots.add(authority).map_err(unusable)?;
+        }
+        if own.is_none() && verify_incoming {
+            return Err(TlsError::NoCertificate);
+        }
+        let parts = Parts {
+            roots: Arc::new(roots),
+            provider: Arc::new(settings.provider),
+            versions: settings.versions,
+            clock: Arc::new(Clock(wall.clone())),
+        };
+        let incoming = own.as_ref().map(|own| parts.incoming(own, verify_incoming)).transpose()?;
+        let outgoing = is_outgoing.then(|| parts.outgoing(own, server_name.clone())).transpose()?;
+        Ok(Self { incoming, is_required: verify_incoming, outgoing, server_name })
+    }
+
+    /// Whether callers can have TLS.
+    pub(crate) fn is_offered(&self) -> bool {
+        self.incoming.is_some()
+    }
+
+    /// Whether TLS is to be used to reach others.
+    pub(crate) fn is_used(&self) -> bool {
+        self.outgoing.is_some()
+    }
+
+    /// Does the TLS handshake on a stream that was opened here.
+    pub(crate) async fn connect(&self, stream: Box<dyn Stream>) -> std::io::Result<Box<dyn Stream>> {
+        let Some(config) = self.outgoing.clone() else { return Ok(stream) };
+        // Without a name to verify, none is sent. An address in its place isn't sent either.
+        let unnamed = || ServerName::IpAddress(std::net::Ipv4Addr::UNSPECIFIED.into());
+        let name = self.server_name.clone().unwrap_or_else(unnamed);
+        Ok(Box::new(TlsConnector::from(config).connect(name, stream).await?))
+    }
+
+    /// Does the TLS handshake on a stream that was accepted here. Also returns why the other side can't be a server, if
+    /// that was verified.
+    pub(crate) async fn accept(&self, stream: Box<dyn Stream>) -> std::io::Result<(Box<dyn Stream>, Option<String>)> {
+        let Some(config) = self.incoming.clone() else { return Ok((stream, None)) };
+        let stream = TlsAcceptor::from(config).accept(stream).await?;
+        let certificate = stream.get_ref().1.peer_certificates().and_then(<[_]>::first);
+        let doubt = self.server_name.as_ref().filter(|_| self.is_required).and_then(|name| {
+            let certificate = certificate.and_then(|certificate| ParsedCertificate::try_from(certificate).ok());
+            let is_server = certificate.is_some_and(|certificate| verify_server_name(&certificate, name).is_ok());
+            (!is_server).then(|| format!("its certificate is not valid for {}, as a server's must be", name.to_str()))
+        });
+        Ok((Box::new(stream), doubt))
+    }
+}
+
+fn unusable(error: impl fmt::Display) -> TlsError {
+    TlsError::Unusable(error.to_string())
+}
+
+/// What both directions have in common.
+struct Parts {
+    roots: Arc<RootCertStore>,
+    provider: Arc<CryptoProvider>,
+    versions: Vec<&'static SupportedProtocolVersion>,
+    clock: Arc<Clock>,
+}
+
+impl Parts {
+    fn incoming(&self, own: &OwnCertificate, verify: bool) -> Result<Arc<ServerConfig>, TlsError> {
+        let builder = ServerConfig::builder_with_details(self.provider.clone(), self.clock.clone());
+        let builder = builder.with_protocol_versions(&self.versions).map_err(unusable)?;
+        let builder = if verify {
+            let verifier = WebPkiClientVerifier::builder_with_provider(self.roots.clone(), self.provider.clone());
+            builder.with_client_cert_verifier(verifier.build().map_err(unusable)?)
+        } else {
+            builder.with_no_client_auth()
+        };
+        let mut config = builder.with_single_cert(own.chain.clone(), own.key.clone_key()).map_err(unusable)?;
+        // Connections last, so nothing is gained by resuming old ones.
+        config.send_tls13_tickets = 0;
+        config.session_storage = Arc::new(rustls::server::NoServerSessionStorage {});
+        Ok(Arc::new(config))
+    }
+
+    fn outgoing(
+        &self,
+        own: Option<OwnCertificate>,
+        name: Option<ServerName<'static>>,
+    ) -> Result<Arc<ClientConfig>, TlsError> {
+        let algorithms = self.provider.signature_verification_algorithms;
+        let verifier = Arc::new(ServerVerifier { roots: self.roots.clone(), algorithms, name });
+        let builder = ClientConfig::builder_with_details(self.provider.clone(), self.clock.clone());
+        let builder = builder.with_protocol_versions(&self.versions).map_err(unusable)?;
+        let builder = builder.dangerous().with_custom_certificate_verifier(verifier);
+        let mut config = match own {
+            Some(own) => builder.with_client_auth_cert(own.chain, own.key).map_err(unusable)?,
+            None => builder.with_no_client_auth(),
+        };
+        config.resumption = Resumption::disabled();
+        Ok(Arc::new(config))
+    }
+}
+
+/// The host's wall clock, for the library.
+struct Clock(Arc<dyn WallClock>);
+
+impl fmt::Debug for Clock {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        f.write_str("Clock")
+    }
+}
+
+impl TimeProvider for Clock {
+    fn current_time(&self) -> Option<UnixTime> {
+        Some(UnixTime::since_unix_epoch(Duration::from_millis(self.0.now_ms())))
+    }
+}
+
+/// Accepts the certificates that our authorities have signed and, if there is a name, are valid for it. The library's own
+/// verifier always wants a name.
+#[derive(Debug)]
+struct ServerVerifier {
+    roots: Arc<RootCertStore>,
+    algorithms: WebPkiSupportedAlgorithms,
+    name: Option<ServerName<'static>>,
+}
+
+impl ServerCertVerifier for ServerVerifier {
+    fn verify_server_cert(
+        &self,
+        certificate: &CertificateDer<'_>,
+        intermediates: &[CertificateDer<'_>],
+        _: &ServerName<'_>,
+        _: &[u8],
+        now: UnixTime,
+    ) -> Result<ServerCertVerified, rustls::Error> {
+        let certificate = ParsedCertificate::try_from(certificate)?;
+        let algorithms = self.algorithms.all;
+        verify_server_cert_signed_by_trust_anchor(&certificate, &self.roots, intermediates, now, algorithms)?;
+        if let Some(name) = &self.name {
+            verify_server_name(&certificate, name)?;
+        }
+        Ok(ServerCertVerified::assertion())
+    }
+
+    fn verify_tls12_signature(
+        &self,
+        message: &[u8],
+        certificate: &CertificateDer<'_>,
+        signed: &DigitallySignedStruct,
+    ) -> Result<HandshakeSignatureValid, rustls::Error> {
+        verify_tls12_signature(message, certificate, signed, &self.algorithms)
+    }
+
+    fn verify_tls13_signature(
+        &self,
+        message: &[u8],
+        certificate: &CertificateDer<'_>,
+        signed: &DigitallySignedStruct,
+    ) -> Result<HandshakeSignatureValid, rustls::Error> {
+        verify_tls13_signature(message, certificate, signed, &self.algorithms)
+    }
+
+    fn supported_verify_schemes(&self) -> Vec<SignatureScheme> {
+        self.algorithms.supported_schemes()
+    }
+}

@@ -1,0 +1,157 @@
+//! Heartbeats on real sockets, with the real clock and real threads.
+
+#![allow(clippy::disallowed_methods, reason = "this is about the real clock and real threads")]
+
+mod support;
+
+use std::io::{BufRead as _, BufReader};
+use std::net::SocketAddr;
+use std::process::{Command, Stdio};
+use std::sync::Arc;
+use std::sync::mpsc;
+use std::time::{Duration, Instant};
+
+use futures_util::future::join_all;
+use quorate_base::Host;
+use quorate_peer::*;
+use support::*;
+use tokio::io::{AsyncReadExt as _, AsyncWriteExt as _};
+use tokio::net::{TcpSocket, TcpStream};
+use tokio::runtime::{Builder, Runtime};
+use tokio::time::sleep;
+
+fn runtime() -> Runtime {
+    Builder::new_current_thread().enable_all().build().unwrap()
+}
+
+/// The thread that serves HTTP may be busy for a second. That must not delay a heartbeat, even if the connection was
+/// opened for a request from there.
+#[test]
+fn a_connection_does_not_depend_on_the_thread_that_needed_it_first() {
+    let consensus = runtime();
+    let (server, caller) = consensus.block_on(async {
+        let (host, at) = (Host::real(), "127.0.0.1:0".parse().unwrap());
+        let server = endpoint(&host, 2).listen(at, Limits::default(), Arc::new(Answers::default())).unwrap();
+        (server, endpoint(&host, 1))
+    });
+    let to = target(2, server.address());
+    let (opened, http) = (caller.clone(), to.clone());
+    let (said, opening) = tokio::sync::oneshot::channel();
+    let http = std::thread::spawn(move || {
+        let runtime = runtime();
+        runtime.block_on(async { opened.call(&http, call(ECHO, "")).await.unwrap() });
+        said.send(()).unwrap();
+        // The runtime is alive, but its thread does something else.
+        std::thread::sleep(Duration::from_secs(1));
+    });
+    consensus.block_on(async {
+        opening.await.unwrap();
+        let started_at = Instant::now();
+        assert_eq!(caller.call(&to, call(ECHO, "beat")).await, Ok("beat".into()));
+        assert!(started_at.elapsed() < Duration::from_millis(500), "{:?}", started_at.elapsed());
+    });
+    http.join().unwrap();
+}
+
+/// Set for the process that [`server_to_be_killed`] is about.
+const IS_CHILD: &str = "QUORATE_PEER_TEST_CHILD";
+
+/// Not a test, but what the next one starts in a process of its own.
+#[test]
+fn server_to_be_killed() {
+    if std::env::var_os(IS_CHILD).is_some() {
+        println!("\naddress {}", server());
+        // Until it is killed, or the test that started it is.
+        let _ = std::io::stdin().read_line(&mut String::new());
+    }
+}
+
+#[test]
+fn a_killed_process_is_noticed_within_milliseconds() {
+    let mut child = Command::new(std::env::current_exe().unwrap())
+        .args(["--exact", "server_to_be_killed", "--nocapture"])
+        .env(IS_CHILD, "")
+        .stdin(Stdio::piped())
+        .stdout(Stdio::piped())
+        .spawn()
+        .unwrap();
+    let lines = BufReader::new(child.stdout.take().unwrap()).lines();
+    let address = lines.map_while(Result::ok).find_map(|line| Some(line.strip_prefix("address ")?.to_owned())).unwrap();
+    runtime().block_on(async {
+        let mut monitor = endpoint(&Host::real(), 1).monitor(&target(2, address), Duration::from_secs(5));
+        assert_eq!(monitor.changed().await, Reach::Open);
+        let killed_at = Instant::now();
+        child.kill().unwrap();
+        while monitor.changed().await != Reach::Gone {}
+        // Usually 1 ms; this machine may be busy.
+        assert!(killed_at.elapsed() < Duration::from_millis(500), "{:?}", killed_at.elapsed());
+        println!("{:?}", killed_at.elapsed());
+    });
+    child.wait().unwrap();
+}
+
+/// Starts a server on a thread of its own.
+fn server() -> SocketAddr {
+    let (sender, address) = mpsc::channel();
+    std::thread::spawn(move || {
+        runtime().block_on(async {
+            let at = "127.0.0.1:0".parse().unwrap();
+            let server =
+                endpoint(&Host::real(), 2).listen(at, Limits::default(), Arc::new(Answers::default())).unwrap();
+            sender.send(server.address()).unwrap();
+            std::future::pending::<()>().await
+        })
+    });
+    address.recv().unwrap()
+}
+
+/// A way to `to` that carries at most 20 MB/s, and holds little itself.
+fn slow_way(to: SocketAddr) -> SocketAddr {
+    let (sender, address) = mpsc::channel();
+    std::thread::spawn(move || {
+        runtime().block_on(async {
+            let socket = TcpSocket::new_v4().unwrap();
+            socket.set_recv_buffer_size(64 << 10).unwrap();
+            socket.bind("127.0.0.1:0".parse().unwrap()).unwrap();
+            let listener = socket.listen(1).unwrap();
+            sender.send(listener.local_addr().unwrap()).unwrap();
+            let (mut near, mut far) = (listener.accept().await.unwrap().0, TcpStream::connect(to).await.unwrap());
+            let ((mut from_near, mut to_near), (mut from_far, mut to_far)) = (near.split(), far.split());
+            let there = async {
+                let mut piece = vec![0; 20_000];
+                while let Ok(length @ 1..) = from_near.read(&mut piece).await {
+                    to_far.write_all(&piece[..length]).await.unwrap();
+                    sleep(Duration::from_millis(1)).await;
+                }
+            };
+            tokio::join!(there, tokio::io::copy(&mut from_far, &mut to_near)).1
+        })
+    });
+    address.recv().unwrap()
+}
+
+/// By default, the system takes megabytes in advance, and a heartbeat would have to wait for all of them.
+#[test]
+fn a_heartbeat_overtakes_long_messages_on_a_slow_network() {
+    let to = target(2, slow_way(server()));
+    let slowest = runtime().block_on(async {
+        let caller = endpoint(&Host::real(), 1);
+        let long = join_all((0..50).map(|_| caller.call(&to, call(ECHO, vec![0; 1 << 20]))));
+        let heartbeats = async {
+            // Until all buffers on the way are full.
+            sleep(Duration::from_millis(500)).await;
+            let mut slowest = Duration::ZERO;
+            for _ in 0..20 {
+                let sent_at = Instant::now();
+                caller.call(&to, Call { is_urgent: true, ..call(ECHO, "beat") }).await.unwrap();
+                slowest = slowest.max(sent_at.elapsed());
+            }
+            slowest
+        };
+        tokio::select! {
+            _ = long => panic!("the network is too fast"),
+            slowest = heartbeats => slowest,
+        }
+    });
+    assert!(slowest < Duration::from_millis(100), "{slowest:?}");
+}

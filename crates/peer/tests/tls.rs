@@ -1,0 +1,179 @@
+//! TLS over real sockets: who may talk to whom, and what the errors say.
+
+mod support;
+
+use std::sync::Arc;
+use std::time::Duration;
+
+use quorate_base::Host;
+use quorate_base::metrics::Registry;
+use quorate_peer::*;
+use rcgen::{BasicConstraints, CertificateParams, DnType, ExtendedKeyUsagePurpose, IsCa, Issuer, KeyPair};
+use rustls::pki_types::CertificateDer;
+use support::*;
+
+const SERVER_NAME: &str = "server.dc1.consul";
+
+/// An authority that signs certificates.
+struct Authority {
+    certificate: CertificateDer<'static>,
+    issuer: Issuer<'static, KeyPair>,
+}
+
+impl Authority {
+    fn new(name: &str) -> Self {
+        let key = KeyPair::generate().unwrap();
+        let mut params = CertificateParams::default();
+        params.distinguished_name.push(DnType::CommonName, name);
+        params.is_ca = IsCa::Ca(BasicConstraints::Unconstrained);
+        let certificate = params.self_signed(&key).unwrap().der().clone();
+        Self { certificate, issuer: Issuer::new(params, key) }
+    }
+
+    fn sign(&self, name: &str) -> OwnCertificate {
+        let key = KeyPair::generate().unwrap();
+        let mut params = CertificateParams::new([name.to_owned()]).unwrap();
+        params.extended_key_usages = vec![ExtendedKeyUsagePurpose::ServerAuth, ExtendedKeyUsagePurpose::ClientAuth];
+        let certificate = params.signed_by(&key, &self.issuer).unwrap();
+        OwnCertificate { chain: vec![certificate.der().clone()], key: key.into() }
+    }
+
+    /// All that can be verified is verified.
+    fn strict(&self, name: &str) -> TlsSettings {
+        TlsSettings {
+            own: Some(self.sign(name)),
+            authorities: vec![self.certificate.clone()],
+            verify_incoming: true,
+            verify_outgoing: true,
+            server_name: Some(SERVER_NAME.to_owned()),
+            ..TlsSettings::default()
+        }
+    }
+}
+
+/// A server on the loopback interface.
+fn serve_with(tls: Arc<Tls>) -> (Server, Target) {
+    let (endpoint, at) = (node(identity(2), tls), "127.0.0.1:0".parse().unwrap());
+    let server = endpoint.listen(at, Limits::default(), Arc::new(Answers::default())).unwrap();
+    let to = target(2, server.address());
+    (server, to)
+}
+
+fn node(identity: Identity, tls: Arc<Tls>) -> Endpoint {
+    Endpoint::new(Host::real(), identity, tls, &Registry::default())
+}
+
+fn tls(settings: TlsSettings) -> Arc<Tls> {
+    Arc::new(Tls::new(&Host::real(), settings).unwrap())
+}
+
+/// Calls a server with these settings from a node with those. Returns the error without the address.
+async fn try_call(server: TlsSettings, caller: TlsSettings, role: Role) -> Result<(), String> {
+    let (_server, to) = serve_with(tls(server));
+    let caller = node(Identity { role, ..identity(1) }, tls(caller));
+    match caller.call(&to, call(ECHO, vec![1; 100_000])).await {
+        Ok(answer) => {
+            assert_eq!(answer, vec![1; 100_000]);
+            Ok(())
+        }
+        Err(error) => Err(error.to_string().split_once(": ").unwrap().1.to_owned()),
+    }
+}
+
+#[tokio::test]
+async fn both_sides_verify_each_other() {
+    let ours = Authority::new("ours");
+    assert_eq!(try_call(ours.strict(SERVER_NAME), ours.strict(SERVER_NAME), Role::Server).await, Ok(()));
+    // The certificate of a client agent is good enough for a client agent.
+    let agent = "client.dc1.consul";
+    assert_eq!(try_call(ours.strict(SERVER_NAME), ours.strict(agent), Role::Client).await, Ok(()));
+    let error = try_call(ours.strict(SERVER_NAME), ours.strict(agent), Role::Server).await.unwrap_err();
+    let expected =
+        "is not accepted as a server: its certificate is not valid for server.dc1.consul, as a server's must be";
+    assert!(error.ends_with(expected), "{error}");
+    // And not for a server.
+    let error = try_call(ours.strict(agent), ours.strict(agent), Role::Client).await.unwrap_err();
+    assert!(error.contains("TLS failed: invalid peer certificate: certificate not valid for name"), "{error}");
+}
+
+#[tokio::test]
+async fn strangers_are_refused() {
+    let (ours, theirs) = (Authority::new("ours"), Authority::new("theirs"));
+    let error = try_call(theirs.strict(SERVER_NAME), ours.strict(SERVER_NAME), Role::Server).await.unwrap_err();
+    assert_eq!(error, "TLS failed: invalid peer certificate: UnknownIssuer");
+    let careless = || TlsSettings { own: Some(theirs.sign(SERVER_NAME)), ..ours.strict(SERVER_NAME) };
+    let error = try_call(ours.strict(SERVER_NAME), careless(), Role::Server).await.unwrap_err();
+    assert!(error.starts_with("TLS failed: received fatal alert: "), "{error}");
+    let anonymous = || TlsSettings { own: None, verify_incoming: false, ..ours.strict(SERVER_NAME) };
+    let error = try_call(ours.strict(SERVER_NAME), anonymous(), Role::Client).await.unwrap_err();
+    assert!(error.starts_with("TLS failed: received fatal alert: "), "{error}");
+}
+
+#[tokio::test]
+async fn one_port_serves_plain_and_tls_unless_it_verifies() {
+    let ours = Authority::new("ours");
+    let offered = || TlsSettings { own: Some(ours.sign("any.name")), ..TlsSettings::default() };
+    let any_name =
+        || TlsSettings { authorities: vec![ours.certificate.clone()], verify_outgoing: true, ..TlsSettings::default() };
+    assert_eq!(try_call(offered(), TlsSettings::default(), Role::Server).await, Ok(()));
+    assert_eq!(try_call(offered(), any_name(), Role::Server).await, Ok(()));
+    assert_eq!(
+        try_call(ours.strict(SERVER_NAME), TlsSettings::default(), Role::Server).await.unwrap_err(),
+        "the connection was refused: this server accepts only connections with TLS (its verify_incoming is set); set \
+         verify_outgoing on the calling node"
+    );
+    assert_eq!(
+        try_call(TlsSettings::default(), any_name(), Role::Server).await.unwrap_err(),
+        "the connection was refused: this server has no certificate and accepts only connections without TLS"
+    );
+}
+
+#[tokio::test]
+async fn certificates_are_replaced_in_service() {
+    let (old, new) = (Authority::new("old"), Authority::new("new"));
+    let server_tls = tls(old.strict(SERVER_NAME));
+    let (server, to) = serve_with(server_tls.clone());
+    let caller_tls = tls(old.strict(SERVER_NAME));
+    let connect = || node(identity(1), caller_tls.clone());
+    let open = connect();
+    assert!(open.call(&to, call(ECHO, "")).await.is_ok());
+
+    let broken = TlsSettings { authorities: Vec::new(), ..new.strict(SERVER_NAME) };
+    assert_eq!(server_tls.replace(broken), Err(TlsError::NoAuthority));
+    assert!(connect().call(&to, call(ECHO, "")).await.is_ok());
+
+    server_tls.replace(new.strict(SERVER_NAME)).unwrap();
+    assert!(open.call(&to, call(ECHO, "")).await.is_ok(), "an open connection continues");
+    assert!(connect().call(&to, call(ECHO, "")).await.is_err());
+    caller_tls.replace(new.strict(SERVER_NAME)).unwrap();
+    assert!(connect().call(&to, call(ECHO, "")).await.is_ok());
+    server.stop(Duration::from_secs(1)).await;
+}
+
+#[tokio::test]
+async fn a_process_that_is_gone_is_noticed_over_real_sockets() {
+    let ours = Authority::new("ours");
+    let (server, to) = serve_with(tls(ours.strict(SERVER_NAME)));
+    let caller = node(identity(1), tls(ours.strict(SERVER_NAME)));
+    let to = Target { address: to.address.replace("127.0.0.1", "localhost"), ..to };
+    let mut monitor = caller.monitor(&to, Duration::from_secs(1));
+    assert_eq!(monitor.changed().await, Reach::Open);
+    drop(server);
+    while monitor.changed().await != Reach::Gone {}
+}
+
+#[test]
+fn settings_that_make_no_sense_are_refused() {
+    let ours = Authority::new("ours");
+    let error = |settings| Tls::new(&Host::real(), settings).unwrap_err();
+    assert_eq!(error(TlsSettings { verify_outgoing: true, ..TlsSettings::default() }), TlsError::NoAuthority);
+    assert_eq!(error(TlsSettings { own: None, ..ours.strict(SERVER_NAME) }), TlsError::NoCertificate);
+    let name = "no name".to_owned();
+    assert_eq!(
+        error(TlsSettings { server_name: Some(name.clone()), ..ours.strict(SERVER_NAME) }),
+        TlsError::Name(name)
+    );
+    let mixed = OwnCertificate { key: ours.sign("other").key, ..ours.sign(SERVER_NAME) };
+    let mixed = TlsSettings { own: Some(mixed), ..ours.strict(SERVER_NAME) };
+    assert!(matches!(error(mixed), TlsError::Unusable(_)));
+}

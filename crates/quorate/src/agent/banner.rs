@@ -1,0 +1,51 @@
+//! What a start prints first: who this agent is, where it listens and where its data is, laid out as Consul does.
+
+use std::fmt::Display;
+
+use quorate_node::NodeId;
+
+use crate::config::Settings;
+use crate::config::settings::Mode;
+use crate::version;
+
+/// The lines for a node with this id.
+pub(super) fn of(settings: &Settings, id: NodeId) -> String {
+    let Settings { addresses, cluster, http, dns, .. } = settings;
+    let sockets = http.sockets.iter().map(|socket| format!("unix://{}", socket.display()));
+    let http_addresses = addresses.http.iter().map(ToString::to_string).chain(sockets);
+    let verifies = !http.https.is_empty() && http.tls.as_ref().is_some_and(|tls| tls.verify_clients);
+    let https = match list(&http.https) {
+        addresses if verifies => format!("{addresses} (clients need a certificate)"),
+        addresses => addresses,
+    };
+    let rows = [
+        ("Version", format!("'{}' (API of Consul {})", version::QUORATE, version::CONSUL_API)),
+        ("Node ID", format!("'{id}'")),
+        ("Node name", format!("'{}'", settings.node.name)),
+        ("Datacenter", format!("'{}'", settings.datacenter)),
+        ("Server", format!("{} (Bootstrap: {})", cluster.is_server, cluster.servers_expected == 1)),
+        ("HTTP", list(http_addresses)),
+        ("HTTPS", https),
+        ("DNS", list(&dns.addresses)),
+        ("Cluster Addr", addresses.advertise.to_string()),
+        ("Data directory", data(settings)),
+    ];
+    let lines = rows.iter().map(|(label, value)| format!("    {label:>17}: {value}\n"));
+    format!(
+        "==> Starting Quorate agent...\n{}\n==> Log data will now stream in as it occurs:\n\n",
+        lines.collect::<String>()
+    )
+}
+
+/// Where the data is, in words.
+pub(super) fn data(settings: &Settings) -> String {
+    match &settings.mode {
+        Mode::Dev => "in memory: nothing is kept".to_owned(),
+        Mode::Disk(directory) => directory.display().to_string(),
+    }
+}
+
+fn list(addresses: impl IntoIterator<Item = impl Display>) -> String {
+    let addresses: Vec<String> = addresses.into_iter().map(|address| address.to_string()).collect();
+    if addresses.is_empty() { "off".to_owned() } else { addresses.join(", ") }
+}

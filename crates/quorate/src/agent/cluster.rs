@@ -1,0 +1,107 @@
+//! Converts the settings to those of a node among others.
+
+use std::io;
+use std::net::IpAddr;
+use std::path::Path;
+use std::sync::Arc;
+
+use anyhow::Context as _;
+use quorate_base::Host;
+use quorate_base::duration::GoDuration;
+use quorate_base::metrics::Registry;
+use quorate_gossip::pool::{Config as PoolConfig, RECONNECT_TIMEOUT_TAG};
+use quorate_node::{ClusterConfig, CoordinateConfig, Joining, KeepCluster, NodeId, PoolTags};
+use quorate_peer::Tls;
+
+use super::data_directory::gossip_directory;
+use super::identity::{self, Identity};
+use crate::config::Settings;
+use crate::config::settings::Mode;
+use crate::version;
+
+pub(super) fn config(
+    settings: &Settings,
+    id: NodeId,
+    host: &Host,
+    directory: &Path,
+    metrics: &Registry,
+    tls: Arc<Tls>,
+) -> anyhow::Result<ClusterConfig> {
+    let cluster = &settings.cluster;
+    Ok(ClusterConfig {
+        bind: settings.addresses.nodes,
+        expected: cluster.servers_expected,
+        cluster: Identity::cluster(host, directory)?,
+        keep_cluster: keep_cluster(host, directory, id),
+        gossip: gossip(settings, directory, metrics),
+        tls,
+        limits: settings.peers.limits,
+        is_allowed: is_allowed(settings),
+        join: cluster.start_join.clone(),
+        retry_join: Joining {
+            addresses: cluster.retry_join.clone(),
+            interval: cluster.retry_interval,
+            retries_max: cluster.retries_max,
+        },
+        coordinates: coordinates(settings),
+        version: version::QUORATE.to_owned(),
+        consul_version: version::CONSUL_API.to_owned(),
+        tags: own_tags(settings),
+    })
+}
+
+/// TLS between nodes, as the files say now.
+pub(super) fn tls(settings: &Settings, host: &Host) -> anyhow::Result<Arc<Tls>> {
+    let files = settings.peers.tls.load().map_err(anyhow::Error::msg)?;
+    Ok(Arc::new(Tls::new(host, files).context("TLS between nodes")?))
+}
+
+fn is_allowed(settings: &Settings) -> Arc<dyn Fn(IpAddr) -> bool + Send + Sync> {
+    let networks = settings.gossip.member_networks.clone();
+    Arc::new(move |address| networks.is_empty() || networks.iter().any(|network| network.contains(address)))
+}
+
+fn keep_cluster(host: &Host, directory: &Path, id: NodeId) -> Arc<KeepCluster> {
+    let (host, directory) = (host.clone(), directory.to_owned());
+    Arc::new(move |cluster| identity::join_cluster(&host, &directory, id, cluster).map_err(io::Error::other))
+}
+
+fn gossip(settings: &Settings, directory: &Path, metrics: &Registry) -> quorate_gossip::Settings {
+    let gossip = &settings.gossip;
+    quorate_gossip::Settings {
+        advertise: Some((settings.addresses.advertise, settings.addresses.gossip.port()).into()),
+        key: gossip.key.clone(),
+        directory: matches!(settings.mode, Mode::Disk(_)).then(|| gossip_directory(directory)),
+        keeps_keys: gossip.keeps_keys,
+        options: gossip.options.clone(),
+        config: PoolConfig {
+            swim: gossip.watching.clone(),
+            reconnect_timeout: gossip.reconnect_timeout,
+            rejoin_after_leave: settings.cluster.rejoin_after_leave,
+            ..PoolConfig::default()
+        },
+        metrics: metrics.clone(),
+        ..quorate_gossip::Settings::new(settings.node.name.clone(), settings.addresses.gossip)
+    }
+}
+
+fn coordinates(settings: &Settings) -> CoordinateConfig {
+    let coordinates = &settings.coordinates;
+    CoordinateConfig {
+        is_enabled: coordinates.is_enabled,
+        reports_per_second: coordinates.reports_per_second,
+        report_interval_min: coordinates.report_interval_min,
+        write_interval: coordinates.write_interval,
+        write_reports_max: coordinates.write_reports_max,
+        writes_max: coordinates.writes_max,
+    }
+}
+
+/// The tags that only other members and tools need.
+fn own_tags(settings: &Settings) -> PoolTags {
+    let timeout = settings.gossip.own_reconnect_timeout.map(|timeout| GoDuration::from_ms(timeout.as_millis() as u64));
+    let timeout = timeout.map(|timeout| (RECONNECT_TIMEOUT_TAG.to_owned(), timeout.to_string()));
+    let tags = [("acls", "0"), ("ft_fs", "1"), ("ft_si", "1")].map(|(name, value)| (name.to_owned(), value.to_owned()));
+    let is_server = settings.cluster.is_server;
+    timeout.into_iter().chain(tags.into_iter().filter(|_| is_server)).collect()
+}

@@ -1,0 +1,188 @@
+//! Metrics of the process, under the names that Prometheus expects of every program, of the cluster's health as Consul's
+//! autopilot reports it, and of the certificate. They are measured when somebody reads the metrics.
+
+use std::sync::Arc;
+
+use quorate_base::Host;
+use quorate_base::metrics::{Counter, Gauge, MetricName, Registry};
+use quorate_http::tls::Tls;
+use quorate_node::{Handle, Role};
+use rustix::process::{Resource, getrlimit};
+
+use crate::version;
+
+/// Has the registry measure these. The certificate is measured if there is HTTPS.
+pub(super) fn register(registry: &Registry, node: &Handle, tls: Option<Arc<Tls>>) {
+    let version = [("version", version::CONSUL_API), ("pre_release", "")];
+    registry.gauge(MetricName::with_labels("consul.version", &version)).set(1.0);
+    let (process, autopilot) = (ProcessMetrics::new(registry), Autopilot::new(registry, node.clone()));
+    let certificate = tls.map(|tls| Certificate::new(registry, node.host().clone(), tls));
+    registry.before_reading(move || {
+        process.measure();
+        autopilot.measure();
+        certificate.iter().for_each(Certificate::measure);
+    });
+}
+
+/// What Linux knows of this process.
+struct ProcessMetrics {
+    cpu_seconds: Counter,
+    open_files: Gauge,
+    open_files_max: Gauge,
+    virtual_bytes: Gauge,
+    virtual_bytes_max: Gauge,
+    resident_bytes: Gauge,
+    threads: Gauge,
+}
+
+impl ProcessMetrics {
+    fn new(registry: &Registry) -> Self {
+        if let Some(started) = Usage::read().and_then(|usage| usage.started_at()) {
+            registry.gauge("process_start_time_seconds").set(started);
+        }
+        Self {
+            cpu_seconds: registry.counter("process_cpu_seconds_total"),
+            open_files: registry.gauge("process_open_fds"),
+            open_files_max: registry.gauge("process_max_fds"),
+            virtual_bytes: registry.gauge("process_virtual_memory_bytes"),
+            virtual_bytes_max: registry.gauge("process_virtual_memory_max_bytes"),
+            resident_bytes: registry.gauge("process_resident_memory_bytes"),
+            threads: registry.gauge("process_threads"),
+        }
+    }
+
+    fn measure(&self) {
+        if let Some(usage) = Usage::read() {
+            self.cpu_seconds.raise_to(usage.cpu_seconds);
+            self.virtual_bytes.set(usage.virtual_bytes);
+            self.resident_bytes.set(usage.resident_bytes);
+            self.threads.set(usage.threads);
+        }
+        if let Some(count) = open_files() {
+            self.open_files.set(count as f64);
+        }
+        // Prometheus has -1 for no limit.
+        let limit = |resource| getrlimit(resource).current.map_or(-1.0, |limit| limit as f64);
+        self.open_files_max.set(limit(Resource::Nofile));
+        self.virtual_bytes_max.set(limit(Resource::As));
+    }
+}
+
+/// How many files are open. Linux before 6.2 has to be asked for each of them.
+fn open_files() -> Option<usize> {
+    const FILES: &str = "/proc/self/fd";
+    match std::fs::metadata(FILES).ok()?.len() {
+        // Reading the directory takes a file, too.
+        0 => Some(std::fs::read_dir(FILES).ok()?.count().saturating_sub(1)),
+        count => usize::try_from(count).ok(),
+    }
+}
+
+/// The parts of `/proc/self/stat` that are metrics.
+#[derive(Debug, PartialEq)]
+struct Usage {
+    cpu_seconds: f64,
+    threads: f64,
+    /// Since the machine was started.
+    started_seconds: f64,
+    virtual_bytes: f64,
+    resident_bytes: f64,
+}
+
+impl Usage {
+    fn read() -> Option<Self> {
+        Self::parse(&std::fs::read_to_string("/proc/self/stat").ok()?)
+    }
+
+    /// Takes the fields by their places in `proc(5)`, which counts from 1.
+    fn parse(stat: &str) -> Option<Self> {
+        // The second field is the name of the program in parentheses, which may contain anything.
+        let fields: Vec<&str> = stat.rsplit_once(')')?.1.split_whitespace().collect();
+        let field = |place: usize| fields.get(place - 3)?.parse::<f64>().ok();
+        let ticks_per_second = rustix::param::clock_ticks_per_second() as f64;
+        Some(Self {
+            cpu_seconds: (field(14)? + field(15)?) / ticks_per_second,
+            threads: field(20)?,
+            started_seconds: field(22)? / ticks_per_second,
+            virtual_bytes: field(23)?,
+            resident_bytes: field(24)? * rustix::param::page_size() as f64,
+        })
+    }
+
+    /// When the process was started, in seconds since 1970.
+    fn started_at(&self) -> Option<f64> {
+        let stat = std::fs::read_to_string("/proc/stat").ok()?;
+        let machine = stat.lines().find_map(|line| line.strip_prefix("btime "))?;
+        Some(machine.trim().parse::<f64>().ok()? + self.started_seconds)
+    }
+}
+
+/// The certificate of HTTPS, which a reload may replace.
+struct Certificate {
+    host: Host,
+    tls: Arc<Tls>,
+    seconds_left: Gauge,
+}
+
+impl Certificate {
+    fn new(registry: &Registry, host: Host, tls: Arc<Tls>) -> Self {
+        Self { host, tls, seconds_left: registry.gauge("consul.agent.tls.cert.expiry") }
+    }
+
+    fn measure(&self) {
+        if let Some(expires_at) = self.tls.expires_at() {
+            self.seconds_left.set(expires_at as f64 - self.host.wall.now_ms() as f64 / 1_000.0);
+        }
+    }
+}
+
+/// What Consul's autopilot reports on the leader.
+struct Autopilot {
+    node: Handle,
+    healthy: Gauge,
+    failure_tolerance: Gauge,
+}
+
+impl Autopilot {
+    fn new(registry: &Registry, node: Handle) -> Self {
+        Self {
+            node,
+            healthy: registry.gauge("consul.autopilot.healthy"),
+            failure_tolerance: registry.gauge("consul.autopilot.failure_tolerance"),
+        }
+    }
+
+    fn measure(&self) {
+        let status = self.node.status();
+        let voters = status.servers.iter().filter(|server| server.voter).count();
+        let is_healthy = status.role == Role::Leader && status.fatal.is_none() && !status.disk_full;
+        self.healthy.set(if is_healthy { 1.0 } else { 0.0 });
+        // A majority must remain.
+        self.failure_tolerance.set(if is_healthy { (voters.saturating_sub(1) / 2) as f64 } else { 0.0 });
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn the_usage_of_a_process_is_read_whatever_its_name_is() {
+        let rest = "S 1 2 3 4 5 6 7 8 9 10 300 200 0 0 20 0 12 0 5000 1000000 250 0";
+        let usage = Usage::parse(&format!("42 (a) b) {rest}")).unwrap();
+        let ticks = rustix::param::clock_ticks_per_second() as f64;
+        assert_eq!((usage.cpu_seconds, usage.started_seconds), (500.0 / ticks, 5_000.0 / ticks));
+        assert_eq!((usage.threads, usage.virtual_bytes), (12.0, 1_000_000.0));
+        assert!(Usage::read().is_some_and(|own| own.threads >= 1.0 && own.resident_bytes > 0.0));
+        assert_eq!(Usage::parse("no stat"), None);
+    }
+
+    #[test]
+    fn a_process_is_measured_when_its_metrics_are_read() {
+        let registry = Registry::new(0);
+        let process = ProcessMetrics::new(&registry);
+        registry.before_reading(move || process.measure());
+        let text = format!("{:?}", registry.read());
+        assert!(registry.gauge("process_open_fds").value() >= 3.0, "{text}");
+    }
+}

@@ -1,0 +1,75 @@
+//! What is checked before anything is started, by a start and by `validate` alike: the certificates, users, names and directories
+//! that the configuration refers to, and the data directory. Nothing is changed.
+
+use std::io;
+use std::path::Path;
+
+use anyhow::Context as _;
+use quorate_base::Host;
+use quorate_http::tls::Tls;
+
+use super::identity::Identity;
+use super::{files, listening};
+use crate::config::settings::{HttpSettings, Mode, NodeTls};
+use crate::config::{ConfigError, Purpose, Settings};
+
+/// Why an agent with these settings would not start: everything that is wrong.
+pub(crate) fn check(settings: &Settings, purpose: Purpose) -> Result<(), ConfigError> {
+    let checked = [
+        check_http(&settings.http),
+        check_node_tls(&settings.peers.tls),
+        check_sockets(&settings.http),
+        listening::zone(settings, &settings.dns).map(drop),
+        check_place("log file", settings.log.file.as_ref().map(|file| file.path.as_path())),
+        check_place("pid file", settings.process.pid_file.as_deref()),
+        check_data(settings),
+    ];
+    // The agent may run as a different user, who has access.
+    let counts = |problem: &anyhow::Error| purpose != Purpose::Validate || !is_denied(problem);
+    let problems = checked.into_iter().filter_map(Result::err).filter(counts);
+    let mut problems: Vec<String> = problems.map(|problem| format!("{problem:#}")).collect();
+    // HTTPS and the connections between nodes may have the same files.
+    problems.dedup();
+    if problems.is_empty() { Ok(()) } else { Err(ConfigError(problems)) }
+}
+
+fn check_http(http: &HttpSettings) -> anyhow::Result<()> {
+    if let Some(files) = &http.tls {
+        Tls::new(files).map_err(|error| anyhow::anyhow!(http.tls_problem(&error)))?;
+    }
+    Ok(())
+}
+
+fn check_node_tls(tls: &NodeTls) -> anyhow::Result<()> {
+    let settings = tls.load().map_err(anyhow::Error::msg)?;
+    quorate_peer::Tls::new(&Host::real(), settings).context("TLS between nodes")?;
+    Ok(())
+}
+
+fn check_sockets(http: &HttpSettings) -> anyhow::Result<()> {
+    if !http.sockets.is_empty() {
+        files::owner(&http.socket_access)?;
+    }
+    Ok(())
+}
+
+/// Whether the directory exists in which the agent will write a file.
+fn check_place(what: &str, path: Option<&Path>) -> anyhow::Result<()> {
+    if let Some(path) = path {
+        // The dot makes this fail if there is a file in the place of the directory.
+        std::fs::metadata(path.with_file_name(".")).with_context(|| format!("{what} {}", path.display()))?;
+    }
+    Ok(())
+}
+
+/// Refuses a data directory that lost a part or is Consul's.
+fn check_data(settings: &Settings) -> anyhow::Result<()> {
+    let Mode::Disk(directory) = &settings.mode else { return Ok(()) };
+    Identity::find(&Host::real(), directory, settings.node.id)?;
+    Ok(())
+}
+
+fn is_denied(error: &anyhow::Error) -> bool {
+    let denied = |error: &io::Error| error.kind() == io::ErrorKind::PermissionDenied;
+    error.chain().any(|cause| cause.downcast_ref::<io::Error>().is_some_and(denied))
+}

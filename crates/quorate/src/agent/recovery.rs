@@ -1,0 +1,39 @@
+//! Continues a cluster that has lost its majority for good, with the data of one server that is left. It runs instead of that server.
+//!
+//! The server also gets a new cluster. So those that were given up can't mix with it, should they come back: they are refused.
+
+use std::path::{Path, PathBuf};
+
+use quorate_base::Host;
+use quorate_node::ConsensusConfig;
+use quorate_node::recovery::{self, Plan};
+
+use super::data_directory::raft_directory;
+use super::identity::{Identity, join_cluster};
+
+/// A recovery that has not happened yet.
+pub(crate) struct Recovery {
+    host: Host,
+    directory: PathBuf,
+    config: ConsensusConfig,
+    /// What it would do.
+    pub(crate) plan: Plan,
+}
+
+impl Recovery {
+    /// Finds out what can be done with a data directory, and changes nothing.
+    pub(crate) fn new(directory: &Path) -> anyhow::Result<Self> {
+        let host = Host::real();
+        let id = Identity::find(&host, directory, None)?.id();
+        let config = ConsensusConfig::new(id, raft_directory(directory));
+        let plan = recovery::plan(&config, &host)?;
+        Ok(Self { host, directory: directory.to_owned(), config, plan })
+    }
+
+    /// Does it. If that is interrupted, it can be done again.
+    pub(crate) fn apply(&self) -> anyhow::Result<()> {
+        // First, because a server that continues alone must never be taken for one of the old cluster.
+        join_cluster(&self.host, &self.directory, self.config.id, self.host.random.uuid())?;
+        Ok(recovery::apply(&self.plan, &self.config, &self.host)?)
+    }
+}

@@ -1,0 +1,73 @@
+//! `rtt`: estimates round-trip times from network coordinates.
+
+use quorate_api::client::{Client, Query};
+use quorate_api::{DatacenterCoordinates, NodeCoordinate};
+use quorate_base::Coordinate;
+use quorate_base::coordinate::common_segment;
+
+use super::connect::client;
+use super::output::{Failure, print};
+use crate::flags::RttFlags;
+
+const FAILED: &str = "Error getting coordinates";
+
+/// Prints the estimated round-trip time between two nodes.
+pub(super) async fn rtt(flags: RttFlags) -> Result<(), Failure> {
+    let client = client(&flags.http, None).await?;
+    let is_wan = flags.wan.unwrap_or(false);
+    let (one, other) = match <[String; 2]>::try_from(flags.arguments) {
+        Ok([one, other]) => (one, other),
+        Err(given) => match <[String; 1]>::try_from(given) {
+            Ok([one]) => (one, own_name(&client, is_wan).await?),
+            Err(_) => return Err(Failure::new("One or two node names must be specified")),
+        },
+    };
+    let (area, found) = match is_wan {
+        true => ("WAN", between_servers(&client, &one, &other).await?),
+        false => ("LAN", between_nodes(&client, &one, &other).await?),
+    };
+    let missing = |name: &str| Failure::new(format!("Could not find a coordinate for node {name:?}"));
+    let (here, there) = (found.0.ok_or_else(|| missing(&one))?, found.1.ok_or_else(|| missing(&other))?);
+    let ms = here.distance_to(&there).as_secs_f64() * 1_000.0;
+    print(format!("Estimated {one} <-> {other} rtt: {ms:.3} ms (using {area} coordinates)"))
+}
+
+/// The coordinates of two nodes, as far as they are known.
+type Pair = (Option<Coordinate>, Option<Coordinate>);
+
+async fn own_name(client: &Client, is_wan: bool) -> Result<String, Failure> {
+    let own = client.agent_self().await.map_err(Failure::of("Unable to look up agent info"))?.config;
+    Ok(if is_wan { format!("{}.{}", own.node_name, own.datacenter) } else { own.node_name.into_owned() })
+}
+
+async fn between_nodes(client: &Client, one: &str, other: &str) -> Result<Pair, Failure> {
+    let all = client.coordinate_nodes(&Query::default()).await.map_err(Failure::of(FAILED))?.value;
+    let [of_one, of_other] = [one, other].map(|name| named(&all, name).collect::<Vec<_>>());
+    let segment = common_segment(of_one.iter().map(|of| &*of.segment), of_other.iter().map(|of| &*of.segment));
+    let in_it = |of_node: &[&NodeCoordinate<'_>]| of_node.iter().find(|of| of.segment == segment)?.coordinate.to_base();
+    Ok((in_it(&of_one), in_it(&of_other)))
+}
+
+/// The same for names that end with the datacenter. Both must be known in the same area.
+async fn between_servers(client: &Client, one: &str, other: &str) -> Result<Pair, Failure> {
+    let parts = |name: &str| match name.split('.').collect::<Vec<_>>()[..] {
+        [node, datacenter] => Ok((node.to_owned(), datacenter.to_owned())),
+        _ => Err(Failure::new("Node names must be specified as <node name>.<datacenter> with -wan")),
+    };
+    let (one, other) = (parts(one)?, parts(other)?);
+    let all = client.coordinate_datacenters().await.map_err(Failure::of(FAILED))?;
+    let in_area = |area: &str, (node, datacenter): &(String, String)| {
+        let is_it = |known: &&DatacenterCoordinates<'_>| known.area_id == area && known.datacenter == *datacenter;
+        all.iter().filter(is_it).find_map(|known| named(&known.coordinates, node).next()?.coordinate.to_base())
+    };
+    let pairs = all.iter().map(|known| (in_area(&known.area_id, &one), in_area(&known.area_id, &other)));
+    Ok(pairs.into_iter().find(|pair| matches!(pair, (Some(_), Some(_)))).unwrap_or_default())
+}
+
+/// The coordinates of the node with this name.
+fn named<'a>(
+    coordinates: &'a [NodeCoordinate<'static>],
+    node: &'a str,
+) -> impl Iterator<Item = &'a NodeCoordinate<'static>> {
+    coordinates.iter().filter(move |of_node| of_node.node.eq_ignore_ascii_case(node))
+}

@@ -1,0 +1,88 @@
+//! What part the agent plays in a cluster, and how it finds the others.
+
+use std::time::Duration;
+
+use quorate_base::duration::GoDuration;
+
+use super::resolver::{DAY, seconds};
+use super::{AutopilotSettings, Resolver};
+use crate::config::{Purpose, network};
+
+/// What part the agent plays in a cluster, and how it finds the others.
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub(crate) struct ClusterSettings {
+    /// Whether it is a server, one of the few that keep the cluster's data. All others are client agents, which ask servers.
+    pub(crate) is_server: bool,
+    /// How many new servers form a cluster together: 1 starts one alone, 0 waits to be added to one. A server that belongs to a
+    /// cluster already stays in it, whatever this says.
+    pub(crate) servers_expected: usize,
+    /// Members to join at the start. If none of them can be reached then, the agent stops.
+    pub(crate) start_join: Vec<String>,
+    /// Members to join, tried until one of them can be reached. Each is a name or an address, with or without a port; so are the
+    /// above.
+    pub(crate) retry_join: Vec<String>,
+    /// The longest pause between two attempts; 30 s by default. Longer: a node that starts before the others joins late.
+    pub(crate) retry_interval: Duration,
+    /// After how many failed attempts beyond the first the agent stops; 0, the default, for never.
+    pub(crate) retries_max: u32,
+    /// Whether an agent that has left joins again when it is restarted; not by default.
+    pub(crate) rejoin_after_leave: bool,
+    /// Whether `quorate exec` on other members may run commands here; not by default.
+    pub(crate) allows_remote_exec: bool,
+    /// How the leader looks after the servers.
+    pub(crate) autopilot: AutopilotSettings,
+}
+
+impl ClusterSettings {
+    /// Whether it is a server that will have others beside it, as far as the configuration says.
+    pub(super) fn has_other_servers(&self) -> bool {
+        let joins = !self.start_join.is_empty() || !self.retry_join.is_empty();
+        self.is_server && (self.servers_expected != 1 || joins)
+    }
+}
+
+/// The port of members to join that have none. Only the agent needs the real one, `ports.serf_lan`.
+const ANY_PORT: u16 = 1;
+/// The shortest of the pauses between attempts to join: each asks name servers.
+const RETRY_INTERVAL_MIN: GoDuration = GoDuration(GoDuration::SECOND.0 / 10);
+
+impl Resolver<'_> {
+    pub(super) fn cluster(&self, purpose: Purpose) -> ClusterSettings {
+        if self.is_dev && self.flag("server") == Some(false) {
+            self.warn("server", "it has no effect: with -dev, the agent is a server");
+        }
+        let retry_interval = self.given_duration("retry_interval").unwrap_or(seconds(30));
+        ClusterSettings {
+            is_server: self.is_server(),
+            servers_expected: self.servers_expected(purpose),
+            start_join: self.members_to_join("start_join"),
+            retry_join: self.members_to_join("retry_join"),
+            retry_interval: self.nearest("retry_interval", retry_interval, RETRY_INTERVAL_MIN..=DAY).to_std(),
+            // As in Consul, it never gives up without a positive number.
+            retries_max: self.number("retry_max", 0, i64::MIN..=i64::from(u32::MAX)).max(0) as u32,
+            rejoin_after_leave: self.flag("rejoin_after_leave").unwrap_or(false),
+            allows_remote_exec: !self.flag("disable_remote_exec").unwrap_or(true),
+            autopilot: self.autopilot(),
+        }
+    }
+
+    /// The members that a list names. Empty texts say nothing, as in Consul.
+    fn members_to_join(&self, path: &str) -> Vec<String> {
+        let members: Vec<String> = self.texts(path).into_iter().filter(|text| !text.trim().is_empty()).collect();
+        if self.is_dev && !members.is_empty() {
+            self.warn(path, "it has no effect: with -dev, the server is alone");
+            return Vec::new();
+        }
+        for text in &members {
+            // The text may contain secrets.
+            if text.contains("provider=") {
+                let problem = "asking a cloud for its machines is not supported; name the servers, or a DNS name that stands \
+                               for all of them";
+                self.mistake_in(path, text, problem);
+            } else if network::host_and_port(text, ANY_PORT).is_none() {
+                self.mistake_in(path, text, format_args!("{text:?} is neither an IP address nor a host name"));
+            }
+        }
+        members.into_iter().map(|text| text.trim().to_owned()).collect()
+    }
+}

@@ -1,0 +1,133 @@
+//! TLS between nodes: `tls.internal_rpc`, and `tls.defaults` where that is silent.
+
+use std::path::PathBuf;
+
+use quorate_http::tls::{self, CipherSuite, TlsVersion};
+use quorate_peer::{OwnCertificate, TlsSettings};
+
+use super::Resolver;
+use super::tls::{Culprits, explained};
+
+/// TLS between nodes. By default there is none.
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub(crate) struct NodeTls {
+    /// The files of this node's certificate and of its key. Without them, others reach it only if they do without TLS.
+    certificate: Option<(PathBuf, PathBuf)>,
+    /// The authorities for the certificates of other nodes.
+    authority_file: Option<PathBuf>,
+    /// A directory of such files.
+    authority_directory: Option<PathBuf>,
+    /// Whether other nodes must use TLS and show a certificate.
+    verify_incoming: bool,
+    /// Whether this node uses TLS to reach others, which must show a certificate.
+    verify_outgoing: bool,
+    /// What the certificates of servers must be valid for, if that is verified.
+    server_name: Option<String>,
+    /// The oldest version that is spoken.
+    version_min: TlsVersion,
+    /// The accepted cipher suites of TLS 1.2; empty for all.
+    cipher_suites: Vec<CipherSuite>,
+    /// How messages name the key of each file.
+    culprits: Culprits,
+}
+
+impl NodeTls {
+    /// Reads the files, at the start and again at each reload. An error names the key and the file.
+    pub(crate) fn load(&self) -> Result<TlsSettings, String> {
+        let provider = tls::provider(&self.cipher_suites);
+        let own = self.certificate.as_ref().map(|(certificate, key)| tls::own_certificate(certificate, key, &provider));
+        let own = own.transpose().map_err(|error| explained(&self.culprits, &error))?;
+        let authorities = tls::authorities(self.authority_file.as_deref(), self.authority_directory.as_deref());
+        Ok(TlsSettings {
+            own: own.map(|(certificate, key)| OwnCertificate { chain: certificate.cert, key }),
+            authorities: authorities.map_err(|error| explained(&self.culprits, &error))?,
+            verify_incoming: self.verify_incoming,
+            verify_outgoing: self.verify_outgoing,
+            server_name: self.server_name.clone(),
+            versions: self.version_min.and_later(),
+            provider,
+        })
+    }
+}
+
+impl Resolver<'_> {
+    /// `server_name` is what the certificates of servers are valid for.
+    pub(super) fn node_tls(&self, server_name: String) -> NodeTls {
+        let group = self.tls("tls.internal_rpc");
+        group.check_authority(&["verify_incoming", "verify_outgoing", "verify_server_hostname"]);
+        let verify_name = group.flag("verify_server_hostname");
+        NodeTls {
+            certificate: group.certificate(),
+            authority_file: group.file("ca_file"),
+            authority_directory: group.file("ca_path"),
+            verify_incoming: group.flag("verify_incoming"),
+            // A name is only verified where there is TLS.
+            verify_outgoing: group.flag("verify_outgoing") || verify_name,
+            server_name: verify_name.then_some(server_name),
+            version_min: group.version(),
+            cipher_suites: group.cipher_suites(),
+            culprits: group.culprits(),
+        }
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use std::path::Path;
+
+    use quorate_base::Host;
+
+    use super::*;
+    use crate::config::network::Machine;
+    use crate::config::{Sources, read};
+
+    /// TLS between nodes with these keys in `tls`. `DIR` stands for the directory.
+    fn node_tls(directory: &Path, tls: &str) -> NodeTls {
+        let hcl = format!("tls {{ {} }}", tls.replace("DIR", &directory.display().to_string()));
+        let sources = Sources { is_dev: true, hcl: vec![hcl], ..Sources::default() };
+        read(sources, &Machine::this()).unwrap().settings.peers.tls
+    }
+
+    /// Makes `NAME.pem` and `NAME.key`.
+    fn make(directory: &Path, name: &str) {
+        let made = rcgen::generate_simple_self_signed(["server.dc1.consul".to_owned()]).unwrap();
+        std::fs::write(directory.join(format!("{name}.pem")), made.cert.pem()).unwrap();
+        std::fs::write(directory.join(format!("{name}.key")), made.signing_key.serialize_pem()).unwrap();
+    }
+
+    #[test]
+    fn files_are_read_each_time_and_a_wrong_one_is_named_with_its_key() {
+        let directory = std::env::temp_dir().join(format!("quorate-node-tls-{}", std::process::id()));
+        std::fs::create_dir_all(directory.join("authorities")).unwrap();
+        make(&directory, "one");
+        make(&directory, "two");
+        std::fs::copy(directory.join("two.pem"), directory.join("authorities/two.pem")).unwrap();
+        let tls = node_tls(
+            &directory,
+            r#"defaults { ca_file = "DIR/one.pem" cert_file = "DIR/one.pem" key_file = "DIR/one.key" verify_incoming = true }
+               internal_rpc { ca_path = "DIR/authorities" verify_server_hostname = true tls_min_version = "TLSv1_3" }"#,
+        );
+        let settings = tls.load().unwrap();
+        assert_eq!((settings.authorities.len(), settings.versions.len()), (2, 1));
+        assert_eq!((settings.verify_incoming, settings.verify_outgoing), (true, true));
+        assert_eq!(settings.server_name.as_deref(), Some("server.dc1.consul"));
+        let first = settings.own.as_ref().unwrap().chain.clone();
+        quorate_peer::Tls::new(&Host::real(), settings).unwrap();
+
+        std::fs::copy(directory.join("two.key"), directory.join("one.key")).unwrap();
+        let problem = tls.load().unwrap_err();
+        assert!(problem.starts_with("-hcl:1: \"tls.defaults.key_file\": ") && problem.contains("one.key"), "{problem}");
+        std::fs::copy(directory.join("two.pem"), directory.join("one.pem")).unwrap();
+        assert_ne!(tls.load().unwrap().own.unwrap().chain, first);
+        std::fs::remove_file(directory.join("authorities/two.pem")).unwrap();
+        let problem = tls.load().unwrap_err();
+        assert!(problem.starts_with("-hcl:2: \"tls.internal_rpc.ca_path\": "), "{problem}");
+        std::fs::remove_dir_all(&directory).unwrap();
+    }
+
+    #[test]
+    fn without_files_connections_are_plain() {
+        let settings = node_tls(Path::new(""), "").load().unwrap();
+        assert!(settings.own.is_none() && settings.authorities.is_empty() && !settings.verify_outgoing);
+    }
+}

@@ -1,0 +1,135 @@
+//! The flags of `operator`: those of Consul, and of `raft recover`.
+
+use clap::{Args, Subcommand};
+use quorate_base::duration::GoDuration;
+
+use super::{HttpFlags, go_bool, go_duration, go_uint};
+
+/// What `raft recover` is for.
+const RECOVER_HELP: &str = "Example: quorate operator raft recover -data-dir=/var/lib/quorate\n\n\
+    For when a majority of the servers is lost for good. Stop the server that is left first. It becomes the only member of a new\n\
+    cluster and keeps all of its data. Without -yes, this prints what would happen and changes nothing.";
+
+/// What to do with servers.
+#[derive(Debug, Subcommand)]
+pub(crate) enum OperatorCommand {
+    /// Shows and changes how autopilot looks after the servers.
+    #[command(subcommand, after_help = "Example: quorate operator autopilot get-config")]
+    Autopilot(AutopilotCommand),
+    /// Shows the Raft cluster.
+    #[command(subcommand, after_help = "Example: quorate operator raft list-peers")]
+    Raft(RaftCommand),
+}
+
+/// What to do with autopilot.
+#[derive(Debug, Subcommand)]
+pub(crate) enum AutopilotCommand {
+    /// Prints autopilot's configuration.
+    #[command(after_help = "Example: quorate operator autopilot get-config")]
+    GetConfig(AutopilotGetFlags),
+    /// Changes parts of autopilot's configuration.
+    #[command(after_help = "Example: quorate operator autopilot set-config -min-quorum=3")]
+    SetConfig(AutopilotSetFlags),
+    /// Prints how the servers are, and how many more may fail.
+    #[command(after_help = "Example: quorate operator autopilot state -format=json")]
+    State(AutopilotStateFlags),
+}
+
+/// What to do with the Raft cluster.
+#[derive(Debug, Subcommand)]
+pub(crate) enum RaftCommand {
+    /// Lists the Raft peers.
+    #[command(after_help = "Example: quorate operator raft list-peers -stale")]
+    ListPeers(ListPeersFlags),
+    /// Continues a cluster that has lost its majority for good, with a single server that is left. Shows its plan first.
+    #[command(after_help = RECOVER_HELP)]
+    Recover(RecoverFlags),
+    /// Removes a server from the Raft cluster.
+    #[command(after_help = "Example: quorate operator raft remove-peer -address=10.0.0.3:8300")]
+    RemovePeer(RemovePeerFlags),
+    /// Hands leadership to a different server.
+    #[command(after_help = "Example: quorate operator raft transfer-leader")]
+    TransferLeader(TransferLeaderFlags),
+}
+
+#[derive(Debug, Args)]
+pub(crate) struct ListPeersFlags {
+    #[command(flatten)]
+    pub(crate) http: HttpFlags,
+}
+
+#[derive(Debug, Args)]
+pub(crate) struct AutopilotGetFlags {
+    #[command(flatten)]
+    pub(crate) http: HttpFlags,
+}
+
+#[derive(Debug, Args)]
+pub(crate) struct AutopilotSetFlags {
+    /// Remove dead servers from the cluster.
+    #[arg(long, value_parser = go_bool, value_name = "BOOL")]
+    pub(crate) cleanup_dead_servers: Option<bool>,
+    /// Stored, but without effect, as in Consul's open edition.
+    #[arg(long, value_parser = go_bool, value_name = "BOOL")]
+    pub(crate) disable_upgrade_migration: Option<bool>,
+    /// How long a healthy server may go without hearing from the leader.
+    #[arg(long, value_parser = go_duration, value_name = "DURATION")]
+    pub(crate) last_contact_threshold: Option<GoDuration>,
+    /// How many log entries a healthy server may be behind the leader.
+    #[arg(long, value_parser = go_uint, value_name = "NUMBER")]
+    pub(crate) max_trailing_logs: Option<u64>,
+    /// Remove dead servers only as long as this many remain.
+    #[arg(long, value_parser = go_uint, value_name = "NUMBER")]
+    pub(crate) min_quorum: Option<u64>,
+    /// Stored, but without effect, as in Consul's open edition.
+    #[arg(long, value_name = "TAG")]
+    pub(crate) redundancy_zone_tag: Option<String>,
+    /// How long a new server must be healthy before it may vote.
+    #[arg(long, value_parser = go_duration, value_name = "DURATION")]
+    pub(crate) server_stabilization_time: Option<GoDuration>,
+    /// Stored, but without effect, as in Consul's open edition.
+    #[arg(long, value_name = "TAG")]
+    pub(crate) upgrade_version_tag: Option<String>,
+    #[command(flatten)]
+    pub(crate) http: HttpFlags,
+}
+
+#[derive(Debug, Args)]
+pub(crate) struct AutopilotStateFlags {
+    /// pretty or json.
+    #[arg(long, default_value = "pretty")]
+    pub(crate) format: String,
+    #[command(flatten)]
+    pub(crate) http: HttpFlags,
+}
+
+#[derive(Debug, Args)]
+pub(crate) struct RemovePeerFlags {
+    /// The server's address, HOST:PORT.
+    #[arg(long, default_value = "", hide_default_value = true, value_name = "ADDRESS")]
+    pub(crate) address: String,
+    /// The server's ID.
+    #[arg(long, default_value = "", hide_default_value = true)]
+    pub(crate) id: String,
+    #[command(flatten)]
+    pub(crate) http: HttpFlags,
+}
+
+#[derive(Debug, Args)]
+pub(crate) struct TransferLeaderFlags {
+    /// The ID of the next leader; default the server that is best prepared.
+    #[arg(long, default_value = "", hide_default_value = true)]
+    pub(crate) id: String,
+    #[command(flatten)]
+    pub(crate) http: HttpFlags,
+}
+
+#[derive(Debug, Args)]
+pub(crate) struct RecoverFlags {
+    /// The data directory of the server that is to continue.
+    #[arg(long, default_value = "", hide_default_value = true, value_name = "DIRECTORY")]
+    pub(crate) data_dir: String,
+    /// Do it, instead of only printing the plan.
+    #[arg(long, value_parser = go_bool, value_name = "BOOL")]
+    pub(crate) yes: Option<bool>,
+}

@@ -1,0 +1,20 @@
+//! A client that asks each server for whatever it knows. What a server has once shown it never forgets, not even in a
+//! crash.
+
+use quorate_node::{Consistency, Question};
+use tokio::time::timeout;
+
+use super::Router;
+use super::router::{PATIENCE, ask};
+
+/// Reads until asked to stop.
+pub async fn read_stale(mut router: Router) {
+    while !router.accounts.stopped() {
+        router.pause(50).await;
+        let Some(node) = router.pick().filter(|node| node.is_server) else { continue };
+        let answer = timeout(PATIENCE, ask(&node, Question::Keys("journal/".into()), Consistency::STALE, None)).await;
+        if let Ok(Some(Ok(answered))) = answer {
+            router.accounts.note_index(format!("stale reads of {}", node.id), answered.answer.index);
+        }
+    }
+}

@@ -1,0 +1,142 @@
+//! What can be wrong with machines and the network between them. The cluster notes when that changes, because progress is
+//! expected of it only some time later.
+
+use std::time::Duration;
+
+use quorate_base::memory_network::Weather;
+use quorate_node::{Server, Status};
+use tokio::time::Instant;
+
+use crate::cluster::Cluster;
+use crate::machine::{DISK_BYTES, Machine};
+
+/// A fault of a machine's disk.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub enum DiskFault {
+    /// It loses power after this many more changes.
+    LosesPower(u64),
+    /// The next sync fails.
+    FailsToSync,
+    /// It has this many bytes left.
+    IsFull(u64),
+    /// Work on it takes up to this many milliseconds.
+    IsSlow(u64),
+}
+
+impl Cluster {
+    /// Notes that a fault begins or ends.
+    pub(crate) fn disturb(&mut self) {
+        self.disturbed = Instant::now();
+    }
+
+    /// When a fault last began or ended.
+    pub fn last_disturbed(&self) -> Instant {
+        let now = Instant::now();
+        let thaws = self.machines.iter().filter_map(|machine| machine.thaws_at).filter(|thaw| *thaw <= now);
+        thaws.chain([self.disturbed]).max().unwrap_or(now)
+    }
+
+    /// Breaks a disk.
+    pub fn break_disk(&mut self, position: usize, fault: DiskFault) {
+        self.disturb();
+        let machine = &mut self.machines[position];
+        machine.is_disk_sound = false;
+        match fault {
+            DiskFault::LosesPower(changes) => machine.disk.cut_power_after(changes),
+            DiskFault::FailsToSync => machine.disk.fail_next_sync(),
+            DiskFault::IsFull(left) => machine.disk.set_capacity(machine.disk.used_bytes() + left),
+            DiskFault::IsSlow(ms_max) => machine.life().into_iter().for_each(|life| life.slow_disk(ms_max)),
+        }
+    }
+
+    /// Repairs a disk.
+    pub fn repair_disk(&mut self, position: usize) {
+        let machine = &mut self.machines[position];
+        if std::mem::replace(&mut machine.is_disk_sound, true) {
+            return;
+        }
+        machine.disk.set_capacity(DISK_BYTES);
+        machine.disk.mend();
+        machine.life().into_iter().for_each(|life| life.slow_disk(0));
+        self.disturb();
+    }
+
+    /// Has all processes of a machine stand still for a while.
+    pub fn freeze(&mut self, position: usize, time: Duration) {
+        let machine = &mut self.machines[position];
+        if let Some(life) = machine.life().filter(|life| !life.is_frozen()) {
+            life.freeze(time);
+            machine.thaws_at = Some(Instant::now() + time);
+            self.disturb();
+        }
+    }
+
+    /// Lets them continue.
+    pub fn thaw(&mut self, position: usize) {
+        if let Some(life) = self.machines[position].life().filter(|life| life.is_frozen()) {
+            life.thaw();
+            self.disturb();
+        }
+    }
+
+    /// Cuts directions, each from one machine to another.
+    pub fn cut(&mut self, directions: &[(usize, usize)]) {
+        self.disturb();
+        self.is_divided = true;
+        for (from, to) in directions {
+            self.network.cut(self.machines[*from].address, self.machines[*to].address);
+        }
+    }
+
+    /// Mends all cuts.
+    pub fn mend(&mut self) {
+        if std::mem::take(&mut self.is_divided) {
+            self.network.mend();
+            self.disturb();
+        }
+    }
+
+    /// Changes the weather.
+    pub fn set_weather(&mut self, weather: Weather) {
+        if self.weather != weather {
+            self.weather = weather;
+            self.network.set_weather(weather);
+            self.disturb();
+        }
+    }
+
+    /// Whether two machines reach each other.
+    fn are_connected(&self, one: &Machine, other: &Machine) -> bool {
+        !self.network.is_cut_either_way(one.address, other.address)
+    }
+
+    /// Whether clients can expect progress: the weather is fair, and enough servers are well and reach each other. They
+    /// are a majority of the voters, whichever server is asked who votes.
+    pub fn has_majority(&self) -> bool {
+        let well: Vec<&Machine> = self.servers().filter(|server| server.is_well()).collect();
+        let statuses: Vec<_> = self.servers().filter_map(|server| Some(server.node()?.status())).collect();
+        let is_majority = |group: &[&Machine]| {
+            let is_in_group = |voter: &&Server| group.iter().any(|machine| machine.id == voter.id);
+            let voters =
+                |status: &Status| status.servers.iter().filter(|server| server.voter).cloned().collect::<Vec<_>>();
+            let mut memberships = statuses.iter().map(voters).filter(|voters| !voters.is_empty()).peekable();
+            match memberships.peek() {
+                // A new cluster needs all its founders.
+                None => self.machines[..self.founders].iter().all(|founder| group.iter().any(|it| it.id == founder.id)),
+                Some(_) => memberships.all(|voters| voters.iter().filter(is_in_group).count() > voters.len() / 2),
+            }
+        };
+        let is_connected = |group: &[&Machine]| {
+            group.iter().enumerate().all(|(at, one)| group[at + 1..].iter().all(|other| self.are_connected(one, other)))
+        };
+        self.weather == Weather::FAIR && subsets(&well).any(|group| is_majority(&group) && is_connected(&group))
+    }
+}
+
+/// All subsets of a few things.
+fn subsets<'a, T>(things: &'a [&'a T]) -> impl Iterator<Item = Vec<&'a T>> {
+    (0..1_usize << things.len()).map(move |subset| {
+        let chosen = things.iter().enumerate().filter(|(at, _)| subset >> at & 1 == 1);
+        chosen.map(|(_, thing)| *thing).collect()
+    })
+}

@@ -1,0 +1,117 @@
+//! A simulated machine, and what of it outlives its crashes.
+
+use std::io;
+use std::net::{IpAddr, Ipv4Addr};
+use std::sync::{Arc, Mutex, PoisonError};
+
+use quorate_base::MemoryDisk;
+use quorate_node::{Handle, NodeId};
+use quorate_state::{FORMAT_FIRST, Format};
+use tokio::time::Instant;
+use uuid::Uuid;
+
+use crate::host::Life;
+
+/// The size of a disk. It fits several snapshots and log files of what the clients write.
+pub(crate) const DISK_BYTES: u64 = 64 << 20;
+
+/// The cluster that a server belongs to. The real program keeps it in a file that is replaced as a whole.
+#[derive(Clone, Default)]
+pub struct KeptCluster(Arc<Mutex<Option<Uuid>>>);
+
+impl KeptCluster {
+    pub(crate) fn get(&self) -> Option<Uuid> {
+        *self.0.lock().unwrap_or_else(PoisonError::into_inner)
+    }
+
+    pub(crate) fn keep(&self, cluster: Uuid) -> io::Result<()> {
+        *self.0.lock().unwrap_or_else(PoisonError::into_inner) = Some(cluster);
+        Ok(())
+    }
+}
+
+/// A machine with a node, which may be running or not.
+pub struct Machine {
+    /// Its name, which is the node's.
+    pub name: String,
+    /// The node's identity. A machine that replaces this one has a new one.
+    pub id: NodeId,
+    /// Whether the node is a server, and not a client agent.
+    pub is_server: bool,
+    /// Its disk.
+    pub disk: MemoryDisk,
+    pub(crate) address: IpAddr,
+    /// Whether the disk is as it should be.
+    pub(crate) is_disk_sound: bool,
+    /// When it continues, if it was frozen.
+    pub(crate) thaws_at: Option<Instant>,
+    /// How many times longer its elections take than they should.
+    pub(crate) patience: u64,
+    /// Whether it has taken the place of a machine that was there before.
+    pub(crate) is_replacement: bool,
+    /// The cluster that it belongs to.
+    pub(crate) cluster: KeptCluster,
+    pub(crate) starts: u64,
+    /// The newest format that its program can read.
+    pub(crate) format_newest: Format,
+    pub(crate) running: Option<Running>,
+}
+
+/// What runs on a machine until it crashes.
+pub(crate) struct Running {
+    pub(crate) life: Life,
+    pub(crate) node: Handle,
+    /// Its connections to the others, which end when this is dropped. `None` while the node stops.
+    pub(crate) others: Option<quorate_node::Cluster>,
+}
+
+impl Machine {
+    pub(crate) fn new(seed: u64, position: usize, is_server: bool) -> Self {
+        let number = position as u8 + 1;
+        Self {
+            name: format!("machine-{number}"),
+            id: NodeId::from_u128(number.into()),
+            is_server,
+            disk: empty_disk(seed ^ u64::from(number)),
+            address: Ipv4Addr::new(10, 0, 0, number).into(),
+            is_disk_sound: true,
+            thaws_at: None,
+            patience: 1,
+            is_replacement: false,
+            cluster: KeptCluster::default(),
+            starts: 0,
+            format_newest: FORMAT_FIRST,
+            running: None,
+        }
+    }
+
+    /// The node, if it is running.
+    pub fn node(&self) -> Option<&Handle> {
+        self.running.as_ref().map(|running| &running.node)
+    }
+
+    /// This life of the machine, if the node is running.
+    pub fn life(&self) -> Option<&Life> {
+        self.running.as_ref().map(|running| &running.life)
+    }
+
+    /// How often the machine was started.
+    pub fn starts(&self) -> u64 {
+        self.starts
+    }
+
+    /// Whether the node can do its work, as far as the machine matters.
+    pub fn is_well(&self) -> bool {
+        let is_running = self
+            .running
+            .as_ref()
+            .is_some_and(|running| running.life.is_alive() && !running.life.is_frozen() && running.others.is_some());
+        is_running && self.is_disk_sound
+    }
+}
+
+pub(crate) fn empty_disk(seed: u64) -> MemoryDisk {
+    let disk = MemoryDisk::simulated(seed);
+    disk.set_capacity(DISK_BYTES);
+    disk
+}

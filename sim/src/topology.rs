@@ -1,0 +1,74 @@
+//! Ways in which a network can fall apart, as the directions that are cut.
+
+/// Which machines still reach which others.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub enum Topology {
+    /// One machine reaches nobody, and nobody reaches it.
+    Isolated,
+    /// One machine hears the others, but they don't hear it.
+    Mute,
+    /// The others hear one machine, but it doesn't hear them.
+    Deaf,
+    /// One machine doesn't hear one other.
+    OneWay,
+    /// Two halves that reach only one machine in common.
+    Bridge,
+    /// Two machines that reach only one of the others, which all reach each other.
+    Leaves,
+}
+
+impl Topology {
+    /// All of them.
+    pub const ALL: [Self; 6] = [Self::Isolated, Self::Mute, Self::Deaf, Self::OneWay, Self::Bridge, Self::Leaves];
+
+    /// The directions that are cut, each from one machine to another. The order of `machines` says who has which part.
+    pub fn cuts(self, machines: &[usize]) -> Vec<(usize, usize)> {
+        let Some((first, others)) = machines.split_first() else { return Vec::new() };
+        let outgoing = others.iter().map(|other| (*first, *other));
+        let incoming = others.iter().map(|other| (*other, *first));
+        match self {
+            Self::Isolated => outgoing.chain(incoming).collect(),
+            Self::Mute => outgoing.collect(),
+            Self::Deaf => incoming.collect(),
+            Self::OneWay => outgoing.take(1).collect(),
+            Self::Bridge => {
+                let (left, right) = others.split_at(others.len() / 2);
+                both_ways(left, right)
+            }
+            Self::Leaves => {
+                let (leaves, rest) = others.split_at(others.len().min(2));
+                let between =
+                    leaves.iter().copied().zip(leaves.iter().copied().rev()).filter(|(one, other)| one != other);
+                both_ways(leaves, rest).into_iter().chain(between).collect()
+            }
+        }
+    }
+}
+
+fn both_ways(some: &[usize], others: &[usize]) -> Vec<(usize, usize)> {
+    some.iter().flat_map(|one| others.iter().flat_map(|other| [(*one, *other), (*other, *one)])).collect()
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    /// The pairs that still reach each other both ways.
+    fn connected(topology: Topology, machines: usize) -> Vec<(usize, usize)> {
+        let order: Vec<usize> = (0..machines).collect();
+        let cuts = topology.cuts(&order);
+        let pairs = order.iter().flat_map(|one| order[one + 1..].iter().map(|other| (*one, *other)));
+        pairs.filter(|(one, other)| !cuts.contains(&(*one, *other)) && !cuts.contains(&(*other, *one))).collect()
+    }
+
+    #[test]
+    fn each_topology_leaves_the_connections_that_it_is_named_for() {
+        assert_eq!(connected(Topology::Isolated, 3), [(1, 2)]);
+        assert_eq!(connected(Topology::Mute, 3), [(1, 2)]);
+        assert_eq!(connected(Topology::OneWay, 3), [(0, 2), (1, 2)]);
+        assert_eq!(connected(Topology::Bridge, 5), [(0, 1), (0, 2), (0, 3), (0, 4), (1, 2), (3, 4)]);
+        assert_eq!(connected(Topology::Leaves, 5), [(0, 1), (0, 2), (0, 3), (0, 4), (3, 4)]);
+        assert_eq!(connected(Topology::Leaves, 3), [(0, 1), (0, 2)], "a chain");
+        Topology::ALL.iter().for_each(|topology| assert!(topology.cuts(&[0]).is_empty()));
+    }
+}
