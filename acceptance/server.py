@@ -41,6 +41,9 @@ QUORATE_BIN = os.environ.get("QUORATE_BIN", str(ACCEPTANCE.parent / "target/rele
 # connections can sit on a server's port while that server is down.
 PORTS = range(20_000, 32_000)
 _given_ports: set[int] = set()
+# Each reservation is an open file, and a process may be limited to 1024. The oldest ones make room for new ones.
+RESERVATIONS_MAX = 512
+_reservations: list[socket.socket] = []
 # Consul leads and has registered itself after 3 s, and its cluster is complete after 10; a multiple of that is a failure,
 # not a slow machine.
 READY_SECONDS_MAX = 30
@@ -56,17 +59,26 @@ class ServerError(Exception):
 
 
 def free_port() -> int:
-    """A port of 127.0.0.1 on which nobody listens, a different one each time."""
+    """A port of 127.0.0.1 on which nobody listens, a different one each time.
+
+    An abstract Unix socket named after the port keeps other acceptance programs from choosing it, until this one ends.
+    """
     while True:
         port = random.SystemRandom().choice(PORTS)
         if port in _given_ports:
             continue
+        reservation = socket.socket(socket.AF_UNIX)
         with socket.socket() as probe:
             try:
+                reservation.bind(f"\0quorate-acceptance-port-{port}")
                 probe.bind(("127.0.0.1", port))
             except OSError:
+                reservation.close()
                 continue
         _given_ports.add(port)
+        _reservations.append(reservation)
+        if len(_reservations) > RESERVATIONS_MAX:
+            _reservations.pop(0).close()
         return port
 
 

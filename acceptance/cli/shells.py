@@ -5,7 +5,6 @@ import pathlib
 import pty
 import re
 import select
-import shutil
 import subprocess
 import sys
 import time
@@ -14,11 +13,12 @@ import time
 SHOWN_SECONDS_MAX = 20
 # A file in the shell's directory, which must not be taken for a command.
 A_FILE = "some-file"
-# How to start each shell without start files, and how to load the script.
+# How to start each shell without start files, and how to load the script. After that the prompt is "loaded"; the echo of
+# the command does not contain that word in one piece.
 SHELLS = {
-    "bash": (["bash", "--norc", "--noprofile", "-i"], "source <(quorate completion bash)"),
-    "zsh": (["zsh", "-f", "-i"], "source <(quorate completion zsh)"),
-    "fish": (["fish", "--no-config", "-i"], "quorate completion fish | source"),
+    "bash": (["bash", "--norc", "--noprofile", "-i"], "source <(quorate completion bash); PS1=loa''ded:"),
+    "zsh": (["zsh", "-f", "-i"], "source <(quorate completion zsh); PS1=loa''ded:"),
+    "fish": (["fish", "--no-config", "-i"], "quorate completion fish | source; function fish_prompt; echo loa''ded:; end"),
 }
 # What is typed, what must then be on the screen, and what must not. bash lists words after the second TAB.
 CASES = [
@@ -39,7 +39,12 @@ class Terminal:
         if self.pid == 0:
             os.chdir(environment["HOME"])
             os.execvpe(command[0], command, environment)
-        self.screen = ""
+        self.received = b""
+
+    @property
+    def screen(self) -> str:
+        """The text so far. It is made from all bytes at once, since a read may end inside an escape sequence."""
+        return plain(self.received.decode(errors="replace"))
 
     def type(self, text: str) -> None:
         os.write(self.channel, text.encode())
@@ -51,7 +56,7 @@ class Terminal:
             ready, _, _ = select.select([self.channel], [], [], 0.1)
             if ready:
                 try:
-                    self.screen += plain(os.read(self.channel, 65536).decode(errors="replace"))
+                    self.received += os.read(self.channel, 65536)
                 except OSError:
                     return accepts(self.screen)
         return accepts(self.screen)
@@ -69,9 +74,7 @@ def plain(text: str) -> str:
 
 def outcomes(binary: str, directory: pathlib.Path) -> list[tuple[str, bool]]:
     """Each case in each shell, and whether it completes."""
-    missing = [shell for shell in SHELLS if shutil.which(shell) is None]
-    if missing:
-        subprocess.run([pathlib.Path(__file__).parent.parent / "lib/install", *missing], check=True)
+    subprocess.run([pathlib.Path(__file__).parent.parent / "lib/install", *SHELLS], check=True)
     (directory / "bin").mkdir()
     for name in ("quorate", "consul"):
         (directory / "bin" / name).symlink_to(os.path.abspath(binary))
@@ -84,12 +87,12 @@ def completes(shell: str, environment: dict, typed: str, shown: list[str], absen
     command, load = SHELLS[shell]
     terminal = Terminal(command, environment)
     try:
-        # The echo of the command does not contain the word in one piece.
-        terminal.type(f"{load}; echo loa''ded\n")
-        if not terminal.shows(lambda screen: re.search(r"\bloaded\b", screen)):
+        terminal.type(f"{load}\n")
+        # Until the prompt is back, the terminal itself echoes what is typed.
+        if not terminal.shows(lambda screen: "loaded:" in screen):
             print(f"{shell} does not load the script:\n{terminal.screen}", file=sys.stderr)
             return False
-        terminal.screen = ""
+        terminal.received = b""
         terminal.type(typed)
         found = terminal.shows(lambda screen: all(word in screen for word in shown))
         is_right = found and not any(word in terminal.screen for word in absent)

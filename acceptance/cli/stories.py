@@ -2,6 +2,7 @@
 
 import json
 import os
+import re
 import signal
 import time
 
@@ -30,13 +31,17 @@ def is_running(pid: int) -> bool:
 
 def ended(side, process) -> tuple[int, str, str]:
     output, errors = process.communicate(timeout=SECONDS_MAX)
+    # Consul's program forwards signals to its child, which may have just ended.
+    errors = re.sub(rb"Warning, could not forward signal.*\n", b"", errors)
     return process.returncode, side.normal(output), side.normal(errors)
 
 
 def held(side, name: str, flags: str = ""):
     """Starts a command that holds a lock. Returns the process of `lock` and the process ID of the command."""
     file = side.directory / name
-    process = side.start(f"lock {flags} {{p}}{name} 'echo $$ >{file}.new; mv {file}.new {file}; exec sleep 1000'")
+    # Consul's program forwards SIGINT. If that ended the command, the program might never notice its own shutdown.
+    script = f'trap "" INT; echo $$ >{file}.new; mv {file}.new {file}; exec sleep 1000'
+    process = side.start(f"lock {flags} {{p}}{name} '{script}'")
 
     def runs():
         return file.exists()
@@ -48,8 +53,6 @@ def held(side, name: str, flags: str = ""):
 def at_the_end(side, process, child: int):
     code, output, errors = ended(side, process)
     output = output.replace(f"pid {child}", "pid CHILD")
-    # Consul's program also forwards its own signal, so its child may end by either of the two.
-    errors = errors.replace("signal: interrupt", "signal: terminated")
     return code, output, errors, "the child has ended" if not is_running(child) else "the child is still running"
 
 
@@ -83,18 +86,14 @@ def lock_whose_key_is_deleted(side):
 def lock_that_is_interrupted(side):
     process, child = held(side, "interrupted", "-verbose")
     process.send_signal(signal.SIGINT)
-    code, output, errors, child_is = at_the_end(side, process, child)
-    # Consul's program forwards the signal and then ends the child, which may be gone by then.
-    by_chance = ("Child terminated", "Failed to terminate", "Warning, could not forward signal")
-    sure = [[line for line in text.splitlines() if not line.startswith(by_chance)] for text in (output, errors)]
-    return code, *sure, child_is
+    return at_the_end(side, process, child)
 
 
 def watch_with_a_handler(side):
     """The handler gets the first answer and each change on its standard input. SIGINT ends the watch."""
     file = side.directory / "handled"
     side.ask("PUT", f"/v1/kv/{side.prefix}handled", b"one")
-    process = side.start(f"watch -type=key -key={{p}}handled 'cat >>{file}'")
+    process = side.start(f"watch -type=key -key={{p}}handled 'echo $$ >{file}.pid; cat >>{file}'")
 
     def lines():
         return file.read_text().splitlines() if file.exists() else []
@@ -105,9 +104,13 @@ def watch_with_a_handler(side):
     def second():
         return len(lines()) == 2
 
+    def handler_is_gone():
+        return not os.path.exists(f"/proc/{int(file.with_suffix('.pid').read_text())}")
+
     eventually(first)
     side.ask("PUT", f"/v1/kv/{side.prefix}handled", b"two")
     eventually(second)
+    eventually(handler_is_gone)
     process.send_signal(signal.SIGINT)
     return ended(side, process), side.normal(file.read_bytes())
 

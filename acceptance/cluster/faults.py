@@ -4,13 +4,14 @@ resumed. What needs longer than the runner waits takes its time before it yields
 `@fault` puts one into the deck. With `stops_writes` there is no majority while it lasts; otherwise writes must go on.
 """
 
+import http.client
 import random
 import time
 from collections.abc import Callable, Iterator
 from typing import NamedTuple
 
 from cluster import CLIENT_AGENTS, SERVERS, SPARE_SERVERS, WHOLE_SECONDS_MAX, Cluster, Machine
-from lib.agents import wait_until
+from lib.agents import raft_servers, wait_until
 from lib.network import Fault as WayFault
 from lib.network import cut, split
 from load import BLOB_BYTES
@@ -178,8 +179,10 @@ def disk_full(cluster: Cluster, dice: random.Random):
     """Something else uses up a server's disk, and then its log needs room."""
     machine = dice.choice([cluster.leader(), dice.choice(cluster.followers())])
     filler = machine.fill_disk()
+    client = cluster.agents[CLIENT_AGENTS[1]]
+    write = lambda: answers_put(client, "/v1/kv/blob", dice.randbytes(BLOB_BYTES))  # noqa: E731
     for _ in range(LOG_FILE_BYTES // BLOB_BYTES):
-        cluster.agents[CLIENT_AGENTS[1]].request("PUT", "/v1/kv/blob", dice.randbytes(BLOB_BYTES))
+        wait_until(write, WHOLE_SECONDS_MAX, f"{client.name} answered a large write")
     yield machine.name
     filler.unlink()
 
@@ -220,10 +223,18 @@ def power_lost(cluster: Cluster, _dice: random.Random):
 def server_replaced(cluster: Cluster, dice: random.Random):
     """A server dies with its disk, and an empty one of the same name takes its place."""
     machine = cluster.agents[dice.choice(sorted(cluster.servers))]
+
+    def voting_ids() -> set[str]:
+        servers = raft_servers(cluster.agents.values())
+        return {server["ID"] for server in servers if server["Node"] == machine.name and server["Voter"]}
+
+    old = wait_until(voting_ids, WHOLE_SECONDS_MAX, f"{machine.name} voted")
     machine.kill()
     machine.wipe()
     machine.start()
     yield f"{machine.name}, by an empty one"
+    # The old entry has the same name, and makes the cluster look complete.
+    wait_until(lambda: voting_ids() - old, WHOLE_SECONDS_MAX, f"{machine.name} voted with its new id")
 
 
 @fault()
@@ -252,8 +263,19 @@ def one_server(cluster: Cluster, _dice: random.Random):
 def leave(cluster: Cluster, machines: list[Machine]) -> None:
     """Makes servers leave the cluster for good; what is left is a smaller cluster."""
     for machine in machines:
-        machine.request("PUT", "/v1/agent/leave")
+        # A request that timed out may still have worked.
+        leaves = lambda: machine.process.poll() == 0 or answers_put(machine, "/v1/agent/leave")  # noqa: B023, E731
+        wait_until(leaves, WHOLE_SECONDS_MAX, f"{machine.name} took the request to leave")
         machine.wait_for_end()
         machine.wipe()
         cluster.servers = cluster.servers - {machine.name}
         wait_until(cluster.is_complete, WHOLE_SECONDS_MAX, f"{machine.name} had left")
+
+
+def answers_put(machine: Machine, path: str, body: bytes | None = None) -> bool:
+    """Sends a PUT, and returns whether any answer came."""
+    try:
+        machine.request("PUT", path, body)
+    except (OSError, http.client.HTTPException):
+        return False
+    return True

@@ -17,8 +17,10 @@ READY_SECONDS_MAX = 60
 
 def install() -> None:
     """Installs the engine and a static busybox where they are missing."""
-    if shutil.which("dockerd") is None or not os.path.exists("/bin/busybox"):
-        subprocess.run([pathlib.Path(__file__).parent / "install", "docker.io", "busybox-static"], check=True)
+    # An engine from a different package will do. The call then only waits for an installation that is under way.
+    is_there = shutil.which("dockerd") and os.path.exists("/bin/busybox")
+    packages = [] if is_there else ["docker.io", "busybox-static"]
+    subprocess.run([pathlib.Path(__file__).parent / "install", *packages], check=True)
 
 
 def start(directory: str) -> subprocess.Popen:

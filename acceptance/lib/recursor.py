@@ -6,6 +6,7 @@
     big.example.org    more text than fits into 512 bytes
 """
 
+import errno
 import socket
 import struct
 import threading
@@ -21,16 +22,28 @@ RECORDS = {
 }  # fmt: skip
 
 
+def _bind_both() -> tuple[socket.socket, socket.socket]:
+    """A TCP and a UDP socket on the same port. A port that is free for one may be taken for the other."""
+    udp = socket.socket(socket.AF_INET, socket.SOCK_DGRAM)
+    while True:
+        tcp = socket.create_server(("127.0.0.1", 0))
+        try:
+            udp.bind(tcp.getsockname())
+            return tcp, udp
+        except OSError as error:
+            tcp.close()
+            if error.errno != errno.EADDRINUSE:
+                raise
+
+
 class Recursor:
     """Serves UDP and TCP on a free port of 127.0.0.1 inside a `with` block; if `code` is given, every answer has it."""
 
     def __init__(self, code: int | None = None, answers: bool = True):
         self.code, self.answers = code, answers
         self.asked: list[str] = []
-        self._tcp = socket.create_server(("127.0.0.1", 0))
+        self._tcp, self._udp = _bind_both()
         self.port = self._tcp.getsockname()[1]
-        self._udp = socket.socket(socket.AF_INET, socket.SOCK_DGRAM)
-        self._udp.bind(("127.0.0.1", self.port))
 
     def __enter__(self) -> "Recursor":
         for serve in (self._serve_udp, self._serve_tcp):

@@ -86,11 +86,8 @@ class Member:
 class Ours(Member):
     """The example program. Its commands go to its standard input; see crates/gossip/examples/member.rs."""
 
-    flags: list[str] = []
-
     def start(self) -> subprocess.Popen:
         command = [*DIE_WITH_PARENT, str(binary()), self.name, self.address, f"--directory={self.directory}"]
-        command += self.flags
         command += [f"--tag={tag}={value}" for tag, value in self.tags.items()]
         command += [f"--key={self.key}"] if self.key else []
         self.events, self.answers = [], queue.Queue()
@@ -238,7 +235,8 @@ def binary() -> pathlib.Path:
     given = os.environ.get("MEMBER_BIN")
     if given:
         return pathlib.Path(given)
-    subprocess.run(["cargo", "build", "--quiet", "-p", "quorate-gossip", "--example", "member"], cwd=CHECKOUT, check=True)
+    # With the features of the whole workspace, so that what `cargo test --workspace` has built is used again.
+    subprocess.run(["cargo", "build", "--quiet", "--workspace", "--example", "member"], cwd=CHECKOUT, check=True)
     path = pathlib.Path(os.environ.get("CARGO_TARGET_DIR", CHECKOUT / "target")) / "debug/examples/member"
     os.environ["MEMBER_BIN"] = str(path)
     return path

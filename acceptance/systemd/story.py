@@ -29,7 +29,7 @@ class Story:
 
     def __init__(self, machine: Machine):
         self.machine, self.outcomes = machine, []
-        self.port, self.dns_port, self.server_port = (server.free_port() for _ in range(3))
+        self.port, self.dns_port, self.server_port, self.gossip_port = (server.free_port() for _ in range(4))
 
     def outcome(self, what: str, holds: bool, found="") -> None:
         self.outcomes.append(holds)
@@ -60,7 +60,7 @@ class Story:
     def configure(self, names: list[str], more: dict | None = None) -> None:
         """Adds free ports to the sample configuration, and a service for each of these units."""
         services = [{"name": name, "check": {"os_service": name, "interval": "1s"}} for name in names]
-        ports = {"http": self.port, "dns": self.dns_port, "server": self.server_port}
+        ports = {"http": self.port, "dns": self.dns_port, "server": self.server_port, "serf_lan": self.gossip_port}
         settings = {"node_name": "machine", "bind_addr": "127.0.0.1", "ports": ports, "services": services}
         self.machine.put("/etc/quorate/agent.json", json.dumps(settings | (more or {})))
 

@@ -110,6 +110,12 @@ impl Cluster {
         !self.network.is_cut_either_way(one.address, other.address)
     }
 
+    /// Whether a machine reaches no other server that runs.
+    pub fn is_cut_off(&self, machine: &Machine) -> bool {
+        let mut others = self.servers().filter(|other| other.id != machine.id && other.node().is_some());
+        !others.any(|other| self.are_connected(machine, other))
+    }
+
     /// Whether clients can expect progress: the weather is fair, and enough servers are well and reach each other. They
     /// are a majority of the voters, whichever server is asked who votes.
     pub fn has_majority(&self) -> bool {

@@ -177,7 +177,7 @@ impl Run {
         }
         let (status, inside) = (node.status(), node.inside(*committed)?);
         *committed = status.progress.committed.map_or(0, |id| id.index);
-        Some(ServerView { life: machine.starts(), status, inside })
+        Some(ServerView { life: machine.starts(), is_cut_off: self.cluster.is_cut_off(machine), status, inside })
     }
 
     /// Checks all properties against the current situation.

@@ -5,10 +5,14 @@ use crate::cluster::Cluster;
 /// How a cluster is broken.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, clap::ValueEnum)]
 pub enum Sabotage {
-    /// Disks claim to have synced but didn't.
+    /// Disks claim to have synced but didn't. So writes are acknowledged before their sync, and votes are forgotten.
     LyingDisks,
     /// Every server grants every vote.
     GenerousVoters,
+    /// Servers run for leader without asking whether they could win.
+    NoPreVote,
+    /// Entries of older terms count as committed as soon as there is a new leader.
+    OldTermCommits,
     /// Servers wait long before they replace a leader.
     PatientVoters,
     /// Leaders trust in a lease that never ends, and one of them steps down late.
@@ -44,6 +48,8 @@ impl Sabotage {
             shares_locks: self == Self::SharedLocks,
             hurries: self == Self::HurriedClock,
             grants_votes: self == Self::GenerousVoters,
+            skips_pre_vote: self == Self::NoPreVote,
+            commits_old_terms: self == Self::OldTermCommits,
             trusts_leaders: self == Self::LongLease,
             alters_entries_at: (self == Self::AlteredEntries).then_some(cluster.machines[0].id),
         };

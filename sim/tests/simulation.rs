@@ -78,6 +78,16 @@ fn a_leader_without_committed_entries_is_noticed() {
 }
 
 #[test]
+fn commits_of_older_terms_are_noticed() {
+    notices("committed-entries", "old-term-commits", "3");
+}
+
+#[test]
+fn elections_without_a_pre_vote_are_noticed() {
+    notices("quiet-minority", "no-pre-vote", "3");
+}
+
+#[test]
 fn states_that_differ_are_noticed() {
     notices("applied-states", "altered-entries", "3");
 }

@@ -12,7 +12,7 @@ use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
 use quorate_api as api;
 use quorate_base::Host;
 use quorate_state::{CheckStatus, Index};
-use tokio::sync::{Notify, oneshot, watch};
+use tokio::sync::{Notify, Semaphore, oneshot, watch};
 use tokio::time::Instant;
 use tracing::field::display;
 
@@ -54,6 +54,8 @@ struct Inner {
     /// The deadline that it sleeps until, in the machine's milliseconds.
     driver_sleeps_until: AtomicU64,
     wake_sync: Notify,
+    /// Its one permit is held while the catalog is written to.
+    may_sync: Semaphore,
     seen: watch::Sender<Seen>,
     /// Counts the changes of services.
     changes: watch::Sender<u64>,
@@ -111,6 +113,7 @@ impl Agent {
             wake_driver: Notify::new(),
             driver_sleeps_until: AtomicU64::new(0),
             wake_sync: Notify::new(),
+            may_sync: Semaphore::new(1),
             seen: watch::Sender::default(),
             changes: watch::Sender::new(0),
             node_name: settings.node.name.clone(),
@@ -286,6 +289,15 @@ impl Agent {
         checks: &[CheckDefinition],
     ) -> Option<(String, AgentError)> {
         self.machine().refusal_of_files(services, checks)
+    }
+
+    /// Waits for the writes to the catalog that are under way, and makes no more. An agent that leaves would otherwise register its
+    /// node again as soon as the leader has removed it.
+    pub async fn stop_syncing(&self) {
+        /// A write that takes longer has found no server.
+        const PATIENCE: std::time::Duration = std::time::Duration::from_secs(1);
+        let _turn = tokio::time::timeout(PATIENCE, self.inner.may_sync.acquire()).await;
+        self.inner.may_sync.close();
     }
 
     /// Waits until every write to disk requested so far was attempted.

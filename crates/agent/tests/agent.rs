@@ -101,7 +101,7 @@ async fn all_entries_are_read_only_after_changes_by_others() {
     let catalog = Memory::default();
     let node = Node { name: "here".into(), address: "10.0.0.1".into(), ..Node::default() };
     let settings = Settings { node: node.clone(), full_sync_interval: Duration::from_hours(1), ..Settings::default() };
-    let (host, there) = (Host::real(), Arc::new(catalog.clone()));
+    let (host, there) = (Host::seeded(1), Arc::new(catalog.clone()));
     let agent = Agent::start(settings, host.clone(), host, there, Vec::new(), Vec::new()).unwrap();
     catalog.until("the node is registered", |held| held.node.as_ref() == Some(&node)).await;
     for port in 1..=3 {
@@ -114,6 +114,17 @@ async fn all_entries_are_read_only_after_changes_by_others() {
     catalog.with(|held| held.services.clear());
     catalog.until("filled again", |held| held.services.contains_key("web")).await;
     assert_eq!(views(), 2);
+}
+
+#[tokio::test(start_paused = true)]
+async fn an_agent_that_leaves_does_not_register_again() {
+    let catalog = Memory::default();
+    let agent = start(&disk(), &catalog, Vec::new(), Vec::new());
+    catalog.until("registered", |held| held.node.is_some()).await;
+    agent.stop_syncing().await;
+    catalog.with(|held| held.node = None);
+    tokio::time::sleep(Duration::from_mins(1)).await;
+    assert!(catalog.look(|held| held.node.is_none()));
 }
 
 #[tokio::test]

@@ -210,7 +210,8 @@ async fn udp_passes_unless_the_port_is_closed() {
     let at = socket.local_addr().unwrap();
     let json = format!(r#"{{"Name":"c","UDP":"{at}","Interval":"1s","Timeout":"100ms"}}"#);
     assert_result(&run(&json).await, Passing, &format!("UDP connect {at}: Success"));
-    drop(socket);
+    // This closes the port to all others. A dropped socket could live on in a process that another test is starting.
+    socket.connect(at).await.unwrap();
     let result = run(&json).await;
     assert_eq!(result.status, Critical);
     assert!(result.output.ends_with("read: connection refused"), "{}", result.output);
@@ -362,6 +363,31 @@ async fn a_hanging_script_is_killed_with_its_descendants() {
         }
     };
     tokio::time::timeout(support::PATIENCE, all_gone).await.expect("the children are killed");
+    std::fs::remove_dir_all(directory).unwrap();
+}
+
+#[tokio::test]
+async fn a_time_out_kills_the_orphans_of_that_script_only() {
+    let directory = temporary("orphans");
+    let orphan_of = async |name: &str, rest: &str| {
+        let file = directory.join(name);
+        let script = format!(
+            "setsid -f sh -c 'echo $$ >{0}; exec sleep 600' >/dev/null 2>&1; until [ -s {0} ]; do sleep 0.01; done; {rest}",
+            file.display()
+        );
+        let json = serde_json::json!({"Name": "c", "Args": ["sh", "-c", script], "Interval": "1s", "Timeout": "5s"});
+        run(&json.to_string()).await;
+        std::fs::read_to_string(file).unwrap().trim().parse::<u32>().unwrap()
+    };
+    let (spared, killed) = (orphan_of("ends", "true").await, orphan_of("hangs", "sleep 600").await);
+    let gone = async {
+        while is_running(killed) {
+            tokio::time::sleep(Duration::from_millis(5)).await;
+        }
+    };
+    tokio::time::timeout(support::PATIENCE, gone).await.expect("the orphan is killed");
+    assert!(is_running(spared));
+    std::process::Command::new("sh").args(["-c", &format!("kill {spared}")]).status().unwrap();
     std::fs::remove_dir_all(directory).unwrap();
 }
 

@@ -222,7 +222,10 @@ async fn errors_say_what_happened() {
     let settings = ClientSettings { timeout: Some(Duration::from_millis(50)), ..Default::default() };
     let impatient = Client::with_settings(server.address.parse().unwrap(), settings);
     assert!(matches!(impatient.status_peers().await.unwrap_err(), Error::Timeout { .. }));
-    let free = std::net::TcpListener::bind("127.0.0.1:0").unwrap().local_addr().unwrap();
+    // It never listens, and keeps other tests from getting the port.
+    let reserved = tokio::net::TcpSocket::new_v4().unwrap();
+    reserved.bind("127.0.0.1:0".parse().unwrap()).unwrap();
+    let free = reserved.local_addr().unwrap();
     let error = Client::new(free.to_string().parse().unwrap()).status_leader().await.unwrap_err();
     assert!(matches!(error, Error::Connect { .. }), "{error:?}");
     assert_eq!(error.to_string(), format!("http://{free}/v1/status/leader: Connection refused (os error 111)"));

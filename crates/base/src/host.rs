@@ -3,11 +3,12 @@
 use std::future::Future;
 use std::io::{self, Write as _};
 use std::pin::Pin;
-use std::sync::Arc;
+use std::sync::{Arc, Mutex, PoisonError};
 use std::time::{SystemTime, UNIX_EPOCH};
 
 use tokio::sync::oneshot;
 
+use crate::dice::Dice;
 use crate::disk::{Disk, RealDisk};
 use crate::network::{Network, RealNetwork};
 
@@ -84,6 +85,11 @@ impl Host {
         }
     }
 
+    /// The same machine, with random numbers that follow from `seed`. Only for tests: anybody can guess them.
+    pub fn seeded(seed: u64) -> Self {
+        Self { random: Arc::new(SeededRandom(Mutex::new(Dice(seed)))), ..Self::real() }
+    }
+
     /// Runs `work`, which would otherwise block the runtime's thread, on a different one. Work that nobody waits for
     /// any more is not started. `None` if the process is ending.
     pub async fn offload<T: Send + 'static>(&self, work: impl FnOnce() -> T + Send + 'static) -> Option<T> {
@@ -116,6 +122,15 @@ pub struct RealRandom;
 impl Random for RealRandom {
     fn fill(&self, bytes: &mut [u8]) {
         getrandom::fill(bytes).expect("the operating system provides randomness");
+    }
+}
+
+struct SeededRandom(Mutex<Dice>);
+
+impl Random for SeededRandom {
+    fn fill(&self, bytes: &mut [u8]) {
+        let mut dice = self.0.lock().unwrap_or_else(PoisonError::into_inner);
+        bytes.fill_with(|| dice.below(256) as u8);
     }
 }
 

@@ -26,6 +26,10 @@ pub struct Config {
     /// This server's identity. There is no sensible default, so [`Config::new`] asks for it.
     pub id: NodeId,
 
+    /// Whether the identity outlives the directory, as one in a configuration file does. An empty directory may then be one that
+    /// was lost with entries that the cluster counts on. So without a log, the server votes only in a cluster that is just founded.
+    pub is_id_fixed: bool,
+
     /// Where the log and the snapshots are kept. Created if absent, locked while in use. [`Config::new`] asks for it.
     pub directory: PathBuf,
 
@@ -34,10 +38,11 @@ pub struct Config {
     /// message costs the leader its lease.
     pub heartbeat_ms: u64,
 
-    /// How long a follower that hears nothing from its leader still helps nobody else to replace it. Three quarters of
-    /// this is the leader's lease for reads, and about this is what the end of a leader's process costs clients. Above
+    /// How long a follower that hears nothing from its leader still helps nobody else to replace it. About this is
+    /// what the end of a leader's process costs clients. Above
     /// `heartbeat_ms` and below `election_ms_max`; typically ten round trips or more. Too short, and a busy leader is
-    /// replaced; too long, and clients wait for a new one.
+    /// replaced; too long, and clients wait for a new one. Below [`PROMISE_MS_MIN`](crate::PROMISE_MS_MIN) it must be
+    /// the same on all servers, or reads may be stale.
     pub election_ms_min: u64,
 
     /// A follower starts an election by itself after a silence of this plus a wait drawn from `election_ms_min` to
@@ -171,6 +176,7 @@ impl Default for Config {
     fn default() -> Self {
         Self {
             id: NodeId::nil(),
+            is_id_fixed: false,
             directory: PathBuf::new(),
             heartbeat_ms: 60,
             election_ms_min: 300,

@@ -20,6 +20,7 @@ use crate::application::Application;
 use crate::candidates::Candidates;
 use crate::config::Config;
 use crate::error::{BootstrapError, ChangeError, Outcome, ProposeError, RpcError};
+use crate::lag::Lag;
 use crate::log::{Log, command_bytes};
 use crate::metrics::ServedMetrics;
 use crate::others::Others;
@@ -69,6 +70,7 @@ pub(crate) struct Server {
     /// Wakes the task that reports the status.
     pub(crate) poke: Arc<Notify>,
     pub(crate) promise: Arc<Promise>,
+    pub(crate) lag: Lag,
     pub(crate) candidates: Candidates,
     pub(crate) transfer: Transfer,
     pub(crate) removal: Arc<Removal>,
@@ -152,6 +154,11 @@ impl<A: Application> Consensus<A> {
             return Some(Duration::ZERO);
         }
         self.0.promise.contact().map(|at| at.elapsed())
+    }
+
+    /// For how long this server has known of committed entries that it has not applied.
+    pub fn lag(&self) -> Duration {
+        self.0.lag.of(self.0.machine.last_applied())
     }
 
     /// Takes a snapshot of everything applied so far, and waits until it is durable. Returns the last entry that it

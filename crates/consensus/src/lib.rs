@@ -11,6 +11,7 @@ mod frozen;
 mod handle;
 #[cfg(feature = "sabotage")]
 mod inspect;
+mod lag;
 mod log;
 mod membership;
 mod metrics;
@@ -41,6 +42,7 @@ pub use error::{
 };
 pub use handle::{Applied, Consensus};
 pub use membership::MembershipChange;
+pub use promise::PROMISE_MS_MIN;
 pub use protocol::{
     AppendEntries, AppendReply, Command, Entry, LogId, Member, Membership, NodeId, Payload, Rpc, RpcReply,
     SnapshotChunk, SnapshotIdentity, SnapshotReply, TransferLeader, TransferReply, Vote, VoteReply, VoteRequest,

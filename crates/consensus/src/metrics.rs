@@ -136,6 +136,8 @@ pub(crate) struct ServedMetrics {
     vote: Sample,
     /// How often a majority was asked whether this server still leads.
     pub(crate) verified: Counter,
+    /// How often this server ran for the place of a leader that was gone.
+    pub(crate) leaders_missed: Counter,
 }
 
 impl ServedMetrics {
@@ -146,6 +148,7 @@ impl ServedMetrics {
             snapshot: registry.sample("consul.raft.rpc.installSnapshot"),
             vote: registry.sample("consul.raft.rpc.requestVote"),
             verified: registry.counter("consul.raft.verify_leader"),
+            leaders_missed: registry.counter("consul.raft.transition.heartbeat_timeout"),
         }
     }
 

@@ -3,7 +3,7 @@
 //! For `Config::election_ms_min` after each message from its leader, a server helps nobody else to replace it: it votes
 //! for no other server, and does not run itself. A majority keeps that promise, so a leader knows that nobody has
 //! replaced it for as long after it *sent* a message that a majority answered. It answers reads alone for three quarters
-//! of that time ([`lease`]). The rest is for clocks that run at different rates.
+//! of the shortest promise ([`lease`]). The rest is for clocks that run at different rates.
 //!
 //! Whatever makes a server start an election (a time-out, a notice that the leader is gone) may therefore be wrong
 //! without harm: the voters check their promises. There are two exceptions.
@@ -23,9 +23,13 @@ use tokio::time::Instant;
 
 use crate::protocol::NodeId;
 
+/// The longest promise that a leader counts on, in milliseconds: it does not know the settings of its followers. Servers may
+/// differ in [`Config::election_ms_min`](crate::Config::election_ms_min) as long as none has less than this.
+pub const PROMISE_MS_MIN: u64 = 250;
+
 /// How long a leader may answer reads alone after it sent something that a majority answered.
 pub(crate) fn lease(election_ms_min: u64) -> Duration {
-    Duration::from_millis(election_ms_min * 3 / 4)
+    Duration::from_millis(election_ms_min.min(PROMISE_MS_MIN) * 3 / 4)
 }
 
 /// See the module's description.
@@ -110,6 +114,11 @@ mod tests {
 
     async fn pass(ms: u64) {
         tokio::time::sleep(Duration::from_millis(ms)).await;
+    }
+
+    #[test]
+    fn the_lease_of_a_patient_leader_ends_before_the_promise_of_a_hasty_follower() {
+        assert!(lease(10 * PROMISE_MS_MIN) < Duration::from_millis(PROMISE_MS_MIN));
     }
 
     #[tokio::test(start_paused = true)]

@@ -47,7 +47,13 @@ impl Server {
         if sender != from {
             return Err(malformed("the request names a different sender than the server that sent it"));
         }
+        if let Rpc::Heartbeat(request) | Rpc::AppendEntries(request) = &rpc {
+            self.lag.hear(request.committed, self.machine.last_applied());
+        }
         match rpc {
+            Rpc::Vote(request) if self.abstains(&request) => Ok(RpcReply::Vote(self.refusal())),
+            Rpc::PreVote(request) if self.abstains(&request) => Ok(RpcReply::PreVote(self.refusal())),
+            Rpc::EarlyPreVote(request) if self.abstains(&request) => Ok(RpcReply::EarlyPreVote(self.refusal())),
             Rpc::Vote(request) => self.serve_vote(request).await.map(RpcReply::Vote),
             Rpc::PreVote(request) => self.serve_pre_vote(request).await.map(RpcReply::PreVote),
             Rpc::EarlyPreVote(request) => self.serve_early_pre_vote(request).await.map(RpcReply::EarlyPreVote),
@@ -110,6 +116,13 @@ impl Server {
         let reply = self.raft.pre_vote(convert::raft_vote_request(request)).await;
         let reply = reply.map(convert::vote_reply).map_err(|error| self.rpc_error(error))?;
         Ok(if reply.granted && !self.promise.run_out(candidate).await { self.refusal() } else { reply })
+    }
+
+    /// Whether this server may have lost entries that the candidate lacks. Its vote would let the candidate overwrite them.
+    fn abstains(&self, request: &VoteRequest) -> bool {
+        let is_founding = request.last_log.is_none_or(|last| last.index == 0);
+        let has_nothing = self.log.summary().last.is_none();
+        self.config.is_id_fixed && (has_nothing && !is_founding || request.last_log < self.lag.awaited())
     }
 
     fn refusal(&self) -> VoteReply {

@@ -16,6 +16,7 @@ use crate::candidates::Candidates;
 use crate::config::Config;
 use crate::error::{LogError, StartError};
 use crate::handle::{Consensus, Server};
+use crate::lag::Lag;
 use crate::log::{Log, LogConfig, LogSummary};
 use crate::metrics::{LogMetrics, Metrics, RoleCounter, ServedMetrics};
 use crate::others::Others;
@@ -129,6 +130,7 @@ async fn start_on(
         status,
         poke,
         promise,
+        lag: Lag::default(),
         candidates: Candidates::default(),
         transfer: Transfer::default(),
         removal,

@@ -58,6 +58,13 @@ impl Filter {
         memchr::memmem::find(text, b"matches").is_some()
     }
 
+    /// Whether a filter with this text may take long even on a single element: it has patterns, or many terms.
+    pub fn may_be_slow(text: &[u8]) -> bool {
+        /// Room for some twenty terms, each of which reads its field once.
+        const QUICK_BYTES_MAX: usize = 256;
+        text.len() > QUICK_BYTES_MAX || Self::may_have_patterns(text)
+    }
+
     /// Parses a filter from a decoded query parameter. An empty text matches everything.
     pub fn parse(text: impl AsRef<[u8]>, schema: &Schema) -> Result<Self, FilterError> {
         let bytes = text.as_ref();

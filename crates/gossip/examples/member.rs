@@ -19,9 +19,9 @@ use clap::Parser;
 use futures_util::future::{BoxFuture, ready};
 use quorate_base::Host;
 use quorate_gossip::keyring::Key;
-use quorate_gossip::pool::{Ask, Asked, Candidate};
+use quorate_gossip::pool::{Ask, Asked};
 use quorate_gossip::wire::serf::{Event, Tags};
-use quorate_gossip::{Gossip, KeyReport, Owner, Response, Settings, TAGS_FOR_CONSUL, refuse_consul};
+use quorate_gossip::{Gossip, KeyReport, Owner, Response, Settings};
 use tokio::sync::mpsc;
 
 /// A member of a gossip pool that takes commands from its standard input.
@@ -43,9 +43,6 @@ struct Flags {
     /// Where to keep the keys and the addresses of other members
     #[arg(long)]
     directory: Option<PathBuf>,
-    /// Refuse agents of Consul, and have them refuse this member, as Quorate does
-    #[arg(long)]
-    no_consul: bool,
 }
 
 const HELP: &str = "\
@@ -64,14 +61,9 @@ quit                        end without a word
 
 struct Rules {
     name: String,
-    no_consul: bool,
 }
 
 impl Owner for Rules {
-    fn admit(&self, candidate: Candidate<'_>) -> Result<(), String> {
-        if self.no_consul { refuse_consul(candidate.tags) } else { Ok(()) }
-    }
-
     fn answer(&self, _asked: &Asked) -> BoxFuture<'static, Option<Bytes>> {
         Box::pin(ready(Some(self.name.clone().into())))
     }
@@ -81,11 +73,8 @@ type Failure = Box<dyn std::error::Error>;
 
 #[tokio::main(flavor = "current_thread")]
 async fn main() -> Result<(), Failure> {
-    let mut flags = Flags::parse();
+    let flags = Flags::parse();
     tracing_subscriber::fmt().with_writer(std::io::stderr).init();
-    if flags.no_consul {
-        flags.tags.extend(TAGS_FOR_CONSUL.map(|(name, value)| (name.to_owned(), value.to_owned())));
-    }
     let settings = Settings {
         tags: flags.tags.into_iter().collect(),
         key: flags.key,
@@ -93,7 +82,7 @@ async fn main() -> Result<(), Failure> {
         ..Settings::new(&*flags.name, flags.bind)
     };
     let host = Host::real();
-    let gossip = Gossip::start(&host, settings, Arc::new(Rules { name: flags.name, no_consul: flags.no_consul }))?;
+    let gossip = Gossip::start(&host, settings, Arc::new(Rules { name: flags.name }))?;
     host.spawn(print_events(gossip.clone()));
     if let Some(address) = flags.join {
         gossip.join(address).await?;

@@ -49,6 +49,9 @@ pub use queries::{Response, Responses};
 pub use saving::FILE as MEMBERS_FILE;
 pub use settings::{Limits, Owner, Settings, StartError};
 
+/// After this long without a new answer, a question about keys is repeated. Five rounds of gossip have passed by then.
+const REPEAT_AFTER: Duration = Duration::from_secs(1);
+
 /// A member of a pool. Clones are handles on the same member, which stops when the last one is dropped.
 #[derive(Clone)]
 pub struct Gossip {
@@ -176,7 +179,7 @@ impl Gossip {
             let id = pool.ask(now, ask)?;
             // Before anybody can answer, because the pool is still locked.
             locked(&self.shared.askers).insert(id, sender);
-            Ok(Responses(receiver))
+            Ok(Responses { query: id, receiver })
         })
     }
 
@@ -218,12 +221,15 @@ impl Gossip {
         let mut report = KeyReport { members: silent.len(), ..KeyReport::default() };
         let (name, payload) = (question.name().to_owned(), encode_key(key));
         let mut responses = self.ask(Ask { name, payload, relay_factor, ..Ask::default() })?;
-        while !silent.is_empty()
-            && let Some(response) = responses.next().await
-        {
-            if let Response::Answered(from, payload) = response {
-                silent.remove(&from);
-                report.add(from, &payload);
+        while !silent.is_empty() {
+            match timeout(REPEAT_AFTER, responses.next()).await {
+                Ok(Some(Response::Answered(from, payload))) => {
+                    silent.remove(&from);
+                    report.add(from, &payload);
+                }
+                Ok(Some(Response::Received(_))) => {}
+                Ok(None) => break,
+                Err(_) => self.shared.with_pool(|pool, now| pool.repeat_query(now, responses.query)),
             }
         }
         report.add_silent(silent);

@@ -9,7 +9,6 @@
 //!
 //! `examples/member.rs` is a small program to try it.
 
-mod consul;
 mod file;
 mod gossip;
 pub mod keyring;
@@ -17,5 +16,4 @@ pub mod pool;
 pub mod swim;
 pub mod wire;
 
-pub use consul::{TAGS_FOR_CONSUL, refuse_consul};
 pub use gossip::*;

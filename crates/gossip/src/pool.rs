@@ -4,6 +4,7 @@
 //! messages and the time. After each call, take its [`Effect`]s until there are none, and call [`Pool::tick`] at
 //! [`Pool::deadline`].
 //!
+//! - `admission`: who may be a member;
 //! - `member`: what is known about each; `membership`: who joins, leaves and fails; `intents`: news of members that are not
 //!   known yet; `leaving`: in order; `reaping`: trying failed members again, and forgetting; `conflicts`: two with one name;
 //! - `events`; `asking` and `answering`: queries; `filter`: whom they concern;
@@ -12,6 +13,7 @@
 //!
 //! docs/internals/gossip.md says what is different from serf, and why.
 
+mod admission;
 mod answering;
 mod asking;
 mod config;
@@ -39,11 +41,9 @@ use std::time::Duration;
 use bytes::Bytes;
 use quorate_base::Coordinate;
 
-use crate::swim::{self, Class, InvalidConfig, Owner, Profile, Random, Swim};
+use crate::swim::{self, Class, InvalidConfig, Random, Swim};
 use crate::wire::message::{Alive, Message, Name, Ping, Versions};
-use crate::wire::serf::{
-    self, Event, LamportTime, Tags, decode_coordinate, decode_tags, encode_coordinate, encode_tags,
-};
+use crate::wire::serf::{self, Event, LamportTime, Tags, decode_coordinate, encode_coordinate, encode_tags};
 use intents::{Intent, Intents};
 use lamport::Clock;
 use leaving::Departure;
@@ -52,9 +52,10 @@ use recent::Recent;
 use saved::Search;
 use vivaldi::Vivaldi;
 
+pub use admission::{Admit, Candidate};
 pub use answering::AnswerError;
 pub use asking::{AskError, QUERIES_MAX};
-pub use config::{Config, ID_TAG, RECONNECT_TIMEOUT_TAG};
+pub use config::{CLUSTER_TAG, Config, ID_TAG, RECONNECT_TIMEOUT_TAG};
 pub use leaving::UnknownMember;
 pub use member::Member;
 pub use query::{Ask, Asked, QUERY_TIMEOUT_MAX, QueryId};
@@ -66,20 +67,6 @@ pub type Effect = swim::Effect<Report>;
 
 /// The versions of memberlist's and serf's protocols that we speak.
 pub const VERSIONS: Versions = [1, 5, 2, 2, 5, 4];
-
-/// Somebody who wants to be a member, or who describes itself differently.
-#[derive(Clone, Copy, Debug)]
-pub struct Candidate<'a> {
-    /// Its name.
-    pub name: &'a str,
-    /// Where it is.
-    pub address: SocketAddr,
-    /// Its tags.
-    pub tags: &'a Tags,
-}
-
-/// Says whether somebody may be a member, or else why not. The words follow "member … is not accepted:".
-pub type Admit = dyn Fn(Candidate<'_>) -> Result<(), String> + Send + Sync;
 
 /// Who a member is.
 pub struct Identity {
@@ -154,8 +141,7 @@ impl Pool {
         let mut random = Random::new(seed);
         let meta = encode_tags(&tags);
         let alive = Alive { incarnation: 1, node: name.clone(), address, meta, versions: VERSIONS };
-        let admit = Box::new(move |alive: &_| check_candidate(&*admit, alive));
-        let owner = Owner { admit, is_same: Box::new(has_same_id), ..Owner::default() };
+        let owner = admission::owner(admit);
         let swim = Swim::new(Arc::new(config.swim.clone()), Arc::new(owner), &alive, random.number(), now)?;
         let [time, event_time, query_time] = saved.times;
         let mut pool = Self {
@@ -341,15 +327,4 @@ impl Pool {
             self.counters.refused += 1;
         }
     }
-}
-
-fn has_same_id(known: &Profile, alive: &Alive) -> bool {
-    let id = |meta: &[u8]| decode_tags(meta).ok()?.remove(ID_TAG).filter(|id| !id.is_empty());
-    id(&known.meta).is_some_and(|known| id(&alive.meta) == Some(known))
-}
-
-/// Asks the owner about somebody.
-fn check_candidate(admit: &Admit, alive: &Alive) -> Result<(), String> {
-    let tags = decode_tags(&alive.meta).map_err(|error| format!("its tags can't be read: {error}"))?;
-    admit(Candidate { name: &alive.node, address: alive.address, tags: &tags })
 }

@@ -102,16 +102,17 @@ async fn discard(mut body: RequestBody, stall_timeout: Duration) -> bool {
     false
 }
 
-/// The least a client has to send of a body per second, on average, once [`Pace::stall_timeout`] has passed. Otherwise
-/// a byte now and then would hold memory for as long as the client likes.
-const BYTES_PER_SECOND_MIN: u64 = 1 << 10;
+/// The least a client has to send of a body per second. It may fall short of that by [`Pace::stall_timeout`].
+/// Otherwise a byte now and then would hold memory for as long as the client likes.
+const BYTES_PER_SECOND_MIN: u64 = 16 << 10;
 
-/// The same for reading an archive: one of 100 MB takes half an hour at most.
+/// The same for an archive: one of 100 MB takes half an hour at most.
 const ARCHIVE_BYTES_PER_SECOND_MIN: u64 = 64 << 10;
 
 /// How fast a body arrives, or is read by the client.
 pub(crate) struct Pace {
     started: Instant,
+    deadline: Instant,
     bytes: u64,
     bytes_per_second_min: u64,
     /// How long nothing may arrive.
@@ -120,22 +121,34 @@ pub(crate) struct Pace {
 
 impl Pace {
     pub(crate) fn new(stall_timeout: Duration) -> Self {
-        Self { started: Instant::now(), bytes: 0, bytes_per_second_min: BYTES_PER_SECOND_MIN, stall_timeout }
+        let started = Instant::now();
+        Self {
+            started,
+            deadline: started + stall_timeout,
+            bytes: 0,
+            bytes_per_second_min: BYTES_PER_SECOND_MIN,
+            stall_timeout,
+        }
     }
 
     pub(crate) fn of_archive(stall_timeout: Duration) -> Self {
         Self { bytes_per_second_min: ARCHIVE_BYTES_PER_SECOND_MIN, ..Self::new(stall_timeout) }
     }
 
-    /// Counts a piece.
+    /// Counts a piece. A fast start earns no time for later.
     pub(crate) fn add(&mut self, bytes: usize) {
         self.bytes += bytes as u64;
+        self.extend(Duration::from_secs_f64(bytes as f64 / self.bytes_per_second_min as f64));
+    }
+
+    /// Gives the client more time, for example as much as it had to wait for the server.
+    pub(crate) fn extend(&mut self, time: Duration) {
+        self.deadline = (self.deadline + time).min(Instant::now() + self.stall_timeout);
     }
 
     /// When the next piece must have arrived.
     pub(crate) fn deadline(&self) -> Instant {
-        let earned = Duration::from_secs(self.bytes / self.bytes_per_second_min);
-        (self.started + earned).min(Instant::now()) + self.stall_timeout
+        self.deadline
     }
 
     /// The next piece of a body; `None` at its end.

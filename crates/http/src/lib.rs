@@ -16,6 +16,7 @@ mod answers;
 mod ask;
 mod body;
 mod call;
+mod catalog_log;
 mod connection;
 mod date;
 mod dispatch;

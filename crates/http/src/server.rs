@@ -11,6 +11,7 @@ use futures_util::FutureExt as _;
 use quorate_base::metrics::{INTERVAL, Registry};
 use quorate_node::Handle;
 use tokio::io::{AsyncWrite, AsyncWriteExt as _};
+use tokio::task::coop::unconstrained;
 
 use crate::connection::{self, ConnectionGuard};
 use crate::local::Local;
@@ -56,6 +57,7 @@ impl Server {
 
     /// Accepts connections until the server stops. May run for several listeners at once.
     pub async fn serve(&self, listener: impl Into<Listener>) {
+        let _accepting = self.shared.accepting.read().await;
         let listener = listener.into();
         let mut draining = self.shared.draining.subscribe();
         loop {
@@ -65,7 +67,7 @@ impl Server {
                     // Those that have connected already still get an answer. Otherwise the kernel would reset them.
                     // The runtime notices the latest of them in its next turn.
                     tokio::task::yield_now().await;
-                    while let Some(Ok((arrival, peer))) = listener.accept().now_or_never() {
+                    while let Some(Ok((arrival, peer))) = unconstrained(listener.accept()).now_or_never() {
                         self.take(arrival, peer);
                     }
                     return;
@@ -105,6 +107,7 @@ impl Server {
         self.shared.draining.send_replace(true);
         self.shared.node.end_waits();
         let deadline = tokio::time::Instant::now() + self.shared.in_force().terms.drain_timeout;
+        drop(tokio::time::timeout_at(deadline, self.shared.accepting.write()).await);
         const LOOK_AGAIN: Duration = Duration::from_millis(10);
         loop {
             let open = self.shared.connections.load(Ordering::Relaxed);

@@ -16,6 +16,7 @@ use quorate_node::{Handle, Turns};
 use tokio::sync::watch;
 
 use crate::answers::RenderedAnswers;
+use crate::catalog_log::CatalogLog;
 use crate::date::Dates;
 use crate::large::LargeAnswers;
 use crate::local::Local;
@@ -44,10 +45,13 @@ pub(crate) struct Shared {
     pub(crate) requests: Counter,
     pub(crate) answers: RenderedAnswers,
     pub(crate) large: LargeAnswers,
+    pub(crate) catalog_log: CatalogLog,
     decoding: Turns,
     dates: Dates,
     /// Whether the server is stopping.
     pub(crate) draining: watch::Sender<bool>,
+    /// Each listener holds this for reading until it has accepted its last connection.
+    pub(crate) accepting: tokio::sync::RwLock<()>,
     gauges: Gauges,
     pub(crate) connections: AtomicUsize,
     connections_gauge: Gauge,
@@ -90,9 +94,11 @@ impl Shared {
             requests: metrics.counter(REQUESTS),
             answers: RenderedAnswers::new(settings.answer_cache_bytes_max, &metrics),
             large: LargeAnswers::new(node.account().clone()),
+            catalog_log: CatalogLog::default(),
             decoding: Turns::default(),
             dates: Dates::default(),
             draining: watch::Sender::new(false),
+            accepting: tokio::sync::RwLock::default(),
             gauges: Gauges::new(&metrics, &node),
             connections: AtomicUsize::new(0),
             connections_gauge: metrics.gauge("quorate.http.connections"),

@@ -155,13 +155,22 @@ async fn a_wait_ends_on_time() {
     let running = start(settings()).await;
     let index = get(&running, "/v1/kv/a").await.index();
     for wait_ms in [200, 1_600] {
-        let mut client = Client::connect(running.address).await;
-        let started = Instant::now();
-        client.send(&format!("GET /v1/kv/a?index={index}&wait={wait_ms}ms"), &[], b"").await;
-        let answer = client.answer(false).await;
-        let took_ms = started.elapsed().as_millis();
-        assert_eq!((&*answer.status, answer.index()), ("404 Not Found", index));
-        assert!((wait_ms..=wait_ms * 17 / 16 + 50).contains(&took_ms), "{took_ms} ms for {wait_ms} ms");
+        // A busy machine can make an answer late, but never early.
+        let mut late_ms = Vec::new();
+        loop {
+            let mut client = Client::connect(running.address).await;
+            let started = Instant::now();
+            client.send(&format!("GET /v1/kv/a?index={index}&wait={wait_ms}ms"), &[], b"").await;
+            let answer = client.answer(false).await;
+            let took_ms = started.elapsed().as_millis();
+            assert_eq!((&*answer.status, answer.index()), ("404 Not Found", index));
+            assert!(took_ms >= wait_ms, "{took_ms} ms for {wait_ms} ms");
+            if took_ms <= wait_ms * 17 / 16 + 50 {
+                break;
+            }
+            late_ms.push(took_ms);
+            assert!(late_ms.len() < 3, "{late_ms:?} ms for {wait_ms} ms");
+        }
     }
 }
 
@@ -252,6 +261,25 @@ async fn a_stopping_server_answers_those_who_wait() {
     assert_eq!(of_events.answer(false).await.text(), "[]");
     for mut client in [of_key, of_events, idle] {
         assert_eq!(client.try_answer(false).await, None, "its connection is closed");
+    }
+}
+
+#[tokio::test]
+async fn a_stopping_server_answers_those_who_have_connected() {
+    use std::io::{Read as _, Write as _};
+    let running = start(settings()).await;
+    get(&running, "/v1/status/leader").await;
+    // These calls block, so the server has accepted none of them when it stops, and can't answer after that.
+    let mut clients = [(); 50].map(|()| std::net::TcpStream::connect(running.address).unwrap());
+    for client in &mut clients {
+        client.write_all(b"GET /v1/status/leader HTTP/1.1\r\nHost: a\r\n\r\n").unwrap();
+        client.set_read_timeout(Some(Duration::from_secs(5))).unwrap();
+    }
+    assert_eq!(running.server.drain(0).await, 0);
+    for mut client in clients {
+        let mut answer = String::new();
+        client.read_to_string(&mut answer).unwrap();
+        assert!(answer.starts_with("HTTP/1.1 200") && answer.contains("Connection: close"), "{answer}");
     }
 }
 

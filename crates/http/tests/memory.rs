@@ -104,11 +104,49 @@ async fn parked_questions_count_with_their_filters() {
 }
 
 #[tokio::test]
+async fn a_large_check_is_not_repeated_without_limit() {
+    let running = start(settings()).await;
+    let mut client = Client::connect(running.address).await;
+    let check = format!(r#""Check":{{"Name":"large","Output":"{}"}}"#, "x".repeat(3 << 20));
+    let services = (0..100).map(|id| format!(r#""Service":{{"ID":"{id}","Service":"web"}}"#));
+    for entry in services.chain([check]) {
+        let body = format!(r#"{{"Node":"far","Address":"10.0.0.1",{entry}}}"#);
+        assert_eq!(client.ask("PUT /v1/catalog/register", body.as_bytes()).await.status, "200 OK");
+    }
+    assert!(client.ask("GET /v1/health/service/web", b"").await.text().starts_with("The answer would have more than"));
+    let gets = [r#"{"Check":{"Verb":"get","Check":{"Node":"far","CheckID":"large"}}}"#; 30].join(",");
+    for steps in [format!("[{gets}]"), format!("[{SET},{gets}]")] {
+        assert_eq!(client.ask("PUT /v1/txn", steps.as_bytes()).await.status, "409 Conflict");
+    }
+}
+
+/// A step of a transaction that writes.
+const SET: &str = r#"{"KV":{"Verb":"set","Key":"written"}}"#;
+
+#[tokio::test]
+async fn the_long_answer_of_a_transaction_needs_room() {
+    let running = bounded(4_000_000).await;
+    let mut client = Client::connect(running.address).await;
+    client.ask("PUT /v1/kv/a", &[b'x'; 400_000]).await;
+    let mut unread = running.node.account().open(Some(running.address.ip()));
+    unread.add(900_000).unwrap();
+    let get = r#"{"KV":{"Verb":"get","Key":"a"}}"#;
+    assert_eq!(client.ask("PUT /v1/txn", format!("[{get}]").as_bytes()).await.status, "429 Too Many Requests");
+    unread.add(3_100_000).unwrap();
+    client.send("PUT /v1/txn", &[], format!("[{SET},{get}]").as_bytes()).await;
+    assert!(client.is_quiet(Duration::from_millis(200)).await, "a write can't be refused, so its answer waits");
+    drop(unread);
+    assert_eq!(client.answer(false).await.status, "200 OK");
+}
+
+#[tokio::test]
 async fn a_byte_now_and_then_does_not_keep_a_request_alive() {
     let stall_timeout = Duration::from_millis(200);
     let running = start(Settings { stall_timeout, ..settings() }).await;
     let mut client = Client::connect(running.address).await;
-    client.send_raw(b"PUT /v1/kv/a HTTP/1.1\r\nHost: x\r\nContent-Length: 10000\r\n\r\n").await;
+    client.send_raw(b"PUT /v1/kv/a HTTP/1.1\r\nHost: x\r\nContent-Length: 510000\r\n\r\n").await;
+    // Not even after a fast start.
+    client.send_raw(&[b'x'; 500_000]).await;
     let started = std::time::Instant::now();
     let answer = loop {
         client.send_raw(b"x").await;

@@ -19,23 +19,8 @@ use tokio::net::{TcpListener, TcpStream};
 use tokio_rustls::TlsConnector;
 
 /// Made by `openssl x509 -req -signkey` without extensions.
-const VERSION_1: &str = "\
------BEGIN CERTIFICATE-----
-MIIBGDCBvwIUJIV4BAPjsIr+Q4fXaWAJKcP7K8MwCgYIKoZIzj0EAwIwDjEMMAoG
-A1UEAwwDb2xkMCAXDTI2MTIxOTAxNTgxMVoYDzIxMjYxMTI1MDE1ODExWjAOMQww
-CgYDVQQDDANvbGQwWTATBgcqhkjOPQIBBggqhkjOPQMBBwNCAATo7UhcAwY0tPBG
-lRlf+EmHlxJFJFOV/1LUZaoEdoGB+BezOAmTMw2WC94isRo93+G1YqZNipgNmCxu
-Bq/amK+jMAoGCCqGSM49BAMCA0gAMEUCIQDu61IilTuPay/Vqt7JE+ooS5G4ITEW
-2HuVCTc8hkwJ9gIgUWF7GApvYLSa529+72Tq5OH17bpVH0lHqNV8EpLsAOc=
------END CERTIFICATE-----
-";
-const KEY_OF_VERSION_1: &str = "\
------BEGIN PRIVATE KEY-----
-MIGHAgEAMBMGByqGSM49AgEGCCqGSM49AwEHBG0wawIBAQQgIrW1tLjPrzwT6tVn
-U5UdkVApVYNcXOqtu+KBjL5YQIWhRANCAATo7UhcAwY0tPBGlRlf+EmHlxJFJFOV
-/1LUZaoEdoGB+BezOAmTMw2WC94isRo93+G1YqZNipgNmCxuBq/amK+j
------END PRIVATE KEY-----
-";
+const VERSION_1: &str = include_str!("../testdata/x509-v1.pem");
+const KEY_OF_VERSION_1: &str = include_str!("../testdata/x509-v1-key.pem");
 
 /// Files with a certificate and a key, removed after the test.
 struct Files(TlsFiles);

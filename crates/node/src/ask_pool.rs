@@ -4,13 +4,13 @@ use quorate_gossip::Gossip;
 use quorate_gossip::keyring::Key;
 use quorate_gossip::pool::UnknownMember;
 
-use crate::cluster::join_once;
+use crate::cluster::{join_once, list_problems};
 use crate::error::Refusal;
 use crate::handle::Handle;
 use crate::members::Member;
 use crate::pool::{KeyRequest, PoolReply, PoolRequest, PoolStatistics};
 
-/// So many members are read in place. Decoding the tags of one takes some microseconds.
+/// Up to this many members are read in place. Decoding the tags of one takes some microseconds.
 const MEMBERS_AT_ONCE: usize = 500;
 
 impl Handle {
@@ -31,16 +31,8 @@ impl Handle {
             PoolRequest::Member(name) => Ok(PoolReply::Members(gossip.member(name).iter().map(Member::from).collect())),
             PoolRequest::Statistics => Ok(PoolReply::Statistics(Box::new(PoolStatistics::of(gossip)))),
             PoolRequest::Join(addresses) => {
-                let own = gossip.address();
-                // With itself, this agent is in a pool already. Scripts use the same list on all machines.
-                let is_own = |text: &&String| **text == own.to_string() || **text == own.ip().to_string();
-                let (owns, others): (Vec<_>, Vec<_>) = addresses.iter().partition(is_own);
-                let others: Vec<String> = others.into_iter().cloned().collect();
-                let (joined, problems) = join_once(self.host(), gossip, &others, own.port()).await;
-                match (joined + owns.len(), problems.first_key_value()) {
-                    (0, Some((address, problem))) => Err(Refusal::Other(format!("{address}: {problem}"))),
-                    (joined, _) => Ok(PoolReply::Joined(joined)),
-                }
+                let answered = join_once(self.host(), gossip, addresses).await.answered();
+                answered.map(PoolReply::Joined).map_err(|problems| Refusal::Other(list_problems(&problems)))
             }
             PoolRequest::ForceLeave { node, prune } => match gossip.force_leave(node, *prune) {
                 Ok(()) => Ok(PoolReply::Done),

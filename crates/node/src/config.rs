@@ -12,6 +12,9 @@ use quorate_state::{Autopilot, FORMAT_NEWEST, Format, Node, Registration};
 use crate::client::RequestRate;
 use crate::peers::Peers;
 
+/// The usual [`Config::read_wait`]: just enough to replace a leader that has fallen silent.
+pub const READ_WAIT: Duration = Duration::from_millis(950);
+
 /// The settings of a node.
 #[derive(Clone)]
 pub struct Config {
@@ -53,6 +56,8 @@ pub struct Config {
     /// How long a read or write waits for a leader before it is refused, in milliseconds; 7 s in Consul. Longer than an
     /// election, and shorter than clients' time-outs.
     pub leader_wait_ms: u64,
+    /// After this long, a read is refused if there is no leader in sight. Reads are safe to repeat, so they need not wait as long.
+    pub read_wait: Duration,
     /// How long a different node may take for a request, apart from the time that a blocking query waits.
     pub request_timeout: Duration,
     /// How much a client agent may ask of the servers; `None` for any number of requests.
@@ -83,6 +88,7 @@ impl Config {
             kept_answer_bytes_max: 1 << 20,
             restore_step_bytes: 512 << 10,
             leader_wait_ms: 7_000,
+            read_wait: READ_WAIT,
             request_timeout: Duration::from_secs(60),
             request_rate: None,
             metrics,

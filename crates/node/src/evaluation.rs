@@ -3,7 +3,6 @@
 use std::sync::Arc;
 
 use quorate_consensus::BoxFuture;
-use quorate_filter::OverBudget;
 use quorate_state::Index;
 
 use crate::asked::{Asked, Evaluated};
@@ -98,11 +97,8 @@ fn on_state(
     let (node, evaluator) = (node.clone(), evaluated.evaluator.clone());
     move || {
         let state = node.state_for(&evaluator.question);
-        let answer = evaluator.evaluate(&state, node.datacenter()).map_err(too_costly)?;
+        let answer =
+            evaluator.evaluate(&state, node.datacenter()).map_err(|error| Refusal::TooCostly(error.to_string()))?;
         Ok((state.index(), Arc::new(answer.counted(node.account()))))
     }
-}
-
-fn too_costly(error: OverBudget) -> Refusal {
-    Refusal::TooCostly(error.to_string())
 }

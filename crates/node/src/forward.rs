@@ -14,10 +14,11 @@ use tokio::time::{Instant, timeout, timeout_at};
 
 use crate::error::{ReadError, Refusal};
 use crate::freshness::Consistency;
-use crate::handle::Handle;
+use crate::handle::{Handle, LEADER_WAIT_FOR_OTHERS};
 use crate::leadership::leader_of;
 use crate::message;
 use crate::peers::{Fault, Peers};
+use crate::question::LONG_BYTES;
 use crate::request::{Archive, Body, Reply, Request, Wait};
 use crate::served::{Waiting, unexpected_reply};
 
@@ -76,12 +77,29 @@ impl Forwarded {
         Box::pin(self.reply())
     }
 
-    /// Sends it, if necessary to several servers in turn, until one answers.
+    /// The reply of a server. A client agent may have turned to one that lags, so it checks that a stale answer does not go back.
     pub(crate) async fn reply(mut self) -> Result<Reply, Refusal> {
-        if let Some(client) = self.node.client() {
-            client.admit()?;
+        let node = self.node.clone();
+        let Some(client) = node.client() else { return self.first_reply().await };
+        client.admit()?;
+        let Body::Ask(ask) = &self.request.body else { return self.first_reply().await };
+        let mark = client.marks.of(&ask.question);
+        let is_stale = matches!(ask.consistency, Consistency::Stale(_));
+        let mut reply = self.first_reply().await?;
+        if is_stale && matches!(&reply, Reply::Answered(answered) if answered.answer.index < mark.index) {
+            demand_newest(&mut self.request.body);
+            reply = self.first_reply().await?;
         }
-        let mut started = Instant::now();
+        if let Reply::Answered(answered) = &reply {
+            client.marks.note(mark, answered.answer.index);
+        }
+        Ok(reply)
+    }
+
+    /// Sends it, if necessary to several servers in turn, until one answers.
+    async fn first_reply(&mut self) -> Result<Reply, Refusal> {
+        let (mut started, mut failures) = (Instant::now(), 0);
+        let was_lost = self.node.leaderless_since().is_some_and(|since| since.elapsed() > LATE);
         let until = self.wait().map(|wait| started + wait.at_most);
         loop {
             let sent_at = Instant::now();
@@ -90,7 +108,10 @@ impl Forwarded {
             }
             // While nobody answers, a question is not worth waiting for a connection. A write is: it may just have got through.
             let is_lost = self.node.leaderless_since().is_some() && !is_write(&self.request.body);
-            let give_up = is_lost.then(|| self.node.patience(started)).filter(|_| until.is_none());
+            let give_up = (is_lost && until.is_none()).then(|| match self.request.body {
+                Body::Ask(_) if was_lost => self.node.patience(started).min(started + self.node.read_wait()),
+                _ => self.node.patience(started),
+            });
             let sent = match give_up {
                 Some(give_up) => timeout_at(give_up, self.send()).await.unwrap_or_else(|_| Err(unreachable(false))),
                 None => self.send().await,
@@ -112,7 +133,10 @@ impl Forwarded {
                 started = Instant::now();
             }
             let patience = self.node.patience(started);
-            if Instant::now() >= patience && !self.node.leads() {
+            failures += 1;
+            if (Instant::now() >= give_up.unwrap_or(patience) || self.is_hopeless(started, failures))
+                && !self.node.leads()
+            {
                 return Err(refusal);
             }
             self.node.next_try(patience).await;
@@ -124,8 +148,16 @@ impl Forwarded {
         }
     }
 
+    /// Whether this is a read that has no time for another try, and has failed too often for a minority to be the cause.
+    fn is_hopeless(&self, started: Instant, failures: usize) -> bool {
+        const MINORITY_MAX: usize = 2;
+        matches!(&self.request.body, Body::Ask(ask) if ask.wait.is_none())
+            && failures > MINORITY_MAX
+            && started.elapsed() + LEADER_WAIT_FOR_OTHERS >= self.node.read_wait()
+    }
+
     /// Answers the request here after all.
-    async fn here(self) -> Result<Reply, Refusal> {
+    async fn here(&self) -> Result<Reply, Refusal> {
         self.node.serve_here(&self.request).await.reply().await
     }
 
@@ -263,9 +295,14 @@ impl Handle {
     ) -> BoxFuture<'static, Result<Reply, Failure>> {
         let is_write = is_write(&request.body);
         let sent = self.encode(request).map(|(peers, bytes)| peers.ask(to.0, &to.1, bytes, at_most));
+        let host = self.host().clone();
         Box::pin(async move {
             let started = Instant::now();
-            read(&sent?.await.map_err(|error| Failure::of(&error, is_write, started))?)
+            let answer = sent?.await.map_err(|error| Failure::of(&error, is_write, started))?;
+            if answer.len() <= LONG_BYTES {
+                return read(&answer);
+            }
+            host.offload(move || read(&answer)).await.unwrap_or_else(|| Err(Failure::answered(Refusal::stopping())))
         })
     }
 
@@ -301,7 +338,14 @@ impl Handle {
             Asker::Server => node.serve_here(&request).await.reply().await,
             Asker::Client(_) => node.serve(request).await.reply().await,
         };
-        message::encode_reply(&reply, format)
+        let is_long = match &reply {
+            Ok(Reply::Answered(answered)) => answered.answer.answer.is_long(),
+            Ok(Reply::Txn(answer)) => answer.is_long(),
+            _ => false,
+        };
+        let encode = move || message::encode_reply(&reply, format);
+        // This is the thread of consensus.
+        if is_long { node.in_turn_always(encode).await.unwrap_or_default() } else { encode() }
     }
 
     /// Answers an encoded request for an archive: the reply, then the pieces.
@@ -329,7 +373,7 @@ impl Handle {
             read.map_err(|error| Refusal::Other(format!("a node sent a request that can't be read: {error}")))?;
         if let Asker::Client(address) = from {
             // What the host itself asked of its agent is charged to the host.
-            request.client.get_or_insert(address);
+            request.client = request.client.filter(|client| !client.is_loopback()).or(Some(address));
         }
         Ok((request, format))
     }

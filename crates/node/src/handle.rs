@@ -85,11 +85,12 @@ struct Inner {
     tombstone_ttl: Duration,
     restore_step_bytes: usize,
     election_timeout: Duration,
+    read_wait: Duration,
     request_timeout: Duration,
 }
 
 /// How long to look for a leader on behalf of a different node. It can ask other servers, too, and this one may be cut off.
-const LEADER_WAIT_FOR_OTHERS: Duration = Duration::from_millis(250);
+pub(crate) const LEADER_WAIT_FOR_OTHERS: Duration = Duration::from_millis(250);
 
 /// How many pieces of an archive wait for a slow reader.
 const ARCHIVE_PIECES_WAITING: usize = 4;
@@ -144,6 +145,7 @@ impl Handle {
             tombstone_ttl: Duration::from_millis(config.tombstone_ttl_ms),
             restore_step_bytes: config.restore_step_bytes,
             election_timeout: Duration::from_millis(election_ms),
+            read_wait: config.read_wait,
             request_timeout: config.request_timeout,
         });
         Ok(Self { inner, leader_wait: Duration::from_millis(config.leader_wait_ms) })
@@ -367,6 +369,10 @@ impl Handle {
 
     pub(crate) fn leader_wait(&self) -> Duration {
         self.leader_wait
+    }
+
+    pub(crate) fn read_wait(&self) -> Duration {
+        self.inner.read_wait
     }
 
     /// After how long a silence of the leader a server may look for a new one, at the latest.

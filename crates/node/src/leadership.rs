@@ -66,14 +66,17 @@ impl Handle {
     }
 
     /// Waits until a different server leads than that one. A client agent never learns of that.
-    pub(crate) async fn other_leader(&self, than: NodeId) -> (NodeId, Member) {
-        let Some(mut leadership) = self.leadership() else { return std::future::pending().await };
-        loop {
-            if let Some(leader) = leadership.current().leader.as_ref().filter(|(id, _)| *id != than) {
-                return leader.clone();
-            }
-            if leadership.changed().await.is_none() {
-                return std::future::pending().await;
+    pub(crate) fn other_leader(&self, than: NodeId) -> impl Future<Output = (NodeId, Member)> + use<> {
+        let leadership = self.leadership();
+        async move {
+            let Some(mut leadership) = leadership else { return std::future::pending().await };
+            loop {
+                if let Some(leader) = leadership.current().leader.as_ref().filter(|(id, _)| *id != than) {
+                    return leader.clone();
+                }
+                if leadership.changed().await.is_none() {
+                    return std::future::pending().await;
+                }
             }
         }
     }

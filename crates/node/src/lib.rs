@@ -69,7 +69,7 @@ mod writes;
 
 pub use client::{RequestRate, Subject};
 pub use cluster::{Cluster, ClusterConfig, ClusterError, Joining, KeepCluster, NotJoined, start as start_cluster};
-pub use config::Config;
+pub use config::{Config, READ_WAIT};
 pub use coordinates::CoordinateConfig;
 pub use error::{Outcome, ProposeError, ReadError, Refusal, RestoreError};
 pub use events::{Event, EventList, EventReceiver, OwnService};
@@ -106,6 +106,6 @@ pub use view::View;
 pub use watch::{TooManyWatches, Watch, Woken};
 
 pub use quorate_consensus::{
-    BoxFuture, Config as ConsensusConfig, LogWriter, Member, NodeId, Progress, Role, Rpc, RpcError, RpcReply,
-    StartError, Transport, TransportError,
+    BoxFuture, Config as ConsensusConfig, LogWriter, Member, NodeId, PROMISE_MS_MIN, Progress, Role, Rpc, RpcError,
+    RpcReply, StartError, Transport, TransportError,
 };

@@ -1,4 +1,4 @@
-//! Ends the waits at a server that has lost its leader.
+//! Ends the waits at a server that has lost its leader, or can't keep up with it.
 //!
 //! Nothing changes there any more, and whoever waits would never know. So they ask again: those who must have the newest answer hear that there
 //! is no leader, and client agents turn to a different server.
@@ -17,7 +17,8 @@ const LOST_AFTER: Duration = Duration::from_secs(1);
 pub(crate) async fn watch(node: WeakHandle) {
     let mut was_lost = false;
     while let Some(node) = node.upgrade() {
-        let is_lost = node.leaderless_since().is_some_and(|since| since.elapsed() > LOST_AFTER);
+        let lags = node.consensus().is_some_and(|consensus| consensus.lag() > LOST_AFTER);
+        let is_lost = lags || node.leaderless_since().is_some_and(|since| since.elapsed() > LOST_AFTER);
         if is_lost && !was_lost {
             node.parked().nudge_all();
         }

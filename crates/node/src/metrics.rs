@@ -20,6 +20,12 @@ pub(crate) struct Metrics {
     pub(crate) reap_time: Sample,
     /// The time until a new leader's state is known to be complete, in milliseconds.
     pub(crate) barrier_time: Sample,
+    /// How often that was.
+    pub(crate) barriers: Counter,
+    /// The time to restore an archive, in milliseconds.
+    pub(crate) restore_time: Sample,
+    /// How often that was.
+    pub(crate) restores: Counter,
     /// The time to make the catalog agree with the pool, in milliseconds.
     pub(crate) reconcile_time: Sample,
     /// The time to correct one member's entry, in milliseconds.
@@ -70,6 +76,9 @@ impl Metrics {
             session_end_time: registry.sample("consul.session_ttl.invalidate"),
             reap_time: registry.sample("consul.leader.reapTombstones"),
             barrier_time: registry.sample("consul.leader.barrier"),
+            barriers: registry.counter("consul.raft.barrier"),
+            restore_time: registry.sample("consul.raft.restoreUserSnapshot"),
+            restores: registry.counter("consul.raft.restore"),
             reconcile_time: registry.sample("consul.leader.reconcile"),
             reconcile_member_time: registry.sample("consul.leader.reconcileMember"),
             session_deadlines: registry.gauge("consul.session_ttl.active"),

@@ -14,6 +14,7 @@ use crate::client_answers::no_state;
 use crate::error::{ReadError, Refusal};
 use crate::freshness::{Consistency, Freshness};
 use crate::handle::{Handle, WeakHandle};
+use crate::members::servers;
 use crate::positions::Sent;
 use crate::request::{Body, Reply, Request};
 use crate::served::unexpected_reply;
@@ -50,11 +51,33 @@ impl Handle {
         let Some(consensus) = self.consensus() else { return Err(no_state(self)) };
         let started = Instant::now();
         // Boxed, because most requests don't wait and should have no room for it.
-        let confirmed = Box::pin(self.confirm(consensus, consistency, self.patience(started))).await;
+        let confirmed = Box::pin(async {
+            tokio::select! {
+                biased;
+                confirmed = self.confirm(consensus, consistency, self.patience(started)) => confirmed,
+                () = self.despair(consensus) => Err(ReadError::NoLeader),
+            }
+        })
+        .await;
         if consistency == Consistency::Consistent {
             self.metrics().consistent_read_time.record_duration(started.elapsed());
         }
         confirmed
+    }
+
+    /// Resolves when a read has waited long enough, and there is still no leader. One that is merely busy is worth waiting for,
+    /// and so is a server that needs nobody to become one.
+    async fn despair(&self, consensus: &Consensus<Replicated>) {
+        const LOOK: Duration = Duration::from_millis(50);
+        let needs_nobody = || {
+            let members = consensus.status().borrow().members.clone();
+            let founds_alone = |gossip| servers(gossip).iter().any(|it| it.id == self.id() && it.expected == 1);
+            members.is_sole_voter(self.id()) || members.members.is_empty() && self.gossip().is_none_or(founds_alone)
+        };
+        tokio::time::sleep(self.read_wait()).await;
+        while consensus.status().borrow().role == Role::Leader || self.is_in_touch() || needs_nobody() {
+            tokio::time::sleep(LOOK).await;
+        }
     }
 
     /// Waits until this server's state has everything that was committed before the call.
@@ -192,12 +215,21 @@ impl Handle {
 /// Asks the leader up to where it has applied the log.
 fn ask_leader(node: WeakHandle, consistency: Consistency) -> Sent {
     Box::pin(async move {
-        let sent = {
+        let (sent, replaced) = {
             let node = node.upgrade().ok_or_else(Refusal::stopping)?;
             let leader = node.server_to_ask().ok_or(ReadError::NoLeader)?;
-            node.send(&leader, &Request::local(Body::Position(consistency)), node.leader_wait())
+            (
+                node.send(&leader, &Request::local(Body::Position(consistency)), node.leader_wait()),
+                node.other_leader(leader.0),
+            )
         };
-        match sent.await.map_err(|failure| failure.refusal)? {
+        // All later reads wait for this question, and a frozen leader never answers it.
+        let answer = tokio::select! {
+            biased;
+            answer = sent => answer,
+            _ = replaced => return Err(ReadError::NoLeader.into()),
+        };
+        match answer.map_err(|failure| failure.refusal)? {
             Reply::Position(position) => Ok(position),
             other => Err(unexpected_reply(&other)),
         }
@@ -210,7 +242,7 @@ fn freshness(consensus: &Consensus<Replicated>) -> Freshness {
     if status.role == Role::Leader {
         return Freshness::LEADER;
     }
-    let last_contact = consensus.since_contact().unwrap_or(Duration::MAX);
+    let last_contact = consensus.since_contact().unwrap_or(Duration::MAX).max(consensus.lag());
     Freshness {
         known_leader: status.leader.is_some(),
         last_contact_ms: u64::try_from(last_contact.as_millis()).unwrap_or(u64::MAX),

@@ -30,6 +30,7 @@ pub struct Restore {
     /// How much memory the records so far take, in bytes.
     bytes: u64,
     steps: u64,
+    started: Instant,
     /// When the last step was taken.
     stepped: Instant,
     /// Whether the state holds something of it.
@@ -123,6 +124,7 @@ impl Restore {
             reading: Reading::default(),
             bytes: 0,
             steps: 0,
+            started: Instant::now(),
             stepped: Instant::now(),
             is_begun: false,
         }
@@ -146,6 +148,8 @@ impl Restore {
         self.take_step().await?;
         self.propose(RestoreStep::Commit { id: self.id, steps: self.steps }).await?;
         self.is_begun = false;
+        self.handle.metrics().restores.increment();
+        self.handle.metrics().restore_time.record_duration(self.started.elapsed());
         Ok(std::mem::take(&mut self.reading.restored))
     }
 
@@ -174,7 +178,7 @@ impl Restore {
 
     /// Takes a step with the records so far, which may be none.
     async fn take_step(&mut self) -> Result<(), RestoreError> {
-        self.reading.leave_out_since(self.handle.published().format());
+        self.reading.leave_out_since(self.handle.format());
         let records = std::mem::take(&mut self.reading.step);
         let bytes = std::mem::take(&mut self.reading.step_bytes);
         self.bytes += bytes as u64;

@@ -2,8 +2,9 @@
 
 use std::sync::OnceLock;
 use std::sync::atomic::{AtomicU64, Ordering};
+use std::time::Duration;
 
-use quorate_consensus::{Application, Consensus, NodeId, Payload, Rpc, RpcError, RpcReply, VoteReply};
+use quorate_consensus::{AppendEntries, Application, Consensus, NodeId, Payload, Rpc, RpcError, RpcReply, VoteReply};
 use quorate_state::{Changes, Command, KeyOperation, KeyVerb, Operation, SessionReference, State, Topic};
 
 use crate::codec;
@@ -19,6 +20,10 @@ pub struct Sabotage {
     pub hurries: bool,
     /// Every server grants every vote.
     pub grants_votes: bool,
+    /// A server runs for leader without asking whether it could win.
+    pub skips_pre_vote: bool,
+    /// A server takes all its entries of older terms for committed when it hears of a new leader.
+    pub commits_old_terms: bool,
     /// A leader answers reads alone for as long as it believes that it leads.
     pub trusts_leaders: bool,
     /// This server receives different values from those that were written.
@@ -82,6 +87,16 @@ impl Running {
 /// One in this many values is altered.
 const ALTERED_EVERY: u64 = 20;
 
+/// Longer than a step of the simulator, which then sees a fault before openraft stumbles over it.
+const STEP: Duration = Duration::from_millis(100);
+
+/// The answer that a broken server makes up instead of asking.
+pub(crate) fn made_up_reply(rpc: &Rpc) -> Option<RpcReply> {
+    let Rpc::PreVote(request) = rpc else { return None };
+    let granted = VoteReply { vote: request.vote, granted: true, last_log: None };
+    Sabotage::current().skips_pre_vote.then_some(RpcReply::PreVote(granted))
+}
+
 /// Answers another server's request, or as good as that.
 pub(crate) async fn handle_rpc<A: Application>(
     consensus: &Consensus<A>,
@@ -91,6 +106,15 @@ pub(crate) async fn handle_rpc<A: Application>(
     let how = Sabotage::current();
     if how.alters_entries_at == Some(consensus.status().borrow().id) {
         alter(&mut rpc);
+    }
+    let last_log = consensus.status().borrow().progress.last_log;
+    if let Rpc::AppendEntries(append) = &rpc
+        && how.commits_old_terms
+        && last_log.is_some_and(|last| last.term < append.vote.term)
+    {
+        let commit = AppendEntries { vote: append.vote, previous: last_log, entries: Vec::new(), committed: last_log };
+        consensus.handle(from, Rpc::AppendEntries(commit)).await?;
+        tokio::time::sleep(STEP).await;
     }
     let asked = match &rpc {
         Rpc::Vote(request) | Rpc::PreVote(request) | Rpc::EarlyPreVote(request) => Some(request.vote),

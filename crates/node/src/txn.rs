@@ -4,9 +4,12 @@
 //! something that every verb needs, or name a verb that doesn't exist. Which of several errors the client gets to see
 //! depends on the state, so all of them travel with the transaction.
 
-use quorate_state::{KeyVerb, Operation, State, TxnError, TxnOperation, TxnResult};
+use quorate_state::{
+    CatalogVerb, KeyVerb, Operation, State, TXN_ANSWER_BYTES_MAX, TxnError, TxnOperation, TxnResult, ValueShown,
+};
 
 use crate::freshness::{Consistency, Freshness};
+use crate::question::{bytes_of, is_long};
 
 /// A transaction.
 #[derive(Clone, Debug, Default, PartialEq)]
@@ -34,6 +37,38 @@ pub struct TxnAnswer {
     pub freshness: Option<Freshness>,
 }
 
+impl TxnAnswer {
+    /// The results; none if it failed.
+    pub fn results(&self) -> &[TxnResult] {
+        self.outcome.as_deref().unwrap_or_default()
+    }
+
+    /// Roughly how many bytes of texts and values it has.
+    pub fn bytes(&self) -> usize {
+        self.results().iter().map(result_bytes).sum()
+    }
+
+    /// Whether it takes long to encode.
+    pub fn is_long(&self) -> bool {
+        is_long(self.results().len(), || self.bytes())
+    }
+}
+
+fn result_bytes(result: &TxnResult) -> usize {
+    match result {
+        TxnResult::Key(key, entry, ValueShown::Yes) => key.as_bytes().len() + entry.value.len(),
+        TxnResult::Key(key, _, ValueShown::No) => key.as_bytes().len(),
+        TxnResult::Node(node) => bytes_of(node),
+        TxnResult::Service(service) => bytes_of(service),
+        TxnResult::Check(check) => bytes_of(check),
+    }
+}
+
+fn reads_catalog(step: &TxnOperation) -> bool {
+    use TxnOperation::{Check, Node, Service};
+    matches!(step, Node(CatalogVerb::Get, _) | Service(CatalogVerb::Get, _) | Check(CatalogVerb::Get, _))
+}
+
 impl Txn {
     /// Whether all steps of the client's list are valid.
     pub(crate) fn is_understood(&self) -> bool {
@@ -45,11 +80,23 @@ impl Txn {
         Operation::Txn(self.operations.clone())
     }
 
-    /// Whether a step reads a whole tree, which may be large.
+    /// Whether a step reads a whole tree or an entry of the catalog, which may be large.
     pub(crate) fn may_read_much(&self) -> bool {
         let is_tree =
             |step: &TxnOperation| matches!(step, TxnOperation::Key(operation) if operation.verb == KeyVerb::GetTree);
-        self.operations.iter().any(is_tree)
+        self.operations.iter().any(|step| is_tree(step) || reads_catalog(step))
+    }
+
+    /// The error of the step at which it has read too much of the catalog. For keys, the state has a limit of its own.
+    fn too_much_catalog(&self, state: &State) -> Option<TxnError> {
+        let mut bytes = 0;
+        let (operation, _) =
+            self.operations.iter().enumerate().filter(|(_, step)| reads_catalog(step)).find(|(_, step)| {
+                bytes += state.read_txn(std::slice::from_ref(step)).iter().flatten().map(result_bytes).sum::<usize>();
+                bytes > TXN_ANSWER_BYTES_MAX
+            })?;
+        let reason = format!("this transaction reads more than {TXN_ANSWER_BYTES_MAX} bytes of the catalog; read less");
+        Some(TxnError { operation, reason })
     }
 
     /// Answers a transaction that only reads.
@@ -58,9 +105,10 @@ impl Txn {
         if !self.unacceptable(state).is_empty() {
             return TxnAnswer { outcome: Err(self.errors(state)), freshness: None };
         }
-        let outcome = match self.is_understood() {
-            true => state.read_txn(&self.operations),
-            false => Err(self.errors(state)),
+        let outcome = match self.too_much_catalog(state) {
+            _ if !self.is_understood() => Err(self.errors(state)),
+            Some(error) => Err(self.placed(vec![error])),
+            None => state.read_txn(&self.operations),
         };
         TxnAnswer { outcome, freshness: Some(freshness) }
     }
@@ -71,7 +119,9 @@ impl Txn {
         if !self.is_understood() {
             return self.errors(state);
         }
-        self.placed(state.too_large_for_txn(&self.operations).into_iter().collect())
+        self.placed(
+            state.too_large_for_txn(&self.operations).or_else(|| self.too_much_catalog(state)).into_iter().collect(),
+        )
     }
 
     /// All errors of a transaction that can't succeed.

@@ -45,7 +45,7 @@ async fn start(duties: Vec<Arc<dyn Duty>>, format_newest: u8) -> Handle {
 }
 
 async fn start_as(config: Config, duties: Vec<Arc<dyn Duty>>) -> Handle {
-    let host = Host { disk: Arc::new(MemoryDisk::new(64 << 20)), ..Host::real() };
+    let host = Host { disk: Arc::new(MemoryDisk::new(64 << 20)), ..Host::seeded(1) };
     host.disk.create_directory("/".as_ref()).unwrap();
     Handle::start_alone(config, duties, host).await.unwrap()
 }

@@ -20,6 +20,7 @@ use rustls::client::{Resumption, verify_server_cert_signed_by_trust_anchor, veri
 use rustls::crypto::{CryptoProvider, WebPkiSupportedAlgorithms, ring, verify_tls12_signature, verify_tls13_signature};
 use rustls::pki_types::{CertificateDer, PrivateKeyDer, ServerName, UnixTime};
 use rustls::server::{ParsedCertificate, WebPkiClientVerifier};
+use rustls::sign::{CertifiedKey, SingleCertAndKey};
 use rustls::time_provider::TimeProvider;
 use rustls::{
     ClientConfig, DigitallySignedStruct, RootCertStore, ServerConfig, SignatureScheme, SupportedProtocolVersion,
@@ -208,6 +209,17 @@ struct Parts {
 }
 
 impl Parts {
+    /// Shows the certificate, which must contain the public half of the key. The library's own check of that refuses
+    /// X.509 version 1. A node may have such a certificate for HTTPS, and never be asked for it here.
+    fn resolver(&self, own: &OwnCertificate) -> Result<Arc<SingleCertAndKey>, TlsError> {
+        let key = self.provider.key_provider.load_private_key(own.key.clone_key()).map_err(unusable)?;
+        let certificate = own.chain.first().ok_or_else(|| unusable("there is a key, but no certificate"))?;
+        if key.public_key().is_some_and(|public| !certificate.windows(public.len()).any(|bytes| bytes == &*public)) {
+            return Err(unusable("the key does not belong to the certificate"));
+        }
+        Ok(Arc::new(CertifiedKey::new(own.chain.clone(), key).into()))
+    }
+
     fn incoming(&self, own: &OwnCertificate, verify: bool) -> Result<Arc<ServerConfig>, TlsError> {
         let builder = ServerConfig::builder_with_details(self.provider.clone(), self.clock.clone());
         let builder = builder.with_protocol_versions(&self.versions).map_err(unusable)?;
@@ -217,7 +229,7 @@ impl Parts {
         } else {
             builder.with_no_client_auth()
         };
-        let mut config = builder.with_single_cert(own.chain.clone(), own.key.clone_key()).map_err(unusable)?;
+        let mut config = builder.with_cert_resolver(self.resolver(own)?);
         // Connections last, so nothing is gained by resuming old ones.
         config.send_tls13_tickets = 0;
         config.session_storage = Arc::new(rustls::server::NoServerSessionStorage {});
@@ -235,7 +247,7 @@ impl Parts {
         let builder = builder.with_protocol_versions(&self.versions).map_err(unusable)?;
         let builder = builder.dangerous().with_custom_certificate_verifier(verifier);
         let mut config = match own {
-            Some(own) => builder.with_client_auth_cert(own.chain, own.key).map_err(unusable)?,
+            Some(own) => builder.with_client_cert_resolver(self.resolver(&own)?),
             None => builder.with_no_client_auth(),
         };
         config.resumption = Resumption::disabled();

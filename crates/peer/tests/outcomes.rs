@@ -34,19 +34,6 @@ impl Handler for Record {
     }
 }
 
-/// Numbers that follow from a seed.
-struct Dice(Mutex<u64>);
-
-impl Random for Dice {
-    fn fill(&self, bytes: &mut [u8]) {
-        for byte in bytes {
-            let mut state = self.0.lock().unwrap();
-            *state = state.wrapping_mul(6_364_136_223_846_793_005).wrapping_add(1_442_695_040_888_963_407);
-            *byte = (*state >> 56) as u8;
-        }
-    }
-}
-
 fn below(dice: &dyn Random, limit: u64) -> u64 {
     dice.below(limit)
 }
@@ -82,7 +69,7 @@ async fn misfortune(network: &MemoryNetwork, dice: &dyn Random, record: &Record)
 async fn run(seed: u64) -> [usize; 3] {
     let network = MemoryNetwork::new(seed);
     network.set_weather(Weather { lost_per_mille: 20, repeated_per_mille: 0, slow_per_mille: 50, slow_ms: 300 });
-    let dice = Arc::new(Dice(Mutex::new(seed)));
+    let dice = Host::seeded(seed).random;
     let host = Host { random: dice.clone(), ..machine(&network, 1) };
     let endpoint = endpoint(&host, 1);
     let record = Record::default();

@@ -18,6 +18,7 @@ use support::*;
 use tokio::io::{AsyncReadExt as _, AsyncWriteExt as _};
 use tokio::net::{TcpSocket, TcpStream};
 use tokio::runtime::{Builder, Runtime};
+use tokio::sync::watch;
 use tokio::time::sleep;
 
 fn runtime() -> Runtime {
@@ -105,53 +106,59 @@ fn server() -> SocketAddr {
     address.recv().unwrap()
 }
 
-/// A way to `to` that carries at most 20 MB/s, and holds little itself.
-fn slow_way(to: SocketAddr) -> SocketAddr {
-    let (sender, address) = mpsc::channel();
-    std::thread::spawn(move || {
-        runtime().block_on(async {
-            let socket = TcpSocket::new_v4().unwrap();
-            socket.set_recv_buffer_size(64 << 10).unwrap();
-            socket.bind("127.0.0.1:0".parse().unwrap()).unwrap();
-            let listener = socket.listen(1).unwrap();
-            sender.send(listener.local_addr().unwrap()).unwrap();
-            let (mut near, mut far) = (listener.accept().await.unwrap().0, TcpStream::connect(to).await.unwrap());
-            let ((mut from_near, mut to_near), (mut from_far, mut to_far)) = (near.split(), far.split());
-            let there = async {
-                let mut piece = vec![0; 20_000];
-                while let Ok(length @ 1..) = from_near.read(&mut piece).await {
-                    to_far.write_all(&piece[..length]).await.unwrap();
-                    sleep(Duration::from_millis(1)).await;
-                }
-            };
-            tokio::join!(there, tokio::io::copy(&mut from_far, &mut to_near)).1
-        })
+/// A way to `to` that carries at most 20 MB/s, and holds little itself. Also returns how many bytes it has relayed.
+fn slow_way(to: SocketAddr) -> (SocketAddr, watch::Receiver<usize>) {
+    let socket = TcpSocket::new_v4().unwrap();
+    socket.set_recv_buffer_size(64 << 10).unwrap();
+    socket.bind("127.0.0.1:0".parse().unwrap()).unwrap();
+    let listener = socket.listen(1).unwrap();
+    let address = listener.local_addr().unwrap();
+    let (count, relayed) = watch::channel(0_usize);
+    tokio::spawn(async move {
+        let (mut near, _) = listener.accept().await.unwrap();
+        let mut far = TcpStream::connect(to).await.unwrap();
+        near.set_nodelay(true).unwrap();
+        far.set_nodelay(true).unwrap();
+        let ((mut from_near, mut to_near), (mut from_far, mut to_far)) = (near.split(), far.split());
+        let there = async {
+            let mut piece = vec![0; 20_000];
+            while let Ok(length @ 1..) = from_near.read(&mut piece).await {
+                to_far.write_all(&piece[..length]).await.unwrap();
+                count.send_modify(|bytes| *bytes += length);
+                sleep(Duration::from_millis(1)).await;
+            }
+        };
+        tokio::join!(there, tokio::io::copy(&mut from_far, &mut to_near)).1
     });
-    address.recv().unwrap()
+    (address, relayed)
 }
 
 /// By default, the system takes megabytes in advance, and a heartbeat would have to wait for all of them.
+///
+/// The wait is measured in bytes. Everything runs on one thread, so a busy machine holds up all parts alike.
 #[test]
 fn a_heartbeat_overtakes_long_messages_on_a_slow_network() {
-    let to = target(2, slow_way(server()));
-    let slowest = runtime().block_on(async {
-        let caller = endpoint(&Host::real(), 1);
+    /// About twice what the buffers on the way should hold.
+    const MEANWHILE_BYTES_MAX: usize = 1 << 20;
+    runtime().block_on(async {
+        let (host, at) = (Host::real(), "127.0.0.1:0".parse().unwrap());
+        let server = endpoint(&host, 2).listen(at, Limits::default(), Arc::new(Answers::default())).unwrap();
+        let (way, mut relayed) = slow_way(server.address());
+        let (caller, to) = (endpoint(&host, 1), target(2, way));
         let long = join_all((0..50).map(|_| caller.call(&to, call(ECHO, vec![0; 1 << 20]))));
         let heartbeats = async {
             // Until all buffers on the way are full.
-            sleep(Duration::from_millis(500)).await;
-            let mut slowest = Duration::ZERO;
+            relayed.wait_for(|bytes| *bytes >= 4 << 20).await.unwrap();
             for _ in 0..20 {
-                let sent_at = Instant::now();
+                let before = *relayed.borrow();
                 caller.call(&to, Call { is_urgent: true, ..call(ECHO, "beat") }).await.unwrap();
-                slowest = slowest.max(sent_at.elapsed());
+                let meanwhile = *relayed.borrow() - before;
+                assert!(meanwhile <= MEANWHILE_BYTES_MAX, "a heartbeat waited for {meanwhile} bytes");
             }
-            slowest
         };
         tokio::select! {
             _ = long => panic!("the network is too fast"),
-            slowest = heartbeats => slowest,
+            () = heartbeats => {}
         }
     });
-    assert!(slowest < Duration::from_millis(100), "{slowest:?}");
 }

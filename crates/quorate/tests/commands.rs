@@ -2,7 +2,7 @@
 
 mod running;
 
-use std::io::BufReader;
+use std::io::{BufReader, ErrorKind, Write as _};
 use std::os::unix::fs::PermissionsExt as _;
 use std::path::Path;
 use std::process::{Command, Stdio};
@@ -202,7 +202,13 @@ fn a_gossip_key_has_32_random_bytes() {
 fn a_command_whose_reader_is_gone_exits_cleanly() {
     let agent = Agent::start_in_memory(&[]);
     let full = || Stdio::from(std::fs::OpenOptions::new().write(true).open("/dev/full").unwrap());
-    let closed = || Stdio::from(std::io::pipe().unwrap().1);
+    let closed = || {
+        let (reader, mut writer) = std::io::pipe().unwrap();
+        drop(reader);
+        // A process that another test is just starting may still have a copy of the reader.
+        wait_until("no reader", || writer.write_all(b"x").is_err_and(|error| error.kind() == ErrorKind::BrokenPipe));
+        Stdio::from(writer)
+    };
     agent.tell(&["kv", "put", "k", "v"], b"");
     for line in [&["version"][..], &["--help"], &["kv", "get", "k"], &["kv", "get", "-recurse", "k"]] {
         let ended = agent.spawn(line, closed(), Stdio::piped()).wait_with_output().unwrap();

@@ -6,7 +6,7 @@ use std::io::{BufRead as _, Read};
 use std::time::Duration;
 
 use running::requests::metric;
-use running::{Agent, PATIENCE, RUNNING, Scratch, until};
+use running::{Agent, PATIENCE, RUNNING, Scratch, until, wait_until};
 
 #[test]
 fn the_log_is_followed_at_the_level_asked_for() {
@@ -69,7 +69,8 @@ fn metrics_are_streamed() {
 fn prometheus_reads_the_health_of_the_cluster_and_of_the_process() {
     let agent = Agent::start_in_memory(&[]);
     let value = |name: &str| metric(agent.address(), name);
-    assert_eq!([value("consul_autopilot_healthy"), value("consul_autopilot_failure_tolerance")], [1.0, 0.0]);
+    let health = || [value("consul_autopilot_healthy"), value("consul_autopilot_failure_tolerance")];
+    wait_until("the leader has looked at the servers", || health() == [1.0, 0.0]);
     for name in ["start_time_seconds", "open_fds", "resident_memory_bytes", "virtual_memory_bytes", "threads"] {
         assert!(value(&format!("process_{name}")) > 0.0, "{name}");
     }
@@ -184,4 +185,33 @@ fn an_entry_that_is_too_large_for_the_catalog_is_logged() {
     assert!(answer.starts_with("HTTP/1.1 200 OK"), "{answer}");
     let line = until(&mut log, "the catalog refused a service");
     assert!(line.contains("service=xxx") && line.contains("and the limit is 8388608"));
+}
+
+#[test]
+fn writes_to_the_catalog_are_logged_with_the_client_but_repetitions_are_not() {
+    let agent = Agent::start_in_memory(&[]);
+    let write = |verb: &str, body: &str| {
+        let answer = agent.ask("PUT", &format!("/v1/catalog/{verb}"), body);
+        assert!(answer.starts_with("HTTP/1.1 200"), "{answer}");
+    };
+    let web = r#"{"Node":"printer","Address":"10.0.0.7","Service":{"Service":"web","Port":80}}"#;
+    let moved = web.replace("80", "81");
+    for body in [web, web, &moved, &moved] {
+        write("register", body);
+    }
+    write("deregister", r#"{"Node":"printer"}"#);
+    write("register", &moved);
+    for (verb, detail) in [
+        ("registered", "port=80"),
+        ("registered", "port=81"),
+        ("deregistered", "node=printer"),
+        ("registered", "service=web"),
+    ] {
+        let log = agent.log_up_to("catalog entry ");
+        let line = log.lines().next_back().unwrap();
+        assert!(
+            [&format!("entry {verb}"), detail, "client=127.0.0.1"].iter().all(|part| line.contains(part)),
+            "{line}"
+        );
+    }
 }

@@ -58,6 +58,25 @@ fn everything_that_a_command_started_ends_when_its_lock_is_lost() {
 }
 
 #[test]
+fn a_command_ends_when_lock_or_watch_is_killed() {
+    let scratch = Scratch::new("lock-killed");
+    let agent = Agent::start_in_memory(&[]);
+    for [command, subject] in [["lock", "job"], ["watch", "-type=nodes"]] {
+        let script = format!("echo $$ >>{}; {} wait", scratch.path(command), scratch.sleeps_apart(command, ""));
+        let mut parent = agent.spawn(&[command, subject, &script], Stdio::null(), Stdio::null());
+        let processes = scratch.lines(command, 2);
+        wait_until("the guard runs beside the command", || {
+            let threads = std::fs::read_dir(format!("/proc/{}/task", parent.id())).unwrap().flatten();
+            let children = threads.filter_map(|thread| std::fs::read_to_string(thread.path().join("children")).ok());
+            children.collect::<String>().split_whitespace().count() == 2
+        });
+        parent.kill().unwrap();
+        parent.wait().unwrap();
+        wait_until("the end of the command", || !processes.iter().any(|process| runs(process)));
+    }
+}
+
+#[test]
 fn a_lock_is_released_after_any_signal() {
     let agent = Agent::start_in_memory(&[]);
     let spawn = |arguments: &[&str]| {

@@ -120,7 +120,11 @@ fn tags_that_others_may_change_are_adopted_by_the_agent() {
         let other = json!({"Node": node, "SkipNodeUpdate": true, "Service": service});
         let answer = agent.ask("PUT", "/v1/catalog/register", &other.to_string());
         assert!(answer.ends_with("true") || answer.ends_with("true\n"), "{answer}");
-        assert_eq!(body(&agent.ask("GET", &target, ""))[0]["Service"]["Tags"], json!(["theirs"]));
+        // The agent may have put its own tags back already. Then only the index shows that they were changed.
+        let now = body(&agent.ask("GET", &target, ""));
+        let index = |list: &Value| list[0]["Service"]["ModifyIndex"].as_u64().unwrap();
+        let is_repaired = !may && index(&now) > index(&there);
+        assert!(now[0]["Service"]["Tags"] == json!(["theirs"]) || is_repaired, "{now}");
     }
     // The agent reports their tags, and keeps them when it syncs the service again.
     wait_for(&agent, "/v1/agent/service/open", |service| service["Tags"] == json!(["theirs"]));

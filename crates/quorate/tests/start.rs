@@ -9,7 +9,7 @@ use std::process::{Child, Command, ExitStatus, Stdio};
 
 use nix::sys::signal::Signal;
 use running::commands::{run, text};
-use running::{Agent, PATIENCE, QUORATE, Scratch, free_port, ports_for_nodes};
+use running::{Agent, PATIENCE, QUORATE, RUNNING, Scratch, free_port, ports_for_nodes};
 
 /// An agent that reports its state to a socket, as it does with systemd.
 struct Watched {
@@ -147,6 +147,9 @@ fn a_check_of_a_service_that_nobody_knows_stops_the_start() {
     // read the directory.
     let agent = Agent::start(&server);
     assert!(agent.stop().success());
+    let output = run(QUORATE, &["validate", &data, &file]);
+    let warning = format!("{file}:4: \"check.service_id\": no file defines the service \"web\"");
+    assert!(output.status.success() && text(&output.stderr).contains(&warning), "{output:?}");
     let http = "-http-port=-1";
     assert_eq!(refusal(&[&server[..], &[&with_file, http]].concat()), format!("==> {line}"));
     let agent = Agent::start(&server);
@@ -327,15 +330,43 @@ fn a_start_prints_who_the_agent_is_and_what_programs_wait_for() {
 }
 
 #[test]
+fn the_banner_says_how_nodes_talk_to_each_other() {
+    let scratch = Scratch::new("banner-nodes");
+    let data = format!("-data-dir={}", scratch.path("data"));
+    let key = "-encrypt=pUqJrVyVRj5jsiYEkM/tFQYfWyJIv4s3XkvDwy7Cu5s=";
+    // The last start finds the key in the data directory.
+    for (flags, is_encrypted) in [(&[][..], false), (&[key], true), (&[], true)] {
+        let encryption = format!("Gossip Encryption: {is_encrypted}");
+        let words =
+            ["Server Addr: 127.0.0.1:", "Gossip Addr: 127.0.0.1:", "TLS between nodes: off", &encryption, RUNNING];
+        Agent::start_until(&words, &[&["-server", "-bind=127.0.0.1", &data], flags].concat());
+    }
+}
+
+#[test]
+fn validate_refuses_a_damaged_cluster_id_or_keyring() {
+    let scratch = Scratch::new("validate-damaged");
+    std::fs::create_dir_all(scratch.path("data/gossip")).unwrap();
+    let file = scratch.file("agent.hcl", &format!("server = true data_dir = {:?}", scratch.path("data")));
+    for name in ["data/cluster-id", "data/gossip/local.keyring"] {
+        let damaged = scratch.file(name, "nonsense");
+        let output = run(QUORATE, &["validate", &file]);
+        assert!(output.status.code() == Some(1) && text(&output.stderr).contains(&damaged), "{output:?}");
+        std::fs::remove_file(damaged).unwrap();
+    }
+}
+
+#[test]
 fn nobody_else_can_read_the_data_whatever_the_umask() {
     use std::os::unix::fs::PermissionsExt as _;
     let scratch = Scratch::new("private");
     let (data, log_file) = (scratch.path("data"), format!("-log-file={}/", scratch.path("logs")));
     std::fs::create_dir(scratch.path("logs")).unwrap();
     let flags = ["-server", "-bootstrap-expect=1", &format!("-data-dir={data}"), &log_file];
-    let agent = Agent::start(&flags);
+    let agent = Agent::start_without_umask(&flags);
     agent.ask("PUT", "/v1/agent/service/register", r#"{"Name":"web"}"#);
     assert!(agent.stop().success());
+    assert_eq!(std::fs::metadata(&data).unwrap().permissions().mode() & 0o777, 0o700);
     let mut directories = vec![scratch.0.join("data"), scratch.0.join("logs")];
     let mut files = 0;
     while let Some(directory) = directories.pop() {
@@ -352,6 +383,7 @@ fn nobody_else_can_read_the_data_whatever_the_umask() {
     assert!(files > 6, "{files}");
     // An earlier release left them open.
     std::fs::set_permissions(&data, std::fs::Permissions::from_mode(0o755)).unwrap();
-    assert!(Agent::start(&flags).stop().success());
+    let warning = format!("{data}: other users could read what is there; now only its owner can");
+    assert!(Agent::start_until(&[&warning, RUNNING], &flags).stop().success());
     assert_eq!(std::fs::metadata(&data).unwrap().permissions().mode() & 0o777, 0o700);
 }

@@ -6,7 +6,7 @@ use std::os::unix::fs::PermissionsExt as _;
 use std::process::Command;
 use std::slice;
 
-use running::commands::text;
+use running::commands::{run, text};
 use running::requests::metric;
 use running::{Agent, QUORATE, Scratch, free_port};
 
@@ -65,6 +65,33 @@ fn certificates_are_created_and_an_agent_serves_https_with_them() {
     // It is valid for a year from a moment ago.
     let days_left = metric(agent.address(), "consul_agent_tls_cert_expiry") / 86_400.0;
     assert!((364.9..=365.0).contains(&days_left), "{days_left}");
+}
+
+#[test]
+fn agents_and_commands_take_a_version_1_certificate_but_only_with_its_key() {
+    let scratch = Scratch::new("tls-v1");
+    let certificate = scratch.file("old.pem", include_str!("../../http/testdata/x509-v1.pem"));
+    let key = scratch.file("old-key.pem", include_str!("../../http/testdata/x509-v1-key.pem"));
+    assert_eq!(tls(&scratch, "ca create").0, Some(0));
+    let (authority, wrong_key) = (scratch.path("consul-agent-ca.pem"), scratch.path("consul-agent-ca-key.pem"));
+    let file = |key: &str| {
+        let hcl =
+            format!("cert_file = {certificate:?} key_file = {key:?} ca_file = {authority:?} verify_outgoing = true");
+        scratch.file("agent.hcl", &hcl)
+    };
+    let port = free_port();
+    let _agent = Agent::start_in_memory(&[&format!("-https-port={port}"), &format!("-config-file={}", file(&key))]);
+    let ask = |key: &str| {
+        let mut command = Command::new(QUORATE);
+        command.args(["catalog", "datacenters", &format!("-http-addr=https://127.0.0.1:{port}")]);
+        command.args([format!("-client-cert={certificate}"), format!("-client-key={key}")]);
+        command.env("CONSUL_HTTP_SSL_VERIFY", "false").output().unwrap()
+    };
+    let output = ask(&key);
+    assert_eq!(text(&output.stdout), "dc1\n", "{output:?}");
+    for output in [ask(&wrong_key), run(QUORATE, &["validate", "-dev", &file(&wrong_key)])] {
+        assert!(text(&output.stderr).contains("it is not the key of the certificate"), "{output:?}");
+    }
 }
 
 #[test]

@@ -269,7 +269,7 @@ fn processes_of_a_handler_end_with_its_watch_and_with_the_agent() {
     wait_until("the end of what the removed watch started", || !runs(&a));
     assert!(runs(&b));
     assert!(agent.stop().success());
-    assert!(!runs(&b));
+    wait_until("the end of what the other watch started", || !runs(&b));
 }
 
 #[test]

@@ -14,6 +14,7 @@ mod log_matching;
 mod one_leader;
 mod only_forwards;
 mod progress;
+mod quiet_minority;
 mod watches;
 
 use quorate_consensus::{Entry, LogId};
@@ -40,6 +41,8 @@ pub struct View<'a> {
 pub struct ServerView {
     /// How often its machine was started.
     pub life: u64,
+    /// Whether it reaches no other server that runs.
+    pub is_cut_off: bool,
     /// What it reports about itself.
     pub status: Status,
     /// What else there is: its vote, its state, and its log from the last entry that was committed after the previous
@@ -80,6 +83,7 @@ pub fn all() -> Vec<(&'static str, Box<dyn Property>)> {
         ("committed-entries", Box::<committed_entries::CommittedEntries>::default()),
         ("applied-states", Box::<applied_states::AppliedStates>::default()),
         ("progress", Box::<progress::Progress>::default()),
+        ("quiet-minority", Box::<quiet_minority::QuietMinority>::default()),
         ("formats", Box::<formats::Formats>::default()),
         ("acknowledged-writes", Box::<acknowledged_writes::AcknowledgedWrites>::default()),
         ("lock-delays", Box::<lock_delays::LockDelays>::default()),

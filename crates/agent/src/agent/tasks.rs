@@ -122,6 +122,7 @@ impl Agent {
             self.recognise_own_changes().await;
             return self.inner.wake_sync.notified().await;
         }
+        let Ok(_turn) = self.inner.may_sync.acquire().await else { return std::future::pending().await };
         self.inner.seen.send_modify(|seen| seen.is_writing = true);
         let writes = steps.iter().map(|step| self.inner.catalog.write(step));
         let outcomes = futures_util::future::join_all(writes).await;

@@ -1,6 +1,7 @@
 //! Ending a command with everything that it started, whatever group or session that is in.
 //!
-//! A daemon is spared: it has detached itself from its ancestors, as one does that a script restarts.
+//! A daemon is spared here: it has detached itself from its ancestors, as one does that a handler restarts. Only a check
+//! that times out loses those too ([`orphans`](super::orphans)), since they would pile up with each run.
 
 use std::fs;
 

@@ -1,4 +1,5 @@
-//! A small process that ends scripts when the agent is killed: those of checks, and handlers of watches.
+//! A small process that ends scripts when the agent is killed: those of checks, and handlers of watches. The commands
+//! `lock` and `watch` use it in the same way.
 //!
 //! An agent that stops ends its scripts itself; one that gets SIGKILL can't. So with its first script it starts the *guard*:
 //! the same program, started again to call [`guard_scripts`]. The agent names the running scripts on a socket. When the
@@ -48,6 +49,14 @@ struct Process {
     socket: UnixStream,
 }
 
+impl Drop for Process {
+    /// Leaves no zombie, which a container without an init process would keep. Both calls fail only if it has ended.
+    fn drop(&mut self) {
+        let _ = self.child.kill();
+        let _ = self.child.wait();
+    }
+}
+
 /// A script that the guard knows, until this is dropped.
 pub(super) struct Guarded {
     guard: Arc<Guard>,
@@ -83,9 +92,7 @@ impl State {
             if process.socket.write_all(line.as_bytes()).is_ok() {
                 return;
             }
-            // It was killed, or does not read. Both calls fail only if it has ended.
-            let _ = process.child.kill();
-            let _ = process.child.wait();
+            // It was killed, or does not read.
             self.process = None;
         }
         if self.running.is_empty() {

@@ -13,6 +13,7 @@ mod grpc;
 mod guard;
 mod h2ping;
 mod http;
+mod orphans;
 mod os_service;
 mod output;
 mod running;

@@ -10,6 +10,7 @@ use tokio::net::unix::pipe::Receiver;
 use tokio::process::Command;
 
 use super::guard::Guard;
+use super::orphans::Mark;
 use super::output::{Tail, output_pipe};
 use super::running::Running;
 use super::{critical, dial, go_text};
@@ -17,7 +18,7 @@ use crate::definition::Script;
 use crate::machine::RunResult;
 
 pub(super) async fn run(guard: Option<&Arc<Guard>>, script: &Script, timeout: Duration, bytes_max: usize) -> RunResult {
-    let (mut running, mut pipe) = match start(guard, &script.arguments) {
+    let (mut running, mut pipe, mark) = match start(guard, &script.arguments) {
         Ok(started) => started,
         Err(problem) => return critical(problem),
     };
@@ -28,6 +29,7 @@ pub(super) async fn run(guard: Option<&Arc<Guard>>, script: &Script, timeout: Du
         Ok(Err(error)) => critical(dial::words(&error)),
         Err(_) => {
             drop(running);
+            mark.kill_all();
             let mut output = format!("Timed out ({}) running check", go_text(timeout));
             let printed = tail.summary();
             if !printed.is_empty() {
@@ -52,11 +54,12 @@ fn status(code: Option<i32>) -> CheckStatus {
 const NO_COMMAND: &str = "exec: no command";
 
 /// Starts a command with standard output and standard error going to one pipe.
-fn start(guard: Option<&Arc<Guard>>, arguments: &[String]) -> Result<(Running, Receiver), String> {
+fn start(guard: Option<&Arc<Guard>>, arguments: &[String]) -> Result<(Running, Receiver, Mark), String> {
     let (program, rest) = arguments.split_first().filter(|(program, _)| !program.is_empty()).ok_or(NO_COMMAND)?;
     let mut command = Command::new(program);
     command.args(rest).stdin(Stdio::null());
     let pipe = output_pipe(&mut command).map_err(|error| format!("can't make a pipe: {}", dial::words(&error)))?;
+    let mark = Mark::set(&mut command);
     let running = Running::start(command, guard).map_err(|error| error.to_string())?;
-    Ok((running, pipe))
+    Ok((running, pipe, mark))
 }

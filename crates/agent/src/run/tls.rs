@@ -106,6 +106,7 @@ mod tests {
     use rustls::pki_types::pem::PemObject as _;
     use rustls::pki_types::{CertificateDer, PrivatePkcs8KeyDer};
     use rustls::sign::{CertifiedKey, Signer, SigningKey, SingleCertAndKey};
+    use rustls::version::{TLS12, TLS13};
     use rustls::{ServerConfig, SignatureAlgorithm, SignatureScheme};
     use tokio::io::AsyncWriteExt as _;
 
@@ -121,43 +122,48 @@ mod tests {
         connected.map_or_else(|error| words(&error), |_| "trusted".to_owned())
     }
 
-    /// A P-521 key. The provider can't sign with one, so its signatures are zeroes.
-    #[derive(Debug)]
-    struct P521;
+    /// A key that the provider can't sign with, so its signatures are zeroes.
+    #[derive(Clone, Copy, Debug)]
+    struct Unsupported(SignatureAlgorithm, SignatureScheme);
 
-    impl SigningKey for P521 {
+    impl SigningKey for Unsupported {
         fn choose_scheme(&self, offered: &[SignatureScheme]) -> Option<Box<dyn Signer>> {
-            offered.contains(&self.scheme()).then(|| Box::new(Self) as Box<dyn Signer>)
+            offered.contains(&self.scheme()).then(|| Box::new(*self) as Box<dyn Signer>)
         }
 
         fn algorithm(&self) -> SignatureAlgorithm {
-            SignatureAlgorithm::ECDSA
+            self.0
         }
     }
 
-    impl Signer for P521 {
+    impl Signer for Unsupported {
         fn sign(&self, _: &[u8]) -> Result<Vec<u8>, rustls::Error> {
             Ok(vec![0; 139])
         }
 
         fn scheme(&self) -> SignatureScheme {
-            SignatureScheme::ECDSA_NISTP521_SHA512
+            self.1
         }
     }
 
     #[tokio::test]
     async fn any_certificate_is_accepted_without_verification() {
         // openssl x509 -req -signkey: version 1, with a P-521 key.
-        let old = CertificateDer::from_pem_slice(include_bytes!("../../testdata/x509-v1-p521.pem")).unwrap();
-        for version in [&rustls::version::TLS12, &rustls::version::TLS13] {
-            let key = CertifiedKey::new(vec![old.clone()], Arc::new(P521));
+        let p521 = Unsupported(SignatureAlgorithm::ECDSA, SignatureScheme::ECDSA_NISTP521_SHA512);
+        let p521 = (include_str!("../../testdata/x509-v1-p521.pem"), p521);
+        // openssl req -x509 -newkey rsa:1024
+        let rsa = Unsupported(SignatureAlgorithm::RSA, SignatureScheme::RSA_PSS_SHA256);
+        let rsa = (include_str!("../../testdata/rsa-1024.pem"), rsa);
+        for ((pem, signer), version) in [(p521, &TLS12), (p521, &TLS13), (rsa, &TLS12), (rsa, &TLS13)] {
+            let old = CertificateDer::from_pem_slice(pem.as_bytes()).unwrap();
+            let key = CertifiedKey::new(vec![old], Arc::new(signer));
             let server = ServerConfig::builder_with_provider(Arc::new(ring::default_provider()))
                 .with_protocol_versions(&[version])
                 .unwrap()
                 .with_no_client_auth()
                 .with_cert_resolver(Arc::new(SingleCertAndKey::from(key)));
             let outcome = shake_hands(config(Alpn::Anything, Trust::Anybody), server, "x").await;
-            assert_eq!(outcome, "trusted", "{version:?}");
+            assert_eq!(outcome, "trusted", "{version:?}, {signer:?}");
         }
     }
 

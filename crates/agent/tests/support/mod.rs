@@ -12,15 +12,17 @@ use quorate_agent::machine::{NodeView, Outcome, Step};
 use quorate_agent::{Alias, CheckDefinition};
 use quorate_api::{AgentCheckDefinition, ServiceDefinition, go_json};
 use quorate_state::{Check, CheckStatus, Index, Node, Service};
-use tokio::net::TcpListener;
+use tokio::net::TcpSocket;
 use tokio::sync::watch;
 
 /// Longer than anything that a test waits for.
 pub(crate) const PATIENCE: Duration = Duration::from_secs(20);
 
-/// An address without a listener.
+/// An address without a listener. It stays bound, so that no other test gets it.
 pub(crate) async fn closed_port() -> SocketAddr {
-    TcpListener::bind("127.0.0.1:0").await.unwrap().local_addr().unwrap()
+    let socket = Box::leak(Box::new(TcpSocket::new_v4().unwrap()));
+    socket.bind("127.0.0.1:0".parse().unwrap()).unwrap();
+    socket.local_addr().unwrap()
 }
 
 /// A check from the body of a request.

@@ -35,6 +35,6 @@ pub use error::Error;
 pub use query::{Consistency, Delete, KeyChange, PutCondition, Query, RaftMember, Write, unescaped};
 pub use raw::{RawAnswer, RawStream};
 pub use snapshot::SnapshotStream;
-pub use tls::{TlsError, TlsSettings};
+pub use tls::{TlsError, TlsSettings, keys_match};
 pub use tls_words::{NO_TLS, tls_words};
 pub use trusted::trusting;

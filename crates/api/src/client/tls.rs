@@ -3,10 +3,11 @@
 use std::path::{Path, PathBuf};
 use std::sync::Arc;
 
-use rustls::crypto::ring;
+use rustls::crypto::{CryptoProvider, ring};
 use rustls::pki_types::pem::PemObject as _;
 use rustls::pki_types::{CertificateDer, PrivateKeyDer};
-use rustls::{ClientConfig, RootCertStore};
+use rustls::sign::{CertifiedKey, SingleCertAndKey};
+use rustls::{CertificateError, ClientConfig, InconsistentKeys, RootCertStore};
 use tokio_rustls::TlsConnector;
 
 use super::any_certificate::AnyCertificate;
@@ -46,16 +47,14 @@ impl Tls {
         let builder = ClientConfig::builder_with_provider(provider.clone()).with_safe_default_protocol_versions();
         let builder = builder.map_err(|error| TlsError(error.to_string()))?;
         let builder = if settings.is_unverified {
-            builder.dangerous().with_custom_certificate_verifier(Arc::new(AnyCertificate::new(provider)))
+            builder.dangerous().with_custom_certificate_verifier(Arc::new(AnyCertificate::new(provider.clone())))
         } else {
-            trusting(builder, provider, authorities(settings)?)
+            trusting(builder, provider.clone(), authorities(settings)?)
         };
         let config = match (&settings.certificate_file, &settings.key_file) {
             (Some(certificate), Some(key_file)) => {
-                let key = PrivateKeyDer::from_pem_file(key_file).map_err(|error| wrong(key_file, error))?;
-                builder
-                    .with_client_auth_cert(certificates(certificate)?, key)
-                    .map_err(|error| wrong(certificate, error))?
+                let own = own_certificate(certificate, key_file, &provider)?;
+                builder.with_client_cert_resolver(Arc::new(SingleCertAndKey::from(own)))
             }
             (None, None) => builder.with_no_client_auth(),
             _ => {
@@ -68,6 +67,33 @@ impl Tls {
     pub(super) fn connector(&self) -> TlsConnector {
         TlsConnector::from(self.config.clone())
     }
+}
+
+/// Whether a key belongs to its certificate. An error if the certificate is malformed.
+///
+/// rustls can't read certificates of X.509 version 1, which `openssl x509 -req` makes without extensions. Nobody has to
+/// read their own certificate, so these are accepted all the same, as in Consul.
+pub fn keys_match(certified: &CertifiedKey) -> Result<bool, TlsError> {
+    match certified.keys_match() {
+        Ok(()) | Err(rustls::Error::InconsistentKeys(InconsistentKeys::Unknown)) => Ok(true),
+        Err(rustls::Error::InconsistentKeys(_)) => Ok(false),
+        // This is how rustls reports the version. Certificates of all versions contain the public key in the same form.
+        Err(rustls::Error::InvalidCertificate(CertificateError::Other(_))) => {
+            let key = certified.key.public_key();
+            Ok(key.is_some_and(|key| certified.cert[0].windows(key.len()).any(|bytes| bytes == &*key)))
+        }
+        Err(_) => Err(TlsError("the certificate is malformed".to_owned())),
+    }
+}
+
+fn own_certificate(file: &Path, key_file: &Path, provider: &CryptoProvider) -> Result<CertifiedKey, TlsError> {
+    let key = PrivateKeyDer::from_pem_file(key_file).map_err(|error| wrong(key_file, error))?;
+    let key = provider.key_provider.load_private_key(key).map_err(|error| wrong(key_file, error))?;
+    let certified = CertifiedKey::new(certificates(file)?, key);
+    if keys_match(&certified).map_err(|error| wrong(file, error))? {
+        return Ok(certified);
+    }
+    Err(wrong(key_file, format_args!("it is not the key of the certificate in {}", file.display())))
 }
 
 fn authorities(settings: &TlsSettings) -> Result<RootCertStore, TlsError> {

@@ -3,6 +3,7 @@
 use bytes::Bytes;
 use tokio::sync::mpsc;
 
+use crate::pool::QueryId;
 use crate::wire::message::Name;
 
 /// The most answers to a query that wait to be taken. More are lost and counted.
@@ -19,11 +20,14 @@ pub enum Response {
 
 /// The answers to a query, as they come.
 #[derive(Debug)]
-pub struct Responses(pub(super) mpsc::Receiver<Response>);
+pub struct Responses {
+    pub(super) query: QueryId,
+    pub(super) receiver: mpsc::Receiver<Response>,
+}
 
 impl Responses {
     /// Waits for the next one; `None` when the time for answers is over.
     pub async fn next(&mut self) -> Option<Response> {
-        self.0.recv().await
+        self.receiver.recv().await
     }
 }

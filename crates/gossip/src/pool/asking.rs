@@ -3,6 +3,8 @@
 use std::collections::{BTreeMap, BTreeSet};
 use std::time::Duration;
 
+use bytes::Bytes;
+
 use super::query::{Ask, Purpose, QUERY_TIMEOUT_MAX, QueryId};
 use super::report::Report;
 use super::{Pool, filter};
@@ -16,6 +18,9 @@ pub const QUERIES_MAX: usize = 64;
 /// How many rounds of gossip the members have to hear a query and to answer, for each digit of their number: 3.2 s in a
 /// pool of up to 9 members, 6.4 s up to 99. Serf gives as much.
 const ROUNDS_TO_ANSWER: u32 = 16;
+
+/// The most members to which a query is repeated at a time. If more are silent, the rumour is still on its way.
+const REPEATS_MAX: usize = 64;
 
 /// Why nobody is asked.
 #[derive(Clone, Debug, PartialEq, thiserror::Error)]
@@ -35,6 +40,8 @@ pub enum AskError {
 pub(super) struct Running {
     time: LamportTime,
     until: Duration,
+    /// The query, encoded.
+    message: Bytes,
     purpose: Purpose,
     acknowledged: BTreeSet<Name>,
     answered: BTreeSet<Name>,
@@ -50,6 +57,18 @@ impl Pool {
         let id = self.begin_query(now, ask, Purpose::Owner)?;
         self.settle(now);
         Ok(id)
+    }
+
+    /// Sends a query straight to the members that have not answered it: a rumour misses somebody now and then. Those that have
+    /// heard it ignore it.
+    pub fn repeat_query(&mut self, now: Duration, id: QueryId) {
+        let Some(running) = self.asking.get(&id) else { return };
+        let present = self.members.values().map(|entry| &entry.member).filter(|member| !member.is_gone());
+        for member in present.filter(|member| !running.answered.contains(member.name())).take(REPEATS_MAX) {
+            // It fitted the first time.
+            let _ = self.swim.tell(member.address(), running.message.clone());
+        }
+        self.settle(now);
     }
 
     pub(super) fn begin_query(&mut self, now: Duration, ask: Ask, purpose: Purpose) -> Result<QueryId, AskError> {
@@ -72,9 +91,10 @@ impl Pool {
             name: ask.name,
             payload: ask.payload,
         };
-        self.swim.broadcast(now, Class::Query, None, Message::Query(query.clone()).encode())?;
+        let message = Message::Query(query.clone()).encode();
+        self.swim.broadcast(now, Class::Query, None, message.clone())?;
         let (time, acknowledged, answered) = (query.time, BTreeSet::new(), BTreeSet::new());
-        self.asking.insert(id, Running { time, until: now + timeout, purpose, acknowledged, answered });
+        self.asking.insert(id, Running { time, until: now + timeout, message, purpose, acknowledged, answered });
         self.hear_query(now, query);
         Ok(id)
     }

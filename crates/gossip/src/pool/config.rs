@@ -26,6 +26,9 @@ pub const RECONNECT_TIMEOUT_TAG: &str = "rc_tm";
 /// it. As soon as the old address does not answer, the member is there again.
 pub const ID_TAG: &str = "id";
 
+/// The tag in which a member may name its cluster. Members that name different ones are kept apart.
+pub const CLUSTER_TAG: &str = "cluster";
+
 impl Default for Config {
     fn default() -> Self {
         Self {

@@ -33,6 +33,9 @@ impl Pool {
 
     /// Takes over what somebody else knows. If one of its members may not be in this pool, nothing changes.
     pub fn merge(&mut self, now: Duration, remote: &Exchange) -> Result<(), Refused> {
+        if remote.is_join {
+            self.refuse_clones(remote)?;
+        }
         self.swim.merge(now, remote)?;
         // The members first: the rest is about them.
         self.settle(now);

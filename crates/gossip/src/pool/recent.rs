@@ -4,7 +4,7 @@ use std::collections::BTreeMap;
 
 use crate::wire::serf::LamportTime;
 
-/// So many are remembered. Whoever hears of more before an old one is too late for that one. Serf remembers as many, and
+/// Up to this many are remembered. Whoever hears of more before an old one is too late for that one. Serf remembers as many, and
 /// each exchange of all states has all of the events: at most 4.5 MB.
 const ITEMS_MAX: usize = 512;
 

@@ -18,7 +18,7 @@ use super::report::Report;
 use crate::swim::Random;
 use crate::wire::serf::{LamportTime, Status};
 
-/// So many members are remembered: those that have been there longest, as they will probably stay. One of them must be
+/// Up to this many members are remembered: those that have been there longest, as they will probably stay. One of them must be
 /// there after the restart.
 pub const SAVED_MEMBERS_MAX: usize = 256;
 
@@ -34,7 +34,7 @@ pub struct SavedState {
     pub members: Vec<SocketAddr>,
 }
 
-/// Why a text is not a saved.
+/// Why a saved state can't be read.
 #[derive(Clone, Debug, PartialEq, Eq, thiserror::Error)]
 pub enum SavedStateError {
     /// It is from a later release, or something else.

@@ -47,7 +47,7 @@ impl Index {
     /// Removes a place.
     pub(super) fn remove(&mut self, hash: u32, place: usize, hash_of: impl Fn(usize) -> u32) {
         let Some(mut gap) = self.cell(hash, |other| other == place) else { return };
-        // Whoever stands behind the gap, but could stand in it, moves there. So no search ends too early.
+        // An entry after the gap moves into it if it may. So no search ends too early.
         let mut next = self.after(gap);
         while self.cells[next] != FREE {
             let home = self.home(hash_of(place_of(self.cells[next])));

@@ -308,7 +308,8 @@ impl Swim {
             let (theirs, ours) = (alive.versions, self.me.versions);
             return Err(format!("its protocol versions are {theirs:?}, which do not fit {ours:?}"));
         }
-        (self.owner.admit)(alive)
+        let living = self.table.iter().filter(|entry| entry.condition == Condition::Alive);
+        (self.owner.admit)(alive, &mut living.map(|entry| &*entry.profile).filter(|other| other.node != alive.node))
     }
 
     pub(super) fn report(&mut self, event: Event) {

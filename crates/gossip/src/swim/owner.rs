@@ -5,8 +5,11 @@ use std::sync::Arc;
 use super::member::Profile;
 use crate::wire::message::Alive;
 
+/// The members that are alive, except for the one in question.
+pub type Others<'a> = &'a mut dyn Iterator<Item = &'a Profile>;
+
 /// Says whether somebody may be a member, or else why not, as a sentence.
-pub type Admit = dyn Fn(&Alive) -> Result<(), String> + Send + Sync;
+pub type Admit = dyn Fn(&Alive, Others<'_>) -> Result<(), String> + Send + Sync;
 
 /// Says whether somebody who describes itself at a new address is the member that we know, and not just has its name.
 pub type IsSame = dyn Fn(&Profile, &Alive) -> bool + Send + Sync;
@@ -28,7 +31,7 @@ impl Default for Owner {
     /// Admits everyone, and knows members only by their names.
     fn default() -> Self {
         Self {
-            admit: Box::new(|_| Ok(())),
+            admit: Box::new(|_, _| Ok(())),
             is_same: Box::new(|_, _| false),
             keep: Box::new(|alive| Arc::new(Profile::of(alive))),
         }

@@ -13,7 +13,7 @@ use crate::wire::message::{Message, Name};
 /// bring it to those who missed it.
 const RUMOURS_MAX: usize = 4_096;
 
-/// So many rumours are considered for a packet. A queue of long ones would otherwise be searched for a short one.
+/// Up to this many rumours are considered for a packet. A queue of long ones would otherwise be searched for a short one.
 const CONSIDERED_MAX: usize = 64;
 
 /// The classes of what the layer above has to say. Earlier ones are sent first, but membership comes before all of

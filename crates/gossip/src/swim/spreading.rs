@@ -30,7 +30,7 @@ const DIGITS_FOR_THE_ALIVE: u32 = 2;
 /// The most tries to find a random member that suits.
 const TRIES_MAX: usize = 32;
 
-/// So many of those who died lately hear the news in turns with the living.
+/// Up to this many of those who died lately hear the news in turns with the living.
 const LATELY_DEAD_MAX: usize = 64;
 
 impl Swim {

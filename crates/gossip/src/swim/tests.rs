@@ -229,7 +229,9 @@ fn a_full_table_has_room_only_in_place_of_the_gone() {
 
 #[test]
 fn a_foreign_pool_is_refused_before_anything_changes() {
-    let admit = |alive: &Alive| if *alive.node == *"foreign" { Err("it is in dc2".to_owned()) } else { Ok(()) };
+    let admit = |alive: &Alive, _: crate::swim::Others<'_>| {
+        if *alive.node == *"foreign" { Err("it is in dc2".to_owned()) } else { Ok(()) }
+    };
     let owner = Owner { admit: Box::new(admit), ..Owner::default() };
     let mut table = Table::new(Config::default(), owner, &["b"]);
     let state = |node: &str, condition| NodeState { node: alive(node, 1), condition };

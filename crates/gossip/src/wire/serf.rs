@@ -28,7 +28,7 @@ use super::message::Name;
 pub use coordinate::{decode_coordinate, encode_coordinate};
 pub use questions::{KeyAnswer, NamedMember, Question, Status, decode_key, encode_key};
 pub use state::{EventsAt, State};
-pub use tags::{Tags, decode_tags, encode_tags};
+pub use tags::{Tags, decode_tags, encode_tags, find_tag};
 
 /// A Lamport time: larger than all that its sender had seen.
 pub type LamportTime = u64;

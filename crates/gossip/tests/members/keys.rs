@@ -70,6 +70,20 @@ async fn a_report_names_each_member_that_failed() {
 }
 
 #[tokio::test(start_paused = true)]
+async fn a_member_that_the_rumour_has_missed_is_asked_again() {
+    let network = MemoryNetwork::new(5);
+    let machines = pool(&network, 2, |settings| settings.key = Some(key(1))).await;
+    network.cut(machines[0].ip(), machines[1].ip());
+    let mend = async {
+        sleep(Duration::from_millis(1_500)).await;
+        assert_eq!(machines[0].gossip().statistics().waiting, [0; 3], "the rumour is over");
+        network.mend();
+    };
+    let (report, ()) = tokio::join!(machines[0].gossip().list_keys(0), mend);
+    assert_eq!(report.unwrap().answers, 2);
+}
+
+#[tokio::test(start_paused = true)]
 async fn members_with_and_without_keys_say_why_they_do_not_understand_each_other() {
     let network = MemoryNetwork::new(3);
     let mut machines = [Machine::new(&network, 1), Machine::new(&network, 2)];

@@ -57,6 +57,8 @@ pub(crate) struct Machine {
     network: MemoryNetwork,
     pub(crate) number: u8,
     pub(crate) disk: MemoryDisk,
+    /// Has its random numbers, which go on after a crash.
+    host: Host,
     tasks: Tasks,
     gossip: Option<Gossip>,
     pub(crate) watcher: Arc<Watcher>,
@@ -70,6 +72,7 @@ impl Machine {
             network: network.clone(),
             number,
             disk: MemoryDisk::simulated(number.into()),
+            host: Host::seeded(number.into()),
             tasks: Tasks::default(),
             gossip: None,
             watcher: Arc::default(),
@@ -97,7 +100,7 @@ impl Machine {
             network: self.network.switch_on(self.ip(), self.disk.switch_on()),
             disk: Arc::new(self.disk.clone()),
             tasks: Arc::new(self.tasks.clone()),
-            ..Host::real()
+            ..self.host.clone()
         };
         let gossip = Gossip::start(&host, settings, self.watcher.clone()).unwrap();
         let (mut arriving, events) = (gossip.events(), self.events.clone());

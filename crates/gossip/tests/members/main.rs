@@ -8,7 +8,7 @@ use std::time::Duration;
 
 use quorate_base::MemoryNetwork;
 use quorate_base::memory_network::Weather;
-use quorate_gossip::pool::Ask;
+use quorate_gossip::pool::{Ask, CLUSTER_TAG, ID_TAG};
 use quorate_gossip::wire::serf::{Filter, Status, Tags};
 use quorate_gossip::{Response, Settings};
 use tokio::time::{Instant, sleep};
@@ -163,6 +163,43 @@ async fn whoever_can_not_join_hears_why() {
     assert!(join(&stranger, itself).await.ends_with("that is this member itself"));
     assert!(join(&stranger, "10.0.0.1:1".parse().unwrap()).await.contains("can't connect: connection refused"));
     assert!(join(&stranger, "10.0.0.77:8301".parse().unwrap()).await.ends_with("no answer within 10 s"));
+}
+
+/// A member that is alone and has one tag.
+fn tagged(network: &MemoryNetwork, number: u8, tag: &str, value: &str) -> Machine {
+    let mut machine = Machine::new(network, number);
+    machine.start(Settings { tags: Tags::from([(tag.to_owned(), value.to_owned())]), ..machine.settings() });
+    machine
+}
+
+#[tokio::test(start_paused = true)]
+async fn a_clone_is_refused_while_the_original_lives() {
+    let network = MemoryNetwork::new(8);
+    let [first, mut original, clone] =
+        [(1, "a"), (2, "b"), (3, "b")].map(|(number, id)| tagged(&network, number, ID_TAG, id));
+    original.gossip().join(first.address()).await.unwrap();
+    let refusal = clone.gossip().join(first.address()).await.unwrap_err().to_string();
+    assert!(
+        refusal.contains(r#"10.0.0.3:8301 is not accepted: its id b is taken by "node-2" at 10.0.0.2"#),
+        "{refusal}"
+    );
+    original.crash();
+    wait("the original is missed", || first.count(Status::Failed) == 1).await;
+    clone.gossip().join(first.address()).await.unwrap();
+}
+
+#[tokio::test(start_paused = true)]
+async fn members_without_a_cluster_are_no_bridge_between_two() {
+    let network = MemoryNetwork::new(9);
+    let [mut old, new] = [(1, "old"), (2, "new")].map(|(number, id)| tagged(&network, number, CLUSTER_TAG, id));
+    let [one, other] = [3, 4].map(|number| tagged(&network, number, "role", "node"));
+    one.gossip().join(old.address()).await.unwrap();
+    other.gossip().join(new.address()).await.unwrap();
+    let refusal = one.gossip().join(other.address()).await.unwrap_err().to_string();
+    assert!(refusal.contains("it belongs to a different cluster (old)"), "{refusal}");
+    old.crash();
+    wait("the old cluster is missed", || one.count(Status::Failed) == 1).await;
+    one.gossip().join(other.address()).await.unwrap();
 }
 
 #[tokio::test(start_paused = true)]

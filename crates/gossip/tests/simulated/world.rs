@@ -17,7 +17,7 @@ use crate::report::Report;
 const LATENCY_MIN: Duration = Duration::from_micros(100);
 const LATENCY_MAX: Duration = Duration::from_millis(2);
 
-/// So many datagrams wait in the socket of a member that does not run. Linux has room for about as many small ones.
+/// Up to this many datagrams wait in the socket of a member that does not run. Linux has room for about as many small ones.
 const SOCKET_MAX: usize = 256;
 
 pub(crate) struct Host {

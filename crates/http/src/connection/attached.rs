@@ -72,6 +72,7 @@ pub(super) async fn run(server: &Arc<Shared>, wire: Wire, peer: Peer) -> Option<
     let mut builder = http1::Builder::new();
     let head_bytes_max = server.in_force().terms.head_bytes_max.max(HEAD_BYTES_FLOOR);
     builder.title_case_headers(true).max_headers(HEADERS_MAX).max_buf_size(head_bytes_max).header_read_timeout(None);
+    builder.keep_alive(!server.is_draining());
     let mut connection = Box::new(builder.serve_connection(wire, service));
     let mut draining = server.draining.subscribe();
     let mut is_stopping = false;
@@ -83,6 +84,10 @@ pub(super) async fn run(server: &Arc<Shared>, wire: Wire, peer: Peer) -> Option<
             biased;
             left = std::future::poll_fn(|cx| poll(&mut connection, &traffic, cx)) => break Some(left?),
             () = stopping(&mut draining), if !is_stopping => {
+                // hyper would close it at once, although a request may be on its way.
+                if is_plain && traffic.is_between_requests() {
+                    break None;
+                }
                 is_stopping = true;
                 Pin::new(&mut *connection).graceful_shutdown();
             }

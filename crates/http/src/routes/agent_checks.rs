@@ -52,7 +52,7 @@ async fn list(call: Call) -> Result<Outcome, Refused> {
     })
     .await?;
     let entries = agent(&call)?.look(Machine::entries);
-    let is_long = is_long(entries.checks.values().map(text_bytes));
+    let is_long = filtering.may_be_slow || is_long(entries.checks.values().map(text_bytes));
     own_answer(&call, is_long, move |server, pretty| {
         let mut passing = BTreeMap::new();
         for (id, entry) in &entries.checks {

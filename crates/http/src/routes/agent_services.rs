@@ -105,7 +105,7 @@ async fn list(call: Call) -> Result<Outcome, Refused> {
     call.refuse_namespace()?;
     let mut filtering = Filtering::of(&call, &CATALOG_NODE, Refused::from).await?;
     let services = agent(&call)?.look(|machine| machine.services().clone());
-    let is_long = is_long(services.values().map(|entry| bytes_of(&entry.service)));
+    let is_long = filtering.may_be_slow || is_long(services.values().map(|entry| bytes_of(&entry.service)));
     own_answer(&call, is_long, move |server, pretty| {
         let mut passing = BTreeMap::new();
         for (id, entry) in &services {

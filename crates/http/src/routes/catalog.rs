@@ -8,6 +8,7 @@ use quorate_state::Operation;
 use super::{Action, HandlerFuture, narrowing, registration};
 use crate::ask::{self, Ask};
 use crate::call::Call;
+use crate::catalog_log::Line;
 use crate::measure::{Timer, Timers};
 use crate::options::Options;
 use crate::render::Form;
@@ -69,8 +70,13 @@ async fn register(mut call: Call) -> Result<Outcome, Refused> {
         Ok((body.datacenter.clone(), registration::registration(body)?))
     };
     let (datacenter, registration) = registration::decode(&mut call, read).await?;
+    let line = Line::of(&registration);
     let operation = Operation::Register(Box::new(registration));
-    propose(&call, &datacenter, operation, |timers| &timers.catalog_register).await
+    let outcome = propose(&call, &datacenter, operation, |timers| &timers.catalog_register).await?;
+    if let Some(line) = line {
+        call.server.catalog_log.registered(&line, call.peer);
+    }
+    Ok(outcome)
 }
 
 async fn deregister(mut call: Call) -> Result<Outcome, Refused> {
@@ -78,7 +84,10 @@ async fn deregister(mut call: Call) -> Result<Outcome, Refused> {
     let body: api::Deregistration = registration::decode(&mut call, Ok).await?;
     let api::Deregistration { datacenter, node, service_id, check_id, .. } = body;
     let what = quorate_state::Deregistration { node, service_id, check_id };
-    propose(&call, &datacenter, Operation::Deregister(what), |timers| &timers.catalog_deregister).await
+    let operation = Operation::Deregister(what.clone());
+    let outcome = propose(&call, &datacenter, operation, |timers| &timers.catalog_deregister).await?;
+    call.server.catalog_log.deregistered(&what, call.peer);
+    Ok(outcome)
 }
 
 async fn propose(

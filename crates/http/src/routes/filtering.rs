@@ -12,6 +12,8 @@ use crate::shared::Shared;
 pub(super) struct Filtering {
     filter: Option<Filter>,
     budget: Budget,
+    /// Whether it may take long even on a short list.
+    pub(super) may_be_slow: bool,
 }
 
 impl Filtering {
@@ -24,7 +26,7 @@ impl Filtering {
     ) -> Result<Self, Refused> {
         let text = call.parameters.first_bytes("filter");
         if text.is_empty() {
-            return Ok(Self { filter: None, budget: Budget::default() });
+            return Ok(Self { filter: None, budget: Budget::default(), may_be_slow: false });
         }
         let filter = match Filter::may_have_patterns(text) {
             true => {
@@ -33,7 +35,11 @@ impl Filtering {
             }
             false => Filter::parse(text, schema),
         };
-        Ok(Self { filter: Some(filter.map_err(refuse)?), budget: Budget::default() })
+        Ok(Self {
+            filter: Some(filter.map_err(refuse)?),
+            budget: Budget::default(),
+            may_be_slow: Filter::may_be_slow(text),
+        })
     }
 
     /// Whether an element passes. It is converted only if there is a filter.

@@ -62,9 +62,11 @@ async fn pass_on(
 
 async fn restore(mut call: Call) -> Result<Outcome, Refused> {
     let mut restore = call.server.node.restore_archive(&call.parameters.first("dc"), call.caller(), call.peer)?;
-    let mut pace = Pace::new(call.server.settings.stall_timeout);
+    let mut pace = Pace::of_archive(call.server.settings.stall_timeout);
     while let Some(piece) = pace.next_piece(&mut call.body).await? {
+        let arrived = tokio::time::Instant::now();
         restore.feed(&piece).await?;
+        pace.extend(arrived.elapsed());
     }
     let Restored { index, left_out } = restore.finish().await?;
     let client = ClientAddress(call.peer);

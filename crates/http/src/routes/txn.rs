@@ -1,5 +1,7 @@
 //! Transactions: `/v1/txn`.
 
+use std::time::Duration;
+
 use bytes::Bytes;
 use hyper::StatusCode;
 use hyper::header::HeaderValue;
@@ -7,7 +9,7 @@ use quorate_api as api;
 use quorate_api::go_json;
 use quorate_node::{Body, Freshness, Reply as NodeReply, Txn, TxnAnswer};
 use quorate_state::{
-    CatalogVerb, KeyOperation, KeyValue, KeyVerb, SessionReference, TxnError, TxnOperation, TxnResult, ValueShown,
+    CatalogVerb, KeyOperation, KeyValue, KeyVerb, SessionReference, TxnError, TxnOperation, TxnResult,
 };
 use serde::{Serialize, Serializer};
 
@@ -30,13 +32,14 @@ async fn put(mut call: Call) -> Result<Outcome, Refused> {
     if reads_only {
         txn.consistency = call.options()?.consistency;
     }
-    let timers = &call.server.timers;
+    let server = call.server.clone();
+    let timers = &server.timers;
     let _timer = if reads_only { timers.txn_read.start() } else { timers.txn_apply.start() };
     let answer = match call.serve_now(Body::Txn(txn)).await? {
         NodeReply::Txn(answer) => answer,
         other => return Err(ask::unexpected(&other)),
     };
-    send(&call, answer, reads_only).await
+    send(&mut call, answer, reads_only).await
 }
 
 fn decode(body: &[u8], terms: &Terms) -> Result<Txn, Refused> {
@@ -51,11 +54,17 @@ fn decode(body: &[u8], terms: &Terms) -> Result<Txn, Refused> {
 }
 
 /// Encodes the answer, on a different thread if it may be long.
-async fn send(call: &Call, answer: TxnAnswer, reads_only: bool) -> Result<Outcome, Refused> {
-    let results = answer.outcome.as_ref().map_or(&[][..], Vec::as_slice);
-    let is_long = results.len() > LONG_RESULTS || bytes_of(results) > LONG_BYTES;
+async fn send(call: &mut Call, answer: TxnAnswer, reads_only: bool) -> Result<Outcome, Refused> {
+    let is_long = answer.is_long();
     // The results count while they wait for their turn.
-    let _waiting = call.server.node.account().count(size_of_val(results));
+    let _waiting = call.server.node.account().count(size_of_val(answer.results()));
+    if is_long {
+        // The body is gone. Its place goes to the answer, in which values are in base64. That of a write may exceed
+        // its client's share, but not the total.
+        call.held = call.server.node.account().open(call.peer.filter(|_| reads_only));
+        let bytes = answer.bytes() / 3 * 4;
+        if reads_only { call.held.add(bytes)? } else { wait_for_room(call, bytes).await? }
+    }
     let (server, pretty) = (call.server.clone(), call.pretty());
     let encode = move || {
         let mut reply = encode_answer(&answer, server.node.datacenter(), pretty, reads_only);
@@ -75,17 +84,17 @@ async fn send(call: &Call, answer: TxnAnswer, reads_only: bool) -> Result<Outcom
     }))
 }
 
-/// Answers with more results than this are encoded on a different thread.
-const LONG_RESULTS: usize = 1_000;
-/// And so are answers whose values are longer than this, in bytes.
-const LONG_BYTES: usize = 256 << 10;
-
-fn bytes_of(results: &[TxnResult]) -> usize {
-    let bytes = |result: &TxnResult| match result {
-        TxnResult::Key(_, entry, ValueShown::Yes) => entry.value.len(),
-        _ => 0,
-    };
-    results.iter().map(bytes).sum()
+/// A 429 would look as if the write had not taken place. So its results wait until earlier answers are read or have timed out.
+async fn wait_for_room(call: &mut Call, bytes: usize) -> Result<(), Refused> {
+    const LOOK: Duration = Duration::from_millis(50);
+    let started = tokio::time::Instant::now();
+    while call.held.add(bytes).is_err() {
+        if started.elapsed() > call.server.settings.stall_timeout {
+            return Err(Refused::internal("the transaction was carried out, but there is no memory for its results"));
+        }
+        tokio::time::sleep(LOOK).await;
+    }
+    Ok(())
 }
 
 fn encode_answer(answer: &TxnAnswer, datacenter: &str, pretty: bool, reads_only: bool) -> Reply {

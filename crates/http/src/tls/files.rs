@@ -3,11 +3,12 @@
 
 use std::path::{Path, PathBuf};
 
+use quorate_api::client::keys_match;
+use rustls::RootCertStore;
 use rustls::crypto::CryptoProvider;
 use rustls::pki_types::pem::{self, PemObject as _};
 use rustls::pki_types::{CertificateDer, PrivateKeyDer};
 use rustls::sign::CertifiedKey;
-use rustls::{CertificateError, InconsistentKeys, RootCertStore};
 
 /// Why TLS can't be used: a file and what is wrong with it.
 #[derive(Debug, thiserror::Error)]
@@ -29,9 +30,6 @@ impl TlsError {
 }
 
 /// Reads a certificate, followed by its intermediates, and its key. Makes sure that they belong together.
-///
-/// rustls can't read certificates of X.509 version 1, which `openssl x509 -req` makes without extensions. A server does
-/// not have to read its own certificate, so these are accepted all the same, as in Consul.
 pub fn own_certificate(
     certificate_file: &Path,
     key_file: &Path,
@@ -44,17 +42,7 @@ pub fn own_certificate(
     })?;
     let signer = provider.key_provider.load_private_key(key.clone_key());
     let certified = CertifiedKey::new(certificates, signer.map_err(|error| TlsError::new(key_file, error))?);
-    let is_match = match certified.keys_match() {
-        Ok(()) | Err(rustls::Error::InconsistentKeys(InconsistentKeys::Unknown)) => true,
-        Err(rustls::Error::InconsistentKeys(_)) => false,
-        // This is how rustls reports the version. Certificates of all versions contain the public key in the same form.
-        Err(rustls::Error::InvalidCertificate(CertificateError::Other(_))) => {
-            let key = certified.key.public_key();
-            key.is_some_and(|key| certified.cert[0].windows(key.len()).any(|bytes| bytes == &*key))
-        }
-        Err(_) => return Err(TlsError::new(certificate_file, "the certificate is malformed")),
-    };
-    if is_match {
+    if keys_match(&certified).map_err(|error| TlsError::new(certificate_file, error))? {
         return Ok((certified, key));
     }
     let problem = format_args!("it is not the key of the certificate in {}", certificate_file.display());

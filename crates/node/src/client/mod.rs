@@ -1,7 +1,9 @@
 //! What a client agent has instead of a state: copies of what it was asked for (`views`), the questions that wait at
-//! servers (`waits`), and whether servers answer (`contact`). [`client_answers`](crate::client_answers) uses them.
+//! servers (`waits`), how new their answers were (`marks`), and whether they answer (`contact`).
+//! [`client_answers`](crate::client_answers) uses them.
 
 mod contact;
+mod marks;
 mod rate;
 mod views;
 mod waits;
@@ -12,6 +14,7 @@ use tokio::sync::mpsc;
 
 use crate::error::Refusal;
 use contact::Contact;
+use marks::Marks;
 use rate::Throttle;
 use views::Views;
 use waits::Waits;
@@ -26,6 +29,7 @@ pub(crate) use waits::{Answer, Key};
 /// See the module's description.
 pub(crate) struct Client {
     pub(crate) contact: Contact,
+    pub(crate) marks: Marks,
     pub(crate) waits: Waits,
     pub(crate) views: Views,
     throttle: Option<Throttle>,
@@ -45,7 +49,14 @@ impl Client {
             }
         });
         let throttle = rate.map(Throttle::new);
-        Self { contact: Contact::default(), waits: Waits::default(), views: Views::default(), throttle, tasks }
+        Self {
+            contact: Contact::default(),
+            marks: Marks::default(),
+            waits: Waits::default(),
+            views: Views::default(),
+            throttle,
+            tasks,
+        }
     }
 
     /// Whether one more request may be sent to a server now.

@@ -14,8 +14,12 @@ const RETRY: Duration = Duration::from_millis(250);
 impl Handle {
     /// A server has answered this client agent.
     pub(crate) fn contact_proved(&self, reply: &Reply) {
-        // A server without a leader still answers some questions.
-        let is_proof = !matches!(reply, Reply::Answered(answered) if !answered.freshness.known_leader);
+        // A server without a leader still answers stale questions, and takes coordinates.
+        let is_proof = match reply {
+            Reply::Answered(answered) => answered.freshness.known_leader && answered.freshness.last_contact_ms == 0,
+            Reply::Written(_) | Reply::Session(_) => true,
+            _ => false,
+        };
         if let Some(client) = self.client().filter(|_| is_proof) {
             client.contact.regain();
         }
@@ -37,6 +41,7 @@ async fn find_contact(node: WeakHandle) {
     {
         let status = Request::local(Body::Status(StatusFreshness::After(Consistency::Default)));
         if node.serve(status).await.reply().await.is_ok() {
+            node.client().inspect(|client| client.contact.regain());
             if is_reported {
                 tracing::info!(seconds = since.elapsed().as_secs(), "a server answers again");
             }

@@ -70,9 +70,15 @@ async fn keep_current(client: &Client, node: &Handle, subject: &Subject, mut par
             Ok(answered) => build(node, subject, vec![answered.answer]).await,
             Err(refusal) => Err(refusal),
         };
-        let Ok(news) = news else {
-            sleep(RETRY).await;
-            continue;
+        let news = match news {
+            Ok(news) => news,
+            // No server answers, and the age of all views says so.
+            Err(_) if client.contact.lost_since().is_some() => {
+                sleep(RETRY).await;
+                continue;
+            }
+            // Only this view is refused. It would grow old unnoticed.
+            Err(_) => return client.views.forget(subject, &node.shared().watches),
         };
         if news.index != part.index && !client.views.replace(subject, news.clone(), &node.shared().watches) {
             return;

@@ -47,10 +47,20 @@ pub(crate) async fn ask(node: &Handle, request: &Request, ask: &Ask) -> Served {
             }
         }));
     }
-    match view_of(node, ask).await {
-        Some(freshness) => Served::Now(node.answer(asked, freshness).await),
-        None => Served::Now(Err(no_state(node).into())),
+    let (Some(freshness), Some(client)) = (view_of(node, ask).await, node.client()) else {
+        return Served::Now(Err(no_state(node).into()));
+    };
+    let mark = client.marks.of(&ask.question);
+    let reply = node.answer(asked, freshness).await;
+    match &reply {
+        // A server has answered the same question before the view heard the news.
+        Ok(Reply::Answered(known)) if known.answer.index < mark.index => {
+            return Served::Now(Err(no_state(node).into()));
+        }
+        Ok(Reply::Answered(known)) => client.marks.note(mark, known.answer.index),
+        _ => {}
     }
+    Served::Now(reply)
 }
 
 /// Makes sure that this agent can answer a question itself, and says how fresh the answer will be. `None` if it can't.

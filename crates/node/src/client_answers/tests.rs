@@ -116,7 +116,7 @@ async fn start() -> (Handle, Arc<Servers>) {
     let peers: Arc<dyn Peers> = Arc::new(Way(servers.clone()));
     let config = Config { peers: Some(peers), ..Config::new(NodeId::from_u128(4), "c4", Registry::default()) };
     let node =
-        Handle::start(config, Vec::new(), Host::real(), Arc::new(Way(servers.clone()))).await.expect("it starts");
+        Handle::start(config, Vec::new(), Host::seeded(1), Arc::new(Way(servers.clone()))).await.expect("it starts");
     (node, servers)
 }
 

@@ -18,6 +18,19 @@ use crate::members::{Presence, Server};
 /// others.
 pub(crate) const AGREEMENT_LASTS: Duration = Duration::from_secs(5);
 
+/// The bits in which the id of a cluster may differ from that of its founder.
+const SALT: u128 = (u32::MAX as u128) << 64;
+
+/// An id for a cluster that tells it from earlier ones of the same founder.
+pub(crate) fn salted(founder: Uuid, random: Uuid) -> Uuid {
+    Uuid::from_u128(founder.as_u128() ^ (random.as_u128() & SALT))
+}
+
+/// Whether a cluster is named after this server.
+pub(crate) fn is_founder(server: Uuid, cluster: Uuid) -> bool {
+    (server.as_u128() ^ cluster.as_u128()) & !SALT == 0
+}
+
 /// The founders of a new cluster, in the order of their ids.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub(crate) struct Founders(Vec<Server>);
@@ -49,7 +62,8 @@ pub(crate) enum Prospect {
 pub(crate) fn prospect(own: Uuid, servers: &[Server]) -> Option<Prospect> {
     let alive = || servers.iter().filter(|server| server.presence == Presence::Alive);
     // Servers of the cluster that this one was about to found have nothing of it either, or its leader will add this one.
-    if let Some(member) = servers.iter().find(|server| server.cluster.is_some_and(|cluster| cluster != own)) {
+    if let Some(member) = servers.iter().find(|server| server.cluster.is_some_and(|cluster| !is_founder(own, cluster)))
+    {
         return Some(Prospect::Join(member.name.clone()));
     }
     let expected = alive().find(|server| server.id == own)?.expected;

@@ -9,11 +9,12 @@ use tokio::time::Instant;
 use tracing::{error, info, warn};
 use uuid::Uuid;
 
-use super::formation::{Agreement, Founders, Prospect, prospect};
+use super::formation::{Agreement, Founders, Prospect, is_founder, prospect, salted};
 use super::identity::ClusterId;
 use super::ways::{FOUND, Ways};
+use crate::config::Config;
 use crate::handle::Handle;
-use crate::members::Server;
+use crate::members::{self, Server};
 
 /// How long a founder may take to answer.
 const ANSWER_TIMEOUT: Duration = Duration::from_secs(1);
@@ -27,26 +28,31 @@ const LOOK: Duration = Duration::from_millis(50);
 /// A new server's part in forming a cluster.
 pub(super) struct Founding {
     own: Uuid,
+    /// Whether this server would have the same id after the loss of its disk.
+    is_id_fixed: bool,
     cluster: Arc<ClusterId>,
     agreement: Mutex<Agreement>,
 }
 
 impl Founding {
-    pub(super) fn new(own: Uuid, cluster: Arc<ClusterId>) -> Self {
-        Self { own, cluster, agreement: Mutex::default() }
+    pub(super) fn new(config: &Config, cluster: Arc<ClusterId>) -> Self {
+        let is_id_fixed = config.consensus.as_ref().is_some_and(|consensus| consensus.is_id_fixed);
+        Self { own: config.id, is_id_fixed, cluster, agreement: Mutex::default() }
     }
 
     /// Whether this server takes part in forming a cluster of these.
     pub(super) fn agree(&self, node: &Handle, founders: &[Uuid]) -> bool {
         let mut agreement = self.agreement.lock().unwrap_or_else(PoisonError::into_inner);
         // The first founder may have lost power after the others had joined it, but before it had anything on its disk.
-        let is_free = self.cluster.get().is_none_or(|cluster| Some(&cluster) == founders.first() && node.has_no_log());
+        let is_free = self.cluster.get().is_none_or(|cluster| {
+            founders.first().is_some_and(|first| is_founder(*first, cluster)) && node.has_no_log()
+        });
         is_free && founders.contains(&self.own) && agreement.agree(founders, Instant::now())
     }
 
     /// Whether this server has a part in forming a cluster: it belongs to none, or has founded one of which it has nothing.
     fn is_pending(&self, node: &Handle) -> bool {
-        self.cluster.get().is_none_or(|cluster| cluster == self.own && node.has_no_log())
+        self.cluster.get().is_none_or(|cluster| is_founder(self.own, cluster) && node.has_no_log())
     }
 
     /// Forms a cluster with the others as soon as there are enough. Ends when this server belongs to one.
@@ -55,7 +61,9 @@ impl Founding {
         let mut cluster = self.cluster.watch();
         let mut reported = None;
         while self.is_pending(&node) {
-            let found = servers.borrow_and_update().clone();
+            servers.mark_unchanged();
+            // That list follows the pool with a delay, and a cluster that was found just now must count.
+            let found = node.gossip().map(members::servers).unwrap_or_default();
             let prospect = prospect(self.own, &found);
             if reported.as_ref() != Some(&prospect) {
                 report(prospect.as_ref());
@@ -91,7 +99,13 @@ impl Founding {
         if first != self.own && tokio::time::timeout(PATIENCE, begun).await.is_ok() {
             return true;
         }
-        if let Err(problem) = self.cluster.join(first).await {
+        let id = match self.cluster.get() {
+            Some(begun) if is_founder(first, begun) => begun,
+            // Nobody was asked, so this server may have founded a cluster before that lives on without it.
+            _ if self.is_id_fixed && ids.len() == 1 => salted(first, node.host().random.uuid()),
+            _ => first,
+        };
+        if let Err(problem) = self.cluster.join(id).await {
             error!("forming the cluster failed: {problem}");
             return false;
         }

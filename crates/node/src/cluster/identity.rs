@@ -1,6 +1,6 @@
 //! The cluster that this server belongs to: none at first, then one for good.
 //!
-//! The id of a cluster is that of the server that founded it. It keeps apart what must not mix: two servers of different clusters refuse each
+//! The id of a cluster comes from that of the server that founded it. It keeps apart what must not mix: two servers of different clusters refuse each
 //! other's calls and gossip, so no mistake in a list of addresses can join two clusters.
 
 use std::sync::Arc;

@@ -7,13 +7,17 @@ use std::collections::BTreeMap;
 use std::net::{SocketAddr, ToSocketAddrs as _};
 use std::time::Duration;
 
+use futures_util::future::join_all;
 use quorate_base::Host;
-use quorate_gossip::Gossip;
+use quorate_gossip::{Gossip, JoinError, JoinProblem};
+use tokio::sync::Mutex;
 use tokio::time::{Instant, sleep, timeout};
 use tracing::{info, warn};
 
 /// The pause after the first attempt; each next one is longer.
 const PAUSE_MIN: Duration = Duration::from_millis(50);
+/// How long an address waits for those before it, which may never answer.
+const TURN_WAIT: Duration = Duration::from_millis(200);
 /// How long a name server may take.
 const RESOLVE_TIMEOUT: Duration = Duration::from_secs(5);
 /// How many addresses of a name are tried.
@@ -40,21 +44,40 @@ pub struct NotJoined {
     pub problems: BTreeMap<String, String>,
 }
 
-fn list(problems: &BTreeMap<String, String>) -> String {
+/// What went wrong, in one line.
+pub(crate) fn list(problems: &BTreeMap<String, String>) -> String {
     let lines: Vec<String> = problems.iter().map(|(address, problem)| format!("{address}: {problem}")).collect();
     lines.join("; ")
 }
 
-/// Tries until one of the addresses has answered. The error comes when there were too many attempts.
-pub(super) async fn join(host: &Host, gossip: &Gossip, joining: &Joining, port: u16) -> Result<(), NotJoined> {
+/// What came of trying each address once.
+#[derive(Debug, Default)]
+pub(crate) struct Attempt {
+    /// How many led to other members.
+    others: usize,
+    /// How many are this node's own.
+    own: usize,
+    /// What went wrong with the rest, by address.
+    problems: BTreeMap<String, String>,
+}
+
+impl Attempt {
+    /// How many addresses have answered, if any has. This node's own counts, so the same list works on the first machine.
+    pub(crate) fn answered(self) -> Result<usize, BTreeMap<String, String>> {
+        Some(self.others + self.own).filter(|count| *count > 0).ok_or(self.problems)
+    }
+}
+
+/// Tries until one of the addresses has led to others. The error comes when there were too many attempts.
+pub(super) async fn join(host: &Host, gossip: &Gossip, joining: &Joining) -> Result<(), NotJoined> {
     let started = Instant::now();
     let give_up = (joining.retries_max > 0).then(|| started + joining.interval * joining.retries_max);
     let mut pause = PAUSE_MIN.min(joining.interval);
     let mut reported = BTreeMap::new();
     loop {
-        let (joined, problems) = join_once(host, gossip, &joining.addresses, port).await;
-        if joined > 0 {
-            info!(joined, "joined the pool");
+        let Attempt { others, problems, .. } = join_once(host, gossip, &joining.addresses).await;
+        if others > 0 {
+            info!(joined = others, "joined the pool");
             return Ok(());
         }
         if problems != reported {
@@ -64,6 +87,10 @@ pub(super) async fn join(host: &Host, gossip: &Gossip, joining: &Joining, port: 
             reported = problems.clone();
         }
         if give_up.is_some_and(|give_up| Instant::now() + pause > give_up) {
+            // Others may have found this node, and the first node of a pool may list only itself.
+            if problems.is_empty() || gossip.statistics().members > 1 {
+                return Ok(());
+            }
             return Err(NotJoined { waited_ms: started.elapsed().as_millis() as u64, problems });
         }
         sleep(pause).await;
@@ -71,44 +98,37 @@ pub(super) async fn join(host: &Host, gossip: &Gossip, joining: &Joining, port: 
     }
 }
 
-/// Tries each address once. Returns how many led to a pool, and what went wrong with the others.
-pub(crate) async fn join_once(
-    host: &Host,
-    gossip: &Gossip,
-    addresses: &[String],
-    port: u16,
-) -> (usize, BTreeMap<String, String>) {
+/// Tries each address once, and every address of a name: those that start together may not have found each other yet.
+///
+/// They take turns. A member of a different cluster then sees where this node has been, and refuses it.
+pub(crate) async fn join_once(host: &Host, gossip: &Gossip, addresses: &[String]) -> Attempt {
+    let turn = Mutex::new(());
+    let join = async |address: SocketAddr| {
+        if address == gossip.address() {
+            return Err(JoinError { address, reason: JoinProblem::Itself });
+        }
+        let _turn = timeout(TURN_WAIT, turn.lock()).await;
+        gossip.join(address).await
+    };
     let joins = addresses.iter().map(async |text| {
-        let joined = match resolve(host, text, port).await {
-            Ok(found) => join_first(gossip, &found).await,
-            Err(problem) => Err(problem),
-        };
-        (text.clone(), joined)
+        let found = resolve(host, text, gossip.address().port()).await?;
+        Ok::<_, String>(join_all(found.into_iter().map(&join)).await)
     });
-    let mut problems = BTreeMap::new();
-    let mut joined = 0;
-    for (text, outcome) in futures_util::future::join_all(joins).await {
-        match outcome {
-            Ok(()) => joined += 1,
-            Err(problem) => drop(problems.insert(text, problem)),
+    let mut attempt = Attempt::default();
+    for (text, outcomes) in addresses.iter().zip(join_all(joins).await) {
+        let mut problems = Vec::from_iter(outcomes.as_ref().err().cloned());
+        for outcome in outcomes.into_iter().flatten() {
+            match outcome {
+                Ok(()) => attempt.others += 1,
+                Err(JoinError { reason: JoinProblem::Itself, .. }) => attempt.own += 1,
+                Err(error) => problems.push(error.to_string()),
+            }
+        }
+        if !problems.is_empty() {
+            attempt.problems.insert(text.clone(), problems.join("; "));
         }
     }
-    (joined, problems)
-}
-
-/// Joins through the first of these that answers.
-async fn join_first(gossip: &Gossip, addresses: &[SocketAddr]) -> Result<(), String> {
-    let mut problem = "the name has no address".to_owned();
-    for address in addresses.iter().filter(|address| **address != gossip.address()) {
-        match gossip.join(*address).await {
-            Ok(()) => return Ok(()),
-            Err(error) => problem = error.to_string(),
-        }
-    }
-    if addresses.contains(&gossip.address()) && addresses.len() == 1 {
-        problem = "that is this node itself".to_owned();
-    }
-    Err(problem)
+    attempt
 }
 
 async fn resolve(host: &Host, text: &str, port: u16) -> Result<Vec<SocketAddr>, String> {

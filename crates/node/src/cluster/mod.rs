@@ -16,6 +16,6 @@ mod start;
 mod ways;
 
 pub use identity::KeepCluster;
-pub(crate) use joining::join_once;
 pub use joining::{Joining, NotJoined};
+pub(crate) use joining::{join_once, list as list_problems};
 pub use start::{Cluster, ClusterConfig, ClusterError, start};

@@ -124,16 +124,17 @@ pub async fn start(
     let ways = Arc::new(Ways::new(host.clone(), endpoint.clone(), known, config.id, rpc_timeout));
     config.peers = Some(ways.clone());
     config.gossip = Some(gossip.clone());
+    let founding = Arc::new(Founding::new(&config, id.clone()));
     let node = Handle::start(config, duties, host.clone(), ways.clone()).await?;
 
     let mut server = None;
     if is_server {
-        let founding = Arc::new(Founding::new(node.id(), id.clone()));
         let handler = Incoming { node: node.clone(), cluster: id.clone(), founding: founding.clone() };
         let listen = endpoint.listen(cluster.bind, cluster.limits, Arc::new(handler));
         server = Some(listen.map_err(|error| ClusterError::Listen { address: cluster.bind, error })?);
         host.spawn(announce(own, id, gossip.clone(), endpoint));
-        host.spawn(found(founding, node.clone(), ways.clone(), gossip.clone(), cluster.retry_join.addresses.clone()));
+        let addresses = [&cluster.join[..], &cluster.retry_join.addresses].concat();
+        host.spawn(found(founding, node.clone(), ways.clone(), gossip.clone(), addresses));
         host.spawn(coordinate_tasks::write(node.downgrade(), cluster.coordinates.clone()));
         host.spawn(elections::watch_leaders(node.clone(), ways));
     }
@@ -147,7 +148,7 @@ pub async fn start(
 /// Takes part in forming a cluster, after a first look at those that may belong to one already.
 async fn found(founding: Arc<Founding>, node: Handle, ways: Arc<Ways>, gossip: Gossip, addresses: Vec<String>) {
     if !addresses.is_empty() {
-        let look = join_once(node.host(), &gossip, &addresses, gossip.address().port());
+        let look = join_once(node.host(), &gossip, &addresses);
         // Whoever does not answer by then is not there.
         let _ = tokio::time::timeout(FIRST_LOOK, look).await;
     }
@@ -175,19 +176,15 @@ async fn look_for_others(
     must: Vec<String>,
     mut may: Joining,
 ) -> Result<mpsc::Receiver<NotJoined>, NotJoined> {
-    let port = gossip.address().port();
     if !must.is_empty() {
-        let (joined, problems) = join_once(host, gossip, &must, port).await;
-        if joined == 0 {
-            return Err(NotJoined { waited_ms: 0, problems });
-        }
+        join_once(host, gossip, &must).await.answered().map_err(|problems| NotJoined { waited_ms: 0, problems })?;
     }
     let (failed, not_joined) = mpsc::channel(1);
     if !may.addresses.is_empty() {
         let (there, gossip) = (host.clone(), gossip.clone());
         host.spawn(async move {
             loop {
-                if let Err(error) = join(&there, &gossip, &may, port).await {
+                if let Err(error) = join(&there, &gossip, &may).await {
                     // Nobody may be interested.
                     let _ = failed.send(error).await;
                     return;
@@ -216,7 +213,7 @@ async fn announce(mut own: Own, id: Arc<ClusterId>, gossip: Gossip, endpoint: En
         endpoint.set_cluster(cluster);
         own.server = own.server.map(|server| OwnServer { cluster, ..server });
         if let Err(error) = gossip.set_tags(own.tags()) {
-            tracing::error!(%error, "the other nodes can't be told which cluster this server belongs to");
+            tracing::error!(%error, "announcing this server's cluster to the other nodes failed");
         }
     }
 }
@@ -267,7 +264,7 @@ impl Cluster {
             ),
         }
         if let Err(error) = self.gossip.leave(limit).await {
-            tracing::warn!(%error, "some of them will take this node for dead");
+            tracing::warn!(%error, "some members will list this node as failed instead of left");
         }
     }
 

@@ -80,6 +80,10 @@ fn failure(error: &CallError) -> TransportError {
 
 impl Transport for Ways {
     fn call(&self, to: NodeId, member: &Member, rpc: Rpc) -> BoxFuture<'static, Result<RpcReply, TransportError>> {
+        #[cfg(feature = "sabotage")]
+        if let Some(reply) = crate::sabotage::made_up_reply(&rpc) {
+            return Box::pin(std::future::ready(Ok(reply)));
+        }
         let (endpoint, target) = (self.endpoint.clone(), self.target(to, &member.address));
         let request = wire::encode_request(&rpc);
         let is_urgent = request.len() <= URGENT_BYTES_MAX;

@@ -82,8 +82,10 @@ async fn follow(
     seen: &mut HashMap<Name, gossip::Member>,
     strangers_go: bool,
 ) {
-    let changed: Vec<Member> =
-        members.iter().filter(|member| seen.get(member.name()) != Some(member)).map(Member::from).collect();
+    let mut changed: Vec<Member> =
+        members.iter().filter(|member| seen.remove(member.name()).as_ref() != Some(member)).map(Member::from).collect();
+    // The pool has forgotten the rest.
+    changed.extend(seen.values().map(|member| Member { presence: Presence::Left, ..member.into() }));
     *seen = members.into_iter().map(|member| (member.name().clone(), member)).collect();
     let (state, own) = (leader.node().snapshot(), leader.node().registration().node.name.clone());
     // With ten thousand members this takes too long for the runtime's thread.

@@ -135,6 +135,7 @@ async fn lead(leader: Leader, duties: &[Arc<dyn Duty>]) {
         warn!(%error, "the new leader's state is not confirmed yet; retrying");
         tokio::time::sleep(RETRY_DELAY).await;
     }
+    leader.node.metrics().barriers.increment();
     leader.node.metrics().barrier_time.record_duration(elected.elapsed());
     // Starts the term's clock now, not at the first command: nothing else may happen before a lock delay ends.
     let _ = leader.node.command_time_ms(&leader.consensus);

@@ -6,6 +6,7 @@
 use std::collections::BTreeMap;
 use std::net::{IpAddr, SocketAddr};
 
+use quorate_gossip::pool::{CLUSTER_TAG as CLUSTER, ID_TAG as ID};
 use quorate_gossip::wire::serf::Status;
 use quorate_state::Format;
 use uuid::Uuid;
@@ -17,13 +18,15 @@ pub type Tags = BTreeMap<String, String>;
 pub(crate) const PROGRAM: &str = "quorate";
 /// Consul's tag for a server that forms a cluster alone.
 const ALONE: &str = "bootstrap";
-const CLUSTER: &str = "cluster";
 const DATACENTER: &str = "dc";
 const EXPECTED: &str = "expect";
 const FORMAT: &str = "format";
-const ID: &str = "id";
 const PORT: &str = "port";
 pub(super) const ROLE: &str = "role";
+
+/// Follows the datacenter's name on the wire. Consul refuses members of other datacenters and logs the name, so this keeps us out of
+/// its pools and tells its operator why. Nobody else gets to see it.
+const NOT_CONSUL: &str = " (of Quorate, not Consul)";
 
 /// The role of servers.
 pub(super) const SERVER: &str = "consul";
@@ -60,11 +63,15 @@ pub struct Member {
 
 impl From<&quorate_gossip::pool::Member> for Member {
     fn from(member: &quorate_gossip::pool::Member) -> Self {
+        let mut tags = member.tags();
+        if let Some(datacenter) = tags.get_mut(DATACENTER) {
+            datacenter.truncate(datacenter.trim_end_matches(NOT_CONSUL).len());
+        }
         Self {
             name: member.name().to_string(),
             address: member.address(),
             presence: member.status.into(),
-            tags: member.tags(),
+            tags,
             versions: member.versions(),
         }
     }
@@ -154,7 +161,7 @@ impl Own {
         let role = if self.server.is_some() { SERVER } else { CLIENT };
         let mut tags: Tags = [
             (ROLE, role),
-            (DATACENTER, &self.datacenter),
+            (DATACENTER, &format!("{}{NOT_CONSUL}", self.datacenter)),
             (PROGRAM, &self.version),
             ("build", &format!("{}:", self.consul_version)),
             ("segment", ""),
@@ -188,8 +195,8 @@ impl Own {
             let program = if tag("build").is_empty() { "no agent of Quorate" } else { "an agent of Consul" };
             return Err(format!("{name:?} at {address} is {program}; each needs a pool of its own"));
         }
-        if tag(DATACENTER) != self.datacenter {
-            let (there, here) = (tag(DATACENTER), &self.datacenter);
+        let (there, here) = (tag(DATACENTER).trim_end_matches(NOT_CONSUL), &self.datacenter);
+        if there != here {
             return Err(format!("{name:?} at {address} is in datacenter {there:?}, and this pool in {here:?}"));
         }
         match (own, Uuid::try_parse(tag(CLUSTER)).ok()) {

@@ -1,9 +1,11 @@
 //! The servers that gossip knows, picked out of a pool that may have ten thousand members.
 
+use std::cmp::Reverse;
 use std::sync::Arc;
 use std::time::Duration;
 
 use quorate_gossip::Gossip;
+use quorate_gossip::wire::serf::Status;
 use tokio::sync::watch;
 
 use super::member::{Member, ROLE, SERVER, Server};
@@ -14,12 +16,14 @@ const COLLECT_PER_MEMBER: Duration = Duration::from_micros(50);
 /// The servers, by their ids.
 pub(crate) type Servers = watch::Receiver<Arc<[Server]>>;
 
-/// The servers among the members.
+/// The servers among the members. One that was renamed is a member twice; the name under which it joined last counts.
 pub(crate) fn find(gossip: &Gossip) -> Arc<[Server]> {
-    let members = gossip.members();
-    let servers = members.iter().filter(|member| member.has_tag(ROLE, SERVER));
-    let mut servers: Vec<Server> = servers.filter_map(|member| Member::from(member).server()).collect();
+    let mut members = gossip.members();
+    members.retain(|member| member.has_tag(ROLE, SERVER));
+    members.sort_by_key(|member| (member.status != Status::Alive, Reverse(member.since)));
+    let mut servers: Vec<Server> = members.iter().filter_map(|member| Member::from(member).server()).collect();
     servers.sort_by_key(|server| server.id);
+    servers.dedup_by_key(|server| server.id);
     servers.into()
 }
 

@@ -3,11 +3,13 @@
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
 
-use quorate_filter::{self as schema, FilterError, OverBudget, Schema};
+use quorate_filter::{self as schema, Filter, FilterError, OverBudget, Schema};
 use quorate_state::{Check, CheckStatus, Node, NodeCoordinate, Service, State};
 
 use super::select::{Compiled, NodeMeta, Run, Tags};
-use super::{Answer, HealthQuestion, Indexed, Instance, NodeEntries, NodeServices, Question, Wanted, node_named};
+use super::{
+    Answer, HealthQuestion, Indexed, Instance, NodeEntries, NodeServices, Question, Wanted, bytes_of, node_named,
+};
 use crate::selection;
 
 /// An answer that looks at more entries than this is found on a different thread, because it takes about a millisecond,
@@ -15,6 +17,22 @@ use crate::selection;
 const LONG_ENTRIES: usize = 4_096;
 /// The same applies if a filter looks at more entries than this.
 const LONG_FILTERED_ENTRIES: usize = 256;
+
+/// The most bytes in a list of instances. Each repeats its node and that node's checks, so the list can be far larger than the state.
+const INSTANCES_BYTES_MAX: usize = 256 << 20;
+/// What a node, service or check counts for on top of its texts: about the names of its fields.
+const FIELDS_BYTES: usize = 256;
+/// Comparing this many tags takes about as long as looking at an entry.
+const TAGS_PER_ENTRY: usize = 8;
+
+/// Why a question is not answered.
+#[derive(Debug, thiserror::Error)]
+pub(crate) enum TooCostly {
+    #[error(transparent)]
+    Filter(#[from] OverBudget),
+    #[error("The answer would have more than {INSTANCES_BYTES_MAX} bytes. Ask for fewer instances, by tag or filter")]
+    TooLarge,
+}
 
 /// A question that is ready to be answered again and again: its filter is compiled.
 #[derive(Debug)]
@@ -67,9 +85,15 @@ impl Question {
                 state.service_tags().nth(limit).is_some()
             }
             Self::Services { .. } => state.services().nth(limit).is_some(),
-            Self::Instances { service, .. } => state.instances(service).nth(limit).is_some(),
-            // Each result consists of an instance, its node and some checks.
-            Self::Health(question) => state.instances(&question.service).nth(limit / 4).is_some(),
+            Self::Instances { service, .. } => {
+                exceeds(limit, state.instances(service).map(|(_, service)| 1 + service.tags.len() / TAGS_PER_ENTRY))
+            }
+            Self::Health(question) => {
+                let entries = |(node, service): (&Arc<Node>, &Arc<Service>)| {
+                    2 + service.tags.len() / TAGS_PER_ENTRY + checks_of(state, node, service).take(limit).count()
+                };
+                exceeds(limit, state.instances(&question.service).map(entries))
+            }
             Self::NodeServices { node, .. } => state
                 .node_by_name_or_id_prefix(node)
                 .is_some_and(|node| state.services_on(&node.name).nth(limit).is_some()),
@@ -91,6 +115,11 @@ impl Question {
     }
 }
 
+/// Whether a sum is above the limit. Stops adding there.
+fn exceeds(limit: usize, mut counts: impl Iterator<Item = usize>) -> bool {
+    counts.try_fold(limit, usize::checked_sub).is_none()
+}
+
 impl Evaluator {
     /// Compiles the question's filter.
     pub(crate) fn new(question: Question) -> Result<Self, FilterError> {
@@ -109,16 +138,18 @@ impl Evaluator {
     /// Estimates whether finding the answer takes long.
     pub(crate) fn is_long(&self, state: &State) -> bool {
         let limit = if self.weight_bytes() > 0 { LONG_FILTERED_ENTRIES } else { LONG_ENTRIES };
-        self.question.has_more_than(limit, state)
+        let is_slow = self.question.filter().is_some_and(|(text, _)| Filter::may_be_slow(text.as_bytes()));
+        is_slow || self.question.has_more_than(limit, state)
     }
 
     /// The answer on this state.
-    pub(crate) fn evaluate(&self, state: &State, datacenter: &str) -> Result<Indexed, OverBudget> {
+    pub(crate) fn evaluate(&self, state: &State, datacenter: &str) -> Result<Indexed, TooCostly> {
         Ok(Indexed::new(self.question.index(state), self.answer(state, datacenter)?))
     }
 
-    fn answer(&self, state: &State, datacenter: &str) -> Result<Answer, OverBudget> {
-        let mut evaluation = Evaluation { state, datacenter, filter: self.filter.run() };
+    fn answer(&self, state: &State, datacenter: &str) -> Result<Answer, TooCostly> {
+        let mut evaluation =
+            Evaluation { state, datacenter, filter: self.filter.run(), bytes_left: INSTANCES_BYTES_MAX };
         Ok(match &self.question {
             Question::Key(key) => Answer::Key(state.key(key.as_bytes()).cloned()),
             Question::Keys(prefix) => {
@@ -172,16 +203,24 @@ struct Evaluation<'a> {
     state: &'a State,
     datacenter: &'a str,
     filter: Run<'a>,
+    bytes_left: usize,
 }
 
 impl<'a> Evaluation<'a> {
-    fn nodes(&mut self, meta: &NodeMeta) -> Result<Answer, OverBudget> {
+    /// Counts an instance towards the size of the answer.
+    fn count(&mut self, node: &Node, service: &Service, checks: &[Arc<Check>]) -> Result<(), TooCostly> {
+        let bytes = bytes_of(&(node, service, checks)) + FIELDS_BYTES * (2 + checks.len());
+        self.bytes_left = self.bytes_left.checked_sub(bytes).ok_or(TooCostly::TooLarge)?;
+        Ok(())
+    }
+
+    fn nodes(&mut self, meta: &NodeMeta) -> Result<Answer, TooCostly> {
         let nodes = self.state.nodes().filter(|node| meta.matches(&node.meta));
         Ok(Answer::Nodes(passing(nodes, |node| self.filter.passes(&selection::node(node, self.datacenter)))?))
     }
 
     /// The names of services with the tags of all instances that pass.
-    fn services(&mut self, meta: &NodeMeta) -> Result<Answer, OverBudget> {
+    fn services(&mut self, meta: &NodeMeta) -> Result<Answer, TooCostly> {
         let mut services: BTreeMap<Box<str>, BTreeSet<Box<str>>> = BTreeMap::new();
         for service in self.state.services() {
             let Some(node) = self.state.node(&service.node).filter(|node| meta.matches(&node.meta)) else { continue };
@@ -193,20 +232,21 @@ impl<'a> Evaluation<'a> {
         Ok(Answer::Services(services))
     }
 
-    fn instances(&mut self, service: &str, tags: &Tags, meta: &NodeMeta) -> Result<Answer, OverBudget> {
+    fn instances(&mut self, service: &str, tags: &Tags, meta: &NodeMeta) -> Result<Answer, TooCostly> {
         let mut instances = Vec::new();
         for (node, service) in self.state.instances(service) {
             if tags.matches(&service.tags)
                 && meta.matches(&node.meta)
                 && self.filter.passes(&selection::instance(node, service, self.datacenter))?
             {
+                self.count(node, service, &[])?;
                 instances.push((node.clone(), service.clone()));
             }
         }
         Ok(Answer::Instances(instances))
     }
 
-    fn node_services(&mut self, node: &str) -> Result<Answer, OverBudget> {
+    fn node_services(&mut self, node: &str) -> Result<Answer, TooCostly> {
         let Some(node) = self.state.node_by_name_or_id_prefix(node) else { return Ok(Answer::NodeServices(None)) };
         let all = || self.state.services_on(&node.name);
         let services = passing(all(), |service| self.filter.passes(&selection::service(service)))?;
@@ -214,15 +254,16 @@ impl<'a> Evaluation<'a> {
         Ok(Answer::NodeServices(Some(NodeServices { node: node.clone(), has_services, services })))
     }
 
-    fn checks(&mut self, checks: impl Iterator<Item = &'a Arc<Check>>) -> Result<Answer, OverBudget> {
+    fn checks(&mut self, checks: impl Iterator<Item = &'a Arc<Check>>) -> Result<Answer, TooCostly> {
         Ok(Answer::Checks(passing(checks, |check| self.filter.passes(&selection::check(check)))?))
     }
 
-    fn health(&mut self, question: &HealthQuestion) -> Result<Answer, OverBudget> {
+    fn health(&mut self, question: &HealthQuestion) -> Result<Answer, TooCostly> {
         let mut instances = Vec::new();
         for (node, service) in self.state.instances(&question.service).filter(|_| !question.is_imported) {
             let Some(checks) = wanted_checks(question, self.state, node, service) else { continue };
             if self.filter.passes(&selection::health(node, service, &checks, self.datacenter))? {
+                self.count(node, service, &checks)?;
                 instances.push(Instance { node: node.clone(), service: service.clone(), checks });
             }
         }
@@ -280,13 +321,17 @@ fn is_on_matching_node(state: &State, check: &Check, meta: &NodeMeta) -> bool {
     meta.is_empty() || state.node(&check.node).is_some_and(|node| meta.matches(&node.meta))
 }
 
-/// The checks that affect an instance, if the question includes it: first its node's, then its own.
+/// The checks that affect an instance: first its node's, then its own.
+fn checks_of<'a>(state: &'a State, node: &'a Node, service: &'a Service) -> impl Iterator<Item = &'a Arc<Check>> {
+    state.checks_of_node(&node.name).chain(state.checks_of_instance(&node.name, &service.id))
+}
+
+/// The same, if the question includes the instance.
 fn wanted_checks(question: &HealthQuestion, state: &State, node: &Node, service: &Service) -> Option<Vec<Arc<Check>>> {
     if !question.tags.matches(&service.tags) || !question.meta.matches(&node.meta) {
         return None;
     }
-    let checks = state.checks_of_node(&node.name).chain(state.checks_of_instance(&node.name, &service.id));
-    let checks: Vec<Arc<Check>> = checks.cloned().collect();
+    let checks: Vec<Arc<Check>> = checks_of(state, node, service).cloned().collect();
     let is_wanted = !question.only_passing || checks.iter().all(|check| check.status == CheckStatus::Passing);
     is_wanted.then_some(checks)
 }

@@ -56,13 +56,18 @@ impl Indexed {
 /// An answer with more entries than this is long.
 const LONG_ENTRIES: usize = 1_000;
 /// So is an answer with more bytes than this.
-const LONG_BYTES: usize = 256 << 10;
+pub(crate) const LONG_BYTES: usize = 256 << 10;
+
+/// Whether an answer of this size is long. The bytes of many entries are not even counted.
+pub(crate) fn is_long(entries: usize, bytes: impl FnOnce() -> usize) -> bool {
+    entries > LONG_ENTRIES || bytes() > LONG_BYTES
+}
 
 impl Answer {
     /// Whether it takes some 2 ms or more to go through all of the answer, as encoding it does. This is a quick
     /// estimate.
     pub fn is_long(&self) -> bool {
-        self.entries() > LONG_ENTRIES || self.bytes() > LONG_BYTES
+        is_long(self.entries(), || self.bytes())
     }
 
     /// Roughly how many bytes of text and values there are.

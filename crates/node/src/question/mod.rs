@@ -22,6 +22,7 @@ use quorate_state::{
 
 pub(crate) use evaluate::Evaluator;
 pub use indexed::{Indexed, bytes_of};
+pub(crate) use indexed::{LONG_BYTES, is_long};
 pub use select::{FilterText, NodeMeta, TAGS_MAX, Tags};
 
 /// A question about the state.

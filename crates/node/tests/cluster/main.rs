@@ -1,12 +1,14 @@
 //! Three servers and two client agents that find each other, talk and fail.
 
+mod members;
+mod reads;
 mod views;
 mod waits;
 mod world;
 
 use std::time::Duration;
 
-use quorate_node::{Answer, Consistency, NodeId, Question};
+use quorate_node::{Answer, Body, Caller, Consistency, NodeId, Question, Reply};
 use world::*;
 
 #[tokio::test(start_paused = true)]
@@ -48,13 +50,40 @@ async fn client_agents_soon_turn_to_a_different_server() {
 }
 
 #[tokio::test(start_paused = true)]
-async fn the_catalog_has_the_coordinates_of_all_nodes() {
+async fn the_coordinates_of_all_nodes_reach_the_catalog_and_survive_a_restore() {
     let world = World::start().await;
     until("all nodes have reported", async || {
         let answered = world.ask(4, now(Question::Coordinates(None), Consistency::Default)).await.unwrap();
         matches!(&answered.answer.answer, Answer::Coordinates(found) if found.len() == 5)
     })
     .await;
+    let Ok(Reply::Archive(mut archive)) = world.serve(4, Body::Save(Consistency::Default)).await else {
+        panic!("no archive")
+    };
+    let mut restore = world.node(4).restore_archive("", Caller::anonymous(), None).unwrap();
+    while let Some(piece) = archive.pieces.recv().await {
+        restore.feed(&piece).await.unwrap();
+    }
+    assert_eq!(restore.finish().await.unwrap().left_out, [].into());
+}
+
+#[tokio::test(start_paused = true)]
+async fn stale_reads_of_a_client_agent_do_not_go_back_at_a_server_that_lags() {
+    let world = World::start().await;
+    let read =
+        async || world.ask(4, now(Question::Key("a".into()), Consistency::STALE)).await.map(|read| read.answer.index);
+    let [leader, lagging, other] = world.roles();
+    world.cut(lagging, &[leader, other, 4]);
+    world.write(leader, "a", "1").await.unwrap();
+    until("it has seen the write", async || world.read(4, "a").await.is_ok()).await;
+    let seen = read().await.unwrap();
+    world.kill(leader);
+    world.kill(other);
+    world.mend();
+    let old = now(Question::Key("started".into()), Consistency::STALE);
+    until("the last server answers", async || world.ask(4, old.clone()).await.is_ok()).await;
+    let index = read().await.ok();
+    assert!(index.is_none_or(|index| index >= seen), "{index:?} after {seen}");
 }
 
 #[tokio::test(start_paused = true)]

@@ -38,6 +38,7 @@ struct Machine {
     life: Arc<Life>,
     /// Keeps the node's port open.
     _cluster: Cluster,
+    disk: MemoryDisk,
 }
 
 impl World {
@@ -51,7 +52,9 @@ impl World {
         let network = MemoryNetwork::new(1);
         let mut machines = Vec::new();
         for number in SERVERS.into_iter().chain(CLIENTS) {
-            machines.push(Machine::start(&network, number, cluster.filter(|_| SERVERS.contains(&number))).await);
+            let known = cluster.filter(|_| SERVERS.contains(&number));
+            let disk = MemoryDisk::simulated(number.into());
+            machines.push(Machine::start(&network, number, disk, |_, others| others.cluster = known).await);
         }
         let world = Self { network, machines };
         for client in CLIENTS {
@@ -74,6 +77,44 @@ impl World {
     pub(crate) fn kill(&self, number: u8) {
         self.life(number).set(Power::Off);
         self.network.crash(ip(number));
+    }
+
+    /// Kills a server, and starts it again with different settings.
+    pub(crate) async fn restart(&mut self, number: u8, change: impl FnOnce(&mut Config, &mut ClusterConfig)) {
+        self.kill(number);
+        let machine = &mut self.machines[usize::from(number) - 1];
+        machine.disk.crash();
+        let change = |config: &mut Config, others: &mut ClusterConfig| {
+            others.cluster = Some(NodeId::from_u128(SERVERS[0].into()));
+            change(config, others);
+        };
+        *machine = Machine::start(&self.network, number, machine.disk.clone(), change).await;
+    }
+
+    /// Replaces a server by an empty one with the same id, which expects so many founders.
+    pub(crate) async fn wipe(&mut self, number: u8, expected: usize) {
+        self.kill(number);
+        let machine = Machine::start(&self.network, number, MemoryDisk::simulated(0), |config, others| {
+            config.consensus.as_mut().expect("a server").is_id_fixed = true;
+            others.expected = expected;
+        });
+        self.machines[usize::from(number) - 1] = machine.await;
+    }
+
+    /// Leaves no room on a machine's disk.
+    pub(crate) fn fill_disk(&self, number: u8) {
+        self.machines[usize::from(number) - 1].disk.set_capacity(0);
+    }
+
+    /// The leader, then the followers.
+    pub(crate) fn roles(&self) -> [u8; 3] {
+        let leader = self.leader();
+        [leader, leader % 3 + 1, (leader + 1) % 3 + 1]
+    }
+
+    /// Has a node serve any request.
+    pub(crate) async fn serve(&self, node: u8, body: Body) -> Result<Reply, Refusal> {
+        self.node(node).serve(Request::local(body)).await.reply().await
     }
 
     /// Stops all tasks of a machine. Its system still accepts connections.
@@ -143,7 +184,7 @@ impl World {
 
     /// Asks a node.
     pub(crate) async fn ask(&self, node: u8, ask: Ask) -> Result<Answered, Refusal> {
-        match self.node(node).serve(Request::local(Body::Ask(ask))).await.reply().await? {
+        match self.serve(node, Body::Ask(ask)).await? {
             Reply::Answered(answered) => Ok(answered),
             other => panic!("{other:?}"),
         }
@@ -181,20 +222,25 @@ fn ip(number: u8) -> IpAddr {
 }
 
 impl Machine {
-    async fn start(network: &MemoryNetwork, number: u8, known: Option<NodeId>) -> Self {
-        let (disk, life) = (MemoryDisk::new(64 << 20), Arc::new(Life::default()));
+    async fn start(
+        network: &MemoryNetwork,
+        number: u8,
+        disk: MemoryDisk,
+        change: impl FnOnce(&mut Config, &mut ClusterConfig),
+    ) -> Self {
+        let life = Arc::new(Life { powered: disk.switch_on(), state: Mutex::default() });
         let host = Host {
-            disk: Arc::new(disk),
+            disk: Arc::new(disk.clone()),
             network: network.switch_on(ip(number), life.powered.clone()),
             tasks: Arc::new(Tasks(life.clone())),
-            ..Host::real()
+            ..Host::seeded(number.into())
         };
         host.disk.create_directory("/".as_ref()).expect("the disk is empty");
         let metrics = Registry::default();
-        let (config, cluster) =
-            (config(number, metrics.clone()), ClusterConfig { cluster: known, ..cluster(&host, number) });
+        let (mut config, mut cluster) = (config(number, metrics.clone()), cluster(&host, number));
+        change(&mut config, &mut cluster);
         let (node, cluster) = start_cluster(config, cluster, Vec::new(), &host).await.expect("it starts");
-        Self { node, metrics, life, _cluster: cluster }
+        Self { node, metrics, life, _cluster: cluster, disk }
     }
 }
 
@@ -243,12 +289,6 @@ struct Life {
     powered: Arc<AtomicBool>,
     /// With the tasks that wait for the machine to go on.
     state: Mutex<(Power, Vec<Waker>)>,
-}
-
-impl Default for Life {
-    fn default() -> Self {
-        Self { powered: Arc::new(AtomicBool::new(true)), state: Mutex::default() }
-    }
 }
 
 impl Life {

@@ -8,7 +8,7 @@ use quorate_base::account::{Charge, NoRoom};
 
 /// Messages up to this length are not charged, unless there are many. Most messages are shorter.
 const FREE_BYTES_MAX: usize = 1 << 10;
-/// So many calls may be in progress on a connection before each one is charged with all that it takes. With the greatest
+/// Up to this many calls may be in progress on a connection before each one is charged with all that it takes. With the greatest
 /// number of connections, what is not charged stays below 2 GB.
 const FREE_CALLS_MAX: usize = 64;
 

@@ -139,7 +139,7 @@ pub(crate) fn call(kind: u8, request: impl Into<Bytes>) -> Call {
 
 /// The machine of this number on a network in memory, in a new life.
 pub(crate) fn machine(network: &MemoryNetwork, number: u8) -> Host {
-    Host { network: network.switch_on(ip(number), Arc::new(AtomicBool::new(true))), ..Host::real() }
+    Host { network: network.switch_on(ip(number), Arc::new(AtomicBool::new(true))), ..Host::seeded(number.into()) }
 }
 
 pub(crate) fn ip(number: u8) -> IpAddr {

@@ -4,6 +4,7 @@ use std::fmt::Display;
 
 use quorate_node::NodeId;
 
+use super::cluster::kept_keys;
 use crate::config::Settings;
 use crate::config::settings::Mode;
 use crate::version;
@@ -18,6 +19,7 @@ pub(super) fn of(settings: &Settings, id: NodeId) -> String {
         addresses if verifies => format!("{addresses} (clients need a certificate)"),
         addresses => addresses,
     };
+    let is_encrypted = settings.gossip.key.is_some() || matches!(kept_keys(settings), Ok(Some(_)));
     let rows = [
         ("Version", format!("'{}' (API of Consul {})", version::QUORATE, version::CONSUL_API)),
         ("Node ID", format!("'{id}'")),
@@ -28,6 +30,10 @@ pub(super) fn of(settings: &Settings, id: NodeId) -> String {
         ("HTTPS", https),
         ("DNS", list(&dns.addresses)),
         ("Cluster Addr", addresses.advertise.to_string()),
+        ("Server Addr", list(cluster.is_server.then_some(addresses.nodes))),
+        ("Gossip Addr", addresses.gossip.to_string()),
+        ("Gossip Encryption", is_encrypted.to_string()),
+        ("TLS between nodes", settings.peers.tls.summary()),
         ("Data directory", data(settings)),
     ];
     let lines = rows.iter().map(|(label, value)| format!("    {label:>17}: {value}\n"));

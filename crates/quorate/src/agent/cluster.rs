@@ -9,6 +9,7 @@ use anyhow::Context as _;
 use quorate_base::Host;
 use quorate_base::duration::GoDuration;
 use quorate_base::metrics::Registry;
+use quorate_gossip::keyring::{self, Keyring};
 use quorate_gossip::pool::{Config as PoolConfig, RECONNECT_TIMEOUT_TAG};
 use quorate_node::{ClusterConfig, CoordinateConfig, Joining, KeepCluster, NodeId, PoolTags};
 use quorate_peer::Tls;
@@ -54,6 +55,13 @@ pub(super) fn config(
 pub(super) fn tls(settings: &Settings, host: &Host) -> anyhow::Result<Arc<Tls>> {
     let files = settings.peers.tls.load().map_err(anyhow::Error::msg)?;
     Ok(Arc::new(Tls::new(host, files).context("TLS between nodes")?))
+}
+
+/// The keys of gossip in the data directory. If there are any, they are used instead of the configured one.
+pub(super) fn kept_keys(settings: &Settings) -> anyhow::Result<Option<Keyring>> {
+    let (Mode::Disk(directory), true) = (&settings.mode, settings.gossip.keeps_keys) else { return Ok(None) };
+    let directory = gossip_directory(directory);
+    Keyring::load(&*Host::real().disk, &directory).with_context(|| directory.join(keyring::FILE).display().to_string())
 }
 
 fn is_allowed(settings: &Settings) -> Arc<dyn Fn(IpAddr) -> bool + Send + Sync> {

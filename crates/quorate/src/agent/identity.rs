@@ -122,7 +122,7 @@ fn read(host: &Host, path: &Path) -> anyhow::Result<Option<Uuid>> {
     let id = std::str::from_utf8(&text[..length]).ok().and_then(|text| Uuid::try_parse(text.trim()).ok());
     match id {
         Some(id) => Ok(Some(id)),
-        None => anyhow::bail!("{} does not contain a UUID; write the node's id back into it", path.display()),
+        None => anyhow::bail!("{} does not contain a UUID; write the id back into it", path.display()),
     }
 }
 

@@ -2,24 +2,32 @@
 //! autopilot reports it, and of the certificate. They are measured when somebody reads the metrics.
 
 use std::sync::Arc;
+use std::time::Duration;
 
 use quorate_base::Host;
 use quorate_base::metrics::{Counter, Gauge, MetricName, Registry};
 use quorate_http::tls::Tls;
-use quorate_node::{Handle, Role};
+use quorate_node::{Body, ClusterHealth, Handle, Reply, Request};
 use rustix::process::{Resource, getrlimit};
 
 use crate::version;
 
-/// Has the registry measure these. The certificate is measured if there is HTTPS.
+/// How often a follower asks the leader about the health of the servers. Consul's autopilot looks as often.
+const ASK_INTERVAL: Duration = Duration::from_secs(2);
+
+/// Has the registry measure these. The certificate is measured if there is HTTPS, the cluster's health on servers.
 pub(super) fn register(registry: &Registry, node: &Handle, tls: Option<Arc<Tls>>) {
     let version = [("version", version::CONSUL_API), ("pre_release", "")];
     registry.gauge(MetricName::with_labels("consul.version", &version)).set(1.0);
-    let (process, autopilot) = (ProcessMetrics::new(registry), Autopilot::new(registry, node.clone()));
+    let process = ProcessMetrics::new(registry);
+    let autopilot = node.is_server().then(|| Autopilot::new(registry, node.clone()));
+    if let Some(autopilot) = &autopilot {
+        node.host().spawn(autopilot.clone().follow_leader());
+    }
     let certificate = tls.map(|tls| Certificate::new(registry, node.host().clone(), tls));
     registry.before_reading(move || {
         process.measure();
-        autopilot.measure();
+        autopilot.iter().for_each(Autopilot::measure);
         certificate.iter().for_each(Certificate::measure);
     });
 }
@@ -136,7 +144,8 @@ impl Certificate {
     }
 }
 
-/// What Consul's autopilot reports on the leader.
+/// What `/v1/operator/autopilot/health` reports.
+#[derive(Clone)]
 struct Autopilot {
     node: Handle,
     healthy: Gauge,
@@ -153,12 +162,35 @@ impl Autopilot {
     }
 
     fn measure(&self) {
-        let status = self.node.status();
-        let voters = status.servers.iter().filter(|server| server.voter).count();
-        let is_healthy = status.role == Role::Leader && status.fatal.is_none() && !status.disk_full;
-        self.healthy.set(if is_healthy { 1.0 } else { 0.0 });
-        // A majority must remain.
-        self.failure_tolerance.set(if is_healthy { (voters.saturating_sub(1) / 2) as f64 } else { 0.0 });
+        if let Some(health) = self.node.cluster_health() {
+            self.set(health);
+        }
+    }
+
+    /// Only the leader knows, and reading metrics must not wait for it. So the other servers ask in the background.
+    async fn follow_leader(self) {
+        loop {
+            tokio::time::sleep(ASK_INTERVAL).await;
+            let health = match self.node.cluster_health() {
+                Some(health) => health,
+                None => self.ask_leader().await,
+            };
+            self.set(health);
+        }
+    }
+
+    /// A cluster whose leader does not answer is not healthy.
+    async fn ask_leader(&self) -> ClusterHealth {
+        let reply = async { self.node.serve(Request::local(Body::Servers)).await.reply().await };
+        match tokio::time::timeout(ASK_INTERVAL, reply).await {
+            Ok(Ok(Reply::Servers(servers))) => ClusterHealth::of(&servers),
+            _ => ClusterHealth::default(),
+        }
+    }
+
+    fn set(&self, health: ClusterHealth) {
+        self.healthy.set(if health.healthy { 1.0 } else { 0.0 });
+        self.failure_tolerance.set(health.failure_tolerance as f64);
     }
 }
 

@@ -9,12 +9,13 @@ use quorate_base::Host;
 use quorate_http::tls::Tls;
 
 use super::identity::Identity;
-use super::{files, listening};
+use super::{cluster, files, listening};
 use crate::config::settings::{HttpSettings, Mode, NodeTls};
 use crate::config::{ConfigError, Purpose, Settings};
 
-/// Why an agent with these settings would not start: everything that is wrong.
-pub(crate) fn check(settings: &Settings, purpose: Purpose) -> Result<(), ConfigError> {
+/// Why an agent with these settings would not start: everything that is wrong. Otherwise a warning for each thing
+/// that `validate` had no permission to check.
+pub(crate) fn check(settings: &Settings, purpose: Purpose) -> Result<Vec<String>, ConfigError> {
     let checked = [
         check_http(&settings.http),
         check_node_tls(&settings.peers.tls),
@@ -24,13 +25,19 @@ pub(crate) fn check(settings: &Settings, purpose: Purpose) -> Result<(), ConfigE
         check_place("pid file", settings.process.pid_file.as_deref()),
         check_data(settings),
     ];
+    judge(checked.into_iter().filter_map(Result::err), purpose)
+}
+
+/// Sorts problems into mistakes and warnings.
+fn judge(problems: impl Iterator<Item = anyhow::Error>, purpose: Purpose) -> Result<Vec<String>, ConfigError> {
     // The agent may run as a different user, who has access.
     let counts = |problem: &anyhow::Error| purpose != Purpose::Validate || !is_denied(problem);
-    let problems = checked.into_iter().filter_map(Result::err).filter(counts);
-    let mut problems: Vec<String> = problems.map(|problem| format!("{problem:#}")).collect();
+    let (problems, denied): (Vec<_>, Vec<_>) = problems.partition(counts);
+    let warnings = denied.iter().map(|problem| format!("{problem:#}; to check this, run validate as the agent's user"));
+    let mut problems: Vec<String> = problems.iter().map(|problem| format!("{problem:#}")).collect();
     // HTTPS and the connections between nodes may have the same files.
     problems.dedup();
-    if problems.is_empty() { Ok(()) } else { Err(ConfigError(problems)) }
+    if problems.is_empty() { Ok(warnings.collect()) } else { Err(ConfigError(problems)) }
 }
 
 fn check_http(http: &HttpSettings) -> anyhow::Result<()> {
@@ -62,14 +69,30 @@ fn check_place(what: &str, path: Option<&Path>) -> anyhow::Result<()> {
     Ok(())
 }
 
-/// Refuses a data directory that lost a part or is Consul's.
+/// Refuses a data directory that is damaged, lost a part or is Consul's.
 fn check_data(settings: &Settings) -> anyhow::Result<()> {
     let Mode::Disk(directory) = &settings.mode else { return Ok(()) };
     Identity::find(&Host::real(), directory, settings.node.id)?;
+    Identity::cluster(&Host::real(), directory)?;
+    cluster::kept_keys(settings)?;
     Ok(())
 }
 
 fn is_denied(error: &anyhow::Error) -> bool {
     let denied = |error: &io::Error| error.kind() == io::ErrorKind::PermissionDenied;
     error.chain().any(|cause| cause.downcast_ref::<io::Error>().is_some_and(denied))
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn a_missing_permission_stops_a_start_and_is_a_warning_of_validate() {
+        let denied =
+            || [anyhow::Error::new(io::Error::from(io::ErrorKind::PermissionDenied)).context("/d")].into_iter();
+        assert_eq!(judge(denied(), Purpose::Start).unwrap_err().0, ["/d: permission denied"]);
+        let warning = "/d: permission denied; to check this, run validate as the agent's user";
+        assert_eq!(judge(denied(), Purpose::Validate).unwrap(), [warning]);
+    }
 }

@@ -132,6 +132,7 @@ impl Running {
             warn!("the last reports of TTL checks are not on disk: writing them took too long");
         }
         if let Some(askers) = leaving {
+            self.agent.stop_syncing().await;
             self.cluster.leave(&self.node, LEAVE_TIMEOUT).await;
             drop(askers);
             self.server.drain(0).await;

@@ -19,7 +19,7 @@ use crate::version;
 const ELECTION_MS: u64 = 60;
 /// The least that it can be: a busy machine keeps a process waiting for a good part of that. Many configurations made for Consul have a
 /// multiplier of 1, which means a second there.
-const ELECTION_MS_MIN: u64 = 250;
+const ELECTION_MS_MIN: u64 = quorate_node::PROMISE_MS_MIN;
 /// How many heartbeats fit into that silence.
 const HEARTBEATS: u64 = 5;
 
@@ -38,6 +38,7 @@ pub(super) fn node_config(settings: &Settings, id: NodeId, directory: PathBuf, m
     let defaults = ConsensusConfig::new(id, directory);
     let proposal_bytes_max = proposal_bytes_max(&settings.limits);
     let consensus = ConsensusConfig {
+        is_id_fixed: settings.node.id.is_some(),
         heartbeat_ms: election_ms / HEARTBEATS,
         election_ms_min: election_ms,
         election_ms_max: 2 * election_ms,
@@ -63,6 +64,7 @@ pub(super) fn node_config(settings: &Settings, id: NodeId, directory: PathBuf, m
         kept_answer_bytes_max: KEPT_ANSWER_BYTES_MAX,
         restore_step_bytes: RESTORE_STEP_BYTES,
         leader_wait_ms: settings.peers.leader_wait.as_millis() as u64,
+        read_wait: settings.peers.read_wait,
         request_timeout: settings.peers.request_timeout,
         request_rate: settings.peers.request_rate,
         metrics,

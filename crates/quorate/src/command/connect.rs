@@ -191,7 +191,10 @@ mod tests {
         });
         // Nobody listens at the first address, and nobody accepts at the last one.
         let silent = std::net::TcpListener::bind("127.0.0.1:0").unwrap();
-        let nobody = std::net::TcpListener::bind("127.0.0.1:0").unwrap().local_addr().unwrap().to_string();
+        // It never listens, and keeps other tests from getting the port.
+        let reserved = tokio::net::TcpSocket::new_v4().unwrap();
+        reserved.bind("127.0.0.1:0".parse().unwrap()).unwrap();
+        let nobody = reserved.local_addr().unwrap().to_string();
         let clients = |list: &str| {
             let (addresses, settings, _) = all_resolved(&[], &[("CONSUL_HTTP_ADDR", list)]).unwrap();
             addresses.into_iter().map(|address| Client::with_settings(address, settings.clone())).collect()

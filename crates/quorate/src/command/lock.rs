@@ -5,17 +5,18 @@
 //! - a semaphore has a key `PREFIX/SESSION` for each contender, acquired with its session. The limit and the sessions that hold a
 //!   slot are in `PREFIX/.lock`, which is changed only by check-and-set.
 //!
-//! The session has a TTL of 15 s and is renewed every 7.5 s. If this program is killed, the lock is free after the TTL. In all
-//! other cases, including a signal at any time, it releases the lock and destroys the session.
+//! The session has a TTL of 15 s and is renewed every 7.5 s. If this program is killed, so is the command, and the lock
+//! is free after the TTL. In all other cases, including a signal at any time, it releases the lock and destroys the session.
 
 mod acquiring;
 mod holding;
 mod semaphore;
 
 use std::process::{ExitStatus, Stdio};
+use std::sync::Arc;
 use std::time::Duration;
 
-use quorate_agent::run::Running;
+use quorate_agent::run::{Guard, Running};
 use quorate_api::SessionCreate;
 use quorate_api::client::Client;
 
@@ -166,7 +167,7 @@ impl Job {
         let stdin = if self.flags.pass_stdin.unwrap_or(false) { Stdio::inherit() } else { Stdio::null() };
         let mut command = self.script.command(stdin);
         command.env("CONSUL_LOCK_HELD", "true");
-        match Running::start(command, None) {
+        match Running::start(command, Some(&Arc::new(Guard::default()))) {
             Ok(child) => self.supervise(child, holding, index, shutdown).await,
             Err(error) => Ended { by_itself: true, problem: Some(format!("Error starting handler: {error}")) },
         }

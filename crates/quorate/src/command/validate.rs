@@ -16,11 +16,11 @@ pub(super) fn validate(flags: ValidateFlags) -> Result<(), Failure> {
     let (quiet, agent) = agent_flags(flags);
     let read = config::read_for(Purpose::Validate, agent, &Machine::this());
     let read = read.map_err(|mistakes| failed(mistakes.to_string()))?;
-    agent::check(&read.settings, Purpose::Validate).map_err(|mistakes| failed(mistakes.to_string()))?;
+    let unchecked = agent::check(&read.settings, Purpose::Validate).map_err(|mistakes| failed(mistakes.to_string()))?;
     if quiet {
         return Ok(());
     }
-    for warning in &read.settings.warnings {
+    for warning in read.settings.warnings.iter().chain(&unchecked) {
         note(warning);
     }
     print("Configuration is valid!")

@@ -1,9 +1,10 @@
 //! `watch`: runs a command now and on each change. Without a command, it prints the current answer.
 
 use std::process::Stdio;
+use std::sync::Arc;
 use std::time::Duration;
 
-use quorate_agent::run::Running;
+use quorate_agent::run::{Guard, Running};
 use quorate_api::client::Client;
 
 use super::connect::{client, query};
@@ -54,18 +55,19 @@ async fn run(mut plan: Plan, client: &Client, script: Option<&Script>) -> Result
         let news = plan.next().await.map_err(Failure::of(QUERY_FAILED))?;
         return print(indented(&news.json));
     };
+    let guard = Arc::new(Guard::default());
     loop {
         let again = |problem: &str, wait: Duration| note(format_args!("Retrying in {wait:?}: {problem}"));
-        handle(script, &plan.news(again).await).await?;
+        handle(script, &plan.news(again).await, &guard).await?;
     }
 }
 
 /// Runs the command with the new answer as its standard input.
-async fn handle(script: &Script, news: &NewAnswer) -> Result<(), Failure> {
+async fn handle(script: &Script, news: &NewAnswer, guard: &Arc<Guard>) -> Result<(), Failure> {
     let failed = "Error executing handler";
     let mut command = script.command(Stdio::piped());
     command.env("CONSUL_INDEX", news.index.to_string());
-    let mut child = Running::start(command, None).map_err(Failure::of("Error starting handler"))?;
+    let mut child = Running::start(command, Some(guard)).map_err(Failure::of("Error starting handler"))?;
     let write = child.write(format!("{}\n", news.json));
     match end_beside(child.wait(), write).await.map_err(Failure::of(failed))? {
         status if status.success() => Ok(()),

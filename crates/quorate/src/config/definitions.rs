@@ -88,6 +88,17 @@ impl Definitions {
         })
     }
 
+    /// A warning for each check of a service that no file defines.
+    pub(super) fn undefined_services(&self) -> impl Iterator<Item = Finding> {
+        let named: HashSet<&str> = self.services.iter().map(|service| &*service.service.id).collect();
+        self.written.iter().filter(|one| one.kind == DefinitionKind::Check).filter_map(move |check| {
+            let id = check.text("service_id").filter(|id| !id.is_empty() && !named.contains(id))?;
+            let problem =
+                format!("no file defines the service {id:?}; the agent starts only if it was registered over HTTP");
+            Some(check.finding("service_id", problem))
+        })
+    }
+
     /// An error if the agent, which `refusal_of_files` asks, would refuse any of them.
     pub(crate) fn refusal(
         &self,

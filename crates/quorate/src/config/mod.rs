@@ -50,7 +50,7 @@ pub(crate) enum Purpose {
     Start,
     /// An agent that runs: it may know more services than its files.
     Reload,
-    /// Nothing but to see whether it can be read: flags that are not there may say what kind of agent it is for.
+    /// Only to see whether an agent would start with it.
     Validate,
 }
 

@@ -177,7 +177,7 @@ pub(super) fn resolve(
     let default_multiplier = if is_dev { 1 } else { 5 };
     let raft_multiplier = resolver.number("performance.raft_multiplier", default_multiplier, 1..=10);
     let drain = resolver.duration("performance.leave_drain_time", GoDuration(5 * GoDuration::SECOND.0));
-    let cluster = resolver.cluster(purpose);
+    let cluster = resolver.cluster();
     let http_thread = resolver.flag("performance.http_thread").unwrap_or(cluster.has_other_servers());
     let dns = resolver.dns();
     let peers = resolver.peers(server_name(&datacenter, &dns.zone.domain));
@@ -242,6 +242,10 @@ impl Resolver<'_> {
         };
         let may_have_others = !is_read(["service", "services"]) || self.may_have_registered(purpose);
         definitions.admit(agent, may_have_others).into_iter().for_each(|mistake| self.add_mistake(mistake));
+        // An agent finds out for itself.
+        if may_have_others && purpose == Purpose::Validate {
+            definitions.undefined_services().for_each(|warning| self.add_warning(warning));
+        }
     }
 
     fn addresses(&self, machine: &Machine) -> (Addresses, Vec<PathBuf>) {

@@ -134,15 +134,12 @@ fn a_file_that_is_not_text_is_reported_with_the_line() {
 }
 
 #[test]
-fn what_flags_may_say_elsewhere_does_not_stop_a_validation() {
+fn validation_refuses_bootstrap_expect_without_server() {
     let read = |line| super::read_for(Purpose::Validate, flags(line, &PathBuf::new()).unwrap(), &machine());
-    let settings = read("-data-dir=/d -hcl=bootstrap_expect=3").unwrap().settings;
-    let warning = "-hcl:1: \"bootstrap_expect\": only a server can start a cluster; add -server (or \"server\" = true)";
-    assert_eq!((settings.warnings, settings.cluster.servers_expected), (vec![warning.to_owned()], 3));
-    assert!(read("-data-dir=/d -hcl=acl{enabled=true}").is_err());
-    // The opposite can't be put right by a flag.
-    let refused = read("-data-dir=/d -hcl=server=false -hcl=bootstrap_expect=3").unwrap_err();
-    assert_eq!(refused.0, [warning]);
+    let mistake = "-hcl:1: \"bootstrap_expect\": only a server can start a cluster; add -server (or \"server\" = true)";
+    assert_eq!(read("-data-dir=/d -hcl=bootstrap_expect=3").unwrap_err().0, [mistake]);
+    assert_eq!(read("-data-dir=/d -hcl=server=false -hcl=bootstrap_expect=3").unwrap_err().0, [mistake]);
+    assert!(read("-data-dir=/d -server -hcl=bootstrap_expect=3").is_ok());
 }
 
 #[test]

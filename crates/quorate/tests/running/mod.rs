@@ -8,8 +8,11 @@ pub(crate) mod commands;
 pub(crate) mod requests;
 
 use std::io::{BufRead, BufReader};
+use std::net::TcpStream;
+use std::ops::Range;
 use std::path::PathBuf;
 use std::process::{Child, Command, ExitStatus, Stdio};
+use std::sync::atomic::{AtomicUsize, Ordering};
 use std::sync::mpsc::Receiver;
 use std::time::Duration;
 
@@ -48,8 +51,19 @@ impl Agent {
 
     /// Waits until it has logged each of these words.
     pub(crate) fn start_until(words: &[&str], flags: &[&str]) -> Self {
+        Self::start_with(Command::new(QUORATE), words, flags)
+    }
+
+    /// Starts one with a umask that takes no permission away.
+    pub(crate) fn start_without_umask(flags: &[&str]) -> Self {
+        let mut shell = Command::new("sh");
+        shell.args(["-c", "umask 0; exec \"$0\" \"$@\"", QUORATE]);
+        Self::start_with(shell, &[RUNNING], flags)
+    }
+
+    fn start_with(mut command: Command, words: &[&str], flags: &[&str]) -> Self {
         let port = free_port();
-        let mut process = Command::new(QUORATE)
+        let mut process = command
             .args(["agent", "-log-level=INFO", "-dns-port=-1", &format!("-http-port={port}")])
             .args(ports_for_nodes())
             .args(flags)
@@ -82,6 +96,11 @@ impl Agent {
     pub(crate) fn signal_and_wait(&self, signal: Signal, words: &str) -> String {
         while self.log.try_recv().is_ok() {}
         self.signal(signal);
+        self.log_up_to(words)
+    }
+
+    /// The next lines of its log, up to one with these words.
+    pub(crate) fn log_up_to(&self, words: &str) -> String {
         let mut said = String::new();
         while !said.contains(words) {
             let line = self.log.recv_timeout(PATIENCE);
@@ -128,9 +147,18 @@ pub(crate) fn wait_until(what: &str, mut is_so: impl FnMut() -> bool) {
     panic!("never: {what}");
 }
 
-/// A port on which nobody listens.
+/// A port on which nobody listens, a different one each time.
 pub(crate) fn free_port() -> u16 {
-    std::net::TcpListener::bind("127.0.0.1:0").unwrap().local_addr().unwrap().port()
+    /// Below the ports of the README, of the acceptance programs, and of outgoing connections.
+    const PORTS: Range<u16> = 10_000..18_000;
+    /// Programs with neighbouring process ids start this far apart. It is a prime, so all starts are used.
+    const STRIDE: usize = 997;
+    static TRIED: AtomicUsize = AtomicUsize::new(0);
+    let start = std::process::id() as usize % PORTS.len() * STRIDE;
+    let next = || PORTS.start + ((start + TRIED.fetch_add(1, Ordering::Relaxed)) % PORTS.len()) as u16;
+    // A probe that listened could live on in a process that another test is just starting.
+    let is_free = |port: &u16| TcpStream::connect(("127.0.0.1", *port)).is_err();
+    std::iter::repeat_with(next).take(PORTS.len()).find(is_free).expect("a free port")
 }
 
 /// Flags for ports of its own on which an agent talks to others. The usual ones are for one agent on a machine.

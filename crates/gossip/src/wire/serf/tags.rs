@@ -33,6 +33,13 @@ pub fn decode_tags(meta: &[u8]) -> Result<Tags, Malformed> {
     of(&next_value(&mut &*rest)?).ok_or(Malformed::Field("tags"))
 }
 
+/// One of the tags, without the cost of copying all.
+pub fn find_tag(meta: &[u8], wanted: &str) -> Option<String> {
+    let tags = next_value(&mut meta.strip_prefix(&[TAGS])?).ok()?;
+    let (_, value) = entries(&tags)?.iter().find(|(tag, _)| text(tag) == Some(wanted))?;
+    text(value).map(str::to_owned)
+}
+
 /// The tags in a map.
 pub(super) fn of(value: &Value<'_>) -> Option<Tags> {
     let tag = |(tag, value): &(Value<'_>, Value<'_>)| Some((text(tag)?.to_owned(), text(value)?.to_owned()));

@@ -6,7 +6,7 @@ use quorate_base::duration::GoDuration;
 
 use super::resolver::{DAY, seconds};
 use super::{AutopilotSettings, Resolver};
-use crate::config::{Purpose, network};
+use crate::config::network;
 
 /// What part the agent plays in a cluster, and how it finds the others.
 #[derive(Clone, Debug, PartialEq, Eq)]
@@ -47,14 +47,14 @@ const ANY_PORT: u16 = 1;
 const RETRY_INTERVAL_MIN: GoDuration = GoDuration(GoDuration::SECOND.0 / 10);
 
 impl Resolver<'_> {
-    pub(super) fn cluster(&self, purpose: Purpose) -> ClusterSettings {
+    pub(super) fn cluster(&self) -> ClusterSettings {
         if self.is_dev && self.flag("server") == Some(false) {
             self.warn("server", "it has no effect: with -dev, the agent is a server");
         }
         let retry_interval = self.given_duration("retry_interval").unwrap_or(seconds(30));
         ClusterSettings {
             is_server: self.is_server(),
-            servers_expected: self.servers_expected(purpose),
+            servers_expected: self.servers_expected(),
             start_join: self.members_to_join("start_join"),
             retry_join: self.members_to_join("retry_join"),
             retry_interval: self.nearest("retry_interval", retry_interval, RETRY_INTERVAL_MIN..=DAY).to_std(),

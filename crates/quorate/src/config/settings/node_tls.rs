@@ -32,6 +32,19 @@ pub(crate) struct NodeTls {
 }
 
 impl NodeTls {
+    /// How it is used in each direction, in words.
+    pub(crate) fn summary(&self) -> String {
+        let incoming = match (&self.certificate, self.verify_incoming) {
+            (None, _) if !self.verify_outgoing => return "off".to_owned(),
+            (None, _) => "off",
+            (Some(_), false) => "optional",
+            (Some(_), true) => "required",
+        };
+        let outgoing = if self.verify_outgoing { "required" } else { "off" };
+        let names = if self.server_name.is_some() { ", server names verified" } else { "" };
+        format!("incoming {incoming}, outgoing {outgoing}{names}")
+    }
+
     /// Reads the files, at the start and again at each reload. An error names the key and the file.
     pub(crate) fn load(&self) -> Result<TlsSettings, String> {
         let provider = tls::provider(&self.cipher_suites);
@@ -111,6 +124,7 @@ mod tests {
         assert_eq!((settings.authorities.len(), settings.versions.len()), (2, 1));
         assert_eq!((settings.verify_incoming, settings.verify_outgoing), (true, true));
         assert_eq!(settings.server_name.as_deref(), Some("server.dc1.consul"));
+        assert_eq!(tls.summary(), "incoming required, outgoing required, server names verified");
         let first = settings.own.as_ref().unwrap().chain.clone();
         quorate_peer::Tls::new(&Host::real(), settings).unwrap();
 

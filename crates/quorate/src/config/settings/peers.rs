@@ -21,6 +21,8 @@ pub(crate) struct PeerSettings {
     /// How long a request waits for the cluster to have a leader; 7 s by default. Shorter than an election, and clients see each
     /// change of leader.
     pub(crate) leader_wait: Duration,
+    /// The same for reads: just under a second, unless the other one is configured.
+    pub(crate) read_wait: Duration,
     /// How many requests a client agent may send to servers; any number by default.
     pub(crate) request_rate: Option<RequestRate>,
 }
@@ -36,11 +38,14 @@ impl Resolver<'_> {
             GoDuration(0) => DAY,
             given => given,
         };
+        const HOLD: &str = "performance.rpc_hold_timeout";
+        let leader_wait = self.duration(HOLD, seconds(7)).to_std();
         PeerSettings {
             tls: self.node_tls(server_name),
             limits: self.peer_limits(),
             request_timeout: request_timeout.to_std(),
-            leader_wait: self.duration("performance.rpc_hold_timeout", seconds(7)).to_std(),
+            leader_wait,
+            read_wait: self.entry(HOLD).map_or(quorate_node::READ_WAIT, |_| leader_wait),
             request_rate: self.request_rate(),
         }
     }

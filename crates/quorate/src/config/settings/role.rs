@@ -19,7 +19,7 @@ impl Resolver<'_> {
     }
 
     /// How many new servers form a cluster together.
-    pub(super) fn servers_expected(&self, purpose: Purpose) -> usize {
+    pub(super) fn servers_expected(&self) -> usize {
         let is_bootstrap = self.flag("bootstrap").unwrap_or(false);
         let expected = self.number("bootstrap_expect", 0, 0..=i64::from(u32::MAX)) as usize;
         if self.is_dev {
@@ -28,8 +28,9 @@ impl Resolver<'_> {
             }
             return 1;
         }
-        if !self.is_server() && (is_bootstrap || expected > 0) {
-            self.no_server(if is_bootstrap { "bootstrap" } else { "bootstrap_expect" }, purpose);
+        if !self.is_server() && self.is_read("server") && (is_bootstrap || expected > 0) {
+            const PROBLEM: &str = "only a server can start a cluster; add -server (or \"server\" = true)";
+            self.mistake(if is_bootstrap { "bootstrap" } else { "bootstrap_expect" }, PROBLEM);
         }
         match (is_bootstrap, expected) {
             (true, 0 | 1) => return 1,
@@ -46,16 +47,6 @@ impl Resolver<'_> {
             _ => {}
         }
         expected
-    }
-
-    /// A client agent can't start a cluster. Files that are validated may leave it to a flag to say that this is a server.
-    fn no_server(&self, path: &str, purpose: Purpose) {
-        const PROBLEM: &str = "only a server can start a cluster; add -server (or \"server\" = true)";
-        if self.entry("server").is_none() && purpose == Purpose::Validate {
-            self.warn(path, PROBLEM);
-        } else if self.is_read("server") {
-            self.mistake(path, PROBLEM);
-        }
     }
 
     /// Where the data is.

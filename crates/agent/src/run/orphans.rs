@@ -1,0 +1,71 @@
+//! Ending the processes of a script that have left its process group and lost their parent, as after `setsid -f`.
+//!
+//! Only their environment still shows where they came from, so each run of a script gets a *mark* there. A process that
+//! clears its environment or belongs to a different user is not found. Making the script a subreaper would find more,
+//! but every run would then have to fork the agent with all its memory.
+//!
+//! One thread searches for all marks: reading the environment of a process can block, and checks must not wait for that.
+
+use std::collections::HashSet;
+use std::hash::{BuildHasher as _, RandomState};
+use std::sync::mpsc::{Receiver, SyncSender, sync_channel};
+use std::sync::{Mutex, PoisonError};
+use std::{fs, thread};
+
+use tokio::process::Command;
+
+use super::descendants::{LastingId, process_id};
+
+/// The environment variable with the mark.
+const VARIABLE: &str = "QUORATE_CHECK_RUN";
+
+/// The most marks that wait for a search. It takes milliseconds, so there are this many only if it is stuck.
+const WAITING_MAX: usize = 4_096;
+
+/// How often a search is repeated while it finds something. A process may start another just before it is killed.
+const SEARCHES_MAX: usize = 4;
+
+/// The entry in the environment that all processes of one run inherit.
+pub(super) struct Mark(Vec<u8>);
+
+impl Mark {
+    /// Gives a command a mark that no other on this machine has.
+    pub(super) fn set(command: &mut Command) -> Self {
+        let value = format!("{:016x}", RandomState::new().hash_one(std::process::id()));
+        command.env(VARIABLE, &value);
+        Self(format!("{VARIABLE}={value}").into_bytes())
+    }
+
+    /// Has all processes with this mark killed, without waiting for it.
+    pub(super) fn kill_all(self) {
+        static SEARCHER: Mutex<Option<SyncSender<Mark>>> = Mutex::new(None);
+        let mut searcher = SEARCHER.lock().unwrap_or_else(PoisonError::into_inner);
+        if searcher.is_none() {
+            let (sender, marks) = sync_channel(WAITING_MAX);
+            *searcher =
+                thread::Builder::new().name("orphans".into()).spawn(move || search(&marks)).ok().map(|_| sender);
+        }
+        if searcher.as_ref().is_none_or(|searcher| searcher.try_send(self).is_err()) {
+            tracing::warn!("can't search for detached processes of a script that timed out; they keep running");
+        }
+    }
+}
+
+fn search(waiting: &Receiver<Mark>) {
+    while let Ok(first) = waiting.recv() {
+        let marks = waiting.try_iter().take(WAITING_MAX).chain([first]).map(|mark| mark.0).collect();
+        let searches = (0..SEARCHES_MAX).map(|_| marked(&marks));
+        searches.take_while(|found| !found.is_empty()).flatten().for_each(LastingId::kill);
+    }
+}
+
+/// The processes that have one of these marks.
+fn marked(marks: &HashSet<Vec<u8>>) -> Vec<LastingId> {
+    let if_marked = |entry: fs::DirEntry| {
+        // Identified first, so that a later process with the same id is never taken for the marked one.
+        let process = LastingId::of(process_id(entry.file_name().to_str()?)?)?;
+        let environment = fs::read(entry.path().join("environ")).ok()?;
+        environment.split(|byte| *byte == 0).any(|variable| marks.contains(variable)).then_some(process)
+    };
+    fs::read_dir("/proc").into_iter().flatten().flatten().filter_map(if_marked).collect()
+}

@@ -1,0 +1,75 @@
+//! Who may be a member: whom the owner accepts, unless it is of a different cluster or has the id of somebody else.
+//!
+//! Only members that are alive stand in the way. So a member may come back under a new name, and a new cluster may take the place
+//! of one that is gone.
+
+use std::collections::BTreeMap;
+use std::net::SocketAddr;
+
+use super::Pool;
+use super::config::{CLUSTER_TAG, ID_TAG};
+use crate::swim::{Others, Owner, Profile, Refused};
+use crate::wire::message::{Alive, Condition, Exchange};
+use crate::wire::serf::{Status, Tags, decode_tags, find_tag};
+
+/// Somebody who wants to be a member, or who describes itself differently.
+#[derive(Clone, Copy, Debug)]
+pub struct Candidate<'a> {
+    /// Its name.
+    pub name: &'a str,
+    /// Where it is.
+    pub address: SocketAddr,
+    /// Its tags.
+    pub tags: &'a Tags,
+}
+
+/// Says whether somebody may be a member, or else why not. The words follow "member … is not accepted:".
+pub type Admit = dyn Fn(Candidate<'_>) -> Result<(), String> + Send + Sync;
+
+/// The rules for the machine below.
+pub(super) fn owner(admit: Box<Admit>) -> Owner {
+    let admit = move |alive: &Alive, others: Others<'_>| {
+        let tags = decode_tags(&alive.meta).map_err(|error| format!("its tags can't be read: {error}"))?;
+        admit(Candidate { name: &alive.node, address: alive.address, tags: &tags })?;
+        tags.get(CLUSTER_TAG).map_or(Ok(()), |cluster| check_cluster(cluster, others))
+    };
+    let is_same = |known: &Profile, alive: &Alive| id(&known.meta).is_some_and(|known| id(&alive.meta) == Some(known));
+    Owner { admit: Box::new(admit), is_same: Box::new(is_same), ..Owner::default() }
+}
+
+fn id(meta: &[u8]) -> Option<String> {
+    find_tag(meta, ID_TAG).filter(|id| !id.is_empty())
+}
+
+/// Compares with the first member that names its cluster. The rest has been compared with that before.
+fn check_cluster(cluster: &str, mut others: Others<'_>) -> Result<(), String> {
+    match (&mut others).find_map(|other| Some((other, find_tag(&other.meta, CLUSTER_TAG)?))) {
+        Some((Profile { node, address, .. }, here)) if here != cluster => {
+            Err(format!("it belongs to a different cluster ({cluster}) than {node:?} at {address} ({here})"))
+        }
+        _ => Ok(()),
+    }
+}
+
+impl Pool {
+    /// Refuses newcomers that have the id of a member at a different address, as machines have that were copied from one image.
+    pub(super) fn refuse_clones(&self, remote: &Exchange) -> Result<(), Refused> {
+        let living = remote.nodes.iter().filter(|state| state.condition == Condition::Alive).map(|state| &state.node);
+        let newcomers = living.filter(|alive| self.member(&alive.node).is_none());
+        let newcomers: BTreeMap<String, &Alive> =
+            newcomers.filter_map(|alive| Some((id(&alive.meta)?, alive))).collect();
+        if newcomers.is_empty() {
+            return Ok(());
+        }
+        for member in self.members().filter(|member| member.status == Status::Alive) {
+            let (name, address) = (member.name(), member.address());
+            if let Some((id, clone)) = id(&member.profile.meta).and_then(|id| newcomers.get_key_value(&id))
+                && clone.address != address
+            {
+                let reason = format!("its id {id} is taken by {name:?} at {address}; give each node an id of its own");
+                return Err(Refused { node: clone.node.clone(), address: clone.address, reason });
+            }
+        }
+        Ok(())
+    }
+}

@@ -1,0 +1,76 @@
+//! Members that join, change and go.
+
+use std::time::Duration;
+
+use quorate_node::{Answer, Body, Consistency, PoolRequest, Question};
+use tokio::time::sleep;
+
+use crate::world::*;
+
+#[tokio::test(start_paused = true)]
+async fn a_renamed_server_keeps_its_vote() {
+    let mut world = World::start().await;
+    let leader = world.leader();
+    let renamed = if leader == 2 { 3 } else { 2 };
+    let restarted = world.restart(renamed, |config, others| {
+        for name in [&mut config.name, &mut config.registration.node.name, &mut others.gossip.name] {
+            *name = "renamed".to_owned();
+        }
+    });
+    restarted.await;
+    let servers = || world.node(leader).status().servers;
+    for _ in 0..600 {
+        assert_eq!(servers().iter().filter(|server| server.voter).count(), 3);
+        sleep(Duration::from_millis(100)).await;
+    }
+    assert!(servers().iter().any(|server| server.name == "renamed"));
+}
+
+#[tokio::test(start_paused = true)]
+async fn the_first_server_of_a_list_starts_before_the_others() {
+    let mut world = World::start().await;
+    SERVERS.into_iter().for_each(|server| world.kill(server));
+    world.restart(1, |_, others| others.join = SERVERS.map(|number| format!("10.0.0.{number}")).into()).await;
+}
+
+#[tokio::test(start_paused = true)]
+async fn a_pruned_member_leaves_the_catalog_at_once() {
+    let world = World::start().await;
+    let checks = async || {
+        let answered = world.ask(4, now(Question::NodeEntries("n5".into()), Consistency::Default)).await.unwrap();
+        let Answer::NodeEntries(entries) = &answered.answer.answer else { panic!("{answered:?}") };
+        entries.checks.iter().map(|check| check.status.as_str()).collect::<Vec<_>>()
+    };
+    until("it has joined", async || checks().await == ["passing"]).await;
+    world.kill(5);
+    until("it has failed", async || checks().await == ["critical"]).await;
+    world.serve(world.leader(), Body::Pool(PoolRequest::ForceLeave { node: "n5".into(), prune: true })).await.unwrap();
+    let ((), took) = timed(until("it is gone", async || checks().await.is_empty())).await;
+    assert!(took < Duration::from_secs(1), "{took:?}");
+}
+
+#[tokio::test(start_paused = true)]
+async fn a_wiped_server_helps_nobody_to_overwrite_what_it_has_acknowledged() {
+    let mut world = World::start().await;
+    let [leader, lagging, witness] = world.roles();
+    world.cut(lagging, &SERVERS);
+    world.write(leader, "a", "1").await.unwrap();
+    world.freeze(witness);
+    world.wipe(leader, 3).await;
+    world.mend();
+    sleep(Duration::from_secs(20)).await;
+    assert!(!world.node(lagging).status().leads());
+    world.thaw(witness);
+    until("the wiped server is back", async || world.read(leader, "a").await.is_ok()).await;
+}
+
+#[tokio::test(start_paused = true)]
+async fn a_wiped_founder_that_begins_anew_does_not_mix_with_its_old_cluster() {
+    let mut world = World::start().await;
+    world.cut(1, &[2, 3, 4, 5]);
+    world.wipe(1, 1).await;
+    world.write(1, "a", "1").await.unwrap();
+    world.mend();
+    let joined = world.serve(1, Body::Pool(PoolRequest::Join(vec!["10.0.0.2".into()]))).await;
+    assert!(joined.unwrap_err().to_string().contains("belongs to a different cluster"));
+}

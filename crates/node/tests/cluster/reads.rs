@@ -1,0 +1,56 @@
+//! Reads while servers are in trouble.
+
+use std::time::Duration;
+
+use quorate_node::{Consistency, Question};
+use tokio::time::sleep;
+
+use crate::world::*;
+
+const SECOND: Duration = Duration::from_secs(1);
+
+#[tokio::test(start_paused = true)]
+async fn every_node_reports_a_lost_majority_within_a_second() {
+    for place in 0..2 {
+        let world = World::start().await;
+        let survivor = world.roles()[place];
+        assert!(world.node(survivor).is_in_touch());
+        SERVERS.into_iter().filter(|server| *server != survivor).for_each(|server| world.kill(server));
+        // A leader's lease is over by then.
+        sleep(SECOND / 5).await;
+        let reads = tokio::join!(timed(world.read(survivor, "started")), timed(world.read(4, "started")));
+        assert!(reads.0.0.is_err() && reads.0.1 <= SECOND, "{reads:?}");
+        assert!(!world.node(survivor).is_in_touch());
+        // A client agent first has to find out which machines are silent.
+        let (read, took) = timed(world.read(4, "started")).await;
+        assert!(read.is_err() && took <= SECOND, "{read:?} after {took:?}, {reads:?}");
+    }
+}
+
+#[tokio::test(start_paused = true)]
+async fn reads_of_followers_do_not_wait_for_a_frozen_leader() {
+    let world = World::start().await;
+    let [leader, one, other] = world.roles();
+    world.freeze(leader);
+    sleep(SECOND / 2).await;
+    let (reads, took) =
+        timed(async { tokio::try_join!(world.read(one, "started"), world.read(other, "started")) }).await;
+    assert!(reads.is_ok() && took < SECOND, "{reads:?} after {took:?}");
+}
+
+#[tokio::test(start_paused = true)]
+async fn a_follower_with_a_full_disk_reports_its_true_age() {
+    let world = World::start().await;
+    let [leader, full, _] = world.roles();
+    sleep(SECOND).await;
+    world.fill_disk(full);
+    for number in 10..70 {
+        world.write(leader, "a", &number.to_string().repeat(50_000)).await.unwrap();
+    }
+    sleep(5 * SECOND).await;
+    let read =
+        async |age_max| world.ask(full, now(Question::Key("a".into()), Consistency::Stale(age_max))).await.unwrap();
+    let old = read(None).await;
+    assert!(old.freshness.known_leader && old.freshness.last_contact_ms > 4_000, "{:?}", old.freshness);
+    assert!(read(Some(SECOND)).await.answer.index > old.answer.index);
+}
