@@ -125,12 +125,13 @@ impl Cluster {
             let is_in_group = |voter: &&Server| group.iter().any(|machine| machine.id == voter.id);
             let voters =
                 |status: &Status| status.servers.iter().filter(|server| server.voter).cloned().collect::<Vec<_>>();
-            let mut memberships = statuses.iter().map(voters).filter(|voters| !voters.is_empty()).peekable();
-            match memberships.peek() {
-                // A new cluster needs all its founders.
-                None => self.machines[..self.founders].iter().all(|founder| group.iter().any(|it| it.id == founder.id)),
-                Some(_) => memberships.all(|voters| voters.iter().filter(is_in_group).count() > voters.len() / 2),
-            }
+            let mut memberships = statuses.iter().map(voters).filter(|voters| !voters.is_empty());
+            let is_founded =
+                statuses.iter().any(|status| !status.servers.is_empty() && group.iter().any(|it| it.id == status.id));
+            // Those that have nothing of a cluster yet need all its founders.
+            (is_founded
+                || self.machines[..self.founders].iter().all(|founder| group.iter().any(|it| it.id == founder.id)))
+                && memberships.all(|voters| voters.iter().filter(is_in_group).count() > voters.len() / 2)
         };
         let is_connected = |group: &[&Machine]| {
             group.iter().enumerate().all(|(at, one)| group[at + 1..].iter().all(|other| self.are_connected(one, other)))

@@ -63,7 +63,9 @@ impl ServerView {
 
     /// The entries that it knows to be committed since the previous step.
     pub fn newly_committed(&self) -> impl Iterator<Item = &Entry> {
-        let committed = self.status.progress.committed;
+        // While it installs a snapshot, its log may still have entries that the snapshot replaces.
+        let committed =
+            self.status.progress.committed.filter(|id| self.inside.entries.iter().any(|entry| entry.id == *id));
         self.inside.entries.iter().filter(move |entry| Some(entry.id) <= committed)
     }
 }

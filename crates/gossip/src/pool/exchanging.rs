@@ -5,9 +5,13 @@ use std::time::Duration;
 
 use super::Pool;
 use super::intents::Intent;
+use super::member::Member;
 use crate::swim::Refused;
-use crate::wire::message::Exchange;
+use crate::wire::message::{Exchange, Name};
 use crate::wire::serf::{EventsAt, LamportTime, Message, State, Status};
+
+/// Leaving takes some seconds, and an agent gives up after 15.
+const LEAVING_MAX: Duration = Duration::from_secs(30);
 
 impl Pool {
     /// All that this member knows, for somebody else.
@@ -88,13 +92,22 @@ impl Pool {
     fn take_over_intents(&mut self, now: Duration, state: &State) {
         let left: BTreeSet<_> = state.left.iter().collect();
         for (node, time) in &state.changes {
-            if left.contains(node) {
-                // The time is that of its last intent, and it left after that.
+            if !left.contains(node) {
+                self.hear_intent(now, node, *time, Intent::Join);
+                self.end_stale_leave(now, node);
+            } else if *node == self.name || self.member(node).is_some_and(Member::is_gone) {
+                // The time is that of its last intent, and it left after that. This is a guess, so it must not count against a
+                // member that is back: its new intent may have the same time.
                 let time: LamportTime = time.saturating_add(1);
                 self.hear_intent(now, node, time, Intent::Leave { prune: false });
-            } else {
-                self.hear_intent(now, node, *time, Intent::Join);
             }
+        }
+    }
+
+    /// A member that meant to leave long ago and is still there was restarted, and its new intent has lost against the old one.
+    fn end_stale_leave(&mut self, now: Duration, node: &Name) {
+        if *node != self.name && self.member(node).is_some_and(|member| now > member.since + LEAVING_MAX) {
+            self.change_status(now, node, Status::Leaving, Status::Alive);
         }
     }
 }

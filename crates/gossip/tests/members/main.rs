@@ -138,6 +138,27 @@ async fn a_member_leaves_in_order_and_is_not_missed() {
 }
 
 #[tokio::test(start_paused = true)]
+async fn old_news_that_a_member_has_left_does_not_count_when_it_is_back() {
+    let network = MemoryNetwork::new(10);
+    let mut machines = pool(&network, 3, |_| {}).await;
+    machines[2].gossip().leave(Duration::from_secs(10)).await.unwrap();
+    // The second one misses its return with a higher incarnation.
+    let [mut back, outdated] = [machines.pop().unwrap(), machines.pop().unwrap()];
+    back.crash();
+    machines[0].crash();
+    let mut witness = Machine::new(&network, 4);
+    witness.start(witness.settings());
+    back.disk = quorate_base::MemoryDisk::simulated(0);
+    back.start(back.settings());
+    for version in 0..5 {
+        back.gossip().set_tags(Tags::from([("version".to_owned(), version.to_string())])).unwrap();
+    }
+    back.gossip().join(witness.address()).await.unwrap();
+    outdated.gossip().join(witness.address()).await.unwrap();
+    assert_eq!(witness.gossip().member("node-3").unwrap().status, Status::Alive);
+}
+
+#[tokio::test(start_paused = true)]
 async fn whoever_can_not_join_hears_why() {
     let network = MemoryNetwork::new(5);
     let machines = pool(&network, 2, |_| {}).await;
