@@ -68,6 +68,9 @@ async fn wait_for(waiting: Waiting, asker: Box<Asker>) -> Reply {
     Box::pin(async move { asker.reply(reply).await }).await
 }
 
+/// An answer with more entries is freed on a different thread: this many take 2 ms.
+const FREED_HERE_MAX: usize = 100_000;
+
 /// Who asks, and how to show the answer.
 struct Asker {
     server: Arc<Shared>,
@@ -86,10 +89,14 @@ impl Asker {
             Ok(other) => return self.refusal(unexpected(&other)),
             Err(refusal) => return self.refusal(refusal.into()),
         };
-        match self.rendered(&answered).await {
+        let reply = match self.rendered(&answered).await {
             Ok(rendered) => self.send(&answered, &rendered).await,
             Err(refused) => self.refusal(refused),
+        };
+        if !answered.is_shared && answered.answer.answer.entries() > FREED_HERE_MAX {
+            self.server.node.host().tasks.spawn_blocking(Box::new(move || drop(answered)));
         }
+        reply
     }
 
     /// The encoded answer, shared by everybody who gets the same one.

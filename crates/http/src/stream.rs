@@ -157,9 +157,15 @@ impl AsyncRead for Stream {
     }
 }
 
+/// More bytes than this are written in pieces. The runtime turns to other tasks only after 128 writes, and a fast reader takes
+/// megabytes with each.
+const WHOLE_BYTES_MAX: usize = 4 << 20;
+/// 128 of these take less than 10 ms.
+const PIECE_BYTES: usize = 128 << 10;
+
 impl AsyncWrite for Stream {
     fn poll_write(self: Pin<&mut Self>, cx: &mut Context<'_>, bytes: &[u8]) -> Poll<io::Result<usize>> {
-        self.inner().poll_write(cx, bytes)
+        self.inner().poll_write(cx, if bytes.len() > WHOLE_BYTES_MAX { &bytes[..PIECE_BYTES] } else { bytes })
     }
 
     fn poll_write_vectored(
@@ -167,6 +173,11 @@ impl AsyncWrite for Stream {
         cx: &mut Context<'_>,
         slices: &[io::IoSlice<'_>],
     ) -> Poll<io::Result<usize>> {
+        if slices.iter().any(|slice| slice.len() > WHOLE_BYTES_MAX)
+            && let Some(first) = slices.iter().find(|slice| !slice.is_empty())
+        {
+            return self.poll_write(cx, first);
+        }
         self.inner().poll_write_vectored(cx, slices)
     }
 
