@@ -7,13 +7,14 @@ use std::time::Duration;
 
 use quorate_base::MemoryNetwork;
 use quorate_base::memory_network::Weather;
-use quorate_node::{NodeId, start_cluster};
+use quorate_node::{Handle, NodeId, start_cluster};
 use quorate_state::FORMAT_NEWEST;
 use tokio::sync::oneshot;
 use tokio::time::{Instant, sleep};
 
 use crate::host::Life;
 use crate::machine::{KeptCluster, Machine, Running, empty_disk};
+use crate::properties::EndedServer;
 use crate::settings;
 
 /// The most servers that a cluster grows to.
@@ -33,6 +34,8 @@ pub struct Cluster {
     /// Whether any direction is cut.
     pub(crate) is_divided: bool,
     pub(crate) network: MemoryNetwork,
+    /// What servers knew when they ended.
+    pub(crate) ended: Vec<EndedServer>,
     /// Its machines: the founders, then the servers that join them, then the client agents.
     pub machines: Vec<Machine>,
 }
@@ -51,6 +54,7 @@ impl Cluster {
             weather: Weather::FAIR,
             is_divided: false,
             network: MemoryNetwork::new(seed),
+            ended: Vec::new(),
             machines: (0..servers + clients).map(|position| Machine::new(seed, position, position < servers)).collect(),
         }
     }
@@ -115,6 +119,7 @@ impl Cluster {
         self.disturb();
         let machine = &mut self.machines[position];
         if let Some(running) = machine.running.take() {
+            self.ended.extend(EndedServer::of(&running.node));
             running.life.end();
             // The runtime drops aborted tasks when their turn comes.
             tokio::task::yield_now().await;
@@ -159,19 +164,14 @@ impl Cluster {
         machine.is_replacement = true;
     }
 
-    /// Whether all servers know a membership in which the others that are running are a majority, even if the leader gives
-    /// this server a vote right now. One that is lost in that moment has a vote that it can never use.
+    /// Whether the other servers that are running are a majority of every membership that is in force or about to be. Nobody
+    /// promises that a cluster survives the loss of half of its voters.
     fn can_lose(&self, position: usize) -> bool {
         let lost = &self.machines[position];
-        let is_there =
-            |id: NodeId| id != lost.id && self.servers().any(|other| other.id == id && other.node().is_some());
-        let mut statuses = self.servers().filter_map(|server| Some(server.node()?.status())).peekable();
-        !lost.is_server
-            || statuses.peek().is_some()
-                && statuses.all(|status| {
-                    let voters = || status.servers.iter().filter(|server| server.voter || server.id == lost.id);
-                    voters().filter(|voter| is_there(voter.id)).count() > voters().count() / 2
-                })
+        let running = || self.servers().filter(|server| server.node().is_some());
+        let others = running().map(|server| server.id).filter(|id| *id != lost.id).collect();
+        let mut memberships = running().filter_map(Machine::node).flat_map(Handle::memberships).peekable();
+        !lost.is_server || memberships.peek().is_some() && memberships.all(|it| it.is_majority(&others))
     }
 
     /// Crashes the machines whose power was cut or whose node stopped for good.

@@ -191,7 +191,7 @@ impl Run {
         self.accounts.expect_writes(!self.accounts.stopped() && self.cluster.has_majority());
         let view = View {
             servers: &servers,
-            cluster_size: self.cluster.servers().count(),
+            ended: &self.cluster.ended,
             disturbed: self.cluster.last_disturbed(),
             accounts: &self.accounts,
             settled,

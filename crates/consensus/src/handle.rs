@@ -75,6 +75,8 @@ pub(crate) struct Server {
     pub(crate) transfer: Transfer,
     pub(crate) removal: Arc<Removal>,
     pub(crate) others: Others,
+    #[cfg(feature = "sabotage")]
+    pub(crate) intentions: crate::inspect::Intentions,
     pub(crate) lost_logs: Arc<LostLogs>,
     pub(crate) served: ServedMetrics,
     pub(crate) snapshot_receiver: Arc<tokio::sync::Mutex<SnapshotReceiver>>,
@@ -145,6 +147,11 @@ impl<A: Application> Consensus<A> {
     /// The exact positions in the log.
     pub fn progress(&self) -> Progress {
         chores::progress(&self.0.raft)
+    }
+
+    /// The last entry in the application's state.
+    pub fn applied_now(&self) -> Option<LogId> {
+        self.0.machine.last_applied()
     }
 
     /// How long ago this server was last sure who leads. For a follower that is when it last heard from its leader; for

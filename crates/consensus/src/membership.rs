@@ -118,6 +118,8 @@ impl Server {
         let followers = self.followers();
         let next = next(&now, change, &followers, self.config.election_ms_min).map_err(ChangeError::Refused)?;
         let Some(next) = next else { return Ok(at.as_ref().map(convert::log_id)) };
+        #[cfg(feature = "sabotage")]
+        let _intention = self.intentions.note(&next);
         if next.voters != now.voters
             && let Err(why) = self.hear_majority(&next.voters[0]).await
         {

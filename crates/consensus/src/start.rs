@@ -76,23 +76,8 @@ async fn start_on(
 ) -> Result<Server, StartError> {
     config.check().map_err(StartError::Config)?;
     let lock = lock(&host, &config.directory)?;
-    let (store, newest) = SnapshotStore::open(host.clone(), &config.directory)?;
     let metrics = Metrics::new(&config.metrics);
-    let started = Instant::now();
-    let restored = Restored::from_snapshot(store, newest, application).map_err(restore_error)?;
-    let covered = restored.covered();
-    if covered.is_some() {
-        metrics.restored(started.elapsed());
-    }
-    let accept = |log| check_log_matches_snapshot(&config.directory, covered, log);
-    let log = Log::open(host.clone(), log_config(&config, metrics.log.clone()), accept)?;
-    let machine = Machine::start(host.clone(), log.clone(), restored, config.snapshot_after_log_bytes, metrics.clone());
-    let machine = Arc::new(machine);
-    let at_directory = |source| StartError::Io { path: config.directory.display().to_string(), source };
-    // Only now is the newest snapshot known to be intact and to match the log.
-    machine.store().clean().map_err(at_directory)?;
-    let replaying = |source| StartError::Io { path: "replaying the log".to_owned(), source };
-    replay(&host, &log, &machine).await.map_err(replaying)?;
+    let (log, machine) = read_directory(&config, &host, application, &metrics).await?;
     let vote = log.summary().vote;
     let (reporter, status) = watch::channel(Status::default());
     let rpc_timeout = Duration::from_millis(config.rpc_timeout_ms);
@@ -135,12 +120,40 @@ async fn start_on(
         transfer: Transfer::default(),
         removal,
         others,
+        #[cfg(feature = "sabotage")]
+        intentions: Default::default(),
         lost_logs,
         served,
         snapshot_receiver,
         stop,
         lock: std::sync::Mutex::new(Some(lock)),
     })
+}
+
+/// Restores the newest snapshot, and applies the committed entries that follow it.
+async fn read_directory(
+    config: &Config,
+    host: &Host,
+    application: Box<dyn AnyApplication>,
+    metrics: &Metrics,
+) -> Result<(Log, Arc<Machine>), StartError> {
+    let (store, newest) = SnapshotStore::open(host.clone(), &config.directory)?;
+    let started = Instant::now();
+    let restored = Restored::from_snapshot(store, newest, application).map_err(restore_error)?;
+    let covered = restored.covered();
+    if covered.is_some() {
+        metrics.restored(started.elapsed());
+    }
+    let accept = |log| check_log_matches_snapshot(&config.directory, covered, log);
+    let log = Log::open(host.clone(), log_config(config, metrics.log.clone()), accept)?;
+    let machine = Machine::start(host.clone(), log.clone(), restored, config.snapshot_after_log_bytes, metrics.clone());
+    let at_directory = |source| StartError::Io { path: config.directory.display().to_string(), source };
+    // Only now is the newest snapshot known to be intact and to match the log.
+    machine.store().clean().map_err(at_directory)?;
+    let machine = Arc::new(machine);
+    let replaying = |source| StartError::Io { path: "replaying the log".to_owned(), source };
+    replay(host, &log, &machine).await.map_err(replaying)?;
+    Ok((log, machine))
 }
 
 /// Starts the tasks that notice when the other servers are gone.

@@ -1,11 +1,27 @@
 //! Shows the simulator what nodes keep to themselves.
 
+use std::cell::RefCell;
 use std::sync::Arc;
 
-use quorate_consensus::{Entry, LogId, Membership, Vote};
+use quorate_consensus::{Consensus, Entry, LogId, Membership, Vote};
 use quorate_state::State;
+use tokio::time::Instant;
 
 use crate::handle::Handle;
+
+thread_local! {
+    /// Kept outside of the nodes, because a leader may come and go between two looks at them.
+    static LEADERSHIPS: RefCell<Vec<Instant>> = const { RefCell::new(Vec::new()) };
+}
+
+pub(crate) fn note_leadership(began: Instant) {
+    LEADERSHIPS.with_borrow_mut(|all| all.push(began));
+}
+
+/// When a server on this thread last began to lead, up to this time.
+pub fn last_change_of_leader(until: Instant) -> Option<Instant> {
+    LEADERSHIPS.with_borrow(|all| all.iter().copied().rfind(|began| *began <= until))
+}
 
 /// What a server keeps to itself.
 #[derive(Clone)]
@@ -20,11 +36,14 @@ pub struct Inside {
     pub entries: Vec<Entry>,
     /// The servers of the cluster as it knows them.
     pub membership: Arc<Membership>,
-    /// The last term in which it measured the time for the cluster.
-    pub measured_time_in: Option<u64>,
 }
 
 impl Handle {
+    /// The newest membership that this server has, and after it those that it is about to write. Empty for a client agent.
+    pub fn memberships(&self) -> Vec<Arc<Membership>> {
+        self.consensus().map(Consensus::memberships).unwrap_or_default()
+    }
+
     /// What this server keeps to itself, with its log from this index on. `None` for a client agent, and if the disk
     /// fails.
     pub fn inside(&self, from: u64) -> Option<Inside> {
@@ -36,7 +55,6 @@ impl Handle {
             state: self.snapshot(),
             entries,
             membership: consensus.status().borrow().members.clone(),
-            measured_time_in: self.shared().clock.term(),
         })
     }
 }

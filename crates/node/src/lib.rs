@@ -63,6 +63,7 @@ mod start;
 mod status;
 mod turns;
 mod txn;
+mod unchanged;
 mod view;
 mod watch;
 mod writes;
@@ -78,7 +79,7 @@ pub use freshness::{Consistency, Freshness};
 pub use generations::Generations;
 pub use handle::Handle;
 #[cfg(feature = "sabotage")]
-pub use inside::Inside;
+pub use inside::{Inside, last_change_of_leader};
 pub use leader::{Duty, Leader};
 pub use leadership::{Leadership, LeadershipWatch};
 pub use members::{Member as PoolMember, Presence, Tags as PoolTags};

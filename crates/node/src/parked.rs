@@ -4,11 +4,10 @@
 //! is a task that sleeps until a change touches the question, evaluates it once for all waiters, and wakes those for
 //! whom there is news.
 //!
-//! **What is news.** An entry knows since which index its content has been the same ([`Content::since`]), and up to
-//! which index of the state that is certain ([`Content::until`]).
-//! - A waiter whose index lies between the two has exactly this content, so only different content is news. A change
-//!   that touches the question without changing its answer (a filter hides it) wakes nobody.
-//! - A waiter with an older index has different content and is answered immediately.
+//! **What is news.** An entry knows at which indices its content was certainly the same as now ([`Unchanged`]).
+//! - A waiter with one of these indices has exactly this content, so only different content is news. A change that
+//!   touches the question without changing its answer (a filter hides it) wakes nobody.
+//! - A waiter with any other past index may have different content and is answered immediately.
 //! - A waiter with a *newer* index has an answer from a server that is ahead of this one, and nobody here knows its
 //!   content. It is answered as soon as the question's index is larger than its own, whatever the content is then.
 //!
@@ -28,6 +27,7 @@ use crate::asked::{Asked, Evaluated};
 use crate::error::Refusal;
 use crate::question::Indexed;
 use crate::request::Wait;
+use crate::unchanged::Unchanged;
 use crate::watch::{TooManyWatches, Woken};
 
 /// The memory that a waiting request is charged for: its task, its connection and its data. Measured: 3.7 kB.
@@ -58,8 +58,8 @@ pub(crate) struct Entry {
 pub(crate) struct Content {
     /// Differs between different answers.
     fingerprint: u64,
-    /// The index since which the content has been the same.
-    since: Index,
+    /// The indices at which the content was the same.
+    unchanged: Unchanged,
     /// The index of the newest state on which it was evaluated.
     until: Index,
     /// How often the content has changed.
@@ -153,7 +153,7 @@ impl Entry {
     pub(crate) fn new(evaluated: Evaluated, answer: &Indexed, until: Index, charge: Charge) -> Arc<Self> {
         let content = Content {
             fingerprint: answer.fingerprint(),
-            since: answer.index,
+            unchanged: Unchanged::new(answer.index..=until),
             until,
             generation: 0,
             answer: None,
@@ -191,8 +191,10 @@ impl Entry {
             }
             if content.fingerprint != fingerprint || woken == Woken::Replaced {
                 content.fingerprint = fingerprint;
-                content.since = answer.index;
+                content.unchanged = Unchanged::new(answer.index..=until);
                 content.generation += 1;
+            } else {
+                content.unchanged.add(answer.index..=until);
             }
             content.answer = (self.waiters.load(Ordering::Acquire) > 0).then_some(answer);
         }
@@ -271,7 +273,7 @@ impl Waiter {
     ) -> Option<Joined> {
         let membership = Membership::of(entry);
         let content = membership.0.content();
-        if wait.seen < content.since {
+        if content.unchanged.may_have_differed_at(wait.seen) {
             // An answer found on an older state may lack something that the asker has already seen.
             let last = content.answer.as_ref().filter(|_| content.until == newest.index);
             return first.or(last).filter(|answer| answer.index > wait.seen).cloned().map(Joined::Old);

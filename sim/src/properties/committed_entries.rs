@@ -43,7 +43,9 @@ impl CommittedEntries {
         let after = self.memberships.iter().filter(|(of, _)| of.index > id.index);
         let known = view.servers.iter().filter(|server| server.status.progress.committed >= Some(id));
         let logged = before.into_iter().chain(after).map(|(_, membership)| membership);
-        let mut memberships = logged.chain(known.map(|server| &*server.inside.membership));
+        // A leader that became the only voter may have crashed before anybody else had that membership.
+        let ended = view.ended.iter().filter(|server| server.committed >= Some(id)).map(|server| &*server.membership);
+        let mut memberships = logged.chain(known.map(|server| &*server.inside.membership)).chain(ended);
         let has_majority = |membership: &Membership| {
             let may_have = membership.members.keys().copied().filter(|id| !lacking.contains(id)).collect();
             membership.is_majority(&may_have)

@@ -5,8 +5,8 @@
 //! on it follows the leader's monotonic clock. If the wall clock is stepped during the term, that changes nothing and
 //! is logged once.
 //!
-//! Entries of earlier terms may be applied after the term has started. If they push the state's clock past this one,
-//! this one continues from there. Otherwise the state's clock would stand still until this one had caught up.
+//! A new leader knows the state's clock only when it has applied the entries of earlier terms, and stamps nothing before.
+//! The time that this takes counts: all those entries were stamped before the term began.
 
 use std::sync::{Mutex, PoisonError};
 use std::time::Duration;
@@ -25,8 +25,8 @@ pub(crate) struct Clocks {
     pub(crate) monotonic: Instant,
     /// The wall clock, in milliseconds since the Unix epoch.
     pub(crate) wall_ms: u64,
-    /// The state's clock, in milliseconds since the Unix epoch.
-    pub(crate) state_ms: u64,
+    /// The state's clock, in milliseconds since the Unix epoch. `None` while the state lacks entries of earlier terms.
+    pub(crate) state_ms: Option<u64>,
 }
 
 /// The clock of the term in which this server leads, shared by all proposers.
@@ -34,11 +34,14 @@ pub(crate) struct Clocks {
 pub(crate) struct LeaderClock(Mutex<Option<TermClock>>);
 
 impl LeaderClock {
-    /// The timestamp for a command proposed now, by the leader of this term.
-    pub(crate) fn now_ms(&self, term: u64, clocks: Clocks) -> u64 {
+    /// The timestamp for a command proposed now, by the leader of this term. `None` without the state's clock. The term
+    /// begins with the first call.
+    pub(crate) fn now_ms(&self, term: u64, clocks: Clocks) -> Option<u64> {
         let mut clock = self.0.lock().unwrap_or_else(PoisonError::into_inner);
         let clock = match &mut *clock {
             Some(clock) if clock.term == term => clock,
+            // The caller is on a different thread, and has missed an election.
+            Some(clock) if clock.term > term => return None,
             outdated => outdated.insert(TermClock::start(term, clocks)),
         };
         if let Some(step_ms) = clock.step_of_wall_ms(clocks) {
@@ -46,20 +49,16 @@ impl LeaderClock {
         }
         clock.now_ms(clocks)
     }
-
-    /// The last term in which this server needed it.
-    #[cfg(feature = "sabotage")]
-    pub(crate) fn term(&self) -> Option<u64> {
-        self.0.lock().unwrap_or_else(PoisonError::into_inner).as_ref().map(|clock| clock.term)
-    }
 }
 
 /// The clock of one term.
 struct TermClock {
     term: u64,
-    /// What this clock showed at `set`.
-    set_ms: u64,
-    set: Instant,
+    /// What this clock showed at `started`.
+    started_ms: u64,
+    started: Instant,
+    /// Whether `started_ms` takes the state's clock into account.
+    knows_state: bool,
     /// The wall clock when it was last read, and when that was.
     wall_ms: u64,
     looked: Instant,
@@ -67,17 +66,18 @@ struct TermClock {
 
 impl TermClock {
     fn start(term: u64, clocks: Clocks) -> Self {
-        let Clocks { monotonic, wall_ms, state_ms } = clocks;
-        Self { term, set_ms: state_ms.max(wall_ms), set: monotonic, wall_ms, looked: monotonic }
+        let Clocks { monotonic, wall_ms, .. } = clocks;
+        #[cfg(feature = "sabotage")]
+        crate::inside::note_leadership(monotonic);
+        Self { term, started_ms: wall_ms, started: monotonic, knows_state: false, wall_ms, looked: monotonic }
     }
 
-    fn now_ms(&mut self, clocks: Clocks) -> u64 {
-        let now_ms = after(self.set_ms, clocks.monotonic.saturating_duration_since(self.set));
-        if clocks.state_ms <= now_ms {
-            return now_ms;
+    fn now_ms(&mut self, clocks: Clocks) -> Option<u64> {
+        let state_ms = clocks.state_ms?;
+        if !self.knows_state {
+            (self.started_ms, self.knows_state) = (self.started_ms.max(state_ms), true);
         }
-        (self.set_ms, self.set) = (clocks.state_ms, clocks.monotonic);
-        clocks.state_ms
+        Some(after(self.started_ms, clocks.monotonic.saturating_duration_since(self.started)))
     }
 
     /// How far the wall clock was stepped since it was last read, if it was.
@@ -103,19 +103,19 @@ mod tests {
 
     /// What the clocks show this long after the start of a test.
     fn clocks(start: Instant, passed_ms: u64, wall_ms: u64, state_ms: u64) -> Clocks {
-        Clocks { monotonic: start + Duration::from_millis(passed_ms), wall_ms, state_ms }
+        Clocks { monotonic: start + Duration::from_millis(passed_ms), wall_ms, state_ms: Some(state_ms) }
     }
 
     #[test]
     fn a_term_starts_at_the_later_clock_and_advances_evenly() {
         let start = Instant::now();
         let leader = LeaderClock::default();
-        assert_eq!(leader.now_ms(1, clocks(start, 0, WALL_MS, 5)), WALL_MS);
-        assert_eq!(leader.now_ms(1, clocks(start, 40, WALL_MS + 40, WALL_MS)), WALL_MS + 40);
+        assert_eq!(leader.now_ms(1, clocks(start, 0, WALL_MS, 5)), Some(WALL_MS));
+        assert_eq!(leader.now_ms(1, clocks(start, 40, WALL_MS + 40, WALL_MS)), Some(WALL_MS + 40));
         // The state's clock is an hour ahead. A new term continues from there instead of standing still.
         let ahead_ms = WALL_MS + HOUR_MS;
-        assert_eq!(leader.now_ms(2, clocks(start, 50, WALL_MS + 50, ahead_ms)), ahead_ms);
-        assert_eq!(leader.now_ms(2, clocks(start, 5_050, WALL_MS + 5_050, ahead_ms)), ahead_ms + 5_000);
+        assert_eq!(leader.now_ms(2, clocks(start, 50, WALL_MS + 50, ahead_ms)), Some(ahead_ms));
+        assert_eq!(leader.now_ms(2, clocks(start, 5_050, WALL_MS + 5_050, ahead_ms)), Some(ahead_ms + 5_000));
     }
 
     #[test]
@@ -125,19 +125,18 @@ mod tests {
             let wall = |passed_ms: u64| (WALL_MS + passed_ms).saturating_add_signed(step_ms);
             let mut clock = TermClock::start(1, clocks(start, 0, WALL_MS, 0));
             let stepped = clocks(start, 300, wall(300), WALL_MS);
-            assert_eq!((clock.now_ms(stepped), clock.step_of_wall_ms(stepped)), (WALL_MS + 300, Some(step_ms)));
+            assert_eq!((clock.now_ms(stepped), clock.step_of_wall_ms(stepped)), (Some(WALL_MS + 300), Some(step_ms)));
             let later = clocks(start, 60_000, wall(60_000), WALL_MS + 300);
-            assert_eq!((clock.now_ms(later), clock.step_of_wall_ms(later)), (WALL_MS + 60_000, None));
+            assert_eq!((clock.now_ms(later), clock.step_of_wall_ms(later)), (Some(WALL_MS + 60_000), None));
         }
     }
 
     #[test]
-    fn late_entries_of_earlier_terms_do_not_stop_the_clock() {
-        let start = Instant::now();
-        let mut clock = TermClock::start(2, clocks(start, 0, WALL_MS, 0));
+    fn the_time_in_which_a_new_leader_catches_up_counts() {
+        let (start, leader) = (Instant::now(), LeaderClock::default());
+        assert_eq!(leader.now_ms(2, Clocks { state_ms: None, ..clocks(start, 0, WALL_MS, 0) }), None);
         let ahead_ms = WALL_MS + HOUR_MS;
-        assert_eq!(clock.now_ms(clocks(start, 10, WALL_MS + 10, ahead_ms)), ahead_ms);
-        assert_eq!(clock.now_ms(clocks(start, 510, WALL_MS + 510, ahead_ms)), ahead_ms + 500);
+        assert_eq!(leader.now_ms(2, clocks(start, 900, WALL_MS + 900, ahead_ms)), Some(ahead_ms + 900));
     }
 
     #[test]

@@ -1,5 +1,6 @@
 //! Carries out what [`formation`](super::formation) decides: asks the founders, and writes the first membership.
 
+use std::sync::atomic::{AtomicBool, Ordering};
 use std::sync::{Arc, Mutex, PoisonError};
 use std::time::Duration;
 
@@ -32,12 +33,13 @@ pub(super) struct Founding {
     is_id_fixed: bool,
     cluster: Arc<ClusterId>,
     agreement: Mutex<Agreement>,
+    has_formed: AtomicBool,
 }
 
 impl Founding {
     pub(super) fn new(config: &Config, cluster: Arc<ClusterId>) -> Self {
         let is_id_fixed = config.consensus.as_ref().is_some_and(|consensus| consensus.is_id_fixed);
-        Self { own: config.id, is_id_fixed, cluster, agreement: Mutex::default() }
+        Self { own: config.id, is_id_fixed, cluster, agreement: Mutex::default(), has_formed: AtomicBool::new(false) }
     }
 
     /// Whether this server takes part in forming a cluster of these.
@@ -112,7 +114,12 @@ impl Founding {
         let member = |server: &Server| Member { name: server.name.clone(), address: server.address.to_string() };
         let members = founders.servers().iter().map(|server| (server.id, member(server))).collect();
         match node.form(members).await {
-            Ok(()) | Err(BootstrapError::AlreadyMember) => info!(servers = ids.len(), "formed a new cluster"),
+            Ok(()) | Err(BootstrapError::AlreadyMember) => {
+                // Its log may show that a moment later, and until then it tries again.
+                if !self.has_formed.swap(true, Ordering::Relaxed) {
+                    info!(servers = ids.len(), "formed a new cluster");
+                }
+            }
             Err(error) => error!(%error, "forming the cluster failed; restart this server to try again"),
         }
         true

@@ -128,6 +128,8 @@ pub(crate) async fn run(node: Handle, consensus: Consensus<Replicated>, duties: 
 /// Runs the duties until dropped, or until the server has stopped.
 async fn lead(leader: Leader, duties: &[Arc<dyn Duty>]) {
     let elected = Instant::now();
+    // Starts the term's clock now, not at the first command: nothing else may happen before a lock delay ends.
+    let _ = leader.node.timestamp(&leader.consensus);
     while let Err(error) = leader.consensus.read_index().await {
         if matches!(error, ReadError::Stopped { .. }) {
             return;
@@ -137,8 +139,6 @@ async fn lead(leader: Leader, duties: &[Arc<dyn Duty>]) {
     }
     leader.node.metrics().barriers.increment();
     leader.node.metrics().barrier_time.record_duration(elected.elapsed());
-    // Starts the term's clock now, not at the first command: nothing else may happen before a lock delay ends.
-    let _ = leader.node.command_time_ms(&leader.consensus);
     leader.node.shared().sessions.start();
     let node = leader.node.clone();
     leader.node.host().offload(move || node.shared().sessions.notice_all(&node.shared().published)).await;

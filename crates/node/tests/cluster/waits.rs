@@ -1,10 +1,11 @@
-//! Questions that wait for a change, on a client agent.
+//! Questions that wait for a change.
 
 use std::time::Duration;
 
 use futures_util::future::join_all;
 use quorate_base::memory_network::Weather;
 use quorate_node::{Answer, Ask, Consistency, Question};
+use quorate_state::{KeyOperation, KeyVerb, Operation};
 
 use crate::world::*;
 
@@ -103,4 +104,24 @@ async fn a_stale_answer_is_never_older_than_the_one_that_its_client_has() {
     // The client moves to the server that is cut off, which ends all waits when it misses its leader.
     let moved = world.ask(follower, newer(stale, seen, LONG)).await;
     assert!(moved.is_err(), "{moved:?}");
+}
+
+#[tokio::test(start_paused = true)]
+async fn a_key_that_came_and_went_in_one_batch_is_news_to_a_client_that_saw_it_elsewhere() {
+    let world = World::start().await;
+    let [leader, follower, other] = world.roles();
+    let keys = || now(Question::Keys("a".into()), Consistency::STALE);
+    let index_at = async |node| world.ask(node, keys()).await.unwrap().answer.index;
+    // The follower goes on following the question after this wait.
+    world.ask(follower, newer(keys(), index_at(follower).await, Duration::from_millis(1))).await.unwrap();
+    world.cut(follower, &[leader, other]);
+    // The first entry may already be on its way alone.
+    world.write(leader, "b", "1").await.unwrap();
+    world.write(leader, "a", "1").await.unwrap();
+    let seen = index_at(leader).await;
+    world.propose(leader, Operation::Key(KeyOperation { key: "a".into(), verb: KeyVerb::Delete })).await;
+    world.mend();
+    until("the follower has caught up", async || index_at(follower).await > seen).await;
+    let (answered, waited) = timed(world.ask(follower, newer(keys(), seen, LONG))).await;
+    assert!(answered.unwrap().answer.index > seen && waited.is_zero(), "{waited:?}");
 }
