@@ -17,9 +17,9 @@ use crate::machine::{KeptCluster, Machine, Running, empty_disk};
 use crate::properties::EndedServer;
 use crate::settings;
 
-/// The most servers that a cluster grows to.
+/// The maximum number of servers that a cluster grows to.
 const SERVERS_MAX: usize = 5;
-/// How long a node that stops in order waits for others.
+/// How long a node that stops gracefully waits for others.
 const GRACE: Duration = Duration::from_secs(5);
 
 /// A cluster.
@@ -41,8 +41,8 @@ pub struct Cluster {
 }
 
 impl Cluster {
-    /// A cluster of machines that are not running yet: so many founders and client agents, and perhaps some servers for
-    /// later.
+    /// A cluster of machines that are not running yet: the given number of founders and client agents, and perhaps some
+    /// servers for later.
     pub fn new(seed: u64, founders: usize, clients: usize) -> Self {
         let later = fastrand::Rng::with_seed(seed).usize(..=SERVERS_MAX.saturating_sub(founders) / 2) * 2;
         let servers = founders + later;
@@ -64,7 +64,7 @@ impl Cluster {
         self.machines.iter().filter(|machine| machine.is_server)
     }
 
-    /// Starts all machines that are there from the beginning.
+    /// Starts the initial machines.
     pub async fn begin(&mut self) -> Result<(), String> {
         for position in 0..self.machines.len() {
             if position < self.founders || !self.machines[position].is_server {
@@ -133,7 +133,7 @@ impl Cluster {
         self.network.switch_on(self.machines[position].address, Arc::new(AtomicBool::new(true)));
     }
 
-    /// Has a node stop in order, or even leave its cluster. Its machine is off afterwards.
+    /// Makes a node stop gracefully, or even leave its cluster. Its machine is off afterwards.
     pub fn stop(&mut self, position: usize, leaves: bool) {
         self.disturb();
         let Some(Running { life, node, others }) = &mut self.machines[position].running else { return };
@@ -150,7 +150,7 @@ impl Cluster {
         });
     }
 
-    /// Replaces a machine by an empty one, unless too many others would have to make up for it.
+    /// Replaces a machine with an empty one, unless the cluster can't afford to lose it.
     pub async fn replace(&mut self, position: usize) {
         if !self.can_lose(position) {
             return;
@@ -164,8 +164,8 @@ impl Cluster {
         machine.is_replacement = true;
     }
 
-    /// Whether the other servers that are running are a majority of every membership that is in force or about to be. Nobody
-    /// promises that a cluster survives the loss of half of its voters.
+    /// Whether the other servers that are running are a majority of every membership that is in force or about to be.
+    /// Nobody promises that a cluster survives the loss of half of its voters.
     fn can_lose(&self, position: usize) -> bool {
         let lost = &self.machines[position];
         let running = || self.servers().filter(|server| server.node().is_some());

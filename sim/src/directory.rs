@@ -71,7 +71,7 @@ impl Node {
             tokio::select! {
                 biased;
                 result = &mut work => drop(sender.send(result)),
-                // Nobody waits any more.
+                // Nobody is waiting any more.
                 () = sender.closed() => {}
             }
         });

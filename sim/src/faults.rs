@@ -1,5 +1,5 @@
-//! What can be wrong with machines and the network between them. The cluster notes when that changes, because progress is
-//! expected of it only some time later.
+//! What can go wrong with machines and the network between them. The cluster notes when that changes, because progress
+//! is expected of it only some time later.
 
 use std::time::Duration;
 
@@ -61,7 +61,7 @@ impl Cluster {
         self.disturb();
     }
 
-    /// Has all processes of a machine stand still for a while.
+    /// Freezes all processes on a machine for a while.
     pub fn freeze(&mut self, position: usize, time: Duration) {
         let machine = &mut self.machines[position];
         if let Some(life) = machine.life().filter(|life| !life.is_frozen()) {
@@ -88,7 +88,7 @@ impl Cluster {
         }
     }
 
-    /// Mends all cuts.
+    /// Heals all partitions.
     pub fn mend(&mut self) {
         if std::mem::take(&mut self.is_divided) {
             self.network.mend();
@@ -96,7 +96,7 @@ impl Cluster {
         }
     }
 
-    /// Changes the weather.
+    /// Changes the network conditions.
     pub fn set_weather(&mut self, weather: Weather) {
         if self.weather != weather {
             self.weather = weather;
@@ -110,14 +110,14 @@ impl Cluster {
         !self.network.is_cut_either_way(one.address, other.address)
     }
 
-    /// Whether a machine reaches no other server that runs.
+    /// Whether the machine is cut off from all other running servers.
     pub fn is_cut_off(&self, machine: &Machine) -> bool {
         let mut others = self.servers().filter(|other| other.id != machine.id && other.node().is_some());
         !others.any(|other| self.are_connected(machine, other))
     }
 
-    /// Whether clients can expect progress: the weather is fair, and enough servers are well and reach each other. They
-    /// are a majority of the voters, whichever server is asked who votes.
+    /// Whether clients can expect progress: network conditions are good, and enough servers are healthy and reach each
+    /// other. They are a majority of the voters, whichever server is asked who votes.
     pub fn has_majority(&self) -> bool {
         let well: Vec<&Machine> = self.servers().filter(|server| server.is_well()).collect();
         let statuses: Vec<_> = self.servers().filter_map(|server| Some(server.node()?.status())).collect();
@@ -128,7 +128,7 @@ impl Cluster {
             let mut memberships = statuses.iter().map(voters).filter(|voters| !voters.is_empty());
             let is_founded =
                 statuses.iter().any(|status| !status.servers.is_empty() && group.iter().any(|it| it.id == status.id));
-            // Those that have nothing of a cluster yet need all its founders.
+            // Servers without any cluster state need all the founders.
             (is_founded
                 || self.machines[..self.founders].iter().all(|founder| group.iter().any(|it| it.id == founder.id)))
                 && memberships.all(|voters| voters.iter().filter(is_in_group).count() > voters.len() / 2)

@@ -66,7 +66,7 @@ impl Life {
         self.wall.skew_ms.fetch_add(by_ms, Ordering::Relaxed);
     }
 
-    /// How long something takes that lasts this long by the machine's own clock.
+    /// Converts a duration on the machine's own clock to simulated time.
     pub fn by_its_clock(&self, ms: u64) -> u64 {
         ms * 100 / self.clock_rate
     }
@@ -86,7 +86,7 @@ impl Life {
         lock(&self.scheduler.frozen).is_some()
     }
 
-    /// Has all tasks wait for a while, as if the processes were stopped. Their sockets stay open.
+    /// Suspends all tasks for a while, as if the processes were stopped. Their sockets stay open.
     #[allow(clippy::disallowed_methods, reason = "the machine's own tasks are frozen")]
     pub fn freeze(&self, time: Duration) {
         lock(&self.scheduler.frozen).get_or_insert_default();
@@ -140,7 +140,7 @@ impl Random for SeededRandom {
 /// Decides when the tasks of a machine run.
 struct Scheduler {
     alive: Arc<AtomicBool>,
-    /// While the machine is frozen: whom to wake when it continues.
+    /// While the machine is frozen: the tasks to wake when it resumes.
     frozen: Mutex<Option<Vec<Waker>>>,
     disk_delay_ms_max: AtomicU64,
     random: Mutex<fastrand::Rng>,
@@ -186,7 +186,7 @@ impl Spawn for Tasks {
         let task = tokio::spawn(Scheduled { scheduler: self.0.clone(), task });
         let mut handles = lock(&self.0.handles);
         if handles.len() == handles.capacity() {
-            // Those of finished tasks make room.
+            // Drop the handles of finished tasks.
             handles.retain(|handle| !handle.is_finished());
         }
         handles.push(task.abort_handle());
@@ -204,7 +204,7 @@ impl Spawn for Tasks {
     }
 }
 
-/// A task that runs when its machine lets it, and never again once that has no power.
+/// A task that runs when its machine lets it, and never again once the machine loses power.
 struct Scheduled {
     scheduler: Arc<Scheduler>,
     task: Task,

@@ -1,7 +1,8 @@
 //! A whole cluster in one thread, driven by one seed: network, disk, clock and checkers.
 //!
-//! The machines run the real nodes, with their gossip and their connections. Only the implementations of `base`'s traits
-//! and tokio's clock differ from a real cluster. That clock is paused, and jumps ahead whenever everything is idle.
+//! The machines run the real nodes, with their gossip and their connections. Only the implementations of `base`'s
+//! traits and tokio's clock differ from a real cluster. That clock is paused, and jumps ahead whenever everything is
+//! idle.
 
 pub mod clients;
 pub mod cluster;

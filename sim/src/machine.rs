@@ -1,4 +1,4 @@
-//! A simulated machine, and what of it outlives its crashes.
+//! A simulated machine, and the state that survives its crashes.
 
 use std::io;
 use std::net::{IpAddr, Ipv4Addr};
@@ -41,13 +41,13 @@ pub struct Machine {
     /// Its disk.
     pub disk: MemoryDisk,
     pub(crate) address: IpAddr,
-    /// Whether the disk is as it should be.
+    /// Whether the disk is healthy.
     pub(crate) is_disk_sound: bool,
     /// When it continues, if it was frozen.
     pub(crate) thaws_at: Option<Instant>,
     /// How many times longer its elections take than they should.
     pub(crate) patience: u64,
-    /// Whether it has taken the place of a machine that was there before.
+    /// Whether it replaced an earlier machine.
     pub(crate) is_replacement: bool,
     /// The cluster that it belongs to.
     pub(crate) cluster: KeptCluster,
@@ -95,12 +95,12 @@ impl Machine {
         self.running.as_ref().map(|running| &running.life)
     }
 
-    /// How often the machine was started.
+    /// How many times the machine was started.
     pub fn starts(&self) -> u64 {
         self.starts
     }
 
-    /// Whether the node can do its work, as far as the machine matters.
+    /// Whether the node can do its work, as far as the machine is concerned.
     pub fn is_well(&self) -> bool {
         let is_running = self
             .running

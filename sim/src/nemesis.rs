@@ -1,8 +1,8 @@
 //! Injects faults, chosen by the seed: crashes, power failures, partitions, bad weather, failing, full and slow disks,
 //! frozen processes, stepped clocks, and operators who replace machines. At the end it repairs everything.
 //!
-//! Each run has only some kinds of faults, so that rare ones meet in all combinations. Now and then the nemesis stands
-//! back and lets the present faults last, because a cluster must make progress with them, too.
+//! Each run has only some kinds of faults, so that rare ones meet in all combinations. Now and then the nemesis pauses
+//! and lets the current faults persist, because a cluster must make progress with them, too.
 
 use std::time::Duration;
 
@@ -18,7 +18,7 @@ pub struct Nemesis {
     random: fastrand::Rng,
     /// What it may do in this run, each as often as its weight says.
     acts: Vec<Act>,
-    /// Until when it lets the present faults last.
+    /// Until when it lets the current faults persist.
     rests_until: Instant,
 }
 
@@ -42,7 +42,7 @@ enum Act {
     Start,
 }
 
-/// How often it does what harms, in comparison.
+/// The relative weights of the faults.
 const HARM: [(Act, usize); 10] = [
     (Act::LosePower, 2),
     (Act::BreakDisk, 7),
@@ -56,7 +56,7 @@ const HARM: [(Act, usize); 10] = [
     (Act::Replace, 1),
 ];
 
-/// How often it does what helps.
+/// The relative weights of the repairs.
 const HELP: [(Act, usize); 5] =
     [(Act::Rest, 2), (Act::RepairDisk, 4), (Act::Mend, 5), (Act::ImproveWeather, 1), (Act::Start, 16)];
 
@@ -70,7 +70,7 @@ const ROOM_ON_FULL_DISK_BYTES: u64 = 256 << 10;
 const DISK_DELAY_MS_MAX: u64 = 300;
 /// How long a machine may be frozen, in milliseconds.
 const FROZEN_MS: std::ops::Range<u64> = 100..5_000;
-/// How long the nemesis may stand back, in milliseconds.
+/// How long the nemesis may pause, in milliseconds.
 const REST_MS: std::ops::Range<u64> = 1_000..4_000;
 /// The largest step of a clock, in milliseconds. No time zone or dead mainboard battery causes a larger one.
 const CLOCK_STEP_MS_MAX: i64 = 5 * 3_600_000;

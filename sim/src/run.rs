@@ -162,12 +162,12 @@ impl Run {
         writers
     }
 
-    /// The way to the cluster for one more client.
+    /// A router for one more client.
     fn router(&mut self) -> Router {
         Router::new(self.directory.clone(), self.accounts.clone(), self.random.u64(..))
     }
 
-    /// What there is to see of a server; `None` if it is not running.
+    /// The observable state of a server; `None` if it is not running.
     fn look(&mut self, position: usize) -> Option<ServerView> {
         let machine = &self.cluster.machines[position];
         let node = machine.node()?;
@@ -216,7 +216,8 @@ impl Run {
         let ended = timeout(RECOVERY, async { while writers.join_next().await.is_some() {} }).await;
         ended.map_err(|_| violation("recovery", "a client got no answer although all faults were repaired"))?;
         self.wait_until(RECOVERY, Self::agrees, "the servers don't agree").await?;
-        // Watchers look for a server from time to time, and need an answer from it. A restore would tell them what they have missed.
+        // Watchers look for a server from time to time, and need an answer from it. A restore would show them what they
+        // have missed.
         sleep(Duration::from_secs(2)).await;
         self.check(true)?;
         let restored = timeout(TIDYING, clients::restore_everything(self.router())).await;
@@ -230,7 +231,7 @@ impl Run {
         self.check(true)
     }
 
-    /// Waits until something is so, and keeps checking.
+    /// Waits until a condition holds, and keeps checking.
     async fn wait_until(
         &mut self,
         limit: Duration,

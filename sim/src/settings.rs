@@ -17,7 +17,7 @@ use crate::machine::Machine;
 const SEGMENT_BYTES: u64 = 256 << 10;
 /// How much log there is between snapshots, small enough that a run takes several.
 const SNAPSHOT_AFTER_BYTES: u64 = 128 << 10;
-/// How long a server must be as it is before autopilot adds or removes its vote.
+/// How long a server must be stable before autopilot adds or removes its vote.
 const STABILIZATION: Duration = Duration::from_secs(1);
 
 /// Where servers listen for other nodes, and all nodes for gossip.

@@ -1,4 +1,4 @@
-//! Ways in which a network can fall apart, as the directions that are cut.
+//! Ways in which a network can be partitioned, as the directions that are cut.
 
 /// Which machines still reach which others.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -21,7 +21,7 @@ impl Topology {
     /// All of them.
     pub const ALL: [Self; 6] = [Self::Isolated, Self::Mute, Self::Deaf, Self::OneWay, Self::Bridge, Self::Leaves];
 
-    /// The directions that are cut, each from one machine to another. The order of `machines` says who has which part.
+    /// The directions that are cut, each from one machine to another. The order of `machines` assigns their roles.
     pub fn cuts(self, machines: &[usize]) -> Vec<(usize, usize)> {
         let Some((first, others)) = machines.split_first() else { return Vec::new() };
         let outgoing = others.iter().map(|other| (*first, *other));

@@ -46,12 +46,12 @@ struct Inner {
     catalog: Arc<dyn Catalog>,
     runner: Runner,
     store: Option<Store>,
-    /// Cancels each run that is under way. At most [`Settings::commands_max`] and [`Settings::connections_max`], plus one for
-    /// each alias of a different node and those that are being cancelled.
+    /// Cancels each run that is under way. At most [`Settings::commands_max`] and [`Settings::connections_max`], plus
+    /// one for each alias of a different node and those that are being cancelled.
     cancels: Mutex<HashMap<u64, oneshot::Sender<()>>>,
     /// Wakes the task that sleeps until the next deadline when there is an earlier one.
     wake_driver: Notify,
-    /// The deadline that it sleeps until, in the machine's milliseconds.
+    /// The deadline that this task sleeps until, in the machine's milliseconds.
     driver_sleeps_until: AtomicU64,
     wake_sync: Notify,
     /// Its one permit is held while the catalog is written to.
@@ -64,14 +64,14 @@ struct Inner {
 /// What the agent has seen of its node in the catalog.
 #[derive(Clone, Copy, Debug, Default)]
 struct Seen {
-    /// It knows all changes up to this index: they are its own, or it has compared all entries since.
+    /// The agent knows all changes up to this index: they are its own, or it has compared all entries since.
     index: Index,
     /// Whether it is changing the node now.
     is_writing: bool,
 }
 
-/// The most checks that a request may register with a service. Each is a file that is synced before the answer, which takes
-/// some seconds for this many. More can be registered one by one.
+/// The most checks that a request may register with a service. Each is a file that is synced before the answer, which
+/// takes some seconds for this many. More can be registered one by one.
 const CHECKS_OF_SERVICE_MAX: usize = 1_024;
 
 /// The names of definitions that were refused, and why.
@@ -81,9 +81,9 @@ impl Agent {
     /// Starts an agent: restores what clients had registered, registers what files define (which takes precedence), and
     /// keeps the catalog up to date from then on.
     ///
-    /// Checks run on `runs_host`, which differs from `host` only in its tasks: they have a thread of their own, so they delay
-    /// nothing else. From the first run on, the agent's deadlines and comparisons with the catalog are handled there as well;
-    /// until then, nothing is started there.
+    /// Checks run on `runs_host`, which differs from `host` only in its tasks: they have a thread of their own, so they
+    /// delay nothing else. From the first run on, the agent's deadlines and comparisons with the catalog are handled
+    /// there as well; until then, nothing is started there.
     pub fn start(
         settings: Settings,
         host: Host,
@@ -147,7 +147,7 @@ impl Agent {
         self.act(|machine, _| machine.set_settings(settings));
     }
 
-    /// What ends scripts if this program is killed; none without [`Settings::is_guarded`].
+    /// The guard that kills scripts if this program is killed; none without [`Settings::is_guarded`].
     pub fn guard(&self) -> Option<Arc<Guard>> {
         self.inner.runner.guard()
     }
@@ -276,8 +276,8 @@ impl Agent {
         self.keep(&StoreKey::Check(check.id.as_str().into()), record)
     }
 
-    /// Makes these the only definitions from configuration files, at the start and at a reload. What is the same goes on
-    /// undisturbed.
+    /// Makes these the only definitions from configuration files, at startup and on reload. Unchanged ones are not
+    /// disturbed.
     pub fn replace_files(&self, services: Vec<ServiceDefinition>, checks: Vec<CheckDefinition>) -> Refused {
         self.act(|machine, now| machine.replace_files(now, services, checks)).0
     }
@@ -291,8 +291,8 @@ impl Agent {
         self.machine().refusal_of_files(services, checks)
     }
 
-    /// Waits for the writes to the catalog that are under way, and makes no more. An agent that leaves would otherwise register its
-    /// node again as soon as the leader has removed it.
+    /// Waits for the writes to the catalog that are under way, and makes no more. An agent that leaves would otherwise
+    /// register its node again as soon as the leader has removed it.
     pub async fn stop_syncing(&self) {
         /// A write that takes longer has found no server.
         const PATIENCE: std::time::Duration = std::time::Duration::from_secs(1);
@@ -342,7 +342,7 @@ impl Agent {
     }
 
     fn machine(&self) -> MutexGuard<'_, Machine> {
-        // It is consistent between its methods, so a panic elsewhere does no harm.
+        // The state is consistent between method calls, so a panic elsewhere does no harm.
         self.inner.machine.lock().unwrap_or_else(PoisonError::into_inner)
     }
 

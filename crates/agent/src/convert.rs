@@ -53,7 +53,8 @@ fn id_of(body: &api::ServiceDefinition) -> &str {
     if body.id.is_empty() { &body.name } else { &body.id }
 }
 
-/// The checks of a service as separate checks, with the ids and names that Consul gives them. An empty `Check` is ignored.
+/// The checks of a service as separate checks, with the ids and names that Consul gives them. An empty `Check` is
+/// ignored.
 pub(crate) fn checks_of(body: &api::ServiceDefinition) -> Vec<api::AgentCheckDefinition> {
     let id = id_of(body);
     let first = body.check.iter().filter(|check| **check != Default::default());
@@ -73,7 +74,8 @@ pub(crate) fn checks_of(body: &api::ServiceDefinition) -> Vec<api::AgentCheckDef
     given.into_iter().enumerate().map(named).collect()
 }
 
-/// As part of a service, a check without an interval or time-out shows none; a separate one shows `0s`. So does Consul.
+/// As part of a service, a check without an interval or time-out shows none; a separate one shows `0s`. Consul does the
+/// same.
 pub(crate) fn show_as_of_service(check: &mut CheckDefinition) {
     for text in [&mut check.interval_text, &mut check.timeout_text] {
         if text == "0s" {

@@ -126,7 +126,7 @@ pub struct Script {
 /// How certificates are verified.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub struct Tls {
-    /// The name to expect in the certificate; empty for that of the address.
+    /// The name to expect in the certificate; empty to use the host in the address.
     pub server_name: String,
     /// Whether to accept any certificate.
     pub skip_verify: bool,

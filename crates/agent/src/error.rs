@@ -40,7 +40,8 @@ pub enum AgentError {
     /// The limit is reached.
     #[error("there are {0} already, which is the limit")]
     TooMany(usize),
-    /// The registration could not be written to disk. It is in effect, but lost if the agent stops before a retry succeeds.
+    /// The registration could not be written to disk. It is in effect, but lost if the agent stops before a retry
+    /// succeeds.
     #[error("it is in effect but could not be written to disk: {0}")]
     NotKept(String),
 }

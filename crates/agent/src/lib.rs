@@ -1,17 +1,18 @@
 //! Registers the services of this host, runs their checks, and keeps the catalog up to date.
 //!
-//! The core is the [`machine`]: the local state, which takes events and returns effects. It has no task, socket,
-//! file, clock or randomness. [`Agent`] holds it behind one lock. One task sleeps until the machine's next deadline, one
-//! writes changes to the catalog ([`catalog`]), one writes files ([`store`]), and each *run* of a check is a task of its own
-//! ([`run`]). The number of runs is bounded by [`Settings::commands_max`] and [`Settings::connections_max`]. An alias of a
-//! different node has a task that waits for changes there. A check that is not running costs one entry in a table.
+//! The core is the [`machine`]: the local state, which takes events and returns effects. It has no task, socket, file,
+//! clock or randomness. [`Agent`] holds it behind one lock. One task sleeps until the machine's next deadline, one
+//! writes changes to the catalog ([`catalog`]), one writes files ([`store`]), and each *run* of a check is a task of
+//! its own ([`run`]). The number of runs is bounded by [`Settings::commands_max`] and [`Settings::connections_max`]. An
+//! alias of a different node has a task that waits for changes there. A check that is not running costs one entry in a
+//! table.
 //!
 //! **Invariants**
 //! - A check has at most one run at a time, and the next one is due an interval after it ended.
 //! - A run ends at its time-out, whatever it does. A script that is cut off ends with all its descendants.
 //! - The agent never writes entries of other nodes, nor those of this node that are listed in [`Settings::protected`].
-//! - A registration is on disk before its request is answered, and a report to a TTL check survives a kill. This does not
-//!   apply to an agent without a directory.
+//! - A registration is on disk before its request is answered, and a report to a TTL check survives a kill. This does
+//!   not apply to an agent without a directory.
 
 mod agent;
 pub mod catalog;

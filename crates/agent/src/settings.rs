@@ -15,38 +15,40 @@ pub struct Settings {
     pub protected: Vec<String>,
     /// Where registrations and the reports of TTL checks are stored; with `None` they don't survive a restart.
     pub directory: Option<PathBuf>,
-    /// Whether scripts may be registered through the API as well. If other machines can reach the API, this lets them run
-    /// commands here.
+    /// Whether scripts may be registered through the API as well. If other machines can reach the API, this lets them
+    /// run commands here.
     pub enable_script_checks: bool,
     /// Whether scripts from configuration files are allowed.
     pub enable_local_script_checks: bool,
     /// Whether scripts end if the agent is killed: those of checks, and others that are started with
     /// [`Agent::guard`](crate::Agent::guard). This takes a small process, for which the program must call
-    /// [`guard_scripts`](crate::run::guard_scripts) when its first argument is [`GUARD_COMMAND`](crate::run::GUARD_COMMAND).
+    /// [`guard_scripts`](crate::run::guard_scripts) when its first argument is
+    /// [`GUARD_COMMAND`](crate::run::GUARD_COMMAND).
     pub is_guarded: bool,
-    /// How long the catalog may lag behind if only the output of a check changes; 5 min by default, 0 for no delay. Each
-    /// update is a write to the servers' log, so short delays cost a lot if many checks print the time.
+    /// How long the catalog may lag behind if only the output of a check changes; 5 min by default, 0 for no delay.
+    /// Each update is a write to the servers' log, so short delays cost a lot if many checks print the time.
     pub check_update_interval: Duration,
     /// Whether to discard the output of checks.
     pub discard_check_output: bool,
     /// How many bytes of a run's output are kept; 4 KiB by default. The definition of a check may override this.
     pub check_output_bytes_max: usize,
-    /// How often all entries are compared with the catalog, and unknown ones removed there; a minute by default. In a pool of more than
-    /// 128 members it is less often. A random part of it is added each time, so that agents don't all do this together.
+    /// How often all entries are compared with the catalog, and unknown ones removed there; a minute by default. In a
+    /// pool of more than 128 members the interval is longer. Random jitter is added each time, so that agents don't all
+    /// do this together.
     pub full_sync_interval: Duration,
-    /// How many runs that start commands (scripts, containers, systemd units) may be under way together; a quarter of them are
-    /// for runs that take less than a second. The others wait for their turn. Too few delay checks, too many exhaust
-    /// processes, files (about three each) and memory.
+    /// How many runs that start commands (scripts, containers, systemd units) may be active concurrently; a quarter of
+    /// them are for runs that take less than a second. The others wait for their turn. Too few delay checks, too many
+    /// exhaust processes, files (about three each) and memory.
     pub commands_max: usize,
-    /// The same for runs that open connections. A hundred targets a second that hang take a thousand places at a time-out of
-    /// 10 s; too many exhaust files (one or two each).
+    /// The same for runs that open connections. A hundred targets a second that hang take a thousand slots at a
+    /// time-out of 10 s; too many exhaust files (one or two each).
     pub connections_max: usize,
     /// The shortest interval of a check; shorter ones are raised to this. 1 s, as in Consul.
     pub interval_min: Duration,
     /// The shortest time after which a critical service is deregistered; shorter ones are raised to this. 1 min, as in
     /// Consul.
     pub deregister_after_min: Duration,
-    /// The most services, and the most checks; further registrations are refused. Consul has no such bound.
+    /// The maximum number of services, and of checks; further registrations are refused. Consul has no such bound.
     pub entries_max: usize,
     /// The Unix socket of the Docker API.
     pub docker_socket: PathBuf,

@@ -13,7 +13,7 @@ use crate::wire::is_empty;
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(rename_all = "PascalCase", default)]
 pub struct KvPair<'a> {
-    /// How often the key's lock was acquired.
+    /// How many times the key's lock was acquired.
     pub lock_index: u64,
     /// The key. Invalid UTF-8 is shown as U+FFFD, as in Go.
     pub key: Cow<'a, str>,

@@ -38,7 +38,7 @@ pub struct RaftServer<'a> {
     pub voter: bool,
 }
 
-/// How autopilot looks after the servers. A setting that is missing has its default.
+/// The autopilot configuration. Missing settings take their defaults.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(rename = "api.AutopilotConfiguration", rename_all = "PascalCase", default)]
 pub struct AutopilotConfiguration<'a> {
@@ -54,11 +54,11 @@ pub struct AutopilotConfiguration<'a> {
     /// How long a new server must be healthy before it may vote.
     #[serde(deserialize_with = "readable_duration", serialize_with = "duration_text")]
     pub server_stabilization_time: GoDuration,
-    /// Of Consul Enterprise; kept and returned.
+    /// Consul Enterprise only; stored and returned.
     pub redundancy_zone_tag: Cow<'a, str>,
-    /// Of Consul Enterprise; kept and returned.
+    /// Consul Enterprise only; stored and returned.
     pub disable_upgrade_migration: bool,
-    /// Of Consul Enterprise; kept and returned.
+    /// Consul Enterprise only; stored and returned.
     pub upgrade_version_tag: Cow<'a, str>,
     /// The index of its creation.
     pub create_index: u64,
@@ -89,13 +89,13 @@ impl Default for AutopilotConfiguration<'_> {
 pub struct AutopilotHealth<'a> {
     /// Whether all servers are healthy. If not, the status is 429.
     pub healthy: bool,
-    /// How many more servers may fail without an end of writes.
+    /// How many more servers can fail without losing quorum.
     pub failure_tolerance: usize,
     /// The servers.
     pub servers: Vec<ServerHealth<'a>>,
 }
 
-/// How a server is, as the leader sees it.
+/// A server's health, as the leader sees it.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(rename_all = "PascalCase", default)]
 pub struct ServerHealth<'a> {
@@ -133,7 +133,7 @@ pub struct ServerHealth<'a> {
 pub struct AutopilotState<'a> {
     /// Whether all servers are healthy.
     pub healthy: bool,
-    /// How many more servers may fail without an end of writes.
+    /// How many more servers can fail without losing quorum.
     pub failure_tolerance: usize,
     /// The same; it differs in Consul Enterprise.
     pub optimistic_failure_tolerance: usize,

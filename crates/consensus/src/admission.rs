@@ -88,42 +88,43 @@ pub(crate) async fn reserve_room(log: &Log, bytes: u64, deadline: Instant) -> Op
 /// What a server knows about transfers of its own leadership.
 #[derive(Default)]
 pub(crate) struct Transfer {
-    /// The term in which the last one began, plus one; 0 if there was none.
+    /// The term in which the last transfer began, plus one; 0 if there was none.
     term: AtomicU64,
     under_way: watch::Sender<bool>,
 }
 
 impl Transfer {
-    /// Whether one began in this term. Then the leader's lease is over, because others may vote for the successor.
+    /// Whether a transfer began in this term. Then the leader's lease is over, because others may vote for the
+    /// successor.
     pub(crate) fn began_in(&self, term: u64) -> bool {
         self.term.load(Ordering::SeqCst) == term + 1
     }
 
-    /// Notes that one begins in this term.
+    /// Notes that a transfer begins in this term.
     pub(crate) fn begin_in(&self, term: u64) {
         self.term.store(term + 1, Ordering::SeqCst);
     }
 
-    /// Whether one is under way. Proposals wait for it.
+    /// Whether a transfer is in progress. Proposals wait for it.
     pub(crate) fn is_under_way(&self) -> bool {
         *self.under_way.borrow()
     }
 
-    /// Waits until none is under way, but not past `deadline`.
+    /// Waits until no transfer is in progress, but not past `deadline`.
     pub(crate) async fn settled(&self, deadline: Instant) {
         let mut under_way = self.under_way.subscribe();
-        // Whoever waits looks at the result, so it doesn't matter why the wait ended.
+        // The caller checks the result, so it doesn't matter why the wait ended.
         let _ = tokio::time::timeout_at(deadline, under_way.wait_for(|under_way| !under_way)).await;
     }
 
-    /// Begins one, unless one is under way already.
+    /// Begins a transfer, unless one is already in progress.
     pub(crate) fn begin(&self) -> Option<UnderWay<'_>> {
         let begun = self.under_way.send_if_modified(|under_way| !std::mem::replace(under_way, true));
         begun.then_some(UnderWay(self))
     }
 }
 
-/// A transfer that is under way until this is dropped.
+/// A transfer that is in progress until this is dropped.
 pub(crate) struct UnderWay<'a>(&'a Transfer);
 
 impl Drop for UnderWay<'_> {

@@ -24,8 +24,8 @@ pub trait Application: Send + 'static {
     /// unacceptable command gets an error as its response. One call has at most [`APPLY_BATCH_MAX`] commands.
     fn apply(&mut self, commands: Commands<'_, Self::Command>, responses: &mut Vec<Self::Response>);
 
-    /// Applies commands like [`Application::apply`], but during startup: nobody waits for responses, and nobody reads
-    /// the state until [`Application::end_replay`].
+    /// Applies commands like [`Application::apply`], but during startup: nobody is waiting for responses, and nobody
+    /// reads the state until [`Application::end_replay`].
     fn replay(&mut self, commands: Commands<'_, Self::Command>) {
         self.apply(commands, &mut Vec::new());
     }
@@ -53,8 +53,8 @@ pub struct UnreadableCommand(
     pub String,
 );
 
-/// The most commands in one call of [`Application::apply`]. During the replay of a long log, other tasks get a turn
-/// after each call.
+/// The maximum number of commands in one call of [`Application::apply`]. During the replay of a long log, other tasks
+/// get a turn after each call.
 pub const APPLY_BATCH_MAX: usize = 4096;
 
 /// A copy of the state that can be written out on any thread.

@@ -1,4 +1,4 @@
-//! Who wants to replace a leader that seems to be gone: see [`crate::succession`].
+//! The candidates to replace a leader that seems to be gone: see [`crate::succession`].
 
 use std::sync::{Mutex, PoisonError};
 use std::time::Duration;
@@ -11,10 +11,10 @@ use crate::protocol::{LogId, NodeId, Vote};
 /// How long a candidate counts after it last asked. One that has died must not keep the others waiting.
 const CANDIDACY: Duration = Duration::from_millis(150);
 
-/// Candidates in order: the log that must not lose an entry first, then the id.
+/// Orders candidates: the most up-to-date log first, then by id.
 pub(crate) type Rank = (Option<LogId>, NodeId);
 
-/// Who wants to replace a leader that seems to be gone.
+/// The candidates to replace a leader that seems to be gone.
 #[derive(Default)]
 pub(crate) struct Candidates {
     /// The leader that was last reported gone.
@@ -41,7 +41,7 @@ impl Candidates {
         self.reports.send_replace(Some(leader));
     }
 
-    /// Notes that somebody wants to replace `leader`.
+    /// Notes that a candidate wants to replace `leader`.
     pub(crate) fn note(&self, leader: Vote, rank: Rank) {
         let mut best = self.best.lock().unwrap_or_else(PoisonError::into_inner);
         let is_better =

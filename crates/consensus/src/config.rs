@@ -15,8 +15,8 @@ pub enum LogWriter {
     /// A separate thread writes and syncs. Whatever arrives during one sync shares the next one, and a disk that hangs
     /// blocks only writes.
     Thread,
-    /// The same without a thread of its own: each batch is work that the host does elsewhere. The simulator's host can
-    /// take its time for that, like a slow disk.
+    /// Like `Thread`, but the host runs each batch as offloaded work. The simulator's host can delay that work to model
+    /// a slow disk.
     Offload,
 }
 
@@ -26,8 +26,9 @@ pub struct Config {
     /// This server's identity. There is no sensible default, so [`Config::new`] asks for it.
     pub id: NodeId,
 
-    /// Whether the identity outlives the directory, as one in a configuration file does. An empty directory may then be one that
-    /// was lost with entries that the cluster counts on. So without a log, the server votes only in a cluster that is just founded.
+    /// Whether the identity outlives the directory, as one in a configuration file does. An empty directory may then be
+    /// one that was lost with entries that the cluster counts on. So without a log, the server votes only in a newly
+    /// bootstrapped cluster.
     pub is_id_fixed: bool,
 
     /// Where the log and the snapshots are kept. Created if absent, locked while in use. [`Config::new`] asks for it.
@@ -38,17 +39,16 @@ pub struct Config {
     /// message costs the leader its lease.
     pub heartbeat_ms: u64,
 
-    /// How long a follower that hears nothing from its leader still helps nobody else to replace it. About this is
-    /// what the end of a leader's process costs clients. Above
-    /// `heartbeat_ms` and below `election_ms_max`; typically ten round trips or more. Too short, and a busy leader is
-    /// replaced; too long, and clients wait for a new one. Below [`PROMISE_MS_MIN`](crate::PROMISE_MS_MIN) it must be
-    /// the same on all servers, or reads may be stale.
+    /// How long a follower refuses to help replace its leader after last hearing from it. This is roughly the outage
+    /// that clients see when the leader's process dies. Above `heartbeat_ms` and below `election_ms_max`; typically ten
+    /// round trips or more. Too short, and a busy leader is replaced; too long, and clients wait for a new one. Below
+    /// [`PROMISE_MS_MIN`](crate::PROMISE_MS_MIN) it must be the same on all servers, or reads may be stale.
     pub election_ms_min: u64,
 
     /// A follower starts an election by itself after a silence of this plus a wait drawn from `election_ms_min` to
-    /// `election_ms_max`. That takes the place of a leader that is cut off or frozen. A leader that no majority answers
-    /// gives up after `election_ms_max`. At least a few round trips above `election_ms_min`, typically twice that, or
-    /// two candidates keep splitting the vote.
+    /// `election_ms_max`. This replaces a leader that is cut off or frozen. A leader that no majority answers steps
+    /// down after `election_ms_max`. At least a few round trips above `election_ms_min`, typically twice that, or two
+    /// candidates keep splitting the vote.
     pub election_ms_max: u64,
 
     /// The size of a log file, which is preallocated. 64 KiB to 2 GiB, typically 64 MiB. The log frees space one file
@@ -76,12 +76,12 @@ pub struct Config {
     /// applied; large ones cost only memory.
     pub tail_bytes_max: usize,
 
-    /// The most proposals in progress at once; at least 1. Any more are refused as overloaded. Small values refuse
-    /// bursts; large ones make clients wait long for an answer.
+    /// The maximum number of proposals in progress at once; at least 1. Any more are refused as overloaded. Small
+    /// values refuse bursts; large ones make clients wait long for an answer.
     pub proposals_max: usize,
 
-    /// The most bytes of proposals in progress at once. At least `proposal_bytes_max`, and at most a quarter of
-    /// `segment_bytes`, because that much log space is reserved. Any more are refused as overloaded.
+    /// The maximum number of bytes of proposals in progress at once. At least `proposal_bytes_max`, and at most a
+    /// quarter of `segment_bytes`, because that much log space is reserved. Any more are refused as overloaded.
     pub proposals_bytes_max: usize,
 
     /// The largest command. At most an eighth of `segment_bytes`, because an entry never spans two log files.
@@ -97,15 +97,15 @@ pub struct Config {
     /// answer got lost falls behind. Heartbeats don't wait for it.
     pub rpc_timeout_ms: u64,
 
-    /// The most entries in one request to a follower; at least 1.
+    /// The maximum number of entries in one request to a follower; at least 1.
     pub replication_entries_max: u64,
 
     /// Roughly the most bytes of entries in one request to a follower. At most a quarter of `segment_bytes`, because
     /// the follower reserves that much log space. A single larger entry is still sent, alone.
     pub replication_bytes_max: usize,
 
-    /// The size of the chunks in which a snapshot is sent to a follower, and of which either side holds one in memory.
-    /// 4 KiB to 16 MiB. Small chunks cost round trips; large ones delay heartbeats on a slow connection.
+    /// The size of the chunks in which a snapshot is sent to a follower. Each side holds one chunk in memory. 4 KiB to
+    /// 16 MiB. Small chunks cost round trips; large ones delay heartbeats on a slow connection.
     pub snapshot_chunk_bytes: usize,
 
     /// Where metrics go. By default that is a registry that nobody reads.

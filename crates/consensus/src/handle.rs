@@ -99,7 +99,7 @@ impl<A: Application> Consensus<A> {
             Err(RaftError::APIError(InitializeError::NotAllowed(_))) => {
                 let metrics = server.metrics.borrow_watched();
                 let present = convert::membership(metrics.membership_config.membership());
-                // One without a membership has voted: a different first member was faster.
+                // A server without a membership has already voted: another initial member was faster.
                 let is_same = present.voters.is_empty() || present.voters == [voters];
                 if is_same { Ok(()) } else { Err(BootstrapError::AlreadyMember) }
             }
@@ -139,7 +139,7 @@ impl<A: Application> Consensus<A> {
         self.0.status.clone()
     }
 
-    /// On a leader, how far the other members are. Otherwise empty.
+    /// On a leader, the replication progress of the other members. Otherwise empty.
     pub fn followers(&self) -> BTreeMap<NodeId, Follower> {
         self.0.followers()
     }
@@ -163,7 +163,7 @@ impl<A: Application> Consensus<A> {
         self.0.promise.contact().map(|at| at.elapsed())
     }
 
-    /// For how long this server has known of committed entries that it has not applied.
+    /// How long this server has known of committed entries that it has not applied.
     pub fn lag(&self) -> Duration {
         self.0.lag.of(self.0.machine.last_applied())
     }
@@ -274,7 +274,7 @@ impl Server {
     }
 
     /// Waits until this server has not led for as long as an election takes. By then the next leader has committed what
-    /// this one left behind, or nobody can say when somebody will.
+    /// this one left behind, or there is no telling when that will happen.
     async fn deposed(&self) {
         let election = Duration::from_millis(self.config.election_ms_max);
         let mut status = self.status.clone();

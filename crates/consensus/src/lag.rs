@@ -1,5 +1,5 @@
-//! For how long a follower has lacked what its leader has committed. One with a full or stuck disk still hears every heartbeat, so
-//! the last contact does not say how old its state is.
+//! How long a follower has lagged behind its leader's commit index. A follower with a full or stuck disk still hears
+//! every heartbeat, so the last contact does not say how old its state is.
 
 use std::sync::{Mutex, MutexGuard, PoisonError};
 use std::time::Duration;
@@ -26,7 +26,7 @@ impl Lag {
         self.lock().map(|(id, _)| id)
     }
 
-    /// For how long a state has been known to lack something.
+    /// How long the state has been known to lag.
     pub(crate) fn of(&self, applied: Option<LogId>) -> Duration {
         self.lock().filter(|(id, _)| Some(*id) > applied).map_or(Duration::ZERO, |(_, heard)| heard.elapsed())
     }

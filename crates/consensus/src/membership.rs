@@ -123,14 +123,14 @@ impl Server {
         if next.voters != now.voters
             && let Err(why) = self.hear_majority(&next.voters[0]).await
         {
-            // One that no longer leads hears nobody. The next attempt says who leads.
+            // A deposed leader gets no responses. The next attempt reports the new leader.
             let leads = self.metrics.borrow_watched().state == openraft::ServerState::Leader;
             return if leads { Err(ChangeError::Refused(why)) } else { Ok(None) };
         }
         match self.write_membership(change, next, at).await {
             Ok(written) => Ok(Some(convert::log_id(&written.log_id))),
-            // A different change is in progress or has just been made, or this leader is new. If it no longer leads, the
-            // next attempt shows that.
+            // A different change is in progress or has just been made, or this leader is new. If it no longer leads,
+            // the next attempt shows that.
             Err(RaftError::APIError(
                 ClientWriteError::PreconditionFailed(_)
                 | ClientWriteError::ForwardToLeader(_)
@@ -143,9 +143,9 @@ impl Server {
         }
     }
 
-    /// Waits until a majority of these voters has answered something that was sent after this call. An answer from before
-    /// doesn't count: the server that gave it may have died since, and voters without a living majority can't even be
-    /// replaced.
+    /// Waits until a majority of these voters has answered something that was sent after this call. An answer from
+    /// before doesn't count: the server that gave it may have died since, and voters without a living majority can't
+    /// even be replaced.
     async fn hear_majority(&self, voters: &BTreeSet<NodeId>) -> Result<(), String> {
         let asked = Instant::now();
         loop {
@@ -199,7 +199,7 @@ mod tests {
         }
     }
 
-    /// What a leader makes of a change if these followers answer.
+    /// How a leader handles a change if these followers answer.
     fn change(now: &Membership, change: MembershipChange, answering: &[u128]) -> Result<Option<Membership>, String> {
         let follower = Follower { last_contact: Some(Instant::now()), ..Follower::default() };
         let followers = answering.iter().map(|number| (node(*number), follower)).collect();

@@ -136,7 +136,7 @@ pub(crate) struct ServedMetrics {
     vote: Sample,
     /// How often a majority was asked whether this server still leads.
     pub(crate) verified: Counter,
-    /// How often this server ran for the place of a leader that was gone.
+    /// How often this server campaigned to replace a leader that was gone.
     pub(crate) leaders_missed: Counter,
 }
 
@@ -210,7 +210,8 @@ impl RoleCounter {
         Self { metrics, role: None, leader: None }
     }
 
-    /// Compares a status with the previous one. `since_majority` is how long ago a leader sent what a majority has answered.
+    /// Compares a status with the previous one. `since_majority` is how long ago a leader sent the last message that a
+    /// majority acknowledged.
     pub(crate) fn observe(&mut self, status: &Status, since_majority: Option<Duration>) {
         let metrics = &self.metrics;
         metrics.term.set(status.term as f64);

@@ -1,20 +1,20 @@
 //! What a follower owes its leader, and why a leader may answer reads without asking anyone.
 //!
-//! For `Config::election_ms_min` after each message from its leader, a server helps nobody else to replace it: it votes
-//! for no other server, and does not run itself. A majority keeps that promise, so a leader knows that nobody has
-//! replaced it for as long after it *sent* a message that a majority answered. It answers reads alone for three quarters
-//! of the shortest promise ([`lease`]). The rest is for clocks that run at different rates.
+//! For `Config::election_ms_min` after each message from its leader, a server won't help another server replace it: it
+//! votes for no other server, and does not campaign itself. A majority keeps that promise, so a leader knows that
+//! nobody has replaced it for that long after it *sent* a message that a majority answered. It answers reads locally
+//! for three quarters of the shortest promise ([`lease`]). The rest allows for clock drift.
 //!
 //! Whatever makes a server start an election (a time-out, a notice that the leader is gone) may therefore be wrong
 //! without harm: the voters check their promises. There are two exceptions.
 //! - The leader asks for the election itself. It has given up its lease for the rest of its term by then.
 //! - The candidate is the leader to whom the promise was made.
 //!
-//! A server that restarts has forgotten its promises. It acts as if its leader had spoken just then.
+//! A server that restarts has forgotten its promises. It acts as if it had just heard from its leader.
 //!
-//! A vote and an answer to the leader must not overtake each other: if a server voted while it was about to answer, the
-//! leader would count on a promise that was just broken. So votes are cast one at a time ([`Promise::casting`]), and an
-//! answer waits for the vote being cast, and then says so.
+//! A vote and an answer to the leader must not race: if a server voted while it was about to answer, the leader would
+//! count on a promise that was just broken. So votes are cast one at a time ([`Promise::casting`]), and an answer waits
+//! for the vote being cast, and then reports that vote.
 
 use std::sync::{Mutex, MutexGuard, PoisonError};
 use std::time::Duration;
@@ -23,11 +23,12 @@ use tokio::time::Instant;
 
 use crate::protocol::NodeId;
 
-/// The longest promise that a leader counts on, in milliseconds: it does not know the settings of its followers. Servers may
-/// differ in [`Config::election_ms_min`](crate::Config::election_ms_min) as long as none has less than this.
+/// The longest promise that a leader counts on, in milliseconds: it does not know the settings of its followers.
+/// Servers may differ in [`Config::election_ms_min`](crate::Config::election_ms_min) as long as none has less than
+/// this.
 pub const PROMISE_MS_MIN: u64 = 250;
 
-/// How long a leader may answer reads alone after it sent something that a majority answered.
+/// How long a leader may answer reads locally after it sent a message that a majority answered.
 pub(crate) fn lease(election_ms_min: u64) -> Duration {
     Duration::from_millis(election_ms_min.min(PROMISE_MS_MIN) * 3 / 4)
 }
@@ -42,7 +43,7 @@ pub(crate) struct Promise {
 
 #[derive(Clone, Copy, Default)]
 struct Made {
-    /// To whom the last one was made, and when.
+    /// Which leader the last promise was made to, and when.
     last: Option<(NodeId, Instant)>,
     /// When a leader was last heard from, or this server led, since it started.
     contact: Option<Instant>,
@@ -60,7 +61,7 @@ impl Promise {
         self.made.lock().unwrap_or_else(PoisonError::into_inner)
     }
 
-    /// Makes the promise again: the leader has spoken. Call this before acting on its message.
+    /// Renews the promise on hearing from the leader. Call this before acting on its message.
     pub(crate) fn renew(&self, leader: NodeId) {
         let now = Instant::now();
         *self.made() = Made { last: Some((leader, now)), contact: Some(now) };
@@ -76,16 +77,16 @@ impl Promise {
         self.made().contact
     }
 
-    /// Until when this server must not help `candidate` into office. `None` if it may.
+    /// Until when this server must not help elect `candidate`. `None` if it may.
     pub(crate) fn bars(&self, candidate: NodeId) -> Option<Instant> {
         let (leader, at) = self.made().last?;
         let until = at + self.length;
         (leader != candidate && Instant::now() < until).then_some(until)
     }
 
-    /// Waits until this server may help `candidate` into office. Returns false if the leader turns out to be alive.
+    /// Waits until this server may help elect `candidate`. Returns false if the leader turns out to be alive.
     pub(crate) async fn run_out(&self, candidate: NodeId) -> bool {
-        // A leader's last message may arrive after the news of its end. Heartbeats come more often than this.
+        // A leader's last message may arrive after the report of its death. Heartbeats come more often than this.
         let last_words = Instant::now() + self.length / 4;
         while let Some(until) = self.bars(candidate) {
             if self.contact() > Some(last_words) {

@@ -164,9 +164,9 @@ pub enum Rpc {
     /// The same question about a leader that seems to be gone, before its followers would miss it: see
     /// `Consensus::leader_gone`.
     EarlyPreVote(VoteRequest),
-    /// Shows that the leader is there. It has no entries, and the answer does not wait for the disk.
+    /// Shows that the leader is alive. It has no entries, and the answer does not wait for the disk.
     Heartbeat(AppendEntries),
-    /// Sends entries, or none to learn where the logs part or to pass on what is committed.
+    /// Sends entries, or none to learn where the logs diverge or to pass on the commit index.
     AppendEntries(AppendEntries),
     /// Sends the next chunk of a snapshot.
     InstallSnapshot(SnapshotChunk),
@@ -198,7 +198,7 @@ pub enum RpcReply {
     TransferLeader(TransferReply),
     /// Answers [`Rpc::CheckMembership`].
     CheckMembership {
-        /// The committed entry that removed the asker, if it was removed after what it knows.
+        /// The committed entry that removed the sender, if it was removed after the membership it knows.
         removed_at: Option<LogId>,
     },
 }
@@ -296,7 +296,7 @@ pub enum SnapshotReply {
 pub struct TransferLeader {
     /// The vote of the leader that steps down.
     pub from: Vote,
-    /// The successor it chose. `None` if it only gives up, and the others are to find one.
+    /// The successor it chose. `None` if it just steps down and lets the others elect one.
     pub to: Option<NodeId>,
     /// The last log entry, which a chosen successor must have.
     pub last_log: Option<LogId>,

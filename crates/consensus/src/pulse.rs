@@ -1,4 +1,4 @@
-//! Has a leader send heartbeats, and notices when it and its followers stop hearing each other. Counts heartbeats, not
+//! Drives a leader's heartbeats, and notices when it and its followers stop hearing each other. Counts heartbeats, not
 //! time, so that a process that was frozen listens before it draws conclusions.
 
 use std::sync::Weak;
@@ -31,7 +31,7 @@ fn missed_after(config: &Config) -> u64 {
     ((config.election_ms_min + config.election_ms_max) / config.heartbeat_ms).saturating_sub(2).max(1)
 }
 
-/// Sends heartbeats as a leader, and looks after each whether the others can still be heard.
+/// Sends heartbeats as a leader, and checks after each one whether the others can still be heard.
 pub(crate) async fn listen(server: Weak<Server>, heartbeat: Duration, mut stop: Stop) {
     let mut silence = Silence { newest: (None, None, None), beats: 0 };
     loop {
@@ -61,7 +61,7 @@ impl Server {
         let _ = self.raft.trigger().heartbeat().await;
     }
 
-    /// If the leader is silent, either that is gone, or it no longer talks to this server.
+    /// A silent leader is either gone or no longer talking to this server.
     async fn listen_to_leader(&self, silent_beats: u64) {
         let is_removed = self.is_removed();
         self.raft.runtime_config().elect(!is_removed);

@@ -1,8 +1,8 @@
 //! Reads that are never stale, on any server.
 //!
 //! A reader gets a position in the log from the leader, waits until its own server has applied it, and reads there. The
-//! position is what the leader has applied: that includes every acknowledged write, and every other reader has seen that
-//! much at most, since the leader applies an entry before it tells a follower to.
+//! position is what the leader has applied: that includes every acknowledged write, and every other reader has seen
+//! that much at most, since the leader applies an entry before it tells a follower to.
 //!
 //! [`Consensus::lease_position`] costs nothing but relies on clocks: see [`crate::promise`].
 //! [`Consensus::confirmed_position`] asks a majority.
@@ -30,7 +30,7 @@ impl<A: Application> Consensus<A> {
     }
 
     /// The index that a server must have applied before it may answer a read, according to the leader's lease. Only the
-    /// leader knows it. Cheap: no waiting, no messages. One answer serves all reads that began before the question.
+    /// leader knows it. Cheap: no waiting, no messages. One answer serves all reads that began before the call.
     pub fn lease_position(&self) -> Result<u64, ReadError> {
         self.0.check_lease()?;
         // A leader that has its lease has applied an entry.

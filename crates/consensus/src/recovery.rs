@@ -71,7 +71,7 @@ pub enum RecoveryError {
     /// There is nothing to recover.
     #[error("{0} holds no log of a cluster")]
     Empty(String),
-    /// The directory belongs to somebody else.
+    /// The directory belongs to a different server.
     #[error("{0} is not a member of the cluster whose data this is")]
     Stranger(NodeId),
     /// The directory has changed since the plan was made.
@@ -82,8 +82,8 @@ pub enum RecoveryError {
     Unwritable(io::Error),
 }
 
-/// Finds out what a recovery would do, and changes nothing. `config` is the stopped server's own. Blocking: it reads the
-/// log and the snapshot.
+/// Finds out what a recovery would do, and changes nothing. `config` is the stopped server's own. Blocking: it reads
+/// the log and the snapshot.
 pub fn plan(config: &Config, host: &Host) -> Result<Plan, RecoveryError> {
     let _lock = claim(config, host)?;
     read(config, host)
@@ -108,7 +108,7 @@ pub fn apply(plan: &Plan, config: &Config, host: &Host) -> Result<(), RecoveryEr
     written(|done| log.close(done))
 }
 
-/// Locks the directory, which must be there already.
+/// Locks the directory, which must already exist.
 fn claim(config: &Config, host: &Host) -> Result<Box<dyn Send + Sync>, RecoveryError> {
     let has_log = host.disk.list(&config.directory).is_ok_and(|names| names.iter().any(|name| name.ends_with(".log")));
     if !has_log {

@@ -1,7 +1,7 @@
 //! How a server learns that it was removed from the cluster.
 //!
 //! The leader stops talking to a server that it removes, often before that server has received the entry that says so.
-//! So a server that nobody leads asks the others, one at a time, whether it still belongs. The answer counts only if it
+//! So a server without a leader asks the others, one at a time, whether it still belongs. The answer counts only if it
 //! is about a committed membership that is newer than the server's own. A removed server starts no elections. If it is
 //! added again, it takes part as before.
 

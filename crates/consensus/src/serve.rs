@@ -81,7 +81,7 @@ impl Server {
     }
 
     /// Answers a leader, which may count on this server's promise from when it sent the request. If this server votes
-    /// for somebody else in the meantime, the leader learns that instead.
+    /// for another candidate in the meantime, the leader learns that instead.
     async fn answer_leader<T>(
         &self,
         leader: Vote,
@@ -109,8 +109,8 @@ impl Server {
         reply.map(convert::vote_reply).map_err(|error| self.rpc_error(error))
     }
 
-    /// Answers whether this server would vote for the candidate. If all that is in the way is a promise from before it
-    /// started, it waits until that has run out.
+    /// Answers whether this server would vote for the candidate. If the only obstacle is a promise from before it
+    /// started, it waits until the promise expires.
     pub(crate) async fn serve_pre_vote(&self, request: VoteRequest) -> Result<VoteReply, RpcError> {
         let candidate = request.vote.node;
         let reply = self.raft.pre_vote(convert::raft_vote_request(request)).await;
@@ -118,7 +118,8 @@ impl Server {
         Ok(if reply.granted && !self.promise.run_out(candidate).await { self.refusal() } else { reply })
     }
 
-    /// Whether this server may have lost entries that the candidate lacks. Its vote would let the candidate overwrite them.
+    /// Whether this server may have lost entries that the candidate lacks. Its vote would let the candidate overwrite
+    /// them.
     fn abstains(&self, request: &VoteRequest) -> bool {
         let is_founding = request.last_log.is_none_or(|last| last.index == 0);
         let has_nothing = self.log.summary().last.is_none();

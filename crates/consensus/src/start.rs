@@ -52,7 +52,7 @@ impl<A: Application> Consensus<A> {
     }
 }
 
-/// Boxed, because the compiler builds the code of a future where that is awaited: here all of openraft.
+/// Boxed, because the compiler builds the code of a future where it is awaited, and here that means all of openraft.
 fn start(
     config: Config,
     host: Host,
@@ -242,7 +242,7 @@ pub(crate) fn check_log_matches_snapshot(
 fn raft_config(config: &Config) -> Result<openraft::Config, StartError> {
     let raft = openraft::Config {
         cluster_name: "quorate".to_owned(),
-        // To openraft this is also how long an answer to a heartbeat may take. `pulse` has heartbeats sent more often.
+        // To openraft this is also how long an answer to a heartbeat may take. `pulse` triggers heartbeats more often.
         heartbeat_interval: config.election_ms_min / 2,
         election_timeout_min: config.election_ms_min,
         election_timeout_max: config.election_ms_max,

@@ -74,14 +74,14 @@ pub struct Follower {
     pub matched: Option<LogId>,
     /// How many entries it lacks.
     pub lag: u64,
-    /// When the leader last sent something that it answered.
+    /// When the leader last sent a request that it answered.
     pub last_contact: Option<Instant>,
     /// Whether it has lost entries that it had acknowledged: its disk was replaced or reset. It can't be trusted with a
     /// vote any more, and this leader sends it nothing. Remove it, and add it again.
     pub has_lost_log: bool,
 }
 
-/// How many entries a server may lack and still be given a vote or leadership. It has them within a few round trips.
+/// How many entries a server may lack and still be given a vote or leadership. It catches up within a few round trips.
 const LAG_MAX: u64 = 1024;
 
 impl Follower {

@@ -1,12 +1,13 @@
 //! Replaces a leader that is gone.
 //!
 //! When a process dies, its connections close and its address refuses new ones within milliseconds. The node reports
-//! that with [`Consensus::leader_gone`]. A leader that falls silent is reported by [`crate::pulse`]. The server then waits until its promise to that leader has run out, and asks
-//! the other voters whether theirs have, too. Nothing changes until a majority agrees. Then it starts an election, in
-//! which every voter checks its promise again. So a false report costs a round of questions at most.
+//! that with [`Consensus::leader_gone`]. A leader that falls silent is reported by [`crate::pulse`]. The server then
+//! waits until its promise to that leader has expired, and asks the other voters whether theirs have, too. Nothing
+//! changes until a majority agrees. Then it starts an election, in which every voter checks its promise again. So a
+//! false report costs a pre-vote round at most.
 //!
 //! Usually all followers notice at the same moment, and must not split the vote. So a voter takes a moment to see who
-//! runs, and supports only the best: the one with the longest log, or else with the highest id.
+//! is campaigning, and supports only the best: the one with the longest log, or else with the highest id.
 
 use std::collections::BTreeSet;
 use std::sync::{Arc, Weak};
@@ -53,7 +54,7 @@ pub(crate) async fn replace_lost_leaders(server: Weak<Server>, mut stop: Stop) {
 }
 
 impl Server {
-    /// Tries to replace `leader` for as long as that can be faster than waiting until the followers miss it.
+    /// Tries to replace `leader` for as long as that can be faster than waiting until the followers time out.
     async fn succeed(self: &Arc<Self>, leader: Vote) {
         let id = self.config.id;
         let patience = Instant::now() + Duration::from_millis(self.config.election_ms_max);
@@ -130,7 +131,7 @@ impl Server {
         Ok(VoteReply { vote: self.current_vote(), granted, last_log })
     }
 
-    /// Starts an election for this server, if it still stands by `standing` and owes nothing to a different leader.
+    /// Starts an election for this server, if its vote is still `standing` and owes nothing to a different leader.
     /// Returns whether it did.
     pub(crate) async fn run_for_office(&self, standing: Vote) -> bool {
         let _casting = self.promise.casting().await;

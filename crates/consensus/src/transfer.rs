@@ -1,9 +1,9 @@
-//! Passes leadership on: to a chosen server on request, and to whomever the others choose if no majority answers.
+//! Transfers leadership: to a chosen server on request, and to any server that the others elect if no majority answers.
 //!
-//! While leadership moves, proposals wait instead of failing. openraft accepts none in a term in which a transfer began,
-//! even if the successor never takes over. So a leader whose transfer failed starts a new term for itself at once. The
-//! others owe it their votes, since their promise is to this very server (see [`crate::promise`]), and whatever the
-//! successor may still send belongs to an older term.
+//! While leadership moves, proposals wait instead of failing. openraft accepts none in a term in which a transfer
+//! began, even if the successor never takes over. So a leader whose transfer failed starts a new term for itself
+//! immediately. The others owe it their votes, since their promise is to this very server (see [`crate::promise`]), and
+//! whatever the successor may still send belongs to an older term.
 
 use std::time::Duration;
 
@@ -22,9 +22,9 @@ use crate::raft::convert;
 use crate::raft::type_config::RaftId;
 
 impl<A: Application> Consensus<A> {
-    /// Hands leadership to `to`, or else to the voter that is furthest along, and returns who leads then. Refused if
+    /// Hands leadership to `to`, or else to the voter that is furthest along, and returns the new leader. Refused if
     /// that server is not ready to lead. If it doesn't take over after all, the next one is tried; if none does, this
-    /// server leads on. Dropping the future stops nothing.
+    /// server remains leader. Dropping the future stops nothing.
     pub async fn transfer_leader(&self, to: Option<NodeId>) -> Result<NodeId, ChangeError> {
         let server = self.0.clone();
         let (sender, receiver) = oneshot::channel();
@@ -80,7 +80,7 @@ impl Server {
         Ok(ready.into_iter().map(|(id, _)| *id).collect())
     }
 
-    /// Asks `to` to take over, and returns the new leader. `None` if nobody took over and this server leads on.
+    /// Asks `to` to take over, and returns the new leader. `None` if nobody took over and this server remains leader.
     async fn hand_over(&self, to: NodeId) -> Result<Option<NodeId>, ChangeError> {
         let standing = self.current_vote();
         self.transfer.begin_in(standing.term);
@@ -111,7 +111,7 @@ impl Server {
         tokio::time::timeout(Duration::from_millis(self.config.election_ms_min / 2), elected).await.ok()?
     }
 
-    /// Ends this server's leadership, if it still stands by `standing`. openraft lets a leader go only for a newer term,
+    /// Ends this server's leadership, if its vote is still `standing`. openraft lets a leader go only for a newer term,
     /// so this votes for nobody in the next one.
     async fn step_down(&self, standing: Vote) {
         if !standing.committed || standing.node != self.config.id || self.current_vote() != standing {
@@ -129,7 +129,7 @@ impl Server {
     }
 
     /// Gives up leadership because no majority answers. The others may still hear this server, as if all were well, so
-    /// it tells them.
+    /// it notifies them.
     pub(crate) async fn resign(&self) {
         let standing = self.current_vote();
         tracing::warn!(

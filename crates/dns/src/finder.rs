@@ -16,7 +16,7 @@ use crate::record::{Data, Owner, Record};
 use crate::source::Source;
 use crate::zone::{Domain, Zone};
 
-/// How many subjects are asked for together. Those after that come next.
+/// How many missing subjects are fetched per round. The rest wait for the next round.
 const MISSING_MAX: usize = 32;
 
 /// Where the chain of names in an answer ends.

@@ -15,7 +15,7 @@ use tokio::time::Instant;
 /// How many unanswered questions in a row make a recursor dead. A single one may have been lost, or be hard to answer.
 const UNANSWERED_MAX: usize = 3;
 /// How long the first of these must have waited, since the answers to a burst of questions may still be on their way.
-/// Nearly all answers arrive in this time; if it were much longer, waiting questions would use up their places first.
+/// Nearly all answers arrive in this time; if it were much longer, waiting questions would use up their slots first.
 const ANSWER_EXPECTED: Duration = Duration::from_millis(300);
 /// How long a dead recursor is asked last before it is tried again.
 const DEAD_FOR: Duration = Duration::from_secs(5);
@@ -29,7 +29,7 @@ pub(crate) struct Health(Mutex<BTreeMap<SocketAddr, Debt>>);
 struct Debt {
     since: Instant,
     unanswered: usize,
-    /// How long it is asked last.
+    /// Until when this recursor is tried last.
     dead_until: Option<Instant>,
 }
 

@@ -1,15 +1,15 @@
 //! DNS: the `.consul` zone, answered from a node's published state.
 //!
-//! The core is pure: a [`Responder`] takes a packet, a state ([`Source`]) and random numbers, and writes the bytes of the answer. It
-//! parses the query, works out what the name refers to, finds that in the catalog, and writes as many records as the
-//! client accepts.
+//! The core is pure: a [`Responder`] takes a packet, a state ([`Source`]) and random numbers, and writes the bytes of
+//! the answer. It parses the query, works out what the name refers to, finds that in the catalog, and writes as many
+//! records as the client accepts.
 //!
 //! The shell around it is thin: one thread per UDP socket, and one for connections and recursors ([`Server`]).
 //!
 //! **Invariants**
 //! - Only this crate knows the DNS wire format.
-//! - A question about the zone takes no lock and does not involve consensus: it reads the published state. On a client agent
-//!   that has only what was asked for before, and a question about anything else waits for a server.
+//! - A question about the zone takes no lock and does not involve consensus: it reads the published state. On a client
+//!   agent that has only what was asked for before, and a question about anything else waits for a server.
 //! - No packet makes the core panic, and packets that are not queries get no answer.
 //! - An answer repeats the question exactly, and is never larger than the client accepts.
 

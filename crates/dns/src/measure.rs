@@ -50,7 +50,7 @@ impl Metrics {
     }
 }
 
-/// How many times a thread collects before it hands them over.
+/// How many timings a thread collects before it hands them over.
 const BATCH_TIMES_MAX: usize = 64;
 
 /// The times that a thread has not handed over yet.

@@ -77,7 +77,7 @@ impl Text {
     /// What the name refers to, and the zone that it is in.
     pub(crate) fn lookup<'a, 'z>(&'a self, zone: &'z Zone) -> (Lookup<'a>, &'z Domain) {
         let Some(text) = self.plain() else {
-            // Whether it is in the zone can still be told from its end.
+            // The suffix still shows whether the name is in the zone.
             return match zone.domains().find(|domain| domain.before(self.as_bytes()).is_some()) {
                 Some(domain) => (Lookup::Nothing, domain),
                 None => (Lookup::Outside, &zone.domain),

@@ -36,7 +36,8 @@ pub enum Outcome {
     /// The answer leads to these names outside the zone. Respond again with what recursors say about them; until then,
     /// the written answer lacks that.
     Resolve(Vec<String>),
-    /// This client agent knows nothing of these yet. Respond again once it does; until then, the written answer lacks that.
+    /// This client agent knows nothing of these yet. Respond again once it does; until then, the written answer lacks
+    /// that.
     Learn(Vec<Subject>),
 }
 
@@ -124,7 +125,7 @@ impl Responder {
                 Some(answer) => (answer, Asked::Address),
                 None if !finder.missing.is_empty() => return Outcome::Learn(finder.missing),
                 None if zone.has_recursors() => return outside(&frame, out),
-                // Nobody else could know, and clients repeat a question that is refused.
+                // No other server could know the answer, and clients retry a refused question.
                 None => (finder.no_name(), Asked::Address),
             },
             // Zone transfers are not allowed.

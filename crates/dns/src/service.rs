@@ -1,7 +1,8 @@
 //! The path of a packet through the shell: answered immediately from the published state, or later if it has to wait.
 //!
-//! Packets that have to wait (for a recursor, for the leader if `allow_stale` is off, or for what a client agent does not know
-//! yet) are answered by tasks of the DNS runtime. The number of those is limited ([`Waits`]); past the limit, the client gets SERVFAIL.
+//! Packets that have to wait (for a recursor, for the leader if `allow_stale` is off, or for what a client agent does
+//! not know yet) are answered by tasks of the DNS runtime. The number of those is limited ([`Waits`]); past the limit,
+//! the client gets SERVFAIL.
 
 use std::net::IpAddr;
 use std::sync::atomic::{AtomicBool, Ordering};
@@ -23,11 +24,11 @@ use crate::zone::{CurrentZone, Zone};
 
 /// The age from which an answer counts as stale in the metrics. The value is Consul's.
 const STALE: Duration = Duration::from_secs(5);
-/// How many names outside the zone recursors are asked about for one answer.
+/// How many names outside the zone may be resolved through recursors for one answer.
 const OUTSIDE_NAMES_MAX: usize = 8;
 /// How many times an answer may lead to further names outside the zone.
 const OUTSIDE_ROUNDS_MAX: usize = 3;
-/// How many times it may lead to further names at all. Each is one that a client agent has to ask for.
+/// How many times an answer may lead to further names of any kind. A client agent has to ask a server each time.
 const ROUNDS_MAX: usize = 8;
 
 /// What all threads and tasks share. Cheap to clone.
@@ -195,7 +196,7 @@ impl Service {
                     }
                 }
                 None => {}
-                // Nobody here has the address that a reverse lookup asks for.
+                // Nothing in the catalog has the address that a reverse lookup asks for.
                 Some(Outcome::Forward) => return self.forward(zone, packet, transport).await,
                 // The answer so far has to do.
                 Some(_) => return out,

@@ -40,7 +40,7 @@ impl Places {
         }
     }
 
-    /// A place for a connection from this client, if there is one.
+    /// A slot for a connection from this client, if one is free.
     fn take(&self, client: IpAddr) -> Option<Place> {
         let of_client = self.clients.enter(Some(client))?;
         let of_all = self.all.clone().try_acquire_owned().ok()?;

@@ -9,11 +9,11 @@ use std::sync::Arc;
 use quorate_base::clients::{ClientGuard, Clients};
 use tokio::sync::{OwnedSemaphorePermit, Semaphore};
 
-/// How many questions about names outside the zone may wait at once. Each holds a socket and a few KiB.
+/// How many questions about names outside the zone may be pending. Each holds a socket and a few KiB.
 const OUTSIDE_MAX: usize = 1_024;
 /// The same per client. One client may be the forwarder of an entire host, and this still leaves room for others.
 const OUTSIDE_PER_CLIENT_MAX: usize = OUTSIDE_MAX / 4 * 3;
-/// How many questions about the zone may wait at once. Each may hold several sockets.
+/// How many questions about the zone may be pending. Each may hold several sockets.
 const ZONE_MAX: usize = 512;
 /// The same per client.
 const ZONE_PER_CLIENT_MAX: usize = ZONE_MAX / 4 * 3;
@@ -43,12 +43,12 @@ impl Waits {
         }
     }
 
-    /// A place for a client's question about a name outside the zone, if there is one.
+    /// A slot for a client's question about a name outside the zone, if one is free.
     pub(crate) fn outside(&self, client: IpAddr) -> Option<WaitPlace> {
         self.outside.take(client)
     }
 
-    /// A place for a client's question about the zone, if there is one.
+    /// A slot for a client's question about the zone, if one is free.
     pub(crate) fn zone(&self, client: IpAddr) -> Option<WaitPlace> {
         self.zone.take(client)
     }

@@ -5,7 +5,7 @@ use std::path::Path;
 
 use quorate_base::{Disk, OpenMode};
 
-/// Reads a file, up to `bytes_max`; `None` if there is none. What is not UTF-8 becomes U+FFFD.
+/// Reads a file, up to `bytes_max`; `None` if there is none. Invalid UTF-8 becomes U+FFFD.
 pub(crate) fn read(disk: &dyn Disk, path: &Path, bytes_max: usize) -> io::Result<Option<String>> {
     let file = match disk.open(path, OpenMode::Read) {
         Err(error) if error.kind() == io::ErrorKind::NotFound => return Ok(None),

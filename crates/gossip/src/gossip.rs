@@ -1,9 +1,8 @@
 //! A member of a pool, with its sockets, files and tasks.
 //!
-//! [`Gossip`] puts a [`Pool`] on a [`Host`]. There is one socket for datagrams, and one for streams at the same address.
-//! One task, the `driver`, feeds the pool and does what it asks for; each stream has a task of its own (`streams`,
-//! `joining`), as have changes of keys (`keys`), answers of the owner, and the file with what outlives a restart
-//! (`saving`).
+//! [`Gossip`] puts a [`Pool`] on a [`Host`]. There is one socket for datagrams, and one for streams at the same
+//! address. One task, the `driver`, feeds the pool and does what it asks for; each stream has a task of its own
+//! (`streams`, `joining`), as do key changes (`keys`), the owner's answers, and the saved state file (`saving`).
 //!
 //! ```text
 //! datagrams ─▶ driver ◀─▶ Pool ◀─ handles (Gossip)
@@ -49,7 +48,7 @@ pub use queries::{Response, Responses};
 pub use saving::FILE as MEMBERS_FILE;
 pub use settings::{Limits, Owner, Settings, StartError};
 
-/// After this long without a new answer, a question about keys is repeated. Five rounds of gossip have passed by then.
+/// After this long without a new answer, a key query is repeated. Five rounds of gossip have passed by then.
 const REPEAT_AFTER: Duration = Duration::from_secs(1);
 
 /// A member of a pool. Clones are handles on the same member, which stops when the last one is dropped.
@@ -68,28 +67,28 @@ impl Drop for StopWithTheLast {
     }
 }
 
-/// The others did not hear in time that this member leaves. Some will take it for dead.
+/// The others did not hear in time that this member is leaving. Some will consider it dead.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, thiserror::Error)]
 #[error("the other members did not hear within {0:?} that this one leaves")]
 pub struct LeaveTimeout(Duration);
 
 impl Gossip {
-    /// Starts a member. It is alone until it [joins](Self::join) a pool or others join it, unless it finds the pool again
-    /// in which it was before.
+    /// Starts a member. It is alone until it [joins](Self::join) a pool or others join it, unless it rejoins its
+    /// previous pool.
     pub fn start(host: &Host, settings: Settings, owner: Arc<dyn Owner>) -> Result<Self, StartError> {
         let shared = start::start(host, settings, owner)?;
         Ok(Self { _last: Arc::new(StopWithTheLast(shared.clone())), shared })
     }
 
-    /// Joins the pool of the member at this address. Once this returns, both know all members. To join twice does no
-    /// harm.
+    /// Joins the pool of the member at this address. Once this returns, both know all members. Joining twice is
+    /// harmless.
     ///
-    /// A member that was never in a pool does not get the events from before.
+    /// A member that was never in a pool does not receive earlier events.
     pub async fn join(&self, address: SocketAddr) -> Result<(), JoinError> {
         self.shared.join(address).await
     }
 
-    /// Joins a pool, and gets the events from before, too, as far as the others remember them.
+    /// Joins a pool, and also receives earlier events, as far as the others remember them.
     pub async fn join_with_history(&self, address: SocketAddr) -> Result<(), JoinError> {
         self.shared.with_pool(|pool, _| pool.want_history());
         self.join(address).await
@@ -106,7 +105,7 @@ impl Gossip {
     }
 
     /// Ends all tasks, closes the sockets, and saves what should outlive a restart. The others will notice that this
-    /// member is gone, and take it for dead unless it has left.
+    /// member is gone, and consider it dead unless it has left.
     pub async fn stop(&self) {
         self.shared.is_stopped.send_replace(true);
         self.shared.is_stopped.closed().await;
@@ -122,7 +121,7 @@ impl Gossip {
         self.shared.address
     }
 
-    /// The members by their names, with this one and those that are gone.
+    /// All members by name, including this one and those that are gone.
     pub fn members(&self) -> Vec<Member> {
         locked(&self.shared.pool).members().cloned().collect()
     }
@@ -132,13 +131,13 @@ impl Gossip {
         locked(&self.shared.pool).member(name).cloned()
     }
 
-    /// The time in which [`Member::since`] is.
+    /// The current time on the clock that [`Member::since`] uses.
     pub fn now(&self) -> Duration {
         self.shared.now()
     }
 
-    /// Says when members, their tags or their status have changed. The first call of `changed` returns immediately, so
-    /// a loop that begins with it misses nothing:
+    /// Signals when members, their tags or their status have changed. The first call of `changed` returns immediately,
+    /// so a loop that begins with it misses nothing:
     ///
     /// ```
     /// # async fn watch(gossip: quorate_gossip::Gossip) {
@@ -154,12 +153,13 @@ impl Gossip {
         changes
     }
 
-    /// Changes what this member says about itself, and tells everyone.
+    /// Changes this member's tags and broadcasts them.
     pub fn set_tags(&self, tags: Tags) -> Result<(), InvalidConfig> {
         self.shared.with_pool(|pool, now| pool.set_tags(now, tags))
     }
 
-    /// Tells all members, this one included, that something happened. Returns its time, by which all members know it.
+    /// Broadcasts an event to all members, including this one. Returns its Lamport time, which is the same on all
+    /// members.
     pub fn fire(&self, event: Event) -> Result<LamportTime, TooLong> {
         self.shared.with_pool(|pool, now| pool.fire(now, event))
     }
@@ -167,7 +167,7 @@ impl Gossip {
     /// The events from now on.
     pub fn events(&self) -> Events {
         let sender = self.shared.events.upgrade();
-        // After the end, there are none.
+        // A stopped member has no events.
         let receiver = sender.map_or_else(|| broadcast::channel(1).1, |sender| sender.subscribe());
         Events { receiver, missed: self.shared.metrics.events_missed.clone() }
     }
@@ -183,24 +183,24 @@ impl Gossip {
         })
     }
 
-    /// Tells everyone that a member won't come back. With `prune`, all forget it immediately. One that is alive
-    /// contradicts; one that has died unnoticed will count as one that left.
+    /// Announces that a member won't come back. With `prune`, all forget it immediately. A live member refutes this;
+    /// one that has died unnoticed will count as having left.
     pub fn force_leave(&self, name: &str, prune: bool) -> Result<(), UnknownMember> {
         self.shared.with_pool(|pool, now| pool.force_leave(now, name, prune))
     }
 
-    /// Gives all members a key with which they can read what is encrypted with it. As with the next three, each answer
-    /// comes directly and through `relay_factor` others.
+    /// Installs a decryption key on all members. As with the next three, each answer comes directly and through
+    /// `relay_factor` others.
     pub async fn install_key(&self, key: &Key, relay_factor: u8) -> Result<KeyReport, AskError> {
         self.ask_about_keys(Question::InstallKey, Some(key), relay_factor).await
     }
 
-    /// Has all members encrypt with an installed key.
+    /// Makes all members encrypt with an installed key.
     pub async fn use_key(&self, key: &Key, relay_factor: u8) -> Result<KeyReport, AskError> {
         self.ask_about_keys(Question::UseKey, Some(key), relay_factor).await
     }
 
-    /// Has all members forget a key.
+    /// Removes a key from all members.
     pub async fn remove_key(&self, key: &Key, relay_factor: u8) -> Result<KeyReport, AskError> {
         self.ask_about_keys(Question::RemoveKey, Some(key), relay_factor).await
     }
@@ -236,12 +236,12 @@ impl Gossip {
         Ok(report)
     }
 
-    /// Where this member is in the space of round-trip times.
+    /// This member's network coordinate.
     pub fn coordinate(&self) -> Coordinate {
         self.coordinate_of(self.name()).unwrap_or_default()
     }
 
-    /// The same of another member, once it has answered a ping of this one.
+    /// Another member's coordinate, once it has answered a ping from this member.
     pub fn coordinate_of(&self, name: &str) -> Option<Coordinate> {
         locked(&self.shared.pool).coordinate(name)
     }
@@ -251,12 +251,12 @@ impl Gossip {
         Some(self.coordinate_of(one)?.distance_to(&self.coordinate_of(other)?))
     }
 
-    /// How this member is doing: 0 is healthy. The higher it is, the more time this member gives the others.
+    /// This member's health score: 0 is healthy. The higher it is, the more time this member gives the others.
     pub fn health(&self) -> u32 {
         locked(&self.shared.pool).swim().health()
     }
 
-    /// Numbers for people who wonder what this member does.
+    /// Diagnostic statistics for this member.
     pub fn statistics(&self) -> Statistics {
         let pool = locked(&self.shared.pool);
         let count = |status| pool.members().filter(|member| member.status == status).count();
@@ -280,18 +280,18 @@ impl Gossip {
 /// The classes of news in the order in which [`Statistics`] has them.
 const CLASSES: [Class; 3] = [Class::Intent, Class::Event, Class::Query];
 
-/// What a member does, in numbers.
+/// Diagnostic statistics for this member.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
 pub struct Statistics {
-    /// How many members it knows, with itself and those that are gone.
+    /// How many members it knows, including itself and those that are gone.
     pub members: usize,
     /// How many of them have failed.
     pub failed: usize,
     /// How many have left.
     pub left: usize,
-    /// The Lamport times that come next: of members, of events, of queries.
+    /// The next Lamport times for members, events and queries.
     pub times: [LamportTime; 3],
-    /// How much news it still passes on: about members that join or leave, events, queries.
+    /// How many broadcasts are queued: intents, events, queries.
     pub waiting: [usize; 3],
     /// See [`Gossip::health`].
     pub health: u32,
@@ -299,7 +299,7 @@ pub struct Statistics {
     pub is_encrypted: bool,
 }
 
-/// Nothing in here panics while it holds a lock, and if it did the members would still be members.
+/// Nothing in here panics while it holds a lock, and if it did the member list would still be valid.
 fn locked<T>(mutex: &Mutex<T>) -> MutexGuard<'_, T> {
     mutex.lock().unwrap_or_else(PoisonError::into_inner)
 }

@@ -17,14 +17,14 @@ use quorate_base::Disk;
 
 use crate::file;
 
-/// The most keys. A change takes two. All of them must fit into a response of serf, which has 1,024 bytes, and an
+/// The maximum number of keys. A rotation takes two. All of them must fit into a serf response of 1,024 bytes, and an
 /// unreadable packet is tried with each.
 pub const KEYS_MAX: usize = 16;
 
 /// The name of the keyring file.
 pub const FILE: &str = "local.keyring";
 
-/// The most bytes of the file that are read. [`KEYS_MAX`] of the longest keys take 1 KB.
+/// The maximum number of bytes of the file that are read. [`KEYS_MAX`] of the longest keys take 1 KB.
 const FILE_BYTES_MAX: usize = 16 << 10;
 
 /// A key for AES-GCM.
@@ -46,17 +46,17 @@ impl Key {
         key.map_err(|_| KeyringError::KeyLength(bytes.len()))
     }
 
-    /// Reads the form in which configurations, commands and files have it.
+    /// Reads the form used in configurations, commands and files.
     pub fn from_base64(text: &str) -> Result<Self, KeyringError> {
         Self::new(&STANDARD.decode(text).map_err(|_| KeyringError::NotBase64)?)
     }
 
-    /// The form in which configurations, commands and files have it.
+    /// The form used in configurations, commands and files.
     pub fn to_base64(&self) -> String {
         STANDARD.encode(self.as_bytes())
     }
 
-    /// Its bytes.
+    /// Returns its bytes.
     pub fn as_bytes(&self) -> &[u8] {
         match self {
             Self::Short(bytes) => bytes,
@@ -91,7 +91,7 @@ pub enum KeyringError {
     /// Others may still send with it.
     #[error("this is the primary key; make a different key primary first")]
     IsPrimary,
-    /// The keyring file is not a list of texts.
+    /// The keyring file is not a list of strings.
     #[error("a keyring file is a JSON list of keys in base64: {0}")]
     NotAList(String),
     /// The keyring file has an empty list.
@@ -127,7 +127,7 @@ impl Keyring {
         self.keys.is_empty()
     }
 
-    /// Adds a key for decrypting. Nothing happens if it is there already.
+    /// Adds a key for decrypting. Nothing happens if it is already installed.
     pub fn install(&mut self, key: Key) -> Result<(), KeyringError> {
         if self.keys.contains(&key) {
             return Ok(());

@@ -1,4 +1,4 @@
-//! Who is there: membership by SWIM and Lifeguard, user events and queries, on the wire of HashiCorp's memberlist and serf.
+//! Membership by SWIM and Lifeguard, user events and queries, wire-compatible with HashiCorp's memberlist and serf.
 //!
 //! [`Gossip`] is a member with its sockets and files. Below it are three layers, each of which can be read and tested
 //! without the ones above:

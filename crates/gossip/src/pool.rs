@@ -1,15 +1,15 @@
-//! One member's view of its pool, with the semantics of serf: who is there, with which tags; events; and queries.
+//! One member's view of its pool, with the semantics of serf: members and their tags; events; and queries.
 //!
-//! [`Pool`] stands on [`Swim`], and like it is a machine without task, socket or clock. It is fed with
-//! messages and the time. After each call, take its [`Effect`]s until there are none, and call [`Pool::tick`] at
-//! [`Pool::deadline`].
+//! [`Pool`] builds on [`Swim`], and like it is a state machine without tasks, sockets or clocks. It is fed messages and
+//! the time. After each call, take its [`Effect`]s until there are none, and call [`Pool::tick`] at [`Pool::deadline`].
 //!
 //! - `admission`: who may be a member;
-//! - `member`: what is known about each; `membership`: who joins, leaves and fails; `intents`: news of members that are not
-//!   known yet; `leaving`: in order; `reaping`: trying failed members again, and forgetting; `conflicts`: two with one name;
-//! - `events`; `asking` and `answering`: queries; `filter`: whom they concern;
-//! - `exchanging`: all that one member knows; `saved`: what outlives a restart;
-//! - `lamport`: clocks; `recent`: hearing everything once; `vivaldi`: network coordinates.
+//! - `member`: what is known about each; `membership`: who joins, leaves and fails; `intents`: news of members that are
+//!   not known yet; `leaving`: graceful leave; `reaping`: trying failed members again, and forgetting; `conflicts`:
+//!   duplicate names;
+//! - `events`; `asking` and `answering`: queries; `filter`: which members they target;
+//! - `exchanging`: push/pull; `saved`: what outlives a restart;
+//! - `lamport`: clocks; `recent`: deduplication; `vivaldi`: network coordinates.
 //!
 //! docs/internals/gossip.md says what is different from serf, and why.
 
@@ -74,14 +74,14 @@ pub struct Identity {
     pub name: Name,
     /// Where the others reach it.
     pub address: SocketAddr,
-    /// What it says about itself.
+    /// Its tags.
     pub tags: Tags,
 }
 
 /// What happened so far, for metrics. [`swim::Counters`] has more.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
 pub struct Counters {
-    /// How often members came or came back.
+    /// How often members joined or rejoined.
     pub joined: u64,
     /// How often members failed.
     pub failed: u64,
@@ -112,13 +112,13 @@ pub struct Pool {
     /// Whether this member was in a pool before, so that it should hear the events that it has missed.
     knows_events: bool,
     query_clock: Clock,
-    /// The numbers of all queries lately.
+    /// The ids of recent queries.
     queries: Recent<u32>,
     /// This member's own queries.
     asking: asking::Queries,
     vivaldi: Vivaldi,
     departure: Option<Departure>,
-    /// When to reap next, if there is anybody who is gone.
+    /// When to reap next, if any member is gone.
     next_reaping: Option<Duration>,
     search: Search,
     counters: Counters,
@@ -126,8 +126,8 @@ pub struct Pool {
 }
 
 impl Pool {
-    /// A member that is alone, but looks for the pool that it was in before a restart. `now`, here and everywhere, is the
-    /// time since some start, and `seed` is random.
+    /// A member that is alone, but looks for the pool that it was in before a restart. `now`, here and everywhere, is
+    /// the time since some start, and `seed` is random.
     pub fn new(
         config: Config,
         me: Identity,
@@ -177,7 +177,7 @@ impl Pool {
         self.settle(now);
     }
 
-    /// Does what is due. Call this at [`deadline`](Self::deadline): whoever comes much later was absent.
+    /// Runs due timers. Call this at [`deadline`](Self::deadline): a much later call counts as a process pause.
     pub fn tick(&mut self, now: Duration) {
         self.swim.tick(now);
         self.settle(now);
@@ -187,7 +187,7 @@ impl Pool {
         self.settle(now);
     }
 
-    /// When [`tick`](Self::tick) should be called. It changes with each call of anything else.
+    /// When [`tick`](Self::tick) should be called. Any other call may change it.
     pub fn deadline(&self) -> Option<Duration> {
         let own = [self.next_query_end(), self.next_step_of_leaving(), self.next_reaping, self.search.due()];
         own.into_iter().flatten().chain(self.swim.deadline()).min()
@@ -209,12 +209,12 @@ impl Pool {
         self.settle(now);
     }
 
-    /// The answer to a ping that came over a stream, unless it was meant for somebody else.
+    /// The answer to a ping that came over a stream, unless it was meant for another member.
     pub fn answer_by_stream(&self, ping: &Ping) -> Option<Message> {
         self.swim.answer_by_stream(ping)
     }
 
-    /// Changes what this member says about itself, and tells everyone.
+    /// Changes this member's tags and broadcasts them.
     pub fn set_tags(&mut self, now: Duration, tags: Tags) -> Result<(), InvalidConfig> {
         self.swim.set_meta(now, encode_tags(&tags))?;
         self.tags = tags;
@@ -230,7 +230,7 @@ impl Pool {
         &self.name
     }
 
-    /// All members by their names, with this one and those that are gone.
+    /// All members by name, including this one and those that are gone.
     pub fn members(&self) -> impl ExactSizeIterator<Item = &Member> {
         self.members.values().map(|entry| &entry.member)
     }
@@ -240,17 +240,17 @@ impl Pool {
         self.members.get(name).map(|entry| &entry.member)
     }
 
-    /// Where a member is in the space of round-trip times, if it has answered a ping of this one.
+    /// A member's network coordinate, if it has answered a ping from this member.
     pub fn coordinate(&self, name: &str) -> Option<Coordinate> {
         if *name == *self.name { Some(self.vivaldi.here()) } else { self.members.get(name)?.coordinate }
     }
 
-    /// The Lamport times that come next: of members, of events, of queries.
+    /// The next Lamport times for members, events and queries.
     pub fn times(&self) -> [LamportTime; 3] {
         [self.clock.next(), self.event_clock.next(), self.query_clock.next()]
     }
 
-    /// The machine below, for its numbers.
+    /// The underlying state machine, for its statistics.
     pub fn swim(&self) -> &Swim {
         &self.swim
     }
@@ -309,15 +309,15 @@ impl Pool {
         }
     }
 
-    /// Has others hear a message as it arrived, because a newer release may have added something.
+    /// Rebroadcasts a message unchanged, because a newer release may have added fields.
     fn pass_on(&mut self, now: Duration, class: Class, subject: Option<Name>, message: Bytes) {
-        // A message from an exchange of all states may be longer than a datagram. Then it spreads only by exchanges.
+        // A message from a full state exchange may be longer than a datagram. Then it spreads only by exchanges.
         let _ = self.swim.broadcast(now, class, subject, message);
     }
 
     fn hear_round_trip(&mut self, node: &Name, time: Duration, payload: &[u8]) {
         self.report(Report::RoundTrip(time));
-        // Members of memberlist alone send none.
+        // Plain memberlist nodes send none.
         let Ok(there) = decode_coordinate(payload) else { return };
         let Some(entry) = self.members.get_mut(node) else { return };
         if self.vivaldi.learn(&there, time, &mut entry.latencies, &mut self.random) {

@@ -1,37 +1,37 @@
-//! Who is in the pool: SWIM with the extensions of Lifeguard, on the wire of memberlist.
+//! Who is in the pool: SWIM with the extensions of Lifeguard, wire-compatible with memberlist.
 //!
-//! [`Swim`] is one member's view, as a machine without task, socket or clock. It is fed with messages and the time.
+//! [`Swim`] is one member's view, as a state machine without tasks, sockets or clocks. It is fed messages and the time.
 //! After each call, take its [`Effect`]s until there are none, and call [`Swim::tick`] at [`Swim::deadline`].
 //!
-//! - `probing`: asking members whether they are there; `answering`: being asked; `relaying`: asking for others;
-//!   `neighbours`: who is asked regularly;
-//! - `news`: what members say about each other; `suspicion`: how long a suspect has to contradict;
-//! - `spreading`: passing on the news; `rumours`: the queue of it; `exchanging`: all states at once;
-//! - `table`, `index`, `graves`: the members; `clock`, `health`: how this one is doing.
+//! - `probing`: failure detection; `answering`: acks; `relaying`: indirect probes; `neighbours`: who is probed
+//!   regularly;
+//! - `news`: what members say about each other; `suspicion`: how long a suspect has to refute;
+//! - `spreading`: passing on the news; `rumours`: the broadcast queue; `exchanging`: push/pull;
+//! - `table`, `index`, `graves`: the members; `clock`, `health`: local pauses and health.
 //!
-//! # How fast a death is known
+//! # How fast a death is detected
 //!
-//! Everyone shall know of a death within 10 s, in a pool of 10,000, too. Yet a member that pauses for 4 s must not be
-//! called dead, whatever the network loses. Memberlist gives a suspect `4 · log₁₀ n` seconds, 16 s in such a pool,
-//! because its news takes long and its time-outs can't tell an absent member from an absent observer. Here, with the
-//! default settings, a death takes at most about:
+//! Everyone must know of a death within 10 s, even in a pool of 10,000. Yet a member that pauses for 4 s must not be
+//! declared dead, whatever the network loses. Memberlist gives a suspect `4 · log₁₀ n` seconds, 16 s in such a pool,
+//! because its news spreads slowly and its time-outs can't tell an absent member from an absent observer. Here, with
+//! the default settings, a death takes at most about:
 //!
 //! | | seconds | |
 //! |---|---|---|
 //! | the next probe | 2 | random probes alone sometimes take more than 5, so two neighbours ask, too |
 //! | no answer | 1 | to the ping, over a stream, and to three others |
-//! | time to contradict | 5 | four probe intervals, and a round of gossip for each digit of the pool's size |
-//! | the news of the death | 0.7 | the first round comes at once, so nearly everyone knows after 0.1 s |
+//! | time to refute | 5 | four probe intervals, and a round of gossip for each digit of the pool's size |
+//! | the news of the death | 0.7 | the first round is immediate, so nearly everyone knows after 0.1 s |
 //!
-//! That the time to contradict is so short has three conditions. First, the shortest time needs two others who agree
-//! with the first accuser. Neighbours and random probes usually find them in time, but not always, so those who were
-//! asked to help form an opinion of their own (`relaying`). Second, a contradiction must reach everyone in much less
-//! than that time, and it does, like all news (`spreading`). Third, a member that was absent itself must not judge
-//! others by deadlines that passed meanwhile (`clock`). With 1,000 members, the simulation in `tests/simulated`
-//! fails without the neighbours, and without the clock.
+//! Such a short suspicion time-out depends on three things. First, the minimum requires two other members to confirm
+//! the suspicion. Neighbours and random probes usually find them in time, but not always, so the indirect probers also
+//! check for themselves (`relaying`). Second, a refutation must reach everyone in much less than that time, and it
+//! does, like all news (`spreading`). Third, a member that was itself paused must not judge others by deadlines that
+//! passed meanwhile (`clock`). With 1,000 members, the simulation in `tests/simulated` fails without the neighbours,
+//! and without the clock.
 //!
 //! The messages are those of memberlist, so its members can be in the same pool. They wait longer themselves, but
-//! believe others who say that somebody is dead.
+//! accept other members' dead messages.
 
 mod answering;
 mod clock;
@@ -91,12 +91,12 @@ pub use table::MEMBERS_MAX;
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 enum Presence {
     Here,
-    /// It tells the others that it leaves.
+    /// It is announcing that it is leaving.
     Leaving,
     Gone,
 }
 
-/// A message of the layer above is too long for a datagram.
+/// A message from the layer above is too long for a datagram.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, thiserror::Error)]
 #[error("the message has {bytes} bytes, and {limit} fit into a datagram")]
 pub struct TooLong {
@@ -128,7 +128,7 @@ pub struct Swim {
     next_round: Option<Duration>,
     next_exchange: Duration,
     ack_payload: Bytes,
-    /// Whether there was never a member that can't read checksums.
+    /// Whether every member seen so far can read checksums.
     all_read_checksums: bool,
     counters: Counters,
     effects: VecDeque<Effect>,
@@ -190,7 +190,7 @@ impl Swim {
         self.settle();
     }
 
-    /// Does what is due. Call this at [`deadline`](Self::deadline): whoever comes much later was absent.
+    /// Runs due timers. Call this at [`deadline`](Self::deadline): a much later call counts as a process pause.
     pub fn tick(&mut self, now: Duration) {
         self.wake(now);
         self.continue_probes();
@@ -209,7 +209,7 @@ impl Swim {
         self.settle();
     }
 
-    /// When [`tick`](Self::tick) should be called. It changes with each call of anything else.
+    /// When [`tick`](Self::tick) should be called. Any other call may change it.
     pub fn deadline(&self) -> Option<Duration> {
         self.due.map(|due| self.clock.outside(due))
     }
@@ -224,12 +224,12 @@ impl Swim {
         effect
     }
 
-    /// All that this member knows, for somebody else. The layer above may add its own.
+    /// This member's full state, to send to a peer. The layer above may add its own.
     pub fn exchange(&self, is_join: bool) -> Exchange {
         self.all_states(is_join)
     }
 
-    /// Takes over what somebody else knows. If one of its members may not be in this pool, nothing changes.
+    /// Merges a peer's state. If one of its members is not allowed in this pool, nothing changes.
     pub fn merge(&mut self, now: Duration, remote: &Exchange) -> Result<(), Refused> {
         self.wake(now);
         let result = self.take_over(remote);
@@ -237,7 +237,7 @@ impl Swim {
         result
     }
 
-    /// Tells the others that this member leaves. [`Event::Departed`] follows when they know.
+    /// Announces that this member is leaving. [`Event::Departed`] follows when they know.
     pub fn leave(&mut self, now: Duration) {
         self.wake(now);
         if self.presence == Presence::Here {
@@ -249,11 +249,11 @@ impl Swim {
         self.settle();
     }
 
-    /// Changes what the layer above says about this member, and tells everyone. A member that leaves does not change.
+    /// Changes this member's metadata and broadcasts it. Has no effect on a leaving member.
     pub fn set_meta(&mut self, now: Duration, meta: Bytes) -> Result<(), InvalidConfig> {
         config::check_meta(&meta)?;
         self.wake(now);
-        // Whoever has said goodbye must not seem to come back.
+        // A member that has said goodbye must not seem to come back.
         if self.presence == Presence::Here {
             self.me = (self.owner.keep)(&Alive { meta, ..self.me.alive(self.incarnation) });
             self.describe_me(self.incarnation);
@@ -267,8 +267,7 @@ impl Swim {
         self.ack_payload = payload;
     }
 
-    /// Tells everyone something of the layer above. It replaces what was said before about the same subject of that
-    /// class.
+    /// Broadcasts a message from the layer above. It replaces any earlier one with the same subject and class.
     pub fn broadcast(
         &mut self,
         now: Duration,
@@ -283,7 +282,7 @@ impl Swim {
         Ok(())
     }
 
-    /// Tells one member something of the layer above, with one datagram.
+    /// Sends a message from the layer above to one member, in a single datagram.
     pub fn tell(&mut self, to: SocketAddr, message: Bytes) -> Result<(), TooLong> {
         let message = self.fit(message)?;
         self.send(to, vec![message]);
@@ -298,7 +297,7 @@ impl Swim {
         was_there
     }
 
-    /// Has a member that failed count as one that left. Returns whether there was one.
+    /// Marks a failed member as left. Returns whether there was one.
     pub fn set_left(&mut self, now: Duration, node: &str) -> bool {
         self.wake(now);
         let was_there = self.move_to_left(node);
@@ -306,12 +305,12 @@ impl Swim {
         was_there
     }
 
-    /// The answer to a ping that came over a stream, unless it was meant for somebody else.
+    /// The answer to a ping that came over a stream, unless it was meant for another member.
     pub fn answer_by_stream(&self, ping: &Ping) -> Option<Message> {
         self.is_for_me(ping).then(|| Message::Ack { sequence: ping.sequence, payload: Bytes::new() })
     }
 
-    /// All members, with this one and those that are gone.
+    /// All members, including this one and those that are gone.
     pub fn members(&self) -> impl ExactSizeIterator<Item = Member> {
         self.table.iter().map(|entry| entry.member())
     }
@@ -321,12 +320,12 @@ impl Swim {
         self.table.find(node).map(|place| self.table.get(place).member())
     }
 
-    /// Random members that are alive and suit, without this one: as many as wanted, if there are enough.
+    /// Up to `wanted` random live members that match the predicate, excluding this one.
     pub fn choose(&mut self, wanted: usize, suits: impl Fn(&Profile) -> bool) -> Vec<Arc<Profile>> {
         self.pick(wanted, |entry| entry.condition == Condition::Alive && suits(&entry.profile))
     }
 
-    /// The number of members that are alive or suspects, with this one.
+    /// The number of members that are alive or suspects, including this one.
     pub fn present(&self) -> usize {
         self.table.present()
     }
@@ -337,7 +336,7 @@ impl Swim {
         self.all_read_checksums
     }
 
-    /// How this member is doing: 0 is healthy.
+    /// This member's health score: 0 is healthy.
     pub fn health(&self) -> u32 {
         self.health.score()
     }
@@ -347,7 +346,7 @@ impl Swim {
         self.rumours.has(Some(class), subject)
     }
 
-    /// The number of rumours that wait, of a class of the layer above or, for `None`, about members.
+    /// The number of queued rumours in a class of the layer above or, for `None`, about members.
     pub fn waiting(&self, class: Option<Class>) -> usize {
         self.rumours.count(class)
     }
@@ -357,7 +356,7 @@ impl Swim {
         &self.counters
     }
 
-    /// Moves the clock on.
+    /// Advances the clock.
     fn wake(&mut self, now: Duration) {
         let away = self.clock.advance(now, self.due);
         if away.is_zero() {

@@ -17,7 +17,7 @@ use crate::large::LargeAnswers;
 use crate::render::{Content, Encoded, Form};
 use crate::reply::{self, Reply};
 
-/// An encoded answer, with its compressed copy once a client has taken one.
+/// An encoded answer, with its compressed copy once a client has requested that.
 #[derive(Debug)]
 pub(crate) struct Rendered {
     encoded: Encoded,

@@ -51,8 +51,8 @@ pub(crate) async fn answer(call: Call, parse: fn(&Call) -> Result<Ask, Refused>,
     }
 }
 
-/// The node whose neighbours come first, if the client names one. That matters only for lists of nodes, or of what is on
-/// them.
+/// The node whose neighbours come first, if the client names one. That matters only for lists of nodes, or of what is
+/// on them.
 fn near(call: &Call) -> Option<Box<str>> {
     match &*call.parameters.first("near") {
         "" => None,

@@ -56,7 +56,7 @@ impl Drop for RequestBody {
             State::Open(incoming) if !self.awaits_continue => Some(incoming),
             _ => None,
         };
-        // Nobody takes it if the connection has ended.
+        // The receiver is gone if the connection has ended.
         let _ = sender.send(rest);
     }
 }
@@ -115,7 +115,7 @@ pub(crate) struct Pace {
     deadline: Instant,
     bytes: u64,
     bytes_per_second_min: u64,
-    /// How long nothing may arrive.
+    /// How long the transfer may stall.
     stall_timeout: Duration,
 }
 

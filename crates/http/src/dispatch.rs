@@ -287,8 +287,8 @@ fn no_route(path: &str) -> Reply {
 /// Redirects a client whose path is not clean, as Go's server does.
 ///
 /// But a write is refused if the clean path names something else: after a redirect, `DELETE /v1/kv/a//b` would delete
-/// `a/b`, and `DELETE /v1/kv/a/..?recurse` all keys. No client can rely on that redirect: with Consul, it makes them turn
-/// the write into a read (hashicorp/consul #15933), or repeat it without its body (python-consul #141).
+/// `a/b`, and `DELETE /v1/kv/a/..?recurse` all keys. No client can rely on that redirect: with Consul, it makes them
+/// turn the write into a read (hashicorp/consul #15933), or repeat it without its body (python-consul #141).
 fn redirect_to_clean(head: &Parts, mut clean: String) -> Reply {
     let (raw, is_read) = (head.uri.path(), matches!(head.method, Method::GET | Method::HEAD | Method::OPTIONS));
     let (pattern_bytes, lacks_slash) = match routes::find(&clean) {

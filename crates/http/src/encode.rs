@@ -1,7 +1,8 @@
 //! JSON exactly as Go's encoder writes it, so that clients get the bytes they always got.
 //!
 //! That differs from `serde_json` in three ways: `<`, `>`, `&`, U+2028 and U+2029 are escaped, so that an answer can be
-//! embedded in a web page; indented answers use four spaces and end with a line feed; and whole numbers have no fraction.
+//! embedded in a web page; indented answers use four spaces and end with a line feed; and whole numbers have no
+//! fraction.
 
 mod kept;
 

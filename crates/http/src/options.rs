@@ -20,7 +20,7 @@ pub(crate) struct Options {
     pub(crate) wait: Option<GoDuration>,
     /// How fresh the answer must be.
     pub(crate) consistency: Consistency,
-    /// Whether a cached answer will do. The answer then says whether it is one.
+    /// Whether a cached answer will do. The answer then says whether it was a cache hit.
     pub(crate) cached: bool,
 }
 

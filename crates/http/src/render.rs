@@ -70,7 +70,7 @@ pub(crate) enum Form {
     /// Instances with their checks.
     Health,
     /// The same for a client whose `?passing` is not a boolean. Consul notices only after the query, so this answer has
-    /// the headers of one.
+    /// query headers.
     HealthInvalidPassing,
     /// Sessions.
     Sessions,

@@ -55,7 +55,7 @@ impl Server {
         Self { shared: Arc::new(shared) }
     }
 
-    /// Accepts connections until the server stops. May run for several listeners at once.
+    /// Accepts connections until the server stops. May run for several listeners concurrently.
     pub async fn serve(&self, listener: impl Into<Listener>) {
         let _accepting = self.shared.accepting.read().await;
         let listener = listener.into();
@@ -95,14 +95,14 @@ impl Server {
         host.spawn(connection::run(shared, arrival, peer, guard, client_guard));
     }
 
-    /// Applies new terms to all further requests and connections, and to the headers of pending answers. Nobody is
+    /// Applies new terms to all further requests and connections, and to the headers of pending answers. No client is
     /// disconnected.
     pub fn set_terms(&self, terms: Terms) {
         self.shared.set_terms(terms);
     }
 
-    /// Stops: accepts no more connections, answers parked queries, and waits up to [`Terms::drain_timeout`] until at most
-    /// `remaining` connections are busy. Returns how many are still open.
+    /// Stops: accepts no more connections, answers parked queries, and waits up to [`Terms::drain_timeout`] until at
+    /// most `remaining` connections are busy. Returns how many are still open.
     pub async fn drain(&self, remaining: usize) -> usize {
         self.shared.draining.send_replace(true);
         self.shared.node.end_waits();

@@ -24,9 +24,9 @@ pub struct Terms {
     pub session_ttl_min: GoDuration,
     /// The longest wait of a blocking query; longer ones are shortened to it.
     pub wait_max: Duration,
-    /// How long a blocking query waits if it does not say.
+    /// The default wait of a blocking query.
     pub wait_default: Duration,
-    /// How old answers about services and nodes may be if a request doesn't say. Zero: not at all.
+    /// How old answers about services and nodes may be if a request doesn't say. Zero disallows stale answers.
     pub discovery_max_stale: Duration,
     /// The most concurrent connections of one client, by address; an IPv6 client is a /64. Further ones are answered
     /// 429 and closed.
@@ -113,7 +113,7 @@ pub struct Settings {
     /// How long a connection may stay open without a request. This is well above the limits of clients, so that they
     /// close first and lose no request to the race.
     pub idle_timeout: Duration,
-    /// How long a client may neither send more of its body nor read more of its answer.
+    /// How long a client may stall while sending its body or reading its answer.
     pub stall_timeout: Duration,
     /// How many bytes of encoded answers are kept for the next client; 0 for none.
     pub answer_cache_bytes_max: usize,

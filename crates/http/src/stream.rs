@@ -157,8 +157,8 @@ impl AsyncRead for Stream {
     }
 }
 
-/// More bytes than this are written in pieces. The runtime turns to other tasks only after 128 writes, and a fast reader takes
-/// megabytes with each.
+/// More bytes than this are written in pieces. The runtime turns to other tasks only after 128 writes, and a fast
+/// reader takes megabytes with each.
 const WHOLE_BYTES_MAX: usize = 4 << 20;
 /// 128 of these take less than 10 ms.
 const PIECE_BYTES: usize = 128 << 10;

@@ -173,7 +173,7 @@ pub(crate) fn coordinate(of_node: &state::NodeCoordinate) -> api::NodeCoordinate
     }
 }
 
-/// How autopilot looks after the servers.
+/// The autopilot configuration.
 pub(crate) fn autopilot(autopilot: &state::Autopilot) -> api::AutopilotConfiguration<'_> {
     api::AutopilotConfiguration {
         cleanup_dead_servers: autopilot.cleanup_dead_servers,

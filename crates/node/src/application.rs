@@ -18,17 +18,17 @@ use crate::codec::{self, Malformed};
 use crate::metrics::Metrics;
 use crate::watch::WatchTable;
 
-/// A batch that touches this many topics has changed so much that freeing the previous state may take long.
+/// A batch that touches this many topics has changed so much that freeing the previous state may take a long time.
 const TOPICS_MANY: usize = 1024;
 
 /// How often to check whether readers still hold an old state. Until they let go, it only costs memory.
 const RETIRED_POLL: Duration = Duration::from_millis(100);
 
-/// What the apply task shares with everyone who reads.
+/// What the apply task shares with readers.
 pub(crate) struct Shared {
     /// The state after the last batch.
     pub(crate) published: ArcSwap<State>,
-    /// Who waits for changes to it.
+    /// The watches on that state.
     pub(crate) watches: Arc<WatchTable>,
     /// The deadlines of sessions, kept by the leader.
     pub(crate) sessions: SessionClock,
@@ -57,7 +57,7 @@ impl Replicated {
         }
     }
 
-    /// Shows a batch to readers, then wakes those who wait for what it touched.
+    /// Publishes a batch to readers, then wakes the watchers of the topics it touched.
     fn publish(&self, changes: &Changes) {
         let state = Arc::new(self.state.clone());
         let before = self.shared.watches.publish(changes, || self.shared.published.swap(state));

@@ -1,4 +1,4 @@
-//! Answers what an agent's gossip pool is asked.
+//! Handles requests to an agent's gossip pool.
 
 use quorate_gossip::Gossip;
 use quorate_gossip::keyring::Key;
@@ -36,7 +36,7 @@ impl Handle {
             }
             PoolRequest::ForceLeave { node, prune } => match gossip.force_leave(node, *prune) {
                 Ok(()) => Ok(PoolReply::Done),
-                // Consul's words.
+                // Consul's wording.
                 Err(UnknownMember) => Err(Refusal::Other(format!("agent: No node found with name '{node}'"))),
             },
             PoolRequest::Keys { request, relay_factor } => ask_about_keys(gossip, request, *relay_factor).await,

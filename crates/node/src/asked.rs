@@ -1,4 +1,4 @@
-//! A question, together with everything else that decides its answer.
+//! A question, together with everything else that determines its answer.
 
 use std::sync::Arc;
 
@@ -7,17 +7,17 @@ use crate::message;
 use crate::question::{Evaluator, Question};
 use crate::request::Caller;
 
-/// Everything that decides an answer, given a state. Equal ones share their answers.
+/// Everything that determines an answer, given a state. Equal values share an answer.
 #[derive(Clone, Debug, PartialEq, Eq, Hash)]
 pub(crate) struct Asked {
-    /// Who asks.
+    /// The caller.
     pub(crate) caller: Caller,
     /// What is asked.
     pub(crate) question: Question,
 }
 
 impl Asked {
-    /// Roughly how many bytes it takes to keep. The question is stored twice: as it was asked, and for evaluating or
+    /// Its approximate size in memory, in bytes. The question is stored twice: as it was asked, and for evaluating or
     /// watching it.
     pub(crate) fn weight_bytes(&self) -> usize {
         2 * message::question_bytes(&self.question) + self.caller.token().map_or(0, str::len)
@@ -37,7 +37,7 @@ impl Evaluated {
         Ok(Self { asked, evaluator })
     }
 
-    /// Roughly how many bytes it takes to keep.
+    /// Its approximate size in memory, in bytes.
     pub(crate) fn weight_bytes(&self) -> usize {
         self.asked.weight_bytes() + self.evaluator.weight_bytes()
     }

@@ -22,17 +22,18 @@ pub struct Config {
     pub id: NodeId,
     /// Its name.
     pub name: String,
-    /// The settings of Raft, its log and its snapshots. `None` for a client agent, which has servers answer.
+    /// The settings of Raft, its log and its snapshots. `None` for a client agent, which forwards requests to servers.
     pub consensus: Option<quorate_consensus::Config>,
     /// The node's datacenter. Requests for any other are refused.
     pub datacenter: String,
     /// How requests get to other servers. Without it, anything that only the leader may answer is refused.
     pub peers: Option<Arc<dyn Peers>>,
-    /// The gossip pool, which says who is there. Without it, the leader looks after no nodes but its own.
+    /// The gossip pool, which tracks which nodes are alive. Without it, the leader manages no nodes but its own.
     pub gossip: Option<Gossip>,
     /// What the leader registers about itself: its node, the service of the servers, and the check that it is alive.
     pub registration: Registration,
-    /// How the leader looks after the servers, until operators change it. The first leader of a new cluster writes it into the state.
+    /// How the leader manages the servers, until operators change it. The first leader of a new cluster writes it into
+    /// the state.
     pub autopilot: Autopilot,
     /// The newest format that the node claims to read: [`FORMAT_NEWEST`](crate::codec::FORMAT_NEWEST), or an older one
     /// to try out an upgrade.
@@ -41,33 +42,34 @@ pub struct Config {
     /// is too short, clients that are away for longer get one unnecessary answer; if too long, mass deletes hold on to
     /// memory.
     pub tombstone_ttl_ms: u64,
-    /// The most topics watched at once, for different questions and for the node itself. Each watch takes about a
-    /// kilobyte. Any further questions are refused. At least `parked_max`, plus some for cached answers.
+    /// The maximum number of topics watched concurrently, for different questions and for the node itself. Each watch
+    /// takes about a kilobyte. Any further questions are refused. At least `parked_max`, plus some for cached answers.
     pub watches_max: usize,
-    /// The memory that clients make this server hold, including parked requests.
+    /// The memory that this server holds on behalf of clients, including parked requests.
     pub account: Arc<Account>,
-    /// The most requests that may wait for a change at once. Any more are refused.
+    /// The maximum number of requests that may wait for a change concurrently. Any more are refused.
     pub parked_max: usize,
     /// Roughly how many bytes of answers to cache; 0 for none.
     pub kept_answer_bytes_max: usize,
-    /// How many bytes of records go into one proposal of a restore: few enough to let other writes through in between, and enough to keep
-    /// the log's overhead low.
+    /// How many bytes of records go into one proposal of a restore: few enough to let other writes through in between,
+    /// and enough to keep the log's overhead low.
     pub restore_step_bytes: usize,
     /// How long a read or write waits for a leader before it is refused, in milliseconds; 7 s in Consul. Longer than an
     /// election, and shorter than clients' time-outs.
     pub leader_wait_ms: u64,
-    /// After this long, a read is refused if there is no leader in sight. Reads are safe to repeat, so they need not wait as long.
+    /// After this long, a read is refused if there is no leader in sight. Reads are safe to repeat, so they need not
+    /// wait as long.
     pub read_wait: Duration,
-    /// How long a different node may take for a request, apart from the time that a blocking query waits.
+    /// The time-out for a request to another node, excluding a blocking query's wait.
     pub request_timeout: Duration,
-    /// How much a client agent may ask of the servers; `None` for any number of requests.
+    /// The rate limit on a client agent's requests to servers; `None` for unlimited.
     pub request_rate: Option<RequestRate>,
     /// Where metrics go.
     pub metrics: Registry,
 }
 
 impl Config {
-    /// The settings of a node that is alone, with limits for a small one. `consensus` is missing, so it is a client agent.
+    /// The settings of a standalone node, with small limits. `consensus` is missing, so it is a client agent.
     pub fn new(id: NodeId, name: impl Into<String>, metrics: Registry) -> Self {
         let name = name.into();
         let node = Node { id: id.to_string(), name: name.clone(), ..Node::default() };

@@ -13,7 +13,7 @@ use crate::request::{Body, Request};
 /// The first format that can express coordinates.
 const FORMAT_OF_COORDINATES: Format = 3;
 
-/// Reports this node's coordinate again and again.
+/// Reports this node's coordinate periodically.
 pub(crate) async fn report(there: WeakHandle, config: CoordinateConfig) {
     while let Some(node) = there.upgrade() {
         let interval = config.report_interval(node.members_alive());

@@ -1,7 +1,8 @@
-//! Network coordinates on their way into the catalog.
+//! How network coordinates get into the catalog.
 //!
-//! Each agent reports its own from time to time, less often in a larger pool. A server collects the reports that reach it and writes them
-//! together, because each write is an entry of the log. Lost ones don't matter: the next ones are newer.
+//! Each agent reports its own from time to time, less often in a larger pool. A server collects the reports that reach
+//! it and writes them together, because each write is a log entry. Lost reports don't matter: the next ones supersede
+//! them.
 
 use std::collections::BTreeMap;
 use std::sync::{Mutex, PoisonError};
@@ -9,7 +10,7 @@ use std::time::Duration;
 
 use quorate_state::{COORDINATES_MAX, NodeCoordinate, Operation, State};
 
-/// The most nodes whose reports are held at a time. Further ones are dropped.
+/// The maximum number of nodes whose reports are held at a time. Further ones are dropped.
 const REPORTS_MAX: usize = 16_384;
 
 /// How often coordinates are reported and written.
@@ -17,15 +18,15 @@ const REPORTS_MAX: usize = 16_384;
 pub struct CoordinateConfig {
     /// Whether this node reports its own.
     pub is_enabled: bool,
-    /// How many nodes should report per second, all together. Above 0; 64 in Consul.
+    /// How many nodes should report per second, across the pool. Above 0; 64 in Consul.
     pub reports_per_second: f64,
-    /// The shortest time between two reports of a node; 15 s in Consul. On average, half as much is added.
+    /// The shortest time between two reports of a node; 15 s in Consul. Jitter adds 50% on average.
     pub report_interval_min: Duration,
     /// How long a server collects reports before it writes them; 5 s in Consul.
     pub write_interval: Duration,
     /// How many reports go into one write, at most [`COORDINATES_MAX`].
     pub write_reports_max: usize,
-    /// How many writes there may be each time. Reports beyond that are dropped.
+    /// The maximum number of writes per interval. Reports beyond that are dropped.
     pub writes_max: usize,
 }
 
@@ -44,7 +45,7 @@ impl Default for CoordinateConfig {
 }
 
 impl CoordinateConfig {
-    /// The time until the next report in a pool of so many members, without the random part.
+    /// The time until the next report in a pool of this size, without jitter.
     pub(crate) fn report_interval(&self, members: usize) -> Duration {
         let shared = Duration::try_from_secs_f64(members as f64 / self.reports_per_second).unwrap_or(Duration::MAX);
         self.report_interval_min.max(shared)
@@ -56,7 +57,7 @@ impl CoordinateConfig {
 pub(crate) struct Reports(Mutex<BTreeMap<(String, String), NodeCoordinate>>);
 
 impl Reports {
-    /// Takes a report, in place of an older one of the same node.
+    /// Stores a report, replacing any older one from the same node.
     pub(crate) fn add(&self, report: NodeCoordinate) {
         let mut reports = self.0.lock().unwrap_or_else(PoisonError::into_inner);
         let key = (report.node.clone(), report.segment.clone());

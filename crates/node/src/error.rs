@@ -1,4 +1,4 @@
-//! Why a node did not do what it was asked. Each error of a write says whether the state may have changed.
+//! Why a node did not do what it was asked. Each write error says whether the state may have changed.
 
 use quorate_base::account::NoRoom;
 pub use quorate_consensus::Outcome;
@@ -55,7 +55,7 @@ pub enum Refusal {
     /// Answering the question would take more work than a single question may cost.
     #[error("{0}")]
     TooCostly(String),
-    /// Anything else, in words for the client.
+    /// Anything else, as a message for the client.
     #[error("{0}")]
     Other(String),
 }

@@ -1,4 +1,5 @@
-//! Evaluates questions on the node's state: short ones in place, long ones on a different thread and in turns.
+//! Evaluates questions on the node's state: cheap ones inline, expensive ones on another thread with limited
+//! concurrency.
 
 use std::sync::Arc;
 
@@ -11,10 +12,10 @@ use crate::handle::Handle;
 use crate::question::Indexed;
 
 impl Handle {
-    /// Does expensive work for a request, on a different thread and when its turn comes. Refused if too many are
-    /// waiting for their turn, or if there is no memory left for the result.
+    /// Does expensive work for a request, on another thread and when its turn comes. Refused if too many are waiting
+    /// for their turn, or if there is no memory left for the result.
     ///
-    /// The future is boxed, so that the many requests that don't need it have no room for it.
+    /// The future is boxed, so that the many requests that don't need it don't pay for its size.
     pub fn in_turn<T: Send + 'static>(
         &self,
         work: impl FnOnce() -> T + Send + 'static,
@@ -26,7 +27,7 @@ impl Handle {
         })
     }
 
-    /// Does work for a request: like [`Self::in_turn`] if it takes long, otherwise right here.
+    /// Does work for a request: like [`Self::in_turn`] if it takes a long time, otherwise inline.
     pub async fn here_or_in_turn<T: Send + 'static>(
         &self,
         is_long: bool,
@@ -35,8 +36,7 @@ impl Handle {
         if is_long { self.in_turn(work).await } else { Ok(work()) }
     }
 
-    /// The same for work that must be done in any case and is limited in a different way. `None` if the process is
-    /// ending.
+    /// The same for work that must be done in any case and is bounded by other means. `None` if the process is ending.
     pub fn in_turn_always<T: Send + 'static>(
         &self,
         work: impl FnOnce() -> T + Send + 'static,
@@ -48,14 +48,14 @@ impl Handle {
     }
 }
 
-/// Prepares a question for being answered. If its filter has patterns, it is compiled on a different thread when its
-/// turn comes: that takes up to some 10 ms, and a client may send many.
+/// Prepares a question for evaluation. If its filter has patterns, it is compiled on another thread when its turn
+/// comes: that takes up to about 10 ms, and a client may send many.
 pub(crate) async fn ready(node: &Handle, asked: Asked) -> Result<Evaluated, Refusal> {
     node.here_or_in_turn(asked.question.has_patterns(), move || Evaluated::new(asked)).await?
 }
 
-/// The answer on the current state, with the index of that state. If it takes long, it is found on a different thread
-/// when its turn comes.
+/// The answer on the current state, with the index of that state. If it takes a long time, it is computed on another
+/// thread when its turn comes.
 pub(crate) async fn answer(node: &Handle, evaluated: &Evaluated) -> Result<(Index, Arc<Indexed>), Refusal> {
     node.here_or_in_turn(is_long(node, evaluated), on_state(node, evaluated)).await?
 }
@@ -77,7 +77,7 @@ pub(crate) async fn next_answer(node: &Handle, evaluated: &Evaluated) -> Result<
     Ok((until, answer))
 }
 
-/// Computes the fingerprint of a long answer on a different thread, where it blocks nobody.
+/// Computes the fingerprint of a long answer on another thread, where it blocks nobody.
 pub(crate) async fn prepare_to_compare(node: &Handle, answer: &Arc<Indexed>) {
     if answer.answer.is_long() {
         let answer = answer.clone();

@@ -1,4 +1,4 @@
-//! User events on their way: fires them, and receives those of the whole pool.
+//! Fires user events and receives those of the whole pool.
 
 use std::sync::Arc;
 
@@ -9,8 +9,8 @@ use crate::events::{Audience, Event, EventReceiver, Unreadable, from_gossip, to_
 use crate::handle::Handle;
 
 impl Handle {
-    /// Has `receiver` take the user events that concern this agent. Call this once. Until then they wait, as far as there is
-    /// room.
+    /// Delivers the user events that target this agent to `receiver`. Call this once. Until then, events are buffered
+    /// while there is room.
     pub fn receive_events(&self, receiver: Arc<dyn EventReceiver>) {
         let Some(mut arriving) = self.events().begin(receiver) else { return };
         let node = self.downgrade();
@@ -22,8 +22,8 @@ impl Handle {
         });
     }
 
-    /// Tells all agents that something happened. When this returns, this agent itself has taken the event if it is meant, so
-    /// that a client finds what it has fired.
+    /// Broadcasts an event to all agents. If it targets this agent, it is delivered locally before this returns, so a
+    /// client sees the event it fired.
     pub(crate) async fn fire(&self, event: &Event) -> Result<(), Refusal> {
         let gossip = self.gossip().ok_or_else(Refusal::no_pool)?;
         let is_meant = match event.has_filters() {
@@ -31,7 +31,7 @@ impl Handle {
             false => true,
         };
         let sent = to_gossip(event).map_err(Refusal::Other)?;
-        // The pool reports it to this agent, too. By then it is known.
+        // The pool echoes the event back to this agent, so mark it as seen first.
         self.events().hear(event.id);
         let lamport_time = gossip.fire(sent).map_err(|error| Refusal::Other(error.to_string()))?;
         if is_meant {
@@ -63,7 +63,7 @@ impl Handle {
         }
     }
 
-    /// Finds out whether an event with filters concerns this agent. Even short patterns may take long.
+    /// Finds out whether an event with filters concerns this agent. Even short patterns may take a long time.
     fn judgement(&self, event: &Event) -> impl FnOnce() -> Result<bool, Refusal> + Send + use<> {
         let (node, event) = (self.clone(), event.clone());
         move || {

@@ -12,7 +12,7 @@ use crate::request::{AskEvents, Wait};
 use crate::watch::Woken;
 
 impl Handle {
-    /// Waits until the list of events differs, the whole state is replaced, or the time is over.
+    /// Waits until the list of events changes, the whole state is replaced, or the wait times out.
     pub(crate) async fn wait_for_events(
         &self,
         client: Option<IpAddr>,

@@ -1,7 +1,7 @@
-//! User events: the last ones that concerned this agent, in memory, oldest first. They are news, not state, so a restart may
-//! forget them without breaking any promise of the log.
+//! User events: the latest ones that targeted this agent, in memory, oldest first. They are notifications, not state,
+//! so a restart may forget them without breaking any promise of the log.
 //!
-//! They travel through the gossip pool (`wire`). Each agent finds out for itself whether it is meant (`audience`).
+//! They travel through the gossip pool (`wire`). Each agent decides for itself whether it is a target (`audience`).
 
 mod audience;
 mod wire;
@@ -35,7 +35,7 @@ pub struct Event {
     pub service_filter: String,
     /// A regular expression for the tags of those services; empty for all.
     pub tag_filter: String,
-    /// Its Lamport time, by which all agents of the pool know it; 0 before it is fired.
+    /// Its Lamport time, the same on all agents in the pool; 0 before it is fired.
     pub lamport_time: u64,
 }
 
@@ -54,16 +54,16 @@ pub trait EventReceiver: Send + Sync + 'static {
     /// Its services. The filters of events are matched against them.
     fn services(&self) -> Vec<OwnService>;
 
-    /// Takes an event that concerns this agent, without waiting for anything. Returns whether it belongs in the list that
-    /// clients see.
+    /// Handles an event that targets this agent, without blocking. Returns whether it belongs in the list that clients
+    /// see.
     fn receive(&self, event: &Event) -> bool;
 }
 
 /// Events seen.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct EventList {
-    /// Derived from the id of the last event, so different lists have different numbers, though in no order. At least
-    /// 1.
+    /// Derived from the id of the last event, so different lists have different numbers, but the numbers are not
+    /// ordered. At least 1.
     pub index: u64,
     /// The events, oldest first.
     pub events: Vec<Event>,
@@ -80,7 +80,7 @@ pub(crate) struct Events {
     seen: Mutex<Seen>,
     pub(crate) news: watch::Sender<EventSignal>,
     receiver: OnceLock<Arc<dyn EventReceiver>>,
-    /// What the pool reports, until there is a receiver.
+    /// Events from the pool, buffered until there is a receiver.
     arriving: Mutex<Option<quorate_gossip::Events>>,
 }
 
@@ -91,7 +91,7 @@ struct Seen {
     listed: VecDeque<Event>,
 }
 
-/// Wakes those who wait for events.
+/// Wakes requests that are waiting for events.
 #[derive(Clone, Copy, Debug, Default)]
 pub(crate) struct EventSignal {
     /// How often all waits were ended.
@@ -99,7 +99,7 @@ pub(crate) struct EventSignal {
 }
 
 impl Events {
-    /// `arriving` is what the pool reports.
+    /// `arriving` is the pool's event stream.
     pub(crate) fn new(arriving: Option<quorate_gossip::Events>) -> Self {
         Self {
             seen: Mutex::default(),
@@ -109,7 +109,8 @@ impl Events {
         }
     }
 
-    /// Has this receiver take all events, and returns those that the pool reports. `None` if there is one already, or no pool.
+    /// Registers the receiver for all events and returns the pool's event stream. `None` if a receiver is already set,
+    /// or there is no pool.
     pub(crate) fn begin(&self, receiver: Arc<dyn EventReceiver>) -> Option<quorate_gossip::Events> {
         self.receiver.set(receiver).ok()?;
         self.arriving.lock().unwrap_or_else(PoisonError::into_inner).take()
@@ -121,11 +122,11 @@ impl Events {
     }
 
     fn seen(&self) -> MutexGuard<'_, Seen> {
-        // It is consistent after each step, so a panic elsewhere does no harm.
+        // The data is consistent after each step, so a panic elsewhere does no harm.
         self.seen.lock().unwrap_or_else(PoisonError::into_inner)
     }
 
-    /// Notes that this agent has heard of an event. Returns whether that is news.
+    /// Marks an event as seen. Returns whether it is new.
     pub(crate) fn hear(&self, id: Uuid) -> bool {
         let heard = &mut self.seen().heard;
         if heard.contains(&id) {
@@ -138,8 +139,8 @@ impl Events {
         true
     }
 
-    /// Hands an event that concerns this agent to its receiver, and lists it if that is wanted. If there are too many, the
-    /// oldest is forgotten.
+    /// Hands an event that concerns this agent to its receiver, and lists it if the receiver says so. If there are too
+    /// many, the oldest is forgotten.
     pub(crate) fn take(&self, event: Event) {
         if self.receiver.get().is_some_and(|receiver| !receiver.receive(&event)) {
             return;

@@ -1,8 +1,8 @@
-//! Has a different server answer a request that this node can't.
+//! Forwards requests that this node can't answer to another server.
 //!
-//! A server forwards to the leader what only the leader may do, above all writes. A client agent forwards everything, to any server, which
-//! forwards it to the leader if necessary. If a server does not answer, or knows no leader, the next one is asked, until the node's patience is
-//! over. A write is sent again only if it certainly was not carried out.
+//! A server forwards to the leader what only the leader may do, above all writes. A client agent forwards everything,
+//! to any server, which forwards it to the leader if necessary. If a server does not answer, or knows no leader, the
+//! next one is asked, until the deadline passes. A write is retried only if it definitely was not applied.
 
 use std::sync::Arc;
 use std::time::Duration;
@@ -22,7 +22,7 @@ use crate::question::LONG_BYTES;
 use crate::request::{Archive, Body, Reply, Request, Wait};
 use crate::served::{Waiting, unexpected_reply};
 
-/// After this, a server that should have answered is asked whether it is still there.
+/// A server that has not replied after this long is probed for liveness.
 const LATE: Duration = Duration::from_millis(250);
 
 /// A server with its identity.
@@ -42,8 +42,8 @@ pub(crate) fn server_to_ask(node: &Handle, request: &Request, refusal: &Refusal)
     }
 }
 
-/// Has a stale question answered as the leader would. A server forwards it only because its own state is too old, and the receiver's
-/// may be older still.
+/// Upgrades a stale read to default consistency. A server forwards it only because its own state is too old, and the
+/// receiver's may be older still.
 fn demand_newest(body: &mut Body) {
     let consistency = match body {
         Body::Ask(ask) => &mut ask.consistency,
@@ -72,12 +72,13 @@ impl Forwarded {
         Self { node, request, server }
     }
 
-    /// The same as [`reply`](Self::reply), for callers that it may call itself.
+    /// The same as [`reply`](Self::reply), for recursive callers.
     pub(crate) fn waiting(self) -> Waiting {
         Box::pin(self.reply())
     }
 
-    /// The reply of a server. A client agent may have turned to one that lags, so it checks that a stale answer does not go back.
+    /// The reply of a server. A client agent may have switched to a lagging server, so it checks that a stale answer
+    /// does not go back in time.
     pub(crate) async fn reply(mut self) -> Result<Reply, Refusal> {
         let node = self.node.clone();
         let Some(client) = node.client() else { return self.first_reply().await };
@@ -96,7 +97,7 @@ impl Forwarded {
         Ok(reply)
     }
 
-    /// Sends it, if necessary to several servers in turn, until one answers.
+    /// Sends the request, if necessary to several servers in turn, until one answers.
     async fn first_reply(&mut self) -> Result<Reply, Refusal> {
         let (mut started, mut failures) = (Instant::now(), 0);
         let was_lost = self.node.leaderless_since().is_some_and(|since| since.elapsed() > LATE);
@@ -106,7 +107,8 @@ impl Forwarded {
             if let (Some(wait), Some(until)) = (self.wait(), until) {
                 wait.at_most = until.saturating_duration_since(sent_at);
             }
-            // While nobody answers, a question is not worth waiting for a connection. A write is: it may just have got through.
+            // While no server responds, a read should not wait for a connection. A write should: it may have just gone
+            // through.
             let is_lost = self.node.leaderless_since().is_some() && !is_write(&self.request.body);
             let give_up = (is_lost && until.is_none()).then(|| match self.request.body {
                 Body::Ask(_) if was_lost => self.node.patience(started).min(started + self.node.read_wait()),
@@ -129,7 +131,7 @@ impl Forwarded {
             let Some(next) = next_server(&refusal) else { return Err(refusal) };
             self.node.contact_lost();
             if fault != Fault::Unreachable && until.is_some() && sent_at.elapsed() >= self.node.leader_wait() {
-                // The question has waited at a server that was there until a moment ago.
+                // The query was parked on a server that was up until a moment ago.
                 started = Instant::now();
             }
             let patience = self.node.patience(started);
@@ -148,7 +150,8 @@ impl Forwarded {
         }
     }
 
-    /// Whether this is a read that has no time for another try, and has failed too often for a minority to be the cause.
+    /// Whether this is a read that has no time for another try, and has failed too often for a minority to be the
+    /// cause.
     fn is_hopeless(&self, started: Instant, failures: usize) -> bool {
         const MINORITY_MAX: usize = 2;
         matches!(&self.request.body, Body::Ask(ask) if ask.wait.is_none())
@@ -185,8 +188,9 @@ impl Forwarded {
         sent
     }
 
-    /// The server to send it to, as soon as that is connected. A lost leader's machine may say nothing, and there may be a new one
-    /// before the attempt is over. A client agent would not learn of that, and its request waits for the connection anyway.
+    /// The target server, once it is connected. A failed leader's machine may stay silent, and a new leader may be
+    /// elected before the connection attempt ends. A client agent would not learn of that, and its request waits for
+    /// the connection anyway.
     async fn reach(&self, mut server: Server) -> Result<Server, Failure> {
         if !self.node.is_server() {
             return Ok(server);
@@ -254,19 +258,20 @@ impl Failure {
     }
 }
 
-/// The failure of a request that no server has got.
+/// The failure of a request that no server received.
 fn unreachable(is_write: bool) -> Failure {
     let refusal = if is_write { ProposeError::NotLeader { leader: None }.into() } else { ReadError::NoLeader.into() };
     Failure { refusal, fault: Fault::Unreachable }
 }
 
-/// The reply in an answer.
+/// Decodes a reply.
 fn read(answer: &[u8]) -> Result<Reply, Failure> {
     let reply = message::decode_reply(answer).unwrap_or_else(|error| Err(Refusal::Other(error.to_string())));
     reply.map_err(Failure::answered)
 }
 
-/// What to do after a refusal: `None` if it is final. Otherwise a different server may answer; this one, if it is known.
+/// What to do after a refusal: `None` if it is final. Otherwise a different server may answer; the inner value names
+/// it, if known.
 fn next_server(refusal: &Refusal) -> Option<Option<Server>> {
     match refusal {
         Refusal::NotRead(ReadError::NotLeader { leader }) => Some(Some(leader.clone())),
@@ -278,7 +283,8 @@ fn next_server(refusal: &Refusal) -> Option<Option<Server>> {
 }
 
 impl Handle {
-    /// The server that may answer what this node can't: the leader, as far as this server knows, or any for a client agent.
+    /// The server that may answer what this node can't: the leader, as far as this server knows, or any for a client
+    /// agent.
     pub(crate) fn server_to_ask(&self) -> Option<Server> {
         match self.consensus() {
             Some(consensus) => leader_of(&consensus.status().borrow()),
@@ -318,7 +324,7 @@ impl Handle {
         }
     }
 
-    /// A request as others read it, and the way to them.
+    /// The encoded request, and the transport to send it over.
     fn encode(&self, request: &Request) -> Result<(&Arc<dyn Peers>, Bytes), Failure> {
         let Some(peers) = self.peers() else { return Err(unreachable(false)) };
         let bytes = message::encode_request(request, self.format());
@@ -326,8 +332,8 @@ impl Handle {
         Ok((peers, bytes))
     }
 
-    /// Answers an encoded request of a different node. A server's is never forwarded again: whether to try elsewhere is
-    /// up to the sender. A client agent's is, because it knows no leader.
+    /// Handles an encoded request from another node. A server's request is never forwarded again: retrying elsewhere is
+    /// up to the sender. A client agent's request is forwarded, because the agent doesn't know the leader.
     pub async fn serve_bytes(&self, request: &[u8], from: Asker) -> Bytes {
         let (request, format) = match self.read_request(request, from) {
             Ok(read) => read,
@@ -344,7 +350,7 @@ impl Handle {
             _ => false,
         };
         let encode = move || message::encode_reply(&reply, format);
-        // This is the thread of consensus.
+        // Consensus runs on this thread, so don't block it.
         if is_long { node.in_turn_always(encode).await.unwrap_or_default() } else { encode() }
     }
 
@@ -372,7 +378,7 @@ impl Handle {
         let (mut request, format) =
             read.map_err(|error| Refusal::Other(format!("a node sent a request that can't be read: {error}")))?;
         if let Asker::Client(address) = from {
-            // What the host itself asked of its agent is charged to the host.
+            // Requests that originate on the agent's own host are charged to that host.
             request.client = request.client.filter(|client| !client.is_loopback()).or(Some(address));
         }
         Ok((request, format))

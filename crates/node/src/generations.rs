@@ -1,4 +1,4 @@
-//! A table of what was used recently, limited in bytes.
+//! A table of recently used entries, limited in bytes.
 //!
 //! Entries are young when they are added or used. When the young ones take up half of the limit, they become the old
 //! ones, and the previous old ones are forgotten.
@@ -6,7 +6,7 @@
 use std::collections::HashMap;
 use std::hash::Hash;
 
-/// A table that forgets what is not used.
+/// A table that evicts unused entries.
 pub struct Generations<K, V> {
     bytes_max: usize,
     young: Generation<K, V>,

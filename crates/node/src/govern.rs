@@ -1,4 +1,4 @@
-//! What operators do to the servers of the cluster. Only the leader can.
+//! Operator actions on the cluster's servers. Only the leader can perform them.
 
 use quorate_consensus::{ChangeError, MembershipChange, Role};
 
@@ -7,7 +7,7 @@ use crate::handle::Handle;
 use crate::request::{Body, Govern, Request};
 
 impl Handle {
-    /// If this server leads, lets a different one lead before this one stops. Clients then hardly notice.
+    /// If this server is the leader, transfers leadership before it stops, so that clients hardly notice.
     pub async fn hand_over(&self) {
         let Some(consensus) = self.consensus() else { return };
         let leads_others = {
@@ -20,7 +20,7 @@ impl Handle {
         }
     }
 
-    /// Has the other servers remove this one from the cluster, if there are any.
+    /// Asks the other servers to remove this one from the cluster, if there are any.
     pub(crate) async fn retire(&self) -> Result<(), Refusal> {
         let Some(consensus) = self.consensus() else { return Ok(()) };
         if consensus.status().borrow().members.members.len() < 2 {
@@ -30,7 +30,7 @@ impl Handle {
         self.serve(Request::local(Body::Govern(Govern::Remove(self.id())))).await.reply().await.map(drop)
     }
 
-    /// Changes which servers there are, or which one leads, and waits until that has happened.
+    /// Changes the membership or the leader, and waits until that has happened.
     pub(crate) async fn govern(&self, change: &Govern) -> Result<(), Refusal> {
         self.lead_now().await?;
         let Some(consensus) = self.consensus() else { return Err(ReadError::NoLeader.into()) };

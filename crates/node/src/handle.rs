@@ -35,7 +35,8 @@ use crate::status::ServerHealth;
 use crate::turns::Turns;
 use crate::watch::{TooManyWatches, Watch, WatchTable};
 
-/// A running node: a server, or a client agent, which has servers answer. Clones are cheap and share the node.
+/// A running node: a server, or a client agent, which forwards requests to servers. Clones are cheap and share the
+/// node.
 #[derive(Clone)]
 pub struct Handle {
     inner: Arc<Inner>,
@@ -59,7 +60,7 @@ struct Inner {
     host: Host,
     /// `None` on a client agent.
     consensus: Option<Consensus<Replicated>>,
-    /// What a client agent has instead.
+    /// `None` on a server.
     client: Option<Client>,
     shared: Arc<Shared>,
     events: Events,
@@ -73,7 +74,7 @@ struct Inner {
     shown: Shown,
     /// The network coordinates that nodes have reported to this server.
     reports: Reports,
-    /// How the servers are, while this one leads.
+    /// The health of the servers, while this one is the leader.
     servers_health: Mutex<Vec<ServerHealth>>,
     started: Instant,
     id: NodeId,
@@ -89,10 +90,11 @@ struct Inner {
     request_timeout: Duration,
 }
 
-/// How long to look for a leader on behalf of a different node. It can ask other servers, too, and this one may be cut off.
+/// How long to look for a leader on behalf of another node. That node can try other servers, too, and this one may be
+/// cut off.
 pub(crate) const LEADER_WAIT_FOR_OTHERS: Duration = Duration::from_millis(250);
 
-/// How many pieces of an archive wait for a slow reader.
+/// How many pieces of an archive are buffered for a slow reader.
 const ARCHIVE_PIECES_WAITING: usize = 4;
 
 impl Handle {
@@ -151,12 +153,13 @@ impl Handle {
         Ok(Self { inner, leader_wait: Duration::from_millis(config.leader_wait_ms) })
     }
 
-    /// The same node, for requests of other nodes.
+    /// The same node, for requests from other nodes.
     pub(crate) fn for_others(&self) -> Self {
         Self { leader_wait: self.leader_wait.min(LEADER_WAIT_FOR_OTHERS), ..self.clone() }
     }
 
-    /// Writes the first membership of a new cluster. All of its first members may do so, as long as they name the same ones.
+    /// Writes the first membership of a new cluster. All of its first members may do so, as long as they list the same
+    /// members.
     pub async fn form(&self, members: BTreeMap<NodeId, Member>) -> Result<(), BootstrapError> {
         match self.consensus() {
             Some(consensus) => consensus.bootstrap(members).await,
@@ -164,7 +167,7 @@ impl Handle {
         }
     }
 
-    /// Stops taking part and releases the data directory.
+    /// Stops participating in consensus and releases the data directory.
     pub async fn shutdown(&self) {
         if let Some(consensus) = self.consensus() {
             consensus.shutdown().await;
@@ -208,12 +211,13 @@ impl Handle {
         self.inner.shared.watches.register(topics)
     }
 
-    /// Gives a session its full time again. `None` if it doesn't exist or is being ended. Only for a leader whose lease was checked.
+    /// Gives a session its full lifetime again. `None` if it doesn't exist or is being ended. Only for a leader whose
+    /// lease was checked.
     pub(crate) fn renew_session(&self, id: SessionId) -> Option<Arc<Session>> {
         self.published().session(id).filter(|session| self.inner.shared.sessions.renew(session)).cloned()
     }
 
-    /// Takes a place among all requests that wait for a change, for one that doesn't wait for the node's state.
+    /// Reserves a blocking-query slot for a request that waits on something other than the node's state.
     pub fn wait_place(&self, client: Option<IpAddr>) -> Result<WaitPlace, crate::Refusal> {
         self.inner.parked.take_place(client)
     }
@@ -223,7 +227,7 @@ impl Handle {
         self.inner.format_newest
     }
 
-    /// The memory that clients make this server hold.
+    /// The memory that this server holds on behalf of clients.
     pub fn account(&self) -> &Arc<Account> {
         &self.inner.account
     }
@@ -237,14 +241,14 @@ impl Handle {
         }
     }
 
-    /// The state as an archive, in pieces. It is that of this moment; writes go on meanwhile.
+    /// The state as an archive, in pieces. It is a point-in-time copy; writes continue meanwhile.
     pub(crate) fn save_archive(&self) -> mpsc::Receiver<Bytes> {
         let term = self.consensus().map_or(0, |consensus| consensus.status().borrow().term);
         let origin = Origin { datacenter: self.inner.datacenter.clone(), term };
         let (pieces, receiver) = mpsc::channel(ARCHIVE_PIECES_WAITING);
         let saving = archive::save(self.inner.host.clone(), self.snapshot(), origin, pieces);
         self.inner.host.spawn(async move {
-            // If it ends early, nobody is left to hear of it.
+            // If it ends early, there is nobody left to report that to.
             let _ = saving.await;
         });
         receiver
@@ -329,9 +333,9 @@ impl Handle {
         &self.inner.reports
     }
 
-    /// How the servers are, as this one last saw them as the leader.
+    /// The health of the servers, as last observed while this server was the leader.
     pub(crate) fn servers_health(&self) -> MutexGuard<'_, Vec<ServerHealth>> {
-        // It is replaced as a whole, so a panic elsewhere does no harm.
+        // The data is replaced as a whole, so a panic elsewhere does no harm.
         self.inner.servers_health.lock().unwrap_or_else(PoisonError::into_inner)
     }
 
@@ -375,12 +379,12 @@ impl Handle {
         self.inner.read_wait
     }
 
-    /// After how long a silence of the leader a server may look for a new one, at the latest.
+    /// The longest that the leader can be silent before a server may start an election.
     pub(crate) fn election_timeout(&self) -> Duration {
         self.inner.election_timeout
     }
 
-    /// How long a different node may take for a request, apart from the time that a blocking query waits.
+    /// The time-out for a request to another node, excluding a blocking query's wait.
     pub(crate) fn request_timeout(&self) -> Duration {
         self.inner.request_timeout
     }
@@ -393,7 +397,7 @@ impl Handle {
         self.inner.id
     }
 
-    /// How the leader looks after the servers if the state doesn't say.
+    /// The autopilot configuration to use if the state has none.
     pub(crate) fn autopilot(&self) -> &Autopilot {
         &self.inner.autopilot
     }
@@ -407,13 +411,13 @@ impl Handle {
         &self.inner.datacenter
     }
 
-    /// The turns for long answers: for finding them and for encoding them.
+    /// Limits how many long answers are computed or encoded concurrently.
     pub fn turns(&self) -> &Turns {
         &self.inner.turns
     }
 
-    /// Whether this server leads and holds its lease. If so, its state includes everything that was ever acknowledged. Never
-    /// waits.
+    /// Whether this server leads and holds its lease. If so, its state includes everything that was ever acknowledged.
+    /// Never waits.
     pub fn leads(&self) -> bool {
         self.consensus().is_some_and(|consensus| consensus.check_lease().is_ok())
     }

@@ -1,4 +1,4 @@
-//! Shows the simulator what nodes keep to themselves.
+//! Exposes node internals to the simulator.
 
 use std::cell::RefCell;
 use std::sync::Arc;
@@ -10,7 +10,7 @@ use tokio::time::Instant;
 use crate::handle::Handle;
 
 thread_local! {
-    /// Kept outside of the nodes, because a leader may come and go between two looks at them.
+    /// Kept outside of the nodes, because a leader may come and go between two inspections.
     static LEADERSHIPS: RefCell<Vec<Instant>> = const { RefCell::new(Vec::new()) };
 }
 
@@ -18,12 +18,12 @@ pub(crate) fn note_leadership(began: Instant) {
     LEADERSHIPS.with_borrow_mut(|all| all.push(began));
 }
 
-/// When a server on this thread last began to lead, up to this time.
+/// When a server on this thread last became leader, no later than `until`.
 pub fn last_change_of_leader(until: Instant) -> Option<Instant> {
     LEADERSHIPS.with_borrow(|all| all.iter().copied().rfind(|began| *began <= until))
 }
 
-/// What a server keeps to itself.
+/// A server's internals.
 #[derive(Clone)]
 pub struct Inside {
     /// Its vote.
@@ -39,13 +39,13 @@ pub struct Inside {
 }
 
 impl Handle {
-    /// The newest membership that this server has, and after it those that it is about to write. Empty for a client agent.
+    /// The newest membership that this server has, and after it those that it is about to write. Empty for a client
+    /// agent.
     pub fn memberships(&self) -> Vec<Arc<Membership>> {
         self.consensus().map(Consensus::memberships).unwrap_or_default()
     }
 
-    /// What this server keeps to itself, with its log from this index on. `None` for a client agent, and if the disk
-    /// fails.
+    /// This server's internals, with its log from this index on. `None` for a client agent, and if the disk fails.
     pub fn inside(&self, from: u64) -> Option<Inside> {
         let consensus = self.consensus()?;
         let entries = consensus.entries(from).ok()?;

@@ -10,7 +10,7 @@ use crate::generations::Generations;
 use crate::question::Indexed;
 use crate::watch::Watch;
 
-/// What an answer counts for besides its question and its entries: the watch and the place in the table.
+/// An answer's overhead beyond its question and its entries: the watch and the table slot.
 const ANSWER_BYTES: usize = 512;
 
 /// The table of cached answers.

@@ -1,4 +1,4 @@
-//! Who leads, and how the cluster is, as far as this node knows.
+//! Leadership and cluster health, as far as this node knows.
 
 use std::time::Duration;
 
@@ -8,7 +8,7 @@ use tokio::sync::watch;
 use crate::handle::Handle;
 use crate::status::{ClusterHealth, Server, Status as NodeStatus};
 
-/// Who leads, as far as this server knows.
+/// The current leader, as far as this server knows.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct Leadership {
     /// The newest term that it knows of.
@@ -19,14 +19,14 @@ pub struct Leadership {
     pub is_here: bool,
 }
 
-/// Follows who leads.
+/// Watches for leadership changes.
 pub struct LeadershipWatch {
     status: watch::Receiver<Status>,
     seen: Leadership,
 }
 
 impl LeadershipWatch {
-    /// Who leads, as last seen.
+    /// The current leader, as last seen.
     pub fn current(&self) -> &Leadership {
         &self.seen
     }
@@ -58,14 +58,14 @@ impl Leadership {
 }
 
 impl Handle {
-    /// Follows who leads. `None` on a client agent, which does not know.
+    /// Watches for leadership changes. `None` on a client agent, which does not know.
     pub fn leadership(&self) -> Option<LeadershipWatch> {
         let mut status = self.consensus()?.status();
         let seen = Leadership::of(&status.borrow_and_update());
         Some(LeadershipWatch { status, seen })
     }
 
-    /// Waits until a different server leads than that one. A client agent never learns of that.
+    /// Waits until a server other than `than` is the leader. Never resolves on a client agent.
     pub(crate) fn other_leader(&self, than: NodeId) -> impl Future<Output = (NodeId, Member)> + use<> {
         let leadership = self.leadership();
         async move {
@@ -81,7 +81,7 @@ impl Handle {
         }
     }
 
-    /// Whether this is a server without any log. It has nothing of its cluster yet.
+    /// Whether this is a server without any log. It has no data from its cluster yet.
     pub(crate) fn has_no_log(&self) -> bool {
         self.consensus().is_some_and(|consensus| consensus.progress().last_log.is_none())
     }
@@ -111,18 +111,19 @@ impl Handle {
         }
     }
 
-    /// How the servers are together. Only the leader knows.
+    /// The overall health of the servers. Only the leader knows it.
     pub fn cluster_health(&self) -> Option<ClusterHealth> {
         self.leads().then(|| ClusterHealth::of(&self.servers_health()))
     }
 
-    /// How long ago this server was last sure who leads; zero on a leader. `None` if it never was, and on client agents.
+    /// How long ago this server was last sure who leads; zero on a leader. `None` if it never was, and on client
+    /// agents.
     pub fn last_contact(&self) -> Option<Duration> {
         self.consensus()?.since_contact()
     }
 
-    /// Whether this server leads with a majority behind it, or has heard from such a leader within the time after which it
-    /// would look for a new one. Never waits.
+    /// Whether this server leads with a majority behind it, or has heard from such a leader within the election
+    /// time-out. Never waits.
     pub fn is_in_touch(&self) -> bool {
         let Some(consensus) = self.consensus() else { return false };
         let (role, leader) = {

@@ -9,7 +9,7 @@
 //! - Nothing above this crate touches consensus, and it reaches the state only through a request or a [`View`].
 //! - A watch is registered before its question is evaluated, and a batch is published before watches are woken.
 //! - A leader's duties are proposals like any other.
-//! - Answers are shared only if everything that decides them is equal, including the caller.
+//! - Answers are shared only if everything that determines them is equal, including the caller.
 
 mod application;
 pub mod archive;

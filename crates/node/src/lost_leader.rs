@@ -1,7 +1,7 @@
-//! Ends the waits at a server that has lost its leader, or can't keep up with it.
+//! Ends blocking queries on a server that has lost its leader or can't keep up with it.
 //!
-//! Nothing changes there any more, and whoever waits would never know. So they ask again: those who must have the newest answer hear that there
-//! is no leader, and client agents turn to a different server.
+//! Such a server's state stops changing, and waiters would never notice. So they ask again: callers that need the
+//! latest answer get a no-leader error, and client agents fail over to another server.
 
 use std::time::Duration;
 
@@ -10,7 +10,7 @@ use tokio::time::{Instant, sleep};
 
 use crate::handle::{Handle, WeakHandle};
 
-/// After this silence, a leader counts as lost. An election takes less.
+/// After this much silence, a leader counts as lost. An election takes less.
 const LOST_AFTER: Duration = Duration::from_secs(1);
 
 /// Runs as long as somebody needs the server.
@@ -29,8 +29,8 @@ pub(crate) async fn watch(node: WeakHandle) {
 }
 
 impl Handle {
-    /// Since when this server has known no leader, or as the leader had no majority; `None` if all is well. On a client agent, since when no
-    /// server has answered.
+    /// When this server lost its leader or, as the leader, its quorum; `None` if all is well. On a client agent, when
+    /// servers stopped responding.
     pub(crate) fn leaderless_since(&self) -> Option<Instant> {
         let Some(consensus) = self.consensus() else { return self.client()?.contact.lost_since() };
         let silence = consensus.since_contact().unwrap_or_else(|| self.started().elapsed());

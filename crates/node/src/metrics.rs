@@ -16,15 +16,15 @@ pub(crate) struct Metrics {
     pub(crate) consistent_read_time: Sample,
     /// The time to end a session whose TTL passed, in milliseconds.
     pub(crate) session_end_time: Sample,
-    /// The time to have old tombstones forgotten, in milliseconds.
+    /// The time to reap old tombstones, in milliseconds.
     pub(crate) reap_time: Sample,
     /// The time until a new leader's state is known to be complete, in milliseconds.
     pub(crate) barrier_time: Sample,
-    /// How often that was.
+    /// The number of such barriers.
     pub(crate) barriers: Counter,
     /// The time to restore an archive, in milliseconds.
     pub(crate) restore_time: Sample,
-    /// How often that was.
+    /// The number of restores.
     pub(crate) restores: Counter,
     /// The time to make the catalog agree with the pool, in milliseconds.
     pub(crate) reconcile_time: Sample,
@@ -38,11 +38,11 @@ pub(crate) struct Metrics {
     pub(crate) parked: Gauge,
     /// How often a parked question was evaluated again.
     pub(crate) parked_evaluated: Counter,
-    /// How often a waiting request got news.
+    /// How often a waiting request was woken by a change.
     pub(crate) parked_woken: Counter,
     /// Questions answered from the cache.
     pub(crate) answers_hit: Counter,
-    /// Questions of the same kinds that were not.
+    /// Cacheable questions that missed the cache.
     pub(crate) answers_missed: Counter,
     /// The time to apply one command, in milliseconds.
     apply_time: Sample,

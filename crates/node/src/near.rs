@@ -1,7 +1,7 @@
 //! Answers with the nearest entries first.
 //!
-//! An answer may be shared with others who want it in its usual order, or near to a different node. So a copy is sorted,
-//! and only for those who ask.
+//! An answer may be shared with callers that want it in its usual order, or sorted from a different node. So a copy is
+//! sorted, and only on request.
 
 use std::sync::Arc;
 use std::time::Duration;
@@ -13,7 +13,7 @@ use crate::handle::Handle;
 use crate::question::{Answer, Indexed};
 use crate::request::{Answered, Reply};
 
-/// A list with more entries than this is sorted on a different thread: each takes about 2 µs.
+/// A list with more entries than this is sorted on another thread: each takes about 2 µs.
 const LONG_ENTRIES: usize = 500;
 
 /// The reply to a question, with its answer sorted by the estimated round-trip time from the node `near`.
@@ -40,7 +40,7 @@ fn is_of_nodes(answer: &Answer) -> bool {
     matches!(answer, Answer::Nodes(_) | Answer::Instances(_) | Answer::Checks(_) | Answer::Health(_))
 }
 
-/// A copy with the nearest entries first. Those whose distance is unknown come last, and equals keep their order.
+/// A copy with the nearest entries first. Those whose distance is unknown come last, and ties keep their order.
 fn sorted(answer: &Answer, state: &State, near: &str) -> Answer {
     let time = |node: &str| state.round_trip_time(near, node).unwrap_or(Duration::MAX);
     let mut answer = answer.clone();

@@ -20,7 +20,7 @@ use crate::watch::{TooManyWatches, Watch, Woken};
 /// How long a question is followed after its last waiter has left. That is longer than a client takes to ask again.
 const LINGER: Duration = Duration::from_secs(2);
 
-/// Parks a question, or finds that the asker's answer is out of date. The node's state must already be as fresh as was
+/// Parks a question, or finds that the caller's answer is out of date. The node's state must already be as fresh as was
 /// asked for.
 pub(crate) async fn join(node: &Handle, client: Option<IpAddr>, asked: Asked, wait: Wait) -> Result<Joined, Refusal> {
     if let Some(entry) = node.parked().find(&asked) {
@@ -100,8 +100,8 @@ impl Driver {
 
     /// Finds the answer after a change. Returns false if there is none; then nobody follows the question any more.
     async fn evaluate(&mut self, woken: Woken) -> bool {
-        // If nothing more can be watched, the old topics still do: nothing that the answer depends on can appear
-        // without touching one of them.
+        // If the watch limit is reached, the old topics suffice: nothing that the answer depends on can appear without
+        // touching one of them.
         if self.entry.evaluated.question().topics(&self.node.published()) != self.topics
             && let Ok(watched) = watch(&self.node, &self.entry.evaluated)
         {

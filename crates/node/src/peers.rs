@@ -7,14 +7,14 @@ use quorate_consensus::{BoxFuture, Member, NodeId, TransportError};
 use quorate_state::Format;
 use tokio::sync::mpsc;
 
-/// How a server has failed to do what it was asked. The ones that come first are worth asking again earlier.
+/// How a request to a server failed. Servers with an earlier variant are retried first.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
 pub enum Fault {
     /// It refused, mostly because it knows no leader.
     Refused,
-    /// It may have got the request, but has not answered.
+    /// It may have received the request, but has not answered.
     Silent,
-    /// It certainly has not got the request.
+    /// It definitely did not receive the request.
     Unreachable,
 }
 
@@ -26,8 +26,8 @@ pub trait Peers: Send + Sync + 'static {
     }
 
     /// Sends an encoded request to `to`, where [`Handle::serve_bytes`](crate::Handle::serve_bytes) should process it,
-    /// and returns the answer. The answer takes at most about `at_most`. Only [`TransportError::Unreachable`] says that the request was
-    /// certainly not carried out.
+    /// and returns the answer. The answer takes at most about `at_most`. Only [`TransportError::Unreachable`] says that
+    /// the request was certainly not carried out.
     fn ask(
         &self,
         to: NodeId,
@@ -45,7 +45,7 @@ pub trait Peers: Send + Sync + 'static {
         request: Bytes,
     ) -> BoxFuture<'static, Result<(Bytes, mpsc::Receiver<Bytes>), TransportError>>;
 
-    /// A server for a client agent to ask. It stays the same one as long as that answers.
+    /// A server for a client agent to ask. The choice is sticky as long as that server responds.
     fn server(&self) -> Option<(NodeId, Member)>;
 
     /// The newest format that all servers can read, for a client agent. Servers know that from their state.
@@ -54,7 +54,8 @@ pub trait Peers: Send + Sync + 'static {
     /// A server has failed. A different one may do better.
     fn avoid(&self, server: NodeId, fault: Fault);
 
-    /// A server is late with an answer. As long as the returned value lives, whatever was sent to it fails as soon as it seems to be gone.
+    /// A server's reply is overdue. While the returned guard lives, requests to that server fail as soon as it appears
+    /// to be down.
     fn doubt(&self, _server: NodeId, _member: &Member) -> Option<Box<dyn Send>> {
         None
     }

@@ -1,4 +1,4 @@
-//! What an agent's gossip pool is asked. Each agent answers for itself.
+//! Requests to an agent's gossip pool. Each agent answers for itself.
 
 use quorate_base::Coordinate;
 use quorate_gossip::{Gossip, KeyReport, Statistics};
@@ -8,15 +8,15 @@ use crate::members::{Member, Presence, servers};
 /// A request to the gossip pool.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub enum PoolRequest {
-    /// The members, with those that left or failed not long ago.
+    /// The members, including those that recently left or failed.
     Members,
     /// The member with this name. Answered like the above.
     Member(String),
-    /// What this agent's gossip does, in numbers.
+    /// The agent's gossip statistics.
     Statistics,
     /// Joins the pool that these addresses belong to, each `host` or `host:port`.
     Join(Vec<String>),
-    /// Has a member that is dead count as one that left.
+    /// Marks a failed member as having left.
     ForceLeave {
         /// Its name.
         node: String,
@@ -27,7 +27,7 @@ pub enum PoolRequest {
     Keys {
         /// What to do.
         request: KeyRequest,
-        /// How many other members take each answer to this one, in addition to the direct way.
+        /// How many other members relay each response, in addition to the direct reply.
         relay_factor: u8,
     },
 }
@@ -35,7 +35,7 @@ pub enum PoolRequest {
 /// A request about the keys that encrypt gossip. Keys are in base64.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub enum KeyRequest {
-    /// Which keys there are.
+    /// Lists the keys.
     List,
     /// Adds a key.
     Install(String),
@@ -45,12 +45,12 @@ pub enum KeyRequest {
     Remove(String),
 }
 
-/// What a pool answers.
+/// A reply from the gossip pool.
 #[derive(Clone, Debug, PartialEq)]
 pub enum PoolReply {
     /// The members.
     Members(Vec<Member>),
-    /// What gossip does, in numbers.
+    /// The agent's gossip statistics.
     Statistics(Box<PoolStatistics>),
     /// How many of the addresses led to a pool.
     Joined(usize),
@@ -60,16 +60,16 @@ pub enum PoolReply {
     Keys(KeyReport),
 }
 
-/// What an agent's gossip does, in numbers.
+/// The agent's gossip statistics.
 #[derive(Clone, Debug, PartialEq)]
 pub struct PoolStatistics {
-    /// Of gossip itself.
+    /// The statistics of the gossip protocol itself.
     pub gossip: Statistics,
-    /// Where this agent is in the space of round-trip times.
+    /// This agent's network coordinate.
     pub coordinate: Coordinate,
-    /// How many servers are there.
+    /// How many servers are alive.
     pub servers: usize,
-    /// How many client agents are there.
+    /// How many client agents are alive.
     pub clients: usize,
 }
 

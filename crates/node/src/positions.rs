@@ -1,7 +1,7 @@
-//! Asks the leader up to where a follower must have applied the log before it may answer a read.
+//! Asks the leader for the read index: how far a follower must have applied the log before it may serve a read.
 //!
-//! Reads that come while one such question is on its way share the next one. So thousands of reads cost the leader one small question for
-//! each round trip.
+//! Reads that arrive while a request is in flight share the next request. So thousands of reads cost the leader one
+//! small request per round trip.
 
 use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
 
@@ -11,12 +11,12 @@ use futures_util::future::{BoxFuture, Shared};
 use crate::error::Refusal;
 use crate::freshness::Consistency;
 
-/// A question that was put to the leader.
+/// A read index request sent to the leader.
 pub(crate) type Sent = BoxFuture<'static, Result<u64, Refusal>>;
 
 type Answer = Shared<Sent>;
 
-/// The questions to the leader: for reads under its lease, and for those that a majority must confirm.
+/// The read index requests: for reads under the leader's lease, and for those that a majority must confirm.
 #[derive(Default)]
 pub(crate) struct Positions {
     default: Arc<Mutex<Asked>>,
@@ -25,14 +25,14 @@ pub(crate) struct Positions {
 
 #[derive(Default)]
 struct Asked {
-    /// The question that is on its way, or the last one.
+    /// The request in flight, or the last one sent.
     current: Option<Answer>,
-    /// The question that will be sent next. Until then, more reads may share it.
+    /// The request that will be sent next. Until then, more reads may share it.
     next: Option<Answer>,
 }
 
 impl Positions {
-    /// Up to where this server must have applied the log for a read that came before this call. `send` puts the question to the leader.
+    /// The read index for a read that arrived before this call. `send` sends the request to the leader.
     pub(crate) async fn ask(
         &self,
         consistency: Consistency,
@@ -54,12 +54,12 @@ fn join(asked: &Arc<Mutex<Asked>>, send: impl FnOnce() -> Sent + Send + 'static)
     let (before, there) = (all.current.clone(), asked.clone());
     let question = async move {
         if let Some(before) = before {
-            // It concerns earlier reads.
+            // That result is for earlier reads.
             let _ = before.await;
         }
         {
             let mut all = lock(&there);
-            // Whatever comes from now on may need a later answer.
+            // Reads that arrive from now on may need a later index.
             all.current = all.next.take();
         }
         send().await

@@ -1,8 +1,8 @@
 //! How a read makes sure that this server's state is fresh enough.
 //!
-//! The leader knows by its lease, or by asking a majority. Any other server asks the leader up to where it must have applied the log,
-//! waits until it has, and answers from its own state. So every server answers every read, and the leader does little for it. Only if a
-//! server is behind, it has the leader answer.
+//! The leader relies on its lease, or confirms with a quorum. Any other server asks the leader for the read index,
+//! waits until it has applied the log that far, and answers from its own state. So any server can serve any read at
+//! little cost to the leader. A server forwards a read to the leader only if it is lagging.
 
 use std::time::Duration;
 
@@ -19,11 +19,12 @@ use crate::positions::Sent;
 use crate::request::{Body, Reply, Request};
 use crate::served::unexpected_reply;
 
-/// How long a read waits for a server that is behind, because its disk is full or slow or it was just started. Then the leader answers.
+/// How long a read waits for a server that is behind, because its disk is full or slow or it was just started. Then the
+/// leader answers.
 const CATCHING_UP: Duration = Duration::from_millis(100);
 
 impl Handle {
-    /// The result of [`Handle::ready`], if it takes no waiting.
+    /// The result of [`Handle::ready`], if it is available without waiting.
     pub(crate) fn ready_now(&self, consistency: Consistency) -> Option<Freshness> {
         let consensus = self.consensus()?;
         match consistency {
@@ -42,15 +43,15 @@ impl Handle {
         }
     }
 
-    /// Waits until the published state may answer a question with this consistency. A client agent has no state: the error names a
-    /// server to ask.
+    /// Waits until the published state may answer a question with this consistency. A client agent has no state: the
+    /// error names a server to ask.
     pub(crate) async fn ready(&self, consistency: Consistency) -> Result<Freshness, ReadError> {
         if let Some(freshness) = self.ready_now(consistency) {
             return Ok(freshness);
         }
         let Some(consensus) = self.consensus() else { return Err(no_state(self)) };
         let started = Instant::now();
-        // Boxed, because most requests don't wait and should have no room for it.
+        // Boxed, because most requests don't wait and should not pay for this future's size.
         let confirmed = Box::pin(async {
             tokio::select! {
                 biased;
@@ -65,8 +66,8 @@ impl Handle {
         confirmed
     }
 
-    /// Resolves when a read has waited long enough, and there is still no leader. One that is merely busy is worth waiting for,
-    /// and so is a server that needs nobody to become one.
+    /// Resolves when a read has waited long enough, and there is still no leader. A leader that is merely busy is worth
+    /// waiting for, and so is a server that can elect itself.
     async fn despair(&self, consensus: &Consensus<Replicated>) {
         const LOOK: Duration = Duration::from_millis(50);
         let needs_nobody = || {
@@ -116,7 +117,8 @@ impl Handle {
         }
     }
 
-    /// Waits until this server has applied the log up to `position`. If that takes long, the error names the leader.
+    /// Waits until this server has applied the log up to `position`. If that takes a long time, the error names the
+    /// leader.
     async fn reach(
         &self,
         consensus: &Consensus<Replicated>,
@@ -132,7 +134,7 @@ impl Handle {
         }
     }
 
-    /// Up to where this server must have applied the log. [`ReadError::NoLeader`] is worth another try.
+    /// The read index that this server must reach. [`ReadError::NoLeader`] is worth retrying.
     async fn position(&self, consensus: &Consensus<Replicated>, consistency: Consistency) -> Result<u64, ReadError> {
         if consensus.status().borrow().role == Role::Leader {
             return self.own_position(consensus, consistency).await;
@@ -141,7 +143,7 @@ impl Handle {
         if self.peers().is_none() {
             return Err(ReadError::NotLeader { leader });
         }
-        // An abandoned question must not keep the node alive.
+        // An abandoned request must not keep the node alive.
         let there = self.downgrade();
         match self.positions().ask(consistency, move |consistency| ask_leader(there, consistency)).await {
             Ok(position) => Ok(position),
@@ -150,7 +152,7 @@ impl Handle {
         }
     }
 
-    /// Up to where any server must have applied the log to answer a read of this consistency, if this server leads.
+    /// The read index for a read of this consistency, if this server is the leader.
     pub(crate) async fn position_as_leader(&self, consistency: Consistency) -> Result<u64, ReadError> {
         match self.consensus() {
             Some(consensus) => self.own_position(consensus, consistency).await,
@@ -158,8 +160,8 @@ impl Handle {
         }
     }
 
-    /// Makes sure that this server leads and has everything that was committed before the call. For what only the leader's memory
-    /// has: the deadlines of sessions. Any other node's error names the server to ask.
+    /// Makes sure that this server leads and has everything that was committed before the call. Needed for data that
+    /// lives only in the leader's memory: session deadlines. Any other node's error names the server to ask.
     pub(crate) async fn lead_now(&self) -> Result<(), ReadError> {
         let Some(consensus) = self.consensus() else { return self.ready(Consistency::Default).await.map(drop) };
         let deadline = self.patience(Instant::now());
@@ -195,8 +197,8 @@ impl Handle {
         Ok(consensus.confirmed_position().await?)
     }
 
-    /// Until when a request that came at `started` waits for a leader. An election is worth waiting for. But if there has been none
-    /// for longer than that, there will hardly be one in the next seconds.
+    /// The deadline until which a request that arrived at `started` waits for a leader. An election is worth waiting
+    /// for. But if the cluster has been leaderless for longer than that, a leader is unlikely in the next few seconds.
     pub(crate) fn patience(&self, started: Instant) -> Instant {
         const WITHOUT_HOPE: Duration = Duration::from_millis(500);
         let wait = self.leader_wait();
@@ -212,7 +214,7 @@ impl Handle {
     }
 }
 
-/// Asks the leader up to where it has applied the log.
+/// Asks the leader for the read index.
 fn ask_leader(node: WeakHandle, consistency: Consistency) -> Sent {
     Box::pin(async move {
         let (sent, replaced) = {
@@ -223,7 +225,7 @@ fn ask_leader(node: WeakHandle, consistency: Consistency) -> Sent {
                 node.other_leader(leader.0),
             )
         };
-        // All later reads wait for this question, and a frozen leader never answers it.
+        // All later reads wait for this request, and a frozen leader never answers it.
         let answer = tokio::select! {
             biased;
             answer = sent => answer,
@@ -253,7 +255,7 @@ impl From<quorate_consensus::ReadError> for ReadError {
     fn from(error: quorate_consensus::ReadError) -> Self {
         match error {
             quorate_consensus::ReadError::Stopped { reason } => Self::Stopped(reason),
-            // At the next try, this is asked again.
+            // The next attempt checks this again.
             quorate_consensus::ReadError::NotLeader { .. }
             | quorate_consensus::ReadError::Unconfirmed
             | quorate_consensus::ReadError::Behind { .. } => Self::NoLeader,

@@ -1,9 +1,9 @@
 //! What a node can be asked, and what it answers: one value for everything that HTTP, DNS, the agent or a different
 //! server wants of it.
 //!
-//! A request says who asks, of which datacenter, and what. [`Handle::serve`](crate::Handle::serve) answers it here or
-//! hands it to the leader, so the caller need not know which server that is. Rights will be checked in the
-//! same place ([`Body::right`]).
+//! A request names the caller, the datacenter and the action. [`Handle::serve`](crate::Handle::serve) answers it here
+//! or hands it to the leader, so the caller need not know which server that is. Rights will be checked in the same
+//! place ([`Body::right`]).
 
 use std::fmt;
 use std::net::IpAddr;
@@ -22,19 +22,19 @@ use crate::question::{Indexed, Question};
 use crate::status::{Counts, ServerHealth, Status};
 use crate::txn::{Txn, TxnAnswer};
 
-/// Who asks. Answers are shared between requests of the same caller only.
+/// The caller. Answers are shared between requests of the same caller only.
 #[derive(Clone, Default, PartialEq, Eq, Hash)]
 pub struct Caller {
     token: Option<Arc<str>>,
 }
 
 impl Caller {
-    /// Nobody in particular.
+    /// An anonymous caller.
     pub fn anonymous() -> Self {
         Self::default()
     }
 
-    /// The holder of this secret; with an empty one, nobody in particular.
+    /// The holder of this secret; anonymous if the secret is empty.
     pub fn with_token(secret: &str) -> Self {
         Self { token: (!secret.is_empty()).then(|| secret.into()) }
     }
@@ -57,16 +57,16 @@ impl fmt::Debug for Caller {
 pub struct Request {
     /// The datacenter that is asked; empty for the node's own.
     pub datacenter: Box<str>,
-    /// Who asks.
+    /// The caller.
     pub caller: Caller,
-    /// The address that it came from, which is charged with what the node holds for it; `None` for the host's own.
+    /// The source address, which is charged for the memory held for the request; `None` for the host's own requests.
     pub client: Option<IpAddr>,
-    /// What.
+    /// What is requested.
     pub body: Body,
 }
 
 impl Request {
-    /// A request of nobody in particular to the node's own datacenter.
+    /// An anonymous request to the node's own datacenter.
     pub fn local(body: Body) -> Self {
         Self { datacenter: "".into(), caller: Caller::anonymous(), client: None, body }
     }
@@ -89,31 +89,31 @@ pub enum Body {
     Events(AskEvents),
     /// Saves the whole state. Answered by [`Reply::Archive`].
     Save(Consistency),
-    /// Who leads and who takes part. Answered by [`Reply::Status`].
+    /// The leader and the membership. Answered by [`Reply::Status`].
     Status(StatusFreshness),
-    /// How much there is of everything. Answered by [`Reply::Counts`].
+    /// The number of entries of each kind. Answered by [`Reply::Counts`].
     Counts,
     /// The datacenters that can be asked. Answered by [`Reply::Datacenters`].
     Datacenters,
-    /// Up to where a server must have applied the log before it may answer a read of this consistency. Servers ask the leader.
-    /// Answered by [`Reply::Position`].
+    /// The read index for a read of this consistency. Servers ask the leader. Answered by [`Reply::Position`].
     Position(Consistency),
-    /// Changes which servers there are, or which one leads. Answered by [`Reply::Done`] when that has happened.
+    /// Changes the membership or the leader. Answered by [`Reply::Done`] when that has happened.
     Govern(Govern),
-    /// How all servers are, as the leader sees it. Answered by [`Reply::Servers`].
+    /// The health of all servers, as the leader sees it. Answered by [`Reply::Servers`].
     Servers,
-    /// A node reports its network coordinate, which a server will write to the catalog together with others. Answered by [`Reply::Done`].
+    /// A node reports its network coordinate, which a server will write to the catalog together with others. Answered
+    /// by [`Reply::Done`].
     ReportCoordinate(NodeCoordinate),
-    /// What each agent answers by itself: its gossip pool. It is never sent. Answered by [`Reply::Pool`].
+    /// A request to the agent's own gossip pool. It is never forwarded. Answered by [`Reply::Pool`].
     Pool(PoolRequest),
 }
 
-/// Changes which servers there are, or which one leads.
+/// Changes the membership or the leader.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub enum Govern {
     /// Removes the server with this id, if there is one.
     Remove(NodeId),
-    /// Hands leadership to this server, or to the one that is best prepared.
+    /// Hands leadership to this server, or to the best candidate.
     TransferLeadership(Option<NodeId>),
 }
 
@@ -122,7 +122,7 @@ pub enum Govern {
 pub struct Proposal {
     /// The operation.
     pub operation: Operation,
-    /// The term in which alone it may be committed. For a leader's own duties, which must not take place once a
+    /// The only term in which it may be committed. For a leader's own duties, which must not take place once a
     /// different leader may have begun its own.
     pub term: Option<u64>,
 }
@@ -141,21 +141,21 @@ pub struct Ask {
     pub near: Option<Box<str>>,
 }
 
-/// A wait for an answer that the asker does not have yet.
+/// A wait for an answer that the caller does not have yet.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Hash)]
 pub struct Wait {
-    /// The index of the answer that the asker has; at least 1.
+    /// The index of the answer that the caller has; at least 1.
     pub seen: Index,
     /// How long to wait at most. Then the answer is sent as it is.
     pub at_most: Duration,
 }
 
-/// A question for user events. They are kept by each agent alone, so the index is no order.
+/// A query for user events. Each agent keeps its own list, so the index implies no ordering.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct AskEvents {
     /// Only events of this name; empty for all.
     pub name: Box<str>,
-    /// Waits until the list's index is a different one.
+    /// Waits until the list's index changes.
     pub wait: Option<Wait>,
 }
 
@@ -168,12 +168,12 @@ pub enum StatusFreshness {
     After(Consistency),
 }
 
-/// What a request is answered.
+/// The reply to a request.
 #[derive(Debug)]
 pub enum Reply {
     /// The state's answer to an operation.
     Written(Response),
-    /// What came of a transaction.
+    /// The outcome of a transaction.
     Txn(TxnAnswer),
     /// The answer to a question.
     Answered(Answered),
@@ -183,17 +183,17 @@ pub enum Reply {
     Done,
     /// The events seen.
     Events(EventList),
-    /// The state as it was at a moment.
+    /// A point-in-time copy of the state.
     Archive(Archive),
     /// The node and the cluster as the node knows it.
     Status(Box<Status>),
-    /// How much there is of everything.
+    /// The number of entries of each kind.
     Counts(Counts),
     /// The datacenters.
     Datacenters(Vec<Box<str>>),
     /// An index in the log.
     Position(u64),
-    /// How all servers are.
+    /// The health of all servers.
     Servers(Vec<ServerHealth>),
     /// What the pool answered.
     Pool(PoolReply),
@@ -202,13 +202,13 @@ pub enum Reply {
 /// The answer to a question.
 #[derive(Clone, Debug)]
 pub struct Answered {
-    /// The answer with its index. Two that are the same allocation are the same answer.
+    /// The answer with its index. Pointer equality implies the same answer.
     pub answer: Arc<Indexed>,
     /// How fresh it is.
     pub freshness: Freshness,
-    /// Whether the answer may be shared with other askers, so that it is worth keeping what is made of it.
+    /// Whether the answer may be shared with other callers, which makes anything derived from it worth caching.
     pub is_shared: bool,
-    /// Whether it was made for an earlier asker.
+    /// Whether it was computed for an earlier caller.
     pub is_kept: bool,
 }
 
@@ -224,7 +224,7 @@ pub struct Archive {
 }
 
 impl Archive {
-    /// Everything but the bytes, and the bytes.
+    /// Splits the archive into its metadata and its bytes.
     pub(crate) fn split(self) -> (Self, mpsc::Receiver<Bytes>) {
         (Self { pieces: mpsc::channel(1).1, ..self }, self.pieces)
     }

@@ -15,15 +15,17 @@ use crate::error::{Refusal, RestoreError};
 use crate::handle::Handle;
 use crate::request::{Body, Caller, Proposal, Reply, Request};
 
-/// A restore takes a step at least this often while its client sends anything. That is well before the leader considers it
-/// abandoned.
+/// A restore takes a step at least this often while its client sends anything. That is well before the leader considers
+/// it abandoned.
 const STEP_INTERVAL_MAX: Duration = Duration::from_secs(20);
 
-/// A restore in progress. Nothing of it is visible before [`Restore::finish`]. If it is dropped before that, it is abandoned.
+/// A restore in progress. None of it is visible before [`Restore::finish`]. If it is dropped before that, it is
+/// abandoned.
 pub struct Restore {
     handle: Handle,
     caller: Caller,
-    /// What its client is charged. The state holds only one restore at a time, so this counts towards the client's share only.
+    /// What its client is charged. The state holds only one restore at a time, so this counts towards the client's
+    /// share only.
     charge: Charge,
     id: Uuid,
     reading: Reading,
@@ -33,7 +35,7 @@ pub struct Restore {
     started: Instant,
     /// When the last step was taken.
     stepped: Instant,
-    /// Whether the state holds something of it.
+    /// Whether the state holds any part of it.
     is_begun: bool,
 }
 
@@ -42,7 +44,7 @@ pub struct Restore {
 pub struct Restored {
     /// The last index in the archive.
     pub index: Index,
-    /// How many entries of each kind Quorate has no place for yet.
+    /// How many entries of each kind Quorate skipped because it can't store them yet.
     pub left_out: BTreeMap<&'static str, u64>,
 }
 
@@ -92,10 +94,10 @@ impl Reading {
 }
 
 impl Reading {
-    /// Leaves out what the active format can't express. Until the last server of a cluster is upgraded, nobody should be
-    /// kept from restoring the rest.
+    /// Leaves out what the active format can't express. A partly upgraded cluster should still be able to restore the
+    /// rest.
     fn leave_out_since(&mut self, active: Format) {
-        /// What the client is told.
+        /// The description reported to the client.
         const TOO_NEW: &str = "entries that an older server of this cluster can't read";
         if active >= FORMAT_NEWEST {
             return;
@@ -153,7 +155,7 @@ impl Restore {
         Ok(std::mem::take(&mut self.reading.restored))
     }
 
-    /// Reads what has arrived, on a different thread, because a few bytes may unpack to many.
+    /// Reads what has arrived, on another thread, because a few bytes may unpack to many.
     async fn read_on(&mut self) -> Result<(), RestoreError> {
         loop {
             let mut reading = std::mem::take(&mut self.reading);

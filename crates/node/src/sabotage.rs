@@ -22,7 +22,7 @@ pub struct Sabotage {
     pub grants_votes: bool,
     /// A server runs for leader without asking whether it could win.
     pub skips_pre_vote: bool,
-    /// A server takes all its entries of older terms for committed when it hears of a new leader.
+    /// A server treats all its entries of older terms as committed when it hears of a new leader.
     pub commits_old_terms: bool,
     /// A leader answers reads alone for as long as it believes that it leads.
     pub trusts_leaders: bool,
@@ -97,7 +97,7 @@ pub(crate) fn made_up_reply(rpc: &Rpc) -> Option<RpcReply> {
     Sabotage::current().skips_pre_vote.then_some(RpcReply::PreVote(granted))
 }
 
-/// Answers another server's request, or as good as that.
+/// Answers another server's request, with any configured faults.
 pub(crate) async fn handle_rpc<A: Application>(
     consensus: &Consensus<A>,
     from: NodeId,

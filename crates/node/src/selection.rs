@@ -160,7 +160,7 @@ pub(crate) struct HealthFields<'a> {
     checks: &'a [Arc<Check>],
 }
 
-/// An instance with the checks that affect it, as in the lists of health.
+/// An instance with the checks that affect it, as in the health listings.
 pub(crate) fn health<'a>(
     of: &'a Node,
     instance: &'a Service,

@@ -1,8 +1,8 @@
-//! The one way to a node's state: a request in, a reply out.
+//! The single entry point to a node's state: a request in, a reply out.
 //!
-//! In this order: is the datacenter this one, may the caller ask (once there are tokens), is this the node to answer, or is
-//! it a different server; is the state fresh enough; then the answer. A question that waits is parked by [`crate::parked`];
-//! all that the wait costs is in its [`Waiting`] and in the parked question.
+//! The checks, in order: the datacenter, the caller's rights (once there are tokens), whether to answer here or
+//! forward, and whether the state is fresh enough. A question that waits is parked by [`crate::parked`]; the entire
+//! cost of the wait is in its [`Waiting`] and in the parked question.
 
 use std::net::IpAddr;
 use std::sync::Arc;
@@ -27,7 +27,7 @@ use crate::status::Counts;
 use crate::txn::{Txn, TxnAnswer};
 
 impl Handle {
-    /// Answers a request, here or by a different server.
+    /// Answers a request, locally or by forwarding it.
     pub async fn serve(&self, request: Request) -> Served {
         let served = self.serve_here(&request).await;
         let Served::Now(Err(refusal)) = served else { return served };
@@ -35,12 +35,12 @@ impl Handle {
             return Served::Now(Err(refusal));
         };
         let waits = matches!(&request.body, Body::Ask(Ask { wait: Some(_), .. }));
-        // Boxed, so that what is answered here takes no room for it.
+        // Boxed, so that requests answered locally don't pay for this future's size.
         let forwarded = Forwarded::new(self.clone(), request, Some(server)).waiting();
         if waits { Served::Later(forwarded) } else { Served::Now(forwarded.await) }
     }
 
-    /// Answers a request by what this server knows and may do.
+    /// Answers a request locally, as far as this server can.
     pub(crate) async fn serve_here(&self, request: &Request) -> Served {
         if let Err(refusal) = self.check_datacenter(&request.datacenter) {
             return Served::Now(Err(refusal));
@@ -53,7 +53,7 @@ impl Handle {
                 Some(near) => Box::pin(self.ask_near(request, ask, near)).await,
             },
             Body::Events(ask) => self.ask_events(request.client, ask).await,
-            // Boxed, because a write takes much more room than a question.
+            // Boxed, because a write's future is much larger than a read's.
             body => Served::Now(Box::pin(self.serve_now(body)).await),
         }
     }
@@ -63,7 +63,7 @@ impl Handle {
         if name.is_empty() || name == self.datacenter() { Ok(()) } else { Err(Refusal::NoPath) }
     }
 
-    /// Answers what never waits for a change.
+    /// Answers requests that never wait for a change.
     async fn serve_now(&self, body: &Body) -> Result<Reply, Refusal> {
         Ok(match body {
             Body::Propose(Proposal { operation, term }) => Reply::Written(self.commit(operation, *term).await?),
@@ -110,7 +110,7 @@ impl Handle {
         })
     }
 
-    /// Names of services are counted one by one, with their tags: elsewhere if there are many.
+    /// Names of services are counted one by one, with their tags: on another thread if there are many.
     async fn counts(&self) -> Result<Counts, Refusal> {
         const MANY: usize = 4_096;
         let state = self.snapshot();
@@ -125,7 +125,7 @@ impl Handle {
             if !txn.may_read_much() {
                 return Ok(txn.read(&self.published(), freshness));
             }
-            // Trees may be long, and how long is not known before.
+            // Trees may be large, and their size is not known in advance.
             let (there, txn) = (self.clone(), txn.clone());
             return self.in_turn(move || txn.read(&there.snapshot(), freshness)).await;
         }
@@ -161,7 +161,7 @@ impl Handle {
                     let ended = waiter.wait().await;
                     let asked = waiter.asked().clone();
                     drop(waiter);
-                    // Boxed, so that the long wait before it takes no room for it.
+                    // Boxed, so that this future takes no memory during the long wait.
                     Box::pin(node.answer_after_wait(asked, consistency, wait.seen, ended)).await
                 }))
             }
@@ -171,7 +171,7 @@ impl Handle {
         }
     }
 
-    /// Asks, and sorts the answer once it is there.
+    /// Asks, and sorts the answer once it is ready.
     async fn ask_near(&self, request: &Request, ask: &Ask, near: &str) -> Served {
         match self.ask(request, ask).await {
             Served::Now(reply) => Served::Now(nearest_first(self, near, reply).await),
@@ -179,7 +179,7 @@ impl Handle {
                 let (node, near): (_, Box<str>) = (self.clone(), near.into());
                 Served::Later(Box::pin(async move {
                     let reply = waiting.await;
-                    // Boxed, so that the long wait before it takes no room for it.
+                    // Boxed, so that this future takes no memory during the long wait.
                     Box::pin(nearest_first(&node, &near, reply)).await
                 }))
             }
@@ -197,7 +197,8 @@ impl Handle {
             return Ok(Reply::Answered(Answered { answer, freshness, is_shared: true, is_kept: true }));
         }
         self.metrics().answers_missed.increment();
-        // The watch comes first, so that a change while the answer is made spoils it. Without one it is not kept.
+        // Register the watch first, so that a change during evaluation invalidates the answer. Without a watch, the
+        // answer is not cached.
         let topics = asked.question.topics(&self.published());
         let watch = self.watch(&topics).ok();
         let evaluated = evaluation::ready(self, asked).await?;
@@ -216,7 +217,8 @@ impl Handle {
         seen: Index,
         ended: Ended,
     ) -> Result<Reply, Refusal> {
-        // The client may have an answer from a server that is ahead of this one. A stale one must not go back behind it.
+        // The client may have an answer from a server that is ahead of this one. A stale read must not return anything
+        // older.
         let is_behind = matches!(ended, Ended::Nothing) && self.published().index() < seen;
         let consistency = match consistency {
             Consistency::Stale(_) if is_behind => Consistency::Default,
@@ -232,7 +234,7 @@ impl Handle {
             Err(error) => return Err(error.into()),
         };
         match ended {
-            // This one was made before a majority was asked, so it is made again after that.
+            // This answer was computed before the quorum check, so recompute it.
             Ended::News(_) if consistency == Consistency::Consistent => self.answer(asked, freshness).await,
             Ended::News(answer) => {
                 self.metrics().parked_woken.increment();
@@ -273,7 +275,7 @@ fn shared(answer: Arc<Indexed>, freshness: Freshness) -> Reply {
     Reply::Answered(Answered { answer, freshness, is_shared: true, is_kept: false })
 }
 
-/// The state answered what it never answers to this command.
+/// The error for a response from the state that doesn't match the command.
 pub(crate) fn unexpected(response: &Response) -> Refusal {
     tracing::error!(?response, "the state gave an answer that does not belong to the command");
     Refusal::Other("the state gave an answer that does not belong to the request".to_owned())

@@ -1,11 +1,11 @@
-//! What becomes of a request.
+//! The outcome of serving a request.
 
 use quorate_consensus::BoxFuture;
 
 use crate::error::Refusal;
 use crate::request::Reply;
 
-/// What becomes of a request.
+/// The outcome of serving a request.
 pub enum Served {
     /// It is answered.
     Now(Result<Reply, Refusal>),
@@ -17,7 +17,7 @@ pub enum Served {
 pub type Waiting = BoxFuture<'static, Result<Reply, Refusal>>;
 
 impl Served {
-    /// The reply, once it is there.
+    /// The reply, once it is ready.
     pub async fn reply(self) -> Result<Reply, Refusal> {
         match self {
             Self::Now(reply) => reply,
@@ -26,7 +26,7 @@ impl Served {
     }
 }
 
-/// A server answered what does not belong to the request.
+/// The error for a server's reply that doesn't match the request.
 pub(crate) fn unexpected_reply(reply: &Reply) -> Refusal {
     tracing::error!(?reply, "a server gave an answer that does not belong to the request");
     Refusal::Other("a server gave an answer that does not belong to the request".to_owned())

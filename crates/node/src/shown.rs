@@ -6,9 +6,10 @@ use quorate_state::Index;
 
 #[derive(Default)]
 pub(crate) struct Shown {
-    /// Whether the state has once been as new as the leader's since the start. Before that, it may be older than it was before a restart.
+    /// Whether the state has caught up with the leader at least once since startup. Before that, it may be older than
+    /// it was before a restart.
     has_caught_up: AtomicBool,
-    /// The largest index of an answer that a different server gave in this one's place.
+    /// The largest index of an answer that another server gave on this server's behalf.
     elsewhere: AtomicU64,
 }
 

@@ -28,8 +28,8 @@ impl Handle {
         Ok(Self::launch(config, host.clone(), transport, application).await?.with_duties(duties))
     }
 
-    /// Starts a server that is a cluster of its own and talks to no other node. For tests, and for programs that want a state of
-    /// their own.
+    /// Starts a server that is a cluster of its own and talks to no other node. For tests, and for programs that want a
+    /// state of their own.
     pub async fn start_alone(config: Config, duties: Vec<Arc<dyn Duty>>, host: Host) -> Result<Self, StartError> {
         let Registration { node, service, .. } = &config.registration;
         let address = format!("{}:{}", node.address, service.as_ref().map_or(0, |service| service.port));
@@ -53,7 +53,7 @@ impl Handle {
     }
 }
 
-/// The way to other servers, if there are none.
+/// The transport for a server without peers.
 struct Alone;
 
 impl Transport for Alone {

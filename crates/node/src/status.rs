@@ -55,7 +55,7 @@ pub struct Server {
     pub voter: bool,
 }
 
-/// How a server is, as the leader sees it.
+/// A server's health, as the leader sees it.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct ServerHealth {
     /// Its identity.
@@ -76,21 +76,21 @@ pub struct ServerHealth {
     pub last_contact_ms: Option<u64>,
     /// The last entry that it is known to have.
     pub last_log: Option<LogId>,
-    /// Since when it has been as healthy as now, in milliseconds since the Unix epoch.
+    /// When its health last changed, in milliseconds since the Unix epoch.
     pub stable_since_ms: u64,
 }
 
-/// How the servers are together.
+/// The overall health of the servers.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
 pub struct ClusterHealth {
     /// Whether all servers are healthy.
     pub healthy: bool,
-    /// How many more voters may fail without an end of writes.
+    /// How many more voters may fail without losing quorum.
     pub failure_tolerance: usize,
 }
 
 impl ClusterHealth {
-    /// Of these servers. Without any, nothing is known and nothing is healthy.
+    /// The health of these servers. An empty list means that nothing is known, which counts as unhealthy.
     pub fn of(servers: &[ServerHealth]) -> Self {
         let voters = || servers.iter().filter(|server| server.voter);
         let majority = voters().count() / 2 + 1;
@@ -101,7 +101,7 @@ impl ClusterHealth {
     }
 }
 
-/// How many of everything there are in the state.
+/// The number of entries of each kind in the state.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
 pub struct Counts {
     /// Keys.

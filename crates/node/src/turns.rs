@@ -1,11 +1,11 @@
-//! Turns for expensive work: how much of it runs at once, and how many requests may wait.
+//! Turns for expensive work: how much of it runs concurrently, and how many requests may wait.
 
 use std::sync::Arc;
 use std::sync::atomic::{AtomicUsize, Ordering};
 
 use tokio::sync::{OwnedSemaphorePermit, Semaphore};
 
-/// How many may run at once. More would take memory without being faster.
+/// How many may run concurrently. More would take memory without being faster.
 const AT_ONCE: usize = 4;
 
 /// How many requests may wait for their turn. If each takes a second, the last one waits for minutes, and by then its
@@ -18,8 +18,8 @@ pub struct Turns {
     waiting: AtomicUsize,
 }
 
-/// A turn, which lasts as long as this lives. It belongs to the work, which continues even if whoever asked for it has
-/// left. There is always a permit, because nobody closes the semaphore.
+/// A turn, which lasts as long as this value lives. It belongs to the work, which continues even if the caller has gone
+/// away. There is always a permit, because nobody closes the semaphore.
 #[derive(Debug)]
 pub struct Turn {
     _permit: Option<OwnedSemaphorePermit>,
@@ -57,13 +57,13 @@ impl Turns {
         Ok(self.wait().await)
     }
 
-    /// The same for work that can't be refused and is limited in a different way.
+    /// The same for work that can't be refused and is bounded by other means.
     pub async fn wait(&self) -> Turn {
         Turn { _permit: self.free.clone().acquire_owned().await.ok() }
     }
 }
 
-/// A place among those who wait.
+/// A slot in the wait queue.
 struct Place<'a>(&'a AtomicUsize);
 
 impl<'a> Place<'a> {

@@ -48,7 +48,7 @@ impl TxnAnswer {
         self.results().iter().map(result_bytes).sum()
     }
 
-    /// Whether it takes long to encode.
+    /// Whether it takes a long time to encode.
     pub fn is_long(&self) -> bool {
         is_long(self.results().len(), || self.bytes())
     }
@@ -87,7 +87,8 @@ impl Txn {
         self.operations.iter().any(|step| is_tree(step) || reads_catalog(step))
     }
 
-    /// The error of the step at which it has read too much of the catalog. For keys, the state has a limit of its own.
+    /// The error of the step at which the transaction has read too much of the catalog. For keys, the state has a limit
+    /// of its own.
     fn too_much_catalog(&self, state: &State) -> Option<TxnError> {
         let mut bytes = 0;
         let (operation, _) =
@@ -113,8 +114,8 @@ impl Txn {
         TxnAnswer { outcome, freshness: Some(freshness) }
     }
 
-    /// The errors for which a transaction that writes is not even proposed: some steps are invalid, or its answer would
-    /// be too large.
+    /// The errors that keep a write transaction from being proposed: some steps are invalid, or its answer would be too
+    /// large.
     pub(crate) fn errors_before(&self, state: &State) -> Vec<TxnError> {
         if !self.is_understood() {
             return self.errors(state);

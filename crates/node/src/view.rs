@@ -1,7 +1,8 @@
 //! The catalog as a caller may see it, for code that finds an answer through many small look-ups: DNS.
 //!
-//! The same rules apply to a view as to an answer: it must be fresh enough, and anything the caller may not see will be left out. A server's view
-//! is its whole state. A client agent's has only what it knows of certain subjects; the others must be [added](Handle::complete) first.
+//! The same rules apply to a view as to an answer: it must be fresh enough, and anything the caller may not see will be
+//! left out. A server's view is its whole state. A client agent's has only what it knows of certain subjects; the
+//! others must be [added](Handle::complete) first.
 
 use std::net::IpAddr;
 use std::ops::Deref;
@@ -17,8 +18,8 @@ use crate::freshness::{Consistency, Freshness};
 use crate::handle::Handle;
 use crate::request::Caller;
 
-/// The catalog at one moment, for one caller. Of a server it is the whole state; that of a client agent is empty except for what
-/// [`about_service`](Self::about_service) and the methods after it return.
+/// The catalog at one moment, for one caller. On a server it is the whole state; on a client agent it is empty except
+/// for what [`about_service`](Self::about_service) and the methods after it return.
 #[derive(Clone)]
 pub struct View {
     state: Arc<State>,
@@ -30,7 +31,7 @@ pub struct View {
 #[derive(Clone)]
 struct Parts {
     known: Arc<Known>,
-    /// Whether what was known before may be used.
+    /// Whether the cached views may be used.
     is_fresh: bool,
     /// What was added.
     added: Vec<(Subject, Arc<Part>)>,
@@ -50,17 +51,17 @@ impl View {
         self.freshness
     }
 
-    /// A state that has everything about a service. `None` if that must be added first.
+    /// A state that has everything about a service. `None` if the subject must be added first.
     pub fn about_service(&self, name: &str) -> Option<&State> {
         self.about(|| Subject::service(name))
     }
 
-    /// A state that has a node, if it exists. `None` if that must be added first.
+    /// A state that has a node, if it exists. `None` if the subject must be added first.
     pub fn about_node(&self, name: &str) -> Option<&State> {
         self.about(|| Subject::node(name))
     }
 
-    /// A state that has the nodes and the instances at an address. `None` if that must be added first.
+    /// A state that has the nodes and the instances at an address. `None` if the subject must be added first.
     pub fn about_address(&self, address: IpAddr) -> Option<&State> {
         self.about(|| Subject::Address(address))
     }
@@ -87,8 +88,7 @@ impl Deref for View {
 }
 
 impl Handle {
-    /// What `caller` may see, or `None` if it takes waiting to know that the state is fresh enough. Costs some
-    /// nanoseconds.
+    /// What `caller` may see, or `None` if confirming freshness would require waiting. Costs a few nanoseconds.
     pub fn view_now(&self, caller: &Caller, consistency: Consistency) -> Option<View> {
         if let Some(client) = self.client() {
             let freshness = client.contact.freshness_within(consistency);

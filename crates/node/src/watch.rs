@@ -55,7 +55,7 @@ pub struct Watch {
     topics: Box<[Topic]>,
 }
 
-/// There are as many watches as the node allows.
+/// The node's watch limit has been reached.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, thiserror::Error)]
 #[error("{limit} requests are already waiting for changes, which is the limit")]
 pub struct TooManyWatches {
@@ -89,8 +89,8 @@ impl WatchTable {
         Ok(Watch { table: self.clone(), signal, number, topics: topics.into() })
     }
 
-    /// Calls `show` to publish a batch, then wakes whoever waits for what it touched. Until that is done no watch
-    /// counts as quiet: a reader may already have seen the batch, and must not be given an older answer.
+    /// Calls `show` to publish a batch, then wakes the watchers of what it touched. Until that is done no watch counts
+    /// as quiet: a reader may already have seen the batch, and must not be given an older answer.
     pub(crate) fn publish<T>(&self, changes: &Changes, show: impl FnOnce() -> T) -> T {
         self.is_publishing.store(true, Ordering::SeqCst);
         let shown = show();
@@ -178,8 +178,8 @@ impl Inner {
 }
 
 impl Watch {
-    /// Waits until a topic is touched, or returns immediately if that happened since the last call. Safe to cancel and call
-    /// again.
+    /// Waits until a topic is touched, or returns immediately if that happened since the last call. Safe to cancel and
+    /// call again.
     pub async fn changed(&mut self) -> Woken {
         poll_fn(|context| {
             self.signal.waker.register(context.waker());

@@ -1,4 +1,4 @@
-//! What a server does while it leads, and how others follow who leads.
+//! What a server does while it leads, and how others watch for leadership changes.
 
 #![allow(clippy::disallowed_methods, reason = "tests have their own runtime")]
 
@@ -93,7 +93,7 @@ async fn the_newest_format_that_all_can_read_is_activated() {
     assert_eq!(state(&older).format(), FORMAT_FIRST);
 }
 
-/// A session on a node, which lives by the node's health.
+/// A session on a node, which is tied to the node's health.
 fn session(id: SessionId, node: &str) -> Session {
     Session {
         id,
@@ -140,7 +140,7 @@ async fn a_leaders_work_is_timed() {
     assert_eq!(times(&metrics, "consul.rpc.consistentRead"), 1);
 }
 
-/// What the server NAME had in its catalog, with a session that lives by its health.
+/// What the server NAME had in its catalog, with a session that is tied to its health.
 fn records_of_an_earlier_server(name: &str, session: SessionId) -> Vec<Record> {
     let node =
         Node { id: "an earlier server".into(), name: name.into(), address: "10.0.0.1".into(), ..Node::default() };

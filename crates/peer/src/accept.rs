@@ -75,7 +75,7 @@ impl Greeter {
         Self { local, turns, calls_max: limits.calls_per_connection_max, servers, clients }
     }
 
-    /// Finds out who is calling, and whether it may.
+    /// Identifies the caller and checks that it may connect.
     pub(crate) async fn greet(
         &self,
         mut stream: Box<dyn Stream>,

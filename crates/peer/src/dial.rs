@@ -23,8 +23,8 @@ use crate::wire::{Greeting, PROTOCOL, SECURED, VERSION_NEWEST, VERSION_OLDEST};
 const RESOLVE_TIMEOUT: Duration = Duration::from_secs(5);
 /// How many of a name's addresses are tried.
 const ADDRESSES_MAX: usize = 8;
-/// How long to wait for a connection. The system answers for a busy process, so only the network takes time. It repeats a
-/// lost request after one second, and then less and less often; a new attempt is better.
+/// How long to wait for a connection. The kernel answers for a busy process, so only the network takes time. It
+/// retransmits a lost SYN after one second, and then less and less often; a new attempt is better.
 const CONNECT_TIMEOUT: Duration = Duration::from_secs(1);
 /// How long the other side may take to greet us. It may be busy.
 const GREETING_TIMEOUT: Duration = Duration::from_secs(3);
@@ -79,7 +79,7 @@ impl Dialler {
             let connected = timeout(CONNECT_TIMEOUT, self.local.host.network.connect(*address)).await;
             match connected.unwrap_or_else(|_| Err(io::ErrorKind::TimedOut.into())) {
                 Ok(stream) => return Ok((stream, *address)),
-                // Only if all of them say so is nobody there.
+                // Report that nobody listens only if every address refuses.
                 Err(error) if error.kind() == io::ErrorKind::ConnectionRefused => {
                     problem.get_or_insert(DialProblem::NobodyListens);
                 }

@@ -1,7 +1,7 @@
 //! Moves bytes between a socket and one end of a connection.
 //!
-//! One task does both directions, so nothing has to be locked for long and one wake-up handles whatever there is. Between
-//! messages it holds no buffers: a server has many connections, and most are quiet.
+//! One task does both directions, so nothing has to be locked for long and one wake-up handles all pending work.
+//! Between messages it holds no buffers: a server has many connections, and most are quiet.
 
 use std::future::{Future as _, poll_fn};
 use std::io;
@@ -22,18 +22,18 @@ use crate::metrics::Metrics;
 const READ_BYTES: usize = 64 << 10;
 /// After this many reads and writes, other tasks get their turn.
 const ROUNDS_MAX: usize = 16;
-/// How long the other side may take to accept an orderly end.
+/// How long the other side may take to accept an orderly shutdown.
 const SHUTDOWN_TIMEOUT: Duration = Duration::from_secs(1);
 
 /// One end of a connection.
 pub(crate) trait End: Send + Sync {
-    /// Handles what has arrived, and returns how much of it.
+    /// Processes received bytes and returns how many were consumed.
     fn receive(&self, bytes: &[u8]) -> Result<usize, Ended>;
-    /// Writes what is to be sent next. Nothing if there is nothing to send.
+    /// Writes the next bytes to send, if any.
     fn transmit(&self, out: &mut Vec<u8>) -> Result<(), Ended>;
     /// When [`Self::check`] has something to do.
     fn next_check(&self) -> Instant;
-    /// Does what is due by now. Everything that has arrived must have been received before.
+    /// Runs the checks that are due. All pending input must be processed first.
     fn check(&self) -> Result<(), Ended>;
     /// Woken when there is something to send.
     fn waker(&self) -> &AtomicWaker;
@@ -139,7 +139,7 @@ impl Driver<'_> {
     /// Runs the checks that are due. Returns whether there were any.
     fn check(&mut self, context: &mut Context<'_>) -> Result<bool, Ended> {
         let next = self.end.next_check();
-        // A later time is noticed when the timer fires, which is cheaper than to move it for each message.
+        // A later time is noticed when the timer fires, which is cheaper than resetting it for each message.
         if next < self.timer.deadline() {
             self.timer.as_mut().reset(next);
         }
@@ -164,7 +164,7 @@ impl Driver<'_> {
 
 fn broken(error: io::Error) -> Ended {
     match error.kind() {
-        // TLS reports an end without its own farewell in this way.
+        // This is how TLS reports a close without `close_notify`.
         io::ErrorKind::UnexpectedEof => Ended::Closed,
         _ => Ended::Broken(error.to_string()),
     }

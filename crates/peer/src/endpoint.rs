@@ -25,8 +25,8 @@ use crate::server::Server;
 use crate::stream::CallStream;
 use crate::tls::Tls;
 
-/// How long a call waits for a connection that is being opened. A frozen machine accepts it and then says nothing, while a different one could
-/// do what is asked. The attempt goes on, for later calls.
+/// How long a call waits for a connection that is being opened. A frozen machine accepts it and then says nothing,
+/// while a different node could serve the request. The attempt goes on, for later calls.
 const CONNECTION_WAIT: Duration = Duration::from_millis(500);
 
 /// Calls other nodes, each over the one connection to that node, and answers their calls. Clones share all of it.
@@ -39,8 +39,8 @@ pub struct Endpoint {
 }
 
 impl Endpoint {
-    /// An endpoint without connections. They will live on the runtime on which this is called, whatever thread makes the
-    /// calls. `identity` is what this node says about itself.
+    /// An endpoint without connections. They will live on the runtime on which this is called, whatever thread makes
+    /// the calls. `identity` is what this node says about itself.
     pub fn new(host: Host, identity: Identity, tls: Arc<Tls>, registry: &Registry) -> Self {
         let metrics = Metrics::new(registry, identity.role);
         let local = Arc::new(Local::new(host, identity, tls, metrics));
@@ -52,15 +52,16 @@ impl Endpoint {
         Server::start(self.local.clone(), self.links.clone(), at, limits, handler)
     }
 
-    /// Says from now on that this node belongs to this cluster, or to none. All connections are replaced by new ones, and
-    /// servers of other clusters refuse those. Calls in progress continue.
+    /// Advertises from now on that this node belongs to this cluster, or to none. All connections are replaced by new
+    /// ones, and servers of other clusters refuse those. Calls in progress continue.
     pub fn set_cluster(&self, cluster: Option<Uuid>) {
         if self.local.set_cluster(cluster) {
             self.links.replace_connections();
         }
     }
 
-    /// Waits until a node is connected. Calls do the same, so this is for callers that have something else to do if it takes long.
+    /// Waits until a node is connected. Calls do the same, so this is for callers that have something else to do if it
+    /// takes long.
     pub async fn reach(&self, to: &Target) -> Result<(), CallError> {
         self.links.to(to).open(to, Instant::now() + CONNECTION_WAIT).await.map(drop)
     }
@@ -80,9 +81,9 @@ impl Endpoint {
 
     /// Keeps a node connected and reports whether it can be reached, until the returned value is dropped.
     ///
-    /// If nothing arrives from the node for as long as `silence`, its connection is given up and a new one is opened. That
-    /// should be well above the longest round trip, and above the time for which a busy process may stand still. Less than
-    /// 100 ms counts as that, and more than 10 s as 10 s.
+    /// If nothing arrives from the node for as long as `silence`, its connection is dropped and a new one is opened.
+    /// That should be well above the longest round trip, and above the time for which a busy process may stall. It is
+    /// clamped to between 100 ms and 10 s.
     pub fn monitor(&self, node: &Target, silence: Duration) -> Monitor {
         Monitor::new(self.links.to(node), node, silence)
     }
@@ -99,7 +100,7 @@ impl Endpoint {
             match start(&connection, call.clone()) {
                 Ok(started) => return Ok(started),
                 Err(NotStarted::Refused(error)) => return Err(error),
-                // It ended in this moment.
+                // The connection has just ended.
                 Err(NotStarted::Over) => {}
             }
         }

@@ -15,7 +15,7 @@ pub enum CallError {
     /// There is no connection to the node. Nothing was sent.
     #[error("{0}")]
     Unreachable(#[from] DialError),
-    /// A limit of this side is reached, which the text names. Nothing was sent; try again later.
+    /// A local limit, named in the text, was reached. Nothing was sent; try again later.
     #[error("{0}")]
     Busy(String),
     /// The request is too long. Nothing was sent.
@@ -103,7 +103,7 @@ pub enum DialProblem {
     /// The address has no port, or its name is unknown.
     #[error("the address can't be resolved: {0}")]
     Unresolved(String),
-    /// The machine is there, and nothing listens at the port.
+    /// The machine is up, but nothing listens on the port.
     #[error("nothing listens there (connection refused)")]
     NobodyListens,
     /// No connection, for a different reason.

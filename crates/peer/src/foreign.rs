@@ -2,7 +2,7 @@
 
 use crate::wire::{PROTOCOL, SECURED};
 
-/// What a connection is that begins with this byte; `None` if it is one of ours.
+/// The kind of connection that begins with this byte; `None` if it is one of ours.
 pub(crate) fn name(first: u8) -> Option<&'static str> {
     Some(match first {
         PROTOCOL | SECURED => return None,

@@ -1,4 +1,4 @@
-//! Who a node is, as it says itself.
+//! The identity that a node claims.
 
 use std::fmt;
 
@@ -9,7 +9,7 @@ use uuid::Uuid;
 pub enum Role {
     /// It keeps the cluster's state.
     Server,
-    /// It forwards what it is asked to the servers.
+    /// It forwards requests to the servers.
     Client,
 }
 

@@ -40,7 +40,7 @@ pub struct Request {
     pub kind: u8,
     /// When the caller stops waiting.
     pub deadline: Instant,
-    /// The content. Of a stream: what the call began with.
+    /// The content. For a stream, its initial payload.
     pub body: Bytes,
     /// Charges the memory of `body` until this is dropped.
     _charge: Option<Charge>,
@@ -49,7 +49,7 @@ pub struct Request {
 /// Answers the calls of other nodes.
 ///
 /// The future is dropped when the caller has given up, the connection has ended or the deadline has passed. Whatever
-/// must be finished even then belongs into a task of its own.
+/// must be finished even then belongs in a task of its own.
 pub trait Handler: Send + Sync + 'static {
     /// Answers a call. A kind that this release doesn't know must be [refused](Refusal::Refused).
     fn call(&self, request: Request) -> BoxFuture<'static, Result<Bytes, Refusal>>;
@@ -93,7 +93,7 @@ struct Running {
 /// A request to work on.
 struct Work {
     requested: Requested,
-    /// Closes when nobody waits for the answer any more.
+    /// Closes when nobody is waiting for the answer any more.
     stopped: oneshot::Receiver<Infallible>,
     progress: Option<Arc<Notify>>,
     _place: OwnedSemaphorePermit,
@@ -112,7 +112,7 @@ impl Inbound {
         })
     }
 
-    /// Takes no more calls, for a reason. The caller closes the connection once the others are over.
+    /// Takes no new calls, for a reason. The caller closes the connection once the pending calls finish.
     pub(crate) fn close(&self, reason: &'static str) {
         self.lock().answerer.close(reason);
         self.waker.wake();
@@ -124,7 +124,7 @@ impl Inbound {
         drop(running);
     }
 
-    /// Does what the machine asks for. Returns the requests to begin with, which must happen without the lock.
+    /// Does what the state machine asks for. Returns the requests to start, which must happen without the lock.
     fn dispatch(&self, inner: &mut Inner) -> Vec<Work> {
         let mut begins = Vec::new();
         for event in inner.answerer.events() {
@@ -144,7 +144,7 @@ impl Inbound {
         begins
     }
 
-    /// Works on a request until it is answered or nobody waits for the answer any more.
+    /// Works on a request until it is answered or nobody is waiting for the answer any more.
     async fn work(self: Arc<Self>, Work { requested, stopped, progress, _place }: Work) {
         let Requested { call, opening, deadline, message } = requested;
         let deadline = self.opened_at + deadline;

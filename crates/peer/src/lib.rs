@@ -1,9 +1,9 @@
 //! The authenticated, multiplexed, versioned connection between two nodes: Raft messages and forwarded requests between
 //! servers, and from client agents to servers.
 //!
-//! An [`Endpoint`] makes calls. If it [listens](Endpoint::listen), a [`Handler`] answers those of others. Each node opens
-//! one connection to each other node that it calls, so two nodes that call each other have two. Many calls share a
-//! connection; none waits for a long message or a slow reader of another. What the messages mean is up to the callers.
+//! An [`Endpoint`] makes calls. If it [listens](Endpoint::listen), a [`Handler`] answers those of others. Each node
+//! opens one connection to each other node that it calls, so two nodes that call each other have two. Many calls share
+//! a connection; none is blocked by another's long message or slow reader. What the messages mean is up to the callers.
 //!
 //! ```text
 //! Endpoint ─┬─ Links ── Link ─┬─ Dialler        the way to a node: resolve, connect, greet, try again

@@ -1,4 +1,4 @@
-//! The ways to all nodes that this one calls.
+//! The links to all nodes that this one calls.
 
 use std::collections::BTreeMap;
 use std::sync::{Arc, Mutex, PoisonError};
@@ -11,10 +11,10 @@ use crate::dial::{Dialler, Target};
 use crate::link::{Link, Spawner};
 use crate::local::Local;
 
-/// How much the answers that are arriving may take, in total. A single node may take a quarter.
+/// How much memory incoming answers may take, in total. A single node may take a quarter.
 const HELD_BYTES_MAX: usize = 256 << 20;
-/// From this many nodes on, those without a connection are forgotten. Far more than a cluster has servers, and nobody calls
-/// client agents.
+/// From this many nodes on, those without a connection are forgotten. Far more than a cluster has servers, and nobody
+/// calls client agents.
 const LINKS_MAX: usize = 64;
 
 /// At most one connection to each node.
@@ -31,7 +31,7 @@ impl Links {
         Self { dialler: Arc::new(Dialler { local, account }), spawner, by_id: Mutex::default() }
     }
 
-    /// The way to a node.
+    /// The link to a node.
     pub(crate) fn to(&self, node: &Target) -> Arc<Link> {
         let mut links = self.by_id.lock().unwrap_or_else(PoisonError::into_inner);
         if let Some(link) = links.get(&node.id) {
@@ -45,13 +45,13 @@ impl Links {
         link
     }
 
-    /// Lets the current connections take no more calls. Each link opens a new one, which says who this node is now.
+    /// Closes the current connections to new calls. Each link reconnects with this node's current identity.
     pub(crate) fn replace_connections(&self) {
         let links: Vec<_> = self.by_id.lock().unwrap_or_else(PoisonError::into_inner).values().cloned().collect();
         links.iter().for_each(|link| link.close_connection());
     }
 
-    /// A node has connected to this one, so it can be reached again if it could not.
+    /// A node has connected to this one, so it is probably reachable again.
     pub(crate) fn returned(&self, node: Uuid) {
         let link = self.by_id.lock().unwrap_or_else(PoisonError::into_inner).get(&node).cloned();
         if let Some(link) = link {

@@ -1,4 +1,4 @@
-//! What this node is and has, for all of its connections.
+//! This node's identity and resources, shared by all of its connections.
 
 use std::sync::Arc;
 
@@ -23,23 +23,23 @@ impl Local {
         Self { host, tls, metrics, identity: watch::Sender::new(identity) }
     }
 
-    /// What this node says about itself now.
+    /// This node's current identity.
     pub(crate) fn identity(&self) -> Identity {
         self.identity.borrow().clone()
     }
 
-    /// For a connection, which lasts only as long as what was said at its beginning is true.
+    /// Watches the identity. A connection lasts only as long as the identity in its greeting is current.
     pub(crate) fn identities(&self) -> watch::Receiver<Identity> {
         self.identity.subscribe()
     }
 
-    /// Returns whether that is news.
+    /// Returns whether it changed.
     pub(crate) fn set_cluster(&self, cluster: Option<Uuid>) -> bool {
         self.identity.send_if_modified(|identity| std::mem::replace(&mut identity.cluster, cluster) != cluster)
     }
 }
 
-/// Waits until this node says something different about itself.
+/// Waits until this node's identity changes.
 pub(crate) async fn changed(identities: &mut watch::Receiver<Identity>) {
     if identities.changed().await.is_err() {
         // The node is gone, which others notice.

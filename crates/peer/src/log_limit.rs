@@ -1,10 +1,10 @@
-//! Keeps the log readable when something connects by mistake again and again.
+//! Keeps the log readable when something keeps connecting by mistake.
 
 use std::collections::BTreeMap;
 use std::net::IpAddr;
 use std::time::Duration;
 
-/// How often one address is worth a line.
+/// The minimum interval between log lines about one address.
 const EVERY: Duration = Duration::from_secs(60);
 /// How many addresses are remembered. While there are more, the others get no line.
 const ADDRESSES_MAX: usize = 256;
@@ -34,7 +34,7 @@ mod tests {
         let mut limit = LogLimit::default();
         let mut allows = |seconds, last: u32| limit.allows(Duration::from_secs(seconds), IpAddr::V4(last.into()));
         assert!(allows(0, 1) && !allows(59, 1) && allows(59, 2) && allows(60, 1) && !allows(61, 2));
-        // Whoever uses many addresses gets no more lines, and takes no more memory.
+        // A caller with many addresses gets no more lines, and takes no more memory.
         assert_eq!((10..1000).filter(|last| allows(61, *last)).count(), ADDRESSES_MAX - 2);
     }
 }

@@ -159,7 +159,7 @@ impl Open {
     }
 }
 
-/// One that is open.
+/// Counts as open until dropped.
 pub(crate) struct Entered(Arc<AtomicUsize>);
 
 impl Drop for Entered {

@@ -9,8 +9,8 @@ use crate::dial::Target;
 use crate::link::{Link, Reach, State};
 use crate::machine::SILENCE_MAX;
 
-/// The shortest silence after which a connection is given up. A shorter one would be normal between two processes that have
-/// other things to do.
+/// The shortest silence after which a connection is dropped. A shorter one would be normal between two processes that
+/// have other things to do.
 const SILENCE_MIN: Duration = Duration::from_millis(100);
 
 /// Keeps a node connected, and reports whether it can be reached. Ends when dropped.
@@ -34,10 +34,10 @@ impl Monitor {
         self.states.borrow().reach
     }
 
-    /// Waits until that has changed since the last call, or since the node is monitored.
+    /// Waits until reachability has changed since the last call, or since monitoring began.
     pub async fn changed(&mut self) -> Reach {
         let seen = self.seen;
-        // The borrowed state must not be held while waiting for ever.
+        // The borrowed state must not be held while waiting forever.
         let changed = self.states.wait_for(|state| state.reach != seen).await.map(|state| state.reach);
         match changed {
             Ok(reach) => self.seen = reach,

@@ -21,7 +21,7 @@ use crate::stream::{CallStream, StreamEnd};
 pub struct Call {
     /// What the call is for. The numbers are up to the callers and handlers.
     pub kind: u8,
-    /// Whether it goes before others and has a limit of its own. For short messages that must arrive in time, such as
+    /// Whether it takes priority and has a limit of its own. For short messages that must arrive in time, such as
     /// heartbeats.
     pub is_urgent: bool,
     /// When to stop waiting. The other side stops working on the call then, too.
@@ -35,7 +35,7 @@ pub(crate) struct Outbound {
     inner: Mutex<Inner>,
     waker: AtomicWaker,
     opened_at: Instant,
-    /// Whether it takes no more calls.
+    /// Whether it takes no new calls.
     is_over: AtomicBool,
     over: Notify,
 }
@@ -57,7 +57,7 @@ enum Waiting {
 
 /// Why a call did not begin.
 pub(crate) enum NotStarted {
-    /// The connection takes no more calls. A new one may.
+    /// The connection takes no new calls. A new one may.
     Over,
     /// This call can't be made.
     Refused(CallError),
@@ -114,7 +114,7 @@ impl Outbound {
         outcome
     }
 
-    /// Keeps the connection open even without calls, and gives it up after this silence. `None` ends that.
+    /// Keeps the connection open even without calls, and drops it after this much silence. `None` stops monitoring.
     pub(crate) fn monitor(&self, silence: Option<Duration>) {
         self.lock().caller.monitor(self.now(), silence);
         self.waker.wake();
@@ -126,7 +126,7 @@ impl Outbound {
         self.waker.wake();
     }
 
-    /// Takes no more calls. The connection ends once the others are over.
+    /// Takes no new calls. The connection ends once the pending calls finish.
     pub(crate) fn close(&self) {
         let mut inner = self.lock();
         inner.caller.close();
@@ -135,12 +135,12 @@ impl Outbound {
         self.waker.wake();
     }
 
-    /// Whether it takes no more calls.
+    /// Whether it takes no new calls.
     pub(crate) fn is_over(&self) -> bool {
         self.is_over.load(Ordering::Acquire)
     }
 
-    /// Waits until it takes no more calls.
+    /// Waits until it takes no new calls.
     pub(crate) async fn over(&self) {
         loop {
             let over = self.over.notified();
@@ -173,7 +173,7 @@ impl Outbound {
         }
     }
 
-    /// Reading rarely makes room for so much more that it is worth a frame.
+    /// A read rarely frees enough of the window to be worth a credit frame.
     fn wake_if_ready(&self, inner: MutexGuard<'_, Inner>) {
         let is_ready = inner.caller.is_ready();
         drop(inner);
@@ -191,12 +191,12 @@ impl Outbound {
         self.opened_at.elapsed()
     }
 
-    /// Tells those who wait what has happened.
+    /// Delivers events to the waiting callers.
     fn dispatch(&self, inner: &mut Inner) {
         for event in inner.caller.events() {
             match event {
                 Event::Answered { call, answer } => match inner.waiting.remove(&call) {
-                    // What the answer was charged ends here: from now on it is the caller's.
+                    // The answer's charge ends here: the caller now owns the memory.
                     Some(Waiting::Message(sender)) => {
                         drop(sender.send(answer.map(|answer| answer.bytes).map_err(CallError::from)));
                     }

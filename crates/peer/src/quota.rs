@@ -1,5 +1,5 @@
-//! What the connections of all servers may take together, and separately those of all client agents. So thousands of
-//! agents can't keep the servers from each other.
+//! Resource quotas: one shared by all servers and one by all client agents, so that thousands of agents can't crowd out
+//! traffic between servers.
 
 use std::net::IpAddr;
 use std::sync::Arc;
@@ -16,21 +16,21 @@ use crate::machine::Budget;
 /// The limits of a [`Server`](crate::Server).
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub struct Limits {
-    /// How many connections client agents may have in total, and servers again. The default has room for 10,000 agents at
-    /// a single server. An idle connection takes about 7 KB, with TLS 15 KB, and a file descriptor.
+    /// How many connections client agents may have in total, and likewise servers. The default has room for 10,000
+    /// agents at a single server. An idle connection takes about 7 KB, with TLS 15 KB, and a file descriptor.
     pub connections_max: usize,
     /// How many connections one address may have: Consul's `limits.rpc_max_conns_per_client`. Each node needs one.
     pub connections_per_address_max: usize,
-    /// How long a caller may take to say who it is, TLS included: Consul's `limits.rpc_handshake_timeout`.
+    /// How long a caller may take to identify itself, TLS included: Consul's `limits.rpc_handshake_timeout`.
     pub greeting_timeout: Duration,
     /// How many calls, without the urgent ones, may be in progress on one connection. Each blocking query that a client
     /// agent forwards is one.
     pub calls_per_connection_max: u32,
-    /// How many calls of client agents may be in progress in total, and of servers again. Each takes about 2 KB, plus its
-    /// messages.
+    /// How many calls of client agents may be in progress in total, and likewise of servers. Each takes about 2 KB,
+    /// plus its messages.
     pub calls_max: usize,
-    /// How many bytes of requests and unread answers may be held for client agents in total, and for servers again. A
-    /// single address may take a quarter.
+    /// How many bytes of requests and unread answers may be held for client agents in total, and likewise for servers.
+    /// A single address may take a quarter.
     pub held_bytes_max: usize,
 }
 
@@ -59,7 +59,7 @@ pub(crate) struct Quota {
     memory: Arc<Account>,
 }
 
-/// The place of an open connection.
+/// The slot of an open connection.
 pub(crate) struct Place {
     _connection: OwnedSemaphorePermit,
     _address: ClientGuard,

@@ -25,7 +25,7 @@ use crate::quota::Limits;
 /// How long to wait after a connection could not be accepted. Usually file descriptors have run out, and others must
 /// close first.
 const ACCEPT_RETRY: Duration = Duration::from_millis(100);
-/// How many callers may be about to say who they are. The next ones wait in the system's queue.
+/// How many handshakes may be in progress. Further callers wait in the listen backlog.
 const GREETINGS_MAX: usize = 1_024;
 
 /// Accepts connections until it is stopped or dropped.
@@ -36,7 +36,7 @@ pub struct Server {
     ended: mpsc::Receiver<Infallible>,
 }
 
-/// How far the server has come with stopping.
+/// The server's shutdown stage.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
 enum Stage {
     Running,
@@ -52,7 +52,7 @@ struct Inner {
     links: Arc<Links>,
     greeter: Greeter,
     greeting_timeout: Duration,
-    /// A permit for each caller that may be about to say who it is, and how many of them each address has.
+    /// A permit for each handshake in progress, and how many of them each address has.
     greetings: Arc<Semaphore>,
     greeting_addresses: Arc<Clients>,
     shared: Arc<Shared>,
@@ -93,19 +93,19 @@ impl Server {
     }
 
     /// Stops: refuses new connections, tells the callers to make no more calls here, and gives those in progress some
-    /// time. Callers know of each call whether it was taken.
+    /// time. Callers learn whether each call was accepted.
     pub async fn stop(mut self, grace: Duration) {
         self.stage.send_replace(Stage::Closing);
         // Nothing is ever sent, so this waits until the last connection has ended.
         if timeout(grace, self.ended.recv()).await.is_err() {
             self.stage.send_replace(Stage::Over);
-            // Now they end at once, and the port is free.
+            // Now they end immediately, and the port is free.
             self.ended.recv().await;
         }
     }
 }
 
-/// Waits until the server has come this far, or was dropped.
+/// Waits until the server has reached this stage, or was dropped.
 async fn reached(stages: &mut watch::Receiver<Stage>, stage: Stage) {
     // An error means that it was dropped.
     let _ = stages.wait_for(|now| *now >= stage).await;
@@ -155,9 +155,9 @@ impl Inner {
         greeting: OwnedSemaphorePermit,
         mut stages: watch::Receiver<Stage>,
     ) {
-        // Before the greeting, which says what is true now.
+        // Subscribe before the greeting, which carries the current identity.
         let identities = self.local.identities();
-        // Boxed, because otherwise an open connection would keep the memory that TLS needs to begin.
+        // Boxed, because otherwise an open connection would keep the memory of the TLS handshake.
         let accepted = Box::pin(async {
             tokio::select! {
                 biased;
@@ -219,7 +219,7 @@ impl Inner {
         let reason = tokio::select! {
             ended = &mut driven => Err(ended),
             () = reached(&mut stages, Stage::Closing) => Ok("the node is stopping"),
-            // The caller connects again, and both learn what is true now.
+            // The caller reconnects, and both sides learn the current identities.
             () = changed(&mut identities) => Ok("the node has joined a cluster; try again"),
         };
         let ended = match reason {

@@ -21,11 +21,11 @@ pub(crate) trait StreamEnd: Send + Sync {
     fn abandon(&self, call: u64);
 }
 
-/// A call whose request and answer are sent in chunks, for content that is too long for a message or does not exist as a
-/// whole. Usually one of the two is a stream and the other is short or empty.
+/// A call whose request and answer are sent in chunks, for content that is too long for a message or does not exist as
+/// a whole. Usually one of the two is a stream and the other is short or empty.
 ///
-/// Whoever reads slowly slows down the sender and nobody else. At most 256 KiB wait to be read. If the caller drops this
-/// before the answer has ended, the call is cancelled.
+/// A slow reader slows down only its sender. At most 256 KiB wait to be read. If the caller drops this before the
+/// answer has ended, the call is cancelled.
 pub struct CallStream {
     end: Arc<dyn StreamEnd>,
     call: u64,
@@ -40,8 +40,8 @@ impl CallStream {
     }
 
     /// Sends a chunk, once the previous one was sent. It stays in memory until then, so long content should come in
-    /// chunks of some 100 KB. If the other side has ended the call already, the chunk is dropped: nobody would read it, and
-    /// [`Self::next`] says how the call ended.
+    /// chunks of some 100 KB. If the other side has ended the call already, the chunk is dropped: nobody would read it,
+    /// and [`Self::next`] says how the call ended.
     pub async fn send(&mut self, chunk: Bytes) -> Result<(), CallError> {
         loop {
             match self.end.push(self.call, &chunk)? {

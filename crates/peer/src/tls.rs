@@ -1,13 +1,13 @@
-//! TLS between nodes: which certificates are shown, and which are accepted.
+//! TLS between nodes: which certificates are presented, and which are accepted.
 //!
 //! The settings are Consul's: `verify_incoming`, `verify_outgoing` and `verify_server_hostname`. They can be
 //! [replaced](Tls::replace) at any time, for new connections; open ones keep what they started with. Without them,
 //! connections are plain.
 //!
 //! A certificate is checked against our own authorities and, if `verify_server_hostname` is set, must be valid for
-//! `server.DATACENTER.DOMAIN`. Addresses play no role, because they change. A connection *to* a server is checked by the
-//! caller. A connection *from* a node that says it is a server is checked here, so that a client agent's certificate is
-//! not enough to take part in elections.
+//! `server.DATACENTER.DOMAIN`. Addresses play no role, because they change. A connection *to* a server is checked by
+//! the caller. A connection *from* a node that says it is a server is checked here, so that a client agent's
+//! certificate is not enough to take part in elections.
 
 use std::fmt;
 use std::sync::{Arc, PoisonError, RwLock};
@@ -30,13 +30,13 @@ use tokio_rustls::{TlsAcceptor, TlsConnector};
 /// How TLS is used between nodes.
 #[derive(Debug)]
 pub struct TlsSettings {
-    /// What this node shows. Without it, it accepts only plain connections.
+    /// The certificate that this node presents. Without it, it accepts only plain connections.
     pub own: Option<OwnCertificate>,
     /// Who signs the certificates of other nodes.
     pub authorities: Vec<CertificateDer<'static>>,
-    /// Whether other nodes must use TLS and show a certificate.
+    /// Whether other nodes must use TLS and present a certificate.
     pub verify_incoming: bool,
-    /// Whether to use TLS to reach other nodes, which must show a certificate.
+    /// Whether to use TLS to reach other nodes, which must present a certificate.
     pub verify_outgoing: bool,
     /// The name that the certificates of servers must be valid for: `server.DATACENTER.DOMAIN` if
     /// `verify_server_hostname` is set. That implies `verify_outgoing`.
@@ -162,7 +162,7 @@ impl Current {
         Ok(Self { incoming, is_required: verify_incoming, outgoing, server_name })
     }
 
-    /// Whether callers can have TLS.
+    /// Whether callers can use TLS.
     pub(crate) fn is_offered(&self) -> bool {
         self.incoming.is_some()
     }
@@ -209,7 +209,7 @@ struct Parts {
 }
 
 impl Parts {
-    /// Shows the certificate, which must contain the public half of the key. The library's own check of that refuses
+    /// Presents the certificate, which must contain the public half of the key. The library's own check of that refuses
     /// X.509 version 1. A node may have such a certificate for HTTPS, and never be asked for it here.
     fn resolver(&self, own: &OwnCertificate) -> Result<Arc<SingleCertAndKey>, TlsError> {
         let key = self.provider.key_provider.load_private_key(own.key.clone_key()).map_err(unusable)?;
@@ -230,7 +230,7 @@ impl Parts {
             builder.with_no_client_auth()
         };
         let mut config = builder.with_cert_resolver(self.resolver(own)?);
-        // Connections last, so nothing is gained by resuming old ones.
+        // Connections are long-lived, so nothing is gained by resuming old ones.
         config.send_tls13_tickets = 0;
         config.session_storage = Arc::new(rustls::server::NoServerSessionStorage {});
         Ok(Arc::new(config))
@@ -270,8 +270,8 @@ impl TimeProvider for Clock {
     }
 }
 
-/// Accepts the certificates that our authorities have signed and, if there is a name, are valid for it. The library's own
-/// verifier always wants a name.
+/// Accepts the certificates that our authorities have signed and, if there is a name, are valid for it. The library's
+/// own verifier always wants a name.
 #[derive(Debug)]
 struct ServerVerifier {
     roots: Arc<RootCertStore>,

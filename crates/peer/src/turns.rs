@@ -1,8 +1,8 @@
 //! Keeps a thread responsive while many others connect at once.
 //!
-//! When a server dies, thousands of client agents turn to the others. A TLS handshake has a few steps of computing, each of
-//! which takes up to a millisecond. If all that are possible were done in a row, a heartbeat would arrive too late, and
-//! the cluster would lose its leader, too. So there is one step at a time, and then whatever else the thread has to do.
+//! When a server dies, thousands of client agents turn to the others. A TLS handshake has a few CPU-bound steps, each
+//! of which takes up to a millisecond. If all ready steps ran back to back, a heartbeat would arrive too late, and the
+//! cluster would lose its leader, too. So there is one step at a time, and then whatever else the thread has to do.
 
 use std::pin::pin;
 use std::sync::Arc;

@@ -1,12 +1,12 @@
-//! The agent: runs a server with its settings until a signal or its own disk stops it.
+//! The agent: runs a server with its settings until a signal or a disk failure stops it.
 //!
-//! One runtime thread runs consensus, the apply task and, unless `performance.http_thread` says otherwise, HTTP. The log and checks
-//! have a thread each, DNS has several, and long encodings go to the runtime's blocking threads. On one or two processors that
-//! costs two thirds of what a thread pool does.
+//! One runtime thread runs consensus, the apply task and, unless `performance.http_thread` says otherwise, HTTP. The
+//! log and checks have a thread each, DNS has several, and long encodings go to the runtime's blocking threads. On one
+//! or two processors that costs two thirds of what a thread pool does.
 //!
 //! **Invariants**
-//! - Signals are handled before anything is started, and earlier ones are held back until then, so none of them kills the process.
-//!   A reload that is requested during the start happens after it; a stop happens immediately.
+//! - Signals are handled before anything is started, and earlier ones are held back until then, so none of them kills
+//!   the process. A reload that is requested during the start happens after it; a stop happens immediately.
 //! - The agent reports that it is ready only when nothing can fail any more.
 
 mod banner;
@@ -49,7 +49,7 @@ const RELOADS_WAITING: usize = 4;
 /// The same for requests to leave. The first one is enough.
 const LEAVES_WAITING: usize = 1;
 
-/// How long the end of the process waits for other threads.
+/// How long the process waits for other threads on exit.
 const EXIT_WAIT: std::time::Duration = std::time::Duration::from_secs(1);
 
 /// Runs the agent until it has to stop.
@@ -106,7 +106,7 @@ fn end_at_once(running: Running, stop: Stop, log: &Log) -> ! {
     std::process::exit(stop.code_at_once);
 }
 
-/// Those who wait until this agent has left. They hear it when this is dropped.
+/// Callers waiting for this agent to leave. Dropping this notifies them.
 type Askers = Vec<oneshot::Sender<()>>;
 
 /// How the agent ends.
@@ -115,7 +115,7 @@ enum End {
     Stopping,
     /// It leaves the cluster for good.
     Leaving(Askers),
-    /// Nobody asked for it.
+    /// The agent failed; no stop was requested.
     Failed(anyhow::Error),
     /// A signal that leaves no time.
     Immediately(Stop),

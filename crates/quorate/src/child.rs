@@ -74,8 +74,8 @@ pub(crate) fn failure(status: ExitStatus) -> Option<String> {
 
 /// Listens for SIGINT and SIGTERM, which ask this program to end.
 ///
-/// A command has one of these for its whole life, made before anything that has to be undone. A signal that arrives while nobody
-/// waits is kept for the next [`Self::requested`].
+/// A command has one of these for its whole life, made before anything that has to be undone. A signal that arrives
+/// while nobody waits is kept for the next [`Self::requested`].
 pub(crate) struct Shutdown {
     interrupt: unix::Signal,
     terminate: unix::Signal,

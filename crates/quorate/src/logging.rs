@@ -1,8 +1,10 @@
-//! Logs: one line for each event on standard output, and if configured in a file and in syslog (see [`sinks`]). Lines have the form
-//! of Consul's, so that programs which read those can read these: `TIME [LEVEL] module: message: key=value`, or in JSON
-//! `@timestamp`, `@level`, `@module`, `@message` and the fields. Those who follow the log get the same lines ([`followers`]).
+//! Logs: one line for each event on standard output, and if configured in a file and in syslog (see [`sinks`]). Lines
+//! use Consul's format, so that existing parsers work: `TIME [LEVEL] module: message: key=value`, or in JSON
+//! `@timestamp`, `@level`, `@module`, `@message` and the fields. Clients that follow the log get the same lines
+//! ([`followers`]).
 //!
-//! **Invariant:** logging never waits. If a destination stalls, it loses lines ([`queue`]), and a later line says how many.
+//! **Invariant:** logging never waits. If a destination stalls, it loses lines ([`queue`]), and a later line says how
+//! many.
 
 use std::fmt::{Debug, Write as _};
 use std::sync::{Arc, PoisonError, RwLock};
@@ -78,7 +80,7 @@ impl Log {
         self.sinks.flush();
     }
 
-    /// A panic ends the process: what was logged before it is what explains it.
+    /// A panic ends the process, so flush the lines that explain it.
     fn flush_on_panic(&self) {
         let (sinks, report) = (self.sinks.clone(), std::panic::take_hook());
         std::panic::set_hook(Box::new(move |panic| {
@@ -101,8 +103,8 @@ struct Readers {
     followers: Vec<Reader>,
 }
 
-/// Which events are wanted. One filter passes what anybody wants, and after it each reader gets its own part: with a filter for each
-/// reader, `tracing::enabled!` for one of them could hide an event from the others.
+/// Which events are wanted. One filter passes what anybody wants, and after it each reader gets its own part: with a
+/// filter for each reader, `tracing::enabled!` for one of them could hide an event from the others.
 struct Wanted {
     readers: RwLock<Readers>,
     filter: reload::Handle<Targets, Registry>,
@@ -118,15 +120,15 @@ impl Wanted {
     }
 }
 
-/// The events from a level up. Of other crates only errors count, unless more than usual is asked for: the Raft library warns of each
-/// message that doesn't arrive.
+/// The events from a level up. Of other crates only errors count, unless more than usual is asked for: the Raft library
+/// warns of each message that doesn't arrive.
 fn targets(level: Level) -> Targets {
     Targets::new()
         .with_default(LevelFilter::from_level(level_of_others(level)))
         .with_target(OWN, LevelFilter::from_level(level))
 }
 
-/// How the targets of our own crates begin.
+/// The target prefix of our own crates.
 const OWN: &str = "quorate";
 
 fn level_of_others(level: Level) -> Level {
@@ -144,7 +146,7 @@ impl Reader {
     }
 }
 
-/// Writes each event for those who want it, in the forms in which they want it.
+/// Writes each event to the readers that want it, in the format that each wants.
 struct Output {
     sinks: Arc<Sinks>,
     wanted: Arc<Wanted>,
@@ -301,7 +303,7 @@ const MODULES: &[(&str, &str)] = &[
     ("quorate_peer", "agent.peer"),
 ];
 
-/// The module of a line. Programs wait for lines such as `agent: Synced node info`, so ours have the names of Consul's.
+/// The module of a line. Programs wait for lines such as `agent: Synced node info`, so ours use Consul's module names.
 fn module(target: &str) -> String {
     let name = target.split("::").next().unwrap_or(target);
     let known = MODULES.iter().find(|(own, _)| *own == name);

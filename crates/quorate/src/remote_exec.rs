@@ -1,4 +1,4 @@
-//! What `quorate exec` and the agents that run its command agree on. It is Consul's protocol, so the two may also be mixed.
+//! The protocol between `quorate exec` and the agents that run its command. It is Consul's, so the two interoperate.
 //!
 //! ```text
 //! PREFIX/SESSION/job              what to run
@@ -7,8 +7,8 @@
 //! PREFIX/SESSION/NODE/exit        its exit code
 //! ```
 //!
-//! Whoever wants something run creates the session, writes the job, and fires the event [`EVENT`] with an [`Order`]. All keys are
-//! locked with the session. When it ends, they are deleted, and agents can write no more.
+//! The requester creates the session, writes the job, and fires the event [`EVENT`] with an [`Order`]. All keys are
+//! locked with the session. When it ends, they are deleted, and agents can no longer write.
 
 use std::time::Duration;
 
@@ -59,7 +59,7 @@ pub(crate) struct Job {
     pub(crate) args: Vec<String>,
     #[serde(skip_serializing_if = "Option::is_none")]
     pub(crate) script: Option<Bytes64<'static>>,
-    /// After how many nanoseconds without output an agent says that it is still there.
+    /// How long without output before an agent sends a heartbeat, in nanoseconds.
     pub(crate) wait: i64,
 }
 

@@ -17,7 +17,7 @@ pub async fn register_home(mut router: Router) {
     }
 }
 
-/// Activates the newest format, whoever can read it. No client should.
+/// Activates the newest format, whether or not all servers can read it. No client should.
 pub async fn activate_format(mut router: Router) {
     let operation = Operation::ActivateFormat(FORMAT_NEWEST);
     while !router.accounts.stopped() && router.write(operation.clone()).await != Write::Answered(Response::Done) {

@@ -1,4 +1,5 @@
-//! Clients that take a lock, hold it for a while and release it, or lose their session on purpose. Each call is recorded.
+//! Clients that take a lock, hold it for a while and release it, or lose their session on purpose. Each call is
+//! recorded.
 
 use std::collections::BTreeSet;
 

@@ -1,6 +1,6 @@
 //! The clients of a simulated cluster, and what they know: which writes were acknowledged, which locks they hold, what
-//! they last saw. Each call goes to any node, whatever that is: a leader, a follower, a client agent, or a server that is
-//! cut off.
+//! they last saw. Each call goes to any node, whatever its role: a leader, a follower, a client agent, or a server that
+//! is cut off.
 
 mod delays;
 mod home;
@@ -43,7 +43,7 @@ struct Inner {
     /// Counts events, so that any two have an order.
     moment: u64,
     stopped: bool,
-    /// Since when no write has succeeded although one could.
+    /// When the current gap began: writes are possible, but none has succeeded.
     waits_since: Option<Instant>,
     /// The longest such time.
     longest_gap: Duration,
@@ -107,7 +107,7 @@ impl Accounts {
         self.lock().complaints.get(property).cloned()
     }
 
-    /// Notes the index of an answer. The next one of the same reader to the same question must not be smaller.
+    /// Notes the index of an answer. The next index that this reader gets for the same query must not be smaller.
     pub fn note_index(&self, reader: String, index: u64) {
         let before = self.lock().indexes.insert(reader.clone(), index);
         if let Some(before) = before.filter(|before| *before > index) {
@@ -130,7 +130,7 @@ impl Accounts {
         inner.waits_since = can_succeed.then(|| inner.waits_since.unwrap_or_else(Instant::now));
     }
 
-    /// Since when no write has succeeded although one could.
+    /// When the current gap began: writes are possible, but none has succeeded.
     pub fn waits_since(&self) -> Option<Instant> {
         self.lock().waits_since
     }

@@ -1,6 +1,7 @@
-//! An operator who passes leadership on and removes servers for no reason. What gossip knows to be alive comes back.
+//! An operator who transfers leadership and removes servers for no reason. Servers that gossip sees as alive come back.
 //!
-//! Nobody removes a healthy server while the cluster still counts on one that is lost for good: the two could be its majority.
+//! Nobody removes a healthy server while the cluster still counts on one that is lost for good: the two could be its
+//! majority.
 
 use quorate_node::{Body, Govern};
 use tokio::time::timeout;

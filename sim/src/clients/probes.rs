@@ -1,4 +1,4 @@
-//! A client that writes all the time without waiting for answers, so that somebody notices as soon as writes succeed.
+//! A client that writes all the time without waiting for answers, so that the run notices as soon as writes succeed.
 
 use quorate_state::{KeyOperation, KeyValue, KeyVerb, Operation};
 use tokio::task::JoinSet;

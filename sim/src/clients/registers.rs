@@ -74,8 +74,8 @@ pub async fn use_registers(client: u64, mut router: Router) {
     }
 }
 
-/// Only reads registers, until asked to stop. A client that also writes soon waits at a leader that was cut off, and reads
-/// nothing there.
+/// Only reads registers, until asked to stop. A client that also writes soon waits at a leader that was cut off, and
+/// reads nothing there.
 pub async fn read_registers(client: u64, mut router: Router) {
     while !router.accounts.stopped() {
         let key = format!("register/{}", router.random().u64(..KEYS));

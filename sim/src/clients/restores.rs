@@ -1,4 +1,4 @@
-//! Restores: those that are interrupted, of which nothing may ever become visible or stay, and a complete one.
+//! Restores: interrupted ones, which must never become visible or leave anything behind, and a complete one.
 
 use std::fmt::Display;
 use std::time::Duration;
@@ -13,7 +13,7 @@ use super::Router;
 const PATIENCE: Duration = Duration::from_secs(4);
 /// The longest pause between them, in milliseconds.
 const PAUSE_MS_MAX: u64 = 3_000;
-/// A key that is written after everything was saved. So it must not be there once that is restored.
+/// A key that is written after everything was saved. So it must not exist after the restore.
 pub const UNDONE: &str = "undone";
 
 /// Starts restores and disappears halfway, until asked to stop.
@@ -63,7 +63,7 @@ async fn undo(node: Handle) -> Option<()> {
     noted(restore.finish().await).map(drop)
 }
 
-/// What has worked. Why something has not is in the log.
+/// Returns the value on success, and logs the error otherwise.
 fn noted<T>(result: Result<T, impl Display>) -> Option<T> {
     result.inspect_err(|error| tracing::debug!(%error, "a restore failed and will be retried")).ok()
 }

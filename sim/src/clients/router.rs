@@ -12,7 +12,7 @@ use crate::directory::{Directory, Node};
 /// How long a client waits for an answer.
 pub(super) const PATIENCE: Duration = Duration::from_secs(4);
 
-/// A client's way to the cluster.
+/// A client's route to the cluster.
 pub struct Router {
     pub(super) directory: Directory,
     /// What all clients know together.
@@ -44,7 +44,7 @@ impl Router {
         Self { directory, accounts, random: fastrand::Rng::with_seed(seed) }
     }
 
-    /// One for a call beside others.
+    /// A router for a concurrent call.
     pub(super) fn fork(&mut self) -> Self {
         let (directory, accounts) = (self.directory.clone(), self.accounts.clone());
         Self { directory, accounts, random: self.random.fork() }
@@ -100,7 +100,7 @@ pub(super) async fn serve(node: &Node, body: Body) -> Option<Result<Reply, Refus
     node.run(async move { handle.serve(Request::local(body)).await.reply().await }).await
 }
 
-/// Asks a node a question, optionally waiting for news. `None` if its machine crashes first.
+/// Asks a node a question, optionally waiting for a change. `None` if its machine crashes first.
 pub async fn ask(
     node: &Node,
     question: Question,

@@ -1,4 +1,5 @@
-//! Clients that renew sessions for a while. A session lives at least as long as its TTL after each renewal, whoever leads.
+//! Clients that renew sessions for a while. A session lives at least as long as its TTL after each renewal, even across
+//! leader changes.
 
 use std::time::Duration;
 
@@ -12,7 +13,7 @@ use super::router::Sent;
 
 /// The times to live, in milliseconds. The longest fits into a run a few times.
 const TTL_MS: std::ops::Range<u64> = 300..1_500;
-/// How often a session is renewed at most.
+/// How many times a session is renewed at most.
 const RENEWALS_MAX: u32 = 5;
 
 /// Renews sessions until asked to stop. They get only a part of the TTL that their client counts on: one divided by

@@ -1,5 +1,4 @@
-//! A client that asks each server for whatever it knows. What a server has once shown it never forgets, not even in a
-//! crash.
+//! A client that makes stale reads on each server. A server never loses state that it has served, even in a crash.
 
 use quorate_node::{Consistency, Question};
 use tokio::time::timeout;

@@ -40,7 +40,7 @@ pub async fn watch(client: u64, prefix: String, mut router: Router) {
 }
 
 async fn watch_at(node: &Node, client: u64, prefix: &str, last: &mut u64, accounts: &Accounts) {
-    // Some watch whatever state the node knows, others what the leader answers for.
+    // Some watch the node's local state, others the leader's.
     let consistency = if client.is_multiple_of(2) { Consistency::STALE } else { Consistency::Default };
     loop {
         let wait = (*last > 0).then_some(Wait { seen: *last, at_most: WAIT });

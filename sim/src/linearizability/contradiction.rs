@@ -8,10 +8,10 @@
 use super::search::{Outcome, Seen, search};
 use super::{Model, Operation, Violation};
 
-/// The most steps for one search along the way; about a second.
+/// The maximum number of steps for one search along the way; about a second.
 const STEPS_MAX: u64 = 500_000;
 
-/// The most steps in total; about a minute. After that, whatever is left is reported as it is.
+/// The maximum number of steps in total; about a minute. After that, whatever is left is reported as it is.
 const STEPS_MAX_OVERALL: u64 = 30_000_000;
 
 /// Finds which answers of an inexplicable history contradict each other.

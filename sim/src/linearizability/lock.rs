@@ -12,7 +12,7 @@ pub struct Lock;
 pub enum LockCall {
     /// Read.
     Get,
-    /// Write this value, whoever holds the lock.
+    /// Write this value, regardless of who holds the lock.
     Put(u64),
     /// Write this value and take the lock.
     Acquire {
@@ -28,14 +28,14 @@ pub enum LockCall {
         /// The session that should hold the lock.
         session: u64,
     },
-    /// Delete, whoever holds the lock.
+    /// Delete, regardless of who holds the lock.
     Delete,
     /// The session ends and releases the lock. If a session ends by itself, that is a call without an answer, made at
     /// the earliest moment at which it could have ended.
     SessionEnds {
         /// The session.
         session: u64,
-        /// Whether the key goes with the session that holds its lock.
+        /// Whether the key is deleted with the session that holds its lock.
         deletes: bool,
     },
 }

@@ -96,7 +96,8 @@ pub enum Violation {
     TooLong(u64),
 }
 
-/// The most steps of one search; about half a minute. Histories of a few clients need a few steps per call.
+/// The maximum number of steps of one search; about half a minute. Histories of a few clients need a few steps per
+/// call.
 const STEPS_MAX: u64 = 20_000_000;
 
 /// Looks for an order that explains a history.

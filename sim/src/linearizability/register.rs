@@ -29,7 +29,7 @@ pub enum Expected {
     Absent,
     /// The key has the value of this write.
     Value(u64),
-    /// Something that this key never was.
+    /// A state that this key never had.
     Nothing,
 }
 

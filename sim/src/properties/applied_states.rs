@@ -48,7 +48,7 @@ impl Property for AppliedStates {
     }
 }
 
-/// A number for everything in a state. The order of its records doesn't matter.
+/// A hash of everything in a state. The order of its records doesn't matter.
 fn digest(state: &State) -> u64 {
     let mut bytes = Vec::new();
     let hashes = state.records().map(|record| {

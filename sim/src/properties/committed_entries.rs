@@ -1,4 +1,4 @@
-//! A committed entry is there for good: it never changes, a majority of the voters has it, and so does every later leader.
+//! A committed entry is permanent: it never changes, a majority of the voters has it, and so does every later leader.
 
 use std::collections::{BTreeMap, BTreeSet};
 
@@ -16,7 +16,7 @@ pub(super) struct CommittedEntries {
 }
 
 impl CommittedEntries {
-    /// Notes what a server knows to be committed. Returns the last entry that is news.
+    /// Notes what a server knows to be committed. Returns the last newly seen entry.
     fn note(&mut self, server: &ServerView) -> Result<Option<LogId>, String> {
         let mut news = None;
         for id in server.newly_committed().map(|entry| entry.id) {
@@ -36,8 +36,9 @@ impl CommittedEntries {
     fn check_majority(&self, id: LogId, view: &View<'_>) -> Result<(), String> {
         let lacking: BTreeSet<NodeId> =
             view.servers.iter().filter(|server| !server.has(id)).map(ServerView::id).collect();
-        // The membership in force when it was committed is the last one before it, or a later one. Those that a new leader has
-        // replaced count for nothing. An entry that went into a snapshot at once is only known from the servers that have it.
+        // The membership in force when it was committed is the last one before it, or a later one. Those that a new
+        // leader has replaced don't count. An entry that went straight into a snapshot is only known from the servers
+        // that have it.
         let is_committed = |of: &LogId| self.committed.get(&of.index).is_some_and(|(term, _)| *term == of.term);
         let before = self.memberships.iter().rfind(|(of, _)| of.index <= id.index && is_committed(of));
         let after = self.memberships.iter().filter(|(of, _)| of.index > id.index);

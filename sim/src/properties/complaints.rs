@@ -5,7 +5,7 @@
 
 use super::{Property, View};
 
-/// Nobody complains about this.
+/// Holds if no client has reported a violation of the named property.
 pub(super) struct Complaints(pub(super) &'static str);
 
 impl Property for Complaints {

@@ -1,7 +1,7 @@
 //! What must hold after each step, with one file per property.
 //!
-//! A property looks at what the servers report and at what they keep to themselves. It remembers whatever it needs. When
-//! it is violated, its message says enough to know where to look.
+//! A property looks at what the servers report and at their internal state. It remembers whatever it needs. When it is
+//! violated, its message says enough to know where to look.
 
 mod acknowledged_writes;
 mod applied_states;
@@ -25,7 +25,7 @@ use tokio::time::Instant;
 
 use crate::clients::Accounts;
 
-/// What there is to see after a step.
+/// The observable state after a step.
 pub struct View<'a> {
     /// The running servers.
     pub servers: &'a [ServerView],
@@ -41,14 +41,13 @@ pub struct View<'a> {
 
 /// A server after a step.
 pub struct ServerView {
-    /// How often its machine was started.
+    /// How many times its machine was started.
     pub life: u64,
-    /// Whether it reaches no other server that runs.
+    /// Whether the machine is cut off from all other running servers.
     pub is_cut_off: bool,
     /// What it reports about itself.
     pub status: Status,
-    /// What else there is: its vote, its state, and its log from the last entry that was committed after the previous
-    /// step.
+    /// Its internals: its vote, its state, and its log from the last entry that was committed after the previous step.
     pub inside: Inside,
 }
 

@@ -1,4 +1,4 @@
-//! One leader per term: no term is ever led by two servers, whoever says so.
+//! One leader per term: no term is ever led by two servers, according to any server.
 
 use std::collections::BTreeMap;
 

@@ -1,7 +1,7 @@
 //! A server never goes back: to an earlier term or vote, or to fewer committed or applied entries.
 //!
-//! After a crash it may have to learn again what is committed, and its last vote counts only if somebody could have heard
-//! of it. A leader's votes are such.
+//! After a crash it may have to learn again what is committed, and its last vote counts only if another server could
+//! have heard of it. A leader's votes always qualify.
 
 use std::collections::BTreeMap;
 

@@ -1,4 +1,4 @@
-//! Progress while faults last: whenever a majority is well and connected, a write succeeds within a bound.
+//! Progress while faults last: whenever a majority is healthy and connected, a write succeeds within a bound.
 
 use std::time::Duration;
 

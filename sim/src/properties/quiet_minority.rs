@@ -1,4 +1,4 @@
-//! A server that reaches no other one does not keep raising its term. It would depose a good leader when it is back.
+//! An isolated server does not keep raising its term. It would depose a healthy leader when it returns.
 
 use std::collections::BTreeMap;
 
@@ -6,7 +6,8 @@ use quorate_node::{NodeId, Role};
 
 use super::{Property, View};
 
-/// How often it may still run for leader: with support that was on its way, and to end a transfer that the cut has spoilt.
+/// How many times it may still run for leader: with support that was in flight, and to end a transfer that the
+/// partition interrupted.
 const ELECTIONS_MAX: u32 = 2;
 
 #[derive(Default)]

@@ -112,7 +112,8 @@ impl Agent {
         restored
     }
 
-    /// Removes a file whose definition a configuration file replaces, so that it doesn't return when that one is removed.
+    /// Removes a file whose definition a configuration file replaces, so that it doesn't return when that one is
+    /// removed.
     fn forget(&self, key: StoreKey) {
         self.perform(Effect::Forget(key));
     }

@@ -11,13 +11,13 @@ use super::{Agent, Seen};
 use crate::definition::{Check, CheckDefinition};
 use crate::machine::Extent;
 
-/// How many writes to the catalog are under way together. The servers' log syncs them together, too.
+/// How many catalog writes may be in flight. The servers' log syncs them as a batch.
 const STEPS_AT_ONCE: usize = 16;
 
-/// How long to gather changes of this node by others before comparing entries.
+/// How long to batch external changes to this node before comparing entries.
 const REPAIR_DELAY: Duration = Duration::from_secs(1);
 
-/// The pause after waiting for a change of this node has failed.
+/// The retry delay after watching this node has failed.
 const WATCH_RETRY: Duration = Duration::from_secs(10);
 
 /// How long to gather changes of an alias's target. If its checks change all the time, this means ten lookups a second.
@@ -76,9 +76,9 @@ impl Agent {
         }
     }
 
-    /// Repeats a step for as long as the agent runs: on the program's own thread until the first check runs, and on that of the
-    /// checks from then on. There, comparing ten thousand entries delays only checks, and an agent without checks needs no
-    /// such thread.
+    /// Repeats a step for as long as the agent runs: on the program's own thread until the first check runs, and on
+    /// that of the checks from then on. There, comparing ten thousand entries delays only checks, and an agent without
+    /// checks needs no such thread.
     pub(super) fn repeat<F>(&self, step: impl Fn(Self) -> F + Send + 'static)
     where
         F: Future<Output = ()> + Send + 'static,
@@ -112,7 +112,7 @@ impl Agent {
         self.act(|machine, now| machine.handle_timeout(now));
     }
 
-    /// Makes a comparison with the catalog, if one is due, and some writes. If there is nothing to write, waits until there is.
+    /// Compares with the catalog if that is due, then performs a batch of writes. Waits if there is nothing to write.
     pub(super) async fn keep_catalog(self) {
         if let Some(extent) = self.act(|machine, _| machine.take_comparison()).0 {
             self.compare(extent).await;
@@ -159,7 +159,8 @@ impl Agent {
         let mut last = 0;
         loop {
             let changed = self.inner.catalog.changed(&self.inner.node_name, last).await;
-            // Nobody else's change can be told from the agent's own while it writes. The sender is in `self`, so this is never an error.
+            // While the agent is writing, external changes can't be distinguished from its own. The sender is in
+            // `self`, so this is never an error.
             let known = seen.wait_for(|seen| !seen.is_writing).await.map_or(0, |seen| seen.index);
             match changed {
                 Ok(index) if index <= known => last = known,

@@ -1,8 +1,8 @@
-//! Aliases of this node: checks that take over the health of a service of this node, or of the node itself.
+//! Aliases of this node: checks that mirror the health of a service of this node, or of the node itself.
 //!
 //! As in Consul, the node's own checks count for its services. If one of the checks that count is itself an alias, the
-//! checks it stands for are evaluated instead of its last status. So an alias never counts for itself, and two that stand
-//! for each other pass again once the check that made them critical does.
+//! checks it stands for are evaluated instead of its last status. So an alias never counts for itself, and two that
+//! stand for each other pass again once the check that made them critical does.
 
 use std::collections::BTreeSet;
 
@@ -84,7 +84,7 @@ impl Machine {
     }
 }
 
-/// The health that an alias takes over from these checks: that of the first one with the worst status.
+/// The health that an alias inherits from these checks: that of the first one with the worst status.
 pub(crate) fn health_of<'a>(
     node: &str,
     service_id: &str,

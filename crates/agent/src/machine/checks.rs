@@ -7,16 +7,16 @@ use super::*;
 use crate::definition::{Check, OUTPUT_BYTES_MAX};
 use crate::error::AgentError;
 
-/// How often the target of an alias on a different node is looked up even if nothing changes there, unless the definition
-/// says. It matters because thresholds count results.
+/// How often the target of an alias on a different node is looked up even if nothing changes there, unless the
+/// definition says. It matters because thresholds count results.
 const ALIAS_INTERVAL: Duration = Duration::from_secs(5);
 
 /// Room for the line that says that an output was cut.
 const CUT_NOTE_BYTES: usize = 100;
 
 impl Machine {
-    /// Adds or replaces a check. A new one gets the status `first`, a replaced one keeps its status and output, and one with
-    /// the same definition goes on undisturbed.
+    /// Adds or replaces a check. A new one gets the status `first`, a replaced one keeps its status and output, and one
+    /// with the same definition goes on undisturbed.
     pub(super) fn put_check(
         &mut self,
         now: u64,
@@ -71,8 +71,8 @@ impl Machine {
         self.refresh_aliases(now, &definition.service_id);
     }
 
-    /// Some clients register again instead of sending a heartbeat, so this restarts the time until a check expires or its
-    /// service is deregistered.
+    /// Some clients register again instead of sending a heartbeat, so this restarts the time until a check expires or
+    /// its service is deregistered.
     fn is_registered_again(&mut self, now: u64, id: &Id) {
         let Some(entry) = self.checks.get(id) else { return };
         if let Check::Ttl(ttl) = entry.definition.check {
@@ -102,8 +102,8 @@ impl Machine {
         }
     }
 
-    /// Starts watching the target of an alias on a different node. This is a run without an end, but it mostly waits, so it
-    /// takes no other run's place.
+    /// Starts watching the target of an alias on a different node. This run never ends, but it mostly waits, so it
+    /// doesn't use a slot.
     fn follow(&mut self, id: &Id, definition: &Arc<CheckDefinition>) {
         self.runs_started += 1;
         if let Some(entry) = self.checks.get_mut(id) {
@@ -206,7 +206,7 @@ impl Machine {
         if is_critical {
             self.emit(Effect::Forget(StoreKey::State(id.clone())));
         } else {
-            // The thresholds need more failures: each further time without a report is one.
+            // The thresholds need more failures: each further TTL without a report counts as one.
             self.timers.set(Timer::Ttl(id.clone()), now.saturating_add(ms(ttl)));
         }
     }
@@ -327,8 +327,8 @@ impl Machine {
         }
     }
 
-    /// Starts or stops the time after which a critical service is deregistered. It starts with a result: a check that has not
-    /// run yet has not failed.
+    /// Starts or stops the timer after which a critical service is deregistered. It starts with a result: a check that
+    /// has not run yet has not failed.
     fn watch_critical(&mut self, now: u64, id: &Id) {
         let Some(entry) = self.checks.get(id) else { return };
         let timer = Timer::GiveUp(id.clone());
@@ -366,7 +366,7 @@ fn remove_from(sets: &mut ChecksOf, key: &str, id: &Id) {
     }
 }
 
-/// The output of a TTL check, cut to the limit; the end says so, as in Consul.
+/// The output of a TTL check, truncated to the limit with a note at the end, as in Consul.
 fn cut(output: String, bytes_max: usize) -> String {
     if output.len() <= bytes_max {
         return output;

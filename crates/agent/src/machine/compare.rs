@@ -1,7 +1,7 @@
 //! Comparing all entries with the catalog's.
 //!
-//! While checks keep changing this happens every second, since the agent's own writes change its node too. So both sides are
-//! walked once, in the order of their ids, and nothing is copied for entries that are equal.
+//! While checks keep changing this happens every second, since the agent's own writes change its node too. So both
+//! sides are walked once, in the order of their ids, and nothing is copied for entries that are equal.
 
 use quorate_state::{Check, Node};
 

@@ -1,4 +1,4 @@
-//! The local state as a machine: it is fed requests, results of runs and the time, and gives [`Effect`]s.
+//! The local state as a state machine: it is fed requests, results of runs and the time, and returns [`Effect`]s.
 //!
 //! - `services`: registering and removing;
 //! - `checks`: when a check runs, how results change its status, and when a critical service is deregistered;
@@ -55,7 +55,7 @@ pub enum Effect {
         run: u64,
         /// The alias.
         check: Arc<CheckDefinition>,
-        /// The longest time between two looks if nothing changes, in milliseconds.
+        /// The longest time between two lookups if nothing changes, in milliseconds.
         interval_ms: u64,
     },
     /// End a run whose result is no longer needed. [`Machine::run_ended`] is still called, except after `Follow`.

@@ -1,4 +1,4 @@
-//! Registering and removing services and checks. Registering the same again disturbs nothing.
+//! Registering and removing services and checks. Re-registering an unchanged definition disturbs nothing.
 
 use std::collections::BTreeSet;
 
@@ -191,8 +191,8 @@ impl Machine {
         refused.next().map(|(name, error)| (name.clone(), error))
     }
 
-    /// Makes `services` and `checks` the only definitions from files: adds, changes and removes, without disturbing those that
-    /// are the same or that requests registered. Returns the names of refused ones, and why.
+    /// Makes `services` and `checks` the only definitions from files: adds, changes and removes, without disturbing
+    /// those that are the same or that requests registered. Returns the names of refused ones, and why.
     pub fn replace_files(
         &mut self,
         now: u64,

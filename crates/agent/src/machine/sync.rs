@@ -1,9 +1,9 @@
 //! What the catalog doesn't know yet, as sets of ids: *dirty* entries are to be written, *gone* ones to be removed.
 //!
-//! Every change of an entry adds it to a set immediately. In addition, all entries are compared with the catalog, at regular
-//! intervals and whenever somebody else changes this node there. After such a change the agent only writes what is missing or
-//! different. Entries that it doesn't know are removed by the regular comparisons alone, so entries written to the catalog
-//! directly stay there as long as with Consul.
+//! Every change of an entry adds it to a set immediately. In addition, all entries are compared with the catalog, at
+//! regular intervals and whenever somebody else changes this node there. After such a change the agent only writes what
+//! is missing or different. Entries that it doesn't know are removed by the regular comparisons alone, so entries
+//! written to the catalog directly stay there as long as with Consul.
 //!
 //! If the catalog can't be reached, everything stays in the sets and is retried after a pause that doubles. A write of
 //! several entries that is refused, or too large, is retried entry by entry, so one of them can't hold up the others.
@@ -19,21 +19,21 @@ use super::*;
 const PAUSE_MS_MIN: u64 = 500;
 const PAUSE_MS_MAX: u64 = 30_000;
 
-/// After how many failures in a row, some 15 s, the log gets a warning.
+/// How many consecutive failures (about 15 s) trigger a warning.
 const FAILURES_BEFORE_WARNING: u32 = 6;
 
 /// The most checks in one registration without their service.
 const CHECKS_IN_STEP_MAX: usize = 64;
 
-/// The most bytes of checks in one registration, counting their texts. This is a small part of what one command may hold in
-/// the servers' log, so registrations sent at the same time fit as well. A larger check is sent alone.
+/// The most bytes of checks in one registration, counting their texts. This is a small part of what one command may
+/// hold in the servers' log, so registrations sent at the same time fit as well. A larger check is sent alone.
 const STEP_BYTES_MAX: usize = 512 << 10;
 
 /// The approximate size of a check without its texts.
 const CHECK_BYTES: usize = 64;
 
-/// Up to this many members in the pool, all entries are compared at the usual interval. Each doubling adds one more. As in Consul, so that the
-/// servers of a large cluster have less to do for each agent.
+/// Up to this many members in the pool, all entries are compared at the usual interval. Each doubling adds one
+/// interval, as in Consul, to reduce the load per agent on a large cluster's servers.
 const MEMBERS_AT_USUAL_INTERVAL: usize = 128;
 
 /// The catalog's part of the machine.
@@ -49,10 +49,10 @@ pub(super) struct SyncState {
     pub(super) dirty_checks: BTreeSet<Id>,
     pub(super) gone_services: BTreeSet<Id>,
     pub(super) gone_checks: BTreeSet<Id>,
-    /// Dirty checks of which only the output has changed. Writing them is not worth a line in the log.
+    /// Dirty checks where only the output has changed. Writing them is not worth a line in the log.
     output_only: BTreeSet<Id>,
     /// The checks that the catalog removes with a service, by service, until it has done so. If the service comes back
-    /// before, they must be removed one by one.
+    /// before then, they must be removed one by one.
     removed_with: BTreeMap<Id, BTreeSet<Id>>,
     /// What was in a write that was refused, and is sent alone now.
     isolated: BTreeMap<Entry, Isolation>,
@@ -82,7 +82,7 @@ enum Isolation {
     Refused,
 }
 
-/// How far a comparison goes.
+/// The scope of a comparison.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
 pub enum Extent {
     /// Writes what is missing or different in the catalog.
@@ -120,8 +120,8 @@ pub enum Step {
 pub enum Outcome {
     /// The catalog has it.
     Applied,
-    /// The catalog refused it, or it is too large, and a retry would end the same way. A single entry is left alone until
-    /// it changes or until the next full comparison.
+    /// The catalog refused it, or it is too large, and a retry would end the same way. A single entry is left alone
+    /// until it changes or until the next full comparison.
     Refused(String),
     /// The catalog could not be reached, or may not have applied it.
     Failed(String),
@@ -330,8 +330,8 @@ impl Machine {
         }
     }
 
-    /// Logs a write in Consul's words, since scripts wait for them. Checks that are written with their service have no line of
-    /// their own, as in Consul.
+    /// Logs a write in Consul's words, since scripts wait for them. Checks that are written with their service have no
+    /// line of their own, as in Consul.
     fn log_applied(&mut self, step: &Step) {
         match step {
             Step::Deregister(what) if what.service_id.is_empty() => {
@@ -438,7 +438,7 @@ impl Machine {
         self.sync.removed_with.entry(service.clone()).or_default().insert(check);
     }
 
-    /// A service is back. If the catalog still has the old one, that one's checks must be removed one by one.
+    /// A service is back. If the catalog still has the old one, its checks must be removed one by one.
     pub(super) fn service_is_back(&mut self, id: &Id) {
         if self.sync.gone_services.remove(id) {
             self.release_checks(id);
@@ -469,7 +469,8 @@ impl SyncState {
         self.isolated.get(&entry) == Some(&Isolation::Refused)
     }
 
-    /// The catalog has this node's own information. Programs wait for this line of Consul's, even if a server has written it.
+    /// The catalog has this node's own information. Programs wait for this line of Consul's, even if a server has
+    /// written it.
     pub(super) fn node_is_known(&mut self) {
         if !std::mem::replace(&mut self.is_node_known, true) {
             tracing::info!("Synced node info");

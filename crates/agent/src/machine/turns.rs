@@ -1,12 +1,12 @@
-//! Decides which checks run now. Checks that are due wait here for a free place.
+//! Decides which checks run now. Checks that are due wait here for a free slot.
 //!
-//! Runs that start commands and runs that open connections wait separately. They use different resources, so each kind has
-//! a bound of its own, and neither can hold up the other.
+//! Runs that start commands and runs that open connections wait separately. They use different resources, so each kind
+//! has a bound of its own, and neither can hold up the other.
 //!
-//! Most runs take milliseconds; one that hangs lasts until its time-out. To keep those from holding up the rest, a run that
-//! is slow moves from the *quick* places to the *slow* ones, of which there are three times as many, and the next run of
-//! that check waits for a slow place. So a check that hangs takes a quick place only for its first run, and only for
-//! [`SLOW_MS`] unless all slow places are taken.
+//! Most runs take milliseconds; one that hangs lasts until its time-out. To keep those from holding up the rest, a run
+//! that is slow moves from the *quick* slots to the *slow* ones, of which there are three times as many, and the next
+//! run of that check waits for a slow slot. So a check that hangs takes a quick slot only for its first run, and only
+//! for [`SLOW_MS`] unless all slow slots are taken.
 
 use std::collections::{BTreeMap, VecDeque};
 
@@ -61,7 +61,7 @@ impl Lane {
         }
     }
 
-    /// When a place becomes free for a waiting check because a run has become slow.
+    /// When a slot becomes free for a waiting check because a run has become slow.
     fn next_free(&self, max: usize) -> Option<u64> {
         if self.quick.waiting.is_empty() || self.slow.runs.len() >= slow_max(max) {
             return None;
@@ -120,7 +120,7 @@ impl Turns {
         places.runs.insert(run, now);
     }
 
-    /// A run has ended; whether it was slow. Those that follow an alias have no place.
+    /// Ends a run, and returns whether it was slow. Runs that follow an alias hold no slot.
     pub(super) fn end(&mut self, now: u64, run: u64) -> bool {
         let Self { commands, connections } = self;
         let mut places = [&mut commands.quick, &mut commands.slow, &mut connections.quick, &mut connections.slow];

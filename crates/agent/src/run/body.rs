@@ -24,7 +24,7 @@ pub(super) enum Body {
 }
 
 impl Body {
-    /// An empty one. It takes up to `bytes_max` bytes after decompression, and keeps the last `kept_max`.
+    /// An empty body. It accepts up to `bytes_max` bytes after decompression, and keeps the last `kept_max`.
     pub(super) fn new(mode: BodyMode, bytes_max: usize, kept_max: usize) -> Self {
         let sink = Sink { tail: Tail::new(kept_max), left: bytes_max };
         match mode {
@@ -33,7 +33,8 @@ impl Body {
         }
     }
 
-    /// Takes more of the body. An error means that the rest is useless: the body is too large, or not gzip as announced.
+    /// Takes more of the body. An error means that the rest is useless: the body is too large, or not gzip as
+    /// announced.
     pub(super) fn push(&mut self, bytes: &[u8]) -> io::Result<()> {
         match self {
             Self::AsItIs(sink) => sink.write_all(bytes),

@@ -1,27 +1,27 @@
 //! Ending a command with everything that it started, whatever group or session that is in.
 //!
-//! A daemon is spared here: it has detached itself from its ancestors, as one does that a handler restarts. Only a check
-//! that times out loses those too ([`orphans`](super::orphans)), since they would pile up with each run.
+//! A daemon is spared here: it has detached itself from its ancestors, like one restarted by a handler. Daemons are
+//! killed only when a check times out ([`orphans`](super::orphans)), since they would pile up with each run.
 
 use std::fs;
 
 use rustix::process::{Pid, Signal, getpgid, kill_process, kill_process_group};
 
-/// The most processes that are looked for. A command with more than this loses only those of its own process group.
+/// The maximum number of processes to search for. Any others are killed only if they are in the process group.
 const PROCESSES_MAX: usize = 10_000;
 
-/// Kills the leader of a process group with the whole group and with all descendants of the leader. Nobody may have waited
-/// for the leader yet: its id would be free for others.
+/// Kills the leader of a process group with the whole group and with all descendants of the leader. The leader must not
+/// have been reaped yet, or its id could have been reused.
 pub(super) fn kill_with_descendants(leader: Pid) {
-    // Children first: while the parent is stopped, nobody collects them, so their ids can't be reused.
+    // Children first: while the parent is stopped, they aren't reaped, so their ids can't be reused.
     for process in stop_with_descendants(leader).into_iter().rev() {
         let _ = kill_process(process, Signal::KILL);
     }
     let _ = kill_process_group(leader, Signal::KILL);
 }
 
-/// Sends SIGTERM to the same processes, and returns the leader and its descendants. Once their parents have ended, nothing
-/// shows any more that they belong together.
+/// Sends SIGTERM to the same processes, and returns the leader and its descendants. Once their parents have ended,
+/// nothing shows any more that they belong together.
 pub(super) fn terminate_with_descendants(leader: Pid) -> Vec<LastingId> {
     let found = stop_with_descendants(leader);
     let lasting = found.iter().copied().filter_map(LastingId::of).collect();
@@ -50,8 +50,8 @@ fn stop_with_descendants(ancestor: Pid) -> Vec<Pid> {
     found
 }
 
-/// The children of all threads of a process. Linux lists them with `CONFIG_PROC_CHILDREN`, which distributions set; without
-/// it, there are none here.
+/// The children of all threads of a process. Linux lists them with `CONFIG_PROC_CHILDREN`, which distributions set;
+/// without it, there are none here.
 fn children(process: Pid) -> Vec<Pid> {
     let Ok(threads) = fs::read_dir(format!("/proc/{process}/task")) else { return Vec::new() };
     let lists = threads.flatten().filter_map(|thread| fs::read_to_string(thread.path().join("children")).ok());
@@ -63,7 +63,7 @@ pub(super) fn process_id(text: &str) -> Option<Pid> {
     text.parse().ok().filter(|id| *id > 0).and_then(Pid::from_raw)
 }
 
-/// Tells a process from a later one that got the same id.
+/// Distinguishes a process from a later one that reuses its id.
 #[derive(Clone, Copy, PartialEq, Eq)]
 pub(super) struct LastingId {
     id: Pid,
@@ -72,7 +72,7 @@ pub(super) struct LastingId {
 }
 
 impl LastingId {
-    /// That of the process that has this id now. None if it has ended, even if nobody has waited for it yet.
+    /// Identifies the process that has this id now. `None` if it has exited, even if it has not been reaped yet.
     pub(super) fn of(id: Pid) -> Option<Self> {
         let stat = fs::read(format!("/proc/{id}/stat")).ok()?;
         let stat = String::from_utf8_lossy(&stat);

@@ -1,7 +1,8 @@
-//! Docker: runs a command in a container through the Docker API on its Unix socket. Exit codes mean the same as for scripts.
+//! Docker: runs a command in a container through the Docker API on its Unix socket. Exit codes mean the same as for
+//! scripts.
 //!
-//! There are three requests: create an `exec`, start it and read its output to the end, get its exit code. The output comes
-//! in frames: `stream: 8 bit | 0: 24 | length: 32 | bytes`.
+//! There are three requests: create an `exec`, start it and read its output to the end, get its exit code. The output
+//! comes in frames: `stream: 8 bit | 0: 24 | length: 32 | bytes`.
 
 use std::path::Path;
 use std::time::Duration;
@@ -22,7 +23,7 @@ use super::{critical, dial, exchange, go_text};
 use crate::definition::Docker;
 use crate::machine::RunResult;
 
-/// How many bytes of an answer are kept, the end of a command's output among them.
+/// How many bytes of an answer are kept, including the tail of a command's output.
 const ANSWER_BYTES_MAX: usize = 1 << 20;
 
 pub(super) async fn run(socket: &Path, check: &Docker, timeout: Duration, bytes_max: usize) -> RunResult {

@@ -1,4 +1,5 @@
-//! One request on one connection with hyper. The connection has no task of its own: it is polled together with the work.
+//! One request on one connection with hyper. The connection has no task of its own: it is polled together with the
+//! work.
 
 use std::error::Error as _;
 use std::future::Future;
@@ -17,7 +18,7 @@ use super::body::{Body, BodyMode};
 use super::dial;
 use super::output::Tail;
 
-/// The most headers of an answer. Some frameworks send more than hyper's default of 100.
+/// The maximum number of headers in an answer. Some frameworks send more than hyper's default of 100.
 const HEADERS_MAX: usize = 2048;
 /// The most bytes of an answer's head, headers included.
 const HEAD_BYTES_MAX: usize = 256 << 10;
@@ -43,7 +44,7 @@ pub(super) struct Received {
 }
 
 impl Received {
-    /// An empty one. It reads up to `bytes_max` bytes of a body, and keeps the last `kept_max`.
+    /// An empty answer. It reads up to `bytes_max` bytes of a body, and keeps the last `kept_max`.
     pub(super) fn new(bytes_max: usize, kept_max: usize) -> Self {
         Self { head: None, body: Body::new(BodyMode::Nothing, bytes_max, kept_max), bytes_max, kept_max }
     }
@@ -63,8 +64,8 @@ pub(super) async fn http1(
 ) -> Result<(), hyper::Error> {
     let mut builder = http1::Builder::new();
     builder.max_headers(HEADERS_MAX).max_header_size(HEAD_BYTES_MAX);
-    // Go's client accepts such headers, and a check is about the status. A connection has only one answer, so a header that
-    // others read differently can't hide a second one.
+    // Go's client accepts such headers, and a check is about the status. A connection has only one answer, so a header
+    // that others read differently can't hide a second one.
     builder
         .allow_obsolete_multiline_headers_in_responses(true)
         .allow_spaces_after_header_name_in_responses(true)

@@ -1,4 +1,5 @@
-//! gRPC: calls the standard health service (`grpc.health.v1.Health/Check`) over HTTP/2, and passes if it answers SERVING.
+//! gRPC: calls the standard health service (`grpc.health.v1.Health/Check`) over HTTP/2, and passes if it answers
+//! SERVING.
 //!
 //! Request and answer have one field each, so they are encoded by hand:
 //!

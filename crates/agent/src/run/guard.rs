@@ -1,9 +1,9 @@
 //! A small process that ends scripts when the agent is killed: those of checks, and handlers of watches. The commands
 //! `lock` and `watch` use it in the same way.
 //!
-//! An agent that stops ends its scripts itself; one that gets SIGKILL can't. So with its first script it starts the *guard*:
-//! the same program, started again to call [`guard_scripts`]. The agent names the running scripts on a socket. When the
-//! socket closes, the agent is gone, and the guard kills the scripts that are left.
+//! An agent that stops ends its scripts itself; one that gets SIGKILL can't. So with its first script it starts the
+//! *guard*: the same program, started again to call [`guard_scripts`]. The agent names the running scripts on a socket.
+//! When the socket closes, the agent is gone, and the guard kills the scripts that are left.
 //!
 //! ```text
 //! +1234    the script with this process id has started
@@ -39,7 +39,7 @@ struct State {
     /// The scripts that run.
     running: HashSet<Pid>,
     process: Option<Process>,
-    /// Whether the last attempt to start the guard failed. Each script makes a new one.
+    /// Whether the last attempt to start the guard failed. Each script triggers a new attempt.
     has_failed: bool,
 }
 
@@ -73,7 +73,7 @@ impl Guard {
     }
 
     fn state(&self) -> MutexGuard<'_, State> {
-        // It is consistent between its methods, so a panic elsewhere does no harm.
+        // The state is consistent between method calls, so a panic elsewhere does no harm.
         self.state.lock().unwrap_or_else(PoisonError::into_inner)
     }
 }
@@ -113,11 +113,12 @@ impl State {
 fn start(running: &HashSet<Pid>) -> io::Result<Process> {
     let (mut socket, theirs) = UnixStream::pair()?;
     socket.set_nonblocking(true)?;
-    // Written before the guard starts: one that has read only part of this would kill those scripts when this fails.
+    // Written before the guard starts: if the write failed halfway, a running guard would kill the scripts it had read
+    // so far.
     let lines: String = running.iter().map(|script| format!("+{script}\n")).collect();
     socket.write_all(lines.as_bytes())?;
     let mut command = Command::new(THIS_PROGRAM);
-    // In a process group of its own, since Ctrl-C goes to all of the agent's.
+    // In a process group of its own, since Ctrl-C goes to the agent's whole group.
     command.arg0("quorate").arg(GUARD_COMMAND).process_group(0);
     let child = command.stdin(OwnedFd::from(theirs)).stdout(Stdio::null()).stderr(Stdio::null()).spawn()?;
     Ok(Process { child, socket })

@@ -1,4 +1,5 @@
-//! H2PING: opens an HTTP/2 connection and passes if a PING is answered. The few frames that this takes are written by hand:
+//! H2PING: opens an HTTP/2 connection and passes if a PING is answered. The few frames that this takes are written by
+//! hand:
 //!
 //! ```text
 //! length: 24 bit | type: 8 | flags: 8 | stream: 32 | payload

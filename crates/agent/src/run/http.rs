@@ -1,8 +1,8 @@
-//! HTTP: requests a URL. 2xx passes, 429 warns, anything else is critical. Each run opens a new connection, since an old one
-//! would not show that the server refuses new ones.
+//! HTTP: requests a URL. 2xx passes, 429 warns, anything else is critical. Each run opens a new connection, since an
+//! old one would not show that the server refuses new ones.
 //!
-//! The status decides. The output has the part of the body that arrives before the time-out; as in Consul, it doesn't matter
-//! if the body is slow, endless or broken.
+//! The status decides. The output has the part of the body that arrives before the time-out; as in Consul, it doesn't
+//! matter if the body is slow, endless or broken.
 
 mod hop;
 
@@ -27,8 +27,8 @@ use crate::machine::RunResult;
 
 /// The most requests of one run, including redirects, as in Go.
 const REQUESTS_MAX: usize = 10;
-/// How many bytes of a body are read, after decompression. Answers about health are far shorter; this ends the reading of
-/// endless ones.
+/// How many bytes of a body are read, after decompression. Health responses are far shorter; this cuts off endless
+/// ones.
 const BODY_BYTES_MAX: usize = 16 << 20;
 const TIMED_OUT: &str = "context deadline exceeded (Client.Timeout exceeded while awaiting headers)";
 
@@ -129,8 +129,8 @@ fn body_mode(hop: &Hop<'_>, head: &Response<()>) -> BodyMode {
     }
 }
 
-/// Reads an answer from bytes, the way a run does from a connection. Returns the status with the end of the body, or with the
-/// URL of a redirect. For the fuzzer.
+/// Reads an answer from bytes, the way a run does from a connection. Returns the status with the end of the body, or
+/// with the URL of a redirect. For the fuzzer.
 pub async fn read_http_answer(answer: Vec<u8>) -> Result<(u16, String), String> {
     const KEPT_MAX: usize = 4096;
     let check = Http { method: "GET".to_owned(), follow_redirects: true, ..Http::default() };

@@ -1,8 +1,8 @@
 //! One run of a check: finding its status, with bounds on the time and on the output that is kept.
 //!
-//! Each kind has a file. All of them return a [`RunResult`], never an error: what went wrong is the output of a critical
-//! check, in the words of Go's libraries where Consul's users know them. A run that is dropped leaves nothing behind: its
-//! sockets close, and its script is killed with all descendants.
+//! Each kind has a file. All of them return a [`RunResult`], never an error: what went wrong is the output of a
+//! critical check, in the words of Go's libraries where Consul's users know them. A run that is dropped leaves nothing
+//! behind: its sockets close, and its script is killed with all descendants.
 
 mod body;
 mod descendants;
@@ -61,7 +61,7 @@ impl Runner {
         Self { settings: ArcSwap::new(settings), guard, host, catalog, tls: tls::TlsConfigs::default() }
     }
 
-    /// What ends scripts if the agent is killed, for others that run some.
+    /// The guard that kills scripts if the agent is killed, for other code that runs scripts.
     pub fn guard(&self) -> Option<Arc<Guard>> {
         self.guard.clone()
     }

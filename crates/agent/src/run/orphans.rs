@@ -4,7 +4,8 @@
 //! clears its environment or belongs to a different user is not found. Making the script a subreaper would find more,
 //! but every run would then have to fork the agent with all its memory.
 //!
-//! One thread searches for all marks: reading the environment of a process can block, and checks must not wait for that.
+//! One thread searches for all marks: reading the environment of a process can block, and checks must not wait for
+//! that.
 
 use std::collections::HashSet;
 use std::hash::{BuildHasher as _, RandomState};
@@ -22,7 +23,7 @@ const VARIABLE: &str = "QUORATE_CHECK_RUN";
 /// The most marks that wait for a search. It takes milliseconds, so there are this many only if it is stuck.
 const WAITING_MAX: usize = 4_096;
 
-/// How often a search is repeated while it finds something. A process may start another just before it is killed.
+/// How many times a search is repeated while it finds something. A process may start another just before it is killed.
 const SEARCHES_MAX: usize = 4;
 
 /// The entry in the environment that all processes of one run inherit.
@@ -36,7 +37,7 @@ impl Mark {
         Self(format!("{VARIABLE}={value}").into_bytes())
     }
 
-    /// Has all processes with this mark killed, without waiting for it.
+    /// Kills all processes with this mark in the background.
     pub(super) fn kill_all(self) {
         static SEARCHER: Mutex<Option<SyncSender<Mark>>> = Mutex::new(None);
         let mut searcher = SEARCHER.lock().unwrap_or_else(PoisonError::into_inner);

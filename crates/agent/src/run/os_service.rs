@@ -1,5 +1,5 @@
-//! Services of the operating system: asks `systemctl` for the state of a unit. An active unit passes, one that is starting,
-//! stopping or reloading warns, and any other is critical.
+//! Services of the operating system: asks `systemctl` for the state of a unit. An active unit passes, one that is
+//! starting, stopping or reloading warns, and any other is critical.
 
 use std::sync::Arc;
 use std::time::Duration;

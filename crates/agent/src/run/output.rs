@@ -1,4 +1,4 @@
-//! The end of an output, which is what is kept of a long one.
+//! The tail of an output, which is all that is kept if it is long.
 
 use std::collections::VecDeque;
 use std::future::Future;
@@ -51,8 +51,8 @@ impl Tail {
 }
 
 impl Tail {
-    /// Reads a command's output until the command itself ends. Children that it left running may hold the pipe open; they
-    /// are ignored.
+    /// Reads a command's output until the command itself ends. Children that it left running may hold the pipe open;
+    /// they are ignored.
     pub async fn read_until<T>(
         &mut self,
         ended: impl Future<Output = io::Result<T>>,

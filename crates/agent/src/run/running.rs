@@ -17,18 +17,19 @@ use super::guard::{Guard, Guarded};
 /// How long a command may take to end after SIGTERM, before SIGKILL.
 const GRACE: Duration = Duration::from_secs(5);
 
-/// How often to look whether all its processes have ended. Only a parent is notified of that.
+/// How often to poll whether all of a command's processes have exited. Only a parent is notified of an exit.
 const LOOK_EVERY: Duration = Duration::from_millis(20);
 
-/// A running command. If it is dropped before it has ended, it is killed with everything it started. What it leaves running
-/// when it ends by itself is left alone, as in Consul.
+/// A running command. If it is dropped before it has ended, it is killed with everything it started. What it leaves
+/// running when it ends by itself is left alone, as in Consul.
 pub struct Running {
     child: Child,
     _guarded: Option<Guarded>,
 }
 
 impl Running {
-    /// Starts a command. With a guard, it also ends if this program is killed. An error names the command, in Go's words.
+    /// Starts a command. With a guard, it also ends if this program is killed. An error names the command, in Go's
+    /// words.
     pub fn start(mut command: Command, guard: Option<&Arc<Guard>>) -> io::Result<Self> {
         let started = command.process_group(0).spawn();
         let child = started.map_err(|error| named(command.as_std().get_program(), &error))?;
@@ -46,7 +47,7 @@ impl Running {
         self.child.wait().await
     }
 
-    /// Writes to its standard input, and closes it. It is no error if the command does not read everything.
+    /// Writes to its standard input, and closes it. It is not an error if the command does not read everything.
     pub fn write(&mut self, text: String) -> impl Future<Output = ()> + use<> {
         let stdin = self.child.stdin.take();
         async move {
@@ -56,7 +57,8 @@ impl Running {
         }
     }
 
-    /// Ends it and everything it started, by force if that takes too long. Returns its exit status, unless it had ended before.
+    /// Terminates the command and everything it started, by force if that takes too long. Returns its exit status,
+    /// unless it had ended before.
     pub async fn end(&mut self) -> Option<ExitStatus> {
         let leader = process_id(&self.child)?;
         let processes = terminate_with_descendants(leader);
@@ -69,7 +71,7 @@ impl Running {
         for process in processes {
             process.kill();
         }
-        // Some of the group may have lost their parents before. This fails if there are none.
+        // Some processes in the group may already be orphans. This fails if the group is empty.
         let _ = kill_process_group(leader, Signal::KILL);
         self.child.wait().await.ok()
     }
@@ -88,7 +90,7 @@ fn process_id(child: &Child) -> Option<Pid> {
     child.id().and_then(|id| Pid::from_raw(id.cast_signed()))
 }
 
-/// Whether a child has ended. This does not count as waiting for it, so its id and group stay its own.
+/// Whether a child has exited. This does not reap it, so its process and group ids can't be reused.
 fn has_ended(child: Pid) -> bool {
     let options = WaitIdOptions::EXITED | WaitIdOptions::NOHANG | WaitIdOptions::NOWAIT;
     !matches!(waitid(WaitId::Pid(child), options), Ok(None))

@@ -1,5 +1,5 @@
-//! Scripts: commands that pass with exit code 0 and warn with 1. At its time-out a script is killed with all its descendants,
-//! and so it is when the run is dropped, or when the agent is killed ([`guard`](super::guard)).
+//! Scripts: commands that pass with exit code 0 and warn with 1. At its time-out a script is killed with all its
+//! descendants, and so it is when the run is dropped, or when the agent is killed ([`guard`](super::guard)).
 
 use std::process::Stdio;
 use std::sync::Arc;

@@ -170,14 +170,14 @@ mod tests {
     #[tokio::test]
     async fn a_refused_handshake_says_what_was_offered() {
         let (here, mut there) = tokio::io::duplex(1 << 16);
-        // What a server sends that has only older suites: a fatal alert, number 40.
+        // What a server with only older suites sends: a fatal alert, number 40.
         there.write_all(&[21, 3, 3, 0, 2, 2, 40]).await.unwrap();
         let connector = TlsConnector::from(Arc::new(config(Alpn::Anything, Trust::Anybody)));
         let error = connector.connect(ServerName::try_from("x").unwrap(), here).await.unwrap_err();
         assert_eq!(words(&error), format!("remote error: tls: handshake failure ({OFFERED})"));
     }
 
-    /// The outcome of a handshake with a server that has this certificate, if `trusted` is.
+    /// The outcome of a handshake with a server that has this certificate, when the client trusts `trusted`.
     async fn handshake(
         of: (&CertificateDer<'static>, &KeyPair),
         trusted: &CertificateDer<'static>,

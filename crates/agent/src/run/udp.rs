@@ -1,5 +1,5 @@
-//! UDP: sends an empty datagram, and passes if there is an answer or none at all before the time-out. So it only detects a
-//! closed port on a reachable host. Consul would wait for an answer without end.
+//! UDP: sends an empty datagram, and passes if there is an answer or none at all before the time-out. So it only
+//! detects a closed port on a reachable host. Consul would wait for an answer forever.
 
 use std::net::{Ipv4Addr, Ipv6Addr, SocketAddr};
 use std::time::Duration;

@@ -1,5 +1,5 @@
-//! URLs as Go's `net/url` parses them, since definitions were written for it: lenient about paths and queries, strict about
-//! hosts, and with the same errors. References are resolved by RFC 3986.
+//! URLs as Go's `net/url` parses them, since definitions were written for it: lenient about paths and queries, strict
+//! about hosts, and with the same errors. References are resolved by RFC 3986.
 //!
 //! URLs are shown without their password, since outputs are in the catalog, where everybody can read them.
 
@@ -230,7 +230,7 @@ fn refuse_bad_escapes(text: &str) -> Result<(), String> {
     Ok(())
 }
 
-/// Escapes what must be escaped. What already is stays the same.
+/// Escapes what must be escaped. Existing escapes are left alone.
 fn escaped(text: &str, may_stay: fn(u8) -> bool) -> String {
     let mut escaped = String::with_capacity(text.len());
     for byte in text.bytes() {

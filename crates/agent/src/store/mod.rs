@@ -2,16 +2,17 @@
 //! check.
 //!
 //! A file is written under a temporary name and renamed, so after a crash it is either the old one or the new one.
-//! Definitions are synced, with their directory, before the client gets its answer. Reports of TTL checks are not synced:
-//! they come so often that syncing would slow everything down, and they soon expire. After a power failure the reports of
-//! the last seconds may be lost; such a check is critical, or has its previous status, until the next report. The two kinds
-//! have separate queues ([`queue`]), so neither delays the other.
+//! Definitions are synced, with their directory, before the client gets its answer. Reports of TTL checks are not
+//! synced: they come so often that syncing would slow everything down, and they soon expire. After a power failure the
+//! reports of the last seconds may be lost; such a check is critical, or has its previous status, until the next
+//! report. The two kinds have separate queues ([`queue`]), so neither delays the other.
 //!
-//! **Damage.** Each file ends in a checksum. A damaged definition is renamed to `NAME.damaged` and logged; its registration
-//! is missing until a client repeats it. A damaged report is logged and removed, since the next one replaces it. Definitions
-//! of the first version have no checksum and are written anew at the start.
+//! **Damage.** Each file ends in a checksum. A damaged definition is renamed to `NAME.damaged` and logged; its
+//! registration is missing until a client repeats it. A damaged report is logged and removed, since the next one
+//! replaces it. Definitions of the first version have no checksum and are written anew at the start.
 //!
-//! **Bounds.** A queue has at most one entry per file, and there are no more files than services, checks and TTL checks.
+//! **Bounds.** A queue has at most one entry per file, and there are no more files than services, checks and TTL
+//! checks.
 
 #[cfg(test)]
 mod frozen;
@@ -75,7 +76,7 @@ impl Store {
             match Record::decode(&bytes) {
                 Ok(record) => {
                     if !is_state && !record::is_sealed(&bytes) {
-                        // Nobody waits for it: the old file is good until then.
+                        // No need to wait for the write: the old file stays valid until then.
                         drop(definitions.put(name.clone(), Some(record.encode())));
                     }
                     records.push(record);

@@ -1,8 +1,8 @@
 //! Files that are waiting to be written, and the requests that wait for them.
 //!
-//! A later write of a file replaces an earlier one that is still waiting. Files are written in batches, in the order of their
-//! first request, on a thread for blocking work. If a file can't be written, the others still are: the requests that wait for
-//! it get an error, and it is retried until it is written or replaced.
+//! A later write of a file replaces an earlier one that is still waiting. Files are written in batches, in the order of
+//! their first request, on a thread for blocking work. If a file can't be written, the others still are: the requests
+//! that wait for it get an error, and it is retried until it is written or replaced.
 
 use std::collections::{BTreeMap, HashMap};
 use std::io;
@@ -153,7 +153,7 @@ impl Queue {
     }
 
     fn waiting(&self) -> MutexGuard<'_, Waiting> {
-        // It is consistent between its methods, so a panic elsewhere does no harm.
+        // The state is consistent between method calls, so a panic elsewhere does no harm.
         self.waiting.lock().unwrap_or_else(PoisonError::into_inner)
     }
 }
@@ -220,7 +220,7 @@ fn replace(host: &Host, directory: &Path, name: &str, content: &[u8], durability
     });
     let renamed = written.and_then(|()| host.disk.rename(&unfinished, &directory.join(name)));
     if renamed.is_err() {
-        // It takes up space. If removing it fails as well, the next start does.
+        // The file wastes space. If this fails as well, it is removed at the next startup.
         let _ = host.disk.remove(&unfinished);
     }
     renamed

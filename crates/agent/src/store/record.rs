@@ -23,7 +23,7 @@ const VERSION: u32 = 2;
 /// The version without a checksum.
 const UNSEALED: u32 = 1;
 
-/// What stands before the eight hexadecimal digits of the checksum, and after them.
+/// The bytes before the eight hexadecimal digits of the checksum, and after them.
 const SEAL: &[u8] = b",\"crc32c\":\"";
 const SEAL_END: &[u8] = b"\"}";
 const DIGITS: usize = 8;

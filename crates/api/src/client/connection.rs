@@ -29,7 +29,7 @@ const IDLE_CONNECTION_LIFE: Duration = Duration::from_secs(30);
 /// How long connecting may take.
 const CONNECT_TIMEOUT: Duration = Duration::from_secs(10);
 
-/// How long a blocking read waits if it does not say; the API's default.
+/// The API's default wait for a blocking read.
 const WAIT_DEFAULT: Duration = Duration::from_secs(5 * 60);
 
 /// The largest answer that is read into memory: 1 GiB. Snapshots are streamed instead.
@@ -143,11 +143,11 @@ impl Client {
         &self.address
     }
 
-    /// Sends a request and returns its URL and the head of the answer, whatever its status. `wait` is how long the server
-    /// may take on top of the client's own timeout.
+    /// Sends a request and returns its URL and the head of the answer, whatever its status. `wait` is how long the
+    /// server may take on top of the client's own timeout.
     ///
-    /// A redirect is followed if it leads to the same server and names the same thing. One that names something else is an
-    /// error: the client would read or change a different key than the one it was asked for.
+    /// A redirect is followed if it leads to the same server and names the same thing. One that names something else is
+    /// an error: the client would read or change a different key than the one it was asked for.
     pub(super) async fn send(
         &self,
         method: Method,

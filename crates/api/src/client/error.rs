@@ -48,7 +48,8 @@ pub enum Error {
         /// How long the client waited.
         limit: std::time::Duration,
     },
-    /// The server redirects the request to something else, such as the key `a/b` for `a//b`. Nothing was read or changed.
+    /// The server redirects the request to something else, such as the key `a/b` for `a//b`. Nothing was read or
+    /// changed.
     #[error("{url}: the server redirects this to {location}, which names something else; nothing was done")]
     Redirect {
         /// The URL.

@@ -120,8 +120,8 @@ impl Target {
     }
 
     /// Whether the URL of a redirect still asks for the same thing. Some servers decode a path before cleaning it, so
-    /// escapes don't help there. The URL may have the prefix of a proxy before the path. The parameters must be the same:
-    /// without `cas`, a write would no longer have a condition.
+    /// escapes don't help there. The URL may have the prefix of a proxy before the path. The parameters must be the
+    /// same: without `cas`, a write would no longer have a condition.
     pub(super) fn is_named_by(&self, location: &str) -> bool {
         let parts = |url: &str| {
             let url = url.split('#').next().unwrap_or_default();

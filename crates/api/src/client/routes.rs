@@ -316,7 +316,7 @@ impl Client {
         self.write(method, target, Some(body)).await.map(drop)
     }
 
-    /// How autopilot looks after the servers.
+    /// The autopilot configuration.
     pub async fn autopilot_configuration(&self, query: &Query) -> Result<AutopilotConfiguration<'static>, Error> {
         Ok(self.read_present(Target::new(AUTOPILOT), query).await?.value)
     }

@@ -58,7 +58,7 @@ impl Client {
     }
 }
 
-/// How much of a snapshot is read at once.
+/// The chunk size for reading a snapshot.
 const CHUNK_BYTES: u64 = 64 * 1024;
 
 /// A body that is read from a file.

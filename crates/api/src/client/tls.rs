@@ -71,8 +71,8 @@ impl Tls {
 
 /// Whether a key belongs to its certificate. An error if the certificate is malformed.
 ///
-/// rustls can't read certificates of X.509 version 1, which `openssl x509 -req` makes without extensions. Nobody has to
-/// read their own certificate, so these are accepted all the same, as in Consul.
+/// rustls can't read certificates of X.509 version 1, which `openssl x509 -req` makes without extensions. An endpoint
+/// needn't parse its own certificate, so these are accepted anyway, as in Consul.
 pub fn keys_match(certified: &CertifiedKey) -> Result<bool, TlsError> {
     match certified.keys_match() {
         Ok(()) | Err(rustls::Error::InconsistentKeys(InconsistentKeys::Unknown)) => Ok(true),

@@ -13,8 +13,8 @@ use rustls::{
 };
 
 /// Accepts certificates issued by a trusted authority, and the certificates of the authorities themselves. A server may
-/// use the very certificate that its clients are configured to trust, as made by `openssl req -x509`. Go accepts that; rustls
-/// alone does not.
+/// use the very certificate that its clients are configured to trust, as made by `openssl req -x509`. Go accepts that;
+/// rustls alone does not.
 #[derive(Debug)]
 struct Trusted {
     authorities: Arc<RootCertStore>,
@@ -30,7 +30,7 @@ pub fn trusting(
     let authorities = Arc::new(authorities);
     match WebPkiServerVerifier::builder_with_provider(authorities.clone(), provider).build() {
         Ok(webpki) => builder.dangerous().with_custom_certificate_verifier(Arc::new(Trusted { authorities, webpki })),
-        // Without authorities, nobody is trusted.
+        // Without CAs, no certificate is trusted.
         Err(_) => builder.with_root_certificates(authorities),
     }
 }

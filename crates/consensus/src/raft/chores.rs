@@ -220,7 +220,7 @@ pub(crate) fn status(raft: &Raft, view: View) -> Status {
     }
 }
 
-/// How long ago a leader sent what a majority has answered.
+/// How long ago a leader sent the last message that a majority acknowledged.
 fn since_majority(raft: &Raft) -> Option<Duration> {
     raft.metrics().borrow_watched().last_quorum_acked.map(|sent| sent.elapsed())
 }

@@ -38,7 +38,7 @@ impl<A: Application> AnyCommands for CommandsOf<A> {
 
 /// An [`Application`] of any type.
 pub(crate) trait AnyApplication: Send {
-    /// Makes room for commands of this application. It can apply no others.
+    /// Creates an empty command buffer for this application, which can apply no other kind.
     fn no_commands(&self) -> fn() -> Box<dyn AnyCommands>;
     fn is_long(&self, commands: &dyn AnyCommands) -> bool;
     fn apply(&mut self, commands: &mut dyn AnyCommands, responses: &mut Vec<Response>);

@@ -32,11 +32,11 @@ use crate::snapshot::SnapshotFile;
 /// After this many failed chunks in a row, the transfer of a snapshot is given up for now.
 const SNAPSHOT_FAILURES_MAX: u32 = 5;
 
-/// How often a receiver may ask to start over before the transfer is given up for now.
+/// How many times a receiver may ask to start over before the transfer is abandoned for now.
 const SNAPSHOT_RESTARTS_MAX: u32 = 5;
 
-/// How long the news that an entry is committed waits until this leader has applied it. Usually that takes microseconds.
-/// After a long command the followers learn it with the next heartbeat.
+/// How long a commit notification waits for this leader to apply the entry. Usually that takes microseconds. After a
+/// long command the followers learn it with the next heartbeat.
 const APPLYING: Duration = Duration::from_millis(5);
 
 /// The followers that lack entries that they had acknowledged.
@@ -116,19 +116,19 @@ impl Network {
         })
     }
 
-    /// What the server may learn to be committed: no more than this leader has applied. Otherwise a reader there could
-    /// see what the leader's own readers don't see yet.
+    /// The commit index to send to the server: no more than this leader has applied. Otherwise a reader there could see
+    /// what the leader's own readers don't see yet.
     async fn committed_to_tell(&self, request: &AppendEntries) -> Option<LogId> {
         let mut applied = self.shared.applied.clone();
         if request.entries.is_empty() && !self.heartbeats {
-            // The news is all that this request has to tell. The wait may end without it.
+            // This request only carries the commit index. The wait may time out before that is applied.
             let _ = tokio::time::timeout(APPLYING, applied.wait_for(|applied| *applied >= request.committed)).await;
         }
         request.committed.min(*applied.borrow())
     }
 
-    /// Checks an answer against what the server acknowledged before. openraft takes it for granted that nobody loses
-    /// that: it would try the same again for ever.
+    /// Checks an answer against what the server acknowledged before. openraft assumes that acknowledged entries are
+    /// never lost, and would retry the same request forever.
     fn check_log(
         &mut self,
         previous: Option<LogId>,

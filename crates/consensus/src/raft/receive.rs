@@ -41,7 +41,7 @@ pub(crate) struct SnapshotReceiver {
     current: Option<Partial>,
     /// The last one that was installed.
     installed: Option<SnapshotIdentity>,
-    /// Notifies when one begins.
+    /// Notifies when a transfer begins.
     begun: Arc<Notify>,
 }
 

@@ -4,8 +4,8 @@
 //! [`quorate_base::task`] knows. So a simulated crash ends openraft's tasks together with the host's others, and
 //! election time-outs use the host's randomness.
 //!
-//! Very short sleeps let others run until the time has passed. openraft's task that forwards completed syncs waits for a
-//! microsecond to collect more of them, and tokio's timer would turn that into a millisecond.
+//! Very short sleeps let others run until the time has passed. openraft's task that forwards completed syncs waits for
+//! a microsecond to collect more of them, and tokio's timer would turn that into a millisecond.
 
 use std::convert::Infallible;
 use std::fmt;
@@ -20,7 +20,7 @@ use openraft_rt_tokio::{TokioInstant, TokioMpsc, TokioMutex, TokioOneshot, Tokio
 use quorate_base::task;
 use tokio::sync::oneshot;
 
-/// A shorter sleep does without tokio's timer, which rounds up to a millisecond.
+/// A shorter sleep bypasses tokio's timer, which rounds up to a millisecond.
 const TIMER_FROM: Duration = Duration::from_micros(10);
 
 /// See the module's description. Only openraft's tests create values of this, each of which is a separate runtime.
@@ -47,7 +47,7 @@ impl AsyncRuntime for HostRuntime {
     {
         let (sender, receiver) = oneshot::channel();
         let task = async move {
-            // Nobody may be waiting for the result.
+            // There may be no one waiting for the result.
             let _ = sender.send(future.await);
         };
         match task::current() {
@@ -103,7 +103,7 @@ impl AsyncRuntime for HostRuntime {
     }
 }
 
-/// Ends at a deadline, never before it: openraft's ticks would come again and again until then.
+/// Ends at a deadline, never before it: openraft's ticks would fire repeatedly until then.
 pub(crate) enum Sleep {
     /// Lets the other tasks run until then.
     Yielding {

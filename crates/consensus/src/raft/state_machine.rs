@@ -37,7 +37,7 @@ pub(crate) struct Machine {
     /// Held while a batch is applied or a snapshot restored. That may take long, and then happens on a separate thread.
     /// The runtime's thread locks this only between batches.
     application: Mutex<Box<dyn AnyApplication>>,
-    /// Makes room for commands of the application.
+    /// Creates an empty command buffer for the application.
     no_commands: fn() -> Box<dyn AnyCommands>,
     /// What the application's state covers. Changed only while `application` is locked, and itself only ever locked for
     /// a moment.
@@ -252,7 +252,7 @@ impl Machine {
         io::Error::other(reason.clone())
     }
 
-    /// Applies a batch during startup, when nobody waits for responses.
+    /// Applies a batch during startup, when nobody is waiting for responses.
     pub(super) fn replay(&self, mut batch: Batch) {
         let started = Instant::now();
         let mut application = self.application();
@@ -270,8 +270,8 @@ impl Machine {
         Batch { entries: 0, commands: (self.no_commands)(), last: None, membership: None, answers: Vec::new() }
     }
 
-    /// Applies a batch, which then has the responses and is otherwise empty. A long one is applied on a separate thread,
-    /// so that it does not hold up heartbeats, votes and reads.
+    /// Applies a batch, which then has the responses and is otherwise empty. A long one is applied on a separate
+    /// thread, so that it does not hold up heartbeats, votes and reads.
     async fn apply(self: &Arc<Self>, batch: &mut Batch) -> io::Result<()> {
         if batch.commands.is_empty() || !self.application().is_long(&*batch.commands) {
             return self.apply_here(batch);

@@ -75,7 +75,7 @@ fn replies() -> Vec<(&'static str, Result<RpcReply, RpcError>)> {
 /// Whether bytes are refused.
 type IsRefused = fn(&Bytes) -> bool;
 
-/// Each message, and how bytes are judged where it is expected.
+/// Each message, and a check of whether its decoder rejects given bytes.
 fn messages() -> Vec<(String, Bytes, IsRefused)> {
     let requests = requests().into_iter().map(|(name, request)| {
         let bytes = encode_request(&request);

@@ -1,4 +1,4 @@
-//! How much of a member others may use over streams.
+//! Limits on the resources that other members may use over streams.
 
 use std::sync::Arc;
 
@@ -9,18 +9,18 @@ use tokio::sync::Semaphore;
 
 use super::settings::Limits;
 
-/// The most bytes that have arrived over streams from others, and are not dealt with yet. One address may have a quarter.
+/// The maximum number of bytes received over incoming streams and not yet processed. One address may have a quarter.
 pub const HELD_BYTES_MAX: usize = 64 << 20;
 
 /// How many large messages may be encoded or decoded at a time: each may take more than a hundred megabytes.
 const LARGE_AT_A_TIME: usize = 2;
 
-/// How much others may use.
+/// Limits on the resources that other members may use over streams.
 pub(super) struct Capacity {
     /// A permit for each stream that they may open, in total and by address.
     pub(super) streams: Arc<Semaphore>,
     pub(super) clients: Arc<Clients>,
-    /// What has arrived.
+    /// Accounts for the bytes received.
     pub(super) account: Arc<Account>,
     /// A permit for each large message that may be encoded or decoded.
     pub(super) large: Arc<Semaphore>,

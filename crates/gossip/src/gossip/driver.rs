@@ -23,7 +23,7 @@ use crate::wire::serf::{Event, LamportTime};
 /// More than the longest datagram.
 const BUFFER_BYTES: usize = 1 << 16;
 
-/// How long to wait after an error of the socket, which may come back immediately.
+/// How long to wait after a socket error, which may recur immediately.
 const RETRY_AFTER: Duration = Duration::from_millis(100);
 
 pub(super) struct Driver {
@@ -48,7 +48,7 @@ impl Driver {
             }
             self.perform_effects().await;
         }
-        // So that nobody waits for answers any more.
+        // So that nobody is waiting for answers any more.
         locked(&self.shared.askers).clear();
     }
 

@@ -1,4 +1,4 @@
-//! Events that members have fired, for those who want to handle them.
+//! Delivers the events that members fire to subscribers.
 
 use quorate_base::metrics::Counter;
 use tokio::sync::broadcast::Receiver;
@@ -13,7 +13,7 @@ pub struct Events {
 }
 
 impl Events {
-    /// Waits for the next one, with its time; `None` when the member is stopped. Whoever is too slow misses the oldest
+    /// Waits for the next event, with its time; `None` when the member is stopped. A slow subscriber misses the oldest
     /// ones, which are counted.
     pub async fn next(&mut self) -> Option<(LamportTime, Event)> {
         loop {

@@ -1,4 +1,4 @@
-//! Joining a pool, and exchanging all states with its members.
+//! Joining a pool, and exchanging full state with its members.
 
 use std::net::SocketAddr;
 use std::sync::Arc;
@@ -23,7 +23,7 @@ pub struct JoinError {
 /// What went wrong with joining.
 #[derive(Debug, thiserror::Error)]
 pub enum JoinProblem {
-    /// Nobody answers there, or not in a way that can be understood.
+    /// The address does not respond, or its response is unreadable.
     #[error("{0}")]
     Unreachable(String),
     /// That member refuses this one.
@@ -32,10 +32,10 @@ pub enum JoinProblem {
     /// This member refuses one of theirs.
     #[error(transparent)]
     Refused(#[from] Refused),
-    /// A list of addresses may have this member's own.
+    /// A list of addresses may include this member's own.
     #[error("that is this member itself")]
     Itself,
-    /// Whoever has left must be started again.
+    /// A member that has left must be restarted first.
     #[error("this member has left its pool; start it again")]
     HasLeft,
 }
@@ -54,7 +54,7 @@ impl Shared {
         }
     }
 
-    /// The exchange that members have from time to time.
+    /// The periodic push/pull exchange.
     pub(super) async fn exchange_regularly(self: Arc<Self>, with: SocketAddr) {
         if let Err(error) = self.exchange(with, false).await {
             tracing::debug!("no exchange with {with}: {error}");

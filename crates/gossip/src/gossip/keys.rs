@@ -1,7 +1,7 @@
-//! The keys of this member, and changing those of all.
+//! This member's keys, and pool-wide key rotation.
 //!
-//! A key is replaced in three steps, which the owner takes one by one: install the new one everywhere, make it the primary
-//! one everywhere, remove the old one. After each step, [`KeyReport`] says which members it did not reach.
+//! A key is replaced in three steps, which the owner takes one by one: install the new one everywhere, make it the
+//! primary one everywhere, remove the old one. After each step, [`KeyReport`] says which members it did not reach.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::io;
@@ -95,20 +95,20 @@ fn load_or_create(host: &Host, directory: &Path, first: Option<Key>) -> io::Resu
     }
 }
 
-/// What the members said when they were asked about their keys, or told to change them.
+/// The members' responses to a request to list or change keys.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub struct KeyReport {
-    /// How many members were asked: all that are there.
+    /// How many members were asked: all that are present.
     pub members: usize,
     /// How many have answered.
     pub answers: usize,
-    /// What went wrong, by member. If this is empty, all have done it.
+    /// What went wrong, by member. If this is empty, all succeeded.
     pub failures: BTreeMap<Name, String>,
-    /// What members said although they have done it.
+    /// Messages from members that succeeded.
     pub remarks: BTreeMap<Name, String>,
     /// How many members have each key, by the key in base64. Only if they were asked for their keys.
     pub keys: BTreeMap<String, usize>,
-    /// The same for the keys that encrypt.
+    /// The same for the primary keys.
     pub primary_keys: BTreeMap<String, usize>,
 }
 
@@ -133,7 +133,7 @@ impl KeyReport {
         }
     }
 
-    /// These have not answered in time.
+    /// Records the members that did not answer in time.
     pub(super) fn add_silent(&mut self, silent: BTreeSet<Name>) {
         let failure = |node| (node, "it did not answer in time".to_owned());
         self.failures.extend(silent.into_iter().map(failure));

@@ -1,4 +1,4 @@
-//! What others answer to a query of this member.
+//! Responses to this member's queries.
 
 use bytes::Bytes;
 use tokio::sync::mpsc;
@@ -6,10 +6,10 @@ use tokio::sync::mpsc;
 use crate::pool::QueryId;
 use crate::wire::message::Name;
 
-/// The most answers to a query that wait to be taken. More are lost and counted.
+/// The maximum number of buffered answers per query. Any more are dropped and counted.
 pub(super) const ANSWERS_WAITING_MAX: usize = 8_192;
 
-/// What a member says to a query.
+/// A member's response to a query.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub enum Response {
     /// It has received the query.
@@ -26,7 +26,7 @@ pub struct Responses {
 }
 
 impl Responses {
-    /// Waits for the next one; `None` when the time for answers is over.
+    /// Waits for the next response; `None` once the query has timed out.
     pub async fn next(&mut self) -> Option<Response> {
         self.receiver.recv().await
     }

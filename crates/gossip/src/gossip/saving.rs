@@ -16,13 +16,13 @@ use crate::pool::{SAVED_MEMBERS_MAX, SavedState};
 /// The name of the file.
 pub const FILE: &str = "local.members";
 
-/// What changes is saved together after this time. An event that came later than that before a crash comes again.
+/// Changes are batched and saved after this delay. An event received within this window before a crash is redelivered.
 const SAVE_AFTER: Duration = Duration::from_secs(5);
 
-/// The most bytes of the file that are read: the longest address has 60.
+/// The maximum number of bytes of the file that are read: the longest address has 60.
 const FILE_BYTES_MAX: usize = 128 + 64 * SAVED_MEMBERS_MAX;
 
-/// Loads the file. It only saves time, so a member starts without it, too.
+/// Loads the file. It only saves time, so a member can start without it.
 pub(super) fn load(host: &Host, directory: &Path) -> SavedState {
     let path = directory.join(FILE);
     let text = match file::read(&*host.disk, &path, FILE_BYTES_MAX) {

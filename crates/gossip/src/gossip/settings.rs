@@ -22,19 +22,19 @@ pub struct Settings {
     pub bind: SocketAddr,
     /// Where the others reach it, if that is not `bind`. Port 0 means that of `bind`.
     pub advertise: Option<SocketAddr>,
-    /// What it says about itself: at most 512 bytes, encoded.
+    /// Its tags: at most 512 bytes, encoded.
     pub tags: Tags,
-    /// The key that encrypts gossip; `None` for no encryption. Once there is a file with keys, they count instead.
+    /// The key that encrypts gossip; `None` for no encryption. If a keyring file exists, its keys take precedence.
     pub key: Option<Key>,
     /// Where the keys and the addresses of other members are kept; `None` to keep nothing.
     pub directory: Option<PathBuf>,
-    /// Whether the keys are kept there, too. If not, `key` counts at each start.
+    /// Whether the keys are kept there, too. If not, `key` is used at each start.
     pub keeps_keys: bool,
-    /// What all members agree on about the wrapping of their messages.
+    /// Message framing options, which all members must agree on.
     pub options: Options,
     /// How it watches the others, and how long it remembers them.
     pub config: Config,
-    /// How much of it others may use.
+    /// Limits on the resources that other members may use over streams.
     pub limits: Limits,
     /// Where its metrics go.
     pub metrics: Registry,
@@ -59,12 +59,12 @@ impl Settings {
     }
 }
 
-/// How much of a member others may use. What they send over streams takes at most
+/// Limits on the resources that other members may use. What they send over streams takes at most
 /// [`HELD_BYTES_MAX`](crate::HELD_BYTES_MAX) in addition.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub struct Limits {
-    /// How many streams from others may be open. Each lasts for some milliseconds, or at most 10 s. 16 to 65,536; beyond
-    /// that, new ones are closed.
+    /// How many streams from others may be open. Each lasts for some milliseconds, or at most 10 s. 16 to 65,536;
+    /// beyond that, new ones are closed.
     pub streams_max: usize,
     /// How many of them may come from one address. At least as many as members on one machine that join together.
     pub streams_per_address_max: usize,
@@ -78,22 +78,22 @@ impl Default for Limits {
 
 /// What the owner of a member decides.
 pub trait Owner: Send + Sync + 'static {
-    /// Says whether somebody may be a member, or else why not. The words follow "member … is not accepted:", and both
-    /// sides hear them.
+    /// Admits a candidate, or returns the reason for refusing it. The reason follows "member … is not accepted:", and
+    /// both sides see it.
     ///
     /// It is called while the members are locked, so it must not ask for them, and should be quick.
     fn admit(&self, _candidate: Candidate<'_>) -> Result<(), String> {
         Ok(())
     }
 
-    /// Answers a query of a member's user, or does not. After [`Asked::until`] nobody waits any more, and the future is
+    /// Answers a user query, or ignores it. After [`Asked::until`] nobody is waiting any more, and the future is
     /// dropped.
     fn answer(&self, _asked: &Asked) -> BoxFuture<'static, Option<Bytes>> {
         Box::pin(ready(None))
     }
 
-    /// Others say that this member's name belongs to somebody else. They ignore this member, so it needs a different name.
-    /// As long as that lasts, this is called again and again.
+    /// Others say that this member's name belongs to another member. They ignore this member, so it needs a different
+    /// name. As long as that lasts, this is called repeatedly.
     fn name_lost(&self) {}
 }
 

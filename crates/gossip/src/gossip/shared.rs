@@ -35,7 +35,7 @@ pub(super) struct Shared {
     pub(super) pool: Mutex<Pool>,
     pub(super) keys: Keys,
 
-    /// Somebody has used the pool, so there may be effects or an earlier deadline.
+    /// The pool was used, so there may be effects or an earlier deadline.
     pub(super) used: Notify,
     /// There is something new to remember for the next start.
     pub(super) unsaved: Notify,
@@ -47,7 +47,7 @@ pub(super) struct Shared {
     pub(super) events: broadcast::WeakSender<(LamportTime, Event)>,
     /// Who waits for answers to this member's queries.
     pub(super) askers: Mutex<BTreeMap<QueryId, mpsc::Sender<Response>>>,
-    /// A permit for each query of others that may be worked on.
+    /// A permit for each incoming query being handled.
     pub(super) answering: Arc<Semaphore>,
     pub(super) capacity: Capacity,
     pub(super) throttles: Throttles,
@@ -59,7 +59,7 @@ impl Shared {
         self.started.elapsed()
     }
 
-    /// Uses the pool. The driver does what follows from it.
+    /// Uses the pool. The driver carries out the resulting effects.
     pub(super) fn with_pool<T>(&self, work: impl FnOnce(&mut Pool, Duration) -> T) -> T {
         let result = work(&mut locked(&self.pool), self.now());
         self.used.notify_one();
@@ -87,6 +87,6 @@ impl Shared {
 
 /// Waits until all tasks should end.
 pub(super) async fn stopped(is_stopped: &mut watch::Receiver<bool>) {
-    // An error means that nobody is left who could want anything.
+    // An error means that the sender is gone.
     let _ = is_stopped.wait_for(|is_stopped| *is_stopped).await;
 }

@@ -19,13 +19,13 @@ use super::throttle::Throttles;
 use super::totals;
 use crate::pool::{Candidate, Identity, Pool, SavedState};
 
-/// How many events wait for each of those who want them. Beyond that, the oldest are lost and counted.
+/// How many events are buffered per subscriber. Beyond that, the oldest are lost and counted.
 const EVENTS_WAITING_MAX: usize = 1_024;
 
-/// How many queries of others the owner may work on at a time. More are not answered.
+/// How many incoming queries the owner may work on at a time. More are not answered.
 const ANSWERING_MAX: usize = 64;
 
-/// How often to look for a port that is free for datagrams and streams.
+/// How many times to look for a port that is free for datagrams and streams.
 const PORTS_TRIED_MAX: usize = 16;
 
 pub(super) fn start(host: &Host, settings: Settings, owner: Arc<dyn Owner>) -> Result<Arc<Shared>, StartError> {

@@ -1,4 +1,4 @@
-//! Streams between members: exchanges of all states, and pings for those whose datagrams get lost. Each stream carries one
+//! Streams between members: full state exchanges, and pings for those whose datagrams get lost. Each stream carries one
 //! request and its answer.
 
 use std::io;
@@ -16,7 +16,7 @@ use crate::wire::message::{Message, Name, Ping};
 use crate::wire::stream::{self, Frame, ReceiveError, Sealed, Turn};
 use crate::wire::{Dropped, Unsendable};
 
-/// How long a request and its answer may take, with connecting. Memberlist gives as much.
+/// How long a request and its answer may take, including connecting. Memberlist uses the same limit.
 const TIMEOUT: Duration = Duration::from_secs(10);
 
 /// Longer messages are encoded and decoded on a separate thread, because that takes milliseconds.
@@ -62,7 +62,7 @@ impl From<ReceiveError> for RequestError {
 }
 
 impl Shared {
-    /// Accepts the streams of others.
+    /// Accepts incoming streams.
     pub(super) async fn accept(self: Arc<Self>, mut listener: Box<dyn Listener>) {
         loop {
             match listener.accept().await {
@@ -113,7 +113,7 @@ impl Shared {
                 _ => None,
             },
             Frame::Exchange(remote) => Some(self.with_pool(|pool, now| match pool.merge(now, &remote) {
-                // After the merge, so that the other side hears if somebody thinks that it is dead.
+                // After the merge, so that the other side learns if it is considered dead.
                 Ok(()) => Frame::Exchange(pool.exchange(remote.is_join)),
                 Err(refused) => {
                     let write =
@@ -130,8 +130,8 @@ impl Shared {
         }
     }
 
-    /// Tells the other side why its request can't be read. If that is about keys, it can't read this either; but then it
-    /// knows.
+    /// Tells the other side why its request can't be read. If the keys don't match, it can't read this either, but that
+    /// reveals the problem.
     async fn refuse(&self, stream: &mut dyn Stream, from: SocketAddr, reason: &Dropped) -> Result<(), RequestError> {
         self.metrics.packets_dropped.increment();
         let write = |left_out| tracing::warn!("dropped a gossip request from {from}: {reason}{left_out}");
@@ -149,7 +149,7 @@ impl Shared {
         let answer = async {
             let mut stream = self.host.network.connect(to).await.map_err(RequestError::Connect)?;
             self.send(&mut *stream, request, Turn::Request).await?;
-            // This member asked for it, so the other one does not pay.
+            // This member made the request, so the peer is not charged.
             let mut charge = self.capacity.account.open(None);
             let (keyring, options) = (self.keys.current(), &self.options);
             let sealed = stream::receive(&mut *stream, Turn::Answer, &keyring, options, &mut charge).await?;
@@ -192,14 +192,14 @@ impl Shared {
         }
         let place = self.capacity.large.clone().acquire_owned().await;
         let work = move || {
-            // Until the work is done, even if nobody waits for it any more.
+            // Until the work is done, even if nobody is waiting for it any more.
             let _place = place;
             work()
         };
         self.host.offload(work).await.ok_or(RequestError::Stopping)
     }
 
-    /// Asks a member over a stream whether it is there.
+    /// Pings a member over a stream.
     pub(super) async fn ping(self: Arc<Self>, to: SocketAddr, node: Name, sequence: u32, limit: Duration) {
         let ping = Frame::Ping(Ping { sequence, node, source: None });
         if let Ok(Ok(Frame::Ack { sequence: answered })) = timeout(limit, self.request(to, ping)).await

@@ -1,4 +1,4 @@
-//! Keeps the log readable when others cause the same line again and again.
+//! Keeps the log readable when others trigger the same line repeatedly.
 
 use std::fmt;
 use std::sync::Mutex;

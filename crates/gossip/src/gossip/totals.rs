@@ -1,4 +1,4 @@
-//! What a member's machines count by themselves, under the names that Consul has for it.
+//! The counters of a member's state machines, under Consul's names.
 
 use std::sync::Weak;
 
@@ -8,7 +8,7 @@ use super::locked;
 use super::shared::Shared;
 use crate::swim::Class;
 
-/// Has the numbers of a member's machines read whenever somebody reads the metrics.
+/// Collects the counters of a member's state machines whenever the metrics are read.
 pub(super) fn publish(registry: &Registry, shared: Weak<Shared>) {
     let health = registry.gauge("consul.memberlist.health.score");
     let counters = [

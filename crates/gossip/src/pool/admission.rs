@@ -1,6 +1,6 @@
-//! Who may be a member: whom the owner accepts, unless it is of a different cluster or has the id of somebody else.
+//! Admission: a node may join if the owner accepts it, unless it is in a different cluster or has another member's id.
 //!
-//! Only members that are alive stand in the way. So a member may come back under a new name, and a new cluster may take the place
+//! Only live members cause conflicts. So a member may come back under a new name, and a new cluster may take the place
 //! of one that is gone.
 
 use std::collections::BTreeMap;
@@ -12,18 +12,18 @@ use crate::swim::{Others, Owner, Profile, Refused};
 use crate::wire::message::{Alive, Condition, Exchange};
 use crate::wire::serf::{Status, Tags, decode_tags, find_tag};
 
-/// Somebody who wants to be a member, or who describes itself differently.
+/// A node that wants to join, or a member whose profile has changed.
 #[derive(Clone, Copy, Debug)]
 pub struct Candidate<'a> {
     /// Its name.
     pub name: &'a str,
-    /// Where it is.
+    /// Its address.
     pub address: SocketAddr,
     /// Its tags.
     pub tags: &'a Tags,
 }
 
-/// Says whether somebody may be a member, or else why not. The words follow "member … is not accepted:".
+/// Admits a candidate, or returns the reason for refusing it. The reason follows "member … is not accepted:".
 pub type Admit = dyn Fn(Candidate<'_>) -> Result<(), String> + Send + Sync;
 
 /// The rules for the machine below.
@@ -41,7 +41,7 @@ fn id(meta: &[u8]) -> Option<String> {
     find_tag(meta, ID_TAG).filter(|id| !id.is_empty())
 }
 
-/// Compares with the first member that names its cluster. The rest has been compared with that before.
+/// Compares with the first member that names its cluster. The rest were already compared with that member.
 fn check_cluster(cluster: &str, mut others: Others<'_>) -> Result<(), String> {
     match (&mut others).find_map(|other| Some((other, find_tag(&other.meta, CLUSTER_TAG)?))) {
         Some((Profile { node, address, .. }, here)) if here != cluster => {
@@ -52,7 +52,8 @@ fn check_cluster(cluster: &str, mut others: Others<'_>) -> Result<(), String> {
 }
 
 impl Pool {
-    /// Refuses newcomers that have the id of a member at a different address, as machines have that were copied from one image.
+    /// Refuses newcomers that have the id of a member at a different address, as happens with machines cloned from one
+    /// image.
     pub(super) fn refuse_clones(&self, remote: &Exchange) -> Result<(), Refused> {
         let living = remote.nodes.iter().filter(|state| state.condition == Condition::Alive).map(|state| &state.node);
         let newcomers = living.filter(|alive| self.member(&alive.node).is_none());

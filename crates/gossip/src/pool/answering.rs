@@ -1,4 +1,4 @@
-//! Queries of other members: passing them on, and answering those that concern this one.
+//! Queries from other members: rebroadcasting them, and answering those that target this member.
 
 use std::net::SocketAddr;
 use std::time::Duration;
@@ -18,7 +18,7 @@ const RELAYS_SINCE: u8 = 5;
 /// Why an answer was not sent.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, thiserror::Error)]
 pub enum AnswerError {
-    /// Nobody waits for it any more.
+    /// Nobody is waiting for it any more.
     #[error("the time to answer is over")]
     TooLate,
     /// It must fit into a datagram.
@@ -37,7 +37,7 @@ impl Pool {
         Ok(())
     }
 
-    /// A query has arrived as a message. If it is new, others should hear it, too.
+    /// A query has arrived as a message. If it is new, it is rebroadcast.
     pub(super) fn pass_on_query(&mut self, now: Duration, query: Query, message: Bytes) {
         let is_for_others = !query.no_broadcast;
         if self.hear_query(now, query) && is_for_others {
@@ -70,7 +70,7 @@ impl Pool {
             relay_factor: query.relay_factor,
         };
         if query.wants_ack {
-            // A confirmation is always short enough.
+            // An ack is always short enough.
             let _ = self.respond(&asked, true, Bytes::new());
         }
         match Question::of(&asked.name) {
@@ -87,7 +87,7 @@ impl Pool {
     }
 
     fn tell_who_has_a_name(&mut self, asked: &Asked) {
-        // Whoever has the name itself has no say.
+        // The member whose name is disputed has no vote.
         let Ok(node) = std::str::from_utf8(&asked.payload).map(Name::from) else { return };
         if node != self.name {
             let known = self.members.get(&node).map(|entry| entry.member.named());
@@ -111,18 +111,17 @@ impl Pool {
         Ok(())
     }
 
-    /// Sends an answer again through some other members, in case that the direct way fails.
+    /// Sends an answer again through some other members, in case the direct path fails.
     fn send_through_others(&mut self, asked: &Asked, message: Bytes) {
         let relay = Message::Relay { to: asked.address, node: asked.from.clone(), message }.encode();
         let suits = |profile: &crate::swim::Profile| profile.versions[1] >= RELAYS_SINCE && profile.node != asked.from;
         for helper in self.swim.choose(asked.relay_factor.into(), suits) {
-            // What has no room for the new address has only the direct way.
+            // An answer with no room for the relay address is only sent directly.
             let _ = self.swim.tell(helper.address, relay.clone());
         }
     }
 
-    /// Passes on an answer. It goes only to members, and where we know them to be: nobody can have us send packets
-    /// elsewhere.
+    /// Relays an answer, but only to a member at its known address, so nobody can make us send packets elsewhere.
     pub(super) fn hear_relay(&mut self, to: SocketAddr, node: &str, message: Bytes) {
         let is_known = self.members.get(node).is_some_and(|entry| entry.member.address() == to);
         if !is_known || self.swim.tell(to, message).is_err() {

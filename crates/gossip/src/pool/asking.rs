@@ -1,4 +1,4 @@
-//! Queries of this member: who has answered, and until when answers count.
+//! This member's queries: who has answered, and when they time out.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::time::Duration;
@@ -12,17 +12,18 @@ use crate::swim::{Class, MEMBERS_MAX, TooLong};
 use crate::wire::message::Name;
 use crate::wire::serf::{LamportTime, Message, Query, Response};
 
-/// The most queries of this member under way.
+/// The maximum number of queries of this member in progress.
 pub const QUERIES_MAX: usize = 64;
 
-/// How many rounds of gossip the members have to hear a query and to answer, for each digit of their number: 3.2 s in a
-/// pool of up to 9 members, 6.4 s up to 99. Serf gives as much.
+/// How many rounds of gossip the members have to hear a query and to answer, for each digit of the pool's size: 3.2 s
+/// in a pool of up to 9 members, 6.4 s up to 99. Serf allows the same.
 const ROUNDS_TO_ANSWER: u32 = 16;
 
-/// The most members to which a query is repeated at a time. If more are silent, the rumour is still on its way.
+/// The maximum number of members to which a query is repeated at a time. If more are silent, the rumour is still on its
+/// way.
 const REPEATS_MAX: usize = 64;
 
-/// Why nobody is asked.
+/// Why a query was not sent.
 #[derive(Clone, Debug, PartialEq, thiserror::Error)]
 pub enum AskError {
     /// Others must end first.
@@ -36,7 +37,7 @@ pub enum AskError {
     Expression(#[from] regex::Error),
 }
 
-/// A query under way.
+/// A query in progress.
 pub(super) struct Running {
     time: LamportTime,
     until: Duration,
@@ -47,7 +48,7 @@ pub(super) struct Running {
     answered: BTreeSet<Name>,
 }
 
-/// The queries under way.
+/// The queries in progress.
 pub(super) type Queries = BTreeMap<QueryId, Running>;
 
 impl Pool {
@@ -59,8 +60,8 @@ impl Pool {
         Ok(id)
     }
 
-    /// Sends a query straight to the members that have not answered it: a rumour misses somebody now and then. Those that have
-    /// heard it ignore it.
+    /// Sends a query straight to the members that have not answered it: a rumour misses a member now and then. Those
+    /// that have heard it ignore it.
     pub fn repeat_query(&mut self, now: Duration, id: QueryId) {
         let Some(running) = self.asking.get(&id) else { return };
         let present = self.members.values().map(|entry| &entry.member).filter(|member| !member.is_gone());
@@ -76,7 +77,7 @@ impl Pool {
             return Err(AskError::TooMany);
         }
         let timeout = ask.timeout.unwrap_or_else(|| self.time_to_answer()).min(QUERY_TIMEOUT_MAX);
-        // Whoever does not know the number can't answer.
+        // A node can't answer without knowing the id.
         let id = self.random.small();
         let query = Query {
             time: self.query_clock.next(),
@@ -128,7 +129,7 @@ impl Pool {
         self.asking.values().map(|running| running.until).min()
     }
 
-    /// Ends the queries whose time is over.
+    /// Ends the queries that have timed out.
     pub(super) fn end_queries(&mut self, now: Duration) {
         let ended: Vec<_> = self.asking.extract_if(.., |_, running| running.until <= now).collect();
         for (id, running) in ended {

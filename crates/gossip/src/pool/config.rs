@@ -19,11 +19,11 @@ pub struct Config {
     pub rejoin_after_leave: bool,
 }
 
-/// The tag by which a member says how long the others should remember it, as a duration of Go.
+/// The tag by which a member says how long the others should remember it, as a Go duration.
 pub const RECONNECT_TIMEOUT_TAG: &str = "rc_tm";
 
-/// The tag by which a member is known to be the same after a restart with a different address. Consul has the node's id in
-/// it. As soon as the old address does not answer, the member is there again.
+/// The tag that identifies a member after a restart with a different address. Consul has the node's id in it. As soon
+/// as the old address does not answer, the member is accepted at the new one.
 pub const ID_TAG: &str = "id";
 
 /// The tag in which a member may name its cluster. Members that name different ones are kept apart.

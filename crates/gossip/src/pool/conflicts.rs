@@ -1,5 +1,5 @@
-//! Two members with the same name. Each asks the others who has it. The one that most of them know elsewhere has lost:
-//! they ignore it, so its owner must give it a different name.
+//! Two members with the same name. Each asks the others who has it. A member loses if most of them know the name at
+//! another address: they ignore it, so its owner must give it a different name.
 
 use std::net::SocketAddr;
 use std::time::Duration;

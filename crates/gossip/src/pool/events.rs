@@ -1,5 +1,5 @@
-//! Events that users fire. Each member gets each event once: by gossip, or from an exchange of all states if it missed
-//! that. Events from before a member first joined are not for it.
+//! Events that users fire. Each member gets each event once: by gossip, or from a full state exchange if it missed
+//! that. Events from before a member first joined are not delivered to it.
 
 use std::time::Duration;
 
@@ -11,8 +11,8 @@ use crate::swim::{Class, TooLong};
 use crate::wire::serf::{Event, LamportTime, Message};
 
 impl Pool {
-    /// Tells all members, this one included, that something happened. An event must fit into a datagram. Returns its time,
-    /// by which all members know it.
+    /// Broadcasts an event to all members, including this one. An event must fit into a datagram. Returns its Lamport
+    /// time, which is the same on all members.
     pub fn fire(&mut self, now: Duration, event: Event) -> Result<LamportTime, TooLong> {
         let time = self.event_clock.next();
         let message = Message::Event { time, event: event.clone(), coalesce: false };
@@ -22,7 +22,7 @@ impl Pool {
         Ok(time)
     }
 
-    /// An event has arrived as a message. If it is new, others should hear it, too.
+    /// An event has arrived as a message. If it is new, it is rebroadcast.
     pub(super) fn pass_on_event(&mut self, now: Duration, time: LamportTime, event: Event, message: Bytes) {
         if self.hear_event(time, event) {
             self.pass_on(now, Class::Event, None, message);

@@ -1,4 +1,4 @@
-//! The exchange of all states with one member: memberlist's, and what serf adds.
+//! The full state exchange with one member: memberlist's, and what serf adds.
 
 use std::collections::BTreeSet;
 use std::time::Duration;
@@ -14,7 +14,7 @@ use crate::wire::serf::{EventsAt, LamportTime, Message, State, Status};
 const LEAVING_MAX: Duration = Duration::from_secs(30);
 
 impl Pool {
-    /// All that this member knows, for somebody else.
+    /// This member's full state, to send to a peer.
     pub fn exchange(&self, is_join: bool) -> Exchange {
         let mut exchange = self.swim.exchange(is_join);
         exchange.user_state = self.state().encode();
@@ -35,7 +35,7 @@ impl Pool {
         }
     }
 
-    /// Takes over what somebody else knows. If one of its members may not be in this pool, nothing changes.
+    /// Merges a peer's state. If one of its members is not allowed in this pool, nothing changes.
     pub fn merge(&mut self, now: Duration, remote: &Exchange) -> Result<(), Refused> {
         if remote.is_join {
             self.refuse_clones(remote)?;
@@ -45,7 +45,7 @@ impl Pool {
         self.settle(now);
         match State::decode(&remote.user_state) {
             Ok(state) => self.take_over(now, state),
-            // Members of memberlist alone have none.
+            // Plain memberlist nodes have none.
             Err(_) if remote.user_state.is_empty() => {}
             Err(_) => self.counters.refused += 1,
         }
@@ -53,8 +53,8 @@ impl Pool {
         Ok(())
     }
 
-    /// Takes over the answer to this member's wish to join, and tells everyone that it has come. Some may still know that
-    /// it left.
+    /// Merges the response to this member's join request and announces the join. Some members may still list it as
+    /// left.
     pub fn join(&mut self, now: Duration, answer: &Exchange) -> Result<(), Refused> {
         self.merge(now, answer)?;
         if self.departure.is_none() {
@@ -70,7 +70,7 @@ impl Pool {
     }
 
     fn take_over(&mut self, now: Duration, state: State) {
-        // These are the times of what happens next.
+        // These are the clocks' next times.
         let times = [state.time, state.event_time, state.query_time].map(|time| time.saturating_sub(1));
         let clocks = [&mut self.clock, &mut self.event_clock, &mut self.query_clock];
         if !clocks.into_iter().zip(times).all(|(clock, time)| clock.witness(time)) {
@@ -88,7 +88,7 @@ impl Pool {
         }
     }
 
-    /// The others hear the same in their own exchanges, so nothing of this is passed on.
+    /// The others hear the same in their own exchanges, so none of this is passed on.
     fn take_over_intents(&mut self, now: Duration, state: &State) {
         let left: BTreeSet<_> = state.left.iter().collect();
         for (node, time) in &state.changes {
@@ -96,15 +96,15 @@ impl Pool {
                 self.hear_intent(now, node, *time, Intent::Join);
                 self.end_stale_leave(now, node);
             } else if *node == self.name || self.member(node).is_some_and(Member::is_gone) {
-                // The time is that of its last intent, and it left after that. This is a guess, so it must not count against a
-                // member that is back: its new intent may have the same time.
+                // The time is that of its last intent, and it left after that. This is a guess, so it must not count
+                // against a member that is back: its new intent may have the same time.
                 let time: LamportTime = time.saturating_add(1);
                 self.hear_intent(now, node, time, Intent::Leave { prune: false });
             }
         }
     }
 
-    /// A member that meant to leave long ago and is still there was restarted, and its new intent has lost against the old one.
+    /// A member that meant to leave long ago and is still alive was restarted, and its new intent lost to the old one.
     fn end_stale_leave(&mut self, now: Duration, node: &Name) {
         if *node != self.name && self.member(node).is_some_and(|member| now > member.since + LEAVING_MAX) {
             self.change_status(now, node, Status::Leaving, Status::Alive);

@@ -1,11 +1,11 @@
-//! Whom a query concerns.
+//! Which members a query targets.
 
 use regex::{Regex, RegexBuilder};
 
 use crate::wire::serf::{Filter, Tags};
 
-/// The most bytes of a compiled expression. Those of people take some kilobytes, and a few characters can stand for
-/// megabytes. The time to match one is linear in the length of a tag.
+/// The maximum number of bytes of a compiled expression. Hand-written ones take a few kilobytes, but a few characters
+/// can expand to megabytes. The time to match one is linear in the length of a tag.
 const EXPRESSION_BYTES_MAX: usize = 256 << 10;
 
 /// Whether a member with this name and these tags matches all filters.

@@ -1,4 +1,4 @@
-//! Who has said to join or leave before we knew them. Such news may overtake that of the member itself.
+//! Join and leave intents of members we don't know yet. An intent may overtake the member's alive message.
 
 use std::collections::BTreeMap;
 use std::time::Duration;
@@ -6,10 +6,10 @@ use std::time::Duration;
 use crate::wire::message::Name;
 use crate::wire::serf::LamportTime;
 
-/// An intent is kept for so long. If it were forgotten while it still spreads, it would be news again.
+/// An intent is kept this long. If it were forgotten while it still spreads, it would be news again.
 const KEPT_FOR: Duration = Duration::from_mins(5);
 
-/// The most members with such an intent. Beyond it, the oldest one is forgotten.
+/// The maximum number of members with such an intent. Beyond it, the oldest one is forgotten.
 const INTENTS_MAX: usize = 1_024;
 
 /// What a member means to do.
@@ -40,7 +40,7 @@ impl Intents {
         true
     }
 
-    /// The intent of somebody who is now known.
+    /// The intent of a member that is now known.
     pub(super) fn take(&mut self, node: &str) -> Option<(LamportTime, Intent)> {
         self.0.remove(node).map(|(time, intent, _)| (time, intent))
     }

@@ -1,10 +1,10 @@
-//! Lamport clocks. They order what happens in a pool without anybody's wall clock: each message has a time that is later
-//! than all that its sender had seen.
+//! Lamport clocks. They order what happens in a pool without anybody's wall clock: each message has a time that is
+//! later than all that its sender had seen.
 
 use crate::wire::serf::LamportTime;
 
-/// A time may be ahead of ours by this much, which is an event in every second for more than a century. Otherwise a
-/// single lie with the highest time would stop the clocks of the whole pool for ever.
+/// A time may be ahead of ours by this much, which is an event every second for more than a century. Otherwise a single
+/// bogus message with the highest time would stop the clocks of the whole pool forever.
 const AHEAD_MAX: LamportTime = 1 << 32;
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -13,18 +13,18 @@ pub(super) struct Clock {
 }
 
 impl Clock {
-    /// Continues from the next time of an earlier life; 0 if there was none.
+    /// Continues from the next time of a previous run; 0 if there was none.
     pub(super) fn new(next: LamportTime) -> Self {
         // Members that have never been heard of count as seen at 0.
         Self { next: next.max(1) }
     }
 
-    /// The time of what happens next.
+    /// The next Lamport time.
     pub(super) fn next(self) -> LamportTime {
         self.next
     }
 
-    /// Somebody has reached this time, so whatever happens next is later. Returns whether that can be true.
+    /// Advances the clock past an observed time. Returns whether that time is plausible.
     pub(super) fn witness(&mut self, time: LamportTime) -> bool {
         let is_plausible = time <= self.next.saturating_add(AHEAD_MAX);
         if is_plausible {

@@ -1,7 +1,7 @@
-//! Leaving the pool, and having a dead member leave.
+//! Leaving the pool, and forcing a dead member to leave.
 //!
-//! A member that leaves first says that it means to, then memberlist's goodbye. Without the first, members of serf would
-//! take the second for a death. Then it stays for a moment, because some may still ask for it.
+//! A leaving member broadcasts its intent, then memberlist's goodbye. Without the intent, serf members would treat the
+//! goodbye as a failure. It then lingers briefly, because some may still probe it.
 
 use std::time::Duration;
 
@@ -15,7 +15,7 @@ use crate::wire::serf::{Message, Status};
 /// How long a member answers pings after its goodbye. Serf waits as long.
 const LINGERS_FOR: Duration = Duration::from_secs(1);
 
-/// How far this member has come with leaving.
+/// This member's progress in leaving.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(super) enum Departure {
     /// It tells the others that it means to leave.
@@ -77,8 +77,8 @@ impl Pool {
         if let Some(Departure::Lingering(until)) = self.departure { Some(until) } else { None }
     }
 
-    /// Tells everyone that a member will not come back. With `prune`, all forget it immediately. One that is alive
-    /// contradicts; one that has died unnoticed will count as one that left.
+    /// Announces that a member will not come back. With `prune`, all forget it immediately. A live member refutes this;
+    /// one that has died unnoticed will count as having left.
     pub fn force_leave(&mut self, now: Duration, node: &str, prune: bool) -> Result<(), UnknownMember> {
         if !self.members.contains_key(node) {
             return Err(UnknownMember);

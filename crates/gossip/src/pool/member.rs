@@ -16,9 +16,9 @@ use crate::wire::serf::{LamportTime, NamedMember, Status, Tags, decode_tags};
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct Member {
     pub(super) profile: Arc<Profile>,
-    /// What has become of it.
+    /// Its status.
     pub status: Status,
-    /// Since when, in the time that the pool is given.
+    /// When it got that status, in the pool's time.
     pub since: Duration,
 }
 
@@ -28,14 +28,14 @@ impl Member {
         &self.profile.node
     }
 
-    /// Where it is.
+    /// Its address.
     pub fn address(&self) -> SocketAddr {
         self.profile.address
     }
 
     /// Its tags. They are decoded at each call, because in a large pool they would take most of the memory.
     pub fn tags(&self) -> Tags {
-        // Nobody may join whose tags can't be read.
+        // A node with unreadable tags can't join.
         decode_tags(&self.profile.meta).unwrap_or_default()
     }
 
@@ -71,11 +71,11 @@ impl Member {
 /// All that is known about a member.
 pub(super) struct Entry {
     pub(super) member: Member,
-    /// The time of the last news that it means to join or leave.
+    /// The time of its last join or leave intent.
     pub(super) heard: LamportTime,
     /// Whether to forget it as soon as it is gone.
     pub(super) is_pruned: bool,
-    /// Its place, once it has answered a ping.
+    /// Its coordinate, once it has answered a ping.
     pub(super) coordinate: Option<Coordinate>,
     pub(super) latencies: Latencies,
 }

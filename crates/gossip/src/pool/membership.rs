@@ -1,7 +1,7 @@
 //! Members that come and go.
 //!
-//! Members say what they mean to do, with a Lamport time: the last word counts. So a member that vanishes after it said
-//! that it would leave has left, and one that vanishes without a word has failed.
+//! Members announce their intents, with a Lamport time: the latest wins. So a member that vanishes after it said that
+//! it would leave has left, and one that vanishes without a word has failed.
 
 use std::sync::Arc;
 use std::time::Duration;
@@ -16,11 +16,11 @@ use crate::swim::{Class, Profile};
 use crate::wire::message::Name;
 use crate::wire::serf::{LamportTime, Message, Status};
 
-/// A member that comes back so soon was not restarted, but hard to reach.
+/// A member that comes back this soon was not restarted, but hard to reach.
 const FLAPS_WITHIN: Duration = Duration::from_mins(1);
 
 impl Pool {
-    /// A member is there.
+    /// A member has joined.
     pub(super) fn hear_joined(&mut self, now: Duration, profile: Arc<Profile>) {
         self.counters.joined += 1;
         let name = profile.node.clone();
@@ -46,7 +46,7 @@ impl Pool {
         self.report(Report::Joined(member));
     }
 
-    /// A member describes itself differently.
+    /// A member's profile has changed.
     pub(super) fn hear_changed(&mut self, profile: Arc<Profile>) {
         let Some(entry) = self.members.get_mut(&profile.node) else { return };
         entry.member.profile = profile;
@@ -89,7 +89,7 @@ impl Pool {
         }
     }
 
-    /// Somebody means to join or leave. Returns whether that is news.
+    /// Handles a join or leave intent. Returns whether it is new.
     pub(super) fn hear_intent(&mut self, now: Duration, node: &Name, time: LamportTime, intent: Intent) -> bool {
         if !self.clock.witness(time) {
             self.counters.refused += 1;
@@ -125,7 +125,7 @@ impl Pool {
         }
     }
 
-    /// Changes the status of a member that has a certain one.
+    /// Changes a member's status if it is currently `from`.
     pub(super) fn change_status(&mut self, now: Duration, node: &Name, from: Status, to: Status) {
         let Some(entry) = self.members.get_mut(node).filter(|entry| entry.member.status == from) else { return };
         entry.set_status(to, now);
@@ -133,7 +133,7 @@ impl Pool {
         self.report(Report::Changed(member));
     }
 
-    /// An intent has arrived as a message. If it is news, others should hear it, too.
+    /// An intent has arrived as a message. If it is news, it is rebroadcast.
     pub(super) fn pass_on_intent(
         &mut self,
         now: Duration,
@@ -146,12 +146,12 @@ impl Pool {
         }
     }
 
-    /// Somebody believes that this member leaves.
+    /// Refutes a claim that this member is leaving.
     fn contradict(&mut self, now: Duration) {
         self.announce(now, |time, node| Message::Join { time, node });
     }
 
-    /// Tells everyone what this member means to do, with a time that is later than all others.
+    /// Broadcasts this member's intent, with a time that is later than all others.
     pub(super) fn announce(&mut self, now: Duration, intent: impl FnOnce(LamportTime, Name) -> Message) {
         let time = self.clock.next();
         self.clock.witness(time);

@@ -1,4 +1,4 @@
-//! Queries as those who ask and those who answer know them.
+//! Queries, as senders and responders see them.
 
 use std::net::SocketAddr;
 use std::time::Duration;
@@ -8,10 +8,10 @@ use bytes::Bytes;
 use crate::wire::message::Name;
 use crate::wire::serf::{Filter, LamportTime, NamedMember, Status};
 
-/// The longest time for answers.
+/// The longest query time-out.
 pub const QUERY_TIMEOUT_MAX: Duration = Duration::from_hours(1);
 
-/// The number of a query of this member.
+/// The id of one of this member's queries.
 pub type QueryId = u32;
 
 /// A question to all members, or some.
@@ -19,15 +19,15 @@ pub type QueryId = u32;
 pub struct Ask {
     /// Its name.
     pub name: String,
-    /// What those who answer get.
+    /// The query's payload.
     pub payload: Bytes,
     /// Who is asked: members that match all of these.
     pub filters: Vec<Filter>,
-    /// Whether each member that is asked confirms it immediately.
+    /// Whether each targeted member acknowledges it immediately.
     pub wants_ack: bool,
-    /// How many other members take each answer to this one, in addition to the direct way.
+    /// How many other members relay each answer, in addition to the direct reply.
     pub relay_factor: u8,
-    /// How long answers count; `None` for a time that fits the size of the pool. At most [`QUERY_TIMEOUT_MAX`].
+    /// How long answers are accepted; `None` for a time that fits the size of the pool. At most [`QUERY_TIMEOUT_MAX`].
     pub timeout: Option<Duration>,
 }
 
@@ -36,11 +36,11 @@ pub struct Ask {
 pub struct Asked {
     /// The name of the query.
     pub name: String,
-    /// What comes with it.
+    /// The query's payload.
     pub payload: Bytes,
     /// Who asks. Older releases do not say.
     pub from: Name,
-    /// Until when an answer counts.
+    /// The deadline for answering.
     pub until: Duration,
     pub(super) time: LamportTime,
     pub(super) id: u32,
@@ -48,7 +48,7 @@ pub struct Asked {
     pub(super) relay_factor: u8,
 }
 
-/// Who wants to know.
+/// What a query is for.
 pub(super) enum Purpose {
     Owner,
     /// Who has this member's name?
@@ -64,8 +64,8 @@ pub(super) struct Votes {
 
 impl Votes {
     pub(super) fn count(&mut self, payload: &[u8]) {
-        // Whoever knows of nobody, or only of somebody who is gone, has no opinion: this member may have come back with a
-        // new address.
+        // A responder that knows no such member, or only one that is gone, abstains: this member may have come back
+        // with a new address.
         let Ok(Some(member)) = NamedMember::decode(payload) else { return };
         match member.status {
             Some(Status::Alive | Status::Leaving) if member.address == self.address => self.for_me += 1,

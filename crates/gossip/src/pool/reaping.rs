@@ -1,7 +1,7 @@
 //! Reconnecting to members that have failed, and forgetting those that have been gone for long.
 //!
-//! After a partition, neither side would begin to talk to the other. So each member tries one that has failed from time to
-//! time.
+//! After a partition, neither side would begin to talk to the other. So each member tries one that has failed from time
+//! to time.
 
 use std::time::Duration;
 
@@ -13,11 +13,11 @@ use super::member::Member;
 use crate::swim::Effect;
 use crate::wire::serf::Status;
 
-/// How often that happens. Serf tries failed members as often.
+/// The reaping interval. Serf retries failed members at the same rate.
 const EVERY: Duration = Duration::from_secs(30);
 
 impl Pool {
-    /// Makes sure that it happens, now that there is somebody who is gone.
+    /// Schedules reaping, now that a member is gone.
     pub(super) fn plan_reaping(&mut self, now: Duration) {
         self.next_reaping.get_or_insert(now + EVERY);
     }

@@ -1,11 +1,11 @@
-//! What happened lately, by its Lamport time, so that nothing is handled twice, whoever tells it how often.
+//! Recent items by Lamport time, so that duplicates are never handled twice.
 
 use std::collections::BTreeMap;
 
 use crate::wire::serf::LamportTime;
 
-/// Up to this many are remembered. Whoever hears of more before an old one is too late for that one. Serf remembers as many, and
-/// each exchange of all states has all of the events: at most 4.5 MB.
+/// Up to this many are remembered. An item that arrives after more than this many newer ones is dropped. Serf remembers
+/// as many, and each full state exchange has all of the events: at most 4.5 MB.
 const ITEMS_MAX: usize = 512;
 
 pub(super) struct Recent<T> {

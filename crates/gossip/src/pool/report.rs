@@ -14,7 +14,7 @@ use crate::wire::serf::{Event, LamportTime, Question};
 /// Something that the owner of a pool wants to know, or has to do.
 #[derive(Debug, PartialEq, Eq)]
 pub enum Report {
-    /// A member has come, or has come back.
+    /// A member has joined or rejoined.
     Joined(Member),
     /// A member has a new address, tags or status.
     Changed(Member),
@@ -33,17 +33,17 @@ pub enum Report {
         /// Where the other one is.
         other: SocketAddr,
     },
-    /// Others say that this member's name belongs to somebody else. They ignore this member.
+    /// Others say that this member's name belongs to another member. They ignore this member.
     NameLost,
 
     /// A member has answered a ping after this time.
     RoundTrip(Duration),
 
-    /// Somebody, maybe this member, has fired an event.
+    /// A member, possibly this one, has fired an event.
     Event(LamportTime, Event),
-    /// A member's user asks something. Answer with [`Pool::answer`](super::Pool::answer), or not at all.
+    /// A user query has arrived. Answer with [`Pool::answer`](super::Pool::answer), or not at all.
     Asked(Asked),
-    /// A member asks about the keys, or has them changed. Answer with a [`KeyAnswer`](crate::wire::serf::KeyAnswer).
+    /// A member asks to list or change the keys. Answer with a [`KeyAnswer`](crate::wire::serf::KeyAnswer).
     KeysAsked {
         /// What it wants.
         question: Question,
@@ -53,14 +53,14 @@ pub enum Report {
         asked: Asked,
     },
 
-    /// A member has received a query of this one.
+    /// A member has received a query from this member.
     Acknowledged {
         /// The query.
         query: QueryId,
         /// The member.
         from: Name,
     },
-    /// A member has answered a query of this one.
+    /// A member has answered a query from this member.
     Answered {
         /// The query.
         query: QueryId,
@@ -69,7 +69,7 @@ pub enum Report {
         /// Its answer.
         payload: Bytes,
     },
-    /// The time for answers to a query is over.
+    /// A query has timed out.
     QueryEnded(QueryId),
 
     /// Join the pool through this address, where a member was before this one was restarted.

@@ -1,5 +1,5 @@
-//! What a member remembers when it is restarted: where the others were, so that it finds them again without being told,
-//! and how far the clocks had come, so that it hears what it has missed, and nothing twice.
+//! What a member persists across restarts: the others' addresses, so that it can rejoin on its own, and the Lamport
+//! clocks, so that it receives what it missed, and nothing twice.
 //!
 //! ```text
 //! Quorate gossip 1
@@ -18,8 +18,8 @@ use super::report::Report;
 use crate::swim::Random;
 use crate::wire::serf::{LamportTime, Status};
 
-/// Up to this many members are remembered: those that have been there longest, as they will probably stay. One of them must be
-/// there after the restart.
+/// Up to this many members are remembered: those that have been in the pool longest, as they will probably stay. One of
+/// them must be alive after the restart.
 pub const SAVED_MEMBERS_MAX: usize = 256;
 
 /// The first line. The number is the version of the format.
@@ -28,7 +28,8 @@ const HEAD: &str = "Quorate gossip 1";
 /// What a member remembers when it is restarted.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub struct SavedState {
-    /// The next Lamport times of members, events and queries. That of events is 0 if the member has never been in a pool.
+    /// The next Lamport times of members, events and queries. That of events is 0 if the member has never been in a
+    /// pool.
     pub times: [LamportTime; 3],
     /// Where other members were.
     pub members: Vec<SocketAddr>,
@@ -124,7 +125,7 @@ impl Pool {
         let mut there: Vec<_> = others.filter(|member| is_there(member.status)).collect();
         there.sort_by_key(|member| member.since);
         let members = there.iter().take(SAVED_MEMBERS_MAX).map(|member| member.address());
-        // As long as nobody was found, the old ones are still the best.
+        // Until a member is found, the old addresses are still the best.
         let sought = self.search.addresses.iter().copied().filter(|_| there.is_empty());
         SavedState { times, members: members.chain(sought).collect() }
     }

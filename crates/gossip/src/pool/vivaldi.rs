@@ -1,11 +1,11 @@
 //! Learning this member's [`Coordinate`] from the round-trip times of its pings.
 //!
-//! Each time pulls it towards the other member, or pushes it away, until distances match times. Serf does the same with
-//! the same numbers, so the coordinates of both can be compared. The sources are:
+//! Each sample pulls it towards the other member, or pushes it away, until distances match times. Serf does the same
+//! with the same numbers, so the coordinates of both can be compared. The sources are:
 //!
 //! - the algorithm: Dabek et al., "Vivaldi: A decentralized network coordinate system", SIGCOMM 2004;
-//! - the median of the last times of each member, and gravity: Ledlie et al., "Network coordinates in the wild", NSDI
-//!   2007;
+//! - the median of the latest samples of each member, and gravity: Ledlie et al., "Network coordinates in the wild",
+//!   NSDI 2007;
 //! - the adjustment: Lee et al., "On suitability of Euclidean embedding for host-based network coordinate systems",
 //!   IEEE/ACM Transactions on Networking 18(1), 2010.
 
@@ -16,11 +16,11 @@ use quorate_base::coordinate::{DIMENSIONS, ERROR_MAX, HEIGHT_MIN};
 
 use crate::swim::Random;
 
-/// How much one time may change the uncertainty, and the position.
+/// How much one sample may change the uncertainty, and the position.
 const ERROR_GAIN: f64 = 0.25;
 const POSITION_GAIN: f64 = 0.25;
 
-/// The adjustment is the mean of so many times.
+/// The adjustment is the mean of this many samples.
 const ADJUSTMENTS: usize = 20;
 
 /// Gravity keeps all coordinates together from drifting away. At this distance from the origin, in seconds, it is 1.
@@ -29,8 +29,8 @@ const GRAVITY_RADIUS: f64 = 150.0;
 /// Times and distances below this, in seconds, count as none.
 const TINY: f64 = 1.0e-6;
 
-/// No round trip takes longer than this, in seconds, so no coordinate has larger numbers. What claims to be further away
-/// would throw this member out of the space.
+/// No round trip takes longer than this, in seconds, so no coordinate has larger numbers. A peer that claims to be
+/// further away would throw this member out of the space.
 const SECONDS_MAX: f64 = 10.0;
 
 /// The last round-trip times of a member, in seconds. Their median ignores a single slow answer.
@@ -53,7 +53,7 @@ impl Latencies {
     }
 }
 
-/// This member's place, and what it was learned from.
+/// This member's coordinate, and what it was learned from.
 pub(super) struct Vivaldi {
     here: Coordinate,
     adjustments: [f64; ADJUSTMENTS],
@@ -90,7 +90,7 @@ impl Vivaldi {
         true
     }
 
-    /// Moves until the distance to the other member is closer to the time. Whoever is less certain moves more.
+    /// Moves until the distance to the other member is closer to the time. The less certain member moves more.
     fn approach(&mut self, other: &Coordinate, seconds: f64, random: &mut Random) {
         let distance = self.here.distance_to(other).as_secs_f64();
         let weight = self.here.error / (self.here.error + other.error).max(TINY);
@@ -136,7 +136,7 @@ fn magnitude(vector: &[f64; DIMENSIONS]) -> f64 {
 
 fn is_possible(coordinate: &Coordinate) -> bool {
     let Coordinate { position, error, adjustment, height } = coordinate;
-    // Comparisons with what is no number are false.
+    // Comparisons with NaN are false.
     position.iter().chain([adjustment, error, height]).all(|number| number.abs() <= SECONDS_MAX)
         && *error >= 0.0
         && *height >= 0.0

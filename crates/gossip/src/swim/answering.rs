@@ -27,7 +27,7 @@ impl Swim {
         ping.node.is_empty() || ping.node == self.me.node
     }
 
-    /// What somebody should know who takes part, but is not alive for us: then it can contradict.
+    /// The claim to send to an active member that we don't consider alive, so that it can refute it.
     fn claim_about(&self, node: &str) -> Option<Message> {
         let entry = self.table.get(self.table.find(node)?);
         let (node, from) = (entry.profile.node.clone(), self.me.node.clone());

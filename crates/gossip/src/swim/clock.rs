@@ -1,12 +1,12 @@
 //! The member's own time, which stands still while its host does.
 //!
-//! A process that was stopped, or got no processor, for some seconds finds all its deadlines passed. It would declare
-//! members dead whose answers wait in its own socket. So a deadline that was missed by far means that *we* were away:
-//! that time does not count, and there is a pause to read what has arrived before anything else is due.
+//! A process that was stopped, or starved of CPU, for some seconds finds all its deadlines passed. It would declare
+//! members dead whose answers wait in its own socket. So a deadline that was missed by a wide margin means that *we*
+//! were away: that time does not count, and there is a pause to read what has arrived before anything else is due.
 
 use std::time::Duration;
 
-/// Being called this late is not the load of a busy host, but an absence.
+/// A call this late indicates a process pause, not just a busy host.
 const ABSENCE_MIN: Duration = Duration::from_millis(250);
 /// After an absence, the time to read what arrived meanwhile.
 const CATCH_UP: Duration = Duration::from_millis(250);
@@ -22,7 +22,7 @@ impl Clock {
         Self { now: outside, absent: Duration::ZERO }
     }
 
-    /// The own time.
+    /// The member's own time.
     pub(super) fn now(&self) -> Duration {
         self.now
     }
@@ -32,12 +32,12 @@ impl Clock {
         self.absent
     }
 
-    /// The time outside at which the own time will be `at`.
+    /// The external time at which this clock will read `at`.
     pub(super) fn outside(&self, at: Duration) -> Duration {
         at.saturating_add(self.absent)
     }
 
-    /// Moves on to the time outside. `due` is the next deadline, in own time. Returns how long we were away: usually
+    /// Advances to the external time. `due` is the next deadline, on this clock. Returns how long we were away: usually
     /// zero.
     pub(super) fn advance(&mut self, outside: Duration, due: Option<Duration>) -> Duration {
         let late = due.map_or(Duration::ZERO, |due| outside.saturating_sub(self.outside(due)));

@@ -1,8 +1,8 @@
 //! The settings of a pool.
 //!
 //! The first six are those of Consul's `gossip_lan`, with its names and defaults; then come memberlist's. All members
-//! should have the same ones: a member that suspects others sooner than they expect calls them dead before they can
-//! object.
+//! should have the same ones: a member that suspects others sooner than they expect declares them dead before they can
+//! refute it.
 
 use std::fmt::Debug;
 use std::time::Duration;
@@ -16,44 +16,44 @@ pub(super) const NAME_BYTES_MAX: usize = 255;
 /// How a member watches the others and spreads news.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct Config {
-    /// The shortest time between two rounds of telling others the news. The first round after a quiet time comes at
-    /// once. 10 ms to 10 s; 200 ms is typical. Longer: fewer packets, slower news, and suspects get more time.
+    /// The shortest time between two gossip rounds. The first round after a quiet period starts immediately. 10 ms to
+    /// 10 s; 200 ms is typical. Longer: fewer packets, slower news, and suspects get more time.
     pub gossip_interval: Duration,
     /// How many members hear of the news in each round. 1 to 32; typically 3.
     pub gossip_nodes: u32,
-    /// How often a member asks a random other one whether it is there. In between it asks a neighbour, so each member
-    /// is asked about twice in this time. 100 ms to 60 s; 1 s is typical. Shorter: deaths are noticed sooner, with more
-    /// packets.
+    /// How often a member probes a random peer. In between it probes a neighbour, so each member is probed about twice
+    /// in this time. 100 ms to 60 s; 1 s is typical. Shorter: deaths are noticed sooner, with more packets.
     pub probe_interval: Duration,
-    /// How long to wait for an answer before asking through others. Above the round-trip time of 99 in 100 packets, and
-    /// below [`probe_interval`](Self::probe_interval), because the others need the rest; 500 ms is typical.
+    /// How long to wait for an answer before probing indirectly. Above the 99th percentile round-trip time, and below
+    /// [`probe_interval`](Self::probe_interval), because the others need the rest; 500 ms is typical.
     pub probe_timeout: Duration,
-    /// How many probe intervals a suspect has at least to contradict. 3 to 100; typically 4. Lower: members that pause
-    /// are called dead. Higher: deaths are known later. Two less is the number of members that must agree.
+    /// The minimum suspicion time-out, in probe intervals. 3 to 100; typically 4. Lower: members that pause are
+    /// declared dead. Higher: deaths are detected later. This minus two is the number of confirmations needed.
     pub suspicion_mult: u32,
-    /// How often each member passes on a piece of news, times the number of digits of the pool's size. 1 to 16;
+    /// How many times each member retransmits a rumour, multiplied by the number of digits of the pool's size. 1 to 16;
     /// typically 4. Lower: some members miss it. Higher: more packets.
     pub retransmit_mult: u32,
 
     /// How many others are asked to reach a member that does not answer. 0 to 16; typically 3.
     pub indirect_checks: u32,
-    /// If nobody agrees, a suspect has this many times as long. 1 to 100; typically 6.
+    /// Without confirmations, a suspect has this many times as long. 1 to 100; typically 6.
     pub suspicion_max_timeout_mult: u32,
-    /// How often a member exchanges all states with a random other one, in a pool of up to 64 members. In larger pools
+    /// How often a member exchanges full state with a random other one, in a pool of up to 64 members. In larger pools
     /// it is less often, so that the load stays the same. 1 s to 1 h; 30 s is typical.
     pub push_pull_interval: Duration,
-    /// Whether to do without a ping over a stream for members that do not answer datagrams. Then a network that loses
+    /// Whether to skip the ping over a stream for members that do not answer datagrams. Then a network that loses
     /// datagrams gives false suspicions.
     pub disable_tcp_pings: bool,
-    /// How many times longer a member in trouble takes for its probes, at most. 1 to 64; typically 8.
+    /// The maximum factor by which an unhealthy member slows its probes. 1 to 64; typically 8.
     pub awareness_max_multiplier: u32,
-    /// How long the dead still hear the news, in case that they are not dead. 0 s to 1 h; 30 s is typical.
+    /// How long the dead still hear the news, in case they are not dead. 0 s to 1 h; 30 s is typical.
     pub gossip_to_the_dead_time: Duration,
-    /// How long a member must have been dead before somebody else with its name may have a different address. At once if
-    /// it left. 0 s for never, up to 24 h; 30 s in Consul.
+    /// How long a member must have been dead before its name can be reclaimed from a different address. There is no
+    /// wait if it left. 0 s for never, up to 24 h; 30 s in Consul.
     pub dead_node_reclaim_time: Duration,
-    /// The most bytes of a datagram, without the pool's label. 900 to 65,507; 1,400 fits into every Ethernet. With fewer,
-    /// there would be no room for the longest description of a member, so nobody would hear of it.
+    /// The maximum number of bytes of a datagram, without the pool's label. 900 to 65,507; 1,400 fits into every
+    /// Ethernet. With fewer, there would be no room for the longest description of a member, so nobody would hear of
+    /// it.
     pub udp_buffer_size: usize,
 }
 

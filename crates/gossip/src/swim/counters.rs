@@ -3,7 +3,7 @@
 /// What happened so far.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
 pub struct Counters {
-    /// Messages that were ignored because they can't be true, or are about somebody who may not be a member.
+    /// Messages that were ignored because they can't be true, or are about a node that is not admitted.
     pub refused: u64,
     /// Members that were ignored because there are [`MEMBERS_MAX`](super::MEMBERS_MAX).
     pub table_full: u64,
@@ -11,23 +11,24 @@ pub struct Counters {
     pub misdirected: u64,
     /// Members that did not answer in any way.
     pub probes_failed: u64,
-    /// Probes that were left out because too many were under way.
+    /// Probes that were skipped because too many were in progress.
     pub probes_dropped: u64,
     /// Probes at a slower pace, because this member has problems.
     pub degraded_probes: u64,
-    /// Members that did not answer a datagram in time, but over a stream. Many of them mean that datagrams get lost.
+    /// Members that did not answer a datagram in time, but did answer over a stream. Many of them mean that datagrams
+    /// get lost.
     pub reached_by_stream: u64,
-    /// Pings for others that were left out because too many were under way.
+    /// Pings for others that were skipped because too many were in progress.
     pub relays_dropped: u64,
-    /// News of members that describe themselves.
+    /// Alive messages received.
     pub heard_alive: u64,
     /// News that a member is dead or has left.
     pub heard_dead: u64,
     /// Members that became suspects.
     pub suspected: u64,
-    /// Suspects that were declared dead although few agreed.
+    /// Suspects that were declared dead with too few confirmations.
     pub degraded_timeouts: u64,
-    /// How often this member contradicted others.
+    /// How often this member refuted a claim.
     pub refuted: u64,
     /// Rumours that were dropped because the queue was full.
     pub rumours_dropped: u64,

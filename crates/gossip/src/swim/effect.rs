@@ -31,22 +31,22 @@ pub enum Effect<Report = Event> {
     PingByStream {
         /// The receiver.
         to: SocketAddr,
-        /// The member that is meant.
+        /// The target member.
         node: Name,
-        /// The number of the ping.
+        /// The sequence number of the ping.
         sequence: u32,
-        /// How long it may take, with connecting.
+        /// How long it may take, including connecting.
         timeout: Duration,
     },
-    /// Exchange all states with a member: send [`Swim::exchange`](super::Swim) over a stream, and give the answer to
+    /// Exchange full state with a member: send [`Swim::exchange`](super::Swim) over a stream, and give the answer to
     /// [`Swim::merge`](super::Swim).
     Exchange {
-        /// Where it is.
+        /// Its address.
         with: SocketAddr,
         /// Its name.
         node: Name,
     },
-    /// Tell the layer above.
+    /// Report to the layer above.
     Report(Report),
 }
 
@@ -66,9 +66,9 @@ impl<Report> Effect<Report> {
 /// Something that the layer above wants to know.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub enum Event {
-    /// A member has come, or has come back.
+    /// A member has joined or rejoined.
     Joined(Member),
-    /// A member describes itself differently.
+    /// A member's profile has changed.
     Changed(Member),
     /// A member has died.
     Failed(Member),
@@ -99,6 +99,6 @@ pub enum Event {
         /// The message.
         message: Bytes,
     },
-    /// The others know that this member leaves.
+    /// The others know that this member is leaving.
     Departed,
 }

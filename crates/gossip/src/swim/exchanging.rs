@@ -1,4 +1,4 @@
-//! The exchange of all states with one member: when joining, and from time to time, in case that some news was missed.
+//! The full state exchange with one member: when joining, and from time to time, in case some news was missed.
 
 use std::net::SocketAddr;
 use std::sync::Arc;
@@ -15,13 +15,13 @@ use crate::wire::message::{Claim, Condition, Exchange, Name, NodeState};
 /// less frequent in proportion.
 const MEMBERS_AT_FULL_RATE: usize = 64;
 
-/// Why a remote pool can't become one with ours.
+/// Why a remote pool can't merge with ours.
 #[derive(Clone, Debug, PartialEq, Eq, thiserror::Error)]
 #[error("member {node:?} at {address} is not accepted: {reason}")]
 pub struct Refused {
     /// The member that is not accepted.
     pub node: Name,
-    /// Where it is.
+    /// Its address.
     pub address: SocketAddr,
     /// Why, as a sentence.
     pub reason: String,
@@ -45,7 +45,7 @@ impl Swim {
                 news.push(state);
             }
         }
-        // A member that was alone has learned from the others all there is, so nobody else needs to hear it.
+        // A member that was alone has learned everything from the others, so nobody else needs to hear it.
         let audience = if self.is_alone() { Audience::Nobody } else { Audience::Everyone };
         if self.is_alone() {
             self.table.reserve(news.len());
@@ -68,7 +68,7 @@ impl Swim {
             Condition::Left => self.hear_dead(&claim(node.node.clone())),
             Condition::Suspect => self.hear_suspect(&claim(self.me.node.clone())),
             Condition::Dead => {
-                // That may be over, so the member gets the time to contradict.
+                // That may be outdated, so the member gets time to refute it.
                 self.hear_suspect(&claim(self.me.node.clone()));
                 let known = self.table.find(&node.node).map(|place| self.table.get(place).incarnation);
                 if known.is_some_and(|known| node.incarnation >= known) {
@@ -78,7 +78,7 @@ impl Swim {
         }
     }
 
-    /// Whether a state is news. It is refused if it is about somebody who may not be a member.
+    /// Whether a state is news. It is refused if it is about a node that is not admitted.
     fn check_state(&self, state: &NodeState, is_join: bool) -> Result<bool, Refused> {
         let NodeState { node: alive, condition } = state;
         let is_present = matches!(condition, Condition::Alive | Condition::Suspect);
@@ -90,7 +90,7 @@ impl Swim {
             return Ok(*condition != Condition::Alive || alive.incarnation > known.incarnation);
         }
         let refused = |reason| Refused { node: alive.node.clone(), address: alive.address, reason };
-        // Whoever joins can still be told. Later, it is a conflict.
+        // A joining node can still be refused. Later, it is a conflict.
         if let Some(known) = known.filter(|known| is_join && known.profile.address != alive.address)
             && !self.may_move(known, alive)
         {

@@ -1,11 +1,11 @@
-//! Members that are gone, by when they went. They are remembered, so that old news doesn't revive them, until the layer
-//! above or the lack of room ends that.
+//! Members that are gone, by departure time. They are remembered, so that old news doesn't revive them, until the layer
+//! above forgets them or space runs out.
 
 use std::collections::BTreeSet;
 
 use crate::wire::message::{Condition, Name};
 
-/// When somebody went, as a [`moment`](super::table::moment), and who.
+/// When a member departed, as a [`moment`](super::table::moment), and its name.
 type Grave = (u32, Name);
 
 /// Those that died and those that left.
@@ -16,12 +16,12 @@ pub(super) struct Graves {
 }
 
 impl Graves {
-    /// Somebody has gone.
+    /// Records a departure.
     pub(super) fn add(&mut self, condition: Condition, since: u32, node: &Name) {
         self.of(condition).insert((since, node.clone()));
     }
 
-    /// Somebody has come back, or is forgotten. Condition and time are those with which they went.
+    /// Removes a member that is back or forgotten. Condition and time are those of its departure.
     pub(super) fn remove(&mut self, condition: Condition, since: u32, node: &Name) {
         self.of(condition).remove(&(since, node.clone()));
     }
@@ -38,7 +38,7 @@ impl Graves {
         self.dead.iter().rev().take_while(move |grave| grave.0 >= since).map(|(_, node)| node)
     }
 
-    /// Whoever has been gone for the longest time.
+    /// The member that has been gone longest.
     pub(super) fn oldest(&self) -> Option<&Name> {
         let first = [self.dead.first(), self.left.first()].into_iter().flatten().min();
         first.map(|(_, node)| node)

@@ -1,7 +1,7 @@
-//! How well this member itself seems to do, after Lifeguard.
+//! This member's local health, as in Lifeguard.
 //!
-//! A member whose probes fail, or that has to contradict claims about itself, may be the one with the problem. The more
-//! of that happens, the more slowly it probes, and the more time it gives the others to answer.
+//! A member whose probes fail, or that has to refute claims about itself, may be the one with the problem. The more of
+//! that happens, the more slowly it probes, and the more time it gives the others to answer.
 
 use std::time::Duration;
 
@@ -29,7 +29,7 @@ impl Health {
         self.score = self.score.saturating_add(by).min(self.limit - 1);
     }
 
-    /// A time-out, as long as this member's health asks for.
+    /// Scales a time-out by this member's health score.
     pub(super) fn stretch(&self, timeout: Duration) -> Duration {
         timeout * (self.score + 1)
     }

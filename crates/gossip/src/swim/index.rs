@@ -11,19 +11,19 @@ const FREE: u32 = u32::MAX;
 /// Places are below this.
 pub(super) const PLACES_MAX: usize = PLACE as usize;
 
-/// Cells by hash. There are a power of two, or none, and at least a quarter is free.
+/// Cells by hash. Their number is a power of two, or zero, and at least a quarter is free.
 #[derive(Default)]
 pub(super) struct Index {
     cells: Vec<u32>,
 }
 
 impl Index {
-    /// The place with this hash that is the one.
+    /// The place with this hash that satisfies `is_it`.
     pub(super) fn find(&self, hash: u32, is_it: impl Fn(usize) -> bool) -> Option<usize> {
         self.cell(hash, is_it).map(|cell| place_of(self.cells[cell]))
     }
 
-    /// Makes room for `count` places. `hashes` are those of the places that are there.
+    /// Makes room for `count` places. `hashes` are those of the existing places.
     pub(super) fn reserve(&mut self, count: usize, hashes: impl Iterator<Item = u32>) {
         let needed = (count * 4).div_ceil(3).next_power_of_two();
         if needed <= self.cells.len() {
@@ -60,7 +60,7 @@ impl Index {
         self.cells[gap] = FREE;
     }
 
-    /// Exchanges the places of two that are there, given with their hashes.
+    /// Swaps the places of two existing entries, given with their hashes.
     pub(super) fn swap(&mut self, one: (u32, usize), other: (u32, usize)) {
         let cell_one = self.cell(one.0, |place| place == one.1);
         let cell_other = self.cell(other.0, |place| place == other.1);

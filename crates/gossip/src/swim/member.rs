@@ -12,7 +12,7 @@ use crate::wire::message::{Alive, Condition, Name, Versions};
 pub struct Profile {
     /// Its name.
     pub node: Name,
-    /// Where it is.
+    /// Its address.
     pub address: SocketAddr,
     /// What the layer above says about it: its tags.
     pub meta: Bytes,
@@ -48,7 +48,7 @@ impl Profile {
         self.versions[1] >= 3
     }
 
-    /// Whether it says so if it could not reach somebody for us.
+    /// Whether it sends a nack when an indirect ping fails.
     pub(super) fn sends_nacks(&self) -> bool {
         self.versions[1] >= 4
     }
@@ -64,7 +64,7 @@ impl Profile {
 pub struct Member {
     /// What it says about itself.
     pub profile: Arc<Profile>,
-    /// How often it has said so.
+    /// Its incarnation number.
     pub incarnation: u32,
     /// What this member thinks of it.
     pub condition: Condition,

@@ -1,8 +1,8 @@
 //! Each member's neighbours: those next to it when all stand in a ring, in the order of a hash of their names.
 //!
 //! Random probes leave gaps: in a large pool, one death in a hundred would go unnoticed for five seconds. So each
-//! member also asks its two neighbours in turns. As everyone has two, who do not depend on each other, a dead member is
-//! asked within two probe intervals. Tables that differ for a while, or members that do without this, do no harm: the
+//! member also probes its two neighbours in turn. As everyone has two, who do not depend on each other, a dead member
+//! is probed within two probe intervals. Tables that differ for a while, or members that don't do this, do no harm: the
 //! random probes remain.
 
 use super::table::{Entry, Table};
@@ -47,7 +47,7 @@ impl Neighbours {
         neighbour.as_ref().map(|neighbour| &neighbour.node)
     }
 
-    /// A member has come.
+    /// A member has joined.
     pub(super) fn joined(&mut self, node: &Name) {
         let position = position(node);
         let after = position.wrapping_sub(self.position);

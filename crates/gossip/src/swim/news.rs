@@ -13,23 +13,23 @@ use super::table::{Entry, moment};
 use super::{Presence, Swim, config};
 use crate::wire::message::{Alive, Claim, Condition, META_BYTES_MAX, Message, Name};
 
-/// News may be ahead of what we know by so many incarnations. A lie with the highest number would otherwise last for
-/// ever, as the member could not contradict it. Raising the number every second would take half a year.
+/// News may be ahead of what we know by this many incarnations. A bogus claim with the highest number would otherwise
+/// last forever, as the member could not refute it. Raising the number every second would take half a year.
 const INCARNATIONS_AHEAD_MAX: u32 = 1 << 24;
 
-/// If somebody still believes old claims about this member so long after it last described itself, it does so again.
+/// If old claims about this member still circulate this long after its last alive message, it sends another.
 const REPEAT_AFTER: Duration = Duration::from_secs(5);
 
 /// Who still has to hear some news.
 #[derive(Clone, Copy, PartialEq, Eq)]
 pub(super) enum Audience {
     Everyone,
-    /// The news comes from the only others there are.
+    /// The news comes from the only other members.
     Nobody,
 }
 
 impl Swim {
-    /// A member describes itself.
+    /// Handles an alive message.
     pub(super) fn hear_alive(&mut self, alive: &Alive, audience: Audience) {
         if *alive.node == *self.me.node {
             return self.hear_alive_about_me(alive);
@@ -114,19 +114,19 @@ impl Swim {
         profile
     }
 
-    /// Somebody has come, or has come back, and is in the table.
+    /// A member has joined or rejoined, and is in the table.
     fn welcome(&mut self, place: usize, alive: &Alive, audience: Audience) {
         let entry = self.table.get(place);
-        // The name from the table, as that one is shared.
+        // Use the table's copy of the name, which is shared.
         self.neighbours.joined(&entry.profile.node);
         self.report(Event::Joined(entry.member()));
-        // There may be news that nobody was there to hear.
+        // There may be queued news that had no recipients.
         self.plan_round();
         self.pass_on(&alive.node, Message::Alive(alive.clone()), audience);
     }
 
     /// If a member that died long ago is said to be alive, it may have come back and count from 1 again. Members of
-    /// memberlist forget the dead after this time, so they welcome it and don't tell it that it has to contradict us.
+    /// memberlist forget the dead after this time, so they welcome it and don't tell it that it has to refute us.
     fn remind(&mut self, place: usize) {
         let entry = self.table.get(place);
         let gone = moment(self.clock.now()).saturating_sub(entry.since);
@@ -137,7 +137,7 @@ impl Swim {
         }
     }
 
-    /// Whether somebody with a member's name may take its place at a different address.
+    /// Whether a node with a member's name may take its place at a different address.
     pub(super) fn may_move(&self, entry: &Entry, alive: &Alive) -> bool {
         let reclaim = self.config.dead_node_reclaim_time;
         let gone = moment(self.clock.now()).saturating_sub(entry.since);
@@ -150,14 +150,14 @@ impl Swim {
         }
     }
 
-    /// Somebody accuses a member of not answering.
+    /// Handles a suspect message.
     pub(super) fn hear_suspect(&mut self, claim: &Claim) {
         if *claim.node == *self.me.node {
             return self.hear_claim_about_me(claim.incarnation);
         }
         let Some(place) = self.find_accused(claim) else { return };
         let entry = self.table.get(place);
-        // The name from the table, as that one is shared.
+        // Use the table's copy of the name, which is shared.
         let node = entry.profile.node.clone();
         match entry.condition {
             Condition::Dead | Condition::Left => return,
@@ -177,7 +177,7 @@ impl Swim {
         self.pass_on(&node, Message::Suspect(claim.clone()), Audience::Everyone);
     }
 
-    /// Somebody says that a member is dead. The member itself says so when it leaves.
+    /// Handles a dead message. A member sends one about itself when it leaves.
     pub(super) fn hear_dead(&mut self, claim: &Claim) {
         if *claim.node == *self.me.node {
             return self.hear_claim_about_me(claim.incarnation);
@@ -216,7 +216,7 @@ impl Swim {
         member
     }
 
-    /// Declares those dead whose time to contradict is over.
+    /// Declares suspects dead once their suspicion times out.
     pub(super) fn end_suspicions(&mut self) {
         while let Some((node, few_agreed)) = self.suspicions.take_due(self.clock.now()) {
             self.counters.degraded_timeouts += u64::from(few_agreed);
@@ -252,8 +252,8 @@ impl Swim {
         true
     }
 
-    /// Somebody describes this member. If that is not how it is, there is an old description around, or somebody else
-    /// with its name.
+    /// Handles an alive message about this member. A mismatch means that it is stale, or that another node has this
+    /// name.
     fn hear_alive_about_me(&mut self, alive: &Alive) {
         if alive.address != self.me.address {
             self.report(Event::Conflict { known: self.me.clone(), other: alive.address });
@@ -263,7 +263,7 @@ impl Swim {
         }
     }
 
-    /// Somebody says that this member is not there. It contradicts, unless it means to leave.
+    /// Refutes a claim that this member is suspect or dead, unless it is leaving.
     fn hear_claim_about_me(&mut self, incarnation: u32) {
         if self.presence != Presence::Here {
             return;
@@ -279,7 +279,7 @@ impl Swim {
         }
     }
 
-    /// Tells everyone about this member as it is now, with an incarnation after the given one.
+    /// Broadcasts this member's current profile, with an incarnation after the given one.
     pub(super) fn describe_me(&mut self, after: u32) {
         self.incarnation = after.saturating_add(1);
         if let Some(place) = self.table.find(&self.me.node) {
@@ -302,7 +302,7 @@ impl Swim {
         }
     }
 
-    /// Asks the owner whether somebody may be a member, and checks the versions of the protocols.
+    /// Asks the owner whether to admit a node, and checks the versions of the protocols.
     pub(super) fn admit(&self, alive: &Alive) -> Result<(), String> {
         if !understand_each_other(&self.me.versions, &alive.versions) {
             let (theirs, ours) = (alive.versions, self.me.versions);

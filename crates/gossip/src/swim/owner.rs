@@ -8,18 +8,18 @@ use crate::wire::message::Alive;
 /// The members that are alive, except for the one in question.
 pub type Others<'a> = &'a mut dyn Iterator<Item = &'a Profile>;
 
-/// Says whether somebody may be a member, or else why not, as a sentence.
+/// Admits a node, or returns the reason for refusing it, as a sentence.
 pub type Admit = dyn Fn(&Alive, Others<'_>) -> Result<(), String> + Send + Sync;
 
-/// Says whether somebody who describes itself at a new address is the member that we know, and not just has its name.
+/// Decides whether a node at a new address is the member that we know, or merely has the same name.
 pub type IsSame = dyn Fn(&Profile, &Alive) -> bool + Send + Sync;
 
-/// Gives what a member says about itself a place in memory.
+/// Allocates a member's profile.
 pub type Keep = dyn Fn(&Alive) -> Arc<Profile> + Send + Sync;
 
 /// What the owner of a [`Swim`](super::Swim) decides.
 pub struct Owner {
-    /// Asked about each member that is new or describes itself differently, before anything changes.
+    /// Asked about each member that is new or has a changed profile, before anything changes.
     pub admit: Box<Admit>,
     /// A member that moves to a new address has to wait for less time if it is the same one.
     pub is_same: Box<IsSame>,

@@ -1,8 +1,8 @@
-//! Asking members whether they are there.
+//! Probing members to detect failures.
 //!
-//! Every half probe interval, this member asks one: in turns the next one in a random order, and a neighbour. Whoever
-//! does not answer in time is asked over a stream, because a datagram may just be lost, and a little later through some
-//! others. If there is still no answer when the interval is over, it is a suspect.
+//! Every half probe interval, this member probes a peer, alternating between the next in a random order and a
+//! neighbour. A peer that does not answer in time is pinged over a stream, in case a datagram was lost, and then
+//! indirectly. If there is still no answer by the end of the interval, it becomes a suspect.
 
 use std::sync::Arc;
 use std::time::Duration;
@@ -16,20 +16,20 @@ use super::random::{Order, Random};
 use super::{Presence, Swim};
 use crate::wire::message::{Claim, Condition, IndirectPing, Message, Ping, Source};
 
-/// The most probes under way. Usually there are one or two; there are more if many members fail and others want a
-/// second opinion.
+/// The maximum number of probes in progress. Usually there are one or two; there are more if many members fail and
+/// others want a second opinion.
 const PROBES_MAX: usize = 64;
 
-/// How far a probe has come.
+/// The stage of a probe.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(super) enum Stage {
-    /// The member was asked with a datagram.
+    /// The member was pinged with a datagram.
     Direct,
-    /// It was also asked over a stream.
+    /// It was also pinged over a stream.
     ByStream,
     /// Others were asked to reach it.
     ThroughOthers,
-    /// Somebody else could not reach it, so we asked it in both ways at once.
+    /// Another member could not reach it, so we pinged it both ways in parallel.
     SecondOpinion,
 }
 
@@ -45,25 +45,25 @@ struct Probe {
     due: Duration,
     /// When the last stage is over.
     end: Duration,
-    /// Others that were asked, and have not said that they could not reach it.
+    /// The indirect probers that have not sent a nack.
     silent_helpers: u32,
-    /// Whether some of them would say so.
+    /// Whether any of them supports nacks.
     has_helpers: bool,
 }
 
-/// The probes under way, and whose turn is next.
+/// The probes in progress, and whose turn is next.
 pub(super) struct Probes {
     running: Vec<Probe>,
     next_turn: Duration,
     turn: u32,
     order: Order,
-    /// The last number of a ping.
+    /// The last ping's sequence number.
     sequence: u32,
 }
 
 impl Probes {
     pub(super) fn new(first_turn: Duration, random: &mut Random) -> Self {
-        // A random number, so that answers to this member's previous life fit no probe.
+        // A random number, so that answers to this member's previous run match no probe.
         Self { running: Vec::new(), next_turn: first_turn, turn: 0, order: Order::default(), sequence: random.small() }
     }
 
@@ -88,7 +88,7 @@ impl Probes {
 }
 
 impl Swim {
-    /// Asks the next member, if it is time.
+    /// Probes the next member, if it is time.
     pub(super) fn take_turn(&mut self) {
         let now = self.clock.now();
         if now < self.probes.next_turn || self.is_alone() || self.presence != Presence::Here {
@@ -134,7 +134,7 @@ impl Swim {
         let (now, sequence) = (self.clock.now(), self.probes.next_sequence());
         let mut messages = vec![self.ping(sequence, &target)];
         if condition == Condition::Suspect {
-            // It should be the first to know, so that it can contradict.
+            // It should be the first to know, so that it can refute the suspicion.
             let (node, from) = (target.node.clone(), self.me.node.clone());
             messages.push(Message::Suspect(Claim { incarnation, node, from }));
         }
@@ -173,7 +173,7 @@ impl Swim {
         !self.config.disable_tcp_pings && target.answers_streams()
     }
 
-    /// Goes on with those who have not answered in time.
+    /// Advances the probes that were not answered in time.
     pub(super) fn continue_probes(&mut self) {
         let now = self.clock.now();
         while let Some(at) = self.probes.running.iter().position(|probe| probe.due <= now) {
@@ -214,25 +214,25 @@ impl Swim {
     fn give_up(&mut self, probe: Probe) {
         self.counters.probes_failed += 1;
         if probe.stage == Stage::ThroughOthers {
-            // If those who should have answered in any case are silent, too, the problem may be here.
+            // If the expected nacks are missing too, the problem may be local.
             self.health.worsen(if probe.has_helpers { probe.silent_helpers } else { 1 });
         }
         let (node, from) = (probe.target.node.clone(), self.me.node.clone());
         self.hear_suspect(&Claim { incarnation: probe.incarnation, node, from });
     }
 
-    /// An answer to a ping, of ours or on somebody's behalf.
+    /// Handles an ack for our own ping or a relayed one.
     pub(super) fn hear_ack(&mut self, sequence: u32, payload: &Bytes) {
         let Some(probe) = self.probes.take(sequence) else { return self.relay_ack(sequence) };
         self.health.improve();
-        // Through others it takes longer, and during an absence the answer has waited.
+        // Indirect probes and local pauses both inflate the round-trip time.
         if probe.stage != Stage::ThroughOthers && probe.absent == self.clock.absent() {
             let time = self.clock.now().saturating_sub(probe.sent);
             self.report(Event::RoundTrip { node: probe.target.node.clone(), time, payload: payload.clone() });
         }
     }
 
-    /// Somebody could not reach a member for us, but we have reached that one.
+    /// An indirect prober could not reach the target, but is itself reachable.
     pub(super) fn hear_nack(&mut self, sequence: u32) {
         if let Some(probe) = self.probes.running.iter_mut().find(|probe| probe.sequence == sequence) {
             probe.silent_helpers = probe.silent_helpers.saturating_sub(1);

@@ -1,8 +1,8 @@
-//! Asking a member on somebody else's behalf.
+//! Probing a member on another member's behalf.
 //!
-//! If it does not answer us either, we say so, and then find out for ourselves, over a stream as well. So within a
-//! second after the first accusation there are others who agree with it, or nobody does. Memberlist leaves that to the
-//! random probes of the next seconds.
+//! If it does not answer us either, we send a nack and then probe it ourselves, over a stream as well. So within a
+//! second of the first accusation, others have either confirmed it or not. Memberlist leaves that to the random probes
+//! of the next seconds.
 
 use std::collections::VecDeque;
 use std::net::SocketAddr;
@@ -12,13 +12,13 @@ use super::Swim;
 use super::probing::Stage;
 use crate::wire::message::{IndirectPing, Message, Name};
 
-/// The most pings on behalf of others under way. Beyond it, requests are ignored.
+/// The maximum number of pings on behalf of others in progress. Beyond it, requests are ignored.
 const RELAYS_MAX: usize = 128;
 
 struct Relay {
-    /// The number of our ping.
+    /// The sequence number of our ping.
     sequence: u32,
-    /// The number of the request.
+    /// The sequence number of the request.
     requested: u32,
     /// Where the answer goes.
     requester: SocketAddr,
@@ -41,7 +41,7 @@ impl Relays {
 
 impl Swim {
     pub(super) fn hear_indirect_ping(&mut self, from: SocketAddr, request: &IndirectPing) {
-        // We ask only members, and where we know them to be. Nobody can have us send packets elsewhere.
+        // We ping only members, at their known addresses, so nobody can make us send packets elsewhere.
         let place = self.table.find(&request.node).filter(|_| request.node != self.me.node);
         let Some(target) = place.map(|place| self.table.get(place).profile.clone()) else {
             self.counters.refused += 1;
@@ -60,7 +60,7 @@ impl Swim {
             requester: request.source.as_ref().map_or(from, |source| source.address),
             node: target.node.clone(),
             wants_nack: request.wants_nack,
-            // Earlier than the requester's time is over, or the answer would be too late.
+            // Before the requester times out, or the answer would be too late.
             due: self.clock.now() + self.config.probe_timeout * 3 / 5,
         });
     }
@@ -74,7 +74,7 @@ impl Swim {
         }
     }
 
-    /// Tells those who asked that there was no answer.
+    /// Sends nacks for the pings that timed out.
     pub(super) fn end_relays(&mut self) {
         let now = self.clock.now();
         while let Some(relay) = self.relays.running.pop_front_if(|relay| relay.due <= now) {

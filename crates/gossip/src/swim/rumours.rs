@@ -1,4 +1,4 @@
-//! News on its way: what this member still has to pass on.
+//! The broadcast queue: what this member still has to pass on.
 //!
 //! Membership comes first, then the classes of the layer above. Within a class, what was sent least comes first, and of
 //! that the newest. There is one rumour about each subject: the last.
@@ -9,18 +9,19 @@ use std::collections::BTreeMap;
 use super::size::bytes_max;
 use crate::wire::message::{Message, Name};
 
-/// The most rumours of one class. Beyond it, the one that was sent most often is dropped; the exchanges of all states
-/// bring it to those who missed it.
+/// The maximum number of rumours of one class. Beyond it, the one that was sent most often is dropped; the full state
+/// exchanges bring it to those who missed it.
 const RUMOURS_MAX: usize = 4_096;
 
-/// Up to this many rumours are considered for a packet. A queue of long ones would otherwise be searched for a short one.
+/// Up to this many rumours are considered for a packet. A queue of long ones would otherwise be searched for a short
+/// one.
 const CONSIDERED_MAX: usize = 64;
 
 /// The classes of what the layer above has to say. Earlier ones are sent first, but membership comes before all of
 /// them.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
 pub enum Class {
-    /// Who means to join or leave.
+    /// Join and leave intents.
     Intent,
     /// Questions to members.
     Query,
@@ -31,7 +32,7 @@ pub enum Class {
 /// A class of the layer above, or none for membership, which comes first in order, too.
 type AnyClass = Option<Class>;
 
-/// With membership.
+/// Including membership.
 const CLASSES: usize = 4;
 
 /// The order of rumours: the class, how often it was sent, and its number, the last first.
@@ -41,7 +42,7 @@ struct Rumour {
     subject: Option<Name>,
     message: Message,
     bytes: usize,
-    /// It is done when it was sent to so many members.
+    /// It is done once it has been sent to this many members.
     receivers_max: u32,
 }
 
@@ -68,8 +69,8 @@ impl Rumours {
         !self.is_empty() && self.by_subject.contains_key(&(class, subject.clone()))
     }
 
-    /// Adds a rumour for so many members, in place of the last one about the same subject. Returns whether one had to
-    /// be dropped for it.
+    /// Adds a rumour for the given number of members, in place of the last one about the same subject. Returns whether
+    /// one had to be dropped for it.
     pub(super) fn add(&mut self, class: AnyClass, subject: Option<Name>, message: Message, receivers_max: u32) -> bool {
         if let Some(subject) = &subject
             && let Some(&rank) = self.by_subject.get(&(class, subject.clone()))
@@ -86,8 +87,7 @@ impl Rumours {
         is_full
     }
 
-    /// Adds to a packet, which has room for so many bytes, what is to be passed on next. It will be sent to `receivers`
-    /// members.
+    /// Fills up to `room` bytes of a packet with the next rumours. It will be sent to `receivers` members.
     pub(super) fn fill(&mut self, packet: &mut Vec<Message>, room: usize, receivers: u32) {
         let mut room = room;
         let mut chosen = Vec::new();

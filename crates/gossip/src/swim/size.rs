@@ -1,11 +1,11 @@
 //! How many bytes messages take at most, without encoding them.
 //!
 //! Packets are filled with news up to the size of a datagram. The exact bytes are known only after encoding and
-//! compression, which others do later, and only make them fewer.
+//! compression, which happen later and can only reduce the size.
 
 use crate::wire::message::{Claim, Message, Source};
 
-/// The most bytes around the messages of a datagram: their number, and encryption.
+/// The maximum number of bytes around the messages of a datagram: their number, and encryption.
 pub(super) const AROUND_BYTES: usize = 31;
 
 /// The fields of each message: a byte for the kind, one for the number of fields, and each name with a byte before it.
@@ -24,7 +24,7 @@ const LENGTH: usize = 3;
 /// A compound has the length of each of its messages.
 const IN_COMPOUND: usize = 2;
 
-/// The most bytes that a message takes in a datagram.
+/// The maximum number of bytes that a message takes in a datagram.
 pub fn bytes_max(message: &Message) -> usize {
     let bytes = match message {
         Message::Ping(ping) => PING_FIELDS + NUMBER + text(&ping.node) + source(ping.source.as_ref()),

@@ -1,9 +1,9 @@
 //! Passing on the news.
 //!
-//! Each datagram has room for some. And there are rounds, in which some random members get a datagram of their own. The
-//! first round comes at once when something is new: so the news crosses a quiet pool from member to member within a
-//! tenth of a second, where it would otherwise wait for the next round at each of them. Then there is a pause between
-//! rounds, so the number of packets stays the same.
+//! Each datagram has room to piggyback some. There are also gossip rounds, in which some random members get a datagram
+//! of their own. The first round starts immediately when something is new, so the news crosses a quiet pool from member
+//! to member within a tenth of a second, where it would otherwise wait for the next round at each of them. Then there
+//! is a pause between rounds, so the number of packets stays the same.
 
 use std::net::SocketAddr;
 use std::sync::Arc;
@@ -18,19 +18,19 @@ use super::suspicion::digits;
 use super::table::{Entry, moment};
 use crate::wire::message::{Message, Name};
 
-/// News that comes together leaves together.
+/// News that arrives together is sent together.
 const GATHERING: Duration = Duration::from_millis(10);
 
 /// Each member passes on a rumour to `retransmit_mult` others for each digit of the pool's size, as in memberlist. With
-/// 5 % loss, up to one rumour in a hundred then misses somebody. That does no harm if it says that somebody is dead, as
-/// others say so, too. But who misses that a suspect is alive will call it dead. So that is passed on as if the pool's
-/// size had two more digits, and fewer than one in ten thousand miss somebody.
+/// 5 % loss, up to one rumour in a hundred then misses a member. That does no harm if it says that a member is dead, as
+/// others say so, too. But a member that misses that a suspect is alive will declare it dead. So that is passed on as
+/// if the pool's size had two more digits, and fewer than one in ten thousand miss a member.
 const DIGITS_FOR_THE_ALIVE: u32 = 2;
 
-/// The most tries to find a random member that suits.
+/// The maximum number of tries to find a suitable random member.
 const TRIES_MAX: usize = 32;
 
-/// Up to this many of those who died lately hear the news in turns with the living.
+/// Up to this many recently dead members receive gossip along with the live ones.
 const LATELY_DEAD_MAX: usize = 64;
 
 impl Swim {
@@ -44,7 +44,7 @@ impl Swim {
         self.effects.push_back(Effect::Send { to, messages });
     }
 
-    /// Has some news passed on until enough members have heard it.
+    /// Gossips a message until enough members have heard it.
     pub(super) fn spread(&mut self, class: Option<Class>, subject: Option<Name>, message: Message) {
         let mut times = digits(self.table.present());
         if matches!(message, Message::Alive(_)) {
@@ -63,7 +63,7 @@ impl Swim {
         }
     }
 
-    /// Tells some members the news, if it is time.
+    /// Runs a gossip round, if one is due.
     pub(super) fn run_round(&mut self) {
         let now = self.clock.now();
         if self.next_round.is_none_or(|round| now < round) {
@@ -73,7 +73,7 @@ impl Swim {
         self.next_round = None;
         let to = self.pick_listeners();
         if to.is_empty() {
-            // Whoever comes next will hear it.
+            // The next member to join will receive it.
             return;
         }
         let mut messages = Vec::new();
@@ -86,7 +86,7 @@ impl Swim {
         self.plan_round();
     }
 
-    /// Members for one round, among them some that died lately: if that is a mistake, they hear of it.
+    /// Members for one round, among them some that died recently: if that is a mistake, they hear of it.
     fn pick_listeners(&mut self) -> Vec<SocketAddr> {
         let wanted = self.config.gossip_nodes as usize;
         let since = moment(self.clock.now().saturating_sub(self.config.gossip_to_the_dead_time));
@@ -99,7 +99,7 @@ impl Swim {
         living.iter().map(|profile| profile.address).chain(dead).collect()
     }
 
-    /// Random members that are present and suit: as many as wanted, if there are enough.
+    /// Up to `wanted` random members that are present and match the predicate.
     pub(super) fn pick(&mut self, wanted: usize, suits: impl Fn(&Entry) -> bool) -> Vec<Arc<Profile>> {
         let mut picked: Vec<Arc<Profile>> = Vec::with_capacity(wanted);
         if self.is_alone() {

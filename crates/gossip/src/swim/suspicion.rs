@@ -1,7 +1,6 @@
-//! Suspects, and how long they have to contradict.
+//! Suspects, and how long they have to refute.
 //!
-//! The time shrinks with each member that agrees. One accuser alone may be the one with the problem, so then it is
-//! long.
+//! The time-out shrinks with each confirmation. A lone accuser may itself be the problem, so it starts out long.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::time::Duration;
@@ -9,7 +8,7 @@ use std::time::Duration;
 use super::config::Config;
 use crate::wire::message::Name;
 
-/// How long a suspect has, and how many must agree with the first accuser for the shortest time.
+/// The bounds of the suspicion time-out, and how many confirmations reduce it to the minimum.
 #[derive(Clone, Copy, Debug, PartialEq)]
 pub(super) struct Limits {
     pub(super) shortest: Duration,
@@ -20,7 +19,7 @@ pub(super) struct Limits {
 impl Limits {
     /// The limits in a pool with this many members.
     pub(super) fn of(config: &Config, members: usize) -> Self {
-        // Time for an absence, and for the objection to reach everyone.
+        // Time for an absence, and for the refutation to reach everyone.
         let news = config.gossip_interval * digits(members);
         let shortest = config.probe_interval * config.suspicion_mult + news;
         // Without the accuser and the suspect, there may be too few to agree.
@@ -29,7 +28,7 @@ impl Limits {
         Self { shortest, longest: shortest * config.suspicion_max_timeout_mult, confirmations }
     }
 
-    /// The time to contradict if so many agree. Each further one matters less (the formula is Lifeguard's).
+    /// The time-out with this many confirmations. Each further one matters less (the formula is Lifeguard's).
     fn timeout(&self, agreeing: u32) -> Duration {
         if agreeing >= self.confirmations {
             return self.shortest;
@@ -62,7 +61,7 @@ impl Suspicion {
     }
 }
 
-/// All suspects, by name and by the end of their time.
+/// All suspects, by name and by deadline.
 #[derive(Default)]
 pub(super) struct Suspicions {
     by_node: BTreeMap<Name, Suspicion>,
@@ -74,7 +73,7 @@ impl Suspicions {
         self.by_end.is_empty()
     }
 
-    /// Begins the time of a suspect.
+    /// Starts a suspect's timer.
     pub(super) fn begin(&mut self, node: &Name, accuser: &Name, limits: Limits, now: Duration) {
         self.end(node);
         let suspicion = Suspicion { since: now, limits, accusers: vec![accuser.clone()] };
@@ -82,7 +81,7 @@ impl Suspicions {
         self.by_node.insert(node.clone(), suspicion);
     }
 
-    /// Somebody accuses a suspect. Returns whether that is new and matters.
+    /// Records a confirmation. Returns whether that is new and matters.
     pub(super) fn confirm(&mut self, node: &Name, accuser: &Name) -> bool {
         let Some(suspicion) = self.by_node.get_mut(node) else { return false };
         if suspicion.agreeing() >= suspicion.limits.confirmations || suspicion.accusers.contains(accuser) {
@@ -114,12 +113,12 @@ impl Suspicions {
         }
     }
 
-    /// When the next suspect's time is over.
+    /// When the next suspicion times out.
     pub(super) fn due(&self) -> Option<Duration> {
         self.by_end.first().map(|(end, _)| *end)
     }
 
-    /// Removes a suspect whose time is over. Also returns whether fewer agreed than should.
+    /// Removes a suspect that has timed out. Also returns whether it had too few confirmations.
     pub(super) fn take_due(&mut self, now: Duration) -> Option<(Name, bool)> {
         if self.due()? > now {
             return None;
@@ -141,7 +140,7 @@ mod tests {
     #[test]
     fn the_time_shrinks_with_each_one_who_agrees() {
         let config = Config::default();
-        // Members, then the time-out in seconds with 0, 1, 2 and 3 who agree.
+        // Members, then the time-out in seconds with 0, 1, 2 and 3 confirmations.
         let table = [
             (3, [4.2, 4.2, 4.2, 4.2]),
             (4, [25.2, 12.0, 4.2, 4.2]),

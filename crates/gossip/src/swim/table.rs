@@ -1,7 +1,7 @@
 //! The table of all members, this one included: 24 bytes for each, and about 7 to find it by name.
 //!
-//! Those that are present, which are the alive and the suspects, come first. So a random one is found at once, however
-//! many are gone. A *place* is valid until the table next changes.
+//! Present members (alive or suspect) come first. So a random one is found in constant time, however many are gone. A
+//! *place* is valid until the table next changes.
 
 use std::sync::Arc;
 use std::time::Duration;
@@ -10,8 +10,8 @@ use super::index::{Index, PLACES_MAX};
 use super::member::{Member, Profile};
 use crate::wire::message::Condition;
 
-/// The most members, those that are gone included: more than six times the largest pool that we test. Packets can name
-/// any number. In a full table, a newcomer takes the place of the one that has been gone longest.
+/// The maximum number of members, those that are gone included: more than six times the largest pool that we test.
+/// Packets can name any number. In a full table, a newcomer takes the place of the one that has been gone longest.
 pub const MEMBERS_MAX: usize = 65_536;
 
 const _: () = assert!(MEMBERS_MAX < PLACES_MAX);
@@ -95,11 +95,11 @@ impl Table {
         self.entries[..self.present].iter()
     }
 
-    /// Makes room for this many more, at most as many as there may be.
+    /// Makes room for this many more, up to the table's limit.
     pub(super) fn reserve(&mut self, more: usize) {
         let count = (self.len() + more).min(MEMBERS_MAX);
         if count > self.entries.capacity() {
-            // By an eighth instead of the double: with many members, and many tables in one process, that matters.
+            // Grow by an eighth instead of doubling: with many members, and many tables in one process, that matters.
             let with_spare = count.max(self.len() + self.len() / 8 + 4);
             self.entries.reserve_exact(with_spare - self.len());
         }

@@ -45,7 +45,7 @@ fn a_member_contradicts_what_is_said_about_it() {
         ("dead b/4294967295 by c", ""),
         ("alive x/4294967295", ""),
     ]);
-    // Whoever believes old claims for long has missed the last contradiction.
+    // A member that still believes old claims has missed the last refutation.
     table.pass(6_000);
     table.expect(&[("suspect me/1 by b", "spreads alive me/11")]);
 }
@@ -125,7 +125,7 @@ fn a_member_asks_for_others_and_forms_an_opinion() {
 
 #[test]
 fn a_suspect_dies_sooner_if_others_agree() {
-    // The number of those who agree with the first accuser, and the milliseconds until the death is announced.
+    // The number of confirmations, and the milliseconds until the death is announced.
     for (agreeing, expected) in [(0, 26_410), (1, 12_529), (2, 4_410)] {
         let mut table = Table::with(&["b", "c", "d", "e", "f", "g", "h", "i", "j", "k"]);
         table.hear("c", "suspect b/1 by c");
@@ -242,7 +242,7 @@ fn a_foreign_pool_is_refused_before_anything_changes() {
     assert_eq!(table.condition("new"), None);
     table.expect(&[("alive foreign/1", "")]);
 
-    // Somebody foreign who is gone will not come.
+    // A foreign member that is gone will not join.
     nodes[1].condition = Condition::Left;
     table.swim.merge(table.now, &exchange(&nodes)).unwrap();
     assert_eq!((table.condition("new"), table.condition("foreign")), (Some(Condition::Alive), None));

@@ -1,7 +1,7 @@
 //! AES-GCM, as memberlist uses it: a byte for the version, the nonce, the encrypted content and its tag.
 //!
-//! In version 0 the content is padded to whole blocks. Members that speak version 1 of memberlist's protocol write that.
-//! Those that we can share a pool with know version 2, too, and read both, so here version 0 is only read.
+//! In version 0 the content is padded to whole blocks. Members that speak version 1 of memberlist's protocol write
+//! that. Those that we can share a pool with know version 2, too, and read both, so here version 0 is only read.
 
 use aes_gcm::aead::inout::InOutBuf;
 use aes_gcm::aes::Aes192;
@@ -23,7 +23,7 @@ const PADDED: u8 = 0;
 const UNPADDED: u8 = 1;
 const BLOCK_BYTES: usize = 16;
 
-/// Appends the encrypted `content` to `out`. Whoever decrypts it must know `associated`, which is not sent.
+/// Appends the encrypted `content` to `out`. The receiver must know `associated`, which is not sent.
 ///
 /// An error means that the content has more than 64 GiB.
 pub(super) fn encrypt(
@@ -64,8 +64,8 @@ pub(super) fn decrypt(keyring: &Keyring, bytes: &[u8], associated: &[u8]) -> Opt
     Some(content)
 }
 
-/// The length without the padding, of which each byte is the number of its bytes. All of them are checked, because the
-/// version is not authenticated: whoever changes it must not cut off the end of a message.
+/// The length without the padding, in which each byte holds the padding's length. All of them are checked, because the
+/// version is not authenticated: an attacker who changes it must not be able to truncate a message.
 fn unpadded_length(content: &[u8]) -> Option<usize> {
     let padding = *content.last()?;
     let length = content.len().checked_sub(padding.into())?;

@@ -1,4 +1,4 @@
-//! The messages of memberlist as bytes: the kind, then the fields. A message of the layer above is just the kind and
+//! The messages of memberlist as bytes: the kind, then the fields. A message from the layer above is just the kind and
 //! its bytes.
 
 use bytes::Bytes;
@@ -101,7 +101,7 @@ fn error(fields: &Fields<'_>) -> Result<String, Malformed> {
     if text.len() > ERROR_BYTES_MAX { Err(Malformed::TooLong(ERROR_BYTES_MAX)) } else { Ok(text.into_owned()) }
 }
 
-/// A member in an exchange. It has the fields of [`Alive`], but calls the name differently.
+/// A member in an exchange. It has the fields of [`Alive`], but uses a different key for the name.
 pub(super) fn node_state(fields: &Fields<'_>) -> Result<NodeState, Malformed> {
     let condition = match fields.number("State")? {
         0_u8 => Condition::Alive,

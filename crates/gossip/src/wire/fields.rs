@@ -17,7 +17,7 @@ pub const NAME_BYTES_MAX: usize = 255;
 /// Why a message can't be read.
 #[derive(Clone, Debug, PartialEq, Eq, thiserror::Error)]
 pub enum Malformed {
-    /// Nothing is there.
+    /// The input is too short.
     #[error("it is cut short")]
     Short,
     /// No message, or none that is allowed in this place, starts with this byte.
@@ -173,7 +173,7 @@ pub(super) fn member(value: &Value<'_>) -> Option<Name> {
     text(value).filter(|name| name.len() <= NAME_BYTES_MAX).map(Name::from)
 }
 
-/// The entries of a map in which names are no fields.
+/// The entries of a map whose keys are not field names.
 pub(super) fn entries<'v, 'a>(value: &'v Value<'a>) -> Option<&'v [(Value<'a>, Value<'a>)]> {
     match value {
         Value::Nil => Some(&[]),

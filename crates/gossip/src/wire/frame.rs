@@ -19,16 +19,16 @@ use super::message::{Exchange, Message, NodeState, Ping};
 /// What one side of a stream sends.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub enum Frame {
-    /// Are you there? Your answers to datagrams did not arrive.
+    /// A fallback ping, sent when datagrams go unanswered.
     Ping(Ping),
-    /// I am here.
+    /// Acknowledges a ping.
     Ack {
-        /// The number of the ping.
+        /// The sequence number of the ping.
         sequence: u32,
     },
-    /// All that this side knows. The answer is the same from the other side.
+    /// This side's full state. The answer is the same from the other side.
     Exchange(Exchange),
-    /// A message of the layer above. There is no answer.
+    /// A message from the layer above. There is no answer.
     User(Bytes),
     /// Why there is no other answer.
     Error(String),
@@ -38,7 +38,7 @@ pub enum Frame {
 const USER_BYTES_MAX: usize = 64 << 10;
 
 impl Frame {
-    /// Its bytes.
+    /// Returns its bytes.
     pub(super) fn encode(&self) -> Vec<u8> {
         let mut out = Vec::new();
         match self {
@@ -56,7 +56,7 @@ impl Frame {
         out
     }
 
-    /// Reads its bytes.
+    /// Decodes it from bytes.
     pub(super) fn decode(bytes: &[u8]) -> Result<Self, Malformed> {
         let (&kind, mut content) = bytes.split_first().ok_or(Malformed::Short)?;
         match kind {
@@ -106,7 +106,7 @@ impl Announced {
 
 fn exchange(rest: &mut &[u8]) -> Result<Exchange, Malformed> {
     let announced = Announced::next(kind::EXCHANGE, rest)?;
-    // Grows only with what is there.
+    // Grows only with the data actually received.
     let mut nodes: Vec<NodeState> = Vec::new();
     for _ in 0..announced.nodes {
         nodes.push(node_state(&Fields::next(rest)?)?);

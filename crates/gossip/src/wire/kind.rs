@@ -6,11 +6,11 @@ pub(super) const ACK: u8 = 2;
 pub(super) const SUSPECT: u8 = 3;
 pub(super) const ALIVE: u8 = 4;
 pub(super) const DEAD: u8 = 5;
-/// All that one side knows. Only in streams.
+/// One side's full state. Only in streams.
 pub(super) const EXCHANGE: u8 = 6;
 /// Several messages. Only in datagrams.
 pub(super) const COMPOUND: u8 = 7;
-/// A message of the layer above.
+/// A message from the layer above.
 pub(super) const USER: u8 = 8;
 pub(super) const COMPRESSED: u8 = 9;
 /// Only in streams. Encrypted datagrams start with the version of the encryption.

@@ -11,42 +11,42 @@ pub type Name = Arc<str>;
 /// What members send each other.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub enum Message {
-    /// Are you there?
+    /// A liveness probe.
     Ping(Ping),
-    /// Ask somebody else for me whether they are there.
+    /// Asks the receiver to ping a member on the sender's behalf.
     IndirectPing(IndirectPing),
-    /// I am here. The payload belongs to the layer above.
+    /// Acknowledges a ping. The payload belongs to the layer above.
     Ack {
-        /// The number of the ping.
+        /// The sequence number of the ping.
         sequence: u32,
         /// Its coordinate, for example.
         payload: Bytes,
     },
-    /// I asked for you, and there was no answer in time.
+    /// An indirect ping got no answer in time.
     Nack {
-        /// The number of the indirect ping.
+        /// The sequence number of the indirect ping.
         sequence: u32,
     },
-    /// Somebody does not answer.
+    /// A member is suspected of having failed.
     Suspect(Claim),
-    /// A member is there, with these properties.
+    /// A member is alive, with these properties.
     Alive(Alive),
     /// A member is gone. It says so itself when it leaves.
     Dead(Claim),
-    /// A message of the layer above.
+    /// A message from the layer above.
     User(Bytes),
     /// The other side of a stream could not do what was asked.
     Error(String),
 }
 
-/// A question whether a member is there.
+/// A liveness probe.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct Ping {
     /// Comes back in the answer.
     pub sequence: u32,
-    /// The member that is meant. After a restart, a different one may have the address. Empty for whoever is there.
+    /// The target member. After a restart, a different one may have the address. Empty matches any member.
     pub node: Name,
-    /// Who asks, from newer releases.
+    /// The sender. Only newer releases include it.
     pub source: Option<Source>,
 }
 
@@ -57,11 +57,11 @@ pub struct IndirectPing {
     pub sequence: u32,
     /// Where the member is.
     pub target: SocketAddr,
-    /// The member that is meant.
+    /// The target member.
     pub node: Name,
     /// Whether to answer if the member does not.
     pub wants_nack: bool,
-    /// Who asks, from newer releases.
+    /// The sender. Only newer releases include it.
     pub source: Option<Source>,
 }
 
@@ -88,11 +88,11 @@ pub struct Claim {
 /// A member as it describes itself.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct Alive {
-    /// Only the member itself raises this number, to contradict claims about it.
+    /// Only the member itself raises this number, to refute claims about it.
     pub incarnation: u32,
     /// Its name.
     pub node: Name,
-    /// Where it is.
+    /// Its address.
     pub address: SocketAddr,
     /// What the layer above says about it: its tags. At most [`META_BYTES_MAX`].
     pub meta: Bytes,
@@ -100,10 +100,10 @@ pub struct Alive {
     pub versions: Versions,
 }
 
-/// The most bytes of [`Alive::meta`].
+/// The maximum number of bytes of [`Alive::meta`].
 pub const META_BYTES_MAX: usize = 512;
 
-/// The least, the greatest and the current version of memberlist's protocol, then the same of the layer above.
+/// The minimum, maximum and current version of memberlist's protocol, then the same for the layer above.
 pub type Versions = [u8; 6];
 
 /// What a member thinks of another.
@@ -112,7 +112,7 @@ pub type Versions = [u8; 6];
 pub enum Condition {
     /// It answers.
     Alive = 0,
-    /// It did not answer, and has some time to contradict.
+    /// It did not answer, and has some time to refute.
     Suspect = 1,
     /// It is gone.
     Dead = 2,
@@ -120,7 +120,7 @@ pub enum Condition {
     Left = 3,
 }
 
-/// A member in an exchange of all states.
+/// A member in a full state exchange.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct NodeState {
     /// The member.
@@ -129,7 +129,7 @@ pub struct NodeState {
     pub condition: Condition,
 }
 
-/// All that one side knows, sent over a stream when somebody joins, and from time to time.
+/// One side's full state, sent over a stream when a node joins, and periodically.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct Exchange {
     /// Whether the sender is joining.

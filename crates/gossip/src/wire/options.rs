@@ -1,4 +1,4 @@
-//! What the members of a pool agree on about the wrapping of their messages, and why something from outside is dropped.
+//! The framing options that a pool's members agree on, and the reasons for dropping incoming data.
 
 use super::fields::Malformed;
 use super::kind;
@@ -9,15 +9,15 @@ use crate::keyring::{Key, Keyring};
 pub struct Options {
     /// Keeps pools apart that can reach each other. All members have the same one.
     pub label: Label,
-    /// Whether to compress what becomes shorter by it. Everybody can read both forms.
+    /// Whether to compress when that saves space. Everybody can read both forms.
     pub compress: bool,
-    /// Whether to drop what is not encrypted, once there are keys. Off while members still get their keys, so that
-    /// those without are heard.
+    /// Whether to drop what is not encrypted, once there are keys. Off while members are still getting their keys, so
+    /// that those without are heard.
     pub verify_incoming: bool,
     /// Whether to encrypt, once there are keys. Off until all members have them.
     pub verify_outgoing: bool,
-    /// Whether packets that are not encrypted have a checksum. UDP's own is weak, and damaged gossip has been seen in the
-    /// field. Off if there are members that can't read it: [`Swim::all_read_checksums`](crate::swim::Swim) knows.
+    /// Whether packets that are not encrypted have a checksum. UDP's own is weak, and damaged gossip has been seen in
+    /// the field. Off if there are members that can't read it: [`Swim::all_read_checksums`](crate::swim::Swim) knows.
     pub checksum: bool,
 }
 

@@ -27,13 +27,13 @@ use super::message::Message;
 use super::options::{Dropped, Label, Options, Unsendable};
 use crate::keyring::Keyring;
 
-/// The most messages in a datagram.
+/// The maximum number of messages in a datagram.
 pub const MESSAGES_MAX: usize = u8::MAX as usize;
 
 /// How many bytes of a datagram each message takes in addition to its own.
 pub const MESSAGE_OVERHEAD: usize = 2;
 
-/// The most bytes of decompressed content: what fits into a datagram without compression.
+/// The maximum number of bytes of decompressed content: what fits into a datagram without compression.
 const CONTENT_BYTES_MAX: usize = u16::MAX as usize;
 
 /// The kind and the checksum.

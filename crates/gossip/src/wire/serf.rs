@@ -10,7 +10,7 @@
 //! Members ask each other about keys and names by queries, which have names of their own ([`Question`]) and these
 //! payloads: [`KeyAnswer`], [`NamedMember`].
 //!
-//! Whoever passes a [`Message`] on sends the bytes that arrived, because a newer release may have added fields.
+//! A member that forwards a [`Message`] sends the bytes that arrived, because a newer release may have added fields.
 
 mod codec;
 mod coordinate;
@@ -33,7 +33,7 @@ pub use tags::{Tags, decode_tags, encode_tags, find_tag};
 /// A Lamport time: larger than all that its sender had seen.
 pub type LamportTime = u64;
 
-/// The most bytes of an event's name and payload together. Serf has the same limit.
+/// The maximum number of bytes of an event's name and payload together. Serf has the same limit.
 pub const EVENT_BYTES_MAX: usize = 9 << 10;
 
 /// What the members of a pool tell each other.
@@ -64,11 +64,11 @@ pub enum Message {
         /// Whether several events of this name may be handled as one.
         coalesce: bool,
     },
-    /// A question to all members, or some.
+    /// A query to all members, or some.
     Query(Query),
-    /// An answer to a question.
+    /// An answer to a query.
     Response(Response),
-    /// A message to be passed on, in case that the direct way fails.
+    /// A message to be relayed, in case the direct path fails.
     Relay {
         /// Where it goes.
         to: SocketAddr,
@@ -88,12 +88,12 @@ pub struct Event {
     pub payload: Bytes,
 }
 
-/// A question to the members of a pool.
+/// A query to the members of a pool.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct Query {
-    /// The time of the question, on a clock of its own.
+    /// The time of the query, on a clock of its own.
     pub time: LamportTime,
-    /// Distinguishes questions of the same time.
+    /// Distinguishes querys of the same time.
     pub id: u32,
     /// Where the answers go.
     pub address: SocketAddr,
@@ -101,11 +101,11 @@ pub struct Query {
     pub source: Name,
     /// Who is asked: members that match all of these.
     pub filters: Vec<Filter>,
-    /// Whether each member that is asked confirms it at once.
+    /// Whether each targeted member acknowledges it immediately.
     pub wants_ack: bool,
-    /// Whether to keep the question to oneself instead of passing it on.
+    /// Whether to suppress rebroadcasting the query.
     pub no_broadcast: bool,
-    /// How many other members take each answer to the one that asks, in addition to the direct way.
+    /// How many other members relay each answer, in addition to the direct reply.
     pub relay_factor: u8,
     /// How long answers are awaited.
     pub timeout: Duration,
@@ -134,13 +134,13 @@ pub enum Filter {
 /// An answer to a [`Query`].
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct Response {
-    /// The time of the question.
+    /// The time of the query.
     pub time: LamportTime,
-    /// The id of the question.
+    /// The id of the query.
     pub id: u32,
     /// The member that answers.
     pub from: Name,
-    /// Whether it only confirms that it was asked.
+    /// Whether it is only an acknowledgement.
     pub is_ack: bool,
     /// The answer.
     pub payload: Bytes,

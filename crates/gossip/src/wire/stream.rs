@@ -7,7 +7,7 @@
 //! 9 · {Algo, Buf}                   if compressing made it shorter
 //! ```
 //!
-//! Nothing says how long a frame is that is not encrypted: its end is found by reading it.
+//! An unencrypted frame has no length prefix: its end is found by reading it.
 
 use std::io;
 
@@ -25,13 +25,13 @@ use crate::keyring::Keyring;
 
 pub use super::frame::Frame;
 
-/// The most bytes that one side sends, both as they are sent and decompressed. Memberlist refuses more when they are
-/// encrypted. That is enough for 100,000 members.
+/// The maximum number of bytes that one side sends, both as they are sent and decompressed. Memberlist refuses more
+/// when they are encrypted. That is enough for 100,000 members.
 ///
 /// While a frame is opened, it takes up to six times as much memory, so only a few may be opened at a time.
 pub const BYTES_MAX: usize = 20 << 20;
 
-/// Frames are this much shorter than [`BYTES_MAX`]: more than what is wrapped around them takes.
+/// Frames are this much shorter than [`BYTES_MAX`]: more than their wrapping takes.
 const WRAPPING_BYTES_MAX: usize = 512;
 
 /// The buffer for what arrives grows by at least this much, in bytes.
@@ -165,7 +165,7 @@ fn decode(content: &[u8]) -> Result<Frame, Malformed> {
     }
 }
 
-/// What has arrived of a stream. The buffer grows with that, never with what the other side announces.
+/// The bytes received on a stream. The buffer grows with them, never with what the other side announces.
 struct Incoming<'s, S: ?Sized> {
     stream: &'s mut S,
     charge: &'s mut Charge,
@@ -188,7 +188,7 @@ impl<S: AsyncRead + Unpin + ?Sized> Incoming<'_, S> {
         }
     }
 
-    /// The next byte, which stays.
+    /// The next byte, without consuming it.
     async fn peek(&mut self) -> Result<u8, ReceiveError> {
         loop {
             if let Some(byte) = self.bytes.get(self.at) {

@@ -10,7 +10,7 @@ use super::Call;
 use crate::body::Pace;
 use crate::reply::Refused;
 
-/// How most routes begin the error for a body that they can't read.
+/// The error prefix that most routes use for a body that they can't decode.
 pub(crate) const DECODE_FAILED: &str = "Request decode failed";
 
 impl Call {

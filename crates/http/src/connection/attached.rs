@@ -84,7 +84,7 @@ pub(super) async fn run(server: &Arc<Shared>, wire: Wire, peer: Peer) -> Option<
             biased;
             left = std::future::poll_fn(|cx| poll(&mut connection, &traffic, cx)) => break Some(left?),
             () = stopping(&mut draining), if !is_stopping => {
-                // hyper would close it at once, although a request may be on its way.
+                // hyper would close the connection immediately, although a request may be on its way.
                 if is_plain && traffic.is_between_requests() {
                     break None;
                 }

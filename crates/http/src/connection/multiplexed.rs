@@ -33,7 +33,7 @@ const STREAMS_MAX: u32 = 250;
 /// of up to 256 KiB, the 200 connections of a client hold at most 75 MB; whatever is complete is charged to the client.
 const UNREAD_BYTES_MAX: u32 = 128 << 10;
 
-/// How much of an answer hyper gets at once. It keeps what it gets whether the client has room or not, and takes the
+/// How much of an answer hyper gets at a time. It keeps what it gets whether the client has room or not, and takes the
 /// next piece when there is room.
 const PIECE_BYTES: usize = 16 << 10;
 

@@ -35,7 +35,7 @@ pub(super) struct Wire {
 pub(super) struct Traffic {
     /// How many reads there were.
     reads: AtomicU64,
-    /// How many there were when the last request was answered. More reads are the start of the next request.
+    /// The read count when the last request was answered. More reads are the start of the next request.
     reads_accounted: AtomicU64,
     bytes_written: AtomicU64,
     /// Whether hyper has written something and not yet flushed it.

@@ -33,7 +33,7 @@ async fn reload(call: Call) -> Result<Outcome, Refused> {
     Ok(if needs_restart.is_empty() { done() } else { Outcome::Ready(reply::text(StatusCode::OK, needs_restart)) })
 }
 
-/// Answers when the others know that this agent has left. Whoever asked may then turn the machine off.
+/// Answers once the other members know that this agent has left. The caller may then turn the machine off.
 async fn leave(call: Call) -> Result<Outcome, Refused> {
     let Some(leave) = hooks(&call).leave else {
         return Err(Refused::internal("this server can't be stopped over HTTP"));

@@ -1,4 +1,4 @@
-//! How autopilot looks after the servers, and how they are: `/v1/operator/autopilot/`.
+//! Autopilot configuration and server health: `/v1/operator/autopilot/`.
 
 use std::collections::BTreeMap;
 
@@ -69,7 +69,7 @@ fn wanted(body: api::AutopilotConfiguration<'static>) -> Autopilot {
 /// A server, as the leader sees it, and what this agent's gossip knows of it.
 type Known = (ServerHealth, Option<PoolMember>);
 
-/// How the servers are, together and each of them.
+/// The health of the cluster and of each server.
 async fn servers(call: &Call) -> Result<(ClusterHealth, Vec<Known>), Refused> {
     call.options()?;
     let servers = match call.serve_now(Body::Servers).await? {

@@ -33,7 +33,7 @@ fn ask_node(call: &Call) -> Result<Ask, Refused> {
     Ok(Ask { question, options, form: Form::NodeCoordinate })
 }
 
-/// The only segment that is wanted. An empty name stands for the default one.
+/// The segment to filter by. An empty name stands for the default one.
 fn segment(call: &Call) -> Option<Box<str>> {
     call.parameters.has("segment").then(|| call.parameters.first("segment").into())
 }

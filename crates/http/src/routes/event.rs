@@ -1,7 +1,7 @@
 //! User events: `/v1/event/`.
 //!
 //! The index of a list is derived from the id of its last event, so indices have no order: a client waits until the
-//! index is a different one.
+//! index changes.
 
 use bytes::Bytes;
 use hyper::header::HeaderValue;

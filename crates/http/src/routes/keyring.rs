@@ -1,7 +1,7 @@
 //! The keys that encrypt gossip: `/v1/operator/keyring`.
 //!
-//! A change reaches all members or names those that it did not reach. Errors have the form of Consul's, which scripts search
-//! for members.
+//! A change reaches all members or names those that it did not reach. Errors have the form of Consul's, which scripts
+//! search for members.
 
 use quorate_api as api;
 use quorate_node::{KeyReport, KeyRequest, PoolReply, PoolRequest};

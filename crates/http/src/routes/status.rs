@@ -20,7 +20,7 @@ pub(super) async fn own_status(call: &Call) -> Result<Box<Status>, Refused> {
     status_in(call.serve_in("", Body::Status(StatusFreshness::Local)).await.reply().await?)
 }
 
-/// What a server of this datacenter knows: this one, or any if this is a client agent.
+/// The status from a server in this datacenter: this node, or any server if this is a client agent.
 pub(super) async fn servers_status(call: &Call) -> Result<Box<Status>, Refused> {
     let any_server = Body::Status(StatusFreshness::After(Consistency::STALE));
     status_in(call.serve_in("", any_server).await.reply().await?)

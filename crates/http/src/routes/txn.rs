@@ -84,7 +84,8 @@ async fn send(call: &mut Call, answer: TxnAnswer, reads_only: bool) -> Result<Ou
     }))
 }
 
-/// A 429 would look as if the write had not taken place. So its results wait until earlier answers are read or have timed out.
+/// A 429 would look as if the write had not taken place. So its results wait until earlier answers are read or have
+/// timed out.
 async fn wait_for_room(call: &mut Call, bytes: usize) -> Result<(), Refused> {
     const LOOK: Duration = Duration::from_millis(50);
     let started = tokio::time::Instant::now();
@@ -150,7 +151,7 @@ enum InvalidOperation {
 fn convert(wanted: Vec<api::TxnOperation>, terms: &Terms) -> Result<Txn, Refused> {
     let mut converted = Txn::default();
     let mut place = 0;
-    // Of several parts in one operation, the first counts. An operation without any is skipped and not numbered.
+    // If an operation has several parts, the first is used. An empty operation is skipped and not numbered.
     for wanted in wanted {
         let (operation, writes) = if let Some(kv) = wanted.kv {
             let most = terms.kv_value_bytes_max;

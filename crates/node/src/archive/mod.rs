@@ -1,7 +1,7 @@
 //! The whole state as one file, for `snapshot save` and `restore`.
 //!
-//! Archives are written in Consul's format (`quorate_archive`). Those in Quorate's earlier format can still be read: see
-//! [`native`].
+//! Archives are written in Consul's format (`quorate_archive`). Those in Quorate's earlier format can still be read:
+//! see [`native`].
 
 mod native;
 mod save;
@@ -13,8 +13,9 @@ pub(crate) use save::{Origin, save};
 
 use self::native::NativeReader;
 
-/// The most memory that the entries of a restored archive may take, in bytes. They are held in addition to the old state until
-/// the restore is complete. This is far more than a server should hold: past a few hundred MB, snapshots and restarts take long.
+/// The most memory that the entries of a restored archive may take, in bytes. They are held in addition to the old
+/// state until the restore is complete. This is far more than a server should hold: past a few hundred MB, snapshots
+/// and restarts take a long time.
 pub const RESTORE_BYTES_MAX: u64 = 4 << 30;
 
 /// What a record takes in memory besides its content, roughly. In an archive it can be as small as a few bytes.
@@ -49,7 +50,7 @@ impl ArchiveReader {
         }
     }
 
-    /// Says that no more bytes will arrive.
+    /// Signals that no more bytes will arrive.
     pub fn end_input(&mut self) {
         match &mut self.0 {
             Reader::Consul(reader) => reader.end_input(),
@@ -57,7 +58,8 @@ impl ArchiveReader {
         }
     }
 
-    /// Reads on, and appends what is restored to `records`. None of it may take effect before [`Next::End`].
+    /// Continues reading and appends the restored records to `records`. None of them may take effect before
+    /// [`Next::End`].
     pub fn next(&mut self, records: &mut Vec<Record>) -> Result<Next, ArchiveError> {
         match &mut self.0 {
             Reader::Consul(reader) => reader.next(records),

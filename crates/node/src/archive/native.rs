@@ -1,7 +1,8 @@
 //! Quorate's earlier archive format, which can still be read.
 //!
-//! A stream of frames (`base::framing::stream`) that begins with `QUORATE\n`. Its version is the format of the records, which
-//! `codec` describes. The fields of its head are the index (u64), the time in ms (u64) and the writer's version as text.
+//! A stream of frames (`base::framing::stream`) that begins with `QUORATE\n`. Its version is the format of the records,
+//! which `codec` describes. The fields of its head are the index (u64), the time in ms (u64) and the writer's version
+//! as text.
 
 use quorate_archive::{ArchiveError, Kind, Meta, Next};
 use quorate_base::framing::head::FileKind;
@@ -17,7 +18,7 @@ pub(super) const KIND: StreamKind = StreamKind {
 };
 /// Two numbers and the name of a version, however long that gets.
 const HEADER_BYTES_MAX: usize = 4096;
-/// The most bytes in one record. No registration or value that servers accept is larger.
+/// The maximum number of bytes in one record. No registration or value that servers accept is larger.
 const RECORD_BYTES_MAX: usize = 64 << 20;
 
 /// Reads such an archive as it arrives.
@@ -43,7 +44,7 @@ impl NativeReader {
         self.has_input_ended = true;
     }
 
-    /// Reads on, like [`ArchiveReader::next`](super::ArchiveReader::next).
+    /// Continues reading, like [`ArchiveReader::next`](super::ArchiveReader::next).
     pub(super) fn next(&mut self, records: &mut Vec<Record>) -> Result<Next, ArchiveError> {
         loop {
             match self.stream.next_part().map_err(archive_error)? {

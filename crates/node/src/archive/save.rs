@@ -19,8 +19,8 @@ pub(crate) struct Origin {
     pub(crate) term: u64,
 }
 
-/// Sends the archive of a state. `None` if the client has left or the server stops. The archive is then cut short, which readers
-/// notice.
+/// Sends the archive of a state. `None` if the client has left or the server stops. The archive is then cut short,
+/// which readers notice.
 pub(crate) async fn save(host: Host, state: Arc<State>, origin: Origin, pieces: mpsc::Sender<Bytes>) -> Option<()> {
     let created_ms = host.wall.now_ms();
     let mut contents = Contents::new(&origin.datacenter, state.index());

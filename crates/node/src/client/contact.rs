@@ -1,7 +1,7 @@
-//! Whether servers answer, and since when they don't.
+//! Tracks whether servers are responding, and when contact was lost.
 //!
-//! A view is current as long as its question waits at a server that is in contact with the leader. If that ends, the question fails, here or
-//! there, and the agent asks all servers in turn until one of them answers.
+//! A view is current as long as its blocking query is parked on a server that is in contact with the leader. Otherwise
+//! the query fails, on either side, and the agent tries the servers in turn until one responds.
 
 use std::sync::Arc;
 use std::time::Duration;
@@ -11,21 +11,21 @@ use tokio::time::Instant;
 
 use crate::freshness::{Consistency, Freshness};
 
-/// How long it may take until the agent notices that a server is gone, or has lost the leader. Who wants an answer that is certainly younger
-/// gets it from a server.
+/// How long the agent may take to notice that a server is down or has lost the leader. Callers that need a tighter
+/// staleness bound get their answer from a server.
 const NOTICED_WITHIN: Duration = Duration::from_secs(5);
 
-/// See the module's description. Since when nobody has answered, if that is so.
+/// When contact was lost, if it was. See the module documentation.
 #[derive(Default)]
 pub(crate) struct Contact(ArcSwapOption<Instant>);
 
 impl Contact {
-    /// Since when nobody has answered. Takes no lock, because DNS asks for each question.
+    /// When contact was lost. Lock-free, because DNS calls this for every query.
     pub(crate) fn lost_since(&self) -> Option<Instant> {
         self.0.load().as_deref().copied()
     }
 
-    /// How fresh the views are, if that is enough.
+    /// The freshness of the views, if it satisfies `consistency`.
     pub(crate) fn freshness_within(&self, consistency: Consistency) -> Option<Freshness> {
         let Consistency::Stale(age_max) = consistency else { return None };
         let age_max = age_max.unwrap_or(Duration::MAX);
@@ -35,14 +35,14 @@ impl Contact {
         (age <= age_max).then_some(Freshness { known_leader: false, last_contact_ms })
     }
 
-    /// A server has answered.
+    /// Records that a server responded.
     pub(crate) fn regain(&self) {
         if self.lost_since().is_some() {
             self.0.store(None);
         }
     }
 
-    /// Nobody has answered. Returns whether that is news.
+    /// Records that no server responded. Returns true if contact was not already lost.
     pub(crate) fn lose(&self) -> bool {
         let before = self.0.compare_and_swap(&None::<Arc<Instant>>, Some(Arc::new(Instant::now())));
         before.is_none()

@@ -31,7 +31,8 @@ impl Marks {
         Mark { hash, index: self.tables().iter().find_map(|table| table.get(&hash).copied()).unwrap_or(0) }
     }
 
-    /// Notes an answer. One below the mark must be the leader's: the cluster is a new one then, and counts anew.
+    /// Records an answer. An index below the mark must come from the leader: the cluster is new and its indices have
+    /// started over.
     pub(crate) fn note(&self, before: Mark, index: Index) {
         let [newer, older] = &mut *self.tables();
         if newer.len() >= QUESTIONS_MAX {

@@ -1,5 +1,5 @@
-//! What a client agent has instead of a state: copies of what it was asked for (`views`), the questions that wait at
-//! servers (`waits`), how new their answers were (`marks`), and whether they answer (`contact`).
+//! What a client agent has instead of a state: cached copies of requested data (`views`), its outstanding blocking
+//! queries (`waits`), the indices of recent answers (`marks`), and whether servers are responding (`contact`).
 //! [`client_answers`](crate::client_answers) uses them.
 
 mod contact;
@@ -33,7 +33,7 @@ pub(crate) struct Client {
     pub(crate) waits: Waits,
     pub(crate) views: Views,
     throttle: Option<Throttle>,
-    /// Starts tasks on the runtime of the node, whichever thread asks for them: that of DNS may end earlier.
+    /// Spawns tasks on the node's runtime regardless of the calling thread, because the DNS runtime may stop first.
     tasks: mpsc::UnboundedSender<Task>,
 }
 

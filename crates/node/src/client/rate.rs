@@ -1,4 +1,4 @@
-//! Limits how much a client agent asks of the servers.
+//! Rate-limits a client agent's requests to servers.
 
 use std::sync::{Mutex, PoisonError};
 
@@ -9,16 +9,16 @@ use crate::error::Refusal;
 /// A rate of requests, with room for bursts.
 #[derive(Clone, Copy, Debug, PartialEq)]
 pub struct RequestRate {
-    /// How many per second, in the long run.
+    /// The sustained rate, in requests per second.
     pub per_second: f64,
-    /// How many at once after a quiet time.
+    /// The largest burst allowed after an idle period.
     pub burst: u32,
 }
 
 /// Counts the requests that may still be sent.
 pub(super) struct Throttle {
     rate: RequestRate,
-    /// How many they were, and when.
+    /// The remaining allowance, and when it was computed.
     left: Mutex<(f64, Instant)>,
 }
 
@@ -27,7 +27,7 @@ impl Throttle {
         Self { rate, left: Mutex::new((rate.burst.into(), Instant::now())) }
     }
 
-    /// Counts a request, or refuses it with Consul's words.
+    /// Counts a request, or refuses it with Consul's wording.
     pub(super) fn admit(&self) -> Result<(), Refusal> {
         // Both values are always valid, so a panic elsewhere does no harm.
         let mut left = self.left.lock().unwrap_or_else(PoisonError::into_inner);

@@ -1,7 +1,8 @@
-//! What a client agent knows of the catalog: a little state for each service and node that it was asked for.
+//! What a client agent knows of the catalog: a small state for each service and node that it was asked about.
 //!
-//! Each is complete for its subject, so the usual look-ups and evaluations work on it. Readers take no lock. The number of views and their size
-//! are limited. Names that don't exist are followed, too, but never take the place of anything else, so invented names push nothing out.
+//! Each is complete for its subject, so the usual look-ups and evaluations work on it. Readers take no lock. The number
+//! of views and their size are limited. Names that don't exist are followed, too, but never displace another view, so
+//! made-up names can't cause evictions.
 
 use std::collections::HashMap;
 use std::net::IpAddr;
@@ -15,17 +16,18 @@ use tokio::sync::Notify;
 use crate::question::{Answer, FilterText, HealthQuestion, Indexed, NodeMeta, Question, Tags};
 use crate::watch::WatchTable;
 
-/// The most views. Each has a question waiting at a server.
+/// The maximum number of views. Each has a blocking query parked on a server.
 pub(crate) const VIEWS_MAX: usize = 1_024;
-/// The most entries of all views together: nodes, instances and checks. They take up to some 100 MB. A single view may have a quarter.
+/// The maximum number of entries across all views: nodes, instances and checks. They take up to about 100 MB. A single
+/// view may use a quarter of this limit.
 const ENTRIES_MAX: usize = 200_000;
 
-/// What a name or an address in DNS can lead to.
+/// What a DNS name or address can refer to.
 #[derive(Clone, Debug, PartialEq, Eq, Hash)]
 pub enum Subject {
     /// The instances of a service, with their nodes and checks.
     Service(Arc<str>),
-    /// A node, without what is on it.
+    /// A node, without its services and checks.
     Node(Arc<str>),
     /// The nodes and the instances at an address. These are not followed: any node could get that address.
     Address(IpAddr),
@@ -42,7 +44,7 @@ impl Subject {
         Self::Node(fold(name).into())
     }
 
-    /// What one must know to answer a question, if there is a view for that.
+    /// The subject needed to answer a question, if a view can answer it.
     pub(crate) fn of(question: &Question) -> Option<Self> {
         match question {
             Question::Health(question) => Some(Self::service(&question.service)),
@@ -50,7 +52,7 @@ impl Subject {
         }
     }
 
-    /// The questions whose answers are all there is to know.
+    /// The questions whose answers fully describe the subject.
     pub(crate) fn questions(&self) -> Vec<Question> {
         let filter = FilterText::default();
         match self {
@@ -71,10 +73,10 @@ impl Subject {
         !matches!(self, Self::Address(_))
     }
 
-    /// What changes with it.
+    /// The topics that a change to the subject touches.
     fn topics(&self) -> Vec<Topic> {
         match self {
-            // The second one says when the catalog last changed.
+            // The second topic records when the catalog last changed.
             Self::Service(name) => vec![Topic::health(name), Topic::Checks],
             Self::Node(name) => vec![Topic::node(name), Topic::Nodes],
             Self::Address(_) => vec![Topic::Nodes],
@@ -84,9 +86,9 @@ impl Subject {
 
 /// What is known about a subject.
 pub(crate) struct Part {
-    /// A state that has nothing else.
+    /// A state that contains only this subject.
     pub(crate) state: Arc<State>,
-    /// The index of the answers that it was made of.
+    /// The index of the answers that it was built from.
     pub(crate) index: Index,
     entries: usize,
 }
@@ -108,7 +110,7 @@ impl Part {
         self.entries
     }
 
-    /// Whether there is anything to know.
+    /// Whether the subject exists.
     fn exists(&self) -> bool {
         self.entries > 0
     }
@@ -129,7 +131,7 @@ fn records(subject: &Subject, answer: &Answer) -> Vec<Record> {
             .flat_map(|(node, service)| [Record::Node(node.clone()), Record::Service(service.clone())])
             .collect(),
         Answer::Nodes(nodes) => nodes.iter().cloned().map(Record::Node).collect(),
-        // Servers also find nodes by a part of their id. Those have a different name.
+        // Servers also match nodes by id prefix. Such a node has a different name.
         Answer::NodeServices(Some(found)) if *subject == Subject::node(&found.node.name) => {
             vec![Record::Node(found.node.clone())]
         }
@@ -140,14 +142,14 @@ fn records(subject: &Subject, answer: &Answer) -> Vec<Record> {
 /// Whether a view is still needed.
 #[derive(Default)]
 pub(crate) struct Use {
-    /// Whether somebody has looked at it since this was last asked.
+    /// Whether the view was read since the last check.
     is_recent: AtomicBool,
-    /// Notified when it has to make room for others.
+    /// Notified when the view is evicted.
     pub(crate) over: Notify,
 }
 
 impl Use {
-    /// Whether somebody has looked at the view since the last call.
+    /// Whether the view was read since the last call.
     pub(crate) fn take(&self) -> bool {
         self.is_recent.swap(false, Ordering::Relaxed)
     }
@@ -177,7 +179,7 @@ impl Known {
     /// What is known about a subject.
     pub(crate) fn get(&self, subject: &Subject) -> Option<&Arc<Part>> {
         let view = self.views.get(subject)?;
-        // Writing each time would keep the other processors' threads from reading it.
+        // Writing every time would contend with readers on other cores.
         if !view.used.is_recent.load(Ordering::Relaxed) {
             view.used.is_recent.store(true, Ordering::Relaxed);
         }
@@ -204,11 +206,11 @@ impl Known {
     }
 }
 
-/// The views, as they change.
+/// The current set of views.
 #[derive(Default)]
 pub(crate) struct Views {
     known: ArcSwap<Known>,
-    /// Held by whoever changes them.
+    /// Serializes updates.
     changing: Mutex<()>,
 }
 
@@ -223,7 +225,7 @@ impl Views {
         self.known.load().get(subject).cloned()
     }
 
-    /// Adds a view, if there is room for it and it is new. Whoever gets its use has to keep it current.
+    /// Adds a view, if there is room for it and it is new. A caller that gets a `Use` back must keep the view current.
     pub(crate) fn add(&self, subject: &Subject, part: Arc<Part>, watches: &WatchTable) -> Option<Arc<Use>> {
         self.change(subject, watches, |known| {
             if known.views.contains_key(subject) || part.entries > ENTRIES_MAX / 4 || !known.make_room(&part) {
@@ -235,7 +237,7 @@ impl Views {
         })
     }
 
-    /// Replaces a view by a newer one. Returns whether it is still wanted.
+    /// Replaces a view with a newer one. Returns whether it is still wanted.
     pub(crate) fn replace(&self, subject: &Subject, part: Arc<Part>, watches: &WatchTable) -> bool {
         self.change(subject, watches, |known| {
             let used = known.views.get(subject)?.used.clone();
@@ -251,7 +253,7 @@ impl Views {
         self.change(subject, watches, |known| known.remove(subject));
     }
 
-    /// Changes the view of a subject, and wakes whoever watches it.
+    /// Changes the view of a subject, and wakes its watchers.
     fn change<T>(&self, subject: &Subject, watches: &WatchTable, change: impl FnOnce(&mut Known) -> T) -> T {
         let _changing = self.changing.lock().unwrap_or_else(PoisonError::into_inner);
         let mut known = Known::clone(&self.known.load());

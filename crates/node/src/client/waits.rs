@@ -1,7 +1,8 @@
-//! Identical questions that wait for a change share one that waits at a server.
+//! Coalesces identical blocking queries into a single query to a server.
 //!
-//! The answer is shared, the deadlines are not. An answer counts only for those who came before its question was sent: for others, it might lack
-//! something that had been acknowledged before they came. They ask once more, together, as soon as there is news.
+//! The answer is shared, the deadlines are not. An answer is valid only for callers that arrived before the query was
+//! sent: for later callers, it might miss a write that was acknowledged before they arrived. They share one more query
+//! as soon as a change is reported.
 
 use std::collections::HashMap;
 use std::sync::atomic::{AtomicU64, Ordering};
@@ -14,23 +15,23 @@ use tokio::sync::watch;
 use crate::error::Refusal;
 use crate::request::{Answered, Ask, Caller};
 
-/// Who asks what. Waits are equal if they wait for the same change.
+/// The caller and its question. Waits are equal if they wait for the same change.
 pub(crate) type Key = (Caller, Ask);
 
-/// The answer to a question, for all who wait for it.
+/// The answer to a question, shared by all its waiters.
 pub(crate) type Answer = Shared<BoxFuture<'static, Result<Answered, Refusal>>>;
 
-/// The questions that are at a server. Each has somebody who waits for it here.
+/// The questions in flight to a server. Each has at least one local waiter.
 #[derive(Default)]
 pub(crate) struct Waits {
     sent: Arc<Mutex<HashMap<Key, Sent>>>,
-    /// Counts the questions and those who come with them, which says who was first.
+    /// A sequence number shared by sent questions and arriving callers, which orders them.
     last: AtomicU64,
-    /// Changes when all waits are to end.
+    /// Signals that all waits must end.
     ends: watch::Sender<()>,
 }
 
-/// A question at a server.
+/// A question in flight to a server.
 struct Sent {
     number: u64,
     answer: WeakShared<BoxFuture<'static, Result<Answered, Refusal>>>,
@@ -54,27 +55,27 @@ impl Drop for Listed {
 }
 
 fn lock(table: &Mutex<HashMap<Key, Sent>>) -> MutexGuard<'_, HashMap<Key, Sent>> {
-    // It is consistent between statements, so a panic elsewhere does no harm.
+    // The table is consistent between statements, so a panic elsewhere does no harm.
     table.lock().unwrap_or_else(PoisonError::into_inner)
 }
 
 impl Waits {
-    /// Ends all waits. Each is answered as things are.
+    /// Ends all waits. Each is answered with the current state.
     pub(crate) fn end(&self) {
         self.ends.send_replace(());
     }
 
-    /// Says when all waits are to end.
+    /// Signals that all waits must end.
     pub(crate) fn ends(&self) -> watch::Receiver<()> {
         self.ends.subscribe()
     }
 
-    /// A number for somebody who comes now.
+    /// The sequence number for a caller that arrives now.
     pub(crate) fn next(&self) -> u64 {
         self.last.fetch_add(1, Ordering::Relaxed)
     }
 
-    /// The answer to a question, which `send` sends unless it is at a server already. Also returns the question's number.
+    /// The answer to a question, which `send` sends unless it is already in flight. Also returns the question's number.
     pub(crate) fn join(
         &self,
         key: &Key,

@@ -8,13 +8,13 @@ use crate::freshness::Consistency;
 use crate::handle::{Handle, WeakHandle};
 use crate::request::{Body, Reply, Request, StatusFreshness};
 
-/// The pause before asking servers again that did not answer.
+/// The pause before retrying servers that did not answer.
 const RETRY: Duration = Duration::from_millis(250);
 
 impl Handle {
-    /// A server has answered this client agent.
+    /// Records that a server has answered this client agent.
     pub(crate) fn contact_proved(&self, reply: &Reply) {
-        // A server without a leader still answers stale questions, and takes coordinates.
+        // A server without a leader still answers stale reads and accepts coordinates.
         let is_proof = match reply {
             Reply::Answered(answered) => answered.freshness.known_leader && answered.freshness.last_contact_ms == 0,
             Reply::Written(_) | Reply::Session(_) => true,
@@ -25,7 +25,7 @@ impl Handle {
         }
     }
 
-    /// A server has not answered this client agent.
+    /// Records that a server has not answered this client agent.
     pub(crate) fn contact_lost(&self) {
         if let Some(client) = self.client().filter(|client| client.contact.lose()) {
             client.spawn(find_contact(self.downgrade()));

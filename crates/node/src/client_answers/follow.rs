@@ -1,4 +1,4 @@
-//! Keeps views current: for each, a question waits for changes at a server.
+//! Keeps views current: each has a blocking query parked on a server.
 
 use std::sync::Arc;
 use std::time::Duration;
@@ -13,13 +13,14 @@ use crate::handle::Handle;
 use crate::question::Indexed;
 use crate::request::{Ask, Caller, Wait};
 
-/// A view that nobody has looked at for so long, or up to twice as long, is forgotten.
+/// A view is dropped after going unread for this long, or up to twice as long.
 const IDLE: Duration = Duration::from_mins(3);
 /// How long to wait for a change before asking again.
 const WAIT: Duration = Duration::from_mins(10);
 /// The pause after no server has answered.
 const RETRY: Duration = Duration::from_secs(1);
-/// How long to collect changes, for each entry. A service with ten thousand instances always changes, and each time all of it is sent.
+/// How long to batch changes, per entry. A service with ten thousand instances changes constantly, and is sent in full
+/// each time.
 const COLLECT_PER_ENTRY: Duration = Duration::from_micros(20);
 
 /// Asks servers about a subject, and follows it from now on if there is room for it.
@@ -54,7 +55,7 @@ async fn follow(node: Handle, subject: Subject, part: Arc<Part>, used: Arc<Use>)
     };
     tokio::select! {
         () = unused => client.views.forget(&subject, &node.shared().watches),
-        // It had to make room.
+        // The view was evicted.
         () = used.over.notified() => {}
         () = keep_current(client, &node, &subject, part) => {}
     }
@@ -62,7 +63,7 @@ async fn follow(node: Handle, subject: Subject, part: Arc<Part>, used: Arc<Use>)
 
 async fn keep_current(client: &Client, node: &Handle, subject: &Subject, mut part: Arc<Part>) {
     let Some(question) = subject.questions().pop() else { return };
-    // The leader knows the newest answer, so a view never gets older.
+    // The leader has the latest answer, so a view never goes back in time.
     let ask = Ask { question, consistency: Consistency::Default, wait: None, near: None };
     loop {
         let wait = Wait { seen: part.index, at_most: WAIT };
@@ -72,12 +73,12 @@ async fn keep_current(client: &Client, node: &Handle, subject: &Subject, mut par
         };
         let news = match news {
             Ok(news) => news,
-            // No server answers, and the age of all views says so.
+            // No server is responding, which the reported age of all views reflects.
             Err(_) if client.contact.lost_since().is_some() => {
                 sleep(RETRY).await;
                 continue;
             }
-            // Only this view is refused. It would grow old unnoticed.
+            // Only this view's query was refused. The view would go stale unnoticed.
             Err(_) => return client.views.forget(subject, &node.shared().watches),
         };
         if news.index != part.index && !client.views.replace(subject, news.clone(), &node.shared().watches) {

@@ -1,7 +1,7 @@
 //! How a client agent answers: from what it knows, or by asking servers.
 //!
 //! Most requests are simply forwarded ([`forward`](crate::forward)). Two kinds of questions are not:
-//! - those that wait for a change. Identical ones share one that waits at a server (`sharing`);
+//! - blocking queries. Identical ones share a single query to a server (`sharing`);
 //! - those about services and nodes that may be answered from an older state. The agent keeps a copy of what it was
 //!   asked for ([`client`](crate::client)) and has servers report changes (`follow`). DNS is answered from there, too.
 //!
@@ -27,7 +27,7 @@ pub(crate) use follow::learn;
 pub(crate) async fn ask(node: &Handle, request: &Request, ask: &Ask) -> Served {
     let asked = Asked { caller: request.caller.clone(), question: ask.question.clone() };
     if let Some(wait) = ask.wait {
-        // A wait at a server is one here, too.
+        // A wait on a server also takes a local slot.
         let place = match node.parked().take_place(request.client) {
             Ok(place) => place,
             Err(refusal) => return Served::Now(Err(refusal)),
@@ -39,7 +39,7 @@ pub(crate) async fn ask(node: &Handle, request: &Request, ask: &Ask) -> Served {
                 Ok(answered) => return Ok(Reply::Answered(answered)),
                 Err(refusal) => refusal,
             };
-            // If all servers are gone, what is known may still do.
+            // If all servers are down, the local view may still be good enough.
             let Some(freshness) = view_of(&node, &ask).await else { return Err(refusal) };
             match node.answer(asked, freshness).await {
                 Ok(Reply::Answered(known)) if known.answer.index < wait.seen => Err(refusal),
@@ -53,7 +53,7 @@ pub(crate) async fn ask(node: &Handle, request: &Request, ask: &Ask) -> Served {
     let mark = client.marks.of(&ask.question);
     let reply = node.answer(asked, freshness).await;
     match &reply {
-        // A server has answered the same question before the view heard the news.
+        // A server has already given a newer answer to this question than the view has.
         Ok(Reply::Answered(known)) if known.answer.index < mark.index => {
             return Served::Now(Err(no_state(node).into()));
         }
@@ -63,7 +63,8 @@ pub(crate) async fn ask(node: &Handle, request: &Request, ask: &Ask) -> Served {
     Served::Now(reply)
 }
 
-/// Makes sure that this agent can answer a question itself, and says how fresh the answer will be. `None` if it can't.
+/// Makes sure that this agent can answer a question itself, and returns how fresh the answer will be. `None` if it
+/// can't.
 async fn view_of(node: &Handle, ask: &Ask) -> Option<Freshness> {
     let subject = Subject::of(&ask.question).filter(|_| ask.near.is_none())?;
     let client = node.client()?;
@@ -71,11 +72,11 @@ async fn view_of(node: &Handle, ask: &Ask) -> Option<Freshness> {
     if client.views.get(&subject).is_none() {
         learn(node, &subject, ask.consistency).await.ok()?;
     }
-    // There may have been no room for it.
+    // There may have been no room for the view.
     client.views.get(&subject).map(|_| freshness)
 }
 
-/// Why a client agent does not answer by itself: the server that can, or that there is none.
+/// The error for a request that a client agent can't answer locally. It names a server to ask, if there is one.
 pub(crate) fn no_state(node: &Handle) -> ReadError {
     match node.server_to_ask() {
         Some(leader) => ReadError::NotLeader { leader },

@@ -1,4 +1,4 @@
-//! Identical questions share one that is at a server: see [`Waits`](crate::client::Waits).
+//! Identical questions share a single request to a server: see [`Waits`](crate::client::Waits).
 
 use std::time::Duration;
 
@@ -12,7 +12,7 @@ use crate::handle::Handle;
 use crate::request::{Answered, Ask, Body, Caller, Reply, Request, Wait};
 use crate::served::unexpected_reply;
 
-/// How long a question waits at a server before it is asked again. As long as clients may wait.
+/// How long a question waits at a server before it is asked again. Matches the longest wait allowed to clients.
 const WAIT_THERE: Duration = Duration::from_mins(10);
 
 fn join(client: &Client, node: &Handle, key: &Key) -> (u64, Answer) {
@@ -28,7 +28,8 @@ fn join(client: &Client, node: &Handle, key: &Key) -> (u64, Answer) {
     })
 }
 
-/// Waits for an answer that is newer than the one that the caller has seen, or until its time is over. `ask` has no wait.
+/// Waits for an answer that is newer than the one that the caller has seen, or until the wait times out. `ask` has no
+/// wait.
 pub(crate) async fn wait(node: &Handle, caller: Caller, ask: Ask, wait: Wait) -> Result<Answered, Refusal> {
     let Some(client) = node.client() else { return Err(Refusal::stopping()) };
     let (came, deadline) = (client.waits.next(), Instant::now() + wait.at_most);
@@ -41,7 +42,7 @@ pub(crate) async fn wait(node: &Handle, caller: Caller, ask: Ask, wait: Wait) ->
             () = sleep_until(deadline) => break None,
             _ = ends.changed() => break None,
         };
-        // If nothing is new, the server's time was over, not the caller's.
+        // If nothing changed, the server's wait timed out, not the caller's.
         if answered.answer.index != wait.seen {
             break Some(answered).filter(|_| counts(&key, sent, came));
         }
@@ -55,7 +56,7 @@ pub(crate) async fn wait(node: &Handle, caller: Caller, ask: Ask, wait: Wait) ->
     if answered.answer.index >= wait.seen {
         return Ok(answered);
     }
-    // That server is behind the one that was asked before, or the whole cluster is a new one. The leader knows.
+    // That server lags behind the previous one, or the cluster is new. Only the leader can say which.
     now.1.consistency = Consistency::Default;
     latest(client, node, now, came).await
 }
@@ -66,7 +67,7 @@ pub(crate) async fn current(node: &Handle, caller: Caller, ask: Ask) -> Result<A
     latest(client, node, (caller, ask), client.waits.next()).await
 }
 
-/// An answer that counts for somebody who `came` then.
+/// An answer that is valid for a caller that arrived at sequence number `came`.
 async fn latest(client: &Client, node: &Handle, key: Key, came: u64) -> Result<Answered, Refusal> {
     loop {
         let (sent, answer) = join(client, node, &key);
@@ -77,7 +78,7 @@ async fn latest(client: &Client, node: &Handle, key: Key, came: u64) -> Result<A
     }
 }
 
-/// Whether the answer to a question that was `sent` then counts for somebody who `came` then.
+/// Whether the answer to a question sent at `sent` is valid for a caller that arrived at `came`.
 fn counts((_, ask): &Key, sent: u64, came: u64) -> bool {
     sent > came || matches!(ask.consistency, Consistency::Stale(_))
 }

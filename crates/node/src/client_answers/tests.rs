@@ -21,12 +21,12 @@ use crate::peers::{Fault, Peers};
 use crate::question::{Answer, Evaluator, Question};
 use crate::request::{Answered, Body, Caller, Wait};
 
-/// All servers in one.
+/// Stands in for all servers.
 struct Servers {
     state: watch::Sender<State>,
-    /// How many questions are there.
+    /// How many questions are outstanding.
     questions: AtomicUsize,
-    /// How long answers are on their way.
+    /// How long answers spend in transit.
     delay: watch::Sender<Duration>,
 }
 
@@ -177,7 +177,7 @@ async fn an_answer_that_may_lack_something_counts_only_for_those_who_came_before
     let late = async {
         sleep(Duration::from_millis(100)).await;
         servers.register("two");
-        // The answer with two of them is on its way.
+        // The answer with two instances is in flight.
         sleep(Duration::from_millis(100)).await;
         servers.register("three");
         tokio::join!(wait(), wait())

@@ -13,8 +13,7 @@ use super::session_timers::SessionTimers;
 /// At most this many sessions are ended together.
 const ENDED_TOGETHER_MAX: usize = 64;
 
-/// After this many sessions have got their deadlines, the timers are unlocked for a moment. It takes about a
-/// millisecond.
+/// How many deadlines are set before the lock is briefly released. A chunk takes about a millisecond.
 const NOTICED_TOGETHER_MAX: usize = 1024;
 
 /// The deadlines, while this server leads.
@@ -36,8 +35,8 @@ impl SessionClock {
         *self.lock() = Some(SessionTimers::default());
     }
 
-    /// Stops keeping deadlines, when this server is no longer leader. If there were many sessions, the result takes
-    /// long to drop.
+    /// Stops keeping deadlines, when this server is no longer leader. If there were many sessions, the result takes a
+    /// long time to drop.
     pub(crate) fn stop(&self) -> Option<SessionTimers> {
         self.lock().take()
     }
@@ -56,8 +55,8 @@ impl SessionClock {
         self.notice(published, sessions);
     }
 
-    /// Gives its full time to each session that has no deadline yet. A million sessions take about a second. Sessions
-    /// that come or go meanwhile are covered by [`Self::follow`].
+    /// Gives its full lifetime to each session that has no deadline yet. A million sessions take about a second.
+    /// Sessions that come or go meanwhile are covered by [`Self::follow`].
     pub(crate) fn notice_all(&self, published: &ArcSwap<State>) {
         self.notice(published, published.load_full().sessions().map(|session| session.id));
     }
@@ -81,7 +80,7 @@ impl SessionClock {
         }
     }
 
-    /// Gives a session its full time again. Returns false if it is being ended already.
+    /// Gives a session its full lifetime again. Returns false if it is being ended already.
     pub(crate) fn renew(&self, session: &Session) -> bool {
         self.lock().as_mut().is_none_or(|timers| timers.renew(Instant::now(), session))
     }
@@ -134,7 +133,7 @@ mod tests {
 
     use super::*;
 
-    /// More sessions than get their deadlines at once.
+    /// More sessions than fit in one chunk.
     const SESSIONS: u128 = 2 * NOTICED_TOGETHER_MAX as u128 + 1;
 
     fn id(number: u128) -> SessionId {

@@ -2,7 +2,7 @@
 //!
 //! A session ends when it has not been renewed for twice its TTL. Clients rely on that factor (Patroni asks for half of
 //! what it wants), and it gives a client one whole TTL to notice. Only the leader keeps deadlines. So renewals cost no
-//! log entry, and a new leader, which doesn't know them, gives each session its full time again.
+//! log entry, and a new leader, which doesn't know them, gives each session its full lifetime again.
 
 use std::collections::{BTreeSet, HashMap, HashSet};
 use std::time::Duration;
@@ -18,12 +18,13 @@ const LIFETIME_IN_TTLS: u32 = 2;
 pub(crate) struct SessionTimers {
     by_deadline: BTreeSet<(Instant, SessionId)>,
     by_session: HashMap<SessionId, Instant>,
-    /// Those that are being ended. The command may be in the log already, so there is no way back.
+    /// Sessions that are being ended. The command may be in the log already, so there is no way back.
     ending: HashSet<SessionId>,
 }
 
 impl SessionTimers {
-    /// Gives a session its full time, when it was created or renewed. Without a TTL it gets no deadline. Returns false if it is too late.
+    /// Gives a session its full lifetime, when it was created or renewed. Without a TTL it gets no deadline. Returns
+    /// false if it is too late.
     pub(crate) fn renew(&mut self, now: Instant, session: &Session) -> bool {
         if self.ending.contains(&session.id) {
             return false;
@@ -64,7 +65,8 @@ impl SessionTimers {
         self.by_deadline.first().map(|(deadline, _)| *deadline)
     }
 
-    /// Takes a session whose time is over. It has no deadline any more and can't be renewed; if ending it fails, call [`Self::retry`].
+    /// Takes an expired session. It has no deadline any more and can't be renewed; if ending it fails, call
+    /// [`Self::retry`].
     pub(crate) fn take_due(&mut self, now: Instant) -> Option<SessionId> {
         let (deadline, id) = *self.by_deadline.first()?;
         if deadline > now {

@@ -10,7 +10,7 @@ use tokio::time::Instant;
 use crate::members::{Presence, Server};
 use crate::peers::Fault;
 
-/// How long a server that has failed is asked after the others.
+/// How long a failed server is deprioritized.
 const AVOIDED_FOR: Duration = Duration::from_secs(5);
 
 /// Remembers which servers have failed, how, and when to forget that.
@@ -18,15 +18,16 @@ const AVOIDED_FOR: Duration = Duration::from_secs(5);
 pub(super) struct Choice(Mutex<BTreeMap<NodeId, (Fault, Instant)>>);
 
 impl Choice {
-    /// The server to ask next. It stays the same one as long as it answers.
+    /// The server to ask next. The choice is sticky as long as that server responds.
     pub(super) fn best<'a>(&self, client: NodeId, servers: &'a [Server]) -> Option<&'a Server> {
         let mut avoided = self.0.lock().unwrap_or_else(PoisonError::into_inner);
         let now = Instant::now();
         avoided.retain(|_, (_, until)| *until > now);
         let there = servers.iter().filter(|server| server.presence != Presence::Left && server.cluster.is_some());
-        // Each client prefers the servers in an order of its own. That spreads the load, and only few clients move when a server
-        // comes or goes. Those that gossip has lost are asked last: it may be wrong, or the last to notice that one is back.
-        // If all have failed, each gets its turn, and the ones that are certainly there first: they may have a leader by now.
+        // Each client prefers the servers in an order of its own. That spreads the load, and only a few clients move
+        // when a server comes or goes. Servers that gossip considers down are tried last: gossip may be wrong, or slow
+        // to notice a recovery. If all have failed, each is retried in turn, starting with those known to be reachable:
+        // they may have a leader by now.
         there.min_by_key(|server| {
             let is_lost = server.presence != Presence::Alive;
             (is_lost, avoided.get(&server.id).copied(), preference(client, server.id))
@@ -40,7 +41,7 @@ impl Choice {
     }
 }
 
-/// Where a server stands in a client's order: a number that mixes both ids.
+/// A server's rank in a client's preference order: a number that mixes both ids.
 fn preference(client: NodeId, server: NodeId) -> u64 {
     const ODD: u128 = 0x9e37_79b9_7f4a_7c15_f39c_c060_5ced_c835;
     let mixed = (client.as_u128() ^ server.as_u128().rotate_left(64)).wrapping_mul(ODD);

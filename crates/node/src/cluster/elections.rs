@@ -1,7 +1,7 @@
-//! Notices at once that the leader's process is gone, so that the others needn't wait for a time-out.
+//! Detects immediately that the leader's process is gone, so that the others needn't wait for a time-out.
 //!
-//! Each server keeps a connection to the leader. When it ends and the leader's address refuses a new one, consensus is told. What it makes of that
-//! is safe even if it isn't true.
+//! Each server keeps a connection to the leader. When it ends and the leader's address refuses a new one, consensus is
+//! notified. Its reaction is safe even on a false alarm.
 
 use std::sync::Arc;
 use std::time::Duration;
@@ -11,7 +11,7 @@ use quorate_peer::Reach;
 use super::ways::Ways;
 use crate::handle::Handle;
 
-/// After this silence, the connection to the leader is tried anew. Elections don't depend on it.
+/// After this much silence, the connection to the leader is re-established. Elections don't depend on it.
 const SILENCE: Duration = Duration::from_secs(1);
 
 /// Follows each leader's connection for as long as it leads. Ends when the node has stopped.

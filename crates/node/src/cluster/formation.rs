@@ -1,9 +1,9 @@
-//! How new servers form a cluster, once and together.
+//! How new servers jointly bootstrap a cluster, exactly once.
 //!
-//! Each server knows how many there will be (`bootstrap_expect`). When it sees that many new ones in the pool, it proposes them to each
-//! other as the founders. A server that has agreed to some founders agrees to no others for a while, so two different
-//! groups that have a server in common never both succeed. When all founders have agreed, the first of them writes the first membership. The others
-//! would write the same, and do if the first one is slow.
+//! Each server knows how many there will be (`bootstrap_expect`). When it sees that many new ones in the pool, it
+//! proposes that set of founders to each of them. A server that has agreed to one set rejects all others for a while,
+//! so two different groups that have a server in common never both succeed. When all founders have agreed, the first of
+//! them writes the first membership. The others would write the same, and do so if the first one is slow.
 //!
 //! Nothing is formed while the pool has a server that already belongs to a cluster: its leader will add the new ones.
 
@@ -14,19 +14,19 @@ use uuid::Uuid;
 
 use crate::members::{Presence, Server};
 
-/// How long a server that has agreed to some founders agrees to no others. Well above the time that a founder takes to ask all
-/// others.
+/// How long a server that has agreed to one set of founders rejects other sets. Well above the time that a founder
+/// takes to ask all others.
 pub(crate) const AGREEMENT_LASTS: Duration = Duration::from_secs(5);
 
 /// The bits in which the id of a cluster may differ from that of its founder.
 const SALT: u128 = (u32::MAX as u128) << 64;
 
-/// An id for a cluster that tells it from earlier ones of the same founder.
+/// A cluster id that differs from those of earlier clusters with the same founder.
 pub(crate) fn salted(founder: Uuid, random: Uuid) -> Uuid {
     Uuid::from_u128(founder.as_u128() ^ (random.as_u128() & SALT))
 }
 
-/// Whether a cluster is named after this server.
+/// Whether a cluster's id is derived from this server's.
 pub(crate) fn is_founder(server: Uuid, cluster: Uuid) -> bool {
     (server.as_u128() ^ cluster.as_u128()) & !SALT == 0
 }
@@ -38,16 +38,16 @@ pub(crate) struct Founders(Vec<Server>);
 /// What a new server can do.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub(crate) enum Prospect {
-    /// Ask these to form a cluster together.
+    /// Ask these servers to form a cluster together.
     Form(Founders),
     /// Wait for more new servers.
     TooFew {
-        /// How many there are, with this one.
+        /// How many there are, including this one.
         present: usize,
         /// How many there must be.
         expected: usize,
     },
-    /// Wait until the leader of this server's cluster adds this one.
+    /// Wait to be added by the leader of the named server's cluster.
     Join(String),
     /// Other servers expect a different number, so no group can agree.
     Disagreement {
@@ -61,7 +61,8 @@ pub(crate) enum Prospect {
 /// What a new server can do, given the servers in the pool, itself included.
 pub(crate) fn prospect(own: Uuid, servers: &[Server]) -> Option<Prospect> {
     let alive = || servers.iter().filter(|server| server.presence == Presence::Alive);
-    // Servers of the cluster that this one was about to found have nothing of it either, or its leader will add this one.
+    // Ignore the cluster that this server was about to found: either its members have no log yet, or its leader will
+    // add this server.
     if let Some(member) = servers.iter().find(|server| server.cluster.is_some_and(|cluster| !is_founder(own, cluster)))
     {
         return Some(Prospect::Join(member.name.clone()));
@@ -77,7 +78,7 @@ pub(crate) fn prospect(own: Uuid, servers: &[Server]) -> Option<Prospect> {
     if founders.len() < expected {
         return Some(Prospect::TooFew { present: founders.len(), expected });
     }
-    // The rest is added later, like any other new server.
+    // The rest are added later, like any other new server.
     founders.sort_by_key(|server| server.id);
     founders.truncate(expected);
     // A cluster with members that are not founders was formed long ago, and this server has lost its log.

@@ -19,11 +19,12 @@ use crate::members::{self, Server};
 
 /// How long a founder may take to answer.
 const ANSWER_TIMEOUT: Duration = Duration::from_secs(1);
-/// The pause before asking founders again that did not all agree.
+/// The pause before retrying when not all founders agreed.
 const RETRY: Duration = Duration::from_millis(100);
-/// How long the others wait for the first founder's log before they write the same membership. It may have stopped after a moment.
+/// How long the others wait for the first founder's log before they write the same membership. The first founder may
+/// have stopped right after starting.
 const PATIENCE: Duration = Duration::from_secs(2);
-/// How often they look.
+/// How often they check for that log.
 const LOOK: Duration = Duration::from_millis(50);
 
 /// A new server's part in forming a cluster.
@@ -42,7 +43,7 @@ impl Founding {
         Self { own: config.id, is_id_fixed, cluster, agreement: Mutex::default(), has_formed: AtomicBool::new(false) }
     }
 
-    /// Whether this server takes part in forming a cluster of these.
+    /// Whether this server agrees to form a cluster with these founders.
     pub(super) fn agree(&self, node: &Handle, founders: &[Uuid]) -> bool {
         let mut agreement = self.agreement.lock().unwrap_or_else(PoisonError::into_inner);
         // The first founder may have lost power after the others had joined it, but before it had anything on its disk.
@@ -52,7 +53,7 @@ impl Founding {
         is_free && founders.contains(&self.own) && agreement.agree(founders, Instant::now())
     }
 
-    /// Whether this server has a part in forming a cluster: it belongs to none, or has founded one of which it has nothing.
+    /// Whether this server has a part in forming a cluster: it belongs to none, or has founded one but has no log yet.
     fn is_pending(&self, node: &Handle) -> bool {
         self.cluster.get().is_none_or(|cluster| is_founder(self.own, cluster) && node.has_no_log())
     }
@@ -64,7 +65,7 @@ impl Founding {
         let mut reported = None;
         while self.is_pending(&node) {
             servers.mark_unchanged();
-            // That list follows the pool with a delay, and a cluster that was found just now must count.
+            // That list lags behind the pool, and a cluster that was found just now must count.
             let found = node.gossip().map(members::servers).unwrap_or_default();
             let prospect = prospect(self.own, &found);
             if reported.as_ref() != Some(&prospect) {
@@ -84,7 +85,8 @@ impl Founding {
         }
     }
 
-    /// Forms a cluster of these, if all agree. Returns whether to wait for something else than time.
+    /// Forms a cluster with these founders, if all agree. Returns false if the caller should retry after a pause rather
+    /// than wait for a change.
     async fn form(&self, node: &Handle, ways: &Ways, founders: &Founders) -> bool {
         let ids = founders.ids();
         let Some(first) = founders.first().filter(|_| self.agree(node, &ids)) else { return false };
@@ -103,7 +105,8 @@ impl Founding {
         }
         let id = match self.cluster.get() {
             Some(begun) if is_founder(first, begun) => begun,
-            // Nobody was asked, so this server may have founded a cluster before that lives on without it.
+            // No other server was consulted, so a cluster that this server founded earlier may still be running without
+            // it.
             _ if self.is_id_fixed && ids.len() == 1 => salted(first, node.host().random.uuid()),
             _ => first,
         };
@@ -115,7 +118,7 @@ impl Founding {
         let members = founders.servers().iter().map(|server| (server.id, member(server))).collect();
         match node.form(members).await {
             Ok(()) | Err(BootstrapError::AlreadyMember) => {
-                // Its log may show that a moment later, and until then it tries again.
+                // The log may take a moment to reflect this, and the server retries until it does.
                 if !self.has_formed.swap(true, Ordering::Relaxed) {
                     info!(servers = ids.len(), "formed a new cluster");
                 }
@@ -139,7 +142,7 @@ async fn ask(ways: &Ways, server: &Server, founders: &[Uuid]) -> bool {
     }
 }
 
-/// Says what a new server waits for.
+/// Logs what a new server is waiting for.
 fn report(prospect: Option<&Prospect>) {
     match prospect {
         None => info!("waiting to be added to a cluster"),

@@ -1,7 +1,7 @@
 //! The cluster that this server belongs to: none at first, then one for good.
 //!
-//! The id of a cluster comes from that of the server that founded it. It keeps apart what must not mix: two servers of different clusters refuse each
-//! other's calls and gossip, so no mistake in a list of addresses can join two clusters.
+//! A cluster's id is derived from its founder's. It keeps clusters apart: two servers of different clusters refuse each
+//! other's calls and gossip, so no mistake in a list of addresses can merge two clusters.
 
 use std::sync::Arc;
 
@@ -9,8 +9,8 @@ use quorate_base::Host;
 use tokio::sync::{Mutex, watch};
 use uuid::Uuid;
 
-/// Keeps the id of the cluster where a restart finds it. It must be durable on return, together with whatever else marks the data
-/// as part of a cluster: from then on this server may vote.
+/// Persists the cluster id across restarts. It must be durable on return, together with whatever else marks the data as
+/// part of a cluster: from then on this server may vote.
 pub type KeepCluster = dyn Fn(Uuid) -> std::io::Result<()> + Send + Sync;
 
 /// The cluster that this server belongs to.
@@ -36,7 +36,7 @@ impl ClusterId {
         *self.current.borrow()
     }
 
-    /// Makes this server part of a cluster, unless it belongs to a different one. When this returns, a restart knows it, too.
+    /// Makes this server part of a cluster, unless it belongs to a different one. The id is durable when this returns.
     pub(super) async fn join(&self, cluster: Uuid) -> Result<(), String> {
         if self.get() == Some(cluster) {
             return Ok(());

@@ -1,4 +1,4 @@
-//! Answers the calls of other nodes.
+//! Handles calls from other nodes.
 
 use std::sync::Arc;
 
@@ -15,7 +15,7 @@ use super::ways::{ARCHIVE, CONSENSUS, FOUND, REQUEST, with_length};
 use crate::forward::Asker;
 use crate::handle::Handle;
 
-/// What it takes to answer other nodes.
+/// The context needed to handle calls from other nodes.
 #[derive(Clone)]
 pub(super) struct Incoming {
     pub(super) node: Handle,
@@ -62,7 +62,7 @@ impl Handler for Incoming {
 }
 
 impl Incoming {
-    /// Answers a message of consensus. A new server first joins the cluster of whoever sent it, for good.
+    /// Answers a consensus message. A new server first joins the sender's cluster, permanently.
     async fn take_part(&self, request: &Request) -> Result<Bytes, Refusal> {
         let from = &request.from.identity;
         check_server(&request.from)?;

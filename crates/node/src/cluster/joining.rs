@@ -1,7 +1,7 @@
 //! Finds the pool: tries the configured addresses until one of them answers.
 //!
-//! The first attempts follow each other quickly, because servers are often started together. Later ones come at the configured interval. The
-//! list may be the same on every node and at every start, and may contain this node itself.
+//! The first attempts follow each other quickly, because servers are often started together. Later ones come at the
+//! configured interval. The list may be the same on every node and at every start, and may contain this node itself.
 
 use std::collections::BTreeMap;
 use std::net::{SocketAddr, ToSocketAddrs as _};
@@ -14,7 +14,7 @@ use tokio::sync::Mutex;
 use tokio::time::{Instant, sleep, timeout};
 use tracing::{info, warn};
 
-/// The pause after the first attempt; each next one is longer.
+/// The pause after the first attempt; later pauses back off.
 const PAUSE_MIN: Duration = Duration::from_millis(50);
 /// How long an address waits for those before it, which may never answer.
 const TURN_WAIT: Duration = Duration::from_millis(200);
@@ -26,11 +26,12 @@ const ADDRESSES_MAX: usize = 32;
 /// How to find the pool.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct Joining {
-    /// Members of the pool, each `host` or `host:port`. A name is resolved for each attempt, and may have many addresses.
+    /// Members of the pool, each `host` or `host:port`. A name is resolved for each attempt, and may have many
+    /// addresses.
     pub addresses: Vec<String>,
     /// The longest pause between two attempts; 30 s in Consul.
     pub interval: Duration,
-    /// After so many intervals beyond the first the node gives up; 0 for never.
+    /// The node gives up this many intervals after the first attempt; 0 for never.
     pub retries_max: u32,
 }
 
@@ -38,7 +39,7 @@ pub struct Joining {
 #[derive(Clone, Debug, PartialEq, Eq, thiserror::Error)]
 #[error("no member of the pool could be reached within {}: {}", quorate_base::duration::GoDuration::from_ms(*waited_ms), list(problems))]
 pub struct NotJoined {
-    /// How long it was tried.
+    /// How long the node tried.
     pub waited_ms: u64,
     /// What went wrong, by address.
     pub problems: BTreeMap<String, String>,
@@ -50,7 +51,7 @@ pub(crate) fn list(problems: &BTreeMap<String, String>) -> String {
     lines.join("; ")
 }
 
-/// What came of trying each address once.
+/// The outcome of trying each address once.
 #[derive(Debug, Default)]
 pub(crate) struct Attempt {
     /// How many led to other members.
@@ -62,13 +63,14 @@ pub(crate) struct Attempt {
 }
 
 impl Attempt {
-    /// How many addresses have answered, if any has. This node's own counts, so the same list works on the first machine.
+    /// How many addresses have answered, if any has. This node's own counts, so the same list works on the first
+    /// machine.
     pub(crate) fn answered(self) -> Result<usize, BTreeMap<String, String>> {
         Some(self.others + self.own).filter(|count| *count > 0).ok_or(self.problems)
     }
 }
 
-/// Tries until one of the addresses has led to others. The error comes when there were too many attempts.
+/// Tries until one of the addresses has led to other members. Fails once the retries are exhausted.
 pub(super) async fn join(host: &Host, gossip: &Gossip, joining: &Joining) -> Result<(), NotJoined> {
     let started = Instant::now();
     let give_up = (joining.retries_max > 0).then(|| started + joining.interval * joining.retries_max);
@@ -98,9 +100,10 @@ pub(super) async fn join(host: &Host, gossip: &Gossip, joining: &Joining) -> Res
     }
 }
 
-/// Tries each address once, and every address of a name: those that start together may not have found each other yet.
+/// Tries each address once, and every address of a name: nodes that start together may not have found each other yet.
 ///
-/// They take turns. A member of a different cluster then sees where this node has been, and refuses it.
+/// The joins run in turn, so a member of a different cluster sees which pool this node has already joined, and refuses
+/// it.
 pub(crate) async fn join_once(host: &Host, gossip: &Gossip, addresses: &[String]) -> Attempt {
     let turn = Mutex::new(());
     let join = async |address: SocketAddr| {

@@ -1,7 +1,8 @@
-//! This node among the others: the gossip pool, the connections to servers, and the cluster that the servers form.
+//! This node's place in the cluster: the gossip pool, the connections to servers, and the cluster that the servers
+//! form.
 //!
 //! - `joining`: finds the pool;
-//! - `ways`: calls to servers; `choice`: which one a client agent asks; `incoming`: the calls of others;
+//! - `ways`: calls to servers; `choice`: which one a client agent asks; `incoming`: calls from other nodes;
 //! - `elections`: notices that the leader is gone;
 //! - `identity`: the cluster that a server belongs to; `formation` and `founding`: how new servers form one.
 

@@ -1,7 +1,7 @@
-//! Starts a node among others.
+//! Starts a node as a cluster member.
 //!
-//! The ports come first, so that nothing else happens if they are taken. Then the node itself; then it answers other nodes; and only then does it
-//! look for them, so that whoever finds it can talk to it.
+//! The ports are bound first, so that nothing else happens if they are in use. Then the node starts and begins serving
+//! other nodes. Only then does it look for them, so any node that discovers it can talk to it.
 
 use std::net::{IpAddr, SocketAddr};
 use std::sync::Arc;
@@ -33,11 +33,11 @@ const FIRST_LOOK: Duration = Duration::from_secs(2);
 
 /// How a node finds others and talks to them.
 pub struct ClusterConfig {
-    /// Where this server listens for other nodes. Client agents listen nowhere.
+    /// Where this server listens for other nodes. Client agents don't listen.
     pub bind: SocketAddr,
-    /// How many servers must be there before they form a new cluster; 0 to join an existing one only. For servers.
+    /// How many servers must be present before they form a new cluster; 0 to join an existing one only. Servers only.
     pub expected: usize,
-    /// The cluster that this server belongs to already, as [`KeepCluster`] was told.
+    /// The cluster that this server already belongs to, as persisted by [`KeepCluster`].
     pub cluster: Option<Uuid>,
     /// See [`KeepCluster`].
     pub keep_cluster: Arc<KeepCluster>,
@@ -45,7 +45,7 @@ pub struct ClusterConfig {
     pub gossip: quorate_gossip::Settings,
     /// How TLS is used between nodes.
     pub tls: Arc<Tls>,
-    /// How much of this server others may use.
+    /// Limits on the resources that other nodes may use on this server.
     pub limits: Limits,
     /// Whether members may be at this address.
     pub is_allowed: Arc<dyn Fn(IpAddr) -> bool + Send + Sync>,
@@ -57,13 +57,13 @@ pub struct ClusterConfig {
     pub coordinates: CoordinateConfig,
     /// The version of this program.
     pub version: String,
-    /// The version of Consul whose interface it has.
+    /// The version of Consul whose API it implements.
     pub consul_version: String,
     /// More tags, which only tools need.
     pub tags: Tags,
 }
 
-/// Why a node could not start among others.
+/// Why a node could not start as a cluster member.
 #[derive(Debug, thiserror::Error)]
 pub enum ClusterError {
     /// Gossip did not start.
@@ -74,7 +74,7 @@ pub enum ClusterError {
     Listen {
         /// The address.
         address: SocketAddr,
-        /// What the system says.
+        /// The OS error.
         error: std::io::Error,
     },
     /// Consensus did not start.
@@ -85,7 +85,7 @@ pub enum ClusterError {
     NotJoined(#[from] NotJoined),
 }
 
-/// A node's connections to the others, to be ended with it.
+/// A node's connections to the others, to be closed when it stops.
 pub struct Cluster {
     gossip: Gossip,
     server: Option<Server>,
@@ -93,7 +93,8 @@ pub struct Cluster {
     not_joined: mpsc::Receiver<NotJoined>,
 }
 
-/// Starts a node, and then looks for the others. With a configuration for consensus it is a server, otherwise a client agent.
+/// Starts a node, and then looks for the others. With a configuration for consensus it is a server, otherwise a client
+/// agent.
 pub async fn start(
     mut config: Config,
     cluster: ClusterConfig,
@@ -145,11 +146,11 @@ pub async fn start(
     Ok((node, Cluster { gossip, server, not_joined }))
 }
 
-/// Takes part in forming a cluster, after a first look at those that may belong to one already.
+/// Takes part in forming a cluster, after first contacting nodes that may already belong to one.
 async fn found(founding: Arc<Founding>, node: Handle, ways: Arc<Ways>, gossip: Gossip, addresses: Vec<String>) {
     if !addresses.is_empty() {
         let look = join_once(node.host(), &gossip, &addresses);
-        // Whoever does not answer by then is not there.
+        // Nodes that don't respond in time are treated as absent.
         let _ = tokio::time::timeout(FIRST_LOOK, look).await;
     }
     founding.run(node, ways).await;
@@ -185,7 +186,7 @@ async fn look_for_others(
         host.spawn(async move {
             loop {
                 if let Err(error) = join(&there, &gossip, &may).await {
-                    // Nobody may be interested.
+                    // The receiver may be gone.
                     let _ = failed.send(error).await;
                     return;
                 }
@@ -205,7 +206,7 @@ fn has_other_server(gossip: &Gossip, own: NodeId) -> bool {
     servers(gossip).iter().any(|server| server.id != own && server.presence == Presence::Alive)
 }
 
-/// Tells the others which cluster this server belongs to, once it does.
+/// Announces this server's cluster to the other nodes once it has joined one.
 async fn announce(mut own: Own, id: Arc<ClusterId>, gossip: Gossip, endpoint: Endpoint) {
     let mut clusters = id.watch();
     while clusters.changed().await.is_ok() {
@@ -268,7 +269,7 @@ impl Cluster {
         }
     }
 
-    /// Ends all connections. Requests of others get `grace` to finish.
+    /// Closes all connections. In-flight requests from other nodes get `grace` to finish.
     pub async fn stop(&mut self, grace: Duration) {
         self.gossip.stop().await;
         if let Some(server) = self.server.take() {

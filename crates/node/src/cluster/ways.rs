@@ -1,6 +1,7 @@
-//! The ways to other servers: consensus and forwarded requests, over one connection to each.
+//! The routes to other servers: consensus and forwarded requests, over one connection to each.
 //!
-//! Where a server is, gossip knows best. The membership says where it was when it joined, which must do until gossip has heard of it.
+//! Gossip has the most current address of a server. Until gossip has heard of the server, its address at join time,
+//! from the membership, is the fallback.
 
 use std::time::Duration;
 
@@ -16,7 +17,7 @@ use super::choice::Choice;
 use crate::members::{Presence, Servers};
 use crate::peers::{Fault, Peers};
 
-/// A message of consensus.
+/// A consensus message.
 pub(super) const CONSENSUS: u8 = 1;
 /// A client's request, forwarded.
 pub(super) const REQUEST: u8 = 2;
@@ -25,22 +26,22 @@ pub(super) const ARCHIVE: u8 = 3;
 /// New servers agree to form a cluster.
 pub(super) const FOUND: u8 = 4;
 
-/// How long a server that is late may be silent before its connection is given up. Above the time for which a busy machine stands still.
+/// How long an overdue server may stay silent before its connection is dropped. Longer than a busy machine's stalls.
 const SILENCE_IN_DOUBT: Duration = Duration::from_secs(1);
 /// How long an archive may take to arrive. A slow reader may need hours.
 const ARCHIVE_TIMEOUT: Duration = Duration::from_hours(24);
-/// How many pieces of an archive wait for a slow reader.
+/// How many pieces of an archive are buffered for a slow reader.
 const PIECES_WAITING: usize = 4;
-/// Messages up to this size go before others. Heartbeats, votes and small batches of entries must not wait for a snapshot.
+/// Messages up to this size take priority. Heartbeats, votes and small batches of entries must not wait for a snapshot.
 const URGENT_BYTES_MAX: usize = 64 << 10;
 
-/// This node's ways to the servers.
+/// This node's routes to the servers.
 pub(super) struct Ways {
     host: Host,
     pub(super) endpoint: Endpoint,
     pub(super) servers: Servers,
     pub(super) own: NodeId,
-    /// How long a message of consensus may take.
+    /// How long a consensus message may take.
     pub(super) rpc_timeout: Duration,
     choice: Choice,
 }
@@ -58,7 +59,7 @@ impl Ways {
         Target { id, name: None, address }
     }
 
-    /// Asks a server something of a few bytes.
+    /// Sends a small request to a server.
     pub(super) async fn call(
         &self,
         to: Target,
@@ -170,7 +171,7 @@ pub(super) fn with_length(head: &Bytes) -> Bytes {
     [&(head.len() as u32).to_le_bytes()[..], head].concat().into()
 }
 
-/// Reads the encoded reply. Also returns what of the archive has arrived with it.
+/// Reads the encoded reply. Also returns any archive bytes that arrived with it.
 async fn read_head(stream: &mut CallStream) -> Result<(Bytes, Bytes), CallError> {
     let broken = |reason: &str| CallError::Lost { reason: reason.to_owned(), outcome: Outcome::Unknown };
     let mut read = BytesMut::new();

@@ -1,5 +1,5 @@
 //! The layout itself: the order of fields and the tags of variants. This is what is on people's disks. Additions go
-//! last and say since which format they exist.
+//! last and name the format that introduced them.
 
 use std::sync::Arc;
 

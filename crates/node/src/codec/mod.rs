@@ -6,7 +6,7 @@
 //!
 //! A decoder always knows the format. Commands start with theirs, and records have that of the file around them. An
 //! archive names it in its head, a snapshot in its first record; a snapshot that doesn't is in [`FORMAT_FIRST`]. All
-//! formats up to [`FORMAT_NEWEST`] can be read for ever. What is written is the cluster's active format
+//! formats up to [`FORMAT_NEWEST`] can be read forever. What is written is the cluster's active format
 //! ([`quorate_state::State::format`]), so that its oldest member understands it.
 //!
 //! The bytes come from a disk or a network. Decoding never panics, allocates no more than the input justifies, and

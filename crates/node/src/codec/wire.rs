@@ -83,12 +83,12 @@ impl<'a> Writer<'a> {
         self.bytes.extend_from_slice(bytes);
     }
 
-    /// Whether this format has what was added in that one.
+    /// Whether this format includes the additions of format `since`.
     pub(crate) fn knows(&self, since: Format) -> bool {
         self.format >= since
     }
 
-    /// Records that something was written that only exists since that format.
+    /// Records that a written value requires format `since` or later.
     pub(crate) fn need(&mut self, since: Format) {
         if !self.knows(since) {
             self.needed = self.needed.max(Some(since));
@@ -115,7 +115,7 @@ impl<'a> Reader<'a> {
         Self { format, rest: bytes }
     }
 
-    /// Whether this format has what was added in that one.
+    /// Whether this format includes the additions of format `since`.
     pub(crate) fn knows(&self, since: Format) -> bool {
         self.format >= since
     }

@@ -1,4 +1,4 @@
-//! Whom a user event concerns. Each agent that receives one matches its filters against itself.
+//! Which agents a user event targets. Each agent that receives one matches its filters against itself.
 
 use quorate_filter::{Budget, OverBudget, Pattern};
 
@@ -13,7 +13,7 @@ pub(crate) struct Audience {
 }
 
 impl Audience {
-    /// Compiles the filters, which may take some milliseconds. Errors have Consul's words.
+    /// Compiles the filters, which may take some milliseconds. Errors have Consul's wording.
     pub(crate) fn of(event: &Event) -> Result<Self, String> {
         if !event.tag_filter.is_empty() && event.service_filter.is_empty() {
             return Err("Cannot provide tag filter without service filter".to_owned());
@@ -25,7 +25,7 @@ impl Audience {
         })
     }
 
-    /// Whether an agent with this name and these services belongs to it.
+    /// Whether an agent with this name and these services is targeted.
     pub(crate) fn includes(&self, node: &str, services: &[OwnService]) -> Result<bool, OverBudget> {
         let mut budget = Budget::default();
         if let Some(pattern) = &self.node
@@ -89,7 +89,7 @@ mod tests {
             (["", "we", ""], true),
             (["", "cache", ""], false),
             (["", "web", "^v[0-9]$"], true),
-            // The tag must be one of the service that matches.
+            // The tag must belong to the matching service.
             (["", "db", "v1"], false),
             (["^m", "web", "v1"], false),
         ] {

@@ -1,5 +1,5 @@
-//! User events as they travel through the pool: named and encoded as Consul's agents do, so that tools which read theirs
-//! read ours.
+//! User events as they travel through the pool: named and encoded as Consul's agents do, so that tools which read
+//! theirs read ours.
 
 use quorate_base::msgpack::{Malformed, Value, put_map, put_text, put_unsigned};
 use quorate_gossip::wire::serf;
@@ -7,10 +7,10 @@ use uuid::Uuid;
 
 use super::Event;
 
-/// What the names of user events begin with, among all events of the pool.
+/// The name prefix that distinguishes user events from the pool's other events.
 const PREFIX: &str = "consul:event:";
 
-/// The version of the form. Later ones add fields.
+/// The version of the encoding. Later ones add fields.
 const VERSION: u64 = 1;
 
 /// The largest event, with its prefix and all filters. It is Consul's limit; a datagram would have room for more.
@@ -19,18 +19,18 @@ const BYTES_MAX: usize = 512;
 /// Why an event of the pool is not a user event.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, thiserror::Error)]
 pub(crate) enum Unreadable {
-    /// It is about something else.
+    /// It is a different kind of event.
     #[error("its name does not begin with {PREFIX:?}")]
     OtherKind,
     /// It is not MessagePack.
     #[error(transparent)]
     Malformed(#[from] Malformed),
-    /// Without an id nobody can tell it from others.
+    /// It has no id to distinguish it from other events.
     #[error("it has no valid id")]
     Id,
 }
 
-/// An event for the pool; an error, in Consul's words, if it is too large.
+/// An event for the pool; an error, in Consul's wording, if it is too large.
 pub(crate) fn to_gossip(event: &Event) -> Result<serf::Event, String> {
     let id = event.id.to_string();
     let optional = [

@@ -1,8 +1,8 @@
 //! The catalog follows the gossip pool: who is alive, who failed, who left.
 //!
-//! The leader compares the two whenever one of them changes, and from time to time. What differs is corrected: a member that is alive has a
-//! node with a passing [`MEMBERSHIP_CHECK`], one that failed a critical one, and one that left has no node at all. Nodes that were registered
-//! from outside have no such check, and are left alone.
+//! The leader compares the two whenever one of them changes, and from time to time. What differs is corrected: a member
+//! that is alive has a node with a passing [`MEMBERSHIP_CHECK`], one that failed a critical one, and one that left has
+//! no node at all. Nodes that were registered from outside have no such check, and are left alone.
 
 use std::collections::{BTreeSet, HashMap};
 use std::time::Duration;
@@ -21,20 +21,21 @@ use tracing::{info, warn};
 use super::{Duty, Leader, interval, touched};
 use crate::members::{Member, Presence};
 
-/// How often the leader compares everything even if nothing seems to have changed; as often as Consul's does.
+/// How often the leader compares everything even if nothing seems to have changed; the same interval as in Consul.
 const RECONCILE_INTERVAL: Duration = Duration::from_secs(60);
-/// How long to collect changes of the pool. Members often come and go together.
+/// How long to batch changes to the pool. Members often come and go together.
 const COLLECT: Duration = Duration::from_millis(50);
-/// How long this server must have been in the pool before it judges who is not. After a start it finds the others one by one.
+/// How long this server must have been in the pool before it treats unknown nodes as gone. After startup it discovers
+/// the others one by one.
 const ACQUAINTED_AFTER: Duration = Duration::from_secs(60);
-/// How many corrections are proposed at once. They share the log's syncs.
+/// How many corrections are proposed concurrently. They share the log's syncs.
 const TOGETHER_MAX: usize = 64;
 
 /// The outputs of the check, which people and programs know from Consul.
 const ALIVE_OUTPUT: &str = "Agent alive and reachable";
 const FAILED_OUTPUT: &str = "Agent not live or unreachable";
 
-/// Keeps the nodes of members in the catalog as the pool says.
+/// Keeps the members' catalog nodes in sync with the pool.
 pub(super) struct FollowMembers;
 
 impl Duty for FollowMembers {
@@ -42,8 +43,8 @@ impl Duty for FollowMembers {
         Box::pin(async move {
             let Some(gossip) = leader.node().gossip().cloned() else { return };
             let mut changes = gossip.changes();
-            // No command writes the empty key, so this wakes only when the whole state is replaced, with other nodes in it. Without
-            // a watch, because too much is being watched, the regular comparison has to do.
+            // No command writes the empty key, so this wakes only when the whole state is replaced, with other nodes in
+            // it. If the watch limit is reached, periodic reconciliation is the fallback.
             let mut restores = leader.node().watch(&[Topic::Key(Key::from(""))]).ok();
             let mut regularly = interval(RECONCILE_INTERVAL);
             let mut seen = HashMap::new();
@@ -74,7 +75,7 @@ impl Duty for FollowMembers {
     }
 }
 
-/// Corrects what differs between the catalog and the members that have changed since they were `seen`. If `strangers_go`, the nodes of
+/// Reconciles the catalog with the members that have changed since they were `seen`. If `strangers_go`, the nodes of
 /// agents that are not in the pool are removed.
 async fn follow(
     leader: &Leader,
@@ -115,12 +116,12 @@ struct Correction {
     node: String,
     /// What happened, for the log.
     what: &'static str,
-    /// One after the other.
+    /// Applied in order.
     operations: Vec<Operation>,
 }
 
-/// What differs between the catalog and these members. If `strangers_go`, they are all there are, and nodes of other agents are removed. The
-/// leader's own entry is a duty of its own.
+/// What differs between the catalog and these members. If `strangers_go`, the list is complete, and nodes of other
+/// agents are removed. The leader's own entry is handled by a separate duty.
 fn corrections(state: &State, members: &[Member], own: &str, strangers_go: bool) -> Vec<Correction> {
     let mut corrections = Vec::new();
     for member in members.iter().filter(|member| !member.name.eq_ignore_ascii_case(own)) {
@@ -155,15 +156,16 @@ fn join(state: &State, member: &Member) -> Option<Correction> {
     let address = member.address.ip().to_string();
     let node = Node { id: id_of(member), name: member.name.clone(), address, ..Node::default() };
     let checks = vec![membership_check(&member.name, CheckStatus::Passing)];
-    // The agent writes what it says about its node by itself, perhaps at this moment. So only a node that does not exist, or belonged to a
-    // different machine, is written here.
+    // The agent registers its own node details, possibly concurrently. So only a node that does not exist, or belonged
+    // to a different machine, is written here.
     let registration = Registration { node, skip_node_update: predecessor.is_none(), service, checks };
     let mut operations = vec![Operation::Register(Box::new(registration))];
     operations.splice(0..0, predecessor.map(|node| give_up_name(node)));
     Some(Correction { node: member.name.clone(), what: "member joined, marking health alive", operations })
 }
 
-/// Takes the id from a node whose name belongs to a different machine now. The catalog reserves the name of a healthy node for its id.
+/// Clears the id of a node whose name belongs to a different machine now. The catalog reserves the name of a healthy
+/// node for its id.
 fn give_up_name(node: &Node) -> Operation {
     let node = Node { id: String::new(), ..node.clone() };
     Operation::Register(Box::new(Registration { node, ..Registration::default() }))
@@ -189,7 +191,7 @@ fn fail(state: &State, member: &Member) -> Option<Correction> {
     })
 }
 
-/// Removes a node that an agent had.
+/// Removes a node that belonged to an agent.
 fn remove(state: &State, name: &str, what: &'static str) -> Option<Correction> {
     state.check(name, MEMBERSHIP_CHECK)?;
     let node = state.node(name)?.name.clone();
@@ -217,7 +219,7 @@ fn membership_check(node: &str, status: CheckStatus) -> Check {
     }
 }
 
-/// The service under which clients find a server; `None` if the member is none.
+/// The service under which clients find a server; `None` if the member is not a server.
 fn server_service(member: &Member) -> Option<Service> {
     let server = member.server()?;
     let tag = |name: &str| member.tags.get(name).cloned().unwrap_or_default();

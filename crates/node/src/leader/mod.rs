@@ -77,7 +77,8 @@ impl Leader {
     }
 }
 
-/// Held while a server is added or a format is activated. Otherwise a server might join that can't read what is activated at that moment.
+/// Held while a server is added or a format is activated. Otherwise a server might join that can't read what is
+/// activated at that moment.
 type Joining = Arc<tokio::sync::Mutex<()>>;
 
 /// The duties that every node has.
@@ -142,7 +143,7 @@ async fn lead(leader: Leader, duties: &[Arc<dyn Duty>]) {
     leader.node.shared().sessions.start();
     let node = leader.node.clone();
     leader.node.host().offload(move || node.shared().sessions.notice_all(&node.shared().published)).await;
-    // Scripts that start a server wait for these words of Consul's.
+    // Scripts that start a server wait for this Consul log message.
     info!(term = leader.term, "cluster leadership acquired");
     info!(payload = leader.node.status().name, "New leader elected");
     let mut running: FuturesUnordered<_> = duties.iter().map(|duty| duty.run(leader.clone())).collect();
@@ -151,7 +152,7 @@ async fn lead(leader: Leader, duties: &[Arc<dyn Duty>]) {
     std::future::pending().await
 }
 
-/// Waits until a watch wakes; for ever without one.
+/// Waits until a watch wakes; forever without one.
 async fn touched(watch: &mut Option<Watch>) {
     match watch {
         Some(watch) => drop(watch.changed().await),

@@ -10,7 +10,8 @@ use super::{Duty, Leader, interval, touched};
 use crate::handle::Handle;
 use crate::watch::Watch;
 
-/// How often the leader checks its own entry in the catalog even if nothing changed there; as often as Consul's does.
+/// How often the leader checks its own entry in the catalog even if nothing changed there; the same interval as in
+/// Consul.
 const RECONCILE_INTERVAL: Duration = Duration::from_secs(60);
 /// How long to collect changes to its own node before checking. A check costs little, but health checks may change all
 /// the time.
@@ -46,14 +47,13 @@ async fn stay_registered(leader: Leader) {
     }
 }
 
-/// A watch on everything that [`register`] checks. Without one, because too much is being watched, the regular checks
-/// have to do.
+/// A watch on everything that [`register`] checks. If the watch limit is reached, the periodic checks are the fallback.
 fn watch_own_entries(node: &Handle) -> Option<Watch> {
     let name = &node.registration().node.name;
     node.watch(&[Topic::node(name), Topic::node_checks(name)]).ok()
 }
 
-/// Writes the leader's own entry unless it is there.
+/// Writes the leader's own entry unless it is already up to date.
 async fn register(leader: &Leader) {
     let wanted = leader.node().registration();
     if is_registered(&leader.node().snapshot(), &wanted) {
@@ -68,8 +68,8 @@ async fn register(leader: &Leader) {
 }
 
 /// A restored snapshot may contain an entry with this server's name but the id of the server that it came from, and the
-/// catalog reserves the name of a healthy node for its id. The name now belongs to this server, so the entry loses its old
-/// id. Its services and sessions stay.
+/// catalog reserves the name of a healthy node for its id. The name now belongs to this server, so the entry loses its
+/// old id. Its services and sessions stay.
 async fn take_over_name(leader: &Leader, own: &Node) {
     let old = leader.node().snapshot().node(&own.name).cloned();
     let Some(old) = old.filter(|old| !old.id.is_empty() && old.id != own.id) else { return };

@@ -1,4 +1,4 @@
-//! Ends restores that nobody continues.
+//! Ends stalled restores.
 //!
 //! The unfinished part of a restore belongs to the replicated state until the restore is committed or abandoned. If it
 //! fails, the server that runs it abandons it; if that server has died, the leader does.
@@ -11,7 +11,7 @@ use tracing::{info, warn};
 
 use super::{Duty, Leader, interval};
 
-/// How long a restore may go without a step: the minute in which its client may send nothing, and some more.
+/// How long a restore may go without a step: the minute in which its client may send nothing, plus a margin.
 const IDLE_MAX: Duration = Duration::from_secs(90);
 /// How often the leader checks.
 const GRANULARITY: Duration = Duration::from_secs(5);
@@ -27,7 +27,7 @@ impl Duty for EndRestores {
 
 async fn end_restores(leader: Leader) {
     let mut round = interval(GRANULARITY);
-    // How far the restore had come, and when that was first seen.
+    // The restore's progress, and when that was first seen.
     let mut seen = None;
     loop {
         let now = round.tick().await;

@@ -1,11 +1,11 @@
-//! A leader whose disk is full lets a different server lead. Otherwise nobody could write, although the others have room.
+//! A leader whose disk is full transfers leadership. Otherwise nobody could write, although the others have room.
 
 use quorate_consensus::BoxFuture;
 use tracing::{info, warn};
 
 use super::{Duty, Leader, RETRY_DELAY};
 
-/// Hands over when the disk is full.
+/// Transfers leadership when the disk is full.
 pub(super) struct LeadWithRoom;
 
 impl Duty for LeadWithRoom {

@@ -1,7 +1,8 @@
-//! The leader looks after the servers: it adds those that gossip finds, lets them vote once they have proved stable, and removes those that have
-//! left or died. Consul calls this autopilot.
+//! The leader manages the servers: it adds those that gossip finds, lets them vote once they have proved stable, and
+//! removes those that have left or died. Consul calls this autopilot.
 //!
-//! Each change is a single step. Whatever a crash leaves half-done, the next leader sees in the membership and continues.
+//! Each change is a single step. Whatever a crash leaves half-done, the next leader sees in the membership and
+//! continues.
 
 use std::collections::BTreeMap;
 use std::sync::Arc;
@@ -19,7 +20,7 @@ use crate::status::ServerHealth;
 /// How often the leader looks at the servers.
 const LOOK_INTERVAL: Duration = Duration::from_millis(500);
 
-/// Keeps the membership as the pool and autopilot's configuration want it.
+/// Keeps the membership in line with the pool and the autopilot configuration.
 pub(super) struct KeepServers {
     pub(super) joining: Joining,
 }
@@ -56,18 +57,19 @@ impl Duty for KeepServers {
 #[derive(Clone, Debug, PartialEq, Eq)]
 struct Observed {
     health: ServerHealth,
-    /// Whether it will never be back as it was: it has left, or its disk was replaced. It must be removed before it can be added again.
+    /// Whether it is permanently gone: it has left, or its disk was replaced. It must be removed before it can be added
+    /// again.
     is_over: bool,
-    /// How long it has been as healthy, or as ill, as now.
+    /// How long its health has been unchanged.
     unchanged_for: Duration,
 }
 
-/// Since when each server has been as healthy as now.
+/// When each server's health last changed.
 #[derive(Default)]
 struct Stable(BTreeMap<NodeId, (bool, Instant, u64)>);
 
 impl Stable {
-    /// Since when it has been so, by both clocks.
+    /// When the server's health last changed, by the monotonic clock and the wall clock.
     fn since(&mut self, id: NodeId, is_healthy: bool, wall_ms: u64) -> (Instant, u64) {
         let entry = self.0.entry(id).or_insert_with(|| (is_healthy, Instant::now(), wall_ms));
         if entry.0 != is_healthy {
@@ -111,7 +113,7 @@ fn observe(leader: &Leader, stable: &mut Stable) -> Vec<Observed> {
     stable.0.retain(|id, _| status.servers.iter().any(|server| server.id == *id));
     let observe = |server: &crate::Server| {
         let presence = pool.iter().find(|member| member.id == server.id).map(|member| member.presence);
-        // Its name belongs to a different server now, which has its place but not its data.
+        // Its name belongs to a different server now, which replaced it but lacks its data.
         let is_replaced = presence.is_none() && pool.iter().any(|member| member.name == server.name);
         let follower = followers.get(&server.id);
         let last_log = if server.leader { own_log } else { follower.and_then(|follower| follower.matched) };
@@ -147,7 +149,7 @@ fn observe(leader: &Leader, stable: &mut Stable) -> Vec<Observed> {
     status.servers.iter().map(observe).collect()
 }
 
-/// Warns of servers that can't join, when there are others than before.
+/// Warns about servers that can't join, unless they were already reported.
 fn report_too_old(pool: &[Server], format: Format, reported: &mut Vec<NodeId>) {
     let too_old = || alive(pool).filter(|server| server.format_newest < format);
     for server in too_old().filter(|server| !reported.contains(&server.id)) {
@@ -196,8 +198,9 @@ fn leavers(own: NodeId, servers: &[Observed]) -> Option<Change> {
     Some(Change::Remove(left.health.id))
 }
 
-/// A dead server to remove. Those that remain must be a majority of the old voters and of the new ones, and no fewer than configured. So a
-/// partition never makes a minority the whole cluster, and a removal never makes the cluster more fragile.
+/// A dead server to remove. Those that remain must be a majority of the old voters and of the new ones, and no fewer
+/// than configured. So a partition never makes a minority the whole cluster, and a removal never makes the cluster more
+/// fragile.
 fn dead(config: &Autopilot, own: NodeId, servers: &[Observed]) -> Option<Change> {
     let is_dead = |server: &&Observed| {
         let patience = Duration::from_nanos(config.server_stabilization_time_ns.max(0) as u64);

@@ -1,4 +1,4 @@
-//! Ends sessions whose time is over.
+//! Ends expired sessions.
 
 use quorate_consensus::BoxFuture;
 use quorate_state::{Operation, SessionId};

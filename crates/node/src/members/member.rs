@@ -1,7 +1,7 @@
-//! What the members of the gossip pool are to the cluster, as their tags say.
+//! The roles of the gossip pool's members, according to their tags.
 //!
-//! The tags have Consul's names, so that people and tools read them as ever. A member without our own tag [`PROGRAM`] runs something
-//! else, and does not belong here.
+//! The tags have Consul's names, so that people and tools can read them as usual. A member without our own tag
+//! [`PROGRAM`] runs something else, and does not belong here.
 
 use std::collections::BTreeMap;
 use std::net::{IpAddr, SocketAddr};
@@ -24,8 +24,8 @@ const FORMAT: &str = "format";
 const PORT: &str = "port";
 pub(super) const ROLE: &str = "role";
 
-/// Follows the datacenter's name on the wire. Consul refuses members of other datacenters and logs the name, so this keeps us out of
-/// its pools and tells its operator why. Nobody else gets to see it.
+/// Follows the datacenter's name on the wire. Consul refuses members of other datacenters and logs the name, so this
+/// keeps us out of its pools and tells its operator why. Nobody else gets to see it.
 const NOT_CONSUL: &str = " (of Quorate, not Consul)";
 
 /// The role of servers.
@@ -33,12 +33,12 @@ pub(super) const SERVER: &str = "consul";
 /// The role of client agents.
 const CLIENT: &str = "node";
 
-/// Whether a member of the pool is there.
+/// The liveness of a pool member.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum Presence {
-    /// It is there.
+    /// It is alive.
     Alive,
-    /// It has said that it leaves.
+    /// It has announced that it is leaving.
     Leaving,
     /// It has left.
     Left,
@@ -51,13 +51,13 @@ pub enum Presence {
 pub struct Member {
     /// Its name.
     pub name: String,
-    /// Where its gossip is.
+    /// Its gossip address.
     pub address: SocketAddr,
-    /// Whether it is there.
+    /// Its liveness.
     pub presence: Presence,
-    /// What it says about itself.
+    /// What it advertises about itself.
     pub tags: Tags,
-    /// The versions that it speaks: the least, the greatest and the current one of memberlist's protocol, then of serf's.
+    /// The protocol versions that it speaks: minimum, maximum and current for memberlist, then for serf.
     pub versions: [u8; 6],
 }
 
@@ -89,12 +89,12 @@ impl From<Status> for Presence {
 }
 
 impl Member {
-    /// Its identity, unless it has a wrong one.
+    /// Its id, if it has a valid one.
     pub fn id(&self) -> Option<Uuid> {
         Uuid::try_parse(self.tags.get(ID)?).ok()
     }
 
-    /// What it is as a server; `None` if it is none.
+    /// Its server details; `None` if it is not a server.
     pub(crate) fn server(&self) -> Option<Server> {
         let tag = |name| self.tags.get(name);
         if tag(ROLE)? != SERVER {
@@ -131,23 +131,23 @@ pub(crate) struct Server {
     pub(crate) format_newest: Format,
 }
 
-/// What this node says about itself.
+/// What this node advertises about itself.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub(crate) struct Own {
     pub(crate) id: Uuid,
     pub(crate) datacenter: String,
     /// The version of this program.
     pub(crate) version: String,
-    /// The version of Consul whose interface it has.
+    /// The version of Consul whose API it implements.
     pub(crate) consul_version: String,
     pub(crate) format_newest: Format,
-    /// What it is as a server; `None` for a client agent.
+    /// Its server details; `None` for a client agent.
     pub(crate) server: Option<OwnServer>,
     /// Tags that the node itself doesn't need.
     pub(crate) others: Tags,
 }
 
-/// What this server says about itself.
+/// What this server advertises about itself.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(crate) struct OwnServer {
     pub(crate) port: u16,
@@ -187,8 +187,8 @@ impl Own {
         tags
     }
 
-    /// Whether a member with these tags may be in the pool of this node, which belongs to cluster `own`; or else why not, as a sentence
-    /// for both logs. `address` is where it says it is.
+    /// Whether a member with these tags may be in the pool of this node, which belongs to cluster `own`. The error is a
+    /// sentence for both logs. `address` is the member's advertised address.
     pub(crate) fn admit(&self, name: &str, address: IpAddr, tags: &Tags, own: Option<Uuid>) -> Result<(), String> {
         let tag = |name| tags.get(name).map(String::as_str).unwrap_or_default();
         if tag(PROGRAM).is_empty() {

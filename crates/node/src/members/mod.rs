@@ -1,4 +1,4 @@
-//! The members of the gossip pool: what each says about itself, and which of them are servers.
+//! The members of the gossip pool: what each advertises about itself, and which of them are servers.
 
 mod member;
 mod servers;

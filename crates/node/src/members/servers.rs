@@ -10,13 +10,13 @@ use tokio::sync::watch;
 
 use super::member::{Member, ROLE, SERVER, Server};
 
-/// How long to collect changes for each member of the pool. In a large one something always changes, and looking at all members takes time.
+/// How long to batch changes, per pool member. A large pool changes constantly, and scanning all members takes time.
 const COLLECT_PER_MEMBER: Duration = Duration::from_micros(50);
 
 /// The servers, by their ids.
 pub(crate) type Servers = watch::Receiver<Arc<[Server]>>;
 
-/// The servers among the members. One that was renamed is a member twice; the name under which it joined last counts.
+/// The servers among the members. A renamed server appears twice; the name it last joined under wins.
 pub(crate) fn find(gossip: &Gossip) -> Arc<[Server]> {
     let mut members = gossip.members();
     members.retain(|member| member.has_tag(ROLE, SERVER));
@@ -27,7 +27,7 @@ pub(crate) fn find(gossip: &Gossip) -> Arc<[Server]> {
     servers.into()
 }
 
-/// Keeps the list of servers as the pool says. Ends with the pool.
+/// Keeps the list of servers in sync with the pool. Ends with the pool.
 pub(crate) async fn follow(gossip: Gossip, servers: watch::Sender<Arc<[Server]>>) {
     let mut changes = gossip.changes();
     while changes.changed().await.is_ok() {

@@ -1,8 +1,8 @@
 //! How requests and replies between servers are encoded.
 //!
 //! A message starts with [`MESSAGE_VERSION`] and the format of its values, which are encoded as in commands. A reply
-//! has the format of its request. An error in a reply keeps everything that the asker acts on: whether a write may have
-//! been carried out, who leads, whether to try again.
+//! has the format of its request. An error in a reply keeps everything that the caller acts on: whether a write may
+//! have been carried out, who leads, whether to try again.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::net::IpAddr;
@@ -35,7 +35,7 @@ use crate::watch::TooManyWatches;
 
 /// The version of everything in a message except its values. There is only one so far.
 const MESSAGE_VERSION: u8 = 1;
-/// The longest message in bytes, which limits what a server holds of one. It is well above the largest transaction and
+/// The longest message in bytes, which limits how much a server buffers. It is well above the largest transaction and
 /// most answers. A longer list can only be requested from the leader directly.
 pub const MESSAGE_BYTES_MAX: usize = 64 << 20;
 
@@ -64,7 +64,7 @@ pub fn decode_request(bytes: &[u8]) -> Result<(Request, Format), Malformed> {
     Ok((reader.last()?, format))
 }
 
-/// Encodes a reply, an archive's without its bytes. If it is too long, it becomes an error that says so.
+/// Encodes a reply, leaving out an archive's bytes. If the reply is too long, it becomes an error that says so.
 pub fn encode_reply(reply: &Result<Reply, Refusal>, format: Format) -> Bytes {
     let refusal = match reply {
         Ok(reply) => match encode(format, |out| tagged(REPLY, reply, out)) {
@@ -89,7 +89,7 @@ pub fn decode_reply(bytes: &[u8]) -> Result<Result<Reply, Refusal>, Malformed> {
     }
 }
 
-/// How many bytes a question takes when sent, as an estimate of what it takes to keep.
+/// How many bytes a question takes when sent, as an estimate of its size in memory.
 pub(crate) fn question_bytes(question: &Question) -> usize {
     let mut bytes = Vec::new();
     question.put(&mut Writer::new(&mut bytes, FORMAT_NEWEST));
@@ -406,7 +406,7 @@ impl Wire for Reply {
     }
 }
 
-/// Stands for what each agent keeps to itself. Nobody reads it.
+/// A placeholder tag for values that never leave the agent. It is never decoded.
 const NEVER_SENT: u8 = 255;
 
 impl Wire for PoolRequest {

@@ -12,15 +12,16 @@ use super::{
 };
 use crate::selection;
 
-/// An answer that looks at more entries than this is found on a different thread, because it takes about a millisecond,
-/// and everything else needs this one.
+/// An answer that looks at more entries than this is computed on another thread, because it takes about a millisecond,
+/// and everything else runs on this thread.
 const LONG_ENTRIES: usize = 4_096;
 /// The same applies if a filter looks at more entries than this.
 const LONG_FILTERED_ENTRIES: usize = 256;
 
-/// The most bytes in a list of instances. Each repeats its node and that node's checks, so the list can be far larger than the state.
+/// The maximum number of bytes in a list of instances. Each repeats its node and that node's checks, so the list can be
+/// far larger than the state.
 const INSTANCES_BYTES_MAX: usize = 256 << 20;
-/// What a node, service or check counts for on top of its texts: about the names of its fields.
+/// The overhead of a node, service or check beyond its strings: roughly its field names.
 const FIELDS_BYTES: usize = 256;
 /// Comparing this many tags takes about as long as looking at an entry.
 const TAGS_PER_ENTRY: usize = 8;
@@ -34,7 +35,7 @@ pub(crate) enum TooCostly {
     TooLarge,
 }
 
-/// A question that is ready to be answered again and again: its filter is compiled.
+/// A question that is ready to be answered repeatedly: its filter is compiled.
 #[derive(Debug)]
 pub(crate) struct Evaluator {
     pub(crate) question: Question,
@@ -68,7 +69,7 @@ impl Question {
         }
     }
 
-    /// Whether the filter may contain patterns, which take long to compile.
+    /// Whether the filter may contain patterns, which take a long time to compile.
     pub(crate) fn has_patterns(&self) -> bool {
         self.filter().is_some_and(|(text, _)| text.may_have_patterns())
     }
@@ -135,7 +136,7 @@ impl Evaluator {
         self.filter.weight_bytes()
     }
 
-    /// Estimates whether finding the answer takes long.
+    /// Estimates whether finding the answer takes a long time.
     pub(crate) fn is_long(&self, state: &State) -> bool {
         let limit = if self.weight_bytes() > 0 { LONG_FILTERED_ENTRIES } else { LONG_ENTRIES };
         let is_slow = self.question.filter().is_some_and(|(text, _)| Filter::may_be_slow(text.as_bytes()));

@@ -36,14 +36,14 @@ impl Indexed {
         self.answer.entries() * ENTRY_BYTES
     }
 
-    /// The same answer, counted as long as anybody holds it. While it waits to be encoded, many more may be found.
+    /// The same answer, counted as long as anybody holds it. While it waits to be encoded, many more may be computed.
     pub(crate) fn counted(self, account: &Arc<Account>) -> Self {
         let bytes = self.weight_bytes();
         Self { _charge: (bytes >= COUNTED_BYTES_MIN).then(|| account.count(bytes)), ..self }
     }
 
-    /// A number that differs between different answers to a question, regardless of their index. Computing it takes
-    /// long the first time if the answer is long.
+    /// A number that differs between different answers to a question, regardless of their index. Computing it takes a
+    /// long time the first time if the answer is long.
     pub(crate) fn fingerprint(&self) -> u64 {
         *self.fingerprint.get_or_init(|| {
             let mut hasher = DefaultHasher::new();
@@ -64,7 +64,7 @@ pub(crate) fn is_long(entries: usize, bytes: impl FnOnce() -> usize) -> bool {
 }
 
 impl Answer {
-    /// Whether it takes some 2 ms or more to go through all of the answer, as encoding it does. This is a quick
+    /// Whether it takes about 2 ms or more to go through all of the answer, as encoding it does. This is a quick
     /// estimate.
     pub fn is_long(&self) -> bool {
         is_long(self.entries(), || self.bytes())
@@ -102,7 +102,7 @@ impl Answer {
             Self::Health(instances) => instances.hash(hasher),
             Self::NodeEntries(entries) => entries.hash(hasher),
             Self::Sessions(sessions) => sessions.hash(hasher),
-            // Like an entry, a coordinate has a different index whenever it is a different one.
+            // Like an entry, a coordinate gets a new index whenever it changes.
             Self::Coordinates(coordinates) => coordinates.iter().for_each(|coordinate| {
                 (&coordinate.node, &coordinate.segment, coordinate.modified).hash(hasher);
             }),

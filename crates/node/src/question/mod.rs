@@ -116,13 +116,13 @@ pub enum Question {
         /// Only the one in this segment.
         segment: Option<Box<str>>,
     },
-    /// How autopilot looks after the servers. Answered by [`Answer::Autopilot`].
+    /// The autopilot configuration. Answered by [`Answer::Autopilot`].
     Autopilot,
     /// The nodes at an address. Answered by [`Answer::Nodes`].
     NodesAt(IpAddr),
     /// The instances whose own address is this one. Answered by [`Answer::Instances`].
     InstancesAt(IpAddr),
-    /// When anything on a node last changed, which takes less to follow than what changed. Answered by
+    /// When anything on a node last changed, which is cheaper to watch than what changed. Answered by
     /// [`Answer::Change`].
     NodeChange(Box<str>),
 }
@@ -233,7 +233,7 @@ impl Question {
             Self::Instances { service, .. } => vec![Topic::service(service)],
             Self::NodeServices { node, .. } => match state.node_by_name_or_id_prefix(node) {
                 Some(found) if state.node(node).is_some() => vec![Topic::node(&found.name)],
-                // Found by its id. A different node that fits as well may be added.
+                // Found by its id. Another matching node may be added later.
                 Some(found) => vec![Topic::node(&found.name), Topic::node(node), Topic::Nodes],
                 None => vec![Topic::node(node), Topic::Nodes],
             },
@@ -265,8 +265,8 @@ impl Question {
         self.topics(state).iter().map(|topic| state.last_change(topic)).max().unwrap_or(1)
     }
 
-    /// Whether answers are cached. A single key is found faster than a cached answer would be, nodes and sessions are each
-    /// asked about by one client, and coordinates change all the time.
+    /// Whether answers are cached. A single key is found faster than a cached answer would be, nodes and sessions are
+    /// each asked about by one client, and coordinates change all the time.
     pub(crate) fn is_kept(&self) -> bool {
         match self {
             Self::Keys(_)
@@ -302,7 +302,7 @@ fn topics_of_node(state: &State, node: &str, topic: fn(&str) -> Topic) -> Vec<To
     }
 }
 
-/// The name of the node that the client means, who may have given its id.
+/// Resolves a node name or id from a client to the node's name.
 fn node_named<'a>(state: &'a State, text: &'a str) -> &'a str {
     match state.node(text) {
         Some(_) => text,

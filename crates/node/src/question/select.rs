@@ -27,7 +27,7 @@ impl FilterText {
         &self.0
     }
 
-    /// Whether it may contain patterns, which take long to compile.
+    /// Whether it may contain patterns, which take a long time to compile.
     pub(crate) fn may_have_patterns(&self) -> bool {
         Filter::may_have_patterns(&self.0)
     }
@@ -88,7 +88,7 @@ impl NodeMeta {
     }
 }
 
-/// The most tags that one question may ask for. Each is searched for in every instance.
+/// The maximum number of tags that one question may ask for. Each is searched for in every instance.
 pub const TAGS_MAX: usize = 64;
 
 /// The tags that an instance must have: all of them, regardless of case.

@@ -2,7 +2,7 @@
 //! are and however long.
 //!
 //! Prefixes are found by their hash, and hashing a key computes the hashes of all its prefixes on the way. Two prefixes
-//! with the same hash are woken together, which only costs an unnecessary look.
+//! with the same hash are woken together, which only costs an unnecessary evaluation.
 
 use std::collections::{BTreeMap, HashMap};
 use std::hash::{DefaultHasher, Hasher as _};

@@ -24,7 +24,7 @@ async fn outage(world: &World, harm: impl Fn(&World, u8)) -> Duration {
     for server in SERVERS {
         harm(world, server);
         for client in CLIENTS {
-            // Each attempt that fails must do so soon, too.
+            // Failed attempts must also fail fast.
             let written = until("it can write again", async || world.write(client, "a", "1").await.is_ok());
             longest = longest.max(timed(written).await.1);
         }

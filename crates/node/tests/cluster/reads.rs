@@ -16,7 +16,7 @@ async fn every_node_reports_a_lost_majority_within_a_second() {
         let survivor = world.roles()[place];
         assert!(world.node(survivor).is_in_touch());
         SERVERS.into_iter().filter(|server| *server != survivor).for_each(|server| world.kill(server));
-        // A leader's lease is over by then.
+        // A leader's lease has expired by then.
         sleep(SECOND / 5).await;
         let reads = tokio::join!(timed(world.read(survivor, "started")), timed(world.read(4, "started")));
         assert!(reads.0.0.is_err() && reads.0.1 <= SECOND, "{reads:?}");

@@ -36,7 +36,7 @@ fn view(world: &World, client: u8) -> View {
     world.node(client).view_now(&Caller::anonymous(), Consistency::STALE).expect("it takes no waiting")
 }
 
-/// On how many nodes a client agent knows a service to be; `None` if it knows nothing.
+/// How many instances of a service a client agent knows of; `None` if it has no view of the service.
 fn known(world: &World, client: u8, service: &str) -> Option<usize> {
     Some(view(world, client).about_service(service)?.instances(service).count())
 }

@@ -73,7 +73,7 @@ async fn a_lost_server_is_replaced_unnoticed() {
 #[tokio::test(start_paused = true)]
 async fn an_answer_has_everything_that_was_acknowledged_before_the_question() {
     let world = World::start().await;
-    // So an answer to an earlier question is often still on its way.
+    // So an answer to an earlier question is often still in flight.
     world.set_weather(Weather { slow_per_mille: 300, slow_ms: 50, ..Weather::FAIR });
     for round in 0..50 {
         let seen = world.ask(4, key()).await.unwrap().answer.index;
@@ -101,7 +101,7 @@ async fn a_stale_answer_is_never_older_than_the_one_that_its_client_has() {
     let seen = world.ask(5, key()).await.unwrap().answer.index;
     let stale = Ask { consistency: Consistency::STALE, ..key() };
     assert!(world.ask(follower, stale.clone()).await.unwrap().answer.index < seen, "it knows only the first one");
-    // The client moves to the server that is cut off, which ends all waits when it misses its leader.
+    // The client moves to the server that is cut off, which ends all waits when it loses its leader.
     let moved = world.ask(follower, newer(stale, seen, LONG)).await;
     assert!(moved.is_err(), "{moved:?}");
 }
@@ -112,10 +112,10 @@ async fn a_key_that_came_and_went_in_one_batch_is_news_to_a_client_that_saw_it_e
     let [leader, follower, other] = world.roles();
     let keys = || now(Question::Keys("a".into()), Consistency::STALE);
     let index_at = async |node| world.ask(node, keys()).await.unwrap().answer.index;
-    // The follower goes on following the question after this wait.
+    // The follower keeps following the question after this wait.
     world.ask(follower, newer(keys(), index_at(follower).await, Duration::from_millis(1))).await.unwrap();
     world.cut(follower, &[leader, other]);
-    // The first entry may already be on its way alone.
+    // The first entry may already be in flight alone.
     world.write(leader, "b", "1").await.unwrap();
     world.write(leader, "a", "1").await.unwrap();
     let seen = index_at(leader).await;

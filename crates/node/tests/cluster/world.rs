@@ -1,6 +1,7 @@
 //! A cluster in one process: machines with real nodes on a network and on disks in memory, with a paused clock.
 //!
-//! Machines 1 to 3 are servers, 4 and 5 are client agents; machine N is at 10.0.0.N. Each can be killed, frozen or cut off.
+//! Machines 1 to 3 are servers, 4 and 5 are client agents; machine N is at 10.0.0.N. Each can be killed, frozen or cut
+//! off.
 
 use std::future::Future;
 use std::net::IpAddr;
@@ -47,7 +48,7 @@ impl World {
         Self::start_in(None).await
     }
 
-    /// The same for servers that have noted that they belong to a cluster, but have nothing of it.
+    /// The same for servers that have recorded that they belong to a cluster, but have no log.
     pub(crate) async fn start_in(cluster: Option<NodeId>) -> Self {
         let network = MemoryNetwork::new(1);
         let mut machines = Vec::new();
@@ -73,7 +74,7 @@ impl World {
         SERVERS.into_iter().find(|number| self.node(*number).status().leads()).expect("one of them leads")
     }
 
-    /// Ends a machine at once.
+    /// Kills a machine immediately.
     pub(crate) fn kill(&self, number: u8) {
         self.life(number).set(Power::Off);
         self.network.crash(ip(number));
@@ -91,7 +92,7 @@ impl World {
         *machine = Machine::start(&self.network, number, machine.disk.clone(), change).await;
     }
 
-    /// Replaces a server by an empty one with the same id, which expects so many founders.
+    /// Replaces a server with an empty one with the same id, which expects `expected` founders.
     pub(crate) async fn wipe(&mut self, number: u8, expected: usize) {
         self.kill(number);
         let machine = Machine::start(&self.network, number, MemoryDisk::simulated(0), |config, others| {
@@ -101,7 +102,7 @@ impl World {
         self.machines[usize::from(number) - 1] = machine.await;
     }
 
-    /// Leaves no room on a machine's disk.
+    /// Fills up a machine's disk.
     pub(crate) fn fill_disk(&self, number: u8) {
         self.machines[usize::from(number) - 1].disk.set_capacity(0);
     }
@@ -112,22 +113,22 @@ impl World {
         [leader, leader % 3 + 1, (leader + 1) % 3 + 1]
     }
 
-    /// Has a node serve any request.
+    /// Sends a request to a node.
     pub(crate) async fn serve(&self, node: u8, body: Body) -> Result<Reply, Refusal> {
         self.node(node).serve(Request::local(body)).await.reply().await
     }
 
-    /// Stops all tasks of a machine. Its system still accepts connections.
+    /// Stops all tasks of a machine. Its OS still accepts connections.
     pub(crate) fn freeze(&self, number: u8) {
         self.life(number).set(Power::Frozen);
     }
 
-    /// Lets a frozen machine go on.
+    /// Resumes a frozen machine.
     pub(crate) fn thaw(&self, number: u8) {
         self.life(number).set(Power::On);
     }
 
-    /// Cuts a machine off from these, in both directions.
+    /// Cuts a machine off from `others`, in both directions.
     pub(crate) fn cut(&self, number: u8, others: &[u8]) {
         for other in others.iter().filter(|other| **other != number) {
             self.network.cut(ip(number), ip(*other));
@@ -135,7 +136,7 @@ impl World {
         }
     }
 
-    /// Mends all cuts.
+    /// Heals all partitions.
     pub(crate) fn mend(&self) {
         self.network.mend();
     }
@@ -160,14 +161,14 @@ impl World {
         &self.machines[usize::from(number) - 1].life
     }
 
-    /// Has a node write a key.
+    /// Writes a key through a node.
     pub(crate) async fn write(&self, by: u8, key: &str, value: &str) -> Result<(), ProposeError> {
         let value = KeyValue { value: value.as_bytes().into(), flags: 0 };
         let operation = Operation::Key(KeyOperation { key: key.into(), verb: KeyVerb::Set(value) });
         self.node(by).propose(operation).await.map(drop)
     }
 
-    /// Has a node read a key, as fresh as can be.
+    /// Reads a key's latest value through a node.
     pub(crate) async fn read(&self, by: u8, key: &str) -> Result<String, Refusal> {
         let answered = self.ask(by, now(Question::Key(key.into()), Consistency::Default)).await?;
         match &answered.answer.answer {
@@ -176,7 +177,7 @@ impl World {
         }
     }
 
-    /// Has a node change the catalog.
+    /// Changes the catalog through a node.
     pub(crate) async fn propose(&self, by: u8, operation: Operation) {
         let response = self.node(by).propose(operation).await.expect("it is committed");
         assert!(matches!(response, Response::Done), "{response:?}");
@@ -201,7 +202,7 @@ pub(crate) fn newer(ask: Ask, seen: u64, at_most: Duration) -> Ask {
     Ask { wait: Some(Wait { seen, at_most }), ..ask }
 }
 
-/// Waits until something is so.
+/// Waits until a condition holds.
 pub(crate) async fn until(what: &str, is_so: impl AsyncFn() -> bool) {
     let reached = async {
         while !is_so().await {
@@ -287,7 +288,7 @@ enum Power {
 /// Runs the tasks of a machine as long as it has power.
 struct Life {
     powered: Arc<AtomicBool>,
-    /// With the tasks that wait for the machine to go on.
+    /// The power state, and the tasks waiting for the machine to resume.
     state: Mutex<(Power, Vec<Waker>)>,
 }
 

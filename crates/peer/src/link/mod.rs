@@ -1,8 +1,8 @@
-//! The way to one node: at most one connection that takes calls, opened when it is needed and kept.
+//! The link to one node: at most one connection that takes calls, opened when it is needed and kept.
 //!
-//! A task runs while there is a connection or an attempt to open one. After a failure, attempts pause, longer each time.
-//! Calls fail immediately during a pause, with the error of the last attempt; whoever calls knows best what to do
-//! instead. The task ends when there is no connection, unless the node is [monitored](crate::Monitor).
+//! A task runs while there is a connection or an attempt to open one. After a failure, attempts back off. Calls fail
+//! immediately during a pause, with the error of the last attempt; the caller knows best what to do instead. The task
+//! ends when there is no connection, unless the node is [monitored](crate::Monitor).
 //!
 //! A node that returns is found soon: it connects to this one, which ends the pause.
 
@@ -27,7 +27,7 @@ pub use state::Reach;
 pub(crate) use state::State;
 
 /// Starts the tasks of links on the runtime on which this was made, whichever thread makes the call that needs them. So
-/// connections don't stand still together with that thread.
+/// connections don't stall with that thread.
 #[derive(Clone)]
 pub(crate) struct Spawner(mpsc::UnboundedSender<Arc<Link>>);
 
@@ -45,7 +45,7 @@ impl Spawner {
     }
 }
 
-/// The way to one node.
+/// The link to one node.
 pub(crate) struct Link {
     dialler: Arc<Dialler>,
     spawner: Spawner,
@@ -90,7 +90,7 @@ impl Link {
         }
     }
 
-    /// Has a connection opened, if there is none and no attempt.
+    /// Starts connecting, unless there is already a connection or an attempt.
     fn need(self: &Arc<Self>, target: &Target) {
         let (now, mut begins) = (Instant::now(), false);
         self.state.send_if_modified(|state| {
@@ -109,14 +109,14 @@ impl Link {
         self.state.send_modify(State::hurry);
     }
 
-    /// The current connection takes no more calls.
+    /// The current connection takes no new calls.
     pub(crate) fn close_connection(&self) {
         if let Connection::Open(connection) = &self.state.borrow().connection {
             connection.close();
         }
     }
 
-    /// Keeps the node connected from now on, and gives up connections that are silent for so long.
+    /// Keeps the node connected from now on, and drops connections that are silent for this long.
     pub(crate) fn monitor(self: &Arc<Self>, target: &Target, silence: Duration) -> watch::Receiver<State> {
         self.state.send_modify(|state| state.add_monitor(silence));
         self.need(target);
@@ -133,10 +133,10 @@ impl Link {
         let pause = |out_for| pause(out_for, local.identity().role, &*local.host.random);
         while self.begin_attempt().await {
             let target = self.state.borrow().target.clone();
-            // Before the greeting, which says what is true now.
+            // Subscribe before the greeting, which carries the current identity.
             let mut identities = local.identities();
             let dialled = tokio::select! {
-                // Boxed, because otherwise an open connection would keep the memory that TLS needs to begin.
+                // Boxed, because otherwise an open connection would keep the memory of the TLS handshake.
                 dialled = Box::pin(self.dialler.dial(&target)) => dialled,
                 () = self.outdated() => continue,
             };
@@ -148,7 +148,7 @@ impl Link {
                     let has_lasted = tokio::select! {
                         biased;
                         () = changed(&mut identities) => {
-                            // The next connection says who this node is now.
+                            // The next connection carries the new identity.
                             connection.close();
                             true
                         }

@@ -1,4 +1,4 @@
-//! What is known about the way to one node, and when to try again.
+//! What is known about the link to one node, and when to try again.
 
 use std::sync::Arc;
 use std::time::Duration;
@@ -13,12 +13,12 @@ use crate::outbound::Outbound;
 
 /// The shortest time between two attempts.
 const PAUSE_MIN: Duration = Duration::from_millis(30);
-/// The longest pause. It bounds how long a node stays out of reach after a broken network is mended.
+/// The longest pause. It bounds how long a node stays unreachable after a broken network is repaired.
 const PAUSE_MAX: Duration = Duration::from_secs(1);
-/// Servers wait for each other, and there are few. So they pause only for this part of the time for which a node has been
-/// out of reach, and one that restarts within a second is found within 50 ms.
+/// Servers wait for each other, and there are few. So they pause only for this fraction of the time for which a node
+/// has been unreachable, and one that restarts within a second is found within 50 ms.
 const SERVER_PAUSE_PART: u32 = 40;
-/// A connection that ended earlier than this changes nothing about the pauses.
+/// A connection that ended sooner than this does not reset the backoff.
 pub(super) const STABLE_AFTER: Duration = Duration::from_secs(1);
 
 /// Whether a monitored node can be reached.
@@ -47,9 +47,9 @@ impl Reach {
     }
 }
 
-/// What is known about the way to a node.
+/// What is known about the link to a node.
 pub(crate) struct State {
-    /// Where the node was last said to be.
+    /// The node's last known address.
     pub(super) target: Target,
     pub(super) connection: Connection,
     /// Whether a task looks after this link.
@@ -57,7 +57,7 @@ pub(crate) struct State {
     /// The longest silences that are allowed, one for each monitor.
     silences: Vec<Duration>,
     pub(crate) reach: Reach,
-    /// Since when there has been no connection that lasted.
+    /// When the current period without a stable connection began.
     out_since: Option<Instant>,
     /// Whether the log says that the node can't be reached.
     is_reported: bool,
@@ -67,8 +67,8 @@ pub(crate) struct State {
 pub(super) enum Connection {
     /// There is none.
     Closed,
-    /// One is being opened. The attempt may be waiting for a machine that was off when it began, so it is replaced if it
-    /// still lasts at `until`.
+    /// One is being opened. The attempt may be waiting for a machine that was off when it began, so it is replaced if
+    /// it is still pending at `until`.
     Opening { since: Instant, until: Option<Instant> },
     /// There is one.
     Open(Arc<Outbound>),
@@ -95,7 +95,7 @@ impl State {
         }
     }
 
-    /// Notes where the node is. Returns whether that is news.
+    /// Notes where the node is. Returns whether it changed.
     pub(super) fn update(&mut self, target: &Target) -> bool {
         if self.target == *target {
             return false;
@@ -112,13 +112,13 @@ impl State {
         match &mut self.connection {
             Connection::Failed { tried_at, retry_at, .. } => *retry_at = (*retry_at).min(*tried_at + PAUSE_MIN),
             Connection::Opening { since, until } => *until = Some(*since + PAUSE_MIN),
-            // If it belongs to an earlier life of the node, it ends now.
+            // If it belongs to a previous run of the node, it ends now.
             Connection::Open(connection) => connection.ping(),
             Connection::Closed => {}
         }
     }
 
-    /// Somebody needs a connection. Returns whether a task must be started. If so, it counts as started.
+    /// A caller needs a connection. Returns whether a task must be started. If so, it counts as started.
     pub(super) fn need(&mut self, now: Instant) -> bool {
         if self.has_task {
             return false;
@@ -150,7 +150,7 @@ impl State {
         self.reach = Reach::Open;
     }
 
-    /// The connection takes no more calls. If it has lasted, there is no pause. Returns whether the task continues.
+    /// The connection takes no new calls. If it has lasted, there is no pause. Returns whether the task continues.
     pub(super) fn closed(&mut self, has_lasted: bool, now: Instant, pause: impl Fn(Duration) -> Duration) -> bool {
         self.reach = Reach::Lost;
         self.has_task = self.is_monitored();
@@ -213,7 +213,7 @@ impl State {
     }
 }
 
-/// How long to pause if a node has been out of reach for so long: longer and longer, and never the same for all callers.
+/// The backoff for a node that has been unreachable this long. It grows over time and is jittered.
 pub(super) fn pause(out_for: Duration, caller: Role, random: &dyn Random) -> Duration {
     let wanted = match caller {
         Role::Server => out_for / SERVER_PAUSE_PART,
@@ -237,7 +237,7 @@ mod tests {
         }
     }
 
-    /// How many attempts somebody makes who always gets the shortest pause.
+    /// How many attempts a caller makes if it always gets the shortest pause.
     fn attempts(within_ms: u64, caller: Role) -> u32 {
         let (mut out_for, mut attempts) = (Duration::ZERO, 0);
         while out_for < Duration::from_millis(within_ms) {

@@ -21,7 +21,7 @@ pub(crate) struct Requested {
     pub(crate) opening: Opening,
     /// When the caller stops waiting.
     pub(crate) deadline: Duration,
-    /// The request. Of a stream: what came with its beginning.
+    /// The request. For a stream, its initial payload.
     pub(crate) message: Message,
 }
 
@@ -35,7 +35,7 @@ pub(crate) enum Event {
         /// The call.
         call: u64,
     },
-    /// Stop working on a call: nobody waits for it any more.
+    /// Stop working on a call: nobody is waiting for it any more.
     Cancelled {
         /// The call.
         call: u64,
@@ -88,7 +88,7 @@ impl Answerer {
         }
     }
 
-    /// Answers a call. The answer is dropped if nobody waits for it any more.
+    /// Answers a call. The answer is dropped if nobody is waiting for it any more.
     pub(crate) fn answer(&mut self, call: u64, answer: Result<Bytes, Refusal>) {
         let Some(found) = self.calls.get_mut(&call) else { return };
         match answer.and_then(|answer| charged(answer, &self.budget)) {
@@ -128,7 +128,7 @@ impl Answerer {
         read
     }
 
-    /// Refuses new calls for a reason. The caller closes the connection once the others are over.
+    /// Refuses new calls for a reason. The caller closes the connection once the pending calls finish.
     pub(crate) fn close(&mut self, reason: &'static str) {
         self.closing_is_due |= self.closing.is_none();
         self.closing = Some(reason);
@@ -145,17 +145,17 @@ impl Answerer {
         self.heard_at + if self.calls.is_empty() { 2 * IDLE_MAX } else { CALLER_SILENCE }
     }
 
-    /// Notices that the caller is gone. Everything that has arrived must have been received before.
+    /// Notices that the caller is gone. All pending input must be processed first.
     pub(crate) fn check(&self, now: Duration) -> Result<(), Ended> {
         if now >= self.next_check() { Err(Ended::Silent) } else { Ok(()) }
     }
 
-    /// Takes what has to be done.
+    /// Drains the pending events.
     pub(crate) fn events(&mut self) -> Vec<Event> {
         std::mem::take(&mut self.events)
     }
 
-    /// Writes what is to be sent next. Nothing if there is nothing to send.
+    /// Writes the next bytes to send, if any.
     pub(crate) fn transmit(&mut self, out: &mut Vec<u8>) {
         if std::mem::take(&mut self.pong_is_due) {
             Frame::Pong.put(out);
@@ -194,7 +194,7 @@ impl Answerer {
         }
     }
 
-    /// Handles what has arrived, and returns how much of it. The rest is the beginning of a frame.
+    /// Processes received bytes and returns how many were consumed. The rest is the beginning of a frame.
     pub(crate) fn receive(&mut self, now: Duration, bytes: &[u8]) -> Result<usize, Ended> {
         self.heard_at = now;
         let mut done = 0;
@@ -304,7 +304,7 @@ impl Answerer {
     }
 }
 
-/// The answer with what it is charged while the caller has not read it.
+/// The answer and its memory charge, held until the caller has read it.
 fn charged(answer: Bytes, budget: &Budget) -> Result<(Bytes, Option<Charge>), Refusal> {
     let bytes = answer.len();
     if bytes > MESSAGE_BYTES_MAX {

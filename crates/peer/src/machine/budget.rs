@@ -8,8 +8,8 @@ use quorate_base::account::{Charge, NoRoom};
 
 /// Messages up to this length are not charged, unless there are many. Most messages are shorter.
 const FREE_BYTES_MAX: usize = 1 << 10;
-/// Up to this many calls may be in progress on a connection before each one is charged with all that it takes. With the greatest
-/// number of connections, what is not charged stays below 2 GB.
+/// Up to this many calls may be in progress on a connection before each one is charged in full. With the maximum number
+/// of connections, uncharged memory stays below 2 GB.
 const FREE_CALLS_MAX: usize = 64;
 
 /// Where the messages of one connection are charged.
@@ -25,7 +25,7 @@ impl Budget {
         Self { account, node, charges_all: false }
     }
 
-    /// Says how many calls are in progress.
+    /// Sets how many calls are in progress.
     pub(super) fn set_calls(&mut self, calls: usize) {
         self.charges_all = calls > FREE_CALLS_MAX;
     }

@@ -17,13 +17,13 @@ use crate::wire::{Frame, MESSAGE_BYTES_MAX, Malformed, Opening, PIECE_BYTES_MAX,
 pub(crate) struct Start {
     /// What the call is for.
     pub(crate) kind: u8,
-    /// Whether it goes before others.
+    /// Whether it takes priority.
     pub(crate) is_urgent: bool,
     /// Whether request and answer are streams.
     pub(crate) is_stream: bool,
     /// When the caller stops waiting.
     pub(crate) deadline: Duration,
-    /// The request. Of a stream: what the handler gets first.
+    /// The request. For a stream, its initial payload.
     pub(crate) request: Bytes,
 }
 
@@ -42,7 +42,7 @@ pub(crate) enum Event {
         /// The call.
         call: u64,
     },
-    /// The other side takes no more calls. New ones need a new connection.
+    /// The other side takes no new calls. New ones need a new connection.
     Closing,
 }
 
@@ -60,8 +60,7 @@ pub(crate) struct Caller {
     budget: Budget,
     keepalive: Keepalive,
     events: Vec<Event>,
-    /// The longest silence that is allowed even if there are no calls, if somebody wants to know whether the other side
-    /// is there.
+    /// The longest silence that is allowed even if there are no calls, while the peer is monitored.
     monitored: Option<Duration>,
     is_closing: bool,
 }
@@ -74,7 +73,7 @@ struct Call {
     deadline: Duration,
     is_urgent: bool,
     is_stream: bool,
-    /// Whether nobody waits any more, which the other side doesn't know yet.
+    /// Whether nobody is waiting any more, which the other side doesn't know yet.
     is_given_up: bool,
     outgoing: Outgoing,
     incoming: Incoming,
@@ -131,7 +130,7 @@ impl Caller {
         Ok(self.last)
     }
 
-    /// Ends a call that nobody waits for any more. Returns whether the request may be carried out.
+    /// Ends a call that nobody is waiting for any more. Returns whether the request may be carried out.
     pub(crate) fn give_up(&mut self, call: u64) -> Outcome {
         let Some(given_up) = self.calls.get_mut(&call) else { return Outcome::Unknown };
         let outcome = given_up.outcome();
@@ -147,8 +146,8 @@ impl Caller {
         outcome
     }
 
-    /// Ends all calls, because the connection is lost. Returns each with whether its request may be carried out. Streams
-    /// whose answer has arrived completely are left, as it can still be read.
+    /// Ends all calls, because the connection is lost. Returns each with whether its request may be carried out.
+    /// Streams whose answer has arrived completely are left, as it can still be read.
     pub(crate) fn end(&mut self) -> BTreeMap<u64, Outcome> {
         let lost = self.calls.extract_if(.., |_, call| !call.incoming.is_complete());
         lost.map(|(number, call)| (number, call.outcome())).collect()
@@ -160,7 +159,7 @@ impl Caller {
         let found = self.calls.get_mut(&call).filter(|call| !call.incoming.is_complete());
         let Some(found) = found else { return Push::Over };
         if found.opening.is_some() {
-            // What the handler gets first is only what the call began with.
+            // The handler's initial payload must contain only what the call was opened with.
             return Push::Full;
         }
         let pushed = found.outgoing.push(chunk);
@@ -188,7 +187,7 @@ impl Caller {
         read
     }
 
-    /// Keeps the connection open even without calls, and gives it up after this silence. `None` ends that.
+    /// Keeps the connection open even without calls, and drops it after this much silence. `None` stops monitoring.
     pub(crate) fn monitor(&mut self, now: Duration, silence: Option<Duration>) {
         if self.silence().is_none() {
             self.keepalive.restart(now);
@@ -196,12 +195,12 @@ impl Caller {
         self.monitored = silence;
     }
 
-    /// Has a ping sent, for which a machine that has forgotten this connection resets it.
+    /// Queues a ping. A machine that has forgotten this connection responds with a reset.
     pub(crate) fn ping(&mut self) {
         self.keepalive.ping_is_due = true;
     }
 
-    /// Takes no more calls. The connection ends once the others are over.
+    /// Takes no new calls. The connection ends once the pending calls finish.
     pub(crate) fn close(&mut self) {
         self.is_closing = true;
     }
@@ -217,7 +216,7 @@ impl Caller {
         self.keepalive.next(self.silence())
     }
 
-    /// Does what is due by now. Everything that has arrived must have been received before.
+    /// Runs the checks that are due. All pending input must be processed first.
     pub(crate) fn check(&mut self, now: Duration) -> Result<(), Ended> {
         self.keepalive.check(now, self.silence())
     }
@@ -227,12 +226,12 @@ impl Caller {
         !self.ready.is_empty()
     }
 
-    /// Takes what has to be done.
+    /// Drains the pending events.
     pub(crate) fn events(&mut self) -> Vec<Event> {
         std::mem::take(&mut self.events)
     }
 
-    /// Writes what is to be sent next. Nothing if there is nothing to send.
+    /// Writes the next bytes to send, if any.
     pub(crate) fn transmit(&mut self, now: Duration, out: &mut Vec<u8>) -> Result<(), Ended> {
         if std::mem::take(&mut self.keepalive.ping_is_due) {
             Frame::Ping.put(out);
@@ -272,7 +271,7 @@ impl Caller {
         }
     }
 
-    /// Handles what has arrived, and returns how much of it. The rest is the beginning of a frame.
+    /// Processes received bytes and returns how many were consumed. The rest is the beginning of a frame.
     pub(crate) fn receive(&mut self, now: Duration, bytes: &[u8]) -> Result<usize, Ended> {
         self.keepalive.restart(now);
         let mut done = 0;

@@ -1,7 +1,7 @@
-//! Whether the answering side is still there, and whether the connection is still needed.
+//! Whether the answering side is still alive, and whether the connection is still needed.
 //!
-//! When nothing has arrived for half of the longest silence that is allowed, the caller sends a ping. If nothing arrives
-//! during the other half either, the connection is given up. On a busy connection there are no pings.
+//! When nothing has arrived for half of the longest silence that is allowed, the caller sends a ping. If nothing
+//! arrives during the other half either, the connection is dropped. On a busy connection there are no pings.
 
 use std::time::Duration;
 
@@ -35,9 +35,9 @@ impl Keepalive {
         self.is_asked = false;
     }
 
-    /// Asks whether the other side is there, gives it up, or notices that nobody needs the connection.
+    /// Pings the peer, times it out, or detects that the connection is idle.
     ///
-    /// Must be called after everything that has arrived was read: this node may have stood still itself.
+    /// Must be called after everything that has arrived was read: this node may have stalled itself.
     pub(super) fn check(&mut self, now: Duration, silence: Option<Duration>) -> Result<(), Ended> {
         if now < self.next(silence) {
             return Ok(());

@@ -10,7 +10,7 @@ use crate::wire::{Frame, MESSAGE_BYTES_MAX, Malformed, PIECE_BYTES_MAX, WINDOW_B
 /// A message on its way out. The other side must have room for what is sent.
 #[derive(Debug)]
 pub(super) struct Outgoing {
-    /// What is left of the message. Of a stream: of the chunk that is being sent.
+    /// What is left of the message. For a stream, of the chunk that is being sent.
     chunk: Bytes,
     /// Whether the message ends with `chunk`.
     is_last: bool,
@@ -85,7 +85,7 @@ pub(crate) struct Message {
     pub(crate) charge: Option<Charge>,
 }
 
-/// What came of an arriving piece.
+/// The result of receiving a piece.
 pub(super) enum Taken {
     /// There is nothing to do yet.
     Nothing,
@@ -97,13 +97,13 @@ pub(super) enum Taken {
     Refused(Refusal),
 }
 
-/// What a call takes by itself, roughly. It matters if somebody begins many and never completes them.
+/// The approximate overhead of a call. It matters if a peer begins many and never completes them.
 const CALL_BYTES: usize = 1 << 10;
 
 /// A message that is arriving.
 #[derive(Debug)]
 pub(super) struct Incoming {
-    /// What has arrived. Of a stream: what has not been read.
+    /// What has arrived. For a stream, what has not been read.
     bytes: Vec<u8>,
     charge: Option<Charge>,
     is_stream: bool,
@@ -115,7 +115,7 @@ pub(super) struct Incoming {
 }
 
 impl Incoming {
-    /// A message that nobody waits for.
+    /// A message that nobody is waiting for.
     pub(super) fn unwanted() -> Self {
         Self { bytes: Vec::new(), charge: None, is_stream: false, is_complete: false, window: WINDOW_BYTES, used: 0 }
     }
@@ -158,7 +158,7 @@ impl Incoming {
             return Err(Refusal::Refused(format!("the message is longer than {MESSAGE_BYTES_MAX} bytes")));
         }
         if length > held {
-            // Doubling keeps the cost of copying in proportion. Most messages have a single piece and need no more.
+            // Doubling keeps the cost of copying linear. Most messages have a single piece and need no more.
             let room = length.max((2 * held).min(MESSAGE_BYTES_MAX));
             budget.pay(&mut self.charge, room - held).map_err(Refusal::Busy)?;
             self.bytes.reserve_exact(room - self.bytes.len());

@@ -1,14 +1,14 @@
-//! The protocol after the greetings, as two machines that are fed and drained: [`Caller`] on the side that opened the
-//! connection, [`Answerer`] on the other.
+//! The protocol after the greetings, as two state machines that are fed and drained: [`Caller`] on the side that opened
+//! the connection, [`Answerer`] on the other.
 //!
-//! Calls share the connection. Each message is cut into pieces, and the calls take turns ([`ready`]), so a short message
-//! never waits for a long one. A sender stops when the receiver has no room for more of that message ([`message`]);
-//! other messages continue.
+//! Calls share the connection. Each message is cut into pieces, and the calls take turns ([`ready`]), so a short
+//! message never waits for a long one. A sender stops when the receiver has no room for more of that message
+//! ([`message`]); other messages continue.
 //!
 //! **Invariants**
 //! - No task, socket, clock or randomness. Time is an argument, counted from when the connection was opened.
 //! - All that is held for a connection belongs to a call in [`Caller::calls`] or [`Answerer::calls`], whose number is
-//!   limited. What the other side makes large or numerous is charged to an [`Account`](quorate_base::Account).
+//!   limited. Anything that the peer can grow in size or number is charged to an [`Account`](quorate_base::Account).
 //! - A request that is not a stream is handed on only when all of it has arrived. So a caller that stops sending knows
 //!   that nothing happened.
 
@@ -34,8 +34,9 @@ use crate::wire::Malformed;
 /// How much is prepared for the socket at a time. Whatever is urgent waits for at most that much.
 const BATCH_BYTES: usize = 64 << 10;
 
-/// How long a connection with calls may be silent before it is given up. Longer than a busy machine stalls, and short
-/// enough for a new connection to be open soon after a broken network is mended: the old one may need minutes to recover.
+/// How long a connection with calls may be silent before it is dropped. Longer than a busy machine stalls, and short
+/// enough for a new connection to be open soon after a broken network is repaired: the old one may need minutes to
+/// recover.
 const SILENCE: Duration = Duration::from_secs(3);
 /// The longest silence that can be asked for. Callers ping twice as often, and the answering side relies on that.
 pub(crate) const SILENCE_MAX: Duration = Duration::from_secs(10);

@@ -1,7 +1,7 @@
 //! Which calls have something to send, and whose turn it is.
 //!
-//! First pieces of urgent messages come first, then first pieces of others, each in the order of their calls. The rest of
-//! long messages is sent in turns, a piece of each. It gets a share even if there are always new messages.
+//! First pieces of urgent messages come first, then first pieces of others, each in the order of their calls. The rest
+//! of long messages is sent round-robin, a piece of each. It gets a share even if there are always new messages.
 
 use std::collections::BTreeSet;
 use std::ops::Bound;
@@ -37,7 +37,7 @@ impl Ready {
         self.urgent.is_empty() && self.first.is_empty() && self.rest.is_empty()
     }
 
-    /// Adds a call. It may be there already.
+    /// Adds a call. It may already be queued.
     pub(super) fn add(&mut self, call: u64, turn: Turn) {
         let calls = match turn {
             Turn::Urgent => &mut self.urgent,

@@ -185,7 +185,7 @@ impl Pair {
     }
 }
 
-/// The frames, with equal ones counted.
+/// The frames, with repeats counted.
 fn frames(direction: char, mut bytes: &[u8], out: &mut String) {
     let mut lines: Vec<(String, usize)> = Vec::new();
     while let Some((frame, length)) = Frame::read(bytes).unwrap() {

@@ -46,7 +46,8 @@ const BUSY: u8 = 1;
 const NOT_DONE: u8 = 2;
 const UNANSWERED: u8 = 3;
 
-/// One frame. Calls are numbered by the caller, from 1. Urgent ones may overtake others, so they may begin in any order.
+/// One frame. Calls are numbered by the caller, from 1. Urgent ones may overtake others, so they may begin in any
+/// order.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub enum Frame<'a> {
     /// Begins a call.
@@ -76,7 +77,7 @@ pub enum Frame<'a> {
         /// How many bytes more.
         bytes: u32,
     },
-    /// Nobody waits for the answer any more.
+    /// Nobody is waiting for the answer any more.
     Cancel {
         /// The call.
         call: u64,
@@ -88,9 +89,9 @@ pub enum Frame<'a> {
         /// Why there is none.
         refusal: Refusal,
     },
-    /// Asks whether the other side is there.
+    /// Asks whether the other side is alive.
     Ping,
-    /// It is.
+    /// Answers a ping.
     Pong,
     /// The answering side is stopping: it refuses new calls.
     Closing,
@@ -101,7 +102,7 @@ pub enum Frame<'a> {
 pub struct Opening {
     /// The kind of call. What the numbers mean is up to the callers.
     pub kind: u8,
-    /// Whether it goes before others.
+    /// Whether it takes priority.
     pub is_urgent: bool,
     /// Whether request and answer are handed on piece by piece.
     pub is_stream: bool,
@@ -298,7 +299,7 @@ mod tests {
         Frame::Refused { call: 1, refusal: Refusal::Busy("é".repeat(1000)) }.put(&mut out);
         let Ok(Some((Frame::Refused { refusal: Refusal::Busy(text), .. }, _))) = Frame::read(&out) else { panic!() };
         assert_eq!(text, "é".repeat(512));
-        // The length alone is enough to know: nobody waits for such a frame.
+        // The length alone is enough to know: nobody is waiting for such a frame.
         let head = [0xff, 0xff, PIECE, 0, 1, 0, 0, 0, 0, 0, 0, 0];
         assert_eq!(Frame::read(&head), Err(Malformed("a frame that is too long")));
     }

@@ -14,8 +14,8 @@
 //! text         length: 2, UTF-8
 //! ```
 //!
-//! This layout is the same in all versions, because it is read before one is agreed on. Later versions may add fields to
-//! the end.
+//! This layout is the same in all versions, because it is read before one is agreed on. Later versions may add fields
+//! to the end.
 
 use uuid::Uuid;
 
@@ -180,7 +180,7 @@ impl<'a> Fields<'a> {
 
     fn identity(&mut self) -> Result<Identity, Malformed> {
         let [role] = self.take()?;
-        // Roles of later versions are trusted with nothing special.
+        // Roles from later versions get no special privileges.
         let role = if role == SERVER { Role::Server } else { Role::Client };
         let id = Uuid::from_bytes(self.take()?);
         let cluster = Some(Uuid::from_bytes(self.take()?)).filter(|cluster| !cluster.is_nil());

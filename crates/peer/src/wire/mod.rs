@@ -1,13 +1,13 @@
 //! The bytes of a connection, in version 1.
 //!
 //! The first byte on the server port names the protocol. [`PROTOCOL`] begins a connection between nodes. [`SECURED`]
-//! asks for TLS; the server agrees with [`Greeting::Secured`], and after the TLS handshake the stream begins anew with
-//! [`PROTOCOL`]. So one port serves plain and TLS connections, and a side that doesn't want what the other wants can say
-//! so in words.
+//! asks for TLS; the server agrees with [`Greeting::Secured`], and after the TLS handshake the stream starts over with
+//! [`PROTOCOL`]. So one port serves plain and TLS connections, and a side that disagrees about TLS can send a readable
+//! error.
 //!
-//! The caller then says [`Greeting::Hello`] and the server [`Greeting::Welcome`] or [`Greeting::Denial`]. Later versions
-//! may add fields to the end of each; these are ignored. After that there are only [`Frame`]s, as the agreed version
-//! defines them. Numbers are little-endian.
+//! The caller then says [`Greeting::Hello`] and the server [`Greeting::Welcome`] or [`Greeting::Denial`]. Later
+//! versions may add fields to the end of each; these are ignored. After that there are only [`Frame`]s, as the agreed
+//! version defines them. Numbers are little-endian.
 
 mod frame;
 mod greeting;
@@ -27,9 +27,9 @@ pub const VERSION_NEWEST: u8 = 1;
 
 /// The longest part of a message that is sent in one go. Anything urgent waits for at most a few of these.
 pub const PIECE_BYTES_MAX: usize = 16 << 10;
-/// How many bytes of a message may be on their way before the receiver has made room for more. It bounds what a stream
-/// with a slow reader holds, and what may lie in the system's buffers ahead of an urgent message. At a round trip of
-/// 1 ms it allows 256 MB/s.
+/// How many bytes of a message may be in flight before the receiver has made room for more. It bounds what a stream
+/// with a slow reader holds, and what may sit in the system's buffers ahead of an urgent message. At a round trip of 1
+/// ms it allows 256 MB/s.
 pub const WINDOW_BYTES: usize = 256 << 10;
 /// The longest request or answer. It leaves room for a wrapping around the node's longest message, 64 MiB. Anything
 /// longer must be a stream.

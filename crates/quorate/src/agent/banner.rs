@@ -1,4 +1,4 @@
-//! What a start prints first: who this agent is, where it listens and where its data is, laid out as Consul does.
+//! The startup banner: who this agent is, where it listens and where its data is, laid out as Consul does.
 
 use std::fmt::Display;
 

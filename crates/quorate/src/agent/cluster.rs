@@ -57,7 +57,7 @@ pub(super) fn tls(settings: &Settings, host: &Host) -> anyhow::Result<Arc<Tls>> 
     Ok(Arc::new(Tls::new(host, files).context("TLS between nodes")?))
 }
 
-/// The keys of gossip in the data directory. If there are any, they are used instead of the configured one.
+/// The gossip keys in the data directory. If there are any, they are used instead of the configured one.
 pub(super) fn kept_keys(settings: &Settings) -> anyhow::Result<Option<Keyring>> {
     let (Mode::Disk(directory), true) = (&settings.mode, settings.gossip.keeps_keys) else { return Ok(None) };
     let directory = gossip_directory(directory);

@@ -1,4 +1,4 @@
-//! The data directory: where things are in it, who may read it, and whether it is one of Consul's.
+//! The data directory: its layout, its permissions, and whether it belongs to Consul.
 
 use std::io;
 use std::path::{Path, PathBuf};
@@ -15,12 +15,12 @@ pub(super) fn raft_directory(directory: &Path) -> PathBuf {
     directory.join("raft")
 }
 
-/// The file in the data directory that says that its log belongs to a cluster.
+/// The file in the data directory that marks its log as belonging to a cluster.
 pub(super) fn formed_file(directory: &Path) -> PathBuf {
     directory.join("formed")
 }
 
-/// The file in the data directory that keeps the id of the cluster that the log belongs to.
+/// The file in the data directory that stores the id of the log's cluster.
 pub(super) fn cluster_file(directory: &Path) -> PathBuf {
     directory.join("cluster-id")
 }
@@ -44,8 +44,8 @@ pub(super) fn prepare(host: &Host, directory: &Path) -> io::Result<()> {
     host.disk.create_directory(directory)
 }
 
-/// Makes an existing data directory private. One that also holds other files (`-data-dir=/tmp`) stays as it is: what the agent keeps
-/// there is private anyway.
+/// Makes an existing data directory private. One that also holds other files (`-data-dir=/tmp`) stays as it is: what
+/// the agent keeps there is private anyway.
 fn close_to_others(directory: &Path) {
     let mut names = std::fs::read_dir(directory).into_iter().flatten().flatten().map(|entry| entry.file_name());
     let is_shared = names.any(|name| !OWN_NAMES.iter().any(|own| name == *own) && name != "lost+found");
@@ -54,8 +54,8 @@ fn close_to_others(directory: &Path) {
     make_private(directory, files.chain((!is_shared).then(|| directory.to_owned())));
 }
 
-/// Whether there is a log in the directory. An error if the log is Consul's: a server started there would be empty, and the data
-/// would seem to be lost.
+/// Whether there is a log in the directory. An error if the log is Consul's: a server started there would be empty, and
+/// the data would seem to be lost.
 pub(super) fn has_log(host: &Host, directory: &Path) -> anyhow::Result<bool> {
     let raft = raft_directory(directory);
     let names = match host.disk.list(&raft) {

@@ -1,5 +1,5 @@
-//! What this agent does with user events: filters are matched against its services, and commands of `quorate exec` are run if the
-//! configuration allows that.
+//! What this agent does with user events: filters are matched against its services, and commands of `quorate exec` are
+//! run if the configuration allows that.
 
 use std::sync::Arc;
 

@@ -1,5 +1,4 @@
-//! The files that an agent makes outside its data directory: the one with its process id, its Unix sockets, and scripts that others
-//! send it.
+//! The files that an agent creates outside its data directory: its PID file, its Unix sockets, and scripts sent to it.
 
 use std::io::{self, Write as _};
 use std::os::unix::fs::{FileTypeExt as _, OpenOptionsExt as _, PermissionsExt as _};
@@ -43,8 +42,8 @@ pub(super) fn write_script(content: &[u8]) -> io::Result<Temporary> {
     Ok(script)
 }
 
-/// Listens on a Unix socket with the configured owner and mode. A socket that was left there is replaced; any other file is
-/// not.
+/// Listens on a Unix socket with the configured owner and mode. A socket that was left there is replaced; any other
+/// file is not.
 pub(super) fn listen(path: &Path, access: &SocketAccess) -> anyhow::Result<(UnixListener, Temporary)> {
     match std::fs::symlink_metadata(path) {
         Ok(found) if found.file_type().is_socket() => {

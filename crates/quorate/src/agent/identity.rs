@@ -1,14 +1,15 @@
-//! Who this node is: a UUID that is drawn once and kept in the data directory.
+//! This node's identity: a UUID that is generated once and stored in the data directory.
 //!
-//! The Raft log names its servers by their ids, so a directory belongs to one id. A different one in the configuration is refused.
+//! The Raft log names its servers by their ids, so a directory belongs to one id. A different one in the configuration
+//! is refused.
 //!
-//! Once the log contains a cluster, and before anything is acknowledged, the file `formed` keeps the id a second time, outside
-//! the log's directory. It tells a start whether a server is new or has lost a part of its directory:
+//! Once the log contains a cluster, and before anything is acknowledged, the file `formed` keeps the id a second time,
+//! outside the log's directory. At startup, it shows whether a server is new or has lost part of its directory:
 //! - its log: it would start empty, and could vote twice in a term;
 //! - its `node-id`: with a different id it is a stranger to its own cluster and waits for a leader for ever.
 //!
-//! Both are refused. The id could be restored automatically, but whatever removed one file may have removed others. Writing the
-//! id back takes the operator one line; a wrong guess can't be undone.
+//! Both are refused. The id could be restored automatically, but whatever removed one file may have removed others.
+//! Writing the id back takes the operator one line; a wrong guess can't be undone.
 
 use std::io;
 use std::path::Path;
@@ -29,8 +30,8 @@ pub(super) struct Identity {
 }
 
 impl Identity {
-    /// The id kept in `directory`, otherwise the configured one, otherwise a new one for a directory without a log. Refuses a
-    /// directory that lost a part, and one of Consul. Changes nothing.
+    /// The id kept in `directory`, otherwise the configured one, otherwise a new one for a directory without a log.
+    /// Refuses a directory that is incomplete or belongs to Consul. Changes nothing.
     pub(super) fn find(host: &Host, directory: &Path, configured: Option<Uuid>) -> anyhow::Result<Self> {
         let kept = read(host, &id_file(directory))?;
         let formed = read(host, &formed_file(directory))?;
@@ -76,8 +77,8 @@ impl Identity {
         }
     }
 
-    /// The cluster that the directory belongs to. A single server of a release without this file has founded its cluster itself, and
-    /// clusters have the id of their founder.
+    /// The cluster that the directory belongs to. A single server from a release that predates this file founded its
+    /// own cluster, and a cluster takes its founder's id.
     pub(super) fn cluster(host: &Host, directory: &Path) -> anyhow::Result<Option<Uuid>> {
         Ok(read(host, &cluster_file(directory))?.or(read(host, &formed_file(directory))?))
     }
@@ -96,7 +97,7 @@ impl Identity {
     }
 }
 
-/// Notes, for good, which cluster the log in the directory belongs to, with this server in it.
+/// Durably records which cluster this server and its log belong to.
 pub(super) fn join_cluster(host: &Host, directory: &Path, id: Uuid, cluster: Uuid) -> anyhow::Result<()> {
     if read(host, &cluster_file(directory))? != Some(cluster) {
         write(host, directory, &cluster_file(directory), cluster)?;
@@ -171,7 +172,7 @@ mod tests {
         let log = Path::new("/data/raft/0000000000000000.log");
         let id = find(&host, directory, None).unwrap();
         host.disk.open(log, OpenMode::CreateNew).unwrap();
-        // Whether the mark is there or not yet: without the id nobody knows whose log it is.
+        // With or without the `formed` file, the log's owner is unknown if the id is missing.
         let refused = |configured| find(&host, directory, configured).unwrap_err().to_string();
         host.disk.remove(Path::new("/data/node-id")).unwrap();
         assert!(refused(None).starts_with("/data/node-id is missing"));
@@ -210,7 +211,7 @@ mod tests {
         assert!(find(&host, Path::new("/data"), None).unwrap_err().to_string().starts_with("/data/node-id "));
     }
 
-    /// These files have no version: each is a UUID and a line end, and whatever else it holds is refused.
+    /// These files have no version: each is a UUID and a newline, and any other content is refused.
     #[test]
     fn the_files_of_version_1_are_read_and_written_as_ever() {
         let id = Uuid::from_u128(0x1111_2222_3333_4444_5555_6666_7777_8888);

@@ -17,21 +17,22 @@ use super::files::{self, Temporary};
 use crate::config::Settings;
 use crate::config::settings::DnsSettings;
 
-/// The listeners of HTTP, the certificates of HTTPS, and the files of sockets.
+/// The HTTP listeners, the HTTPS certificates, and the socket files.
 pub(super) type Listening = (Vec<Listener>, Option<Arc<Tls>>, Vec<Temporary>);
 
-/// How many connections may wait in the kernel to be accepted; the kernel has a bound of its own (`net.core.somaxconn`).
+/// How many connections may wait in the kernel to be accepted; the kernel has a bound of its own
+/// (`net.core.somaxconn`).
 const BACKLOG: i32 = 4_096;
 
 fn bind(address: SocketAddr) -> std::io::Result<TcpListener> {
     let listener = std::net::TcpListener::bind(address)?;
     listener.set_nonblocking(true)?;
-    // It listens already, but a burst of a few hundred clients would fill its backlog; this makes it longer.
+    // The socket is already listening, but a burst of a few hundred clients would fill its backlog, so extend it.
     rustix::net::listen(&listener, BACKLOG)?;
     TcpListener::from_std(listener)
 }
 
-/// Opens the addresses and sockets of HTTP. They belong to the runtime in which this is called.
+/// Opens the HTTP addresses and sockets. They belong to the runtime in which this is called.
 pub(super) fn listen(settings: &Settings) -> anyhow::Result<Listening> {
     let http = &settings.http;
     let (mut listeners, mut sockets) = (Vec::new(), Vec::new());

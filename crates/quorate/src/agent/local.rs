@@ -23,7 +23,7 @@ use crate::logging::Log;
 pub(super) struct Program {
     /// What is logged.
     pub(super) log: Log,
-    /// Takes those who want the program to leave, and wait until it has.
+    /// Carries requests to leave the cluster. Each caller waits until the program has left.
     pub(super) leave: mpsc::Sender<oneshot::Sender<()>>,
     /// Takes those who want a reload and wait for its result.
     pub(super) reload: mpsc::Sender<oneshot::Sender<Result<String, String>>>,
@@ -49,7 +49,7 @@ pub(super) fn start(
     let runs_host = Host { tasks: thread, ..host.clone() };
     let agent = Agent::start(agent_settings, host.clone(), runs_host, catalog, services, checks);
     let agent = agent.with_context(|| format!("the registrations in {}", files.display()))?;
-    // Only now does it know the services that clients registered before.
+    // Only now does the agent know the services that clients registered before.
     settings.definitions.refusal(|services, checks| agent.refusal_of_files(services, checks))?;
     Ok(Local { agent, hooks: program.hooks() })
 }
@@ -74,8 +74,8 @@ pub(super) fn agent_settings(settings: &Settings, node: &Handle) -> AgentSetting
     }
 }
 
-/// The socket of the Docker engine that `DOCKER_HOST` names, as for Docker's own clients. Only sockets are supported: with any
-/// other address, checks report that they can't reach Docker.
+/// The socket of the Docker engine that `DOCKER_HOST` names, as for Docker's own clients. Only sockets are supported:
+/// with any other address, checks report that they can't reach Docker.
 fn docker_socket() -> Option<PathBuf> {
     let host = std::env::var("DOCKER_HOST").ok().filter(|host| !host.is_empty())?;
     let socket = host.strip_prefix("unix://");

@@ -1,5 +1,5 @@
-//! Metrics of the process, under the names that Prometheus expects of every program, of the cluster's health as Consul's
-//! autopilot reports it, and of the certificate. They are measured when somebody reads the metrics.
+//! Metrics of the process, under the names that Prometheus expects of every program, of the cluster's health as
+//! Consul's autopilot reports it, and of the certificate. They are measured when somebody reads the metrics.
 
 use std::sync::Arc;
 use std::time::Duration;
@@ -12,10 +12,10 @@ use rustix::process::{Resource, getrlimit};
 
 use crate::version;
 
-/// How often a follower asks the leader about the health of the servers. Consul's autopilot looks as often.
+/// How often a follower asks the leader about the health of the servers. Consul's autopilot uses the same interval.
 const ASK_INTERVAL: Duration = Duration::from_secs(2);
 
-/// Has the registry measure these. The certificate is measured if there is HTTPS, the cluster's health on servers.
+/// Registers these metrics. The certificate is measured if there is HTTPS, the cluster's health on servers.
 pub(super) fn register(registry: &Registry, node: &Handle, tls: Option<Arc<Tls>>) {
     let version = [("version", version::CONSUL_API), ("pre_release", "")];
     registry.gauge(MetricName::with_labels("consul.version", &version)).set(1.0);
@@ -76,7 +76,7 @@ impl ProcessMetrics {
     }
 }
 
-/// How many files are open. Linux before 6.2 has to be asked for each of them.
+/// How many files are open. Before Linux 6.2, they have to be counted one by one.
 fn open_files() -> Option<usize> {
     const FILES: &str = "/proc/self/fd";
     match std::fs::metadata(FILES).ok()?.len() {
@@ -102,7 +102,7 @@ impl Usage {
         Self::parse(&std::fs::read_to_string("/proc/self/stat").ok()?)
     }
 
-    /// Takes the fields by their places in `proc(5)`, which counts from 1.
+    /// Selects fields by their position in `proc(5)`, which counts from 1.
     fn parse(stat: &str) -> Option<Self> {
         // The second field is the name of the program in parentheses, which may contain anything.
         let fields: Vec<&str> = stat.rsplit_once(')')?.1.split_whitespace().collect();

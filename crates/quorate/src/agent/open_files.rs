@@ -1,30 +1,30 @@
-//! The limit on open files, and what it leaves for clients: each connection takes a file, and a server that lacks one for
-//! itself can't go on with its log.
+//! The open file limit, and how much of it is left for clients. Each connection uses a file descriptor, and a server
+//! that runs out can't write its log.
 
 use tracing::{info, warn};
 
-/// Files reserved for everything except HTTP clients: the log and the snapshots, listening sockets, standard output, and
-/// connections that are just being refused because there are too many.
+/// Files reserved for everything except HTTP clients: the log and the snapshots, listening sockets, standard output,
+/// and connections that are just being refused because there are too many.
 const FILES_RESERVED: usize = 128;
 
-/// Files also reserved for DNS: its connections, and questions that wait for recursors, each at its own bound.
+/// Additional files reserved for DNS: enough for its maximum number of connections and of pending recursor queries.
 const FILES_RESERVED_FOR_DNS: usize = 2_048;
 
-/// The part of the files that checks may use for connections, and again for commands.
+/// Checks may use one in this many files for connections, and the same share for commands.
 const CHECKS_PART: usize = 8;
 
-/// How many files each command of a check takes.
+/// How many files each check command uses.
 const FILES_OF_COMMAND: usize = 3;
 
-/// The most files that commands of checks take, with the agent's default for how many may run.
+/// The most files that check commands use, at the agent's default concurrency limit.
 const FILES_OF_COMMANDS_MAX: usize = 1_024 * FILES_OF_COMMAND;
 
-/// How many connections checks may have, of those wanted.
+/// How many connections checks may have, up to `wanted`.
 pub(super) fn share_of_checks(wanted: usize) -> usize {
     part_of_checks().map_or(wanted, |files| wanted.min(files))
 }
 
-/// How many commands checks may run at the same time, of those wanted.
+/// How many commands checks may run at the same time, up to `wanted`.
 pub(super) fn commands_of_checks(wanted: usize) -> usize {
     part_of_checks().map_or(wanted, |files| wanted.min(files / FILES_OF_COMMAND))
 }
@@ -34,7 +34,7 @@ fn part_of_checks() -> Option<usize> {
     Some(usize::try_from(limit).unwrap_or(usize::MAX) / CHECKS_PART)
 }
 
-/// Lets this process have as many open files as it may ask for, since each client takes one, and gives that number.
+/// Raises the open file limit as far as allowed, since each client uses a file. Returns the resulting limit.
 pub(super) fn raise_limit() -> Option<u64> {
     use rustix::process::{Resource, getrlimit, setrlimit};
     let mut limit = getrlimit(Resource::Nofile);
@@ -49,8 +49,8 @@ pub(super) fn raise_limit() -> Option<u64> {
     }
 }
 
-/// How many connections HTTP may have, of those wanted, so that the server never lacks a file for itself, and checks have
-/// their share. Of a limit too low for the reserve HTTP gets half.
+/// How many connections HTTP may have, up to `wanted`, leaving enough files for the server itself and for checks. If
+/// the limit is too low for that reserve, HTTP gets half of it.
 fn connections_max(wanted: usize, file_limit: Option<u64>, serves_dns: bool) -> usize {
     let Some(limit) = file_limit else { return wanted };
     let limit = usize::try_from(limit).unwrap_or(usize::MAX);

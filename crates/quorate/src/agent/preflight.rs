@@ -1,5 +1,5 @@
-//! What is checked before anything is started, by a start and by `validate` alike: the certificates, users, names and directories
-//! that the configuration refers to, and the data directory. Nothing is changed.
+//! Preflight checks, run both at startup and by `validate`: the certificates, users, names and directories that the
+//! configuration refers to, and the data directory. Nothing is changed.
 
 use std::io;
 use std::path::Path;
@@ -13,7 +13,7 @@ use super::{cluster, files, listening};
 use crate::config::settings::{HttpSettings, Mode, NodeTls};
 use crate::config::{ConfigError, Purpose, Settings};
 
-/// Why an agent with these settings would not start: everything that is wrong. Otherwise a warning for each thing
+/// Fails with every reason why an agent with these settings would not start. Otherwise returns a warning for each thing
 /// that `validate` had no permission to check.
 pub(crate) fn check(settings: &Settings, purpose: Purpose) -> Result<Vec<String>, ConfigError> {
     let checked = [
@@ -60,7 +60,7 @@ fn check_sockets(http: &HttpSettings) -> anyhow::Result<()> {
     Ok(())
 }
 
-/// Whether the directory exists in which the agent will write a file.
+/// Checks that the parent directory exists for a file that the agent will write.
 fn check_place(what: &str, path: Option<&Path>) -> anyhow::Result<()> {
     if let Some(path) = path {
         // The dot makes this fail if there is a file in the place of the directory.
@@ -69,7 +69,7 @@ fn check_place(what: &str, path: Option<&Path>) -> anyhow::Result<()> {
     Ok(())
 }
 
-/// Refuses a data directory that is damaged, lost a part or is Consul's.
+/// Refuses a data directory that is damaged, incomplete or Consul's.
 fn check_data(settings: &Settings) -> anyhow::Result<()> {
     let Mode::Disk(directory) = &settings.mode else { return Ok(()) };
     Identity::find(&Host::real(), directory, settings.node.id)?;

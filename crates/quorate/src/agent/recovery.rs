@@ -1,6 +1,7 @@
-//! Continues a cluster that has lost its majority for good, with the data of one server that is left. It runs instead of that server.
+//! Recovers a cluster that has permanently lost its quorum, from the data of one surviving server. That server must be
+//! stopped.
 //!
-//! The server also gets a new cluster. So those that were given up can't mix with it, should they come back: they are refused.
+//! The server also gets a new cluster id, so the abandoned servers are refused if they come back.
 
 use std::path::{Path, PathBuf};
 
@@ -32,7 +33,7 @@ impl Recovery {
 
     /// Does it. If that is interrupted, it can be done again.
     pub(crate) fn apply(&self) -> anyhow::Result<()> {
-        // First, because a server that continues alone must never be taken for one of the old cluster.
+        // This comes first: a recovered server must never be mistaken for a member of the old cluster.
         join_cluster(&self.host, &self.directory, self.config.id, self.host.random.uuid())?;
         Ok(recovery::apply(&self.plan, &self.config, &self.host)?)
     }

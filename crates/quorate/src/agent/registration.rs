@@ -1,5 +1,5 @@
-//! What an agent says about itself: its node and, if it is a server, the service of the servers and the check that it is alive. A leader
-//! registers the latter two.
+//! An agent's own catalog entries: its node and, on a server, the `consul` service and the liveness check. The leader
+//! registers the last two.
 
 use quorate_state::{Check, CheckStatus, MEMBERSHIP_CHECK, Node, Registration, SERVER_SERVICE, Service, Weights};
 use uuid::Uuid;
@@ -7,7 +7,7 @@ use uuid::Uuid;
 use crate::config::Settings;
 use crate::version;
 
-/// A key that the metadata of every node has in Consul. The empty segment is the only one.
+/// A metadata key that every node has in Consul. The empty segment is the only one.
 const SEGMENT: &str = "consul-network-segment";
 
 /// The registration of an agent.

@@ -1,10 +1,10 @@
 //! Reloads the configuration: applies what may change while the agent runs, and says what has to wait for a restart.
 //!
-//! A configuration is accepted as a whole or not at all: everything that can fail is tried before anything is changed. Keys that are
-//! not in [`RELOADED`] keep their value from the start, and each reload names those that have changed.
+//! A configuration is accepted as a whole or not at all: everything that can fail is tried before anything is changed.
+//! Keys that are not in [`RELOADED`] keep their value from the start, and each reload names those that have changed.
 //!
-//! Services, checks and watches whose definitions are the same are not disturbed, and neither are parked queries and open
-//! connections.
+//! Services, checks and watches whose definitions are the same are not disturbed, and neither are parked queries and
+//! open connections.
 
 use std::collections::BTreeSet;
 use std::sync::Arc;
@@ -71,7 +71,7 @@ const RELOADED: &[&str] = &[
 /// Those of them that limit how large a write may be.
 const SIZES: &[&str] = &["limits.kv_max_value_size", "limits.txn_max_req_len"];
 
-/// Keys that count when a cluster is formed, and never again: not even a restart applies a new value.
+/// Keys that apply only when a cluster is formed: not even a restart applies a new value.
 const FORMING: &[&str] = &["autopilot.", "bootstrap", "bootstrap_expect"];
 
 /// Whether a reload applies a key.
@@ -83,10 +83,10 @@ fn is_among(keys: &[&str], key: &str) -> bool {
     keys.iter().any(|known| *known == key || (known.ends_with('.') && key.starts_with(known)))
 }
 
-/// What a reload can change, where that depends on the agent's start.
+/// What a reload can change, where that depends on how the agent was started.
 #[derive(Clone, Copy)]
 struct Changeable {
-    /// Whether HTTPS is served and will still be served, so that its certificates can be replaced; or neither.
+    /// Whether HTTPS stays on or stays off. Only then can its certificates be replaced.
     https: bool,
     /// Whether writes as large as the new limits allow fit into the log files.
     sizes: bool,
@@ -99,7 +99,8 @@ impl Changeable {
         is_reloaded(key) && (self.https || !is_of_https) && (self.sizes || !SIZES.contains(&key))
     }
 
-    /// Adopts the settings that may change. Everything else stays as sockets, files and the log were started with.
+    /// Adopts the settings that may change. Everything else keeps the value that sockets, files and the log were set up
+    /// with.
     fn adopt(self, now: &mut Settings, fresh: Settings) {
         now.definitions = fresh.definitions;
         now.warnings = fresh.warnings;
@@ -138,16 +139,16 @@ pub(super) struct Parts {
     pub(super) agent: Agent,
     pub(super) node: Handle,
     pub(super) watches: Watches,
-    /// Of HTTPS, if that is served.
+    /// TLS for HTTPS, if enabled.
     pub(super) tls: Option<Arc<Tls>>,
-    /// Of the connections between nodes.
+    /// TLS for connections between nodes.
     pub(super) node_tls: Arc<quorate_peer::Tls>,
     /// DNS, if that is served.
     pub(super) dns: Option<quorate_dns::Server>,
     pub(super) telemetry: watch::Sender<TelemetrySettings>,
 }
 
-/// What the agent was started with, its current settings, and the parts that a reload reaches.
+/// What the agent was started with, its current settings, and the parts that a reload affects.
 pub(super) struct Reloader {
     started: Merged,
     /// The last configuration that was accepted.
@@ -158,7 +159,7 @@ pub(super) struct Reloader {
     parts: Parts,
 }
 
-/// Reads everything again that configured the agent at its start.
+/// Rereads all configuration sources that the agent was started with.
 fn read() -> Result<Configuration, String> {
     let Ok(Command::Agent(sources)) = flags::parse(std::env::args_os().skip(1)) else {
         return Err("the command line can't be read again".to_owned());
@@ -166,8 +167,7 @@ fn read() -> Result<Configuration, String> {
     config::read_for(Purpose::Reload, sources, &Machine::this()).map_err(|error| error.to_string())
 }
 
-/// Reads files on a thread of its own: a file system that hangs then delays this reload, but nothing else, and not the end of the
-/// process either.
+/// Reads files on a dedicated thread, so a hung file system delays only this reload and can't block process exit.
 async fn apart<T: Send + 'static>(work: impl FnOnce() -> T + Send + 'static) -> Result<T, String> {
     let (sender, receiver) = oneshot::channel();
     let thread = std::thread::Builder::new().name("reload".to_owned());
@@ -200,8 +200,8 @@ impl Reloader {
         self.parts.watches.stop().await;
     }
 
-    /// Reads the configuration again, and says which changes need a restart, if any. An error says why nothing was changed. If it
-    /// is given up halfway, nothing but certificates has changed.
+    /// Reads the configuration again, and says which changes need a restart, if any. An error says why nothing was
+    /// changed. If it is cancelled halfway, nothing but certificates has changed.
     pub(super) async fn reload(&mut self) -> Result<String, String> {
         let configuration = apart(read).await??;
         let zone = self.check(&configuration)?;
@@ -247,7 +247,7 @@ impl Reloader {
         })
     }
 
-    /// Checks whether the agent would accept a configuration; gives its zone.
+    /// Checks whether the agent would accept a configuration; returns its zone.
     fn check(&self, configuration: &Configuration) -> Result<Zone, String> {
         let zone = listening::zone(&self.current, &configuration.settings.dns).map_err(|error| format!("{error:#}"))?;
         let agent = &self.parts.agent;

@@ -1,7 +1,7 @@
 //! Runs commands for `quorate exec`: see [`crate::remote_exec`] for the protocol.
 //!
-//! Whoever can fire events and write keys can run anything as this agent's user, so this has to be switched on. A command ends with
-//! everything it started when the session of whoever wanted it has ended, and when the agent stops or is killed.
+//! Anyone who can fire events and write keys can run anything as this agent's user, so this is opt-in. A command and
+//! its descendants are terminated when the requester's session ends, or when the agent stops or is killed.
 
 use std::process::{ExitStatus, Stdio};
 use std::sync::Arc;
@@ -27,9 +27,9 @@ const COMMANDS_MAX: usize = 16;
 const PIECE_BYTES: usize = 4 << 10;
 /// A shorter piece is sent after this long a silence.
 const SILENCE: Duration = Duration::from_millis(500);
-/// A command that prints more is ended: all of it goes through the log of the servers.
+/// A command that prints more is terminated, since all output goes through the Raft log.
 const OUTPUT_BYTES_MAX: usize = 16 << 20;
-/// How much a pipe holds: what a command that has ended may have left there.
+/// The capacity of a pipe: the most output that can be left unread when a command exits.
 const PIPE_BYTES: usize = 64 << 10;
 
 /// The exit code of a command that could not be run to its end.
@@ -123,7 +123,7 @@ fn command(job: &Job) -> std::io::Result<(Command, Option<Temporary>)> {
     Ok((Script::new(vec![line], true).command(Stdio::null()), file))
 }
 
-/// Reports what a command prints until it has ended, and that it still runs if it prints nothing.
+/// Reports a command's output until it exits, and sends heartbeats while it is silent.
 async fn follow(
     running: &mut Running,
     pipe: &mut Receiver,
@@ -169,7 +169,7 @@ async fn follow(
     Ok(status)
 }
 
-/// Tells whoever wanted a command run what becomes of it.
+/// Reports a command's progress and outcome to the requester.
 struct Report<'a> {
     node: &'a Handle,
     name: &'a str,

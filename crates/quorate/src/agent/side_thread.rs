@@ -1,10 +1,10 @@
 //! A thread with a runtime of its own, for work that must not delay consensus.
 //!
-//! Checks have one. Otherwise every write would wait when many checks are due together, or when a command is started, which
-//! blocks the thread until the kernel has loaded it. HTTP has one if `performance.http_thread` says so.
+//! Checks have one. Otherwise every write would wait when many checks are due together, or when a command is started,
+//! which blocks the thread until the kernel has loaded it. HTTP has one if `performance.http_thread` says so.
 //!
-//! The thread starts with its first task, so that an agent without checks does not pay for its memory. [`SideThread::stop`] ends
-//! it with all its tasks, the commands of scripts included.
+//! The thread starts with its first task, so that an agent without checks does not pay for its memory.
+//! [`SideThread::stop`] ends it with all its tasks, the commands of scripts included.
 
 use std::sync::{Mutex, OnceLock, PoisonError};
 use std::thread::JoinHandle;

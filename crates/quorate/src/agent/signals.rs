@@ -25,15 +25,16 @@ pub(super) struct Stop {
 
 const INTERRUPT: Stop = Stop { name: "SIGINT", is_in_order: true, code_at_once: 1 };
 const TERMINATE: Stop = Stop { name: "SIGTERM", is_in_order: true, code_at_once: 1 };
-/// Ends the process immediately, with the exit code of Go's programs, and without a core file, which would contain the data.
+/// Ends the process immediately, with the exit code of Go's programs, and without a core file, which would contain the
+/// data.
 const QUIT: Stop = Stop { name: "SIGQUIT", is_in_order: false, code_at_once: 2 };
 
 /// The signals that are held back and then handled.
 const LISTENED: [Signal; 6] =
     [Signal::SIGHUP, Signal::SIGINT, Signal::SIGQUIT, Signal::SIGTERM, Signal::SIGUSR1, Signal::SIGUSR2];
 
-/// Holds signals back until [`Signals::listen`]: before that, each of them would kill the process. Call this while the process
-/// has only one thread.
+/// Holds signals back until [`Signals::listen`]: before that, each of them would kill the process. Call this while the
+/// process has only one thread.
 pub(crate) fn hold() {
     // It can't fail for signals that exist.
     let _ = SigSet::from_iter(LISTENED).thread_block();
@@ -52,7 +53,7 @@ struct StopSignals {
     quit: Stream,
 }
 
-/// What asks for a reload, and signals that would otherwise kill the process.
+/// Reload triggers, and signals that would otherwise kill the process.
 struct OtherSignals {
     hangup: Stream,
     /// Consul prints its metrics at the first of these. The kernel ends processes that don't handle them.
@@ -74,8 +75,8 @@ impl Signals {
         Ok(Self { stops, others })
     }
 
-    /// Waits for a signal to stop, and reloads whenever it is asked to. A stop does not wait for a reload. Also says whether the agent
-    /// leaves the cluster for good.
+    /// Waits for a signal to stop, and reloads whenever it is asked to. A stop does not wait for a reload. Also says
+    /// whether the agent leaves the cluster for good.
     pub(super) async fn stop(&mut self, reloader: &mut Reloader) -> (Stop, bool) {
         let stop = tokio::select! {
             stop = self.stops.next() => stop,
@@ -113,7 +114,7 @@ impl OtherSignals {
                 _ = self.hangup.recv() => drop(reload(reloader, "SIGHUP").await),
                 _ = self.user[0].recv() => info!("SIGUSR1: metrics are at /v1/agent/metrics"),
                 Some(asker) = self.reloads.recv() => {
-                    // If nobody waits for the result any more, the reload counts all the same.
+                    // The reload takes effect even if the caller has stopped waiting for the result.
                     let _ = asker.send(reload(reloader, "a request").await);
                 }
             }

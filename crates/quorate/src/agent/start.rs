@@ -1,4 +1,4 @@
-//! The start of the agent in its order: what can be refused comes first, what others see comes last.
+//! The agent's startup sequence: steps that can fail come first, externally visible ones last.
 //!
 //! 1. the ports and sockets are taken: a second server on the same machine then touches no data;
 //! 2. the data directory and the node's id;
@@ -38,7 +38,7 @@ const DEV_DISK_BYTES: u64 = 2 << 30;
 /// How long to wait for a leader before asking again.
 const RETRY_INTERVAL: Duration = Duration::from_secs(1);
 
-/// How long the others may take to hear that this node leaves; as in Consul.
+/// How long to wait for other members to learn that this node is leaving; as in Consul.
 const LEAVE_TIMEOUT: Duration = Duration::from_secs(15);
 
 /// An agent that serves its clients.
@@ -50,7 +50,7 @@ pub(super) struct Running {
     agent: Agent,
     check_thread: Arc<SideThread>,
     http_thread: Option<Arc<SideThread>>,
-    /// Its sockets and the file with its process id, which are removed with it.
+    /// Its socket files and PID file, which are removed on drop.
     _files: Vec<Temporary>,
 }
 
@@ -97,7 +97,7 @@ pub(super) async fn start(configuration: Configuration, program: local::Program)
     host.spawn(telemetry::send(telemetry_settings, hostname(), metrics));
     let mut watches = Watches::new(&host, agent.guard());
     watches.replace(settings.definitions.watches.clone(), settings);
-    // Test containers and scripts wait for these words of Consul's.
+    // Test containers and scripts wait for this Consul log line.
     info!("Consul agent running!");
 
     let (server_parts, agent_parts) = (server.clone(), agent.clone());
@@ -117,8 +117,8 @@ pub(super) async fn start(configuration: Configuration, program: local::Program)
 }
 
 impl Running {
-    /// Lets a different server lead, lets handlers of watches and clients finish, then stops taking part, or leaves for good if it is
-    /// `leaving`.
+    /// Transfers leadership, lets watch handlers and clients finish, then stops the node. If `leaving` is set, it
+    /// leaves the cluster permanently.
     pub(super) async fn end_in_order(&mut self, leaving: Option<Askers>) {
         self.node.hand_over().await;
         self.reloader.stop_watches().await;
@@ -177,8 +177,8 @@ async fn start_node(
     Ok((node, cluster))
 }
 
-/// Says how much the data directory held. A server can't know that before there is a leader, because only the leader knows
-/// how much of the log is committed.
+/// Says how much the data directory held. A server can't know that before there is a leader, because only the leader
+/// knows how much of the log is committed.
 async fn say_what_was_recovered(node: Handle) {
     let status = || Request::local(Body::Status(StatusFreshness::After(Consistency::Default)));
     while node.serve(status()).await.reply().await.is_err() {
@@ -192,7 +192,7 @@ async fn say_what_was_recovered(node: Handle) {
     }
 }
 
-/// The name of the machine, which the names of gauges contain in Consul.
+/// The hostname, which Consul includes in gauge names.
 fn hostname() -> String {
     rustix::system::uname().nodename().to_string_lossy().into_owned()
 }

@@ -1,8 +1,8 @@
 //! Sends metrics to StatsD or DogStatsD: every ten seconds, over UDP, in packets that fit into a network frame.
 //!
-//! A counter is sent as what was added since the last time, and a gauge as its value. For samples (times, sizes), the mean is sent
-//! with the number of samples that it stands for, so that counts and sums come out right; their spread is in `/v1/agent/metrics`.
-//! What can't be sent is dropped: metrics must not delay what they measure.
+//! A counter is sent as what was added since the last time, and a gauge as its value. For samples (times, sizes), the
+//! mean is sent with the number of samples that it stands for, so that counts and sums come out right; their spread is
+//! in `/v1/agent/metrics`. What can't be sent is dropped: metrics must not delay what they measure.
 
 use std::collections::BTreeMap;
 use std::fmt::Write as _;
@@ -14,7 +14,7 @@ use tracing::warn;
 
 use crate::config::settings::TelemetrySettings;
 
-/// The most bytes of a packet: what fits into an Ethernet frame after the headers of IPv6 and UDP.
+/// The maximum packet size: what fits into an Ethernet frame after the IPv6 and UDP headers.
 const PACKET_BYTES_MAX: usize = 1_432;
 
 /// Sends metrics for as long as it is polled, by the current settings. `hostname` is the machine's.
@@ -81,7 +81,7 @@ struct Change {
 enum ChangeKind {
     Gauge(f64),
     Added(f64),
-    /// The mean of so many.
+    /// The mean and the number of samples.
     Sampled(f64, u64),
 }
 
@@ -151,7 +151,7 @@ impl Sender {
         Some(line)
     }
 
-    /// Whether a name is sent: the longest rule that it begins with decides.
+    /// Whether a metric is sent: the rule with the longest matching prefix wins.
     fn is_sent(&self, name: &str) -> bool {
         let rules = self.settings.rules.iter().filter(|(prefix, _)| name.starts_with(prefix));
         rules.max_by_key(|(prefix, _)| prefix.len()).map_or(self.settings.sends_by_default, |(_, is_sent)| *is_sent)

@@ -15,18 +15,18 @@ use crate::config::Settings;
 use crate::config::settings::{AutopilotSettings, Limits, Mode};
 use crate::version;
 
-/// The shortest silence before an election for each step of `raft_multiplier`, in milliseconds.
+/// The minimum election time-out per unit of `raft_multiplier`, in milliseconds.
 const ELECTION_MS: u64 = 60;
-/// The least that it can be: a busy machine keeps a process waiting for a good part of that. Many configurations made for Consul have a
-/// multiplier of 1, which means a second there.
+/// The floor for that time-out: a busy machine can stall a process for much of this time. Many configurations made for
+/// Consul have a multiplier of 1, which means a second there.
 const ELECTION_MS_MIN: u64 = quorate_node::PROMISE_MS_MIN;
-/// How many heartbeats fit into that silence.
+/// The number of heartbeats per election time-out.
 const HEARTBEATS: u64 = 5;
 
-/// The most parked requests. Each also takes a connection, and there are no more of those.
+/// The maximum number of parked requests. Each needs a connection, and the connection limit is no higher.
 const PARKED_MAX: usize = 32_768;
-/// How much memory the server holds for clients: bodies that arrive, answers that they have not read, parked requests. One client
-/// may use a quarter of it.
+/// How much memory the server holds for clients: bodies that arrive, answers that they have not read, parked requests.
+/// One client may use a quarter of it.
 const CLIENT_MEMORY_BYTES_MAX: usize = 512 << 20;
 /// About how many bytes of answers the node keeps for the next client. HTTP keeps as much in encoded form.
 const KEPT_ANSWER_BYTES_MAX: usize = 16 << 20;
@@ -83,12 +83,12 @@ fn autopilot(settings: &AutopilotSettings) -> Autopilot {
     }
 }
 
-/// The size of a restore's steps. Any log accepts commands that are larger.
+/// The size of a restore's steps. It is below every log's command size limit.
 const RESTORE_STEP_BYTES: usize = 512 << 10;
 
-/// The largest command: room for the largest value or transaction that HTTP accepts, in encoded form, and at least an eighth of a
-/// log file of the usual size. The limits of HTTP can be raised up to that while the server runs; beyond, log files have to be larger
-/// from the start.
+/// The largest command: room for the largest value or transaction that HTTP accepts, in encoded form, and at least an
+/// eighth of a log file of the usual size. The limits of HTTP can be raised up to that while the server runs; beyond,
+/// log files have to be larger from the start.
 pub(super) fn proposal_bytes_max(limits: &Limits) -> usize {
     const ENCODING_BYTES: usize = 64 << 10;
     let largest = limits.kv_value_bytes_max.max(limits.txn_body_bytes_max) + ENCODING_BYTES;

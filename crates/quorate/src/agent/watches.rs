@@ -1,13 +1,13 @@
 //! Runs the watches of the configuration.
 //!
-//! A watch is a task that asks the agent's own HTTP listener, with the same client and plan as the `watch` command, so that only the
-//! routes know what a question means, its limits and its JSON. A change is handled before the next question: runs of one watch never
-//! overlap, and all that changes during a run leads to one more run.
+//! A watch is a task that queries the agent's own HTTP listener, with the same client and plan as the `watch` command,
+//! so that only the routes know what a query means, its limits and its JSON. A change is handled before the next query:
+//! runs of one watch never overlap, and any changes during a run trigger one more run.
 //!
 //! **Invariants**
-//! - A watch that a reload did not change keeps what it knows, and its handler does not run because of the reload.
-//! - A handler ends with everything it started when its watch is removed, or when the agent stops or is killed. The new watches of a
-//!   reload start only when the removed ones have ended.
+//! - A watch that a reload did not change keeps its state, and its handler does not run because of the reload.
+//! - A handler ends with everything it started when its watch is removed, or when the agent stops or is killed. The new
+//!   watches of a reload start only when the removed ones have ended.
 
 mod handling;
 
@@ -42,13 +42,13 @@ struct Running {
 }
 
 impl Watches {
-    /// None yet. The guard ends their scripts if the agent is killed.
+    /// Starts with no watches. The guard kills their scripts if the agent is killed.
     pub(super) fn new(host: &Host, guard: Option<Arc<Guard>>) -> Self {
         let runner = Arc::new(Runner::new(guard));
         Self { host: host.clone(), listener: None, runner, running: Vec::new(), ending: Vec::new() }
     }
 
-    /// Runs these watches and no others. New ones ask where the agent listens according to these settings.
+    /// Runs these watches and no others. New ones connect to the agent's listener as configured in these settings.
     pub(super) fn replace(&mut self, watches: Vec<Watch>, settings: &Settings) {
         self.listener = Listener::of(settings);
         let mut before = std::mem::take(&mut self.running);
@@ -65,15 +65,15 @@ impl Watches {
         }
     }
 
-    /// Ends all, and waits until the processes of their handlers have ended.
+    /// Stops all watches, and waits for their handler processes to exit.
     pub(super) async fn stop(&mut self) {
         let running = std::mem::take(&mut self.running);
         let mut gone = self.end(running);
-        // An error says that the other side is dropped, which is what is waited for.
+        // An error means that the sender was dropped, which is what we are waiting for.
         let _ = gone.changed().await;
     }
 
-    /// Ends watches. The result is closed when they, and those that were ending before, have ended.
+    /// Stops watches. The returned channel closes once they, and any that were already stopping, have ended.
     fn end(&mut self, watches: Vec<Running>) -> watch::Receiver<()> {
         for Running { stop, ended, watch } in watches {
             info!(handler = watch.name, "watch removed");
@@ -146,7 +146,8 @@ impl Listener {
         let sockets = http.sockets.iter().map(|path| format!("unix://{}", path.display()));
         let secure = http.https.iter().map(|address| local("https", address));
         let address = in_the_clear.chain(sockets).chain(secure).find_map(|address| address.parse().ok())?;
-        // It talks to its own process, whatever names the certificate has. If clients need one, it presents the same certificate.
+        // The agent connects to itself, so the names in the certificate don't matter. If a client certificate is
+        // required, it presents the same one.
         let files = http.tls.as_ref();
         let tls = TlsSettings {
             is_unverified: true,

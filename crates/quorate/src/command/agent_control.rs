@@ -9,7 +9,8 @@ use super::output::{Failure, no_arguments, note, print, write};
 use crate::child::Shutdown;
 use crate::flags::{BareFlags, ForceLeaveFlags, JoinFlags, MaintFlags, MonitorFlags};
 
-/// Makes the agent reload its configuration. Quorate's agents answer with the changes that need a restart, Consul's with nothing.
+/// Makes the agent reload its configuration. Quorate's agents answer with the changes that need a restart, Consul's
+/// with nothing.
 pub(super) async fn reload(flags: BareFlags) -> Result<(), Failure> {
     let answer = put(&client(&flags.http, None).await?, "/v1/agent/reload", &[], Vec::new(), "Error reloading").await?;
     print("Configuration reload triggered")?;
@@ -138,7 +139,8 @@ async fn print_log(flags: &MonitorFlags) -> Result<(), Failure> {
     parameters.extend(flags.log_json.unwrap_or(false).then_some(("logjson", "true")));
     let failed = "Error starting monitor";
     let mut lines = client.raw_stream("/v1/agent/monitor", &parameters).await.map_err(Failure::of(failed))?;
-    // If the agent was killed, the stream breaks off with an error; if it stopped, it ends. Either way the agent is gone.
+    // If the agent was killed, the stream breaks off with an error; if it stopped, it ends. Either way the agent is
+    // gone.
     while let Ok(Some(chunk)) = lines.chunk().await {
         write(&[&chunk])?;
     }

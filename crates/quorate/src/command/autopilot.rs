@@ -1,4 +1,4 @@
-//! `operator autopilot`: how the leader looks after the servers.
+//! `operator autopilot`: the leader's automatic management of servers.
 
 use std::fmt::Write as _;
 

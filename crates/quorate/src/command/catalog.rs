@@ -43,7 +43,8 @@ pub(super) async fn nodes(flags: CatalogNodesFlags) -> Result<(), Failure> {
     print(columns(&rows, "", 2))
 }
 
-/// The nodes of a service's instances. An instance has the fields of its node as well; only the metadata has a different name.
+/// The nodes of a service's instances. An instance has the fields of its node as well; only the metadata has a
+/// different name.
 fn instances_nodes(mut instances: Vec<Map<String, Value>>) -> Result<Vec<Node<'static>>, serde_json::Error> {
     for instance in &mut instances {
         if let Some(meta) = instance.remove("NodeMeta") {

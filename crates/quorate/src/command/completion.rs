@@ -5,7 +5,7 @@ use clap::Command;
 use super::output::{Failure, print};
 use crate::flags::{CompletionFlags, names, tree};
 
-/// zsh can run completions for bash, but only after its own completion system is loaded. Start files usually load it.
+/// zsh can run completions for bash, but only after its own completion system is loaded. Startup files usually load it.
 const ZSH_COMPLETION: &str = "(( ${+functions[compdef]} )) || { autoload -U compinit && compinit -i }\n\
     autoload -U +X bashcompinit && bashcompinit";
 

@@ -13,8 +13,8 @@ use crate::flags::{HttpFlags, TenantFlags, TlsFlags, go_bool};
 /// How long an agent may take to answer before the next one is tried.
 const ANSWER_TIMEOUT: Duration = Duration::from_secs(1);
 
-/// A client of the agent that flags and environment name. Flags take precedence. If they name several agents, it is the first one
-/// that answers.
+/// A client of the agent that flags and environment name. Flags take precedence. If they name several agents, it is the
+/// first one that answers.
 pub(super) async fn client(flags: &HttpFlags, tenant: Option<&TenantFlags>) -> Result<Client, Failure> {
     let environment = |name: &str| std::env::var(name).ok().filter(|value| !value.is_empty());
     let connected = async {
@@ -189,7 +189,7 @@ mod tests {
             // The connection stays open until the client closes it.
             let _ = std::io::Read::read(&mut stream, &mut [0; 1]);
         });
-        // Nobody listens at the first address, and nobody accepts at the last one.
+        // Nothing listens at the first address, and nothing accepts at the last one.
         let silent = std::net::TcpListener::bind("127.0.0.1:0").unwrap();
         // It never listens, and keeps other tests from getting the port.
         let reserved = tokio::net::TcpSocket::new_v4().unwrap();

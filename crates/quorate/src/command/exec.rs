@@ -1,7 +1,7 @@
 //! `exec`: runs a command on all agents, or on those that match filters, and prints what it prints there. See
 //! [`crate::remote_exec`] for the protocol.
 //!
-//! Nobody knows which agents will answer. So this ends when nothing has happened for a while.
+//! There is no way to know which agents will answer, so this ends after a quiet period.
 
 mod results;
 
@@ -46,7 +46,8 @@ pub(super) async fn exec(flags: ExecFlags) -> Result<(), Failure> {
         never = renew(&exec.client, &session) => match never {},
         () = shutdown.requested() => Err(Failure::silent(1)),
     };
-    // Agents that still run the command end it now. All keys were locked with the session, but the job's may have come from elsewhere.
+    // Agents still running the command terminate it now. All keys were locked with the session, but the job's may have
+    // come from elsewhere.
     let _ = while_it_lives(exec.client.session_destroy(&session)).await;
     let _ = while_it_lives(exec.client.kv_delete(&exec.order.key(""), Delete::Recurse)).await;
     outcome
@@ -80,7 +81,7 @@ impl Exec {
     /// Prints a line with `-verbose`.
     fn say(&self, line: String) {
         if self.flags.verbose.unwrap_or(false) {
-            // It is no failure if nobody reads it.
+            // A closed output is not an error.
             let _ = print(line);
         }
     }

@@ -1,12 +1,12 @@
 //! `import`: copies keys, services and checks from a running Consul to this agent, over the HTTP API of both.
 //!
-//! **It can be repeated**, for example once while the old cluster is still in use and again after its last write. An entry that
-//! is already here is skipped if it is equal. If it differs, it is kept and reported, because the two servers have no common
-//! clock that could say which one is newer; `-overwrite` replaces it. Keys are written by check-and-set, so a write by somebody
-//! else during the copy is never lost. Nothing is deleted.
+//! **It can be repeated**, for example once while the old cluster is still in use and again after its last write. An
+//! entry that is already here is skipped if it is equal. If it differs, it is kept and reported, because the two
+//! servers have no common clock that could say which one is newer; `-overwrite` replaces it. Keys are written by
+//! check-and-set, so a write by somebody else during the copy is never lost. Nothing is deleted.
 //!
-//! **Memory is bounded**: key names are decoded as they arrive, values are read in small transactions, and the catalog is copied
-//! node by node.
+//! **Memory is bounded**: key names are decoded as they arrive, values are read in small transactions, and the catalog
+//! is copied node by node.
 
 mod catalog;
 mod keys;

@@ -1,7 +1,7 @@
 //! Reads and writes many keys with few requests.
 //!
-//! Each request is a transaction, small enough for the default limits of old versions of Consul. The keys are in its body, so every
-//! name is taken literally, even one that servers would change in the path of a URL.
+//! Each request is a transaction, small enough for the default limits of old versions of Consul. The keys are in its
+//! body, so every name is taken literally, even one that servers would change in the path of a URL.
 
 use std::collections::BTreeMap;
 
@@ -11,7 +11,8 @@ use quorate_api::{KvPair, TxnError, TxnKv, TxnOperation, TxnResult};
 /// The most operations in one transaction: what Consul up to 1.13 allows.
 pub(super) const OPERATIONS_MAX: usize = 64;
 
-/// The most bytes of keys and values in one transaction. As base64 in JSON they stay below the default limit of 512 KiB.
+/// The most bytes of keys and values in one transaction. As base64 in JSON they stay below the default limit of 512
+/// KiB.
 const BYTES_MAX: usize = 256 << 10;
 
 /// The results of some operations.
@@ -114,7 +115,8 @@ impl Outcome {
         Ok(rest)
     }
 
-    /// Writes a value that is too large for a transaction by a request of its own, whose limit is the same but without base64.
+    /// Writes a value that is too large for a transaction by a request of its own, whose limit is the same but without
+    /// base64.
     async fn put(&mut self, client: &Client, operation: TxnKv) -> Result<(), Error> {
         let condition = match operation.verb.as_str() {
             "set" => PutCondition::None,

@@ -10,7 +10,7 @@ use super::connect::client;
 use super::output::{Failure, print};
 use crate::flags::KeyringFlags;
 
-/// The most other members that may take each answer; the agent has the same limit.
+/// The maximum number of members that relay each answer; the agent has the same limit.
 const RELAY_FACTOR_MAX: i64 = 5;
 
 /// What to do.

@@ -1,7 +1,7 @@
 //! `kv export` and `kv import`: keys as JSON, from one cluster to another.
 //!
-//! The format is Consul's, so that each can import what the other exports. Keys are taken literally, while Consul's import cleans
-//! them like paths and turns `a//b` into `a/b`.
+//! The format is Consul's, so that each can import what the other exports. Keys are taken literally, while Consul's
+//! import cleans them like paths and turns `a//b` into `a/b`.
 
 use std::io::IsTerminal as _;
 
@@ -27,7 +27,8 @@ struct Exported<'a> {
     value: String,
 }
 
-/// A key to import. Like Go, the decoder ignores the case of field names, so answers of the HTTP API can be imported too.
+/// A key to import. Like Go, the decoder ignores the case of field names, so answers of the HTTP API can be imported
+/// too.
 #[derive(Default, Deserialize)]
 #[serde(default, rename = "struct { Entry } loose")]
 struct Imported {
@@ -39,8 +40,8 @@ struct Imported {
 }
 
 impl Imported {
-    /// Refuses a key of a different namespace or partition. Only the default ones exist, where it could overwrite a key with the
-    /// same name.
+    /// Refuses a key of a different namespace or partition. Only the default ones exist, where it could overwrite a key
+    /// with the same name.
     fn check_tenant(&self) -> Result<(), Failure> {
         for (what, name) in [("namespace", &self.namespace), ("partition", &self.partition)] {
             if !name.is_empty() && name != "default" {

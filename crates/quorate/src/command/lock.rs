@@ -2,11 +2,12 @@
 //!
 //! The keys are those of Consul's own client, so that both programs can share locks:
 //! - a lock is the key `PREFIX/.lock`, acquired with a session;
-//! - a semaphore has a key `PREFIX/SESSION` for each contender, acquired with its session. The limit and the sessions that hold a
-//!   slot are in `PREFIX/.lock`, which is changed only by check-and-set.
+//! - a semaphore has a key `PREFIX/SESSION` for each contender, acquired with its session. The limit and the sessions
+//!   that hold a slot are in `PREFIX/.lock`, which is changed only by check-and-set.
 //!
 //! The session has a TTL of 15 s and is renewed every 7.5 s. If this program is killed, so is the command, and the lock
-//! is free after the TTL. In all other cases, including a signal at any time, it releases the lock and destroys the session.
+//! is free after the TTL. In all other cases, including a signal at any time, it releases the lock and destroys the
+//! session.
 
 mod acquiring;
 mod holding;
@@ -50,7 +51,7 @@ pub(super) async fn lock(flags: LockFlags) -> Result<(), Failure> {
         outcome = job.run(&session, &mut shutdown) => outcome,
         never = renew(&job.client, &session) => match never {},
     };
-    // It is no longer needed. If this fails, it ends after its TTL.
+    // The session is no longer needed. If this fails, it expires by itself.
     let _ = while_it_lives(job.client.session_destroy(&session)).await;
     outcome
 }
@@ -98,7 +99,7 @@ impl Job {
 
     fn say(&self, line: impl AsRef<str>) {
         if self.flags.verbose.unwrap_or(false) {
-            // It is no failure if nobody reads it.
+            // A closed output is not an error.
             let _ = print(line.as_ref());
         }
     }

@@ -52,8 +52,8 @@ pub(super) async fn transfer_leader(flags: TransferLeaderFlags) -> Result<(), Fa
     }
 }
 
-/// Continues a cluster that has lost its majority with one of its servers, which must not be running. Without `-yes`, only says what
-/// that would do.
+/// Recovers a cluster that has lost its quorum from one of its servers, which must not be running. Without `-yes`, this
+/// is a dry run.
 pub(super) fn recover(flags: &RecoverFlags) -> Result<(), Failure> {
     let failed = "Error recovering the cluster";
     if flags.data_dir.is_empty() {

@@ -1,8 +1,8 @@
 //! What commands print, and how they fail.
 //!
-//! Nothing here panics when nobody reads the output or the disk is full: a command that holds a lock must live to release
-//! it. SIGPIPE is ignored for the same reason. A command whose reader is gone cleans up and exits silently, with the code
-//! that SIGPIPE would have caused.
+//! Nothing here panics when nobody reads the output or the disk is full: a command that holds a lock must live to
+//! release it. SIGPIPE is ignored for the same reason. A command whose reader is gone cleans up and exits silently,
+//! with the code that SIGPIPE would have caused.
 
 use std::ffi::OsString;
 use std::fmt::Display;
@@ -66,7 +66,7 @@ pub(super) fn write(parts: &[&[u8]]) -> Result<(), Failure> {
     })
 }
 
-/// Prints a line to standard error. It is no failure if nobody reads it.
+/// Prints a line to standard error. Write errors are ignored.
 pub(super) fn note(line: impl Display) {
     let _ = writeln!(io::stderr().lock(), "{line}");
 }

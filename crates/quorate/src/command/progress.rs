@@ -1,7 +1,7 @@
 //! A progress line on standard error, for commands that can take minutes.
 //!
-//! On a terminal the line is rewritten several times a second. Elsewhere, such as in the log of a job, a new line is added every
-//! few seconds.
+//! On a terminal the line is rewritten several times a second. Elsewhere, such as in the log of a job, a new line is
+//! added every few seconds.
 
 use std::fmt::Display;
 use std::io::{self, IsTerminal as _, Stderr, Write};
@@ -42,7 +42,7 @@ impl<W: Write> Progress<W> {
             return;
         }
         self.shown_at = Instant::now();
-        // It is no failure if nobody reads it.
+        // A closed output is not an error.
         let _ = match self.is_terminal {
             true => write!(self.errors, "\r{line}\x1b[K"),
             false => writeln!(self.errors, "{line}"),

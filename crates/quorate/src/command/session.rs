@@ -12,12 +12,13 @@ pub(super) fn ttl() -> String {
     format!("{}s", TTL.as_secs())
 }
 
-/// Runs work that releases what the session holds, but no longer than the TTL: after that, the session has ended anyway.
+/// Runs work that releases what the session holds, but no longer than the TTL: after that, the session has ended
+/// anyway.
 pub(super) async fn while_it_lives<T>(work: impl Future<Output = T>) -> Option<T> {
     tokio::time::timeout(TTL, work).await.ok()
 }
 
-/// Keeps a session alive for as long as it is polled. If that fails, whoever uses the session notices.
+/// Keeps a session alive for as long as it is polled. If that fails, the session's user will notice.
 pub(super) async fn renew(client: &Client, session: &str) -> std::convert::Infallible {
     loop {
         tokio::time::sleep(TTL / 2).await;

@@ -14,7 +14,7 @@ use super::connect::{client, query};
 use super::output::{Failure, at_most_one, print};
 use crate::flags::SnapshotFlags;
 
-/// How much of a file is read at once.
+/// The chunk size for reading a file.
 const CHUNK_BYTES: usize = 64 * 1024;
 
 /// Saves the state to a file, which gets its final name only after it is complete and verified.
@@ -37,8 +37,8 @@ pub(super) async fn save(flags: SnapshotFlags) -> Result<(), Failure> {
 
 async fn save_as(snapshot: SnapshotStream, unverified: &Path, path: &Path) -> Result<(), Failure> {
     let written = "Error writing unverified snapshot file";
-    // Only the owner may read it, because it contains all data. The mode applies to new files only, so a file that an earlier
-    // attempt left is removed; if that fails, so does the next line.
+    // Only the owner may read it, because it contains all data. The mode applies to new files only, so a file that an
+    // earlier attempt left is removed; if that fails, so does the next line.
     let _ = std::fs::remove_file(unverified);
     let file = OpenOptions::new().write(true).create_new(true).mode(0o600).open(unverified);
     let file = file.map_err(|error| Failure::new(format!("{written}: open {}: {error}", unverified.display())))?;
@@ -59,8 +59,8 @@ async fn write_chunks(mut snapshot: SnapshotStream, mut file: &File) -> Result<(
     Ok(())
 }
 
-/// Replaces the state with that of a file. The whole file is checked before it is sent, so a damaged one never reaches a server.
-/// Entries that Quorate does not support yet are counted.
+/// Replaces the state with that of a file. The whole file is checked before it is sent, so a damaged one never reaches
+/// a server. Entries that Quorate does not support yet are counted.
 pub(super) async fn restore(flags: SnapshotFlags) -> Result<(), Failure> {
     let path = file_of(flags.arguments)?;
     let client = client(&flags.http, None).await?;

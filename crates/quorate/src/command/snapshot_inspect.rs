@@ -18,7 +18,7 @@ struct Contents {
     meta: Meta,
     /// By kind of record, the largest first.
     stats: Vec<Share>,
-    /// By beginning of key, the largest first; only with -kvdetails.
+    /// By key prefix, largest first; only with -kvdetails.
     #[serde(rename = "StatsKV", skip_serializing_if = "Option::is_none")]
     key_stats: Option<Vec<Share>>,
     total_size: usize,

@@ -115,7 +115,7 @@ fn free_names(prefix: &str) -> Result<[String; 2], Failure> {
     free.ok_or_else(|| Failure::new("Could not find a filename that doesn't already exist"))
 }
 
-/// Whether something has this name, if only a symlink that leads nowhere.
+/// Whether this path exists, even as a dangling symlink.
 fn exists(name: &str) -> bool {
     Path::new(name).symlink_metadata().is_ok()
 }

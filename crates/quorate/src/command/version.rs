@@ -28,7 +28,7 @@ struct Protocols {
     max: u8,
 }
 
-/// Those of Consul 1.13, which belong to the version of the API.
+/// Consul 1.13's protocol versions, to match the API version.
 const RPC: Protocols = Protocols { default: 2, min: 2, max: 3 };
 
 /// Prints the version of the Consul API, in the line where programs look for it, and that of Quorate.

@@ -1,5 +1,6 @@
-//! The keys of the blocks that define services, checks and watches, and of the few other blocks within keys. They are those of
-//! Consul 1.13 in all its spellings, and those that later versions document: `locality`, `ports`, `os_service`, `tcp_use_tls`.
+//! The keys of the blocks that define services, checks and watches, and of the few other blocks within keys. They are
+//! those of Consul 1.13 in all its spellings, and those that later versions document: `locality`, `ports`,
+//! `os_service`, `tcp_use_tls`.
 
 use super::kind::Kind::{Any, AnyObject, Block, BlockMap, Blocks, Bool, Duration, Int, List, Text, TextMap, TextsMap};
 use super::kind::{Field, aliased, field};

@@ -1,6 +1,6 @@
-//! A service, check or watch as a file defines it: its values with their lines, and errors at them.
+//! A service, check or watch as a file defines it: its values with their lines, and errors that point to them.
 //!
-//! Its shape was checked ([`blocks`](super::blocks)). What it means is for [`definitions`](super::definitions) and
+//! Its shape was checked ([`blocks`](super::blocks)). It is interpreted by [`definitions`](super::definitions) and
 //! [`watches`](super::watches).
 
 mod culprit;
@@ -20,7 +20,7 @@ use super::shape;
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(crate) enum DefinitionKind {
     Service,
-    /// One outside of services: of the node, or of a service by its id.
+    /// A standalone check: for the node, or for a service named by its id.
     Check,
     Watch,
 }
@@ -56,7 +56,7 @@ pub(crate) struct Definition {
     pub(crate) path: String,
     /// Its line there, counted from 1.
     pub(crate) line: usize,
-    /// Its values by the keys of [`blocks`](super::blocks), each of the shape that stands there, or `null`.
+    /// Its values by the keys of [`blocks`](super::blocks), each with the shape specified there, or `null`.
     pub(crate) values: Object,
 }
 
@@ -107,7 +107,7 @@ impl Definition {
         self.block().finding(key, problem)
     }
 
-    /// Whether it has a key, which may be one of an inner block after a dot.
+    /// Whether the definition has a key, which may be a dotted path into a nested block.
     pub(super) fn has(&self, key: &str) -> bool {
         culprit::line(&self.values, key).is_some()
     }
@@ -118,8 +118,8 @@ impl Definition {
     }
 }
 
-/// Puts the one `check` of a service after its `checks`, as Consul does with files: checks without an id are numbered in this
-/// order.
+/// Puts the one `check` of a service after its `checks`, as Consul does with files: checks without an id are numbered
+/// in this order.
 fn join_checks(service: &mut Object) {
     let place = |service: &Object, key| service.members.iter().position(|member| member.key == key);
     let (Some(one), Some(list)) = (place(service, "check"), place(service, "checks")) else { return };
@@ -134,7 +134,7 @@ fn join_checks(service: &mut Object) {
     service.members.remove(one);
 }
 
-/// A service in the agent's types, or what is wrong with it in the agent's words.
+/// A service in the agent's types, or the agent's error message.
 pub(super) fn service_of(json: &serde_json::Value) -> Result<ServiceDefinition, String> {
     let service = definition::service_from_file(json).map_err(|error| error.to_string())?;
     service.try_into().map_err(|error: quorate_agent::DefinitionError| error.0)

@@ -1,7 +1,7 @@
 //! What configuration files define in addition to settings: services, checks and watches, and what they mean.
 //!
-//! Services and checks belong to the agent: [`Definitions`] converts them to its types and asks it whether it would take them.
-//! [`watches`] does the watches. A mistake is reported by file, line and key.
+//! Services and checks belong to the agent: [`Definitions`] converts them to its types and asks it whether it would
+//! accept them. [`watches`] handles the watches. A mistake is reported by file, line and key.
 
 use std::collections::HashSet;
 use std::slice;
@@ -41,11 +41,11 @@ impl std::fmt::Debug for Definitions {
 }
 
 impl Definitions {
-    /// What these definitions mean. Those that can't be used are among the findings.
+    /// Converts these definitions. Invalid ones are reported as findings.
     pub(super) fn of(mut written: Vec<Definition>, findings: &mut Findings) -> Self {
         written.retain_mut(|definition| definition.settle(&mut findings.warnings));
         let (mut services, mut checks, mut watches) = (Vec::new(), Vec::new(), Vec::new());
-        // What can't be used is left out, so that each of the others has the position of what it means.
+        // Drop invalid definitions, so that the rest line up with their converted forms.
         written.retain(|definition| {
             let taken = definition.check().and_then(|()| {
                 match definition.kind {
@@ -66,8 +66,8 @@ impl Definitions {
         Self { written, services, checks, watches }
     }
 
-    /// Whether an agent with these settings that knows nothing else would take them. If it `may_have_others`
-    /// than these services, a check may belong to one of those.
+    /// Checks whether a fresh agent with these settings would accept the definitions. With `may_have_others`, a check
+    /// may belong to a service that is not defined here.
     pub(super) fn admit(&self, settings: AgentSettings, may_have_others: bool) -> Vec<Finding> {
         let agent = AgentSettings { protected: OF_THE_SERVER.map(str::to_owned).into(), ..settings };
         let machine = Machine::new(Arc::new(agent), 0);
@@ -136,7 +136,7 @@ impl Definitions {
 }
 
 impl Definition {
-    /// Settles what is clear although it is not quite right, with a warning. Gives whether the definition stays.
+    /// Fixes minor mistakes whose intent is clear, with a warning. Returns whether to keep the definition.
     fn settle(&mut self, warnings: &mut Vec<Finding>) -> bool {
         if let Some(key) = self.key_of_the_server() {
             const WITHOUT: &str = "the server registers its own service \"consul\", so this definition is ignored";
@@ -153,7 +153,7 @@ impl Definition {
         true
     }
 
-    /// The key that makes it the service of the servers, or a check of that.
+    /// The key that makes this definition the `consul` service, or a check of that service.
     fn key_of_the_server(&self) -> Option<&'static str> {
         let key = match self.kind {
             DefinitionKind::Service if self.asks("id") => "id",
@@ -164,7 +164,7 @@ impl Definition {
         Some(key).filter(|key| self.text(key) == Some(SERVER_SERVICE))
     }
 
-    /// Gives a check without a name its id for one.
+    /// Uses the id as the name of an unnamed check.
     fn name_by_id(&mut self) -> Option<Finding> {
         if self.kind != DefinitionKind::Check || self.asks("name") || !self.asks("id") {
             return None;
@@ -175,7 +175,7 @@ impl Definition {
         Some(self.finding("id", "the check has no \"name\", so its id is used"))
     }
 
-    /// Removes an address of a service that stands for all of the machine: the node's address is what was meant.
+    /// Removes a service's wildcard address: the node's address is what was meant.
     fn take_unreachable_address(&mut self) -> Option<Finding> {
         let is_any = matches!(self.text("address"), Some("0.0.0.0" | "::" | "[::]"));
         if self.kind != DefinitionKind::Service || !is_any {

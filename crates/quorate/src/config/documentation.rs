@@ -1,4 +1,5 @@
-//! The table of all keys in `docs/operating/configuration.md` is the one in [`keys`](super::keys). `acceptance/config` compares it with Consul.
+//! The table of all keys in `docs/operating/configuration.md` is the one in [`keys`](super::keys). `acceptance/config`
+//! compares it with Consul.
 
 use std::path::Path;
 
@@ -68,7 +69,7 @@ fn treatment(key: &Key) -> String {
     }
 }
 
-/// Whether it has no effect, so that nothing more is to be said.
+/// Whether the key has no effect, and so needs no further description.
 fn is_warned_about(key: &Key) -> bool {
     matches!(key.treatment, Treatment::WarnedThat(_))
 }

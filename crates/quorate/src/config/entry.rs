@@ -1,4 +1,4 @@
-//! A value that was given for a key, and where: messages about it begin with that place.
+//! A key's value and its source location, which prefixes messages about it.
 
 use std::collections::BTreeMap;
 use std::path::PathBuf;

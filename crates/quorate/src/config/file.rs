@@ -1,8 +1,8 @@
 //! Configuration files in HCL and JSON, and directories of them.
 //!
-//! Both languages are read to one tree of values with lines; after that nothing tells them apart ([`layer`]). Directories
-//! are read one level deep, by file name. A file whose name ends in neither `.json` nor `.hcl` is skipped with a warning,
-//! unless `-config-format` says what it is.
+//! Both languages are read to one tree of values with lines; after that nothing tells them apart ([`layer`]).
+//! Directories are read one level deep, by file name. A file whose name ends in neither `.json` nor `.hcl` is skipped
+//! with a warning, unless `-config-format` says what it is.
 
 use std::path::{Path, PathBuf};
 
@@ -32,7 +32,7 @@ impl Format {
         }
     }
 
-    /// What a file is; `None` if nothing tells.
+    /// The format of a file; `None` if it can't be determined.
     fn of(self, path: &Path) -> Option<Self> {
         match (self, path.extension().and_then(|extension| extension.to_str())) {
             (Self::ByName, Some("json")) => Some(Self::Json),
@@ -43,7 +43,7 @@ impl Format {
     }
 }
 
-/// What a file says, or all files in a directory: one layer for each file that can be read.
+/// Reads a file, or all files in a directory: one layer for each file that can be read.
 pub(super) fn read_path(path: &Path, format: Format, findings: &mut Findings) -> Vec<Layer> {
     let files = match files_of(path) {
         Ok(files) => files,
@@ -82,7 +82,7 @@ fn read_file(path: &Path, format: Format, findings: &mut Findings) -> Option<Lay
     layer.map_err(|mistake| findings.add_unreadable(mistake)).ok()
 }
 
-/// The text of a file, which is UTF-8. Editors of Windows begin it with a mark that says so.
+/// The text of a file, which is UTF-8. Windows editors prepend a byte order mark.
 fn text<'a>(path: &Path, bytes: &'a [u8]) -> Result<&'a str, Finding> {
     let text = std::str::from_utf8(bytes).map_err(|error| {
         let before = bytes.get(..error.valid_up_to()).unwrap_or_default();
@@ -95,8 +95,7 @@ fn text<'a>(path: &Path, bytes: &'a [u8]) -> Result<&'a str, Finding> {
 /// What a text of a file says.
 pub(super) fn parse(path: &Path, format: Format, text: &str) -> Result<Layer, Finding> {
     let values = match format {
-        // An empty text is one without keys in HCL alone: a JSON file that was cut off must not start an agent with its
-        // defaults.
+        // Only HCL accepts an empty file: a truncated JSON file must not start an agent with default settings.
         Format::Json => quorate_hcl::parse_json(text),
         Format::Hcl | Format::ByName => quorate_hcl::parse_hcl(text),
     };

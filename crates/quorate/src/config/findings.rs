@@ -1,10 +1,10 @@
 //! What is found in a configuration: mistakes, which keep an agent from starting, and warnings.
 //!
-//! Each finding is one line that begins with its place. All of them are reported together, so that a configuration can be repaired
-//! without starting the agent once per mistake.
+//! Each finding is one line that begins with its location. All of them are reported together, so that a configuration
+//! can be repaired without starting the agent once per mistake.
 //!
-//! A configuration is refused only if the agent would open a door, lose data, or surely not do what was meant. Everything else
-//! is a warning.
+//! A configuration is refused only if the agent would be insecure, lose data, or clearly not do what was meant.
+//! Everything else is a warning.
 
 use std::collections::BTreeSet;
 use std::path::PathBuf;
@@ -46,7 +46,7 @@ impl Finding {
         Self::about(&entry.origin, problem)
     }
 
-    /// Their lines: those without a place first, then by file and line, those about flags last.
+    /// Their lines: those without a location first, then by file and line, those about flags last.
     fn lines(mut findings: Vec<Self>) -> Vec<String> {
         findings.sort_by_key(|finding| match &finding.origin {
             None => (0, PathBuf::new(), 0),
@@ -62,7 +62,7 @@ impl Finding {
 pub(crate) struct Findings {
     pub(super) mistakes: Vec<Finding>,
     pub(super) warnings: Vec<Finding>,
-    /// Keys whose values can't be read. What would follow from their defaults is no mistake of its own.
+    /// Keys whose values can't be read. Follow-on errors caused by their defaults are not reported.
     pub(super) unread: BTreeSet<&'static str>,
 }
 
@@ -82,7 +82,7 @@ impl Findings {
         self.unread.insert(ANY_KEY);
     }
 
-    /// Whether it is certain what the files say about a key, if anything.
+    /// Whether a key's value, or its absence, is known for certain.
     pub(super) fn is_read(&self, path: &str) -> bool {
         !self.unread.contains(ANY_KEY) && !self.unread.contains(path)
     }

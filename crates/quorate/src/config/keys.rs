@@ -1,8 +1,8 @@
-//! The keys of the configuration: all that Consul 1.13 knows, those that the documentation of other releases names, and a few of
-//! our own.
+//! The keys of the configuration: all that Consul 1.13 knows, those that the documentation of other releases names, and
+//! a few of our own.
 //!
-//! A key that is served ends up in [`Settings`](super::Settings). One that is not causes a warning, unless nothing is lost. It keeps
-//! the agent from starting only where it asks for protection and the agent would be open without it.
+//! A key that is served ends up in [`Settings`](super::Settings). One that is not causes a warning, unless nothing is
+//! lost. It keeps the agent from starting only where it asks for protection and the agent would be open without it.
 
 mod access;
 mod cluster;
@@ -34,7 +34,7 @@ pub(crate) enum Treatment {
     WarnedThat(&'static str),
     /// It makes no difference here.
     Moot,
-    /// This value, in JSON, says what is so anyway. Any other one causes a warning with the sentence.
+    /// This JSON value matches what the agent does anyway. Any other value causes a warning with the given message.
     MootIf(&'static str, &'static str),
     /// An old name of this key.
     Renamed(&'static str),
@@ -54,7 +54,7 @@ const OTHER_FAMILY: &str = "the node has one address: advertise_addr";
 const PEERING: &str = "clusters are not peered yet";
 const WAN: &str = "datacenters are not connected yet";
 
-/// The one key with a dot in its name. Elsewhere a dot stands between group and key.
+/// The one key with a dot in its name. Elsewhere a dot separates group and key.
 pub(super) const WITH_DOT: &str = "disable_compat_1.9";
 
 /// All keys.

@@ -1,4 +1,4 @@
-//! A file taken apart: an [`Entry`] for each key, and the definitions of services, checks and watches.
+//! A parsed file: an [`Entry`] for each key, and the definitions of services, checks and watches.
 
 use std::collections::BTreeMap;
 use std::path::{Path, PathBuf};
@@ -19,7 +19,7 @@ pub(crate) struct Layer {
     pub(crate) findings: Findings,
 }
 
-/// Takes a file apart. What is wrong is left out and among the findings.
+/// Splits a file into entries. Invalid ones are skipped and reported as findings.
 pub(super) fn of(file: &Path, values: Object) -> Layer {
     let mut reader = Reader { file: Arc::new(file.to_owned()), layer: Layer::default() };
     reader.members("", values);
@@ -78,7 +78,7 @@ impl Reader {
         }
     }
 
-    /// Takes one definition or a list of them, whichever the key is for: what is meant is clear.
+    /// Accepts one definition or a list, whether the key is singular or plural: the intent is clear.
     fn define(&mut self, key: &Key, kind: DefinitionKind, value: Value) {
         let (Kind::Block(fields) | Kind::Blocks(fields)) = key.kind else { return };
         let (is_one, written) = match value.kind {
@@ -89,7 +89,7 @@ impl Reader {
             let path = if is_one { key.path.to_owned() } else { format!("{}[{position}]", key.path) };
             let mistakes = self.layer.findings.mistakes.len();
             let one = shape::checked(&self.file, &path, Kind::Block(fields), one, &mut self.layer.findings);
-            // What a broken definition means is not looked into: that would only lead to more messages about one mistake.
+            // A malformed definition is not interpreted: that would only produce more messages about the same mistake.
             let is_whole = mistakes == self.layer.findings.mistakes.len();
             if let (Tree::Object(values), true) = (one.kind, is_whole) {
                 self.layer.definitions.push(Definition { kind, file: self.file.clone(), path, line: one.line, values });
@@ -121,7 +121,7 @@ impl Reader {
         self.layer.entries.push(entry);
     }
 
-    /// Has entries with an old name stand for the new one, unless the file has that too.
+    /// Maps old key names to the new ones, unless the file also sets the new key.
     fn rename(&mut self) {
         let entries = std::mem::take(&mut self.layer.entries);
         let given: Vec<&str> = entries.iter().map(|entry| entry.key.path).collect();

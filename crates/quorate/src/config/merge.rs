@@ -1,5 +1,6 @@
-//! Which value holds when a key is given more than once, by Consul's rules. Files come in the order given, then flags, then the
-//! fragments of `-hcl`. The last single value wins, lists are joined with those of flags first, and maps are merged.
+//! Which value wins when a key is given more than once, by Consul's rules. Files come in the order given, then flags,
+//! then the fragments of `-hcl`. The last single value wins, lists are joined with those of flags first, and maps are
+//! merged.
 
 use std::collections::BTreeMap;
 

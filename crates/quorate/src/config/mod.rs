@@ -1,4 +1,4 @@
-//! The configuration of an agent: from what was typed and what files say to what it means.
+//! An agent's configuration: from flags and files to validated settings.
 //!
 //! - [`keys`]: every key that Consul 1.13 knows, and what becomes of it here;
 //! - [`mod@file`]: files in HCL and JSON and directories of them, as values with their lines;
@@ -48,7 +48,7 @@ pub(crate) use self::sources::Sources;
 pub(crate) enum Purpose {
     /// An agent that starts.
     Start,
-    /// An agent that runs: it may know more services than its files.
+    /// A running agent, which may have services that its files don't define.
     Reload,
     /// Only to see whether an agent would start with it.
     Validate,

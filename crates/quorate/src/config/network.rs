@@ -38,8 +38,8 @@ impl Machine {
     }
 }
 
-/// The machine's own address on the way to `target`. Connecting a datagram socket sends nothing: the kernel only picks the route.
-/// The targets are addresses that are reserved for documentation.
+/// The local address used to reach `target`. Connecting a datagram socket sends nothing: the kernel only picks the
+/// route. The targets are addresses that are reserved for documentation.
 fn outbound(any: &str, target: &str) -> Option<IpAddr> {
     let socket = UdpSocket::bind(any).ok()?;
     socket.connect(target).ok()?;
@@ -70,8 +70,8 @@ const TEMPLATES: &[&str] = &[
     "start_join_wan",
 ];
 
-/// Replaces templates by the addresses of this machine. One that gives no address is a mistake: the default that would hold
-/// without it is a different address from the one that was meant.
+/// Replaces templates by the addresses of this machine. One that yields no address is a mistake: falling back to the
+/// default would use an unintended address.
 pub(super) fn expand_templates(merged: &mut Merged, machine: &Machine, findings: &mut Findings) {
     for path in TEMPLATES {
         let Some(entry) = merged.get_mut(path) else { continue };
@@ -145,8 +145,9 @@ pub(super) fn parse_ips(text: &str) -> Result<Vec<IpAddr>, String> {
     text.split_whitespace().map(parse).collect()
 }
 
-/// The address that is advertised if none was configured: the one that the agent binds to or, if it binds to all, the one from
-/// which this machine reaches other networks. A machine without a way out has only its own; the second value then is a warning.
+/// The address that is advertised if none was configured: the one that the agent binds to or, if it binds to all, the
+/// one from which this machine reaches other networks. A machine with no outbound route falls back to loopback; the
+/// second value is then a warning.
 pub(super) fn advertised(bind: IpAddr, machine: &Machine) -> (IpAddr, Option<String>) {
     let outbound = match bind {
         IpAddr::V4(any) if any.is_unspecified() => machine.outbound_v4.map(IpAddr::V4),

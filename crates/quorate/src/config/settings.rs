@@ -1,4 +1,4 @@
-//! What the configuration means: every value checked, every default filled in, nothing started.
+//! The resolved configuration: all values validated and all defaults filled in. Nothing is started here.
 
 use std::collections::BTreeMap;
 use std::net::{IpAddr, Ipv4Addr, SocketAddr};
@@ -47,9 +47,9 @@ use self::resolver::Resolver;
 pub(crate) struct Settings {
     /// Where the data is.
     pub(crate) mode: Mode,
-    /// What part it plays in a cluster, and how it finds the others.
+    /// The agent's role in the cluster, and how it finds other members.
     pub(crate) cluster: ClusterSettings,
-    /// Who may take part in gossip, how it is encrypted, and how members watch each other.
+    /// Gossip access control, encryption and failure detection.
     pub(crate) gossip: GossipSettings,
     /// How nodes talk to each other.
     pub(crate) peers: PeerSettings,
@@ -63,11 +63,11 @@ pub(crate) struct Settings {
     pub(crate) addresses: Addresses,
     /// What requests may ask for.
     pub(crate) limits: Limits,
-    /// How patient Raft is, 1 to 10: its time-outs are multiplied by this. With 1 a dead leader is noticed soonest, and a busy
-    /// machine is soonest mistaken for a dead one. Consul's default is 5, and 1 in development.
+    /// The multiplier for Raft's time-outs, 1 to 10. With 1 a dead leader is noticed soonest, and a busy machine is
+    /// soonest mistaken for a dead one. Consul's default is 5, and 1 in development.
     pub(crate) raft_multiplier: u32,
-    /// Whether HTTP has a thread of its own instead of sharing that of consensus. By default it does on a server with others: a
-    /// long answer must not delay heartbeats. A server that is alone has none, and so each request costs less.
+    /// Whether HTTP gets its own thread instead of sharing the consensus thread. On by default with multiple servers,
+    /// where a long answer must not delay heartbeats. Off for a single server, which makes each request cheaper.
     pub(crate) http_thread: bool,
     /// How long requests in flight may take to finish when the agent stops; 5 s by default.
     pub(crate) drain: Duration,
@@ -110,7 +110,7 @@ pub(crate) struct NodeSettings {
 /// Where an agent listens, and what it advertises.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub(crate) struct Addresses {
-    /// Where a server listens for other nodes. Client agents only have its port, to tell clients.
+    /// Where a server listens for other nodes. Client agents only use the port, which they report to clients.
     pub(crate) nodes: SocketAddr,
     /// Where gossip listens, UDP and TCP.
     pub(crate) gossip: SocketAddr,
@@ -132,9 +132,9 @@ impl Addresses {
 /// How the agent's checks are run and reported. `quorate_agent::Settings` says more about each.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub(crate) struct CheckSettings {
-    /// Whether scripts may be checks, also those that requests register; off by default.
+    /// Whether script checks are allowed, including those registered through the API; off by default.
     pub(crate) enable_scripts: bool,
-    /// Whether scripts from configuration files may be checks; off by default.
+    /// Whether script checks are allowed in configuration files; off by default.
     pub(crate) enable_local_scripts: bool,
     /// How long a change of output alone may wait before it is reported; 5 min by default.
     pub(crate) update_interval: Duration,
@@ -144,7 +144,7 @@ pub(crate) struct CheckSettings {
     pub(crate) discard_output: bool,
 }
 
-/// The most that a size limit may be: 64 MiB, the size of a log file.
+/// The upper bound for size limits: 64 MiB, the size of a log file.
 const SIZE_LIMIT_MAX: i64 = 64 << 20;
 
 /// What settings are worked out from.
@@ -156,8 +156,8 @@ pub(super) struct Given<'a> {
     pub(super) machine: &'a Machine,
 }
 
-/// Works out the settings. All mistakes are reported together; what is missing only if nothing else is wrong, since it may have
-/// been given wrongly.
+/// Works out the settings. All mistakes are reported together. Missing values are reported only if nothing else is
+/// wrong, since another mistake may be the cause.
 pub(super) fn resolve(
     given: Given<'_>,
     definitions: Vec<Definition>,

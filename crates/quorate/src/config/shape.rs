@@ -1,9 +1,9 @@
-//! Whether values are what they must be: those of each key of the configuration, and those of the blocks that define
-//! services, checks and watches.
+//! Validates the shape of values: those of each key of the configuration, and those of the blocks that define services,
+//! checks and watches.
 //!
-//! A value is checked against its [`Kind`]. The keys of its blocks come out in the spelling of the tables, so later steps know
-//! only that one. Everything keeps its line. A mistake names the line and path of the element or member, and leaves `null` in its
-//! place.
+//! A value is checked against its [`Kind`]. The keys of its blocks come out in the spelling of the tables, so later
+//! steps know only that one. Everything keeps its line. A mistake names the line and path of the element or member, and
+//! leaves `null` in its place.
 
 use std::path::PathBuf;
 use std::sync::Arc;
@@ -25,8 +25,8 @@ pub(crate) fn checked(file: &Arc<PathBuf>, path: &str, kind: Kind, value: Value,
 pub(super) struct Given(Vec<(String, usize, String)>);
 
 impl Given {
-    /// Takes one more key; `path` is how messages name it. A key that is given twice has its last value, as in Consul, with a
-    /// warning. Two spellings of one key are a mistake: Consul uses either of them, by chance.
+    /// Adds a key; `path` is how messages name it. A key that is given twice has its last value, as in Consul, with a
+    /// warning. Two spellings of one key are a mistake: Consul picks one at random.
     pub(super) fn add(&mut self, file: &Arc<PathBuf>, path: &str, member: &Member, findings: &mut Findings) {
         if let Some(line) = member.earlier_line {
             let problem = format_args!("{path:?} was given in line {line} already; this value replaces that one");
@@ -101,7 +101,7 @@ impl Checker<'_> {
         Tree::Object(object)
     }
 
-    /// An object with known keys only. A key has precedence over its alias, wherever each stands.
+    /// An object with known keys only. A key has precedence over its alias, regardless of order.
     fn block(&mut self, path: &str, fields: &[Field], object: Object) -> Object {
         let mut given = Given::default();
         let mut checked: Vec<(bool, Member)> = Vec::new();
@@ -127,14 +127,14 @@ impl Checker<'_> {
         Object { members: checked.into_iter().map(|(_, member)| member).collect() }
     }
 
-    /// Notes a mistake; gives what stands in the place of the value.
+    /// Records a mistake, and returns a placeholder for the value.
     fn mistake(&mut self, line: usize, problem: std::fmt::Arguments<'_>) -> Tree {
         self.findings.mistakes.push(Finding::at(self.file, line, problem));
         Tree::Null
     }
 }
 
-/// A value without its lines. A number that is whole is one however it was written.
+/// A value without line numbers. A whole number becomes an integer, however it was written.
 pub(super) fn json(value: &Value) -> serde_json::Value {
     match &value.kind {
         Tree::Null => serde_json::Value::Null,
@@ -160,7 +160,7 @@ fn is_whole(number: f64) -> bool {
     number.fract() == 0.0 && number.abs() < FLOAT_EXACT_MAX
 }
 
-/// A list of one stands for its element where no list is wanted, as in Consul: HCL writes objects so.
+/// Unwraps a single-element list where no list is expected, as in Consul: that is how HCL represents objects.
 fn unwrapped(kind: Kind, value: Value) -> Value {
     match (kind, value) {
         (Kind::List | Kind::Blocks(_) | Kind::Any, value) => value,

@@ -6,8 +6,8 @@ use super::kind::Field;
 /// How far a known key may be from a mistyped one to be suggested: a third of its letters.
 const SUGGESTION_DISTANCE_DIVISOR: usize = 3;
 
-/// Keys of earlier releases of Consul and of Consul Enterprise that have no equal, and what to do about each. They are looked for
-/// in blocks, too.
+/// Keys of earlier releases of Consul and of Consul Enterprise that have no equivalent, and what to do about each. They
+/// are looked for in blocks, too.
 static KNOWN_ELSEWHERE: &[(&str, &str)] = &[
     ("advertise_addrs", "use \"advertise_addr\" and \"ports\""),
     ("check_name", "use \"name\""),
@@ -51,7 +51,7 @@ fn did_you_mean(near: Option<String>) -> String {
     near.map(|near| format!("; did you mean {near:?}?")).unwrap_or_default()
 }
 
-/// The known name that is nearest to one that is not, if it is near enough to be meant.
+/// The known name closest to an unknown one, if it is close enough to suggest a typo.
 pub(crate) fn nearest_of<'a>(name: &str, known: impl Iterator<Item = &'a str>) -> Option<&'a str> {
     let near = known.map(|known| (strsim::damerau_levenshtein(name, known), known));
     near.min().filter(|(distance, known)| distance * SUGGESTION_DISTANCE_DIVISOR <= known.len()).map(|(_, known)| known)

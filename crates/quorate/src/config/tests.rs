@@ -1,8 +1,8 @@
 //! The transcript `testdata/configurations.txt`: flags and files, and what they mean or why they are refused.
 //!
-//! A case is `##` and its name, then `$` and the flags of an agent, then files, each a line `> NAME` and its content. After `---`
-//! comes the outcome: the warnings and the settings that differ from those of the same agent without files and flags, or the
-//! mistakes. `UPDATE=1` rewrites the outcomes; review the diff.
+//! A case is `##` and its name, then `$` and the flags of an agent, then files, each a line `> NAME` and its content.
+//! After `---` comes the outcome: the warnings and the settings that differ from those of the same agent without files
+//! and flags, or the mistakes. `UPDATE=1` rewrites the outcomes; review the diff.
 
 use std::collections::HashSet;
 use std::ffi::OsString;
@@ -87,7 +87,7 @@ fn outcome(case: &Case) -> String {
     outcome.replace(&directory.display().to_string(), "DIR")
 }
 
-/// The lines of the settings that those of the plainest agent of the same kind don't have in the same place.
+/// The lines of the settings that differ from those of a default agent of the same kind.
 fn difference(settings: &Settings) -> String {
     let line = if settings.mode == super::settings::Mode::Dev { "-dev" } else { "-server -bootstrap -data-dir=/data" };
     let plain = load(flags(line, &PathBuf::new()).unwrap(), &machine()).unwrap();

@@ -23,7 +23,7 @@ const TIMEOUT_DEFAULT: GoDuration = GoDuration(10 * GoDuration::SECOND.0);
 /// The longest that an HTTP handler may be given: a day.
 const TIMEOUT_MAX: GoDuration = GoDuration(24 * 3_600 * GoDuration::SECOND.0);
 
-/// A watch that the agent runs. Two that are equal ask the same and do the same.
+/// A watch that the agent runs. Equal watches have the same query and handler.
 #[derive(Clone, Debug, PartialEq)]
 pub(crate) struct Watch {
     /// What is asked.
@@ -84,7 +84,7 @@ struct WrittenHttp {
     tls_skip_verify: Option<bool>,
 }
 
-/// What is wrong with so many watches.
+/// A finding if there are too many watches.
 pub(super) fn too_many(count: usize) -> Option<Finding> {
     let text = || format!("there are {count} watches, and an agent runs at most {WATCHES_MAX}");
     (count > WATCHES_MAX).then(|| Finding::new(text()))
@@ -150,7 +150,7 @@ fn tags(written: &Written) -> Result<Vec<String>, &'static str> {
     }
 }
 
-/// A command by its words, or by a single string, which Consul takes for the program.
+/// A command given as an argument list, or as a single string, which Consul treats as the program name.
 fn script(written: &Written) -> Result<Script, &'static str> {
     if let Some(line) = written.handler.as_ref().filter(|line| !line.is_empty()) {
         return Ok(Script::new(vec![line.into()], true));

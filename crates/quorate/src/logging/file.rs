@@ -1,7 +1,8 @@
 //! The log file, which is replaced by a new one when it is large or old enough.
 //!
-//! As in Consul, the name of each file has the time when it was started, `consul-1700000000000000000.log`, in nanoseconds since
-//! 1970; the newest is written to. A line that can't be written is lost here, but still goes to standard output.
+//! As in Consul, the name of each file has the time when it was started, `consul-1700000000000000000.log`, in
+//! nanoseconds since 1970; the newest is written to. A line that can't be written is lost here, but still goes to
+//! standard output.
 
 use std::fs::{File, OpenOptions};
 use std::io::{self, Write as _};
@@ -33,7 +34,7 @@ impl LogFile {
         Ok(Self { settings, file, begun_ns, bytes: 0 })
     }
 
-    /// Writes a line, to a new file if it is time for one.
+    /// Writes a line, rotating the file first if that is due.
     fn write_line(&mut self, line: &[u8], now: Duration) -> io::Result<()> {
         let is_full = self.settings.bytes_max > 0 && self.bytes >= self.settings.bytes_max;
         let age = Duration::from_nanos(nanoseconds(now).saturating_sub(self.begun_ns));
@@ -75,7 +76,7 @@ fn directory(path: &Path) -> &Path {
 fn create(path: &Path, begun_ns: u64) -> io::Result<File> {
     let (before, after) = name_parts(path);
     let name = format!("{before}{begun_ns}{after}");
-    // Lines can tell what clients do.
+    // Log lines can reveal client activity.
     OpenOptions::new().create(true).write(true).truncate(true).mode(0o600).open(directory(path).join(name))
 }
 

@@ -1,5 +1,5 @@
-//! Clients that follow the log over HTTP (`monitor`). Each gets the lines from its level up; one that is too slow learns how many
-//! lines it missed.
+//! Clients that follow the log over HTTP (`monitor`). Each gets the lines from its level up; one that is too slow
+//! learns how many lines it missed.
 
 use std::sync::Arc;
 
@@ -32,7 +32,7 @@ pub(crate) struct Followers {
 }
 
 impl Followers {
-    /// Nobody yet.
+    /// Starts with no followers.
     pub(super) fn new(wanted: Arc<Wanted>) -> Self {
         Self { sender: broadcast::Sender::new(LINES_WAITING), wanted }
     }
@@ -81,7 +81,7 @@ fn dropped(count: u64) -> Entry<'static> {
     Entry { time: now(), level: Level::WARN, target: super::OWN, fields: Fields { message, others: Vec::new() } }
 }
 
-/// A follower, among those whose lines are wanted for as long as this lives.
+/// Keeps a follower registered with the log filter until it is dropped.
 struct Following {
     reader: Reader,
     wanted: Arc<Wanted>,

@@ -1,23 +1,24 @@
-//! Queues of lines for places that may stall: a pipe that nobody reads, a disk that hangs.
+//! Queues of lines for sinks that may stall: a pipe that nobody reads, a disk that hangs.
 //!
-//! A line goes into the queue of each place, and the caller continues; a thread for each place writes. Lines that a full queue has no
-//! room for, or that a place refuses, are lost and counted. When the place accepts lines again, one of them says how many are
-//! missing. [`Queue::flush`] waits for the last lines at the end, but not for ever.
+//! A line goes into the queue of each sink, and the caller continues; a thread for each sink writes. Lines that a full
+//! queue has no room for, or that a sink refuses, are lost and counted. When the sink accepts lines again, a line
+//! reports how many are missing. [`Queue::flush`] waits for the last lines at the end, but not for ever.
 //!
-//! The crate `tracing-appender` does nearly this. But if the queue is full at the end, its guard prints to standard output and waits for
-//! ever on the very pipe that has stalled. It also limits lines instead of bytes, and does not count failed writes.
+//! The crate `tracing-appender` does nearly this. But if the queue is full at the end, its guard prints to standard
+//! output and waits for ever on the very pipe that has stalled. It also limits lines instead of bytes, and does not
+//! count failed writes.
 
 use std::sync::{Arc, Condvar, Mutex, MutexGuard, PoisonError};
 use std::time::Duration;
 
 use super::lost::Lost;
 
-/// How many bytes of lines may wait for a place: some thousand lines, as many as a busy start may log.
+/// How many bytes of lines may wait for a sink: a few thousand lines, as many as a busy start may log.
 const BYTES_WAITING_MAX: usize = 1 << 20;
 
 /// A place that lines go to.
 pub(super) trait Place: Send + 'static {
-    /// Writes lines, each with its end; how many of them could not be written.
+    /// Writes newline-terminated lines. Returns how many could not be written.
     fn write(&mut self, lines: &[u8]) -> u64;
 }
 
@@ -44,7 +45,7 @@ struct Waiting {
 }
 
 impl Queue {
-    /// Starts the thread of a place. `say_lost` makes the line that reports a number of lost ones.
+    /// Starts a sink's thread. `say_lost` makes the line that reports a number of lost ones.
     pub(super) fn start(
         name: &str,
         place: impl Place,
@@ -70,7 +71,7 @@ impl Queue {
         self.shared.filled.notify_one();
     }
 
-    /// Waits until all lines are written, but no longer than this; whether they are.
+    /// Waits up to `wait` for all lines to be written. Returns whether they were.
     pub(super) fn flush(&self, wait: Duration) -> bool {
         let is_busy = |waiting: &mut Waiting| waiting.is_writing || waiting.has_news();
         let waiting = self.shared.emptied.wait_timeout_while(self.shared.lock(), wait, is_busy);

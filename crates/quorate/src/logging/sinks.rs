@@ -1,7 +1,7 @@
 //! Where lines go: standard output, and a file and syslog if configured.
 //!
-//! Each has a queue or, like syslog, never waits. If one of them stalls, the others still get their lines, and logging delays
-//! nobody.
+//! Each has a queue or, like syslog, never waits. If one of them stalls, the others still get their lines, and logging
+//! delays nobody.
 
 use std::time::Duration;
 
@@ -17,12 +17,12 @@ use super::stdout::Stdout;
 use super::syslog::Syslog;
 use crate::config::settings::LogSettings;
 
-/// How long the end of the process waits for the last lines at each place.
+/// How long to wait for each sink to flush on exit.
 const FLUSH_WAIT: Duration = Duration::from_secs(1);
 
 /// All places that lines go to.
 pub(super) struct Sinks {
-    /// That of standard output first, then that of the file if there is one.
+    /// The queue for standard output, then the one for the file, if any.
     queues: Vec<Queue>,
     syslog: Option<Syslog>,
 }
@@ -45,7 +45,7 @@ impl Sinks {
         Ok(Self { queues, syslog: syslog.map_err(failed("syslog".to_owned()))? })
     }
 
-    /// Connects to syslog. If that fails, the other places get a warning, and the agent starts: syslog may start later.
+    /// Connects to syslog. If that fails, the other sinks get a warning, and the agent starts: syslog may start later.
     pub(super) fn connect_syslog(&self) {
         if let Some(Err(error)) = self.syslog.as_ref().map(Syslog::connect) {
             tracing::warn!(%error, "can't reach syslog at /dev/log; it gets the log as soon as it runs");

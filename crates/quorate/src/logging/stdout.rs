@@ -6,7 +6,8 @@ use std::os::fd::AsFd as _;
 
 use super::queue::Place;
 
-/// Standard output without the buffer and the lock of the standard library, so that a write that stalls delays nobody else.
+/// Standard output without the buffer and the lock of the standard library, so that a write that stalls delays nobody
+/// else.
 pub(super) struct Stdout(File);
 
 impl Stdout {
@@ -19,7 +20,7 @@ impl Stdout {
 impl Place for Stdout {
     fn write(&mut self, lines: &[u8]) -> u64 {
         let failed = self.0.write_all(lines).is_err();
-        // Nobody knows how much of it was written.
+        // There is no way to know how much was written.
         if failed { lines.iter().filter(|byte| **byte == b'\n').count() as u64 } else { 0 }
     }
 }

@@ -14,14 +14,14 @@ use crate::config::settings::SyslogFacility;
 /// Where syslogs of Linux listen.
 const SOCKET: &str = "/dev/log";
 
-/// A connection to syslog, or the attempt to get one with each line.
+/// A connection to syslog. While disconnected, each line triggers an attempt to connect.
 pub(super) struct Syslog {
     facility: SyslogFacility,
     /// Where it listens.
     path: PathBuf,
     socket: UnixDatagram,
     lost: Lost,
-    /// How many lines were lost since the last that it took.
+    /// How many lines were lost since syslog last accepted one.
     missing: AtomicU64,
 }
 
@@ -43,8 +43,8 @@ impl Syslog {
         self.socket.connect(&self.path)
     }
 
-    /// Sends a line. It is lost if syslog has no room for it or does not run. The next line that syslog accepts is preceded by one
-    /// that says how many were lost.
+    /// Sends a line. It is lost if syslog has no room for it or does not run. The next line that syslog accepts is
+    /// preceded by one that says how many were lost.
     pub(super) fn write(&self, level: Level, line: &[u8]) {
         let missing = self.missing.swap(0, Ordering::Relaxed);
         if missing > 0 && !self.send(WARNS_OF_LOSS, &lost_message(missing)) {

@@ -1,7 +1,8 @@
 //! Watches: queries that are repeated, and report each change once.
 //!
-//! A [`Question`] is the query, with the parameters of Consul's watches. A [`Plan`] sends it with the API's client and returns
-//! only changes. The `watch` command runs one; the agent runs those in its configuration against its own listener.
+//! A [`Question`] is the query, with the parameters of Consul's watches. A [`Plan`] sends it with the API's client and
+//! returns only changes. The `watch` command runs one; the agent runs those in its configuration against its own
+//! listener.
 
 pub(crate) mod json_text;
 mod plan;

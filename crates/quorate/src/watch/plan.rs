@@ -21,8 +21,8 @@ pub(crate) struct NewAnswer {
 
 /// A query and the state of its last answer.
 ///
-/// The caller waits for [`news`](Self::news), handles them, and waits again. All changes in between arrive as one, because the
-/// server is asked for anything after the last answer.
+/// The caller waits for [`news`](Self::news), handles it, and waits again. All changes in between arrive as one,
+/// because the server is asked for anything after the last answer.
 pub(crate) struct Plan {
     client: Client,
     question: Question,
@@ -37,8 +37,8 @@ impl Plan {
         Self { client, question, query, failures: 0, seen: None, last_event: None }
     }
 
-    /// Waits for a change. The first answer counts as one. `failed` is called for each failure, with the time until the next
-    /// try.
+    /// Waits for a change. The first answer counts as one. `failed` is called for each failure, with the time until the
+    /// next try.
     pub(crate) async fn news(&mut self, failed: impl Fn(&str, Duration)) -> NewAnswer {
         loop {
             match self.next().await {

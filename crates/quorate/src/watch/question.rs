@@ -149,7 +149,8 @@ impl Question {
     }
 }
 
-/// The path of a key or a prefix. A `/` before it is dropped, as `kv get` does: no key begins with one, but people type it.
+/// The path of a key or a prefix. A `/` before it is dropped, as `kv get` does: no key begins with one, but people type
+/// it.
 fn kv_path(key: &str) -> String {
     format!("/v1/kv/{}", key.strip_prefix('/').unwrap_or(key))
 }

@@ -29,7 +29,8 @@ pub(super) struct Hop<'a> {
     pub(super) url: Url,
     method: &'a str,
     has_body: bool,
-    /// Whether it may have the secrets meant for the first host. After a redirect to a different host it never may again.
+    /// Whether the request may carry the secrets meant for the first host. Stays false after a redirect to a different
+    /// host.
     has_secrets: bool,
     /// The `Host` header of the definition.
     host: Option<&'a str>,

@@ -61,14 +61,14 @@ impl Table {
         self.swim.member(node).map(|member| member.condition)
     }
 
-    /// Gives it a message, and returns what it does at once.
+    /// Gives it a message, and returns what it does immediately.
     pub(super) fn hear(&mut self, from: &str, message: &str) -> Vec<String> {
         self.swim.receive(self.now, address(from), &[parse(from, message)]);
         self.effects()
     }
 
-    /// Gives it messages, one in a second. Each comes with the expected reports, and with what the member then spreads
-    /// others.
+    /// Gives it messages, one per second. Each comes with the expected reports, and with what the member then spreads
+    /// to others.
     pub(super) fn expect(&mut self, steps: &[(&str, &str)]) {
         for (message, expected) in steps {
             let mut log = self.hear("b", message);

@@ -24,16 +24,16 @@ pub(super) const KEY: u8 = 7;
 pub(super) const KEY_ANSWER: u8 = 8;
 const RELAY: u8 = 9;
 
-/// Of [`Query`] and [`Response`]: about a confirmation.
+/// For [`Query`] and [`Response`]: requests or marks an ack.
 const FLAG_ACK: u32 = 1;
-/// Of [`Query`].
+/// For [`Query`].
 const FLAG_NO_BROADCAST: u32 = 2;
 
 const FILTER_NODES: u8 = 0;
 const FILTER_TAG: u8 = 1;
 
 impl Message {
-    /// Its bytes.
+    /// Returns its bytes.
     pub fn encode(&self) -> Bytes {
         let mut out = Vec::with_capacity(128);
         match self {
@@ -70,7 +70,7 @@ impl Message {
         out.into()
     }
 
-    /// Reads its bytes.
+    /// Decodes it from bytes.
     pub fn decode(bytes: &[u8]) -> Result<Self, Malformed> {
         let (&kind, mut rest) = bytes.split_first().ok_or(Malformed::Short)?;
         if !matches!(kind, LEAVE | JOIN | EVENT | QUERY | RESPONSE | RELAY) {

@@ -25,8 +25,8 @@ pub fn encode_coordinate(coordinate: &Coordinate) -> Bytes {
     out.into()
 }
 
-/// Reads the payload of an acknowledgement. All numbers in it are finite. Coordinates with a different number of dimensions can't
-/// be compared with ours, so they are refused.
+/// Reads the payload of an acknowledgement. All numbers in it are finite. Coordinates with a different number of
+/// dimensions can't be compared with ours, so they are refused.
 pub fn decode_coordinate(payload: &[u8]) -> Result<Coordinate, Malformed> {
     let [VERSION, content @ ..] = payload else {
         return Err(payload.first().map_or(Malformed::Short, |version| Malformed::Kind(*version)));

@@ -1,4 +1,4 @@
-//! What the members of a pool ask each other, without their users: by queries whose names start with `_serf_`.
+//! Internal queries between the members of a pool. Their names start with `_serf_`.
 
 use std::fmt;
 use std::net::SocketAddr;
@@ -14,10 +14,10 @@ use crate::wire::fields::{
 };
 use crate::wire::message::{Name, Versions};
 
-/// What a query is about that is not for users.
+/// The kind of an internal query.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum Question {
-    /// Are you there? The confirmation is the answer.
+    /// A liveness check. The ack is the answer.
     Ping,
     /// Who has the name in the payload? Two members claim it. The answer is a [`NamedMember`].
     Conflict,
@@ -79,7 +79,7 @@ pub fn decode_key(payload: &[u8]) -> Result<Option<Key>, Malformed> {
 pub struct KeyAnswer {
     /// Whether it did what was asked.
     pub is_done: bool,
-    /// Why not, or something to know.
+    /// The reason for a failure, or a remark.
     pub message: String,
     /// Its keys, if they were asked for.
     pub keys: Vec<Key>,
@@ -94,7 +94,7 @@ impl KeyAnswer {
         Self { is_done: true, message: String::new(), keys, primary }
     }
 
-    /// Its bytes.
+    /// Returns its bytes.
     pub fn encode(&self) -> Bytes {
         let mut out = Vec::new();
         put_head(&mut out, KEY_ANSWER, 4);
@@ -111,7 +111,7 @@ impl KeyAnswer {
         out.into()
     }
 
-    /// Reads its bytes.
+    /// Decodes it from bytes.
     pub fn decode(payload: &[u8]) -> Result<Self, Malformed> {
         let mut fields = content(payload, KEY_ANSWER)?;
         let key = |text| Key::from_base64(text).ok();
@@ -148,7 +148,7 @@ pub struct NamedMember {
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 #[repr(u8)]
 pub enum Status {
-    /// It is there.
+    /// It is alive.
     Alive = 1,
     /// It has said that it will leave.
     Leaving = 2,

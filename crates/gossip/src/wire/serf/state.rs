@@ -1,5 +1,4 @@
-//! What serf adds to an exchange of all states: its clocks, when each member's condition last changed, and recent
-//! events.
+//! What serf adds to a full state exchange: its clocks, when each member's condition last changed, and recent events.
 
 use bytes::Bytes;
 use quorate_base::msgpack::{Value, put_list, put_map, put_text, put_unsigned};
@@ -36,7 +35,7 @@ pub struct EventsAt {
 }
 
 impl State {
-    /// Its bytes.
+    /// Returns its bytes.
     pub fn encode(&self) -> Bytes {
         let mut out = Vec::with_capacity(128);
         put_head(&mut out, STATE, 6);
@@ -58,7 +57,7 @@ impl State {
         out.into()
     }
 
-    /// Reads its bytes.
+    /// Decodes it from bytes.
     pub fn decode(bytes: &[u8]) -> Result<Self, Malformed> {
         let [STATE, content @ ..] = bytes else {
             return Err(bytes.first().map_or(Malformed::Short, |kind| Malformed::Kind(*kind)));

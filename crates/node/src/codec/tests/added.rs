@@ -1,5 +1,5 @@
-//! What formats after the first have added: a value of each new variant, with no field left at its default. The fixtures
-//! contain these. Nothing here ever changes either.
+//! What formats after the first have added: a value of each new variant, with no field left at its default. The
+//! fixtures contain these. Nothing here ever changes either.
 
 use std::sync::Arc;
 
@@ -30,7 +30,7 @@ pub(crate) fn autopilot() -> Autopilot {
     }
 }
 
-/// The operations that exist since this format, by name.
+/// The operations introduced in this format, by name.
 pub(crate) fn operations(since: Format) -> Vec<(&'static str, Operation)> {
     match since {
         2 => vec![("activate-format", Operation::ActivateFormat(2))],
@@ -43,7 +43,7 @@ pub(crate) fn operations(since: Format) -> Vec<(&'static str, Operation)> {
     }
 }
 
-/// The records that exist since this format, by name.
+/// The records introduced in this format, by name.
 pub(crate) fn records(since: Format) -> Vec<(&'static str, Record)> {
     match since {
         2 => vec![("header-with-format", Record::Header(Header { index: 900, format: 2, ..Header::default() }))],

@@ -1,5 +1,6 @@
 //! All formats, as the first program that knew them wrote them: `v1.txt` and so on have one value per line, and
-//! `fixtures/v1` and `fixtures/v2` have archives of the first release. They never change: to change what these bytes mean is to destroy people's data.
+//! `fixtures/v1` and `fixtures/v2` have archives of the first release. They never change: to change what these bytes
+//! mean is to destroy people's data.
 
 use std::path::Path;
 

@@ -1,7 +1,7 @@
 //! One run of a handler: a command that gets the content as its standard input, or a request that has it as its body.
 //!
-//! The output of a handler is logged, only its end if it is long. One that fails is logged as well, and runs again only when there is
-//! a new change, as in Consul.
+//! A handler's output is logged (only the tail, if it is long). A handler that fails is logged as well, and runs again
+//! only when there is a new change, as in Consul.
 
 use std::process::Stdio;
 use std::sync::Arc;

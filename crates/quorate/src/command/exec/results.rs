@@ -26,7 +26,7 @@ pub(super) struct Results {
 }
 
 impl Results {
-    /// What is new in a list of all keys. Whatever a node has printed comes before its end.
+    /// Picks the new entries from a list of all keys. A node's output comes before its exit code.
     pub(super) fn take(&mut self, keys: Vec<String>, directory: &str) -> Vec<News> {
         let keys = keys.into_iter().filter_map(|key| Some(key.strip_prefix(directory)?.to_owned()));
         let new: Vec<String> = keys.filter(|key| self.seen.insert(key.clone())).collect();

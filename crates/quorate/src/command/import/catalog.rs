@@ -1,8 +1,8 @@
 //! Copies nodes with their services and checks, one node at a time.
 //!
-//! Entries that agents and servers maintain themselves are not copied: the services of the old and the new agent, the service
-//! `consul`, and the check `serfHealth`, with which the old cluster watched its members. A node that had failed there is left
-//! out completely: without that check, its services would look healthy here.
+//! Entries that agents and servers maintain themselves are not copied: the services of the old and the new agent, the
+//! service `consul`, and the check `serfHealth`, with which the old cluster watched its members. A node that had failed
+//! there is left out completely: without that check, its services would look healthy here.
 
 use std::collections::BTreeMap;
 
@@ -163,8 +163,8 @@ fn registration(node: &Node<'static>, checks: Vec<HealthCheck<'static>>) -> Regi
     }
 }
 
-/// An entry without its indexes and datacenter, which differ between clusters, and without empty fields, which some versions leave
-/// out.
+/// An entry without its indexes and datacenter, which differ between clusters, and without empty fields, which some
+/// versions leave out.
 fn content(entry: &impl Serialize) -> Value {
     let mut content = serde_json::to_value(entry).unwrap_or_default();
     if let Value::Object(fields) = &mut content {

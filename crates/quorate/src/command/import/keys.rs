@@ -15,7 +15,7 @@ use crate::command::progress::Progress;
 /// The end of a server's message about a key that is not there.
 const MISSING: &str = "doesn't exist";
 
-/// How the names of keys that are not UTF-8 are shown, in part.
+/// The character that replaces invalid UTF-8 in key names.
 const REPLACEMENT: char = '\u{fffd}';
 
 /// Keys by name, and those that can't be read with the reason.

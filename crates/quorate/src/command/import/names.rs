@@ -57,8 +57,8 @@ impl KeyNames {
     }
 }
 
-/// The part of a prefix before the first empty part, `.` or `..`, which servers would remove from the path of a URL. All keys under
-/// the prefix are also under this part.
+/// The part of a prefix before the first empty part, `.` or `..`, which servers would remove from the path of a URL.
+/// All keys under the prefix are also under this part.
 fn clean_start(prefix: &str) -> &str {
     let mut length = 0;
     for part in prefix.split_inclusive('/') {

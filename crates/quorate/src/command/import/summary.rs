@@ -44,9 +44,9 @@ pub(super) struct Tally {
     pub(super) copied: u64,
     /// They were already here, with the same content.
     pub(super) equal: u64,
-    /// They were already here with different content, which was kept.
+    /// Entries that already existed with different content and were left unchanged.
     pub(super) kept: Names,
-    /// They could not be read or written. Each name is followed by the reason.
+    /// Entries that could not be read or written. Each name is followed by the reason.
     pub(super) refused: Names,
 }
 

@@ -18,7 +18,7 @@ const RETRY: Duration = Duration::from_secs(1);
 const DELAYED_RETRY: Duration = Duration::from_secs(1);
 
 impl Holding<'_> {
-    /// Waits until it is acquired. Returns the index after which it can be lost.
+    /// Waits until the lock or slot is acquired. Returns the index after which it can be lost.
     pub(super) async fn acquire(&self) -> Result<u64, HoldingError> {
         if self.limit > 1 {
             return semaphore::acquire(self).await;
@@ -54,7 +54,7 @@ impl Holding<'_> {
         }
     }
 
-    /// Resolves when it is lost, or when that can't be ruled out any more.
+    /// Resolves when the lock or slot is lost, or when that can't be ruled out any more.
     pub(super) async fn lost(&self, mut index: u64, retries: i64) {
         let mut failures = 0;
         loop {
@@ -90,15 +90,15 @@ impl Holding<'_> {
         if held && self.client.kv_put(&self.key, b"", &write).await? { Ok(()) } else { Err(HoldingError::NotHeld) }
     }
 
-    /// Stops being a contender. If this fails, the end of the session does it.
+    /// Stops being a contender. If this fails, ending the session has the same effect.
     pub(super) async fn withdraw(&self) {
         if self.limit > 1 {
             semaphore::withdraw(self).await;
         }
     }
 
-    /// Stops acquiring it. If it was acquired already, it is released: a session that ends while it holds a lock blocks everybody
-    /// else for the lock delay.
+    /// Stops trying to acquire the lock. If it was acquired already, it is released: a session that ends while it holds
+    /// a lock blocks everybody else for the lock delay.
     pub(super) async fn give_up(&self) {
         let was_held = self.release().await.is_ok();
         self.withdraw().await;

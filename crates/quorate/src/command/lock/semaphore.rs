@@ -95,7 +95,7 @@ pub(super) async fn release(holding: &Holding<'_>) -> Result<(), HoldingError> {
 
 /// Stops being a contender.
 pub(super) async fn withdraw(holding: &Holding<'_>) {
-    // If it fails, the key counts no more once its session has ended.
+    // If this fails, the key is ignored anyway once its session has ended.
     let _ = holding.client.kv_delete(&contender(holding), Delete::Key).await;
 }
 

@@ -66,8 +66,8 @@ pub(super) enum CertificateError {
     Verification(String),
 }
 
-/// Creates an authority that signs itself. Without a name it gets one with its serial number. If domains are given, it can sign
-/// for names in these only.
+/// Creates a self-signed CA. The default name includes its serial number. If domains are given, it can only sign for
+/// names within them.
 pub(super) fn create_authority(
     name: &str,
     days: u32,
@@ -171,7 +171,7 @@ impl Authority {
     }
 }
 
-/// A private key as PKCS #8, whichever of the three usual forms it has. `consul tls ca create` writes that of SEC 1.
+/// A private key as PKCS #8, whichever of the three usual forms it has. `consul tls ca create` writes SEC 1.
 fn pkcs8(key: &PrivateKeyDer<'_>) -> der::Result<Vec<u8>> {
     let wrapped = |oid, parameters, key| {
         let algorithm = AlgorithmIdentifier { oid, parameters: Some(parameters) };

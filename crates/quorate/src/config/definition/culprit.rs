@@ -9,7 +9,7 @@ use serde_json::json;
 
 use super::{Definition, DefinitionKind, Finding, service_of, shape};
 
-/// How the agent's messages about a definition begin, and the key that each is about.
+/// Prefixes of the agent's error messages, and the key that each refers to.
 const ABOUT: &[(&str, &str)] = &[
     ("Bad check status", "status"),
     ("FailuresBeforeWarning", "failures_before_warning"),
@@ -41,8 +41,8 @@ pub(super) struct Block<'a> {
 }
 
 impl Block<'_> {
-    /// A finding at the line of one of its keys, which may be one of an inner block after a dot. If it lacks that key, the
-    /// finding is at the block that the key belongs into; one about the whole block names it.
+    /// A finding at the line of a key, which may be a dotted path into a nested block. If the key is missing, the
+    /// finding points to the block that should contain it. A finding about the whole block names the block.
     pub(super) fn finding(&self, key: &str, problem: impl std::fmt::Display) -> Finding {
         let path = &self.path;
         let around = key.rsplit_once('.').map_or("", |(around, _)| around);
@@ -57,7 +57,7 @@ impl Block<'_> {
         Finding::at(self.file, self.line, format_args!("{path:?}{name}: {problem}"))
     }
 
-    /// A mistake in the agent's words, at the key that they are about.
+    /// Attaches an error message from the agent to the key that it refers to.
     fn blame(&self, problem: &str) -> Finding {
         let problem = problem.strip_prefix("Invalid check: ").unwrap_or(problem);
         // A list of problems: one line has the first.
@@ -73,9 +73,9 @@ impl Definition {
         Block { file: &self.file, path: self.path.clone(), line: self.line, values: &self.values }
     }
 
-    /// What is wrong with it, in the words of the agent that could not convert it.
+    /// The finding for a definition that the agent could not convert, with the agent's message.
     pub(in crate::config) fn blame(&self, problem: &str) -> Finding {
-        // A check that can't be converted with its service alone is the culprit.
+        // The culprit is the first check that fails to convert on its own, in a minimal service.
         let culprit = self.checks().find(|check| {
             let check = shape::json(&Value { line: check.line, kind: Tree::Object(check.values.clone()) });
             service_of(&json!({"name": "any", "checks": [check]})).is_err()
@@ -83,7 +83,7 @@ impl Definition {
         culprit.unwrap_or_else(|| self.block()).blame(problem)
     }
 
-    /// What is wrong with it, in the words of the agent that would refuse it.
+    /// The finding for a definition that the agent would refuse, with the agent's message.
     pub(in crate::config) fn refused(&self, error: &AgentError) -> Finding {
         let whole = self.block();
         match error {
@@ -125,7 +125,7 @@ impl Definition {
     }
 }
 
-/// The member at a path of keys with dots between them; `null` is none.
+/// The member at a dotted path; `null` counts as missing.
 fn member<'a>(values: &'a Object, path: &str) -> Option<&'a Member> {
     let (key, rest) = path.split_once('.').map_or((path, None), |(key, rest)| (key, Some(rest)));
     let found = values.get(key).filter(|member| !matches!(member.value.kind, Tree::Null))?;

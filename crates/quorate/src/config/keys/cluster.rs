@@ -1,4 +1,4 @@
-//! Clusters: how agents find each other, watch each other, and agree.
+//! Clusters: discovery, failure detection and consensus.
 
 use super::Kind::{Bool, Duration, Float, Int, List, Text};
 use super::Treatment::{MootIf, Served, WarnedThat};

@@ -1,4 +1,4 @@
-//! Keys that other releases of Consul than 1.13 know, so that a configuration moves over from any of them.
+//! Keys from Consul releases other than 1.13, so that a configuration can be migrated from any of them.
 
 use super::Kind::{AnyObject, Bool, Duration, Float, Int, List, Text, TextMap};
 use super::Treatment::{Moot, MootIf, Renamed, WarnedThat};

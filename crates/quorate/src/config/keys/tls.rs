@@ -1,4 +1,4 @@
-//! TLS, for HTTPS and between nodes. There is no gRPC, so nothing is exposed by ignoring what protects that.
+//! TLS, for HTTPS and between nodes. There is no gRPC, so nothing is exposed by ignoring its TLS settings.
 
 use super::Kind::{Bool, List, Text, TextMap};
 use super::Treatment::{MootIf, Refused, Renamed, Served, WarnedThat};

@@ -1,4 +1,4 @@
-//! How the leader looks after the servers when their cluster is new.
+//! The initial autopilot settings of a new cluster.
 
 use std::time::Duration;
 
@@ -7,7 +7,7 @@ use quorate_base::duration::GoDuration;
 use super::Resolver;
 use super::resolver::seconds;
 
-/// How the leader looks after the servers. The first leader of a new cluster writes this into the cluster's data; from then on
+/// The autopilot configuration. The first leader of a new cluster writes this into the cluster's data; from then on
 /// only `quorate operator autopilot set-config` changes it.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub(crate) struct AutopilotSettings {

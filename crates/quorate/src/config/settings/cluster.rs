@@ -1,4 +1,4 @@
-//! What part the agent plays in a cluster, and how it finds the others.
+//! The agent's role in the cluster, and how it finds other members.
 
 use std::time::Duration;
 
@@ -8,42 +8,44 @@ use super::resolver::{DAY, seconds};
 use super::{AutopilotSettings, Resolver};
 use crate::config::network;
 
-/// What part the agent plays in a cluster, and how it finds the others.
+/// The agent's role in the cluster, and how it finds other members.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub(crate) struct ClusterSettings {
-    /// Whether it is a server, one of the few that keep the cluster's data. All others are client agents, which ask servers.
+    /// Whether it is a server, one of the few that keep the cluster's data. All others are client agents, which forward
+    /// requests to servers.
     pub(crate) is_server: bool,
-    /// How many new servers form a cluster together: 1 starts one alone, 0 waits to be added to one. A server that belongs to a
-    /// cluster already stays in it, whatever this says.
+    /// How many new servers form a cluster together: 1 starts one alone, 0 waits to be added to one. A server that
+    /// belongs to a cluster already stays in it, whatever this says.
     pub(crate) servers_expected: usize,
-    /// Members to join at the start. If none of them can be reached then, the agent stops.
+    /// Members to join at startup. If none of them can be reached, the agent stops.
     pub(crate) start_join: Vec<String>,
-    /// Members to join, tried until one of them can be reached. Each is a name or an address, with or without a port; so are the
-    /// above.
+    /// Members to join, retried until one of them can be reached. Each is a name or an address, with or without a port,
+    /// as in `start_join`.
     pub(crate) retry_join: Vec<String>,
-    /// The longest pause between two attempts; 30 s by default. Longer: a node that starts before the others joins late.
+    /// The longest pause between two attempts; 30 s by default. With a longer pause, a node that starts before the
+    /// others joins late.
     pub(crate) retry_interval: Duration,
-    /// After how many failed attempts beyond the first the agent stops; 0, the default, for never.
+    /// How many retries may fail before the agent stops; 0, the default, means no limit.
     pub(crate) retries_max: u32,
     /// Whether an agent that has left joins again when it is restarted; not by default.
     pub(crate) rejoin_after_leave: bool,
     /// Whether `quorate exec` on other members may run commands here; not by default.
     pub(crate) allows_remote_exec: bool,
-    /// How the leader looks after the servers.
+    /// The autopilot configuration.
     pub(crate) autopilot: AutopilotSettings,
 }
 
 impl ClusterSettings {
-    /// Whether it is a server that will have others beside it, as far as the configuration says.
+    /// Whether this is a server configured to be one of several.
     pub(super) fn has_other_servers(&self) -> bool {
         let joins = !self.start_join.is_empty() || !self.retry_join.is_empty();
         self.is_server && (self.servers_expected != 1 || joins)
     }
 }
 
-/// The port of members to join that have none. Only the agent needs the real one, `ports.serf_lan`.
+/// A placeholder port for join addresses without one. Only the agent needs the real one, `ports.serf_lan`.
 const ANY_PORT: u16 = 1;
-/// The shortest of the pauses between attempts to join: each asks name servers.
+/// The minimum pause between join attempts, since each attempt makes DNS lookups.
 const RETRY_INTERVAL_MIN: GoDuration = GoDuration(GoDuration::SECOND.0 / 10);
 
 impl Resolver<'_> {
@@ -66,7 +68,7 @@ impl Resolver<'_> {
         }
     }
 
-    /// The members that a list names. Empty texts say nothing, as in Consul.
+    /// The members that a list names. Empty strings are ignored, as in Consul.
     fn members_to_join(&self, path: &str) -> Vec<String> {
         let members: Vec<String> = self.texts(path).into_iter().filter(|text| !text.trim().is_empty()).collect();
         if self.is_dev && !members.is_empty() {

@@ -7,14 +7,14 @@ use quorate_base::duration::GoDuration;
 use super::Resolver;
 use super::resolver::{DAY, seconds};
 
-/// How often nodes report their network coordinates, and how servers store them. Consul knows all but the first of these keys,
-/// and ignores them.
+/// How often nodes report their network coordinates, and how servers store them. Consul knows all but the first of
+/// these keys, and ignores them.
 #[derive(Clone, Debug, PartialEq)]
 pub(crate) struct CoordinateSettings {
     /// Whether this node has one; by default it does.
     pub(crate) is_enabled: bool,
-    /// How many nodes should report per second, all together; 64 by default. The more nodes there are, the less often each one
-    /// reports.
+    /// How many nodes should report per second, cluster-wide; 64 by default. The more nodes there are, the less often
+    /// each one reports.
     pub(crate) reports_per_second: f64,
     /// The shortest time between two reports of a node; 15 s by default.
     pub(crate) report_interval_min: Duration,
@@ -22,13 +22,14 @@ pub(crate) struct CoordinateSettings {
     pub(crate) write_interval: Duration,
     /// How many reports go into one write; 128 by default.
     pub(crate) write_reports_max: usize,
-    /// How many writes there may be each time; 5 by default. Reports beyond that are dropped: the nodes will send new ones.
+    /// The maximum number of writes per interval; 5 by default. Reports beyond that are dropped: the nodes will send
+    /// new ones.
     pub(crate) writes_max: usize,
 }
 
-/// The highest number of reports in a write and of writes at a time. Each write is one entry of the log.
+/// The upper bound for reports per write and for writes per interval. Each write is one log entry.
 const WRITES_LIMIT_MAX: i64 = 4_096;
-/// The shortest interval of reports and writes. Shorter ones would be all that an idle cluster does.
+/// The minimum report and write interval. Anything shorter would keep an otherwise idle cluster busy.
 const INTERVAL_MIN: GoDuration = GoDuration(GoDuration::SECOND.0 / 10);
 
 impl Resolver<'_> {

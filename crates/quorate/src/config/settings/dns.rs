@@ -20,7 +20,7 @@ pub(crate) struct DnsSettings {
 
 /// The port of DNS.
 const PORT: u16 = 8_600;
-/// The port of recursors without one.
+/// The default port for recursors.
 const RECURSOR_PORT: u16 = 53;
 /// The longest time to live of an answer, RFC 2181.
 const TTL_SECONDS_MAX: i64 = i32::MAX as i64;
@@ -28,7 +28,7 @@ const TTL_SECONDS_MAX: i64 = i32::MAX as i64;
 const RECORDS_LIMIT_MAX: i64 = 65_535;
 /// How long a recursor's host name may take to resolve.
 const RESOLVE_TIMEOUT: Duration = Duration::from_secs(3);
-/// The most recursors: each that does not answer costs a question its time-out.
+/// The maximum number of recursors: each unresponsive one delays a query by a full time-out.
 const RECURSORS_MAX: usize = 16;
 
 impl Resolver<'_> {
@@ -95,7 +95,7 @@ impl Resolver<'_> {
         entries.into_iter().flatten().filter_map(ttl).collect()
     }
 
-    /// How old an answer may be. Longer than any other duration may be: Consul's default for DNS is ten years.
+    /// How old an answer may be. This may exceed the usual limit on durations: Consul's default for DNS is ten years.
     pub(super) fn max_stale(&self, path: &str, default: Duration) -> Duration {
         match self.given_duration(path) {
             None => default,
@@ -117,7 +117,8 @@ impl Resolver<'_> {
         }
     }
 
-    /// A recursor whose name can't be resolved now is left out: its name server may be down, and that must not stop an agent.
+    /// A recursor whose name can't be resolved now is left out: its name server may be down, and that must not stop an
+    /// agent.
     fn recursors(&self) -> Vec<SocketAddr> {
         const PATH: &str = "recursors";
         let list = self.entry(PATH).and_then(|entry| entry.value.as_array());
@@ -170,8 +171,8 @@ fn seconds(text: &str) -> Result<u32, String> {
     }
 }
 
-/// The address of a host, as the system resolves it now. That happens on a thread of its own and has little time: name servers
-/// that are down delay neither a start nor a reload.
+/// The address of a host, as the system resolves it now. That happens on a thread of its own with a short time-out:
+/// name servers that are down delay neither a start nor a reload.
 fn resolved(name: String, port: u16) -> Result<SocketAddr, String> {
     if let Ok(address) = name.parse::<IpAddr>() {
         return Ok(SocketAddr::new(address, port));

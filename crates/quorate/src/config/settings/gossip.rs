@@ -1,4 +1,4 @@
-//! Gossip: who may take part, how it is encrypted, and how members watch each other.
+//! Gossip: access control, encryption and failure detection.
 
 use std::ops::RangeInclusive;
 use std::time::Duration;
@@ -12,33 +12,33 @@ use quorate_http::Network;
 use super::Resolver;
 use super::resolver::{hours, seconds};
 
-/// Who may take part in gossip, how it is encrypted, and how members watch each other.
+/// Gossip access control, encryption and failure detection.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub(crate) struct GossipSettings {
-    /// The key that encrypts it; none by default. If the data directory has keys already, those count.
+    /// The gossip encryption key; none by default. Keys already in the data directory take precedence.
     pub(crate) key: Option<Key>,
-    /// Whether the data directory keeps the keys, so that those that were changed in service survive a restart; by default it
-    /// does.
+    /// Whether the keyring is saved in the data directory, so that changes made at runtime survive a restart; on by
+    /// default.
     pub(crate) keeps_keys: bool,
-    /// How messages are wrapped. Once there is a key, what is sent must be encrypted, and so must what arrives; both can be
-    /// switched off while members still get their keys.
+    /// How messages are wrapped. Once there is a key, outgoing and incoming messages must be encrypted; both rules can
+    /// be switched off while keys are being rolled out.
     pub(crate) options: Options,
     /// The networks that members may be in; all if there are none.
     pub(crate) member_networks: Vec<Network>,
-    /// How members watch each other and spread news. All of them should have the same values.
+    /// Failure detection and dissemination settings. All members should use the same values.
     pub(crate) watching: swim::Config,
-    /// How long a failed member is remembered and tried again; 72 h by default, and at least 8 h. A partition that lasts longer
-    /// doesn't heal by itself.
+    /// How long a failed member is remembered and tried again; 72 h by default, and at least 8 h. A partition that
+    /// lasts longer doesn't heal by itself.
     pub(crate) reconnect_timeout: Duration,
-    /// The same for this node, if the others are to treat it differently; for client agents that come and go.
+    /// Overrides the reconnect time-out that other members apply to this node; for client agents that come and go.
     pub(crate) own_reconnect_timeout: Option<Duration>,
 }
 
-/// The bounds of `reconnect_timeout`. The lower one is that of Consul's documentation: a night's outage must not tear a cluster
-/// apart.
+/// The bounds of `reconnect_timeout`. The lower one is that of Consul's documentation: a night's outage must not tear a
+/// cluster apart.
 const RECONNECT_TIMEOUTS: RangeInclusive<GoDuration> = hours(8)..=hours(365 * 24);
 
-/// The bounds of how members watch each other. They are those of [`swim::Config::check`], as a test makes sure.
+/// The bounds of the SWIM settings. A test checks that they match [`swim::Config::check`].
 const GOSSIP_INTERVALS: RangeInclusive<GoDuration> = GoDuration(10 * MILLISECOND)..=seconds(10);
 const GOSSIP_NODES: RangeInclusive<i64> = 1..=32;
 const PROBE_INTERVALS: RangeInclusive<GoDuration> = GoDuration(100 * MILLISECOND)..=seconds(60);

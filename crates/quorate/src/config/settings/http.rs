@@ -35,15 +35,15 @@ pub(crate) struct HttpSettings {
     pub(crate) head_bytes_max: usize,
 }
 
-/// The largest head of a request unless the configuration says otherwise: the longest path with a few long headers. Go's server
-/// allows 1 MiB, but no request to Consul's API needs that.
+/// The largest head of a request unless the configuration says otherwise: the longest path with a few long headers.
+/// Go's server allows 1 MiB, but no request to Consul's API needs that.
 const HEAD_BYTES_DEFAULT: usize = 256 << 10;
 /// What Go's server allows beyond `max_header_bytes`, as room for a buffer.
 const HEAD_SLACK_BYTES: usize = 4 << 10;
 /// The most that `max_header_bytes` may be: each connection can hold that much memory while its head arrives.
 const HEAD_BYTES_LIMIT: i64 = 16 << 20;
 
-/// Who may use a Unix socket. Without a value, the defaults of the process hold.
+/// Who may use a Unix socket. Without a value, the defaults of the process apply.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub(crate) struct SocketAccess {
     /// The owner, by name or number.
@@ -55,7 +55,7 @@ pub(crate) struct SocketAccess {
 }
 
 impl HttpSettings {
-    /// Why the certificates can't be used, with the place of the key that names the file.
+    /// Why the certificates can't be used, with the location of the key that names the file.
     pub(crate) fn tls_problem(&self, error: &TlsError) -> String {
         explained(&self.tls_culprits, error)
     }

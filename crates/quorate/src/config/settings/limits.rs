@@ -10,12 +10,12 @@ use super::{Resolver, SIZE_LIMIT_MAX};
 /// What requests may ask for.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub(crate) struct Limits {
-    /// How many connections each client, by its address, may have at once; 200 by default. The processes on one machine
-    /// share them.
+    /// The limit on concurrent connections per client address; 200 by default. The processes on one machine share them.
     pub(crate) connections_per_client_max: usize,
     /// How long a client may take to begin TLS; 5 s by default.
     pub(crate) handshake_timeout: Duration,
-    /// The largest value of a key in bytes; 512 KiB by default. Each is one entry of the log: megabytes delay heartbeats.
+    /// The largest value of a key in bytes; 512 KiB by default. Each is one entry of the log: megabytes delay
+    /// heartbeats.
     pub(crate) kv_value_bytes_max: usize,
     /// The largest body of a transaction in bytes; 512 KiB by default, never below the above.
     pub(crate) txn_body_bytes_max: usize,
@@ -23,18 +23,19 @@ pub(crate) struct Limits {
     pub(crate) txn_operations_max: usize,
     /// The shortest time-to-live of a session; 10 s by default. Shorter ones cost a write each renewal.
     pub(crate) session_ttl_min: Duration,
-    /// How long a blocking query waits if it does not say; 5 min by default, never above the next.
+    /// The default wait of a blocking query; 5 min by default, never above `wait_max`.
     pub(crate) wait_default: Duration,
     /// The longest that a blocking query may wait; 10 min by default.
     pub(crate) wait_max: Duration,
-    /// How stale answers about services and nodes may be if a request doesn't say. With 0, the default, they are not.
+    /// How stale answers about services and nodes may be if a request doesn't say. With 0, the default, stale answers
+    /// are not allowed.
     pub(crate) discovery_max_stale: Duration,
-    /// How long a deleted key is remembered for those who watch; 15 min by default. Shorter than a watcher's absence, and
-    /// it gets one answer too many; longer, and mass deletes hold memory.
+    /// How long a deleted key's tombstone is kept; 15 min by default. A watcher that is away for longer gets one
+    /// spurious answer; a long TTL holds memory after mass deletes.
     pub(crate) tombstone_ttl: Duration,
 }
 
-/// The most operations that a transaction may be allowed: each is applied while nothing else is.
+/// The upper bound for operations per transaction: applying a transaction blocks all other writes.
 const TXN_OPERATIONS_LIMIT_MAX: i64 = 65_536;
 
 /// How many connections a client may have unless the configuration says; Consul's default.
@@ -52,7 +53,7 @@ impl Resolver<'_> {
         let wait_default = self.duration("default_query_time", seconds(300)).min(wait_max);
         let per_client = self.number("limits.http_max_conns_per_client", CONNECTIONS_PER_CLIENT, i64::MIN..=i64::MAX);
         Limits {
-            // As in Consul, there is no limit without a positive one.
+            // As in Consul, zero or a negative value means no limit.
             connections_per_client_max: usize::try_from(per_client).ok().filter(|max| *max > 0).unwrap_or(usize::MAX),
             handshake_timeout: self.duration("limits.https_handshake_timeout", seconds(5)).to_std(),
             kv_value_bytes_max,

@@ -9,7 +9,7 @@ use crate::config::Entry;
 type Listener<'a> = (&'static str, [&'static str; 2], &'a [SocketAddr]);
 
 impl Resolver<'_> {
-    /// Refuses two listeners on one address and port, also where one of them takes all addresses.
+    /// Refuses two listeners on one address and port, including when one of them binds the wildcard address.
     pub(super) fn check_listeners(&self, addresses: &Addresses, http: &HttpSettings, dns: &DnsSettings) {
         let nodes: &[SocketAddr] = if self.is_server() { &[addresses.nodes] } else { &[] };
         let listeners: [Listener<'_>; 5] = [
@@ -33,7 +33,7 @@ impl Resolver<'_> {
         }
     }
 
-    /// Notes that two keys name one address; a default is nobody's mistake.
+    /// Notes that two keys name one address; a default is never blamed.
     fn taken_twice(&self, path: &str, other: &str, address: &SocketAddr) {
         let (path, other) = if self.entry(path).is_some() { (path, other) } else { (other, path) };
         let other = self.entry(other).map_or_else(|| format!("the default of {other:?}"), Entry::culprit);

@@ -79,7 +79,7 @@ fn no_label(name: &str) -> Option<String> {
 /// The longest label of a DNS name.
 const DNS_LABEL_BYTES_MAX: usize = 63;
 
-/// The most pairs of meta data that a node has, and the longest keys and values; Consul's bounds.
+/// Consul's limits on node metadata: the number of pairs, and the length of keys and values.
 const META_PAIRS_MAX: usize = 64;
 const META_KEY_BYTES_MAX: usize = 128;
 const META_VALUE_BYTES_MAX: usize = 512;

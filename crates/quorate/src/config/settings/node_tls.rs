@@ -1,4 +1,4 @@
-//! TLS between nodes: `tls.internal_rpc`, and `tls.defaults` where that is silent.
+//! TLS between nodes: `tls.internal_rpc`, falling back to `tls.defaults`.
 
 use std::path::PathBuf;
 
@@ -11,7 +11,7 @@ use super::tls::{Culprits, explained};
 /// TLS between nodes. By default there is none.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub(crate) struct NodeTls {
-    /// The files of this node's certificate and of its key. Without them, others reach it only if they do without TLS.
+    /// This node's certificate and key files. Without them, other nodes can only connect in plaintext.
     certificate: Option<(PathBuf, PathBuf)>,
     /// The authorities for the certificates of other nodes.
     authority_file: Option<PathBuf>,
@@ -19,9 +19,9 @@ pub(crate) struct NodeTls {
     authority_directory: Option<PathBuf>,
     /// Whether other nodes must use TLS and show a certificate.
     verify_incoming: bool,
-    /// Whether this node uses TLS to reach others, which must show a certificate.
+    /// Whether this node uses TLS to reach others, which must present a certificate.
     verify_outgoing: bool,
-    /// What the certificates of servers must be valid for, if that is verified.
+    /// The name that server certificates must be valid for, if it is verified.
     server_name: Option<String>,
     /// The oldest version that is spoken.
     version_min: TlsVersion,
@@ -32,7 +32,7 @@ pub(crate) struct NodeTls {
 }
 
 impl NodeTls {
-    /// How it is used in each direction, in words.
+    /// Describes how TLS is used in each direction.
     pub(crate) fn summary(&self) -> String {
         let incoming = match (&self.certificate, self.verify_incoming) {
             (None, _) if !self.verify_outgoing => return "off".to_owned(),
@@ -64,7 +64,7 @@ impl NodeTls {
 }
 
 impl Resolver<'_> {
-    /// `server_name` is what the certificates of servers are valid for.
+    /// `server_name` is the name that server certificates are valid for.
     pub(super) fn node_tls(&self, server_name: String) -> NodeTls {
         let group = self.tls("tls.internal_rpc");
         group.check_authority(&["verify_incoming", "verify_outgoing", "verify_server_hostname"]);

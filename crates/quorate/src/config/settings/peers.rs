@@ -18,23 +18,23 @@ pub(crate) struct PeerSettings {
     pub(crate) limits: Limits,
     /// How long another node may take for a request, apart from the time that a blocking query waits; 60 s by default.
     pub(crate) request_timeout: Duration,
-    /// How long a request waits for the cluster to have a leader; 7 s by default. Shorter than an election, and clients see each
-    /// change of leader.
+    /// How long a request waits for the cluster to have a leader; 7 s by default. If this is shorter than an election,
+    /// clients see each change of leader.
     pub(crate) leader_wait: Duration,
-    /// The same for reads: just under a second, unless the other one is configured.
+    /// The same for reads: just under a second, unless `leader_wait` is configured.
     pub(crate) read_wait: Duration,
-    /// How many requests a client agent may send to servers; any number by default.
+    /// The rate limit on a client agent's requests to servers; unlimited by default.
     pub(crate) request_rate: Option<RequestRate>,
 }
 
-/// How many requests a limited client agent may send at once after a quiet time.
+/// The burst size for a rate-limited client agent.
 const BURST: u32 = 1_000;
 
 impl Resolver<'_> {
-    /// `server_name` is what the certificates of servers are valid for.
+    /// `server_name` is the name that server certificates are valid for.
     pub(super) fn peers(&self, server_name: String) -> PeerSettings {
         let request_timeout = match self.duration("limits.rpc_client_timeout", seconds(60)) {
-            // In Consul this means never. Here every request ends some time.
+            // In Consul this means no time-out. Here every request times out eventually.
             GoDuration(0) => DAY,
             given => given,
         };
@@ -53,10 +53,10 @@ impl Resolver<'_> {
     fn peer_limits(&self) -> Limits {
         let defaults = Limits::default();
         let per_address = self.entry("limits.rpc_max_conns_per_client").and_then(|entry| entry.value.as_i64());
-        // As in Consul, there is no limit without a positive one.
+        // As in Consul, zero or a negative value means no limit.
         let per_address = per_address.map(|max| usize::try_from(max).ok().filter(|max| *max > 0).unwrap_or(usize::MAX));
         let greeting_timeout = match self.duration("limits.rpc_handshake_timeout", GoDuration(0)) {
-            // Without any, whoever connects and says nothing would be waited for.
+            // Without a time-out, a peer that connects and sends nothing would be waited for forever.
             GoDuration(0) => defaults.greeting_timeout,
             given => given.to_std(),
         };
@@ -67,7 +67,7 @@ impl Resolver<'_> {
         }
     }
 
-    /// As in Consul, there is no limit without a positive one.
+    /// As in Consul, zero or a negative value means no limit.
     fn request_rate(&self) -> Option<RequestRate> {
         let per_second = self.entry("limits.rpc_rate")?.value.as_f64().filter(|rate| *rate > 0.0)?;
         let burst = self.number("limits.rpc_max_burst", BURST.into(), i64::MIN..=u32::MAX.into());

@@ -36,13 +36,14 @@ pub(crate) struct LogSettings {
 /// A log file that is replaced by a new one from time to time.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub(crate) struct LogFileSettings {
-    /// The file; the time it was begun is put before its extension. A directory, by its `/`, stands for `consul.log` there.
+    /// The log file; its creation time is inserted before the extension. A trailing `/` means `consul.log` in that
+    /// directory.
     pub(crate) path: PathBuf,
-    /// How large it may get in bytes; any size with 0.
+    /// The maximum file size in bytes; 0 for no limit.
     pub(crate) bytes_max: u64,
     /// How long it may be written to; a day by default.
     pub(crate) age_max: Duration,
-    /// How many old ones are kept; all with 0, none below.
+    /// How many rotated files are kept; 0 keeps all, a negative value keeps none.
     pub(crate) files_max: i64,
 }
 
@@ -59,13 +60,13 @@ pub(crate) struct TelemetrySettings {
     pub(crate) dogstatsd: Option<String>,
     /// The tags of each metric, `name:value`, with DogStatsD.
     pub(crate) dogstatsd_tags: Vec<String>,
-    /// How every name begins; `consul` by default.
+    /// The prefix of all metric names; `consul` by default.
     pub(crate) prefix: String,
     /// Whether the names of gauges contain the machine's name, as Consul's do; by default they do.
     pub(crate) has_hostname: bool,
-    /// Whether a name is sent that no rule is about; by default it is.
+    /// Whether to send metrics that match no rule; on by default.
     pub(crate) sends_by_default: bool,
-    /// Prefixes of names, and whether they are sent; the longest one counts.
+    /// Prefixes of names, and whether they are sent; the longest match wins.
     pub(crate) rules: Vec<(String, bool)>,
 }
 

@@ -1,5 +1,5 @@
-//! The values of keys as settings take them: each of its type and within its bounds. A wrong value is noted with its place and
-//! replaced by a default, so that all mistakes are found in one go.
+//! Resolves keys to typed, bounds-checked values. An invalid value is recorded with its location and replaced by a
+//! default, so that all mistakes are found in one pass.
 
 use std::cell::RefCell;
 use std::fmt::Display;
@@ -45,7 +45,7 @@ impl<'a> Resolver<'a> {
         self.findings.borrow().mistakes.is_empty()
     }
 
-    /// Whether it is certain what the files say about a key, if anything.
+    /// Whether a key's value, or its absence, is known for certain.
     pub(super) fn is_read(&self, path: &str) -> bool {
         self.findings.borrow().is_read(path)
     }
@@ -115,7 +115,7 @@ impl<'a> Resolver<'a> {
         }
     }
 
-    /// The value of a key or, with a warning, the bound that it is beyond.
+    /// The value of a key, clamped to the bounds with a warning.
     pub(super) fn nearest<T: PartialOrd + Display>(&self, path: &str, value: T, bounds: RangeInclusive<T>) -> T {
         let (low, high) = bounds.into_inner();
         let (side, bound) = if value < low {
@@ -143,7 +143,8 @@ impl<'a> Resolver<'a> {
         }
     }
 
-    /// The duration of a key; `None` if none is given. One that can't be read was noted when all durations were looked at.
+    /// The duration of a key; `None` if none is given. One that can't be read was noted when all durations were looked
+    /// at.
     pub(super) fn given_duration(&self, path: &str) -> Option<GoDuration> {
         GoDuration::parse(self.text(path)?).ok()
     }

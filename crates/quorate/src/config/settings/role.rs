@@ -6,8 +6,8 @@ use super::{Mode, Resolver};
 use crate::config::{Finding, Purpose};
 
 impl Resolver<'_> {
-    /// Whether requests may have registered services that no file defines: with an agent that runs, or with an earlier one,
-    /// which kept them in the data directory.
+    /// Whether services that no file defines may have been registered through the API: with the running agent, or with
+    /// an earlier one that saved them in the data directory.
     pub(super) fn may_have_registered(&self, purpose: Purpose) -> bool {
         let kept = || self.text("data_dir").is_some_and(|path| Path::new(path).join("agent").exists());
         purpose == Purpose::Reload || (!self.is_dev && (!self.is_read("data_dir") || kept()))

@@ -1,5 +1,5 @@
-//! What the configuration says about TLS on one interface: `tls.https` or `tls.internal_rpc`, and `tls.defaults` where that is
-//! silent.
+//! What the configuration says about TLS on one interface: `tls.https` or `tls.internal_rpc`, falling back to
+//! `tls.defaults`.
 
 use std::path::PathBuf;
 
@@ -12,7 +12,7 @@ const DEFAULTS: &str = "tls.defaults";
 /// How messages name the key of each file.
 pub(super) type Culprits = Vec<(PathBuf, String)>;
 
-/// Why a file can't be used, with the place of the key that names it.
+/// Why a file can't be used, with the location of the key that names it.
 pub(super) fn explained(culprits: &Culprits, error: &TlsError) -> String {
     let named = culprits.iter().find(|(path, _)| error.file().starts_with(path));
     named.map(|(_, culprit)| format!("{culprit}: {error}")).unwrap_or_else(|| error.to_string())
@@ -33,7 +33,7 @@ impl<'a> Resolver<'a> {
     /// The certificates and rules of HTTPS; none without a certificate.
     pub(super) fn https_files(&self) -> Option<TlsFiles> {
         let group = self.tls("tls.https");
-        // Checked even if there is no certificate: the first one would bring the mistakes out.
+        // Checked even without a certificate, or the mistakes would only surface once one is added.
         let (version_min, cipher_suites) = (group.version(), group.cipher_suites());
         group.check_authority(&["verify_incoming"]);
         let (certificate_file, key_file) = group.certificate()?;
@@ -50,7 +50,7 @@ impl<'a> Resolver<'a> {
 }
 
 impl<'a> TlsGroup<'_, 'a> {
-    /// The path of a key that holds here: the group's own if it is given, even as an empty text.
+    /// The path of the key that applies: the group's own if it is set, even to an empty string.
     fn path(self, key: &str) -> String {
         let own = format!("{}.{key}", self.name);
         if self.resolver.entry(&own).is_some() { own } else { format!("{DEFAULTS}.{key}") }
@@ -72,7 +72,7 @@ impl<'a> TlsGroup<'_, 'a> {
         self.resolver.mistake(&self.path(key), problem);
     }
 
-    /// Notes that those of these flags that are on need an authority, if there is none.
+    /// If no CA is configured, reports a mistake for each of these flags that is on.
     pub(super) fn check_authority(self, flags: &[&str]) {
         if self.text("ca_file").or(self.text("ca_path")).is_none() {
             let verifying = flags.iter().filter(|flag| self.flag(flag));
@@ -80,7 +80,7 @@ impl<'a> TlsGroup<'_, 'a> {
         }
     }
 
-    /// The files of the own certificate and its key. Notes what is missing.
+    /// This node's certificate and key files. Reports any that is missing.
     pub(super) fn certificate(self) -> Option<(PathBuf, PathBuf)> {
         match (self.file("cert_file"), self.file("key_file")) {
             (Some(certificate), Some(key)) => return Some((certificate, key)),
@@ -118,7 +118,7 @@ impl<'a> TlsGroup<'_, 'a> {
         const KEY: &str = "tls_cipher_suites";
         let Some(text) = self.text(KEY) else { return Vec::new() };
         if self.version() == TlsVersion::V1_3 {
-            // Those of the defaults are for groups that still have TLS 1.2.
+            // Suites in `tls.defaults` are meant for groups that still allow TLS 1.2.
             let is_for_others =
                 self.path(KEY).starts_with(DEFAULTS) && self.resolver.tls(DEFAULTS).version() != TlsVersion::V1_3;
             if !is_for_others {
@@ -138,7 +138,7 @@ impl<'a> TlsGroup<'_, 'a> {
                 None => self.mistake(KEY, format_args!("there is no cipher suite {name:?}")),
             }
         }
-        // Without any, all would be used, which is not what was asked for.
+        // An empty list would enable all suites, which is not what was asked for.
         if suites.is_empty() && unsafe_suites > 0 {
             self.mistake(KEY, "none of these cipher suites is supported");
         }

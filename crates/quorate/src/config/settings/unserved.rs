@@ -1,4 +1,4 @@
-//! Keys that are not served: refused if the agent would be open where the key asks for protection, otherwise warned about.
+//! Unsupported keys: refused if ignoring them would drop a requested protection, otherwise warned about.
 
 use quorate_base::duration::GoDuration;
 use serde_json::Value;
@@ -7,8 +7,8 @@ use super::Resolver;
 use crate::config::{Finding, Kind, Treatment};
 
 impl Resolver<'_> {
-    /// Refuses durations that can't be read, even where they would have no effect. Those in files were checked when they were
-    /// read; those of flags are left.
+    /// Refuses durations that can't be read, even where they would have no effect. Those in files were checked when
+    /// they were read; only those from flags remain.
     pub(super) fn check_durations(&self) {
         for (path, entry) in self.merged {
             if let (Kind::Duration, Some(text)) = (entry.key.kind, entry.value.as_str())
@@ -19,7 +19,7 @@ impl Resolver<'_> {
         }
     }
 
-    /// Refuses what asks for protection that is not there, and warns about old names and about what has no effect.
+    /// Refuses unsupported security settings, and warns about old names and keys that have no effect.
     pub(super) fn treat_unserved(&self) {
         for entry in self.merged.values() {
             let no_effect = match entry.key.treatment {

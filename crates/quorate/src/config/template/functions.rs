@@ -116,7 +116,7 @@ fn filtered(addresses: Addresses, selector: &str, parameter: &str, keep: bool) -
     Ok(kept)
 }
 
-/// What others can reach, private or public: first the interface with the default route, then the largest network.
+/// Reachable addresses, private or public: first the interface with the default route, then the largest network.
 fn reachable(all: &[InterfaceAddress], private: bool) -> Result<Addresses, String> {
     let up = filtered(filtered(all.to_vec(), "flag", "forwardable", true)?, "flag", "up", true)?;
     let sorted = sorted(up, "default,type,size")?;
@@ -182,8 +182,8 @@ fn bounds(one: &InterfaceAddress) -> (IpAddr, IpAddr) {
     }
 }
 
-/// An address at a distance from itself ("address") or from the start of its network ("network"), where a negative number counts
-/// from the end.
+/// An address at a distance from itself ("address") or from the start of its network ("network"), where a negative
+/// number counts from the end.
 fn math(one: InterfaceAddress, operation: &str, number: &str) -> Result<InterfaceAddress, String> {
     let count: i128 = match number.parse() {
         Ok(count) if number.starts_with(['+', '-']) => count,

@@ -27,7 +27,7 @@ pub(super) enum Argument {
     Pipeline(Vec<Call>),
 }
 
-/// How deep pipelines in parentheses may be nested; people write one.
+/// How deep pipelines in parentheses may be nested; real templates use one level.
 const DEPTH_MAX: usize = 8;
 
 type Parsed<T> = winnow::Result<T, EmptyError>;

@@ -16,7 +16,7 @@ pub(crate) struct InterfaceAddress {
     pub(crate) flags: InterfaceFlags,
     /// Its address.
     pub(crate) address: IpAddr,
-    /// How many of its bits name the network.
+    /// The length of the network prefix in bits.
     pub(crate) prefix: u8,
     /// Whether the interface has the default route.
     pub(crate) is_default: bool,

@@ -1,4 +1,4 @@
-//! Templates of addresses, as HashiCorp's go-sockaddr has them: `{{ GetPrivateIP }}`, `{{ GetInterfaceIP "eth0" }}`,
+//! Address templates, as in HashiCorp's go-sockaddr: `{{ GetPrivateIP }}`, `{{ GetInterfaceIP "eth0" }}`,
 //! `{{ GetAllInterfaces | include "type" "IPv4" | sort "size" | attr "address" }}`.
 //!
 //! ```text
@@ -38,7 +38,8 @@ pub(crate) fn is_template(text: &str) -> bool {
     text.contains("{{")
 }
 
-/// The string that a template gives on a machine with these addresses. An error is the end of a sentence about the template.
+/// The string that a template gives on a machine with these addresses. An error is the end of a sentence about the
+/// template.
 pub(crate) fn expand(template: &str, addresses: &[InterfaceAddress]) -> Result<String, String> {
     let mut expanded = String::new();
     for part in grammar::parse(template)? {

@@ -64,7 +64,7 @@ fn is_in(address: IpAddr, network: &str) -> Result<bool, String> {
     Ok(networks::contains(network, prefix, address))
 }
 
-/// Whether the interface has all flags that interfaces have, or the address one of those that addresses have.
+/// Whether all of the given interface flags match, or any of the given address flags.
 fn has_flags(one: &InterfaceAddress, flags: &str) -> Result<bool, String> {
     let mut wanted = InterfaceFlags::empty();
     let mut of_interface = false;
@@ -112,7 +112,7 @@ fn is_global_unicast(ip: IpAddr) -> bool {
     !(is_broadcast || ip.is_unspecified() || ip.is_loopback() || ip.is_multicast() || is_link_local(ip))
 }
 
-/// The addresses in the order that the clauses between commas ask for; a minus reverses a clause.
+/// Sorts addresses by the comma-separated clauses; a minus reverses a clause.
 pub(super) fn sorted(mut addresses: Addresses, clauses: &str) -> Result<Addresses, String> {
     let mut orders = Vec::new();
     for clause in clauses.split(',').map(|clause| clause.trim().to_ascii_lowercase()) {
