@@ -85,21 +85,21 @@ def free_port() -> int:
 class Agent:
     """One process with its data below `directory`; ports and data stay the same over kills and starts."""
 
-    def __init__(self, directory: str, node: str, is_consul: bool, arguments: list[str]):
+    def __init__(self, directory: str, node: str, is_consul: bool, arguments: list[str], consul_version: str):
         self.node = node
         self.http_port, self.dns_port = free_port(), free_port()
         self.address = f"127.0.0.1:{self.http_port}"
         self.log_path = pathlib.Path(directory) / "server.log"
         self.process: subprocess.Popen | None = None
-        self._command = self._consul_command() if is_consul else [QUORATE_BIN, "agent"]
+        self._command = self._consul_command(consul_version) if is_consul else [QUORATE_BIN, "agent"]
         self._command += [f"-data-dir={directory}/data", f"-node={node}", f"-http-port={self.http_port}"]
         self._command += [f"-dns-port={self.dns_port}", "-bind=127.0.0.1", "-client=127.0.0.1", *arguments]
         if not os.access(self._command[0], os.X_OK):
             raise ServerError(f"{self._command[0]} is missing; build it, or name it in QUORATE_BIN")
 
     @staticmethod
-    def _consul_command() -> list[str]:
-        command = [str(reference.binary()), "agent", "-log-level=warn", "-grpc-port=-1", "-serf-wan-port=-1"]
+    def _consul_command(version: str) -> list[str]:
+        command = [str(reference.binary(version)), "agent", "-log-level=warn", "-grpc-port=-1", "-serf-wan-port=-1"]
         # The multiplier of 1 is the one Consul advises for production; its default of 5 elects in 9 s instead of 3.
         command += ["-hcl=performance { raft_multiplier = 1 }", "-hcl=disable_update_check = true"]
         return command
@@ -167,15 +167,16 @@ class Server(Agent):
         is_consul: bool = IS_CONSUL,
         arguments: tuple = (),
         place: str | None = PLACE,
+        consul_version: str = reference.VERSION,
     ):
         leader_port = free_port()
-        super().__init__(directory, node, is_consul, [*role(place, leader_port), *arguments])
+        super().__init__(directory, node, is_consul, [*role(place, leader_port), *arguments], consul_version)
         self.others: list[Agent] = []
         for other in PLACES if place else []:
             if other != place:
                 below = pathlib.Path(directory, other)
                 below.mkdir(exist_ok=True)
-                self.others.append(Agent(str(below), other, is_consul, role(other, leader_port)))
+                self.others.append(Agent(str(below), other, is_consul, role(other, leader_port), consul_version))
 
     def launch(self) -> None:
         """Starts all that isn't running, and returns immediately."""

@@ -33,19 +33,19 @@ class NoReference(Exception):
 
 
 @functools.cache
-def binary() -> pathlib.Path:
-    """The path of a runnable Consul 1.13.9, built on the first call on a machine."""
+def binary(version: str = VERSION) -> pathlib.Path:
+    """The path of a runnable Consul of this version, built on the first call on a machine."""
     given = os.environ.get("CONSUL_BIN")
-    if given:
-        return _checked(pathlib.Path(given))
-    kept = cache_directory() / f"consul-{VERSION}"
+    if given and version == VERSION:
+        return _checked(pathlib.Path(given), version)
+    kept = cache_directory() / f"consul-{version}"
     kept.parent.mkdir(parents=True, exist_ok=True)
     with open(f"{kept}.lock", "w") as lock:
         # Two acceptance programs may start at once: one builds, the other waits for it here.
         fcntl.flock(lock, fcntl.LOCK_EX)
         if not kept.exists():
-            _build(kept)
-    return _checked(kept)
+            _build(kept, version)
+    return _checked(kept, version)
 
 
 @functools.cache
@@ -61,13 +61,13 @@ def cache_directory() -> pathlib.Path:
     return pathlib.Path(os.environ.get("ACCEPTANCE_CACHE", checkout / "target/acceptance"))
 
 
-def _build(target: pathlib.Path) -> None:
-    print(f"building {MODULE}@v{VERSION} into {target}; this takes a few minutes, but only once", file=sys.stderr)
+def _build(target: pathlib.Path, version: str) -> None:
+    print(f"building {MODULE}@v{version} into {target}; this takes a few minutes, but only once", file=sys.stderr)
     with tempfile.TemporaryDirectory(prefix="reference-") as directory:
         fresh = pathlib.Path(f"{target}.new")
         # `go build PACKAGE` needs a module that requires it; an empty one does.
         _go(directory, "mod", "init", "reference")
-        _go(directory, "get", f"{MODULE}@v{VERSION}")
+        _go(directory, "get", f"{MODULE}@v{version}")
         _go(directory, "build", "-o", str(fresh), MODULE)
         fresh.rename(target)
 
@@ -84,14 +84,14 @@ def _go(directory: str, *arguments: str) -> str:
     return done.stdout
 
 
-def _checked(path: pathlib.Path) -> pathlib.Path:
+def _checked(path: pathlib.Path, version: str) -> pathlib.Path:
     try:
         printed = subprocess.run([path, "version"], capture_output=True, text=True, timeout=60).stdout
     except OSError as error:
         raise NoReference(f"{path}: {error}") from error
     first = printed.splitlines()[0] if printed else ""
-    if first != f"Consul v{VERSION}":
-        raise NoReference(f"{path} is {first or 'not Consul'}; the reference is Consul v{VERSION}")
+    if first != f"Consul v{version}":
+        raise NoReference(f"{path} is {first or 'not Consul'}; the reference is Consul v{version}")
     return path
 
 

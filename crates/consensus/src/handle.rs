@@ -21,7 +21,7 @@ use crate::candidates::Candidates;
 use crate::config::Config;
 use crate::error::{BootstrapError, ChangeError, Outcome, ProposeError, RpcError};
 use crate::lag::Lag;
-use crate::log::{Log, command_bytes};
+use crate::log::{Log, Room, command_bytes};
 use crate::metrics::ServedMetrics;
 use crate::others::Others;
 use crate::promise::Promise;
@@ -121,6 +121,14 @@ impl<A: Application> Consensus<A> {
         term: u64,
     ) -> Result<Applied<A::Response>, ProposeError> {
         self.propose_as(command.into(), Some(term)).await
+    }
+
+    /// Fails with [`ProposeError::DiskFull`] if the log has no room even for the smallest command.
+    pub fn check_room(&self) -> Result<(), ProposeError> {
+        match self.0.log.space().reserve(0) {
+            Room::Full => Err(self.0.disk_full()),
+            Room::Reserved(_) | Room::Pending => Ok(()),
+        }
     }
 
     async fn propose_as(&self, command: Command, term: Option<u64>) -> Result<Applied<A::Response>, ProposeError> {
@@ -264,13 +272,16 @@ impl Server {
         }
         match reserve_room(&self.log, command_bytes(command), deadline).await {
             Some(room) => Ok(admission.with_room(room)),
-            None => {
-                self.poke.notify_one();
-                let late = || "the next log file was not ready in time".to_owned();
-                let reason = self.log.space().shortage().map_or_else(late, |shortage| shortage.to_string());
-                Err(ProposeError::DiskFull { reason })
-            }
+            None => Err(self.disk_full()),
         }
+    }
+
+    /// Updates the status after room was refused, and returns the error for the proposer.
+    fn disk_full(&self) -> ProposeError {
+        self.poke.notify_one();
+        let late = || "the next log file was not ready in time".to_owned();
+        let reason = self.log.space().shortage().map_or_else(late, |shortage| shortage.to_string());
+        ProposeError::DiskFull { reason }
     }
 
     /// Waits until this server has not led for as long as an election takes. By then the next leader has committed what

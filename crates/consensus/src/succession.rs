@@ -7,7 +7,7 @@
 //! false report costs a pre-vote round at most.
 //!
 //! Usually all followers notice at the same moment, and must not split the vote. So a voter takes a moment to see who
-//! is campaigning, and supports only the best: the one with the longest log, or else with the highest id.
+//! is campaigning, and supports only the best: the one with the newest log, or else with the highest id.
 
 use std::collections::BTreeSet;
 use std::sync::{Arc, Weak};

@@ -105,7 +105,7 @@ impl Application for Replicated {
         let mut changes = Changes::default();
         for (index, command) in commands {
             #[cfg(feature = "sabotage")]
-            let command = self.sabotage.spoil_command(command);
+            let command = self.sabotage.spoil_command(&self.state, command);
             let kind = self.shared.metrics.kind_of(&command.operation);
             let started = Instant::now();
             #[cfg(feature = "sabotage")]

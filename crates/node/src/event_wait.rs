@@ -26,8 +26,10 @@ impl Handle {
         // No command writes the empty key, so only the replacement of the whole state triggers this.
         let mut restores = self.watch(&[Topic::Key(Key::from(""))])?;
         loop {
+            // The signal is cleared first, so that an event from a different thread is in the list or sets it again.
+            let is_nudged = news.borrow_and_update().nudges != nudges;
             let list = self.events().list(&ask.name);
-            if list.index != wait.seen || news.borrow_and_update().nudges != nudges {
+            if list.index != wait.seen || is_nudged {
                 return Ok(list);
             }
             let is_over = tokio::select! {

@@ -29,8 +29,8 @@ pub(crate) async fn watch(node: WeakHandle) {
 }
 
 impl Handle {
-    /// When this server lost its leader or, as the leader, its quorum; `None` if all is well. On a client agent, when
-    /// servers stopped responding.
+    /// When this server last had a leader; `None` if it has one or is one. On a client agent, when servers stopped
+    /// responding.
     pub(crate) fn leaderless_since(&self) -> Option<Instant> {
         let Some(consensus) = self.consensus() else { return self.client()?.contact.lost_since() };
         let silence = consensus.since_contact().unwrap_or_else(|| self.started().elapsed());

@@ -66,10 +66,10 @@ impl Running {
         }
     }
 
-    pub(crate) fn spoil_command(&self, command: Command) -> Command {
+    pub(crate) fn spoil_command(&self, state: &State, command: Command) -> Command {
         let asks_for_lock = matches!(&command.operation, Operation::Key(KeyOperation { verb: KeyVerb::Lock(..), .. }));
         let jump_ms = if self.how.hurries && asks_for_lock { JUMP_MS } else { 0 };
-        Command { now_ms: command.now_ms + jump_ms, ..command }
+        Command { now_ms: command.now_ms.max(state.clock_ms()) + jump_ms, ..command }
     }
 
     /// Takes a lock away from its holder just before somebody asks for it.

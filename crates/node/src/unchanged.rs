@@ -1,7 +1,7 @@
 //! The indices at which the answer to a question was certainly the same as it is now.
 //!
-//! An evaluation vouches for the indices from that of its answer to that of its state. Two equal answers say nothing about
-//! the indices between them: a key may have been written and deleted again, and a client may have seen it meanwhile.
+//! An evaluation vouches for the indices from that of its answer to that of its state. Two equal answers say nothing
+//! about the indices between them: a key may have been written, seen by a client, and deleted again.
 
 use std::collections::VecDeque;
 use std::ops::RangeInclusive;

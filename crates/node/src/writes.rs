@@ -49,7 +49,7 @@ impl Handle {
         // This server applies the original command; only the others decode it.
         let command = Proposal::with_bytes(Command { now_ms, operation: operation.clone() }, bytes);
         match consensus.propose_in_term(command, term.unwrap_or(stamped_in)).await {
-            // This server was elected again meanwhile. That term has its own clock, so the command needs a new timestamp.
+            // This server was elected again meanwhile. The command needs a timestamp of the new term.
             Err(ProposeError::NotLeader { leader: Some((id, _)) }) if id == self.id() && term.is_none() => {
                 Err(ProposeError::NotLeader { leader: None })
             }
@@ -77,7 +77,11 @@ impl Handle {
         let is_ready = consensus.applied_now().is_some_and(|applied| applied.term == term);
         let state_ms = is_ready.then(|| self.published().clock_ms());
         let clocks = Clocks { monotonic: Instant::now(), wall_ms: self.host().wall.now_ms(), state_ms };
-        let now_ms = self.shared().clock.now_ms(term, clocks).ok_or(ProposeError::NotLeader { leader: None })?;
+        let Some(now_ms) = self.shared().clock.now_ms(term, clocks) else {
+            // If all disks are full, the term's first entry is never committed, and the client should learn why.
+            consensus.check_room()?;
+            return Err(ProposeError::NotLeader { leader: None });
+        };
         Ok(Timestamp { term, now_ms })
     }
 }

@@ -1,4 +1,4 @@
-//! The boundary to openraft. Only this module, and [`crate::handle`] which drives it, know its types.
+//! What openraft needs from us: storage, network, runtime and state machine. Its types never leave this crate.
 
 pub(crate) mod chores;
 pub(crate) mod convert;

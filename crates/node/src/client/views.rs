@@ -195,6 +195,9 @@ impl Known {
 
     /// Makes room for one more view of this size, if it is worth it.
     fn make_room(&mut self, part: &Part) -> bool {
+        if part.entries > ENTRIES_MAX / 4 {
+            return false;
+        }
         let has_room = |known: &Self| known.views.len() < VIEWS_MAX && known.entries + part.entries <= ENTRIES_MAX;
         while !has_room(self) {
             let is_idle = |view: &View| !view.part.exists() || !view.used.is_recent.load(Ordering::Relaxed);
@@ -228,7 +231,7 @@ impl Views {
     /// Adds a view, if there is room for it and it is new. A caller that gets a `Use` back must keep the view current.
     pub(crate) fn add(&self, subject: &Subject, part: Arc<Part>, watches: &WatchTable) -> Option<Arc<Use>> {
         self.change(subject, watches, |known| {
-            if known.views.contains_key(subject) || part.entries > ENTRIES_MAX / 4 || !known.make_room(&part) {
+            if known.views.contains_key(subject) || !known.make_room(&part) {
                 return None;
             }
             let used = Arc::new(Use { is_recent: true.into(), over: Notify::new() });
@@ -237,13 +240,12 @@ impl Views {
         })
     }
 
-    /// Replaces a view with a newer one. Returns whether it is still wanted.
+    /// Replaces a view with a newer one. Returns whether it is still wanted and still fits.
     pub(crate) fn replace(&self, subject: &Subject, part: Arc<Part>, watches: &WatchTable) -> bool {
         self.change(subject, watches, |known| {
             let used = known.views.get(subject)?.used.clone();
             known.entries -= known.views.remove(subject)?.part.entries;
-            known.insert(subject, View { part, used });
-            Some(())
+            known.make_room(&part).then(|| known.insert(subject, View { part, used }))
         })
         .is_some()
     }
@@ -268,5 +270,20 @@ impl Known {
         self.entries += view.part.entries;
         self.index = self.index.max(view.part.index);
         self.views.insert(subject.clone(), view);
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn a_view_that_outgrows_its_share_is_dropped() {
+        let (views, watches, web) = (Views::default(), WatchTable::new(1), Subject::service("web"));
+        let part = |entries| Arc::new(Part { state: Arc::default(), index: 1, entries });
+        assert!(views.add(&web, part(1), &watches).is_some());
+        assert!(views.replace(&web, part(ENTRIES_MAX / 4), &watches));
+        assert!(!views.replace(&web, part(ENTRIES_MAX / 4 + 1), &watches));
+        assert!(views.get(&web).is_none() && views.known().entries == 0);
     }
 }

@@ -5,8 +5,8 @@
 //! on it follows the leader's monotonic clock. If the wall clock is stepped during the term, that changes nothing and
 //! is logged once.
 //!
-//! A new leader knows the state's clock only when it has applied the entries of earlier terms, and stamps nothing before.
-//! The time that this takes counts: all those entries were stamped before the term began.
+//! A new leader knows the state's clock only when it has applied the entries of earlier terms, and stamps nothing
+//! before. The time that this takes counts: all those entries were stamped before the term began.
 
 use std::sync::{Mutex, PoisonError};
 use std::time::Duration;

@@ -49,7 +49,7 @@ pub struct ClusterConfig {
     pub limits: Limits,
     /// Whether members may be at this address.
     pub is_allowed: Arc<dyn Fn(IpAddr) -> bool + Send + Sync>,
-    /// The addresses that must answer for the node to start.
+    /// Addresses of which at least one must answer for the node to start.
     pub join: Vec<String>,
     /// The addresses that are tried until one answers.
     pub retry_join: Joining,
@@ -80,7 +80,7 @@ pub enum ClusterError {
     /// Consensus did not start.
     #[error(transparent)]
     Consensus(#[from] StartError),
-    /// One of the addresses that must answer did not.
+    /// None of the `join` addresses answered.
     #[error(transparent)]
     NotJoined(#[from] NotJoined),
 }
@@ -169,7 +169,7 @@ fn own(config: &Config, cluster: &ClusterConfig) -> Own {
     }
 }
 
-/// Joins the pool through the addresses that must answer, and begins to try the others.
+/// Joins the pool through the `join` addresses, and starts trying those of `retry_join`.
 async fn look_for_others(
     host: &Host,
     gossip: &Gossip,

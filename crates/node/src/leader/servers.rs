@@ -209,12 +209,11 @@ fn dead(config: &Autopilot, own: NodeId, servers: &[Observed]) -> Option<Change>
     if !config.cleanup_dead_servers {
         return None;
     }
-    let found = servers.iter().find(is_dead)?;
     let voters = servers.iter().filter(|server| server.health.voter).count();
     let healthy = servers.iter().filter(|server| server.health.voter && server.health.healthy).count();
-    let remaining = voters - usize::from(found.health.voter);
-    let is_safe = !found.health.voter || (healthy > voters / 2 && remaining as u64 >= config.min_quorum.max(2));
-    is_safe.then_some(Change::Remove(found.health.id))
+    let can_spare_voter = healthy > voters / 2 && voters as u64 > config.min_quorum.max(2);
+    let found = servers.iter().filter(is_dead).find(|server| !server.health.voter || can_spare_voter)?;
+    Some(Change::Remove(found.health.id))
 }
 
 fn promoted(config: &Autopilot, servers: &[Observed]) -> Option<Change> {
@@ -323,7 +322,16 @@ mod tests {
     }
 
     #[test]
-    fn whoever_is_over_goes_before_its_successor_comes() {
+    fn a_dead_voter_that_must_stay_does_not_keep_dead_learners() {
+        let mut learner = dead_server(4);
+        learner.health.voter = false;
+        let config = Autopilot { min_quorum: 3, ..Autopilot::default() };
+        let servers = [known(1), known(2), dead_server(3), learner];
+        assert_eq!(dead(&config, id(1), &servers), Some(Change::Remove(id(4))));
+    }
+
+    #[test]
+    fn a_replaced_server_is_removed_before_its_successor_is_added() {
         let replaced = Observed { is_over: true, ..dead_server(3) };
         assert_eq!(next(&[known(1), known(2), replaced], &[1, 2, 4]), Some(Change::Remove(id(3))));
     }

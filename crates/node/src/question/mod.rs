@@ -240,7 +240,9 @@ impl Question {
             Self::NodeChecks { node, .. } => topics_of_node(state, node, Topic::node_checks),
             Self::NodeSessions(node) => topics_of_node(state, node, Topic::node_sessions),
             Self::NodeEntries(node) | Self::NodeChange(node) => vec![Topic::node(node), Topic::node_checks(node)],
-            Self::ServiceChecks { service, .. } => vec![Topic::health(service)],
+            Self::ServiceChecks { service, meta, .. } if meta.is_empty() => vec![Topic::health(service)],
+            // A check keeps its service's name when the instance is renamed, so it may be on any node.
+            Self::ServiceChecks { service, .. } => vec![Topic::health(service), Topic::Nodes],
             Self::Health(question) => vec![Topic::health(&question.service)],
             Self::ChecksIn { status, meta, .. } => {
                 let checks = match status {

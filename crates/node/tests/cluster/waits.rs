@@ -4,8 +4,8 @@ use std::time::Duration;
 
 use futures_util::future::join_all;
 use quorate_base::memory_network::Weather;
-use quorate_node::{Answer, Ask, Consistency, Question};
-use quorate_state::{KeyOperation, KeyVerb, Operation};
+use quorate_node::{Answer, Ask, Consistency, FilterText, NodeMeta, Question};
+use quorate_state::{Check, KeyOperation, KeyVerb, Node, Operation, Registration, Service};
 
 use crate::world::*;
 
@@ -124,4 +124,26 @@ async fn a_key_that_came_and_went_in_one_batch_is_news_to_a_client_that_saw_it_e
     until("the follower has caught up", async || index_at(follower).await > seen).await;
     let (answered, waited) = timed(world.ask(follower, newer(keys(), seen, LONG))).await;
     assert!(answered.unwrap().answer.index > seen && waited.is_zero(), "{waited:?}");
+}
+
+#[tokio::test(start_paused = true)]
+async fn the_check_of_a_renamed_instance_follows_the_metadata_of_its_node() {
+    let world = World::start().await;
+    let in_rack = |rack: &str| [("rack".to_owned(), rack.to_owned())].into();
+    let register = async |rack, name: &str, checks| {
+        let node = Node { name: "n".into(), address: "10.1.0.1".into(), meta: in_rack(rack), ..Node::default() };
+        let service = Some(Service { id: "x".into(), name: name.into(), ..Service::default() });
+        let registration = Registration { node, service, checks, ..Registration::default() };
+        world.propose(1, Operation::Register(Box::new(registration))).await;
+    };
+    let check = Check { node: "n".into(), id: "c".into(), service_id: "x".into(), ..Check::default() };
+    register("1", "web", vec![check]).await;
+    register("1", "api", Vec::new()).await;
+    let (meta, filter) = (NodeMeta(in_rack("1")), FilterText::default());
+    let checks = now(Question::ServiceChecks { service: "web".into(), meta, filter }, Consistency::Default);
+    let before = world.ask(1, checks.clone()).await.unwrap().answer;
+    register("2", "api", Vec::new()).await;
+    let after = world.ask(1, checks).await.unwrap().answer;
+    assert_eq!((before.answer.entries(), after.answer.entries()), (1, 0));
+    assert!(after.index > before.index);
 }

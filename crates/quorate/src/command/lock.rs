@@ -6,7 +6,7 @@
 //!   that hold a slot are in `PREFIX/.lock`, which is changed only by check-and-set.
 //!
 //! The session has a TTL of 15 s and is renewed every 7.5 s. If this program is killed, so is the command, and the lock
-//! is free after the TTL. In all other cases, including a signal at any time, it releases the lock and destroys the
+//! is free after two TTLs. In all other cases, including a signal at any time, it releases the lock and destroys the
 //! session.
 
 mod acquiring;

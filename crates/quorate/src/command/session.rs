@@ -12,8 +12,8 @@ pub(super) fn ttl() -> String {
     format!("{}s", TTL.as_secs())
 }
 
-/// Runs work that releases what the session holds, but no longer than the TTL: after that, the session has ended
-/// anyway.
+/// Runs work that releases what the session holds, but no longer than the TTL: by then, the session is due to
+/// expire anyway.
 pub(super) async fn while_it_lives<T>(work: impl Future<Output = T>) -> Option<T> {
     tokio::time::timeout(TTL, work).await.ok()
 }

@@ -21,7 +21,7 @@ pub(crate) struct Limits {
     pub(crate) txn_body_bytes_max: usize,
     /// The most operations of a transaction; 128 by default.
     pub(crate) txn_operations_max: usize,
-    /// The shortest time-to-live of a session; 10 s by default. Shorter ones cost a write each renewal.
+    /// The shortest time-to-live of a session; 10 s by default. Shorter ones need more renewals.
     pub(crate) session_ttl_min: Duration,
     /// The default wait of a blocking query; 5 min by default, never above `wait_max`.
     pub(crate) wait_default: Duration,
