@@ -8,16 +8,16 @@ use tokio::time::Instant;
 
 use crate::protocol::LogId;
 
-/// A committed entry, and when this server heard of it. It stays the same one until it is applied.
+/// A committed entry, and the last contact before this server heard of it. It stays the same one until it is applied.
 #[derive(Default)]
 pub(crate) struct Lag(Mutex<Option<(LogId, Instant)>>);
 
 impl Lag {
-    /// Notes what a leader reports as committed.
-    pub(crate) fn hear(&self, committed: Option<LogId>, applied: Option<LogId>) {
+    /// Notes what a leader reports as committed. That may have happened at any time since the previous `contact`.
+    pub(crate) fn hear(&self, committed: Option<LogId>, applied: Option<LogId>, contact: Option<Instant>) {
         let mut awaited = self.lock();
         if awaited.is_none_or(|(id, _)| Some(id) <= applied) {
-            *awaited = committed.map(|id| (id, Instant::now()));
+            *awaited = committed.map(|id| (id, contact.unwrap_or_else(Instant::now)));
         }
     }
 
@@ -26,7 +26,7 @@ impl Lag {
         self.lock().map(|(id, _)| id)
     }
 
-    /// How long the state has been known to lag.
+    /// How long the state may have lagged.
     pub(crate) fn of(&self, applied: Option<LogId>) -> Duration {
         self.lock().filter(|(id, _)| Some(*id) > applied).map_or(Duration::ZERO, |(_, heard)| heard.elapsed())
     }
@@ -34,5 +34,20 @@ impl Lag {
     fn lock(&self) -> MutexGuard<'_, Option<(LogId, Instant)>> {
         // Each change is a single step.
         self.0.lock().unwrap_or_else(PoisonError::into_inner)
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[tokio::test(start_paused = true)]
+    async fn a_partition_counts_until_the_state_has_caught_up() {
+        let (lag, cut_off, hour) = (Lag::default(), Instant::now(), Duration::from_hours(1));
+        let at = |index| Some(LogId { term: 1, index });
+        tokio::time::advance(hour).await;
+        lag.hear(at(9), at(1), Some(cut_off));
+        lag.hear(at(9), at(2), Some(Instant::now()));
+        assert_eq!((lag.of(at(8)), lag.of(at(9))), (hour, Duration::ZERO));
     }
 }

@@ -29,6 +29,14 @@ impl<A: Application> Consensus<A> {
         self.0.check_lease()
     }
 
+    /// How old a leader's state may be: zero under its lease, otherwise the time since a majority last answered.
+    pub fn unconfirmed_for(&self) -> Duration {
+        if self.0.check_lease().is_ok() {
+            return Duration::ZERO;
+        }
+        self.0.metrics.borrow_watched().last_quorum_acked.map_or(Duration::ZERO, |acked| acked.elapsed())
+    }
+
     /// The index that a server must have applied before it may answer a read, according to the leader's lease. Only the
     /// leader knows it. Cheap: no waiting, no messages. One answer serves all reads that began before the call.
     pub fn lease_position(&self) -> Result<u64, ReadError> {

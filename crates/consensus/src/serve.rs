@@ -48,7 +48,7 @@ impl Server {
             return Err(malformed("the request names a different sender than the server that sent it"));
         }
         if let Rpc::Heartbeat(request) | Rpc::AppendEntries(request) = &rpc {
-            self.lag.hear(request.committed, self.machine.last_applied());
+            self.lag.hear(request.committed, self.machine.last_applied(), self.promise.contact());
         }
         match rpc {
             Rpc::Vote(request) if self.abstains(&request) => Ok(RpcReply::Vote(self.refusal())),

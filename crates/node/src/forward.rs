@@ -16,6 +16,7 @@ use crate::error::{ReadError, Refusal};
 use crate::freshness::Consistency;
 use crate::handle::{Handle, LEADER_WAIT_FOR_OTHERS};
 use crate::leadership::leader_of;
+use crate::lost_leader::is_from_lost_server;
 use crate::message;
 use crate::peers::{Fault, Peers};
 use crate::question::LONG_BYTES;
@@ -180,10 +181,13 @@ impl Forwarded {
                     Refusal::NotWritten(ProposeError::Timeout { .. } | ProposeError::LeadershipLost)
                 )
         };
-        if let (Some(peers), Err(failure)) = (self.node.peers(), &sent)
-            && has_failed(failure)
-        {
-            peers.avoid(server.0, failure.fault);
+        let fault = match &sent {
+            Err(failure) if has_failed(failure) => Some(failure.fault),
+            Ok(Reply::Answered(answered)) if is_from_lost_server(answered.freshness) => Some(Fault::Refused),
+            _ => None,
+        };
+        if let (Some(peers), Some(fault)) = (self.node.peers(), fault) {
+            peers.avoid(server.0, fault);
         }
         sent
     }
@@ -308,7 +312,9 @@ impl Handle {
             if answer.len() <= LONG_BYTES {
                 return read(&answer);
             }
-            host.offload(move || read(&answer)).await.unwrap_or_else(|| Err(Failure::answered(Refusal::stopping())))
+            // The request was carried out, so this must not be a refusal that is retried.
+            let stopped = || Refusal::Other("this agent stopped before it could read the server's answer".to_owned());
+            host.offload(move || read(&answer)).await.unwrap_or_else(|| Err(Failure::answered(stopped())))
         })
     }
 

@@ -16,6 +16,7 @@ use quorate_gossip::Gossip;
 use quorate_state::{Autopilot, Format, Registration, Session, SessionId, State, Topic};
 use tokio::sync::{mpsc, watch};
 use tokio::time::Instant;
+use uuid::Uuid;
 
 use crate::application::{Replicated, Shared};
 use crate::archive::{self, Origin};
@@ -85,6 +86,8 @@ struct Inner {
     format_newest: Format,
     tombstone_ttl: Duration,
     restore_step_bytes: usize,
+    /// The restore that was unfinished when this server started.
+    interrupted_restore: Option<Uuid>,
     election_timeout: Duration,
     read_wait: Duration,
     request_timeout: Duration,
@@ -123,6 +126,7 @@ impl Handle {
         };
         let inner = Arc::new(Inner {
             client: consensus.is_none().then(|| Client::new(&host, config.request_rate)),
+            interrupted_restore: shared.published.load().restore_under_way().map(|(id, _)| id),
             host,
             consensus,
             shared,
@@ -432,6 +436,10 @@ impl Handle {
 
     pub(crate) fn restore_step_bytes(&self) -> usize {
         self.inner.restore_step_bytes
+    }
+
+    pub(crate) fn interrupted_restore(&self) -> Option<Uuid> {
+        self.inner.interrupted_restore
     }
 
     pub(crate) fn tombstone_ttl(&self) -> Duration {

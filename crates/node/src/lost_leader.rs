@@ -8,10 +8,33 @@ use std::time::Duration;
 use quorate_consensus::Role;
 use tokio::time::{Instant, sleep};
 
+use crate::freshness::{Consistency, Freshness};
 use crate::handle::{Handle, WeakHandle};
+use crate::request::Wait;
 
 /// After this much silence, a leader counts as lost. An election takes less.
 const LOST_AFTER: Duration = Duration::from_secs(1);
+
+/// The longest wait on such a server. After it, the client may turn to a different one.
+const WAIT_WHILE_LOST: Duration = Duration::from_secs(5);
+
+/// Whether an answer comes from such a server.
+pub(crate) fn is_from_lost_server(freshness: Freshness) -> bool {
+    Duration::from_millis(freshness.last_contact_ms) >= LOST_AFTER
+}
+
+/// Shortens a wait that begins on such a server. It ends at the latest when the state gets older than it allows.
+pub(crate) fn while_fresh(wait: Wait, consistency: Consistency, freshness: Freshness) -> Wait {
+    if !is_from_lost_server(freshness) {
+        return wait;
+    }
+    let age = Duration::from_millis(freshness.last_contact_ms);
+    let too_old_in = match consistency {
+        Consistency::Stale(Some(age_max)) => age_max.saturating_sub(age) + Duration::from_millis(1),
+        _ => Duration::MAX,
+    };
+    Wait { at_most: wait.at_most.min(WAIT_WHILE_LOST).min(too_old_in), ..wait }
+}
 
 /// Runs as long as somebody needs the server.
 pub(crate) async fn watch(node: WeakHandle) {

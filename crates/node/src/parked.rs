@@ -86,7 +86,8 @@ pub(crate) enum Joined {
 pub(crate) enum Ended {
     /// There is news.
     News(Arc<Indexed>),
-    /// The time is over, or the node's role changed. Answer with the current state, if this node may.
+    /// The time is over, the node's role changed, or the news is outdated. Answer with the current state, if this node
+    /// may.
     Nothing,
 }
 
@@ -257,6 +258,8 @@ pub(crate) struct Waiter {
     seen: Index,
     /// The generation of the content that the asker has; `None` if nobody here knows.
     has: Option<u64>,
+    /// The index of the state when the asker came. An answer from an older one would be stale.
+    came_at: Index,
     replacements: u64,
     nudges: u64,
 }
@@ -285,7 +288,16 @@ impl Waiter {
         let (replacements, nudges) = (content.replacements, content.nudges);
         drop(content);
         let deadline = Instant::now() + wait.at_most;
-        Some(Joined::Waiting(Self { membership, _place: place, deadline, seen, has, replacements, nudges }))
+        Some(Joined::Waiting(Self {
+            membership,
+            _place: place,
+            deadline,
+            seen,
+            has,
+            came_at: newest.index,
+            replacements,
+            nudges,
+        }))
     }
 
     /// The question.
@@ -316,6 +328,8 @@ impl Waiter {
         let is_replaced = content.replacements != self.replacements;
         let is_different = is_replaced || self.has != Some(content.generation);
         // With a snapshot from the leader, this server may still be behind the one that the asker has its answer from.
-        (is_different && answer.index > self.seen).then(|| Ended::News(answer.clone()))
+        let is_news = is_different && answer.index > self.seen;
+        // A long evaluation may have begun before the asker came.
+        is_news.then(|| if content.until >= self.came_at { Ended::News(answer.clone()) } else { Ended::Nothing })
     }
 }

@@ -29,11 +29,7 @@ impl Handle {
         let consensus = self.consensus()?;
         match consistency {
             Consistency::Stale(_) if self.peers().is_some() && !self.shown().is_in(self.published().index()) => None,
-            Consistency::Stale(age_max) => {
-                let freshness = freshness(consensus);
-                let is_fresh = age_max.is_none_or(|max| u128::from(freshness.last_contact_ms) <= max.as_millis());
-                is_fresh.then_some(freshness)
-            }
+            Consistency::Stale(age_max) => freshness_within(consensus, age_max),
             #[cfg(feature = "sabotage")]
             Consistency::Default if crate::sabotage::Sabotage::current().trusts_leaders => {
                 (consensus.status().borrow().role == Role::Leader).then_some(Freshness::LEADER)
@@ -238,13 +234,18 @@ fn ask_leader(node: WeakHandle, consistency: Consistency) -> Sent {
     })
 }
 
+/// The freshness of this server's state, unless that is older than `age_max`.
+pub(crate) fn freshness_within(consensus: &Consensus<Replicated>, age_max: Option<Duration>) -> Option<Freshness> {
+    Some(freshness(consensus)).filter(|it| age_max.is_none_or(|max| u128::from(it.last_contact_ms) <= max.as_millis()))
+}
+
 fn freshness(consensus: &Consensus<Replicated>) -> Freshness {
     let status = consensus.status();
     let status = status.borrow();
-    if status.role == Role::Leader {
-        return Freshness::LEADER;
-    }
-    let last_contact = consensus.since_contact().unwrap_or(Duration::MAX).max(consensus.lag());
+    let last_contact = match status.role {
+        Role::Leader => consensus.unconfirmed_for(),
+        _ => consensus.since_contact().unwrap_or(Duration::MAX).max(consensus.lag()),
+    };
     Freshness {
         known_leader: status.leader.is_some(),
         last_contact_ms: u64::try_from(last_contact.as_millis()).unwrap_or(u64::MAX),

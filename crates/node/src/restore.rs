@@ -4,7 +4,6 @@ use std::collections::BTreeMap;
 use std::net::IpAddr;
 use std::time::Duration;
 
-use quorate_base::account::Charge;
 use quorate_state::{Index, Operation, Record, Response, RestoreStep};
 use tokio::time::Instant;
 use uuid::Uuid;
@@ -24,9 +23,9 @@ const STEP_INTERVAL_MAX: Duration = Duration::from_secs(20);
 pub struct Restore {
     handle: Handle,
     caller: Caller,
-    /// What its client is charged. The state holds only one restore at a time, so this counts towards the client's
-    /// share only.
-    charge: Charge,
+    /// Who is charged for the step in flight. What is staged has its own limit, because a state may be far larger than
+    /// a client's share, and there is only one restore at a time.
+    client: Option<IpAddr>,
     id: Uuid,
     reading: Reading,
     /// How much memory the records so far take, in bytes.
@@ -119,7 +118,7 @@ impl Restore {
     pub(crate) fn new(handle: Handle, caller: Caller, client: Option<IpAddr>) -> Self {
         let id = handle.host().random.uuid();
         Self {
-            charge: handle.account().open(client),
+            client,
             handle,
             caller,
             id,
@@ -185,7 +184,8 @@ impl Restore {
         let bytes = std::mem::take(&mut self.reading.step_bytes);
         self.bytes += bytes as u64;
         check_size(self.bytes)?;
-        self.charge.add_share(bytes).map_err(Refusal::from)?;
+        let mut charge = self.handle.account().open(self.client);
+        charge.add_share(bytes).map_err(Refusal::from)?;
         let number = self.steps;
         self.steps += 1;
         self.stepped = Instant::now();
@@ -205,7 +205,7 @@ impl Drop for Restore {
         let (handle, caller, id) = (self.handle.clone(), self.caller.clone(), self.id);
         self.handle.host().spawn(async move {
             if let Err(error) = propose(&handle, caller, RestoreStep::Abandon(id)).await {
-                tracing::warn!(restore = %id, %error, "abandoning a failed restore did not work; the leader will do it");
+                tracing::warn!(restore = %id, %error, "could not clean up a failed restore; the leader will do it");
             }
         });
     }

@@ -17,6 +17,7 @@ use crate::evaluation;
 use crate::forward::{self, Forwarded};
 use crate::freshness::{Consistency, Freshness};
 use crate::handle::Handle;
+use crate::lost_leader::while_fresh;
 use crate::near::nearest_first;
 use crate::park;
 use crate::parked::{Ended, Joined};
@@ -151,7 +152,7 @@ impl Handle {
             Err(error) => return Served::Now(Err(error.into())),
         };
         let asked = Asked { caller: request.caller.clone(), question: question.clone() };
-        let Some(wait) = *wait else {
+        let Some(wait) = wait.map(|wait| while_fresh(wait, *consistency, freshness)) else {
             return Served::Now(self.answer(asked, freshness).await);
         };
         match park::join(self, request.client, asked.clone(), wait).await {

@@ -19,6 +19,10 @@ impl Shown {
         self.has_caught_up.store(true, Ordering::Relaxed);
     }
 
+    pub(crate) fn has_caught_up(&self) -> bool {
+        self.has_caught_up.load(Ordering::Relaxed)
+    }
+
     /// Notes the index of a different server's answer.
     pub(crate) fn note(&self, index: Index) {
         self.elsewhere.fetch_max(index, Ordering::Relaxed);
@@ -26,7 +30,7 @@ impl Shown {
 
     /// Whether a state with this index has everything that was shown.
     pub(crate) fn is_in(&self, state: Index) -> bool {
-        self.has_caught_up.load(Ordering::Relaxed) && self.elsewhere.load(Ordering::Relaxed) <= state
+        self.has_caught_up() && self.elsewhere.load(Ordering::Relaxed) <= state
     }
 }
 

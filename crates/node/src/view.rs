@@ -16,6 +16,7 @@ use crate::client_answers::learn;
 use crate::error::{ReadError, Refusal};
 use crate::freshness::{Consistency, Freshness};
 use crate::handle::Handle;
+use crate::reads::freshness_within;
 use crate::request::Caller;
 
 /// The catalog at one moment, for one caller. On a server it is the whole state; on a client agent it is empty except
@@ -95,7 +96,11 @@ impl Handle {
             let parts = Parts { known: client.views.known(), is_fresh: freshness.is_some(), added: Vec::new() };
             return Some(self.view_of(caller, freshness.unwrap_or(Freshness::LEADER), Some(parts)));
         }
-        let freshness = self.ready_now(consistency)?;
+        let freshness = match consistency {
+            // A view can't be forwarded, and its clients see no index that could go back.
+            Consistency::Stale(age_max) if self.shown().has_caught_up() => freshness_within(self.consensus()?, age_max),
+            _ => self.ready_now(consistency),
+        }?;
         Some(self.view_of(caller, freshness, None))
     }
 

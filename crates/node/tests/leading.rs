@@ -7,15 +7,15 @@ use std::time::Duration;
 
 use quorate_archive::{ArchiveWriter, Contents};
 use quorate_base::metrics::{Registry, Value};
-use quorate_base::{Host, MemoryDisk};
+use quorate_base::{Account, Host, MemoryDisk};
 use quorate_node::codec::{FORMAT_FIRST, FORMAT_NEWEST};
 use quorate_node::{
-    Body, BoxFuture, Caller, Config, ConsensusConfig, Consistency, Duty, Handle, Leader, Leadership, NodeId, Request,
-    StatusFreshness, View,
+    Body, BoxFuture, Caller, Config, ConsensusConfig, Consistency, Duty, Handle, Leader, Leadership, NodeId, Proposal,
+    ProposeError, Refusal, Request, StatusFreshness, View,
 };
 use quorate_state::{
-    Check, CheckStatus, KeyOperation, KeyValue, KeyVerb, Node, Operation, Record, Registration, Service, Session,
-    SessionBehavior, SessionId, Stamp,
+    Check, CheckStatus, KeyOperation, KeyValue, KeyVerb, Node, Operation, Record, Registration, RestoreStep, Service,
+    Session, SessionBehavior, SessionId, Stamp,
 };
 
 const PATIENCE: Duration = Duration::from_secs(20);
@@ -45,9 +45,13 @@ async fn start(duties: Vec<Arc<dyn Duty>>, format_newest: u8) -> Handle {
 }
 
 async fn start_as(config: Config, duties: Vec<Arc<dyn Duty>>) -> Handle {
+    Handle::start_alone(config, duties, host()).await.unwrap()
+}
+
+fn host() -> Host {
     let host = Host { disk: Arc::new(MemoryDisk::new(64 << 20)), ..Host::seeded(1) };
     host.disk.create_directory("/".as_ref()).unwrap();
-    Handle::start_alone(config, duties, host).await.unwrap()
+    host
 }
 
 fn state(node: &Handle) -> View {
@@ -153,8 +157,8 @@ fn records_of_an_earlier_server(name: &str, session: SessionId) -> Vec<Record> {
     ]
 }
 
-/// A server with the name n1 that has just restored these records, at index 900.
-async fn start_and_restore(records: &[Record]) -> Handle {
+/// An archive of these records, at index 900.
+fn archive_of(records: &[Record]) -> Vec<u8> {
     let mut builder = quorate_state::State::from_records();
     records.iter().cloned().for_each(|record| builder.push(record));
     let earlier = builder.finish();
@@ -162,11 +166,15 @@ async fn start_and_restore(records: &[Record]) -> Handle {
     contents.count(records, &earlier);
     let mut archive = ArchiveWriter::begin(contents, 1, 0).unwrap();
     archive.write(records, &earlier).unwrap();
+    [archive.take(), archive.finish().unwrap()].concat()
+}
+
+/// A server with the name n1 that has just restored these records.
+async fn start_and_restore(records: &[Record]) -> Handle {
     let node = start(Vec::new(), FORMAT_NEWEST).await;
     until(&node, "it has registered itself", |state| state.node("n1").is_some()).await;
     let mut restore = node.restore_archive("", Caller::anonymous(), None).unwrap();
-    restore.feed(&archive.take()).await.unwrap();
-    restore.feed(&archive.finish().unwrap()).await.unwrap();
+    restore.feed(&archive_of(records)).await.unwrap();
     assert_eq!(restore.finish().await.unwrap().index, 900);
     node
 }
@@ -194,4 +202,39 @@ async fn leadership_can_be_followed() {
     node.shutdown().await;
     let end = async { while watch.changed().await.is_some() {} };
     tokio::time::timeout(PATIENCE, end).await.expect("the watch ends with the server");
+}
+
+#[tokio::test]
+async fn an_operation_for_a_different_term_is_refused() {
+    let node = start(vec![Arc::new(WriteTerm)], FORMAT_NEWEST).await;
+    until(&node, "the server leads", |state| state.key(b"term").is_some()).await;
+    let operation = Operation::Key(KeyOperation { key: "term".into(), verb: KeyVerb::Delete });
+    let proposal = Proposal { operation, term: Some(node.status().term - 1) };
+    let reply = node.serve(Request::local(Body::Propose(proposal))).await.reply().await;
+    assert!(matches!(reply, Err(Refusal::NotWritten(ProposeError::NotLeader { .. }))), "{reply:?}");
+    assert!(state(&node).key(b"term").is_some());
+}
+
+#[tokio::test]
+async fn a_restore_may_exceed_the_share_of_a_client_that_also_watches() {
+    let account = Account::new(400_000, &Registry::default());
+    let node = start_as(Config { account, restore_step_bytes: 10_000, ..config(FORMAT_NEWEST) }, Vec::new()).await;
+    let client = Some([127, 0, 0, 1].into());
+    let _watch = node.wait_place(client).unwrap();
+    let record = |number| Record::Node(Arc::new(Node { name: format!("node-{number}"), ..Node::default() }));
+    let mut restore = node.restore_archive("", Caller::anonymous(), client).unwrap();
+    restore.feed(&archive_of(&(0..2_000).map(record).collect::<Vec<_>>())).await.unwrap();
+    restore.finish().await.unwrap();
+}
+
+#[tokio::test]
+async fn the_only_server_drops_an_unfinished_restore_when_it_restarts() {
+    let host = host();
+    let start = async || Handle::start_alone(config(FORMAT_NEWEST), Vec::new(), host.clone()).await.unwrap();
+    let node = start().await;
+    node.propose(Operation::Restore(RestoreStep::Begin(NodeId::from_u128(7)))).await.unwrap();
+    node.shutdown().await;
+    let node = start().await;
+    node.view(&Caller::anonymous(), Consistency::Consistent).await.unwrap();
+    until(&node, "the restore is gone", |state| state.restore_under_way().is_none()).await;
 }

@@ -90,7 +90,6 @@ pub enum TlsError {
 
 /// How TLS is used between nodes, now.
 pub struct Tls {
-    wall: Arc<dyn WallClock>,
     current: RwLock<Arc<Current>>,
 }
 
@@ -109,16 +108,14 @@ pub(crate) struct Current {
 impl Tls {
     /// Checks the settings. `host` says when certificates expire.
     pub fn new(host: &Host, settings: TlsSettings) -> Result<Self, TlsError> {
-        let wall = host.wall.clone();
-        let current = Current::new(&wall, settings)?;
-        Ok(Self { wall, current: RwLock::new(Arc::new(current)) })
+        let current = Current::new(&host.wall, settings)?;
+        Ok(Self { current: RwLock::new(Arc::new(current)) })
     }
 
-    /// Uses different settings for new connections. If they can't be used, the old ones stay in force.
-    pub fn replace(&self, settings: TlsSettings) -> Result<(), TlsError> {
-        let fresh = Arc::new(Current::new(&self.wall, settings)?);
+    /// Uses the settings of `fresh` for new connections.
+    pub fn replace(&self, fresh: &Self) {
+        let fresh = fresh.current();
         *self.current.write().unwrap_or_else(PoisonError::into_inner) = fresh;
-        Ok(())
     }
 
     pub(crate) fn current(&self) -> Arc<Current> {

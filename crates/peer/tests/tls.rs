@@ -139,13 +139,12 @@ async fn certificates_are_replaced_in_service() {
     assert!(open.call(&to, call(ECHO, "")).await.is_ok());
 
     let broken = TlsSettings { authorities: Vec::new(), ..new.strict(SERVER_NAME) };
-    assert_eq!(server_tls.replace(broken), Err(TlsError::NoAuthority));
-    assert!(connect().call(&to, call(ECHO, "")).await.is_ok());
+    assert_eq!(Tls::new(&Host::real(), broken).err(), Some(TlsError::NoAuthority));
 
-    server_tls.replace(new.strict(SERVER_NAME)).unwrap();
+    server_tls.replace(&tls(new.strict(SERVER_NAME)));
     assert!(open.call(&to, call(ECHO, "")).await.is_ok(), "an open connection continues");
     assert!(connect().call(&to, call(ECHO, "")).await.is_err());
-    caller_tls.replace(new.strict(SERVER_NAME)).unwrap();
+    caller_tls.replace(&tls(new.strict(SERVER_NAME)));
     assert!(connect().call(&to, call(ECHO, "")).await.is_ok());
     server.stop(Duration::from_secs(1)).await;
 }

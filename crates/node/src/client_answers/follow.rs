@@ -65,9 +65,16 @@ async fn keep_current(client: &Client, node: &Handle, subject: &Subject, mut par
     let Some(question) = subject.questions().pop() else { return };
     // The leader has the latest answer, so a view never goes back in time.
     let ask = Ask { question, consistency: Consistency::Default, wait: None, near: None };
+    let mut was_lost = false;
     loop {
-        let wait = Wait { seen: part.index, at_most: WAIT };
-        let news = match sharing::wait(node, Caller::anonymous(), ask.clone(), wait).await {
+        // After an outage the cluster may be a rebuilt one, with smaller indices.
+        let answered = if was_lost {
+            sharing::current(node, Caller::anonymous(), ask.clone()).await
+        } else {
+            sharing::wait(node, Caller::anonymous(), ask.clone(), Wait { seen: part.index, at_most: WAIT }).await
+        };
+        was_lost = answered.is_err();
+        let news = match answered {
             Ok(answered) => build(node, subject, vec![answered.answer]).await,
             Err(refusal) => Err(refusal),
         };

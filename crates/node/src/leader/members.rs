@@ -4,6 +4,7 @@
 //! that is alive has a node with a passing [`MEMBERSHIP_CHECK`], one that failed a critical one, and one that left has
 //! no node at all. Nodes that were registered from outside have no such check, and are left alone.
 
+use std::cell::LazyCell;
 use std::collections::{BTreeSet, HashMap};
 use std::time::Duration;
 
@@ -87,6 +88,8 @@ async fn follow(
         members.iter().filter(|member| seen.remove(member.name()).as_ref() != Some(member)).map(Member::from).collect();
     // The pool has forgotten the rest.
     changed.extend(seen.values().map(|member| Member { presence: Presence::Left, ..member.into() }));
+    changed.retain(Member::is_agent);
+    drop_superseded(&mut changed, &members);
     *seen = members.into_iter().map(|member| (member.name().clone(), member)).collect();
     let (state, own) = (leader.node().snapshot(), leader.node().registration().node.name.clone());
     // With ten thousand members this takes too long for the runtime's thread.
@@ -109,6 +112,15 @@ async fn follow(
         info!(node, "{what}");
     });
     proposed.await;
+}
+
+/// Drops former members whose node belongs to a living one. Case matters in the pool's names, but not in the catalog's.
+fn drop_superseded(changed: &mut Vec<Member>, pool: &[gossip::Member]) {
+    let living = LazyCell::new(|| {
+        let living = pool.iter().filter(|member| Presence::from(member.status) == Presence::Alive);
+        living.map(|member| member.name().to_string().to_lowercase()).collect::<BTreeSet<_>>()
+    });
+    changed.retain(|member| member.presence == Presence::Alive || !living.contains(&member.name.to_lowercase()));
 }
 
 /// A change that makes the catalog agree with the pool.
@@ -256,7 +268,13 @@ mod tests {
     use super::*;
 
     fn member(name: &str, presence: Presence, role: &str) -> Member {
-        let tags = [("role", role), ("id", "11111111-0000-4000-8000-000000000000"), ("port", "8300"), ("format", "3")];
+        let tags = [
+            ("role", role),
+            ("id", "11111111-0000-4000-8000-000000000000"),
+            ("port", "8300"),
+            ("format", "3"),
+            ("quorate", "0.1.0"),
+        ];
         Member {
             name: name.into(),
             address: "10.0.0.1:8301".parse().unwrap(),

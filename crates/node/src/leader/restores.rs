@@ -7,7 +7,9 @@ use std::time::Duration;
 
 use quorate_consensus::BoxFuture;
 use quorate_state::{Operation, RestoreStep};
+use tokio::time::Instant;
 use tracing::{info, warn};
+use uuid::Uuid;
 
 use super::{Duty, Leader, interval};
 
@@ -28,24 +30,21 @@ impl Duty for EndRestores {
 async fn end_restores(leader: Leader) {
     let mut round = interval(GRANULARITY);
     // The restore's progress, and when that was first seen.
-    let mut seen = None;
+    let mut seen: Option<((Uuid, u64), Instant)> = None;
     loop {
         let now = round.tick().await;
         let Some(progress) = leader.node().published().restore_under_way() else {
             seen = None;
             continue;
         };
-        let since = match seen {
-            Some((before, since)) if before == progress => since,
-            _ => {
-                seen = Some((progress, now));
-                continue;
-            }
-        };
-        if now.saturating_duration_since(since) < IDLE_MAX {
+        seen.take_if(|(before, _)| *before != progress);
+        let (_, since) = *seen.get_or_insert((progress, now));
+        let (id, steps) = progress;
+        // A restore does not survive the restart of the only server.
+        let is_dead = leader.node().interrupted_restore() == Some(id) && leader.node().status().servers.len() == 1;
+        if !is_dead && now.saturating_duration_since(since) < IDLE_MAX {
             continue;
         }
-        let (id, steps) = progress;
         match leader.propose(&Operation::Restore(RestoreStep::Abandon(id))).await {
             Ok(_) => info!(restore = %id, steps, "abandoned an unfinished restore that nobody continued"),
             Err(error) => warn!(restore = %id, %error, "abandoning an unfinished restore failed and will be retried"),

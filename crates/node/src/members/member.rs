@@ -89,6 +89,11 @@ impl From<Status> for Presence {
 }
 
 impl Member {
+    /// Whether it is a Quorate agent, rather than a plain serf agent.
+    pub(crate) fn is_agent(&self) -> bool {
+        self.tags.contains_key(PROGRAM)
+    }
+
     /// Its id, if it has a valid one.
     pub fn id(&self) -> Option<Uuid> {
         Uuid::try_parse(self.tags.get(ID)?).ok()
@@ -97,7 +102,7 @@ impl Member {
     /// Its server details; `None` if it is not a server.
     pub(crate) fn server(&self) -> Option<Server> {
         let tag = |name| self.tags.get(name);
-        if tag(ROLE)? != SERVER {
+        if !self.is_agent() || tag(ROLE)? != SERVER {
             return None;
         }
         Some(Server {
@@ -192,8 +197,11 @@ impl Own {
     pub(crate) fn admit(&self, name: &str, address: IpAddr, tags: &Tags, own: Option<Uuid>) -> Result<(), String> {
         let tag = |name| tags.get(name).map(String::as_str).unwrap_or_default();
         if tag(PROGRAM).is_empty() {
-            let program = if tag("build").is_empty() { "no agent of Quorate" } else { "an agent of Consul" };
-            return Err(format!("{name:?} at {address} is {program}; each needs a pool of its own"));
+            if [SERVER, CLIENT].contains(&tag(ROLE)) && !tag("build").is_empty() {
+                return Err(format!("{name:?} at {address} is an agent of Consul; each needs a pool of its own"));
+            }
+            // A plain serf agent takes part in gossip only.
+            return Ok(());
         }
         let (there, here) = (tag(DATACENTER).trim_end_matches(NOT_CONSUL), &self.datacenter);
         if there != here {
@@ -252,6 +260,7 @@ mod tests {
         assert!(refusal(&cluster(2).tags()).contains("belongs to a different cluster"));
         let elsewhere = Own { datacenter: "dc2".into(), ..own(None) };
         assert!(refusal(&elsewhere.tags()).contains("in datacenter \"dc2\""));
+        assert_eq!(admit(&Tags::from([("role".into(), "web".into())])), Ok(()), "serf agents may join");
         let consul = Tags::from([("role".into(), "consul".into()), ("build".into(), "1.13.9:a".into())]);
         assert_eq!(refusal(&consul), "\"n2\" at 10.0.0.2 is an agent of Consul; each needs a pool of its own");
     }

@@ -7,17 +7,41 @@ use tokio::time::sleep;
 
 use crate::world::*;
 
+async fn rename(world: &mut World, server: u8, new: &str) {
+    let restarted = world.restart(server, |config, others| {
+        for name in [&mut config.name, &mut config.registration.node.name, &mut others.gossip.name] {
+            *name = new.to_owned();
+        }
+    });
+    restarted.await;
+}
+
+/// The status of each check of a node.
+async fn checks_of(world: &World, node: &str) -> Vec<&'static str> {
+    let answered = world.ask(4, now(Question::NodeEntries(node.into()), Consistency::Default)).await.unwrap();
+    let Answer::NodeEntries(entries) = &answered.answer.answer else { panic!("{answered:?}") };
+    entries.checks.iter().map(|check| check.status.as_str()).collect()
+}
+
+#[tokio::test(start_paused = true)]
+async fn a_node_whose_name_changes_case_stays_healthy() {
+    let mut world = World::start().await;
+    let [_, follower, _] = world.roles();
+    let name = format!("N{follower}");
+    until("it has joined", async || checks_of(&world, &name).await == ["passing"]).await;
+    rename(&mut world, follower, &name).await;
+    for _ in 0..130 {
+        sleep(Duration::from_secs(1)).await;
+        assert_eq!(checks_of(&world, &name).await, ["passing"]);
+    }
+}
+
 #[tokio::test(start_paused = true)]
 async fn a_renamed_server_keeps_its_vote() {
     let mut world = World::start().await;
     let leader = world.leader();
     let renamed = if leader == 2 { 3 } else { 2 };
-    let restarted = world.restart(renamed, |config, others| {
-        for name in [&mut config.name, &mut config.registration.node.name, &mut others.gossip.name] {
-            *name = "renamed".to_owned();
-        }
-    });
-    restarted.await;
+    rename(&mut world, renamed, "renamed").await;
     let servers = || world.node(leader).status().servers;
     for _ in 0..600 {
         assert_eq!(servers().iter().filter(|server| server.voter).count(), 3);
@@ -36,11 +60,7 @@ async fn the_first_server_of_a_list_starts_before_the_others() {
 #[tokio::test(start_paused = true)]
 async fn a_pruned_member_leaves_the_catalog_at_once() {
     let world = World::start().await;
-    let checks = async || {
-        let answered = world.ask(4, now(Question::NodeEntries("n5".into()), Consistency::Default)).await.unwrap();
-        let Answer::NodeEntries(entries) = &answered.answer.answer else { panic!("{answered:?}") };
-        entries.checks.iter().map(|check| check.status.as_str()).collect::<Vec<_>>()
-    };
+    let checks = async || checks_of(&world, "n5").await;
     until("it has joined", async || checks().await == ["passing"]).await;
     world.kill(5);
     until("it has failed", async || checks().await == ["critical"]).await;

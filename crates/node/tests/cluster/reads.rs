@@ -2,7 +2,7 @@
 
 use std::time::Duration;
 
-use quorate_node::{Consistency, Question};
+use quorate_node::{Caller, Consistency, Question};
 use tokio::time::sleep;
 
 use crate::world::*;
@@ -53,4 +53,28 @@ async fn a_follower_with_a_full_disk_reports_its_true_age() {
     let old = read(None).await;
     assert!(old.freshness.known_leader && old.freshness.last_contact_ms > 4_000, "{:?}", old.freshness);
     assert!(read(Some(SECOND)).await.answer.index > old.answer.index);
+    assert!(world.node(full).view_now(&Caller::anonymous(), Consistency::STALE).is_some(), "DNS still has answers");
+}
+
+#[tokio::test(start_paused = true)]
+async fn a_wait_on_a_server_that_is_cut_off_ends_with_its_max_stale() {
+    let world = World::start().await;
+    let [_, follower, _] = world.roles();
+    sleep(SECOND).await;
+    world.cut(follower, &SERVERS);
+    sleep(3 * SECOND).await;
+    let key = now(Question::Key("a".into()), Consistency::Stale(Some(5 * SECOND)));
+    let seen = world.ask(follower, key.clone()).await.unwrap().answer.index;
+    let (answer, took) = timed(world.ask(follower, newer(key, seen, 300 * SECOND))).await;
+    assert!(answer.is_err() && took < 4 * SECOND, "{answer:?} after {took:?}");
+}
+
+#[tokio::test(start_paused = true)]
+async fn a_frozen_leader_does_not_take_its_state_for_fresh() {
+    let world = World::start().await;
+    let leader = world.leader();
+    sleep(SECOND).await;
+    world.freeze(leader);
+    sleep(10 * SECOND).await;
+    assert!(world.node(leader).view_now(&Caller::anonymous(), Consistency::Stale(Some(5 * SECOND))).is_none());
 }

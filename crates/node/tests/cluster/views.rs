@@ -89,3 +89,21 @@ async fn stale_questions_are_answered_without_servers_for_as_long_as_they_allow(
         assert!(answer.is_none() && waited < Duration::from_secs(1), "{consistency:?} {waited:?}");
     }
 }
+
+#[tokio::test(start_paused = true)]
+async fn views_follow_a_rebuilt_cluster_with_smaller_indices() {
+    let mut world = World::start().await;
+    for number in 0..50 {
+        world.propose(5, register(&format!("web-{number}"), "web")).await;
+    }
+    world.ask(4, health(Consistency::STALE)).await.unwrap();
+    until("all are known", async || known(&world, 4, "web") == Some(50)).await;
+    SERVERS.iter().for_each(|server| world.kill(*server));
+    tokio::time::sleep(Duration::from_secs(60)).await;
+    for server in SERVERS {
+        world.wipe(server, SERVERS.len()).await;
+    }
+    until("the agent is back", async || world.write(4, "a", "1").await.is_ok()).await;
+    let ((), took) = timed(until("none is known", async || known(&world, 4, "web").unwrap_or(0) == 0)).await;
+    assert!(took < Duration::from_secs(5), "{took:?}");
+}

@@ -147,3 +147,20 @@ async fn the_check_of_a_renamed_instance_follows_the_metadata_of_its_node() {
     assert_eq!((before.answer.entries(), after.answer.entries()), (1, 0));
     assert!(after.index > before.index);
 }
+
+#[tokio::test(start_paused = true)]
+async fn a_stale_wait_leaves_a_server_that_is_cut_off_from_the_others() {
+    for lost in SERVERS {
+        let world = World::start().await;
+        world.write(4, "a", "1").await.unwrap();
+        let seen = world.ask(4, key()).await.unwrap().answer.index;
+        let wait = timed(world.ask(4, newer(Ask { consistency: Consistency::STALE, ..key() }, seen, LONG)));
+        let harm = async {
+            until("it is parked", async || SERVERS.into_iter().any(|server| world.waits_at(server) > 0)).await;
+            world.cut(lost, &SERVERS);
+            until("there is a new value", async || world.write(lost % 3 + 1, "a", "2").await.is_ok()).await;
+        };
+        let ((answered, waited), ()) = tokio::join!(wait, harm);
+        assert!(answered.unwrap().answer.index > seen && waited < Duration::from_secs(10), "{waited:?}");
+    }
+}

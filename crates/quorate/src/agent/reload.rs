@@ -264,12 +264,17 @@ impl Reloader {
         }
     }
 
+    /// Replaces the certificates of HTTPS and those between nodes: both or neither.
     async fn replace_certificates(&self, fresh: &Settings) -> Result<(), String> {
-        let (tls, files) = (self.parts.node_tls.clone(), fresh.peers.tls.clone());
-        apart(move || tls.replace(files.load()?).map_err(|error| format!("TLS between nodes: {error}"))).await??;
-        let (Some(tls), Some(files)) = (self.parts.tls.clone(), fresh.http.tls.clone()) else { return Ok(()) };
-        let replaced = apart(move || tls.replace(&files)).await?;
-        replaced.map_err(|error| fresh.http.tls_problem(&error))
+        let (host, files) = (self.parts.node.host().clone(), fresh.peers.tls.clone());
+        let load =
+            move || quorate_peer::Tls::new(&host, files.load()?).map_err(|error| format!("TLS between nodes: {error}"));
+        let between_nodes = apart(load).await??;
+        if let (Some(tls), Some(files)) = (self.parts.tls.clone(), fresh.http.tls.clone()) {
+            apart(move || tls.replace(&files)).await?.map_err(|error| fresh.http.tls_problem(&error))?;
+        }
+        self.parts.node_tls.replace(&between_nodes);
+        Ok(())
     }
 
     /// Has all parts use the current settings.

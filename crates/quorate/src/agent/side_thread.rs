@@ -11,7 +11,7 @@ use std::thread::JoinHandle;
 use std::{io, thread};
 
 use quorate_base::Spawn;
-use quorate_base::host::Task;
+use quorate_base::host::{RealSpawn, Task};
 use tokio::runtime::{Builder, Handle};
 use tokio::sync::oneshot;
 
@@ -74,11 +74,13 @@ fn start(name: &str) -> io::Result<(Handle, Running)> {
 
 impl Spawn for SideThread {
     fn spawn(&self, task: Task) {
-        self.runtime().spawn(task);
+        let _within = self.runtime().enter();
+        RealSpawn.spawn(task);
     }
 
     fn spawn_blocking(&self, work: Box<dyn FnOnce() + Send + 'static>) {
-        self.runtime().spawn_blocking(work);
+        let _within = self.runtime().enter();
+        RealSpawn.spawn_blocking(work);
     }
 }
 
