@@ -123,6 +123,6 @@ pub enum RestoreError {
     #[error(transparent)]
     Snapshot(#[from] SnapshotError),
     /// The records are intact, but the application can't build a state from them.
-    #[error("no state can be built from the snapshot: {0}")]
+    #[error("can't restore the state from the snapshot: {0}")]
     Unacceptable(String),
 }

@@ -207,7 +207,7 @@ impl<A: Application> Consensus<A> {
         let server = &self.0;
         let was_stopped = server.stop.send_replace(true);
         if let Err(ended) = server.raft.shutdown().await {
-            tracing::warn!("consensus had already ended: {ended}");
+            tracing::warn!("consensus had already stopped: {ended}");
         }
         let (sender, closed) = oneshot::channel();
         server.log.close(Box::new(move |result| {

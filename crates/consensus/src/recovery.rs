@@ -69,10 +69,10 @@ pub enum RecoveryError {
     #[error(transparent)]
     Unreadable(#[from] StartError),
     /// There is nothing to recover.
-    #[error("{0} holds no log of a cluster")]
+    #[error("{0} contains no Raft log")]
     Empty(String),
     /// The directory belongs to a different server.
-    #[error("{0} is not a member of the cluster whose data this is")]
+    #[error("{0} is not a member of the cluster that this data belongs to")]
     Stranger(NodeId),
     /// The directory has changed since the plan was made.
     #[error("the data has changed since the plan was made; look at a new plan first")]

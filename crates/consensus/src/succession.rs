@@ -68,7 +68,7 @@ impl Server {
             let round = tokio::time::timeout(Duration::from_millis(self.config.election_ms_min), self.canvass(leader));
             if round.await.unwrap_or(false) && self.run_for_office(leader).await {
                 self.served.leaders_missed.increment();
-                tracing::info!(leader = %leader.node, "the leader is gone; this server runs for its place");
+                tracing::info!(leader = %leader.node, "the leader is gone; starting an election");
                 return;
             }
             tokio::time::sleep(Duration::from_millis(self.config.heartbeat_ms)).await;

@@ -50,7 +50,7 @@ impl Server {
             if self.metrics.borrow_watched().state != ServerState::Leader {
                 break;
             }
-            tracing::warn!(%successor, "a server that was to take over leadership did not; this one leads on");
+            tracing::warn!(%successor, "leadership transfer failed; this server remains the leader");
         }
         if let Some((leader, _)) = self.known_leader().filter(|(leader, _)| *leader != self.config.id) {
             return Ok(leader);
@@ -134,7 +134,7 @@ impl Server {
         let standing = self.current_vote();
         tracing::warn!(
             term = standing.term,
-            "no majority has answered this leader for {} ms; it steps down until one does",
+            "no majority has answered this leader for {} ms; stepping down until quorum is restored",
             self.config.election_ms_max
         );
         self.step_down(standing).await;

@@ -69,7 +69,7 @@ impl Drop for StopWithTheLast {
 
 /// The others did not hear in time that this member is leaving. Some will consider it dead.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, thiserror::Error)]
-#[error("the other members did not hear within {0:?} that this one leaves")]
+#[error("timed out after {0:?} broadcasting the leave message")]
 pub struct LeaveTimeout(Duration);
 
 impl Gossip {

@@ -12,7 +12,7 @@ use crate::wire::{GREETING_HEAD_BYTES, Greeting, GreetingHead, Malformed};
 pub(crate) enum GreetError {
     #[error("{0}")]
     Tls(rustls::Error),
-    #[error("it closed the connection without a word")]
+    #[error("it closed the connection without sending anything")]
     Closed,
     #[error("{0}")]
     Broken(io::Error),

@@ -73,7 +73,7 @@ async fn serve(configuration: Configuration, log: Log) -> anyhow::Result<()> {
     let mut running = match started {
         Ok(running) => running,
         Err(stop) => {
-            info!(signal = stop.name, "stopped during the start; nobody was served");
+            info!(signal = stop.name, "stopped during startup, before serving any requests");
             // A return would wait for other threads.
             log.flush();
             std::process::exit(if stop.is_in_order { 0 } else { stop.code_at_once });
@@ -101,7 +101,7 @@ async fn serve(configuration: Configuration, log: Log) -> anyhow::Result<()> {
 /// Ends the process without waiting for anybody.
 fn end_at_once(running: Running, stop: Stop, log: &Log) -> ! {
     drop(running);
-    warn!(signal = stop.name, "ending immediately, without waiting for clients; all acknowledged writes are on disk");
+    warn!(signal = stop.name, "exiting immediately, without waiting for clients; all acknowledged writes are on disk");
     log.flush();
     std::process::exit(stop.code_at_once);
 }

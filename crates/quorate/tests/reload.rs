@@ -140,7 +140,7 @@ fn what_waits_for_a_restart_is_named() {
     let keys = "needs a restart: datacenter, enable_local_script_checks, limits.kv_max_value_size, retry_max";
     assert!(line.trim_end().ends_with(keys), "{line}");
     // Not even a restart applies these.
-    let line = until(&mut log, "only counts for a new cluster");
+    let line = until(&mut log, "only applies to a new cluster");
     assert!(line.trim_end().ends_with("new cluster: bootstrap"), "{line}");
     // A limit larger than the log files were made for keeps its old value.
     let own = one.get("/v1/agent/self");

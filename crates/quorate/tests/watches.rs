@@ -141,7 +141,7 @@ fn a_service_of_this_agent_is_watched_by_its_hash() {
     let mut log = agent.send("GET", "/v1/agent/monitor?loglevel=warn", "");
     until(&mut log, "200 OK");
     agent.ask("PUT", "/v1/agent/service/deregister/web", "");
-    let line = until(&mut log, "a watch got no answer");
+    let line = until(&mut log, "a watch query failed");
     assert!(line.contains("unknown service ID: web") && line.contains("wait=5s"), "{line}");
     agent.ask("PUT", "/v1/agent/service/register", r#"{"Name":"web","Port":82}"#);
     let lines = place.lines("out", 6);

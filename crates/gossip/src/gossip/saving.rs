@@ -34,7 +34,7 @@ pub(super) fn load(host: &Host, directory: &Path) -> SavedState {
 }
 
 fn without(path: &Path, error: &dyn std::error::Error) -> SavedState {
-    tracing::warn!("{} can't be read, so this member does not find its pool by itself: {error}", path.display());
+    tracing::warn!("{} can't be read, so this member can't rejoin its pool automatically: {error}", path.display());
     SavedState::default()
 }
 

@@ -19,7 +19,7 @@ const RELAYS_SINCE: u8 = 5;
 #[derive(Clone, Copy, Debug, PartialEq, Eq, thiserror::Error)]
 pub enum AnswerError {
     /// Nobody is waiting for it any more.
-    #[error("the time to answer is over")]
+    #[error("the query's deadline has passed")]
     TooLate,
     /// It must fit into a datagram.
     #[error(transparent)]

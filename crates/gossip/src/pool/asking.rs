@@ -27,13 +27,13 @@ const REPEATS_MAX: usize = 64;
 #[derive(Clone, Debug, PartialEq, thiserror::Error)]
 pub enum AskError {
     /// Others must end first.
-    #[error("this member already waits for answers to {QUERIES_MAX} queries; try again later")]
+    #[error("this member is already waiting for answers to {QUERIES_MAX} queries; try again later")]
     TooMany,
     /// It must fit into a datagram.
     #[error(transparent)]
     TooLong(#[from] TooLong),
     /// No member could read it.
-    #[error("a filter has no valid regular expression: {0}")]
+    #[error("a filter has an invalid regular expression: {0}")]
     Expression(#[from] regex::Error),
 }
 

@@ -43,13 +43,13 @@ async fn find_contact(node: WeakHandle) {
         if node.serve(status).await.reply().await.is_ok() {
             node.client().inspect(|client| client.contact.regain());
             if is_reported {
-                tracing::info!(seconds = since.elapsed().as_secs(), "a server answers again");
+                tracing::info!(seconds = since.elapsed().as_secs(), "contact with the servers restored");
             }
             return;
         }
         if !std::mem::replace(&mut is_reported, true) {
             tracing::warn!(
-                "no server answers, or none knows a leader; DNS and stale questions are answered from what this agent knows"
+                "no server is reachable or there is no leader; serving DNS and stale queries from this agent's cache"
             );
         }
         sleep(RETRY).await;

@@ -136,7 +136,7 @@ async fn ask(ways: &Ways, server: &Server, founders: &[Uuid]) -> bool {
     match ways.call(target, FOUND, request, ANSWER_TIMEOUT).await {
         Ok(answer) => *answer == [1],
         Err(error) => {
-            warn!(server = server.name, %error, "a server that is to form the cluster with this one can't be reached yet");
+            warn!(server = server.name, %error, "a server needed to bootstrap the cluster is not reachable yet");
             false
         }
     }
@@ -146,7 +146,7 @@ async fn ask(ways: &Ways, server: &Server, founders: &[Uuid]) -> bool {
 fn report(prospect: Option<&Prospect>) {
     match prospect {
         None => info!("waiting to be added to a cluster"),
-        Some(Prospect::Form(founders)) => info!(servers = founders.servers().len(), "all expected servers are here"),
+        Some(Prospect::Form(founders)) => info!(servers = founders.servers().len(), "found all expected servers"),
         Some(Prospect::TooFew { present, expected }) => {
             info!(present, expected, "waiting for more servers before they form a new cluster (bootstrap_expect)");
         }

@@ -239,7 +239,7 @@ impl Owner for Rules {
 
     fn name_lost(&self) {
         tracing::error!(
-            "another node has this node's name, and the others believe it; give each node a name of its own"
+            "another node has this node's name, and the cluster accepted that node; give each node a unique name"
         );
     }
 }
@@ -258,11 +258,9 @@ impl Cluster {
         match tokio::time::timeout(limit, node.retire()).await {
             Ok(Ok(())) => {}
             Ok(Err(error)) => {
-                tracing::warn!(%error, "the other servers still count on this one; remove it with quorate operator raft")
+                tracing::warn!(%error, "this server is still in the Raft configuration; remove it with quorate operator raft")
             }
-            Err(_) => tracing::warn!(
-                "the other servers did not remove this one in time; remove it with quorate operator raft"
-            ),
+            Err(_) => tracing::warn!("timed out leaving the Raft configuration; remove it with quorate operator raft"),
         }
         if let Err(error) = self.gossip.leave(limit).await {
             tracing::warn!(%error, "some members will list this node as failed instead of left");

@@ -18,9 +18,11 @@ impl Duty for LeadWithRoom {
                 if !is_alone {
                     match leader.consensus().transfer_leader(None).await {
                         Ok(successor) => {
-                            info!(%successor, "the disk of this server is full, so a different one leads now")
+                            info!(%successor, "this server's disk is full; transferred leadership")
                         }
-                        Err(error) => warn!(%error, "the disk of this server is full, but no other one can lead"),
+                        Err(error) => {
+                            warn!(%error, "this server's disk is full, but no other server can take over leadership")
+                        }
                     }
                 }
                 tokio::time::sleep(RETRY_DELAY).await;

@@ -28,7 +28,7 @@ impl Duty for ForgetTombstones {
                 let Some(index) = timer.due(now, leader.node().published().index()) else { continue };
                 let times = &leader.node().metrics().reap_time;
                 if let Err(error) = leader.propose_timed(&Operation::Reap(index), times).await {
-                    warn!(%error, index, "forgetting old tombstones failed and will be retried");
+                    warn!(%error, index, "reaping tombstones failed and will be retried");
                 }
             }
         })

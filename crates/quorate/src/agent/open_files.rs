@@ -43,7 +43,7 @@ pub(super) fn raise_limit() -> Option<u64> {
     match setrlimit(Resource::Nofile, limit) {
         Ok(()) => limit.current,
         Err(error) => {
-            warn!(%error, "the limit on open files could not be raised; it bounds how many clients there may be");
+            warn!(%error, "the limit on open files could not be raised; it limits the number of clients");
             before
         }
     }

@@ -233,7 +233,7 @@ impl Reloader {
             warn!("changed, but needs a restart: {}", waiting.join(", "));
         }
         if !late.is_empty() {
-            warn!("changed, but only counts for a new cluster: {}", late.join(", "));
+            warn!("changed, but only applies to a new cluster: {}", late.join(", "));
         }
         if applied.is_empty() {
             info!("configuration reloaded");

@@ -61,7 +61,7 @@ impl RemoteExec {
         self.node.host().spawn(async move {
             let _place = place;
             if let Err(problem) = this.serve(&payload).await {
-                warn!(%id, problem, "a remote command was not run to its end");
+                warn!(%id, problem, "a remote command did not run to completion");
             }
         });
     }
@@ -75,7 +75,7 @@ impl RemoteExec {
         let code = match self.run(&job, &mut report).await {
             Ok(status) => status.code().unwrap_or(KILLED),
             Err(problem) => {
-                warn!(problem, "a remote command was not run to its end");
+                warn!(problem, "a remote command did not run to completion");
                 NOT_RUN
             }
         };

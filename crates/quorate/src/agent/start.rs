@@ -125,7 +125,7 @@ impl Running {
         let asking = leaving.as_ref().map_or(0, Vec::len);
         let open = self.server.drain(asking).await;
         if open > asking {
-            warn!(open, "connections were still busy when their time was up");
+            warn!(open, "connections were still busy at the shutdown deadline");
         }
         let drain = self.reloader.current().drain;
         if tokio::time::timeout(drain, self.agent.settle()).await.is_err() {

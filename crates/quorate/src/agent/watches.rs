@@ -110,7 +110,7 @@ impl Watches {
             let _ = after.changed().await;
             loop {
                 let failed = |problem: &str, wait| {
-                    warn!(handler = name, problem, ?wait, "a watch got no answer and will ask again");
+                    warn!(handler = name, problem, ?wait, "a watch query failed and will be retried");
                 };
                 let news = tokio::select! {
                     _ = stopped.changed() => return,
