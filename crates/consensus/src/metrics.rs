@@ -32,6 +32,8 @@ pub(crate) struct Metrics {
     pub(crate) snapshot_create: Sample,
     /// The time to write and sync a snapshot.
     pub(crate) snapshot_persist: Sample,
+    /// The time to encode the state into a snapshot, without the final sync.
+    pub(crate) fsm_persist: Sample,
     /// The total time for a snapshot.
     pub(crate) snapshot_take: Sample,
     /// The size of the newest snapshot.
@@ -90,6 +92,7 @@ impl Metrics {
             commit_entries: registry.gauge("consul.raft.commitNumLogs"),
             snapshot_create: registry.sample("consul.raft.snapshot.create"),
             snapshot_persist: registry.sample("consul.raft.snapshot.persist"),
+            fsm_persist: registry.sample("consul.fsm.persist"),
             snapshot_take: registry.sample("consul.raft.snapshot.takeSnapshot"),
             snapshot_bytes: registry.gauge("quorate.snapshot.bytes"),
             last_contact: registry.sample("consul.raft.leader.lastContact"),
@@ -138,6 +141,8 @@ pub(crate) struct ServedMetrics {
     pub(crate) verified: Counter,
     /// How often this server campaigned to replace a leader that was gone.
     pub(crate) leaders_missed: Counter,
+    /// How often this server stepped down because no majority answered.
+    pub(crate) resignations: Counter,
 }
 
 impl ServedMetrics {
@@ -149,6 +154,7 @@ impl ServedMetrics {
             vote: registry.sample("consul.raft.rpc.requestVote"),
             verified: registry.counter("consul.raft.verify_leader"),
             leaders_missed: registry.counter("consul.raft.transition.heartbeat_timeout"),
+            resignations: registry.counter("consul.raft.transition.leader_lease_timeout"),
         }
     }
 
@@ -239,17 +245,21 @@ impl RoleCounter {
     }
 }
 
-/// A snapshot source that records when writing begins.
+/// A snapshot source that records when writing begins and how long it takes.
 pub(crate) struct Measured {
     pub(crate) source: Box<dyn SnapshotSource>,
     pub(crate) since: Instant,
     pub(crate) create: Sample,
+    pub(crate) persist: Sample,
 }
 
 impl SnapshotSource for Measured {
     fn write(self: Box<Self>, sink: &mut dyn SnapshotSink) -> io::Result<()> {
         self.create.record_duration(self.since.elapsed());
-        self.source.write(sink)
+        let started = Instant::now();
+        self.source.write(sink)?;
+        self.persist.record_duration(started.elapsed());
+        Ok(())
     }
 }
 

@@ -131,6 +131,7 @@ impl Server {
     /// Gives up leadership because no majority answers. The others may still hear this server, as if all were well, so
     /// it notifies them.
     pub(crate) async fn resign(&self) {
+        self.served.resignations.increment();
         let standing = self.current_vote();
         tracing::warn!(
             term = standing.term,

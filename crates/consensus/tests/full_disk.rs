@@ -176,6 +176,7 @@ async fn the_log_snapshots_and_roles_are_measured() {
         "consul.raft.fsm.snapshot",
         "consul.raft.snapshot.create",
         "consul.raft.snapshot.persist",
+        "consul.fsm.persist",
         "consul.raft.snapshot.takeSnapshot",
     ] {
         assert_eq!(read(name), 1.0, "{name}");

@@ -122,7 +122,7 @@ impl Handle {
             None => None,
         };
         let inner = Arc::new(Inner {
-            client: consensus.is_none().then(|| Client::new(&host, config.request_rate)),
+            client: consensus.is_none().then(|| Client::new(&host, config.request_rate, &config.metrics)),
             host,
             consensus,
             shared,

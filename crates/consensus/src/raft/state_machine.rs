@@ -336,7 +336,12 @@ impl Machine {
             (meta, source)
         };
         let since = Instant::now();
-        let source = Measured { source, since, create: self.metrics.snapshot_create.clone() };
+        let source = Measured {
+            source,
+            since,
+            create: self.metrics.snapshot_create.clone(),
+            persist: self.metrics.fsm_persist.clone(),
+        };
         let file = self.store.write(meta, Box::new(source))?;
         self.metrics.snapshot_persist.record_duration(since.elapsed());
         self.metrics.snapshot_bytes.set(file.identity.length as f64);

@@ -6,7 +6,7 @@ use std::time::Duration;
 
 use quorate_base::Host;
 use tokio::sync::watch;
-use tokio::time::timeout;
+use tokio::time::{Instant, timeout};
 
 use super::locked;
 use super::shared::{Shared, stopped};
@@ -51,7 +51,9 @@ pub(super) async fn keep(shared: Arc<Shared>, directory: PathBuf, mut is_stopped
         is_over = timeout(SAVE_AFTER, stopped(&mut is_stopped)).await.is_ok();
         let state = locked(&shared.pool).saved_state();
         if state != saved {
+            let started = Instant::now();
             save(&shared.host, &directory, &state).await;
+            shared.metrics.save_time.record_duration(started.elapsed());
             saved = state;
         }
     }

@@ -10,6 +10,7 @@ mod waits;
 
 use quorate_base::Host;
 use quorate_base::host::Task;
+use quorate_base::metrics::{Counter, Registry};
 use tokio::sync::mpsc;
 
 use crate::error::Refusal;
@@ -33,13 +34,15 @@ pub(crate) struct Client {
     pub(crate) waits: Waits,
     pub(crate) views: Views,
     throttle: Option<Throttle>,
+    /// Requests refused by the throttle.
+    throttled: Counter,
     /// Spawns tasks on the node's runtime regardless of the calling thread, because the DNS runtime may stop first.
     tasks: mpsc::UnboundedSender<Task>,
 }
 
 impl Client {
     /// For a client agent that starts on the current runtime.
-    pub(crate) fn new(host: &Host, rate: Option<RequestRate>) -> Self {
+    pub(crate) fn new(host: &Host, rate: Option<RequestRate>, registry: &Registry) -> Self {
         // Each task is short, or belongs to a view, whose number is limited.
         let (tasks, mut wanted) = mpsc::unbounded_channel::<Task>();
         let there = host.clone();
@@ -55,13 +58,14 @@ impl Client {
             waits: Waits::default(),
             views: Views::default(),
             throttle,
+            throttled: registry.counter("consul.client.rpc.exceeded"),
             tasks,
         }
     }
 
     /// Whether one more request may be sent to a server now.
     pub(crate) fn admit(&self) -> Result<(), Refusal> {
-        self.throttle.as_ref().map_or(Ok(()), Throttle::admit)
+        self.throttle.as_ref().map_or(Ok(()), Throttle::admit).inspect_err(|_| self.throttled.increment())
     }
 
     pub(crate) fn spawn(&self, task: impl Future<Output = ()> + Send + 'static) {
