@@ -125,8 +125,8 @@ impl Handle {
             None => None,
         };
         let inner = Arc::new(Inner {
-            client: consensus.is_none().then(|| Client::new(&host, config.request_rate)),
             interrupted_restore: shared.published.load().restore_under_way().map(|(id, _)| id),
+            client: consensus.is_none().then(|| Client::new(&host, config.request_rate, &config.metrics)),
             host,
             consensus,
             shared,

@@ -6,7 +6,7 @@ use std::time::Duration;
 
 use quorate_base::Host;
 use tokio::sync::watch;
-use tokio::time::timeout;
+use tokio::time::{Instant, timeout};
 
 use super::locked;
 use super::shared::{Shared, stopped};
@@ -34,7 +34,7 @@ pub(super) fn load(host: &Host, directory: &Path) -> SavedState {
 }
 
 fn without(path: &Path, error: &dyn std::error::Error) -> SavedState {
-    tracing::warn!("{} can't be read, so this member does not find its pool by itself: {error}", path.display());
+    tracing::warn!("{} can't be read, so this member can't rejoin its pool automatically: {error}", path.display());
     SavedState::default()
 }
 
@@ -51,7 +51,9 @@ pub(super) async fn keep(shared: Arc<Shared>, directory: PathBuf, mut is_stopped
         is_over = timeout(SAVE_AFTER, stopped(&mut is_stopped)).await.is_ok();
         let state = locked(&shared.pool).saved_state();
         if state != saved {
+            let started = Instant::now();
             save(&shared.host, &directory, &state).await;
+            shared.metrics.save_time.record_duration(started.elapsed());
             saved = state;
         }
     }
