@@ -13,8 +13,7 @@ use tokio::sync::oneshot;
 use tokio::time::{Instant, sleep};
 
 use crate::host::Life;
-use crate::machine::{KeptCluster, Machine, Running, empty_disk};
-use crate::properties::EndedServer;
+use crate::machine::{EndedServer, KeptCluster, Machine, Running, empty_disk};
 use crate::settings;
 
 /// The maximum number of servers that a cluster grows to.

@@ -5,6 +5,7 @@ use std::net::{IpAddr, Ipv4Addr};
 use std::sync::{Arc, Mutex, PoisonError};
 
 use quorate_base::MemoryDisk;
+use quorate_consensus::{LogId, Membership};
 use quorate_node::{Handle, NodeId};
 use quorate_state::{FORMAT_FIRST, Format};
 use tokio::time::Instant;
@@ -63,6 +64,22 @@ pub(crate) struct Running {
     pub(crate) node: Handle,
     /// Its connections to the others, which end when this is dropped. `None` while the node stops.
     pub(crate) others: Option<quorate_node::Cluster>,
+}
+
+/// What a server knew when it crashed or stopped. It may have learned that after the previous step.
+pub struct EndedServer {
+    /// The last entry that it knew to be committed.
+    pub committed: Option<LogId>,
+    /// Its newest membership.
+    pub membership: Arc<Membership>,
+}
+
+impl EndedServer {
+    /// `None` for a client agent.
+    pub fn of(node: &Handle) -> Option<Self> {
+        let membership = node.memberships().into_iter().next()?;
+        Some(Self { committed: node.status().progress.committed, membership })
+    }
 }
 
 impl Machine {

@@ -76,7 +76,7 @@ pub(crate) struct Server {
     pub(crate) removal: Arc<Removal>,
     pub(crate) others: Others,
     #[cfg(feature = "sabotage")]
-    pub(crate) intentions: crate::inspect::Intentions,
+    pub(crate) intentions: crate::intentions::Intentions,
     pub(crate) lost_logs: Arc<LostLogs>,
     pub(crate) served: ServedMetrics,
     pub(crate) snapshot_receiver: Arc<tokio::sync::Mutex<SnapshotReceiver>>,

@@ -11,6 +11,8 @@ mod frozen;
 mod handle;
 #[cfg(feature = "sabotage")]
 mod inspect;
+#[cfg(feature = "sabotage")]
+mod intentions;
 mod lag;
 mod log;
 mod membership;

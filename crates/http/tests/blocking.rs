@@ -111,14 +111,15 @@ async fn a_list_that_becomes_too_costly_to_filter_is_refused_immediately() {
 async fn a_hidden_change_between_two_questions_wakes_neither() {
     let running = start(settings()).await;
     let path = "/v1/catalog/nodes?filter=Node+==+n1";
+    let index = get(&running, path).await.index();
     let mut client = park(&running, path).await;
     let register = |address: &str| format!(r#"{{"Node":"n2","Address":"{address}"}}"#);
     put(&running, "/v1/catalog/register", &register("10.0.0.2")).await;
     assert!(client.is_quiet(QUIET).await);
     // This index is older than the hidden change, but the content is the same.
-    let index = get(&running, path).await.index();
+    assert!(index < get(&running, path).await.index());
     let mut late = Client::connect(running.address).await;
-    late.send(&format!("GET {path}&index={}", index - 1), &[], b"").await;
+    late.send(&format!("GET {path}&index={index}"), &[], b"").await;
     assert!(late.is_quiet(QUIET).await);
 }
 

@@ -9,7 +9,7 @@ use quorate_state::Index;
 use crate::asked::{Asked, Evaluated};
 use crate::error::Refusal;
 use crate::handle::Handle;
-use crate::question::Indexed;
+use crate::question::{Answer, Indexed};
 
 impl Handle {
     /// Does expensive work for a request, on another thread and when its turn comes. Refused if too many are waiting
@@ -97,8 +97,12 @@ fn on_state(
     let (node, evaluator) = (node.clone(), evaluated.evaluator.clone());
     move || {
         let state = node.state_for(&evaluator.question);
-        let answer =
+        let mut answer =
             evaluator.evaluate(&state, node.datacenter()).map_err(|error| Refusal::TooCostly(error.to_string()))?;
+        if let Answer::Autopilot(config @ None) = &mut answer.answer {
+            // Until the state has a configuration, the servers follow their own.
+            *config = Some(Arc::new(node.autopilot().clone()));
+        }
         Ok((state.index(), Arc::new(answer.counted(node.account()))))
     }
 }

@@ -1,27 +1,11 @@
 //! Exposes node internals to the simulator.
 
-use std::cell::RefCell;
 use std::sync::Arc;
 
 use quorate_consensus::{Consensus, Entry, LogId, Membership, Vote};
 use quorate_state::State;
-use tokio::time::Instant;
 
 use crate::handle::Handle;
-
-thread_local! {
-    /// Kept outside of the nodes, because a leader may come and go between two inspections.
-    static LEADERSHIPS: RefCell<Vec<Instant>> = const { RefCell::new(Vec::new()) };
-}
-
-pub(crate) fn note_leadership(began: Instant) {
-    LEADERSHIPS.with_borrow_mut(|all| all.push(began));
-}
-
-/// When a server on this thread last became leader, no later than `until`.
-pub fn last_change_of_leader(until: Instant) -> Option<Instant> {
-    LEADERSHIPS.with_borrow(|all| all.iter().copied().rfind(|began| *began <= until))
-}
 
 /// A server's internals.
 #[derive(Clone)]

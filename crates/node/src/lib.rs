@@ -69,6 +69,8 @@ mod watch;
 mod writes;
 
 pub use client::{RequestRate, Subject};
+#[cfg(feature = "sabotage")]
+pub use clocks::history::last_change_of_leader;
 pub use cluster::{Cluster, ClusterConfig, ClusterError, Joining, KeepCluster, NotJoined, start as start_cluster};
 pub use config::{Config, READ_WAIT};
 pub use coordinates::CoordinateConfig;
@@ -79,7 +81,7 @@ pub use freshness::{Consistency, Freshness};
 pub use generations::Generations;
 pub use handle::Handle;
 #[cfg(feature = "sabotage")]
-pub use inside::{Inside, last_change_of_leader};
+pub use inside::Inside;
 pub use leader::{Duty, Leader};
 pub use leadership::{Leadership, LeadershipWatch};
 pub use members::{Member as PoolMember, Presence, Tags as PoolTags};

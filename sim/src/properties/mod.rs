@@ -17,13 +17,12 @@ mod progress;
 mod quiet_minority;
 mod watches;
 
-use std::sync::Arc;
-
-use quorate_consensus::{Entry, LogId, Membership};
-use quorate_node::{Handle, Inside, NodeId, Status};
+use quorate_consensus::{Entry, LogId};
+use quorate_node::{Inside, NodeId, Status};
 use tokio::time::Instant;
 
 use crate::clients::Accounts;
+use crate::machine::EndedServer;
 
 /// The observable state after a step.
 pub struct View<'a> {
@@ -68,22 +67,6 @@ impl ServerView {
         let committed =
             self.status.progress.committed.filter(|id| self.inside.entries.iter().any(|entry| entry.id == *id));
         self.inside.entries.iter().filter(move |entry| Some(entry.id) <= committed)
-    }
-}
-
-/// What a server knew when it crashed or stopped. It may have learned that after the previous step.
-pub struct EndedServer {
-    /// The last entry that it knew to be committed.
-    pub committed: Option<LogId>,
-    /// Its newest membership.
-    pub membership: Arc<Membership>,
-}
-
-impl EndedServer {
-    /// `None` for a client agent.
-    pub fn of(node: &Handle) -> Option<Self> {
-        let membership = node.memberships().into_iter().next()?;
-        Some(Self { committed: node.status().progress.committed, membership })
     }
 }
 

@@ -68,7 +68,7 @@ impl TermClock {
     fn start(term: u64, clocks: Clocks) -> Self {
         let Clocks { monotonic, wall_ms, .. } = clocks;
         #[cfg(feature = "sabotage")]
-        crate::inside::note_leadership(monotonic);
+        super::history::note_leadership(monotonic);
         Self { term, started_ms: wall_ms, started: monotonic, knows_state: false, wall_ms, looked: monotonic }
     }
 

@@ -6,12 +6,14 @@ use quorate_consensus::{BoxFuture, Member, NodeId};
 use quorate_state::{Format, Operation, Response};
 use tracing::{info, warn};
 
-use super::{Duty, Joining, Leader, interval};
+use super::{Duty, Joining, Leader};
 use crate::message;
 use crate::request::{Body, Reply, Request, StatusFreshness};
 
-/// How often the leader asks members that only read older formats. An upgrade takes minutes.
-const GRANULARITY: Duration = Duration::from_secs(10);
+/// The first pause before the members are asked again. Those of a new cluster may still be connecting.
+const PAUSE_MIN: Duration = Duration::from_millis(100);
+/// The longest pause. An upgrade takes minutes.
+const PAUSE_MAX: Duration = Duration::from_secs(10);
 /// How long a member may take to answer.
 const PATIENCE: Duration = Duration::from_secs(5);
 
@@ -24,15 +26,17 @@ pub(super) struct ActivateFormats {
 impl Duty for ActivateFormats {
     fn run(&self, leader: Leader) -> BoxFuture<'_, ()> {
         Box::pin(async move {
-            let mut round = interval(GRANULARITY);
+            let mut pause = PAUSE_MIN;
             while leader.node().published().format() < leader.node().format_newest() {
-                round.tick().await;
-                let _joining = self.joining.lock().await;
+                let joining = self.joining.lock().await;
                 if let Some(format) = newest_of_all(&leader).await
                     && format > leader.node().published().format()
                 {
                     activate(&leader, format).await;
                 }
+                drop(joining);
+                tokio::time::sleep(pause).await;
+                pause = PAUSE_MAX.min(pause * 4);
             }
         })
     }

@@ -93,7 +93,7 @@ async fn keep_config(leader: &Leader) {
         state.autopilot().is_none() && state.format() >= SINCE
     };
     if is_missing
-        && let Err(error) = leader.propose(&Operation::SetAutopilot(leader.node().autopilot().clone(), None)).await
+        && let Err(error) = leader.propose(&Operation::SetAutopilot(leader.node().autopilot().clone(), Some(0))).await
     {
         warn!(%error, "autopilot's configuration was not written yet");
     }

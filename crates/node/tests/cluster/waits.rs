@@ -119,7 +119,7 @@ async fn a_key_that_came_and_went_in_one_batch_is_news_to_a_client_that_saw_it_e
     world.write(leader, "b", "1").await.unwrap();
     world.write(leader, "a", "1").await.unwrap();
     let seen = index_at(leader).await;
-    world.propose(leader, Operation::Key(KeyOperation { key: "a".into(), verb: KeyVerb::Delete })).await;
+    world.node(leader).propose(Operation::Key(KeyOperation { key: "a".into(), verb: KeyVerb::Delete })).await.unwrap();
     world.mend();
     until("the follower has caught up", async || index_at(follower).await > seen).await;
     let (answered, waited) = timed(world.ask(follower, newer(keys(), seen, LONG))).await;

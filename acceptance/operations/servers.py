@@ -1,0 +1,112 @@
+"""`operator raft` and `operator autopilot`, and what a new leader does about the dead one."""
+
+import json
+
+from lib.agents import Agent, have_formed, leader_of, raft_servers
+from stage import Checks, Stage, eventually, health, require, status, writes
+
+
+def peer(servers: list[Agent], server: Agent) -> dict:
+    """A server's entry in the Raft configuration; empty if there is none."""
+    return next((entry for entry in raft_servers(servers) if entry["Node"] == server.name), {})
+
+
+def id_of(server: Agent) -> str:
+    """What Raft knows a server by."""
+    return server.get("/v1/agent/self")["Config"]["NodeID"]
+
+
+def followers_of(servers: list[Agent]) -> list[Agent]:
+    """All servers but the leader."""
+    leader = leader_of(servers)
+    return [server for server in servers if server is not leader]
+
+
+def raft_peers(stage: Stage) -> Checks:
+    """Leadership moves on request, and dead servers are removed by hand."""
+    servers = stage.servers(5)
+    client = stage.client("c1")
+    target = followers_of(servers)[-1]
+    stage.output(client, "operator", "raft", "transfer-leader", f"-id={id_of(target)}")
+    yield "transfer-leader -id makes that server lead", eventually(lambda: leader_of(servers) is target)
+    stage.output(target, "operator", "raft", "transfer-leader")
+    yield "transfer-leader picks a different server", eventually(lambda: leader_of(servers) is not target)
+
+    first, second, third, _ = followers_of(servers)
+    remove_peer = ["operator", "raft", "remove-peer"]
+    for name, dead, command in [
+        ("remove-peer -id", first, [*remove_peer, f"-id={id_of(first)}"]),
+        ("remove-peer -address", second, [*remove_peer, f"-address={second.address}:8300"]),
+        ("force-leave", third, ["force-leave", third.name]),
+    ]:
+        dead.kill()
+        servers.remove(dead)
+        # The leader would add a server again that still seems alive.
+        require(lambda: all(status(one, dead) == "failed" for one in [client, *servers]), f"{dead.name} had failed")
+        require(lambda: peer(servers, dead), f"{dead.name} was listed as a peer")
+        stage.output(client, *command)
+        yield f"{name} removes a dead server", eventually(lambda: have_formed(servers))
+    yield "the last two of five servers take writes", eventually(lambda: writes(client, "shrunk"))
+
+
+def autopilot_state(stage: Stage, agent: Agent) -> tuple[bool, int, list[str]] | None:
+    """Whether the cluster is healthy, how many servers may fail, and which ones are not healthy."""
+    code, printed = stage.command(agent, "operator", "autopilot", "state", "-format=json")
+    if code != 0:
+        return None
+    state = json.loads(printed)
+    unhealthy = [server["Name"] for server in state["Servers"].values() if not server["Healthy"]]
+    return state["Healthy"], state["FailureTolerance"], unhealthy
+
+
+def autopilot(stage: Stage) -> Checks:
+    """The state follows the servers, and a change of the configuration takes effect."""
+    servers = stage.servers(3)
+    client = stage.client("c1")
+    yield "three healthy servers tolerate a failure", eventually(lambda: autopilot_state(stage, client) == (True, 1, []))
+    words = lambda: " ".join(stage.command(client, "operator", "autopilot", "state")[1].split())  # noqa: E731
+    yield "state names the leader", eventually(lambda: f"Leader: {id_of(leader_of(servers))}" in words())
+    configuration = lambda at: set(stage.output(at, "operator", "autopilot", "get-config").splitlines())  # noqa: E731
+    before = configuration(client)
+    yield "get-config shows the configured values", {"CleanupDeadServers = false", "LastContactThreshold = 2s"} <= before
+    stored = lambda: json.loads(client.request("GET", "/v1/operator/autopilot/configuration")[1])["ModifyIndex"] > 0  # noqa: E731
+    yield "the leader stores them", eventually(stored)
+
+    dead, follower = followers_of(servers)
+    dead.kill()
+    servers.remove(dead)
+    yield "state shows a dead server", eventually(lambda: autopilot_state(stage, client) == (False, 0, [dead.name]))
+    stage.output(client, "operator", "autopilot", "set-config", "-cleanup-dead-servers=true", "-max-trailing-logs=777")
+    changed = configuration(follower) - before
+    yield "set-config changes only what it names", changed == {"CleanupDeadServers = true", "MaxTrailingLogs = 777"}
+    yield "autopilot now removes the dead server", eventually(lambda: have_formed(servers))
+    yield "the other two are healthy", eventually(lambda: autopilot_state(stage, client) == (True, 0, []))
+
+
+def lock(agent: Agent) -> str:
+    """Locks the key with an agent's name for its node, and returns the session."""
+    session = json.loads(agent.request("PUT", "/v1/session/create", {})[1])["ID"]
+    assert agent.request("PUT", f"/v1/kv/{agent.name}?acquire={session}", b"held")[1].strip() == b"true"
+    return session
+
+
+def dead_leader(stage: Stage) -> Checks:
+    """A leader can't report its own death, so its successor must."""
+    servers = stage.servers(3)
+    sessions = {server.name: lock(server) for server in servers}
+    dead = leader_of(servers)
+    dead.kill()
+    del sessions[dead.name]
+    survivor = next(server for server in servers if server is not dead)
+    yield "its serfHealth turns critical", eventually(lambda: health(survivor, dead) == "critical")
+    outputs = [check["Output"] for check in survivor.get(f"/v1/health/node/{dead.name}")]
+    yield "the check has Consul's text", outputs == ["Agent not live or unreachable"]
+    remaining = lambda: {one["Node"]: one["ID"] for one in survivor.get("/v1/session/list") or []}  # noqa: E731
+    yield "its session ends, and the others stay", eventually(lambda: remaining() == sessions)
+    holders = {entry["Key"]: entry.get("Session") for entry in survivor.get("/v1/kv/?recurse")}
+    yield "only its lock is released", holders == sessions | {dead.name: None}
+    dead.start()
+    yield "its serfHealth passes after a restart", eventually(lambda: health(survivor, dead) == "passing")
+
+
+STORIES = [raft_peers, autopilot, dead_leader]

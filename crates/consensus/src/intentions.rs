@@ -1,0 +1,23 @@
+//! The memberships that a leader is about to write. Only built for the simulator.
+
+use std::sync::{Arc, Mutex, PoisonError, Weak};
+
+use crate::protocol::Membership;
+
+#[derive(Default)]
+pub(crate) struct Intentions(Mutex<Vec<Weak<Membership>>>);
+
+impl Intentions {
+    /// Lists a membership for as long as the result lives.
+    pub(crate) fn note(&self, membership: &Membership) -> Arc<Membership> {
+        let membership = Arc::new(membership.clone());
+        let mut all = self.0.lock().unwrap_or_else(PoisonError::into_inner);
+        all.retain(|earlier| earlier.strong_count() > 0);
+        all.push(Arc::downgrade(&membership));
+        membership
+    }
+
+    pub(crate) fn all(&self) -> Vec<Arc<Membership>> {
+        self.0.lock().unwrap_or_else(PoisonError::into_inner).iter().filter_map(Weak::upgrade).collect()
+    }
+}
