@@ -24,6 +24,8 @@ import tempfile
 
 VERSION = "1.13.9"
 MODULE = "github.com/hashicorp/consul"
+# These releases need a newer `api` module than their go.mod names.
+API_VERSIONS = {"1.8.19": "1.9.1"}
 # Three minutes on two idle cores; a machine busy with other builds needs several times that.
 BUILD_SECONDS_MAX = 45 * 60
 
@@ -67,8 +69,10 @@ def _build(target: pathlib.Path, version: str) -> None:
         fresh = pathlib.Path(f"{target}.new")
         # `go build PACKAGE` needs a module that requires it; an empty one does.
         _go(directory, "mod", "init", "reference")
-        _go(directory, "get", f"{MODULE}@v{version}")
-        _go(directory, "build", "-o", str(fresh), MODULE)
+        api = [f"{MODULE}/api@v{API_VERSIONS[version]}"] if version in API_VERSIONS else []
+        _go(directory, "get", f"{MODULE}@v{version}", *api)
+        # Older releases use internals of Go that its linker now hides.
+        _go(directory, "build", "-ldflags=-checklinkname=0", "-o", str(fresh), MODULE)
         fresh.rename(target)
 
 

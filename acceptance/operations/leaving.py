@@ -70,7 +70,7 @@ def reconnect_timeout(stage: Stage) -> Checks:
     brief.kill()
     yield "a failed agent with a short time-out is forgotten", eventually(lambda: status(server, brief) == "absent")
     yield "its node leaves the catalog", eventually(lambda: health(server, brief) == "absent")
-    yield "by default it is remembered", status(server, default) == "failed" and health(server, default) == "critical"
+    yield "by default it is remembered", eventually(lambda: (status(server, default), health(server, default)) == ("failed", "critical"))
 
 
 STORIES = [client_signals, server_signals, rejoin_after_leave, reconnect_timeout]

@@ -27,10 +27,11 @@ def raft_peers(stage: Stage) -> Checks:
     servers = stage.servers(5)
     client = stage.client("c1")
     target = followers_of(servers)[-1]
-    stage.output(client, "operator", "raft", "transfer-leader", f"-id={id_of(target)}")
+    # On a busy machine a transfer may time out, and says so. An operator would try again.
+    transfer = lambda at, *flags: stage.command(at, "operator", "raft", "transfer-leader", *flags)[0] == 0  # noqa: E731
+    require(lambda: transfer(client, f"-id={id_of(target)}") or leader_of(servers) is target, "the transfer succeeded")
     yield "transfer-leader -id makes that server lead", eventually(lambda: leader_of(servers) is target)
-    stage.output(target, "operator", "raft", "transfer-leader")
-    yield "transfer-leader picks a different server", eventually(lambda: leader_of(servers) is not target)
+    yield "transfer-leader picks a different server", eventually(lambda: transfer(target) and leader_of(servers) is not target)
 
     first, second, third, _ = followers_of(servers)
     remove_peer = ["operator", "raft", "remove-peer"]

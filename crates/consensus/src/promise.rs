@@ -67,9 +67,10 @@ impl Promise {
         *self.made() = Made { last: Some((leader, now)), contact: Some(now) };
     }
 
-    /// Notes that this server has just ceased to lead.
-    pub(crate) fn stop_leading(&self) {
-        self.made().contact = Some(Instant::now());
+    /// Notes that this server has just ceased to lead, and when a majority last `confirmed` it.
+    pub(crate) fn stop_leading(&self, confirmed: Option<Instant>) {
+        let mut made = self.made();
+        made.contact = made.contact.max(confirmed);
     }
 
     /// When a leader was last heard from, or this server led, since it started.

@@ -183,7 +183,10 @@ impl Forwarded {
         };
         let fault = match &sent {
             Err(failure) if has_failed(failure) => Some(failure.fault),
-            Ok(Reply::Answered(answered)) if is_from_lost_server(answered.freshness) => Some(Fault::Refused),
+            // Nothing changes on that server, so the next wait should go elsewhere.
+            Ok(Reply::Answered(answered)) if self.wait().is_some() && is_from_lost_server(answered.freshness) => {
+                Some(Fault::Refused)
+            }
             _ => None,
         };
         if let (Some(peers), Some(fault)) = (self.node.peers(), fault) {

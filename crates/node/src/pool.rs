@@ -69,7 +69,7 @@ pub struct PoolStatistics {
     pub coordinate: Coordinate,
     /// How many servers are alive.
     pub servers: usize,
-    /// How many client agents are alive.
+    /// How many other members are alive: client agents, and any serf agents.
     pub clients: usize,
 }
 

@@ -164,16 +164,18 @@ pub(crate) async fn report_status(
 ) {
     let mut server = raft.server_metrics();
     let mut data = raft.data_metrics();
-    let mut ended = false;
+    let (mut ended, mut confirmed) = (false, None);
     loop {
         let mut status = status(&raft, view());
         if ended && status.role != Role::Stopped {
             status.role = Role::Stopped;
             status.fatal = Some("the consensus task ended without giving a reason".to_owned());
         }
-        roles.observe(&status, since_majority(&raft));
+        let silence = since_majority(&raft);
+        roles.observe(&status, silence);
+        confirmed = silence.map(|silence| tokio::time::Instant::now() - silence).or(confirmed);
         if status.role != Role::Leader && reporter.borrow().role == Role::Leader {
-            promise.stop_leading();
+            promise.stop_leading(confirmed);
         }
         let over = status.role == Role::Stopped;
         reporter.send_if_modified(|before| std::mem::replace(before, status.clone()) != status);

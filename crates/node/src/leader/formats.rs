@@ -4,6 +4,7 @@ use std::time::Duration;
 
 use quorate_consensus::{BoxFuture, Member, NodeId};
 use quorate_state::{Format, Operation, Response};
+use tokio::time::{Instant, sleep};
 use tracing::{info, warn};
 
 use super::{Duty, Joining, Leader};
@@ -29,13 +30,15 @@ impl Duty for ActivateFormats {
             let mut pause = PAUSE_MIN;
             while leader.node().published().format() < leader.node().format_newest() {
                 let joining = self.joining.lock().await;
+                let asked = Instant::now();
                 if let Some(format) = newest_of_all(&leader).await
                     && format > leader.node().published().format()
                 {
                     activate(&leader, format).await;
                 }
                 drop(joining);
-                tokio::time::sleep(pause).await;
+                // A silent member must not keep new servers from joining.
+                sleep(pause.max(asked.elapsed())).await;
                 pause = PAUSE_MAX.min(pause * 4);
             }
         })

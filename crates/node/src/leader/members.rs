@@ -4,7 +4,6 @@
 //! that is alive has a node with a passing [`MEMBERSHIP_CHECK`], one that failed a critical one, and one that left has
 //! no node at all. Nodes that were registered from outside have no such check, and are left alone.
 
-use std::cell::LazyCell;
 use std::collections::{BTreeSet, HashMap};
 use std::time::Duration;
 
@@ -116,11 +115,16 @@ async fn follow(
 
 /// Drops former members whose node belongs to a living one. Case matters in the pool's names, but not in the catalog's.
 fn drop_superseded(changed: &mut Vec<Member>, pool: &[gossip::Member]) {
-    let living = LazyCell::new(|| {
-        let living = pool.iter().filter(|member| Presence::from(member.status) == Presence::Alive);
-        living.map(|member| member.name().to_string().to_lowercase()).collect::<BTreeSet<_>>()
-    });
-    changed.retain(|member| member.presence == Presence::Alive || !living.contains(&member.name.to_lowercase()));
+    let is_alive = |member: &Member| member.presence == Presence::Alive;
+    let folded = |member: &Member| member.name.to_lowercase();
+    let gone: BTreeSet<_> = changed.iter().filter(|member| !is_alive(member)).map(folded).collect();
+    if gone.is_empty() {
+        return;
+    }
+    let namesakes = pool.iter().filter(|member| gone.contains(&member.name().to_string().to_lowercase()));
+    let living = namesakes.map(Member::from).filter(|member| is_alive(member) && member.is_agent());
+    let taken: BTreeSet<_> = living.map(|member| folded(&member)).collect();
+    changed.retain(|member| is_alive(member) || !taken.contains(&folded(member)));
 }
 
 /// A change that makes the catalog agree with the pool.

@@ -75,6 +75,11 @@ async fn a_frozen_leader_does_not_take_its_state_for_fresh() {
     let leader = world.leader();
     sleep(SECOND).await;
     world.freeze(leader);
+    world.cut(leader, &SERVERS);
     sleep(10 * SECOND).await;
-    assert!(world.node(leader).view_now(&Caller::anonymous(), Consistency::Stale(Some(5 * SECOND))).is_none());
+    let view = || world.node(leader).view_now(&Caller::anonymous(), Consistency::Stale(Some(5 * SECOND)));
+    assert!(view().is_none());
+    world.thaw(leader);
+    until("it has stepped down", async || !world.node(leader).status().leads()).await;
+    assert!(view().is_none());
 }
