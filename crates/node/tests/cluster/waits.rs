@@ -154,6 +154,10 @@ async fn a_stale_wait_leaves_a_server_that_is_cut_off_from_the_others() {
         let world = World::start().await;
         world.write(4, "a", "1").await.unwrap();
         let seen = world.ask(4, key()).await.unwrap().answer.index;
+        // A server that lacks what the client has seen would refuse the wait by itself.
+        for server in SERVERS {
+            world.read(server, "a").await.unwrap();
+        }
         let wait = timed(world.ask(4, newer(Ask { consistency: Consistency::STALE, ..key() }, seen, LONG)));
         let harm = async {
             until("it is parked", async || SERVERS.into_iter().any(|server| world.waits_at(server) > 0)).await;
