@@ -121,6 +121,10 @@ fn a_flag_changes_one_setting_of_autopilot() {
         )
     };
     assert_eq!(autopilot(&["get-config"]), configuration(0, "200ms"));
+    // A change is a check-and-set, which would lose against the leader's own first write.
+    wait_until("the leader has stored its settings", || {
+        !agent.ask("GET", "/v1/operator/autopilot/configuration", "").replace(' ', "").contains(r#""ModifyIndex":0"#)
+    });
     assert_eq!(autopilot(&["set-config", "-min-quorum=3"]), "Configuration updated!\n");
     assert_eq!(autopilot(&["set-config", "-last-contact-threshold", "90s"]), "Configuration updated!\n");
     assert_eq!(autopilot(&["get-config", "-stale"]), configuration(3, "1m30s"));

@@ -144,8 +144,10 @@ pub(crate) async fn start_on_host(settings: Settings, terms: Terms, account_byte
         let server = server.clone();
         async move { server.serve(listener).await }
     });
-    let is_ready =
-        |view: quorate_node::View| view.check("n1", "serfHealth").is_some() && view.format() == FORMAT_NEWEST;
+    // All that a new leader writes by itself, so that only the test changes the state from here on.
+    let is_ready = |view: quorate_node::View| {
+        view.check("n1", "serfHealth").is_some() && view.format() == FORMAT_NEWEST && view.autopilot().is_some()
+    };
     let registered = async {
         while !node.view_now(&Caller::anonymous(), Consistency::STALE).is_some_and(is_ready) {
             tokio::time::sleep(Duration::from_millis(5)).await;
