@@ -12,10 +12,12 @@ mod connections;
 use anyhow::Result;
 use bytes::Bytes;
 use clap::Args;
+use std::net::SocketAddr;
 use std::path::PathBuf;
 use std::time::Duration;
 use tokio::time::{Instant, sleep, timeout};
 
+use self::connections::Https;
 use super::describe_machine;
 use super::memory::MEGABYTE;
 use super::prober::Prober;
@@ -37,6 +39,12 @@ const OPEN_FILES: u64 = 1_000;
 pub(crate) struct Arguments {
     #[command(flatten)]
     target: Target,
+    /// HTTPS address of the server. Without it, the attack on HTTP/2 streams is skipped
+    #[arg(long, value_name = "ADDR", requires = "ca_file")]
+    target_https: Option<SocketAddr>,
+    /// The authority that signed the server's certificate
+    #[arg(long, value_name = "FILE", requires = "target_https")]
+    ca_file: Option<PathBuf>,
     /// Stop the client when the server takes more than this
     #[arg(long, default_value_t = 6_000, value_name = "MB")]
     memory_max: u32,
@@ -54,15 +62,21 @@ pub(crate) struct Arguments {
 /// Runs all attacks.
 pub(crate) async fn run(arguments: Arguments) -> Result<()> {
     raise_open_files(OPEN_FILES)?;
+    let https = arguments.target_https.zip(arguments.ca_file.as_deref());
+    let https = https.map(|(address, ca_file)| Https::new(address, ca_file)).transpose()?;
     let mut subject = arguments.target.open().await?;
     let mut report = Report::new(vec![describe_machine(), subject.describe().await?])?;
     for attack in attacks::ALL {
         if !arguments.only.is_empty() && !arguments.only.iter().any(|name| name == attack.name()) {
             continue;
         }
+        if matches!(attack, attacks::Attack::Streams) && https.is_none() {
+            eprintln!("{}: skipped, because it needs --target-https", attack.name());
+            continue;
+        }
         subject.renew().await?;
         let prepared = attack.prepare(&mut subject, arguments.megabytes).await?;
-        let figures = run_attack(&subject, *attack, prepared, &arguments).await?;
+        let figures = run_attack(&subject, https.as_ref(), *attack, prepared, &arguments).await?;
         report.section(attack.sentence(arguments.megabytes), figures)?;
     }
     report.finish(arguments.json.as_deref())
@@ -71,6 +85,7 @@ pub(crate) async fn run(arguments: Arguments) -> Result<()> {
 /// Runs one attack against a server.
 async fn run_attack(
     subject: &Subject,
+    https: Option<&Https>,
     attack: attacks::Attack,
     prepared: Bytes,
     arguments: &Arguments,
@@ -84,8 +99,9 @@ async fn run_attack(
             sleep(LOOK_PACE).await;
         }
     };
+    let acting = attack.act(subject.address, https, prepared, arguments.megabytes);
     let (was_cut_short, outcome) = tokio::select! {
-        outcome = timeout(ATTACK_MAX, attack.act(subject.address, prepared, arguments.megabytes)) => (false, outcome.unwrap_or(Ok(()))),
+        outcome = timeout(ATTACK_MAX, acting) => (false, outcome.unwrap_or(Ok(()))),
         () = past_limit => (true, Ok(())),
     };
     // Being refused is a good result, but only if the refusal is intentional.

@@ -7,7 +7,7 @@ use std::net::SocketAddr;
 use std::time::Duration;
 use tokio::task::JoinSet;
 
-use super::connections::{ask_and_discard, head, send_part, send_parts_on_streams};
+use super::connections::{Https, ask_and_discard, head, send_part, send_parts_on_streams};
 use crate::client::{Connection, Draft, Method};
 use crate::server::keys::Random;
 use crate::server::subject::Subject;
@@ -101,7 +101,13 @@ impl Attack {
     }
 
     /// Runs the attack until it ends or is refused. Returns the first refusal, if there was one.
-    pub(super) async fn act(self, address: SocketAddr, prepared: Bytes, megabytes: u32) -> Result<()> {
+    pub(super) async fn act(
+        self,
+        address: SocketAddr,
+        https: Option<&Https>,
+        prepared: Bytes,
+        megabytes: u32,
+    ) -> Result<()> {
         let mut tasks = JoinSet::new();
         match self {
             Self::Parked => {
@@ -125,9 +131,10 @@ impl Attack {
                 }
             }
             Self::Streams => {
+                let https = https.context("HTTP/2 needs an HTTPS address")?;
                 for _ in 0..STREAM_CONNECTIONS {
                     let bytes = BODY_BYTES as usize - 1;
-                    tasks.spawn(send_parts_on_streams(address, "/v1/catalog/register", STREAMS, bytes, HOLD));
+                    tasks.spawn(send_parts_on_streams(https.clone(), "/v1/catalog/register", STREAMS, bytes, HOLD));
                 }
             }
             Self::Snapshot => {

@@ -5,16 +5,39 @@ use bytes::Bytes;
 use h2::SendStream;
 use std::future::poll_fn;
 use std::net::SocketAddr;
+use std::path::Path;
+use std::sync::Arc;
 use std::time::Duration;
 use tokio::io::{AsyncReadExt, AsyncWriteExt};
 use tokio::net::TcpStream;
 use tokio::task::JoinSet;
 use tokio::time::sleep;
+use tokio_rustls::TlsConnector;
+use tokio_rustls::rustls::pki_types::{CertificateDer, pem::PemObject as _};
+use tokio_rustls::rustls::{ClientConfig, RootCertStore};
 
 /// How much of an answer is read at a time, and how much of a body is sent at a time.
 const PIECE_BYTES: usize = 64 << 10;
 /// How much of a refusal is shown.
 const SHOWN_BYTES: usize = 400;
+
+/// A server's HTTPS port, the only one that speaks HTTP/2.
+#[derive(Clone)]
+pub(super) struct Https {
+    address: SocketAddr,
+    connector: TlsConnector,
+}
+
+impl Https {
+    /// The server's certificate must be signed by the authority in this file, for the IP address.
+    pub(super) fn new(address: SocketAddr, ca_file: &Path) -> Result<Self> {
+        let mut roots = RootCertStore::empty();
+        roots.add(CertificateDer::from_pem_file(ca_file).with_context(|| format!("reading {}", ca_file.display()))?)?;
+        let mut config = ClientConfig::builder().with_root_certificates(roots).with_no_client_auth();
+        config.alpn_protocols = vec![b"h2".to_vec()];
+        Ok(Self { address, connector: Arc::new(config).into() })
+    }
+}
 
 /// Sends a request and discards the answer, up to its end or to `bytes_max`. Any status except 200 is an error.
 pub(super) async fn ask_and_discard(address: SocketAddr, request: &[u8], bytes_max: u64) -> Result<()> {
@@ -59,19 +82,19 @@ pub(super) async fn send_part(address: SocketAddr, head: Vec<u8>, part: Bytes, h
 /// The same on several HTTP/2 streams of one connection. If a stream is refused the others continue; the first refusal
 /// is returned.
 pub(super) async fn send_parts_on_streams(
-    address: SocketAddr,
+    Https { address, connector }: Https,
     path: &str,
     streams: u32,
     sent_bytes: usize,
     hold: Duration,
 ) -> Result<()> {
-    let stream = TcpStream::connect(address).await?;
+    let stream = connector.connect(address.ip().into(), TcpStream::connect(address).await?).await?;
     let (mut client, connection) = h2::client::handshake(stream).await?;
     let sending = async {
         let mut bodies = JoinSet::new();
         for _ in 0..streams {
             client = client.ready().await?;
-            let uri = format!("http://bench{path}");
+            let uri = format!("https://bench{path}");
             let request = http::Request::builder().method("PUT").uri(uri).body(()).context("a request")?;
             let (answer, body) = client.send_request(request, false)?;
             bodies.spawn(async move {
