@@ -77,11 +77,14 @@ def autopilot(stage: Stage) -> Checks:
     dead.kill()
     servers.remove(dead)
     yield "state shows a dead server", eventually(lambda: autopilot_state(stage, client) == (False, 0, [dead.name]))
+    code, printed = stage.command(client, "operator", "autopilot", "health")
+    yield "health fails and names it", code == 2 and f"{dead.name} {dead.address}:8300 voter false" in " ".join(printed.split())
     stage.output(client, "operator", "autopilot", "set-config", "-cleanup-dead-servers=true", "-max-trailing-logs=777")
     changed = configuration(follower) - before
     yield "set-config changes only what it names", changed == {"CleanupDeadServers = true", "MaxTrailingLogs = 777"}
     yield "autopilot now removes the dead server", eventually(lambda: have_formed(servers))
     yield "the other two are healthy", eventually(lambda: autopilot_state(stage, client) == (True, 0, []))
+    yield "health succeeds", eventually(lambda: stage.command(client, "operator", "autopilot", "health")[0] == 0)
 
 
 def lock(agent: Agent) -> str:

@@ -6,13 +6,25 @@ use quorate_api::client::Query;
 use quorate_api::{AutopilotConfiguration, AutopilotServer, AutopilotState};
 
 use super::connect::{client, query};
-use super::output::{Failure, print};
-use crate::flags::{AutopilotGetFlags, AutopilotSetFlags, AutopilotStateFlags};
+use super::output::{Failure, columns, print};
+use crate::flags::{AutopilotCommand, AutopilotGetFlags, AutopilotSetFlags, AutopilotStateFlags};
 
 const NO_CONFIGURATION: &str = "Error querying Autopilot configuration";
+/// The exit code for an unhealthy cluster, which a script check reads as critical.
+const UNHEALTHY: u8 = 2;
+
+/// Runs a subcommand.
+pub(super) async fn run(command: AutopilotCommand) -> Result<(), Failure> {
+    match command {
+        AutopilotCommand::GetConfig(flags) => get_config(&flags).await,
+        AutopilotCommand::Health(flags) => health(&flags).await,
+        AutopilotCommand::SetConfig(flags) => set_config(flags).await,
+        AutopilotCommand::State(flags) => state(flags).await,
+    }
+}
 
 /// Prints autopilot's configuration.
-pub(super) async fn get_config(flags: &AutopilotGetFlags) -> Result<(), Failure> {
+async fn get_config(flags: &AutopilotGetFlags) -> Result<(), Failure> {
     let client = client(&flags.http, None).await?;
     let set = client.autopilot_configuration(&query(&flags.http)).await.map_err(Failure::of(NO_CONFIGURATION))?;
     print(format!("CleanupDeadServers = {}", set.cleanup_dead_servers))?;
@@ -26,7 +38,7 @@ pub(super) async fn get_config(flags: &AutopilotGetFlags) -> Result<(), Failure>
 }
 
 /// Changes what the flags name, unless somebody else changes the configuration at the same time.
-pub(super) async fn set_config(flags: AutopilotSetFlags) -> Result<(), Failure> {
+async fn set_config(flags: AutopilotSetFlags) -> Result<(), Failure> {
     let client = client(&flags.http, None).await?;
     let old = client.autopilot_configuration(&Query::default()).await.map_err(Failure::of(NO_CONFIGURATION))?;
     let new = AutopilotConfiguration {
@@ -46,8 +58,25 @@ pub(super) async fn set_config(flags: AutopilotSetFlags) -> Result<(), Failure> 
     }
 }
 
+/// Prints a line for each server, and fails unless all are healthy.
+async fn health(flags: &AutopilotGetFlags) -> Result<(), Failure> {
+    let client = client(&flags.http, None).await?;
+    let state = client.autopilot_state(&query(&flags.http)).await;
+    let state = state.map_err(Failure::of("Error querying Autopilot health"))?;
+    let row = |server: &AutopilotServer<'_>| {
+        let (healthy, last_contact) = (server.healthy.to_string(), server.last_contact.to_string());
+        [&*server.name, &server.address, &server.status, &healthy, &last_contact].map(str::to_owned).to_vec()
+    };
+    let mut rows: Vec<_> = state.servers.values().map(row).collect();
+    rows.sort();
+    rows.insert(0, ["Node", "Address", "Status", "Healthy", "LastContact"].map(str::to_owned).to_vec());
+    print(format!("Healthy: {}\nFailure Tolerance: {}\n", state.healthy, state.failure_tolerance))?;
+    print(columns(&rows, "", 2))?;
+    if state.healthy { Ok(()) } else { Err(Failure::silent(UNHEALTHY)) }
+}
+
 /// Prints how the servers are.
-pub(super) async fn state(flags: AutopilotStateFlags) -> Result<(), Failure> {
+async fn state(flags: AutopilotStateFlags) -> Result<(), Failure> {
     let failed = "Error querying Autopilot state";
     let client = client(&flags.http, None).await?;
     match flags.format.as_str() {

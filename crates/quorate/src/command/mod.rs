@@ -30,8 +30,8 @@ mod watch;
 
 pub(crate) use self::output::{Failure, print};
 use crate::flags::{
-    AutopilotCommand, CatalogCommand, Command, KvCommand, OperatorCommand, RaftCommand, ServicesCommand,
-    SnapshotCommand, TlsCaCommand, TlsCertCommand, TlsCommand,
+    CatalogCommand, Command, KvCommand, OperatorCommand, RaftCommand, ServicesCommand, SnapshotCommand, TlsCaCommand,
+    TlsCertCommand, TlsCommand,
 };
 
 /// Runs a command other than `agent`.
@@ -46,13 +46,7 @@ pub(crate) async fn run(command: Command) -> Result<(), Failure> {
         Command::Snapshot(SnapshotCommand::Restore(flags)) => snapshot::restore(flags).await,
         Command::Snapshot(SnapshotCommand::Inspect(flags)) => snapshot_inspect::inspect(&flags),
         Command::Operator(OperatorCommand::Raft(RaftCommand::ListPeers(flags))) => operator::list_peers(&flags).await,
-        Command::Operator(OperatorCommand::Autopilot(AutopilotCommand::GetConfig(flags))) => {
-            autopilot::get_config(&flags).await
-        }
-        Command::Operator(OperatorCommand::Autopilot(AutopilotCommand::SetConfig(flags))) => {
-            autopilot::set_config(flags).await
-        }
-        Command::Operator(OperatorCommand::Autopilot(AutopilotCommand::State(flags))) => autopilot::state(flags).await,
+        Command::Operator(OperatorCommand::Autopilot(command)) => autopilot::run(command).await,
         Command::Operator(OperatorCommand::Raft(RaftCommand::Recover(flags))) => operator::recover(&flags),
         Command::Operator(OperatorCommand::Raft(RaftCommand::RemovePeer(flags))) => operator::remove_peer(flags).await,
         Command::Operator(OperatorCommand::Raft(RaftCommand::TransferLeader(flags))) => {

@@ -27,6 +27,9 @@ pub(crate) enum AutopilotCommand {
     /// Prints autopilot's configuration.
     #[command(after_help = "Example: quorate operator autopilot get-config")]
     GetConfig(AutopilotGetFlags),
+    /// Prints whether each server is healthy. Exits with 2 if one is not.
+    #[command(after_help = "Example: quorate operator autopilot health")]
+    Health(AutopilotGetFlags),
     /// Changes parts of autopilot's configuration.
     #[command(after_help = "Example: quorate operator autopilot set-config -min-quorum=3")]
     SetConfig(AutopilotSetFlags),
