@@ -6,17 +6,15 @@
 use std::collections::BTreeMap;
 
 use crate::error::{Error, Problem};
-use crate::hcl::{Item, Key, Node, Shape};
+use crate::syntax::{Item, Key, Node, Shape};
 use crate::value::{Kind, Member, Object, Value};
 
 /// The object of these items.
 pub(crate) fn object(items: Vec<Item>) -> Result<Object, Error> {
     let mut object = Object::default();
     let mut positions = BTreeMap::new();
-    for item in items {
-        let mut keys = item.keys.into_iter();
-        let Some(key) = keys.next() else { continue };
-        let value = member_value(keys.rev(), item.node)?;
+    for Item { key, labels, node } in items {
+        let value = member_value(labels.into_iter().rev(), node)?;
         match positions.get(&key.name).and_then(|position: &usize| object.members.get_mut(*position)) {
             Some(known) => join(known, key, value)?,
             None => {

@@ -12,36 +12,9 @@
 use crate::DEPTH_MAX;
 use crate::cursor::{Cursor, Place};
 use crate::error::{Error, Problem};
+use crate::syntax::{Item, Key, Node, Shape};
 use crate::token::{self, Token, Word};
 use crate::value::Kind;
-
-/// A key with its labels and its value.
-#[derive(Debug)]
-pub(crate) struct Item {
-    /// The key, then its labels.
-    pub(crate) keys: Vec<Key>,
-    pub(crate) node: Node,
-}
-
-#[derive(Debug)]
-pub(crate) struct Key {
-    pub(crate) place: Place,
-    pub(crate) name: String,
-}
-
-/// A value as it was written.
-#[derive(Debug)]
-pub(crate) struct Node {
-    pub(crate) place: Place,
-    pub(crate) shape: Shape,
-}
-
-#[derive(Debug)]
-pub(crate) enum Shape {
-    Literal(Kind),
-    Object(Vec<Item>),
-    List(Vec<Node>),
-}
 
 /// Parses a whole text.
 pub(crate) fn parse(text: &str) -> Result<Vec<Item>, Error> {
@@ -77,17 +50,25 @@ impl Reader<'_> {
     }
 
     fn item(&mut self, first: Token, expected: &'static str) -> Result<Item, Error> {
-        let mut keys = vec![key(first, expected)?];
+        let first = key(first, expected)?;
+        let mut labels = Vec::new();
         loop {
             let token = self.next()?;
             match token.word {
-                Word::Sign('=') if keys.len() > 1 => return Err(token.place.error(Problem::LabelledAssignment)),
+                Word::Sign('=') if !labels.is_empty() => return Err(token.place.error(Problem::LabelledAssignment)),
                 Word::Sign('=') => {
                     let token = self.next()?;
-                    return Ok(Item { keys, node: self.value(token)? });
+                    return Ok(Item { key: first, labels, node: self.value(token)? });
                 }
-                Word::Sign('{') => return Ok(Item { keys, node: self.object(token.place)? }),
-                _ => keys.push(key(token, "\"=\" or \"{\" after a key")?),
+                Word::Sign('{') => {
+                    self.depth += labels.len();
+                    let node = self.object(token.place)?;
+                    self.depth -= labels.len();
+                    return Ok(Item { key: first, labels, node });
+                }
+                // Each label becomes an object around the value.
+                _ if self.depth + labels.len() == DEPTH_MAX => return Err(token.place.error(Problem::Depth)),
+                _ => labels.push(key(token, "\"=\" or \"{\" after a key")?),
             }
         }
     }

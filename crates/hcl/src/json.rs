@@ -1,16 +1,24 @@
-//! JSON, parsed to the same values as HCL.
+//! JSON, parsed to the same items and values as HCL.
 
 use std::collections::BTreeMap;
 
 use crate::DEPTH_MAX;
 use crate::cursor::{Cursor, Place};
 use crate::error::{Error, Problem};
+use crate::syntax::{Item, Key, Node, Shape};
 use crate::value::{Kind, Member, Object, Value};
 use crate::{number, quoted};
 
+/// Whether a comma may follow the last element of a list or an object.
+#[derive(Clone, Copy, PartialEq, Eq)]
+pub(crate) enum TrailingComma {
+    Refused,
+    Allowed,
+}
+
 /// Parses a whole text, which must be an object.
-pub(crate) fn parse(text: &str) -> Result<Object, Error> {
-    let mut reader = Reader { cursor: Cursor::new(text), depth: 0 };
+pub(crate) fn parse(text: &str, trailing_comma: TrailingComma) -> Result<Vec<Item>, Error> {
+    let mut reader = Reader { cursor: Cursor::new(text), depth: 0, trailing_comma };
     reader.skip();
     let place = reader.cursor.place;
     let value = reader.value()?;
@@ -18,16 +26,43 @@ pub(crate) fn parse(text: &str) -> Result<Object, Error> {
     if reader.cursor.peek().is_some() {
         return reader.unexpected("the end of the file");
     }
-    match value.kind {
-        Kind::Object(object) => Ok(object),
-        Kind::Null => Ok(Object::default()),
+    match value.shape {
+        Shape::Object(items) => Ok(items),
+        Shape::Literal(Kind::Null) => Ok(Vec::new()),
         other => Err(place.error(Problem::Expected { expected: "an object", found: other.name().to_owned() })),
     }
+}
+
+/// The object of these items. The last value of a repeated key counts.
+pub(crate) fn decode(items: Vec<Item>) -> Object {
+    let mut object = Object::default();
+    let mut positions = BTreeMap::new();
+    for Item { key, node, .. } in items {
+        let member = Member { key: key.name, line: key.place.line, earlier_line: None, value: decode_value(node) };
+        match positions.get(&member.key).and_then(|position: &usize| object.members.get_mut(*position)) {
+            Some(known) => *known = Member { earlier_line: Some(known.line), ..member },
+            None => {
+                positions.insert(member.key.clone(), object.members.len());
+                object.members.push(member);
+            }
+        }
+    }
+    object
+}
+
+fn decode_value(node: Node) -> Value {
+    let kind = match node.shape {
+        Shape::Literal(kind) => kind,
+        Shape::Object(items) => Kind::Object(decode(items)),
+        Shape::List(nodes) => Kind::List(nodes.into_iter().map(decode_value).collect()),
+    };
+    Value { line: node.place.line, kind }
 }
 
 struct Reader<'a> {
     cursor: Cursor<'a>,
     depth: usize,
+    trailing_comma: TrailingComma,
 }
 
 impl Reader<'_> {
@@ -35,11 +70,11 @@ impl Reader<'_> {
         self.cursor.take(|c| matches!(c, ' ' | '\t' | '\r' | '\n'));
     }
 
-    fn value(&mut self) -> Result<Value, Error> {
+    fn value(&mut self) -> Result<Node, Error> {
         let place = self.cursor.place;
         let kind = match self.cursor.peek() {
-            Some('{') => self.deeper(place, Self::object)?,
-            Some('[') => self.deeper(place, Self::list)?,
+            Some('{') => return self.deeper(place, Self::object),
+            Some('[') => return self.deeper(place, Self::list),
             Some('"') => Kind::Text(quoted::json(&mut self.cursor)?),
             Some('-' | '0'..='9') => number::json(&mut self.cursor)?,
             _ if self.cursor.eat("true") => Kind::Bool(true),
@@ -47,43 +82,35 @@ impl Reader<'_> {
             _ if self.cursor.eat("null") => Kind::Null,
             _ => return self.unexpected("a value"),
         };
-        Ok(Value { line: place.line, kind })
+        Ok(Node { place, shape: Shape::Literal(kind) })
     }
 
-    fn object(&mut self) -> Result<Kind, Error> {
-        let mut object = Object::default();
-        let mut positions = BTreeMap::new();
+    fn object(&mut self) -> Result<Shape, Error> {
+        let mut items = Vec::new();
         self.sequence("}", "\",\" or \"}\"", |reader| {
-            let line = reader.cursor.place.line;
+            let place = reader.cursor.place;
             if reader.cursor.peek() != Some('"') {
                 return reader.unexpected("a key in quotes");
             }
-            let key = quoted::json(&mut reader.cursor)?;
+            let key = Key { place, name: quoted::json(&mut reader.cursor)? };
             reader.skip();
             if !reader.cursor.eat(":") {
                 return reader.unexpected("\":\" after a key");
             }
             reader.skip();
-            let member = Member { key, line, earlier_line: None, value: reader.value()? };
-            match positions.get(&member.key).and_then(|position: &usize| object.members.get_mut(*position)) {
-                Some(known) => *known = Member { earlier_line: Some(known.line), ..member },
-                None => {
-                    positions.insert(member.key.clone(), object.members.len());
-                    object.members.push(member);
-                }
-            }
+            items.push(Item { key, labels: Vec::new(), node: reader.value()? });
             Ok(())
         })?;
-        Ok(Kind::Object(object))
+        Ok(Shape::Object(items))
     }
 
-    fn list(&mut self) -> Result<Kind, Error> {
+    fn list(&mut self) -> Result<Shape, Error> {
         let mut elements = Vec::new();
         self.sequence("]", "\",\" or \"]\"", |reader| {
             elements.push(reader.value()?);
             Ok(())
         })?;
-        Ok(Kind::List(elements))
+        Ok(Shape::List(elements))
     }
 
     /// Takes the elements between brackets, separated by commas.
@@ -100,6 +127,9 @@ impl Reader<'_> {
         }
         loop {
             self.skip();
+            if self.trailing_comma == TrailingComma::Allowed && self.cursor.eat(end) {
+                return Ok(());
+            }
             take(self)?;
             self.skip();
             if self.cursor.eat(end) {
@@ -111,14 +141,14 @@ impl Reader<'_> {
         }
     }
 
-    fn deeper(&mut self, place: Place, read: impl FnOnce(&mut Self) -> Result<Kind, Error>) -> Result<Kind, Error> {
+    fn deeper(&mut self, place: Place, read: impl FnOnce(&mut Self) -> Result<Shape, Error>) -> Result<Node, Error> {
         if self.depth == DEPTH_MAX {
             return Err(place.error(Problem::Depth));
         }
         self.depth += 1;
-        let kind = read(self)?;
+        let shape = read(self)?;
         self.depth -= 1;
-        Ok(kind)
+        Ok(Node { place, shape })
     }
 
     fn unexpected<T>(&self, expected: &'static str) -> Result<T, Error> {

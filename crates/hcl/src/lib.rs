@@ -24,10 +24,12 @@ mod hcl;
 mod json;
 mod number;
 mod quoted;
+pub mod syntax;
 mod token;
 mod value;
 
 pub use error::{Error, Problem};
+use json::TrailingComma;
 pub use value::{Kind, Member, Object, Value};
 
 /// How deep objects and lists may be nested. Real files have fewer than ten levels; each level takes some stack.
@@ -35,10 +37,20 @@ pub const DEPTH_MAX: usize = 100;
 
 /// Parses HCL 1, or JSON if the text begins with `{`.
 pub fn parse_hcl(text: &str) -> Result<Object, Error> {
-    if text.trim_start().starts_with('{') { parse_json(text) } else { decode::object(hcl::parse(text)?) }
+    if is_json(text) { parse_json(text) } else { decode::object(hcl::parse(text)?) }
 }
 
 /// Parses a JSON object. As in Go, the last value of a repeated key counts.
 pub fn parse_json(text: &str) -> Result<Object, Error> {
-    json::parse(text)
+    json::parse(text, TrailingComma::Refused).map(json::decode)
+}
+
+/// Parses HCL 1 or JSON for readers with their own rules for repeated keys. JSON may have trailing commas, as it may
+/// for HCL's own library.
+pub fn parse_syntax(text: &str) -> Result<Vec<syntax::Item>, Error> {
+    if is_json(text) { json::parse(text, TrailingComma::Allowed) } else { hcl::parse(text) }
+}
+
+fn is_json(text: &str) -> bool {
+    text.trim_start().starts_with('{')
 }

@@ -114,3 +114,10 @@ proptest! {
         }
     }
 }
+
+#[test]
+fn labels_count_as_levels() {
+    for text in ["a ".repeat(100_000) + "{}", ("a ".repeat(50) + "{").repeat(50) + &"}".repeat(50)] {
+        assert_eq!(quorate_hcl::parse_hcl(&text).err().map(|error| error.problem), Some(quorate_hcl::Problem::Depth));
+    }
+}
