@@ -2,51 +2,12 @@
 //!
 //! There are no tokens yet, so nothing is refused. Requests name their rights all the same, so that none is forgotten.
 
+pub use quorate_acl::{Access, Resource};
 use quorate_state::{KeyOperation, KeyVerb, Operation};
 
 use crate::pool::{KeyRequest, PoolRequest};
 use crate::question::Question;
 use crate::request::Body;
-
-/// What a rule is about.
-#[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub enum Resource {
-    /// `acl`
-    Acl,
-    /// `agent`
-    Agent,
-    /// `event`
-    Event,
-    /// `key`
-    Key,
-    /// `keyring`
-    Keyring,
-    /// `node`
-    Node,
-    /// `operator`
-    Operator,
-    /// `query`
-    Query,
-    /// `service`
-    Service,
-    /// `session`
-    Session,
-    /// `mesh`, and intentions
-    Mesh,
-    /// `peering`
-    Peering,
-}
-
-/// What a right allows.
-#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
-pub enum Access {
-    /// `read`
-    Read,
-    /// `list`, only for keys: the names under a prefix.
-    List,
-    /// `write`
-    Write,
-}
 
 /// The right that a request needs.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]

@@ -1,0 +1,80 @@
+//! Decides what a token may do.
+
+use std::convert::identity;
+
+use crate::resource::{Access, Level, Resource};
+use crate::rules::Rules;
+
+/// The decision where no rule applies.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub enum DefaultPolicy {
+    /// Everything is allowed except [`Resource::Acl`], with which anybody could lift their own rules.
+    Allow,
+    /// Nothing is allowed.
+    Deny,
+}
+
+/// All the rules of a token. They are merged once, so a decision searches one table however many policies there are,
+/// and allocates nothing.
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub struct Authorizer {
+    rules: Rules,
+    default: DefaultPolicy,
+}
+
+impl Authorizer {
+    /// Merges the rules of a token's policies and identities.
+    pub fn new<'a>(all: impl IntoIterator<Item = &'a Rules>, default: DefaultPolicy) -> Self {
+        let mut rules = Rules::default();
+        all.into_iter().for_each(|more| rules.merge(more));
+        // After merging, because an explicit rule in any policy beats an inherited one.
+        rules.inherit(Resource::Mesh, Resource::Operator, identity);
+        rules.inherit(Resource::Peering, Resource::Operator, identity);
+        rules.inherit(Resource::Intention, Resource::Service, |level| match level {
+            Level::Grant(_) => Level::Grant(Access::Read),
+            Level::Deny => Level::Deny,
+        });
+        Self { rules, default }
+    }
+
+    /// Whether the token has this access to a name. The name makes no difference for a resource without names.
+    ///
+    /// An intention for `*` affects every service. It can be read by whoever may read any intention, and written only by
+    /// whoever may write all of them.
+    pub fn allows(&self, resource: Resource, access: Access, name: impl AsRef<[u8]>) -> bool {
+        match (resource, name.as_ref(), access) {
+            (Resource::Intention, b"*", Access::Read) => self.allows_any(resource, access),
+            (Resource::Intention, b"*", _) => self.allows_all_under(resource, access, ""),
+            (_, name, _) => self.decide(resource, access, self.rules.table(resource).level_of(name)),
+        }
+    }
+
+    /// Whether it has this access to every possible name with a prefix, as a recursive delete needs.
+    pub fn allows_all_under(&self, resource: Resource, access: Access, prefix: impl AsRef<[u8]>) -> bool {
+        self.decisions_under(resource, access, prefix.as_ref()).all(identity)
+    }
+
+    /// Whether it has this access to at least one possible name.
+    pub fn allows_any(&self, resource: Resource, access: Access) -> bool {
+        self.decisions_under(resource, access, b"").any(identity)
+    }
+
+    /// The decision for names with a prefix, and then that of each more specific rule.
+    fn decisions_under<'a>(
+        &'a self,
+        resource: Resource,
+        access: Access,
+        prefix: &'a [u8],
+    ) -> impl Iterator<Item = bool> {
+        let table = self.rules.table(resource);
+        let general = self.decide(resource, access, table.level_by_prefix(prefix));
+        std::iter::once(general).chain(table.under(prefix).map(move |(_, _, level)| level.allows(access)))
+    }
+
+    fn decide(&self, resource: Resource, access: Access, rule: Option<Level>) -> bool {
+        match rule {
+            Some(level) => level.allows(access),
+            None => self.default == DefaultPolicy::Allow && resource != Resource::Acl,
+        }
+    }
+}

@@ -1,0 +1,35 @@
+//! Consul's ACL rules, and the decisions that follow from them. Pure: a text goes in, yes or no comes out.
+//!
+//! A policy or an identity gives [`Rules`]. An [`Authorizer`] joins all the rules of a token and decides:
+//!
+//! 1. A rule for the exact name counts first, then the rule with the longest prefix, then the default policy.
+//! 2. Among rules for the same name or the same prefix, `deny` beats `write`, which beats `list`, which beats `read`.
+//!    So the order of policies never matters.
+//! 3. Names are compared byte by byte: `web` is not `Web`.
+//!
+//! ```
+//! use quorate_acl::{Access, Authorizer, DefaultPolicy, Resource};
+//!
+//! let text = r#"
+//!     key_prefix "app/" { policy = "write" }
+//!     key "app/secret" { policy = "deny" }
+//! "#;
+//! let token = Authorizer::new([&quorate_acl::parse(text)?.rules], DefaultPolicy::Deny);
+//! assert!(token.allows(Resource::Key, Access::Read, "app/name"));
+//! assert!(!token.allows(Resource::Key, Access::Read, "app/secret"));
+//! assert!(!token.allows_all_under(Resource::Key, Access::Write, "app/"));
+//! # Ok::<(), quorate_acl::Error>(())
+//! ```
+//!
+//! `tests/consul.jsonl` holds the decisions of Consul 1.13.9, and `tests/rules.rs` the cases where ours differ.
+
+mod authorizer;
+mod parse;
+mod resource;
+mod rules;
+mod table;
+
+pub use authorizer::{Authorizer, DefaultPolicy};
+pub use parse::{Error, Ignored, Parsed, Problem, TEXT_BYTES_MAX, parse};
+pub use resource::{Access, Resource};
+pub use rules::Rules;

@@ -1,0 +1,104 @@
+//! What rules are about, and what they grant.
+
+/// What a rule is about.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub enum Resource {
+    /// Tokens, policies, roles and auth methods; also snapshots, which contain them.
+    Acl,
+    /// An agent's own operations, by its node's name.
+    Agent,
+    /// User events, by name.
+    Event,
+    /// Intentions, by the destination service's name. Their rules are written inside those of services.
+    Intention,
+    /// Keys.
+    Key,
+    /// The keys that encrypt gossip.
+    Keyring,
+    /// The service mesh.
+    Mesh,
+    /// Nodes and their own checks, by name.
+    Node,
+    /// Raft and autopilot.
+    Operator,
+    /// Peerings with other clusters.
+    Peering,
+    /// Prepared queries, by name.
+    Query,
+    /// Services and their checks, by name.
+    Service,
+    /// Sessions, by their node's name.
+    Session,
+}
+
+impl Resource {
+    /// All resources.
+    pub const ALL: [Self; 13] = [
+        Self::Acl,
+        Self::Agent,
+        Self::Event,
+        Self::Intention,
+        Self::Key,
+        Self::Keyring,
+        Self::Mesh,
+        Self::Node,
+        Self::Operator,
+        Self::Peering,
+        Self::Query,
+        Self::Service,
+        Self::Session,
+    ];
+
+    /// Its word in rules and messages.
+    pub fn word(self) -> &'static str {
+        match self {
+            Self::Acl => "acl",
+            Self::Agent => "agent",
+            Self::Event => "event",
+            Self::Intention => "intention",
+            Self::Key => "key",
+            Self::Keyring => "keyring",
+            Self::Mesh => "mesh",
+            Self::Node => "node",
+            Self::Operator => "operator",
+            Self::Peering => "peering",
+            Self::Query => "query",
+            Self::Service => "service",
+            Self::Session => "session",
+        }
+    }
+
+    /// The resource with this word.
+    pub fn from_word(word: &str) -> Option<Self> {
+        Self::ALL.into_iter().find(|resource| resource.word() == word)
+    }
+
+    /// Whether its rules are for names. The others have one rule for everything: `operator = "read"`.
+    pub(crate) fn has_names(self) -> bool {
+        !matches!(self, Self::Acl | Self::Keyring | Self::Mesh | Self::Operator | Self::Peering)
+    }
+}
+
+/// What a caller wants to do. Each includes those before it.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
+pub enum Access {
+    /// `read`
+    Read,
+    /// `list`, only for keys: read all that is under a prefix.
+    List,
+    /// `write`
+    Write,
+}
+
+/// What a rule says. Of two rules for the same thing, the greater one counts.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
+pub(crate) enum Level {
+    Grant(Access),
+    Deny,
+}
+
+impl Level {
+    pub(crate) fn allows(self, wanted: Access) -> bool {
+        matches!(self, Self::Grant(granted) if granted >= wanted)
+    }
+}

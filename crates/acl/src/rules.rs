@@ -1,0 +1,52 @@
+//! The rules of a policy or an identity.
+
+use crate::resource::{Access, Level, Resource};
+use crate::table::{Scope, Table};
+
+/// The rules of a policy or an identity. The default has none.
+#[derive(Clone, Debug, Default, PartialEq, Eq)]
+pub struct Rules([Table; Resource::ALL.len()]);
+
+impl Rules {
+    /// What a service identity may do: register the service and its sidecar, and discover all others.
+    pub fn service_identity(name: &str) -> Self {
+        Self::default()
+            .granting(Access::Write, Resource::Service, Scope::Exact, name)
+            .granting(Access::Write, Resource::Service, Scope::Exact, &format!("{name}-sidecar-proxy"))
+            .granting(Access::Read, Resource::Service, Scope::Prefix, "")
+            .granting(Access::Read, Resource::Node, Scope::Prefix, "")
+    }
+
+    /// What a node identity may do: register the node, and read services, which anti-entropy needs.
+    pub fn node_identity(name: &str) -> Self {
+        let rules = Self::default().granting(Access::Write, Resource::Node, Scope::Exact, name);
+        rules.granting(Access::Read, Resource::Service, Scope::Prefix, "")
+    }
+
+    fn granting(mut self, access: Access, resource: Resource, scope: Scope, name: &str) -> Self {
+        self.table_mut(resource).add(scope, name.as_bytes(), Level::Grant(access));
+        self
+    }
+
+    pub(crate) fn table(&self, resource: Resource) -> &Table {
+        &self.0[resource as usize]
+    }
+
+    pub(crate) fn table_mut(&mut self, resource: Resource) -> &mut Table {
+        &mut self.0[resource as usize]
+    }
+
+    /// Adds all rules of `other`.
+    pub(crate) fn merge(&mut self, other: &Self) {
+        for (own, other) in self.0.iter_mut().zip(&other.0) {
+            other.iter().for_each(|(scope, name, level)| own.add(scope, name, level));
+        }
+    }
+
+    /// Lets each rule for `source` stand in for a missing one for `resource`.
+    pub(crate) fn inherit(&mut self, resource: Resource, source: Resource, convert: fn(Level) -> Level) {
+        let mut table = std::mem::take(self.table_mut(resource));
+        self.table(source).iter().for_each(|(scope, name, level)| table.add_if_missing(scope, name, convert(level)));
+        *self.table_mut(resource) = table;
+    }
+}

@@ -1,0 +1,77 @@
+//! The rules for one resource, and how a name finds its rule.
+
+use std::collections::BTreeMap;
+use std::ops::Bound::{Included, Unbounded};
+
+use crate::resource::Level;
+
+/// Which names a rule is for.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub(crate) enum Scope {
+    /// Only the given one.
+    Exact,
+    /// All that begin with it.
+    Prefix,
+}
+
+/// Names are bytes, because keys need not be UTF-8.
+type Levels = BTreeMap<Box<[u8]>, Level>;
+
+/// The rules for one resource. A resource without names has at most one, for the empty prefix.
+#[derive(Clone, Debug, Default, PartialEq, Eq)]
+pub(crate) struct Table {
+    exact: Levels,
+    prefixes: Levels,
+}
+
+impl Table {
+    /// Adds a rule. If there is one for the same names, the one with precedence stays.
+    pub(crate) fn add(&mut self, scope: Scope, name: &[u8], level: Level) {
+        self.levels(scope).entry(name.into()).and_modify(|known| *known = level.max(*known)).or_insert(level);
+    }
+
+    /// Adds a rule, unless there is one for the same names.
+    pub(crate) fn add_if_missing(&mut self, scope: Scope, name: &[u8], level: Level) {
+        self.levels(scope).entry(name.into()).or_insert(level);
+    }
+
+    fn levels(&mut self, scope: Scope) -> &mut Levels {
+        match scope {
+            Scope::Exact => &mut self.exact,
+            Scope::Prefix => &mut self.prefixes,
+        }
+    }
+
+    /// The level of the most specific rule for a name.
+    pub(crate) fn level_of(&self, name: &[u8]) -> Option<Level> {
+        self.exact.get(name).copied().or_else(|| self.level_by_prefix(name))
+    }
+
+    /// The level of the rule with the longest prefix of a name.
+    pub(crate) fn level_by_prefix(&self, mut name: &[u8]) -> Option<Level> {
+        loop {
+            let (before, level) = self.prefixes.range::<[u8], _>((Unbounded, Included(name))).next_back()?;
+            if name.starts_with(before) {
+                return Some(*level);
+            }
+            // A prefix longer than what these two share would sort between them, so there is none.
+            let shared = before.iter().zip(name).take_while(|(one, other)| one == other).count();
+            name = &name[..shared];
+        }
+    }
+
+    /// All rules.
+    pub(crate) fn iter(&self) -> impl Iterator<Item = (Scope, &[u8], Level)> {
+        self.under(b"")
+    }
+
+    /// The rules whose own name or prefix begins with `prefix`.
+    pub(crate) fn under<'a>(&'a self, prefix: &'a [u8]) -> impl Iterator<Item = (Scope, &'a [u8], Level)> {
+        [(Scope::Exact, &self.exact), (Scope::Prefix, &self.prefixes)].into_iter().flat_map(move |(scope, levels)| {
+            levels
+                .range::<[u8], _>((Included(prefix), Unbounded))
+                .take_while(move |(name, _)| name.starts_with(prefix))
+                .map(move |(name, level)| (scope, &**name, *level))
+        })
+    }
+}

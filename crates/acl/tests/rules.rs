@@ -1,0 +1,100 @@
+//! Mistakes in rules, where we differ from Consul on purpose, and decisions against a plain model.
+
+use proptest::prelude::*;
+use quorate_acl::{Access, Authorizer, DefaultPolicy, Problem, Resource, TEXT_BYTES_MAX, parse};
+
+fn token(policies: impl IntoIterator<Item = impl AsRef<str>>) -> Authorizer {
+    let rules: Vec<_> = policies.into_iter().map(|text| parse(text.as_ref()).unwrap().rules).collect();
+    Authorizer::new(&rules, DefaultPolicy::Deny)
+}
+
+#[test]
+fn mistakes_have_a_line_and_a_column() {
+    for (text, message) in [
+        ("node \"a\" {\n  policy = \"list\"\n}", r#"2:12: "list" is not a valid policy here"#),
+        ("{\n\"acl\": \"all\"}", r#"2:8: "all" is not a valid policy here"#),
+        (r#"key "a" { polcy = "read" }"#, r#"1:5: the rule for "a" has no policy"#),
+        (r#"key = "read""#, "1:7: expected a rule with a name"),
+        (r#"acl { policy = "read" }"#, "1:5: expected a string, found an object"),
+        (r#"key "a" {"#, r#"1:10: expected a key or "}""#),
+    ] {
+        let error = parse(text).unwrap_err().to_string();
+        assert!(error.starts_with(message), "{text}: {error}");
+    }
+}
+
+#[test]
+fn unknown_keys_are_reported() {
+    let parsed =
+        parse("keys_prefix \"\" { policy = \"deny\" }\nnode \"a\" { policy = \"read\" intentions = \"read\" }");
+    let ignored: Vec<_> = parsed.unwrap().ignored.iter().map(ToString::to_string).collect();
+    let expected = [r#"1:1: "keys_prefix""#, r#"2:28: "intentions""#];
+    assert_eq!(ignored, expected.map(|key| format!("{key} is unknown here and has no effect")));
+}
+
+#[test]
+fn the_length_is_limited() {
+    assert!(parse(&" ".repeat(TEXT_BYTES_MAX)).is_ok());
+    assert_eq!(parse(&" ".repeat(TEXT_BYTES_MAX + 1)).unwrap_err().problem, Problem::TooLong(TEXT_BYTES_MAX + 1));
+}
+
+/// Consul's open edition grants the access without the condition.
+#[test]
+fn sentinel_is_refused() {
+    let error = parse(r#"key "a" { policy = "write" sentinel { code = "main = false" } }"#).unwrap_err();
+    assert_eq!(error.to_string(), "1:28: sentinel is not supported");
+}
+
+/// Consul accepts these levels, but drops them for resources without names, and lets any other rule beat them.
+#[test]
+fn levels_in_capitals_count_like_the_others() {
+    let token = token([r#"key "a" { policy = "DENY" } operator = "Read""#, r#"key "a" { policy = "read" }"#]);
+    assert!(!token.allows(Resource::Key, Access::Read, "a"));
+    assert!(token.allows(Resource::Operator, Access::Read, ""));
+}
+
+/// Consul accepts this only in JSON.
+#[test]
+fn rules_may_be_in_a_list() {
+    assert!(token([r#"key = [{ a = { policy = "read" } }]"#]).allows(Resource::Key, Access::Read, "a"));
+}
+
+/// Consul makes up a name for it, so that it can stand in the way of a recursive delete.
+#[test]
+fn a_rule_without_a_name_is_only_reported() {
+    let parsed = parse(r#"key { policy = "read" }"#).unwrap();
+    assert_eq!((parsed.rules, parsed.ignored.len()), (quorate_acl::Rules::default(), 1));
+}
+
+/// By precedence.
+const LEVELS: [&str; 4] = ["read", "list", "write", "deny"];
+
+/// Whether it is exact, its name, and its place in [`LEVELS`].
+type Rule = (bool, String, usize);
+
+fn text((is_exact, name, level): &Rule) -> String {
+    format!("key{} {name:?} {{ policy = {:?} }}", if *is_exact { "" } else { "_prefix" }, LEVELS[*level])
+}
+
+fn model_may_write(rules: &[Rule], key: &str) -> bool {
+    let matching =
+        rules.iter().filter(|(is_exact, name, _)| if *is_exact { key == name } else { key.starts_with(name) });
+    matching.max().is_some_and(|(_, _, level)| LEVELS[*level] == "write")
+}
+
+proptest! {
+    #[test]
+    fn decisions_follow_the_most_specific_rule(
+        rules in prop::collection::vec((any::<bool>(), "[ab]{0,4}", 0..LEVELS.len()), 0..16),
+        key in "[ab]{0,5}",
+    ) {
+        let ours = token(rules.iter().map(text));
+        prop_assert_eq!(&ours, &token(rules.iter().rev().map(text)));
+        prop_assert_eq!(ours.allows(Resource::Key, Access::Write, &key), model_may_write(&rules, &key));
+        // No rule has a z, so these stand for all possible keys.
+        let names = rules.iter().map(|(_, name, _)| name).chain([&key]);
+        let mut under = names.flat_map(|name| [name.clone(), format!("{name}z")]).filter(|name| name.starts_with(&key));
+        let may_write_all = under.all(|name| model_may_write(&rules, &name));
+        prop_assert_eq!(ours.allows_all_under(Resource::Key, Access::Write, &key), may_write_all);
+    }
+}
