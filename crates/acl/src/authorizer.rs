@@ -8,7 +8,7 @@ use crate::rules::Rules;
 /// The decision where no rule applies.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum DefaultPolicy {
-    /// Everything is allowed except [`Resource::Acl`], with which anybody could lift their own rules.
+    /// Everything is allowed except [`Resource::Acl`], with which anybody could change their own rules.
     Allow,
     /// Nothing is allowed.
     Deny,

@@ -2,7 +2,7 @@
 //!
 //! A policy or an identity gives [`Rules`]. An [`Authorizer`] joins all the rules of a token and decides:
 //!
-//! 1. A rule for the exact name counts first, then the rule with the longest prefix, then the default policy.
+//! 1. An exact rule wins, then the rule with the longest prefix, then the default policy.
 //! 2. Among rules for the same name or the same prefix, `deny` beats `write`, which beats `list`, which beats `read`.
 //!    So the order of policies never matters.
 //! 3. Names are compared byte by byte: `web` is not `Web`.
@@ -30,6 +30,6 @@ mod rules;
 mod table;
 
 pub use authorizer::{Authorizer, DefaultPolicy};
-pub use parse::{Error, Ignored, Parsed, Problem, TEXT_BYTES_MAX, parse};
+pub use parse::{Error, Parsed, Problem, TEXT_BYTES_MAX, parse};
 pub use resource::{Access, Resource};
 pub use rules::Rules;

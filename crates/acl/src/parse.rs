@@ -6,8 +6,9 @@
 //! service "web" { policy = "write"  intentions = "read" }
 //! ```
 //!
-//! Keys and levels may have any case. A repeated attribute replaces the earlier one, but every block counts, also under a
-//! repeated key in JSON: losing one could lose a `deny`.
+//! Keywords may have any case, but levels are in lower case. A repeated attribute replaces the earlier one, but every
+//! block counts, also under a repeated key in JSON: losing one could lose a `deny`. For the same reason a policy that
+//! can't be read must never just be skipped.
 
 use quorate_hcl::Kind;
 use quorate_hcl::syntax::{Item, Key, Node, Place, Shape};
@@ -18,24 +19,18 @@ use crate::table::{Scope, Table};
 
 /// The longest text of a policy: some 20,000 rules.
 pub const TEXT_BYTES_MAX: usize = 1 << 20;
+/// How many warnings are kept for one policy. Nobody reads more.
+const WARNINGS_MAX: usize = 16;
+/// How much of a name or a word is repeated in a message.
+const EXCERPT_CHARS_MAX: usize = 64;
 
 /// A policy that was read.
 #[derive(Clone, Debug, Default)]
 pub struct Parsed {
     /// Its rules.
     pub rules: Rules,
-    /// Its unknown keys. Consul accepts them, so existing policies may have them; but most are typos worth a warning.
-    pub ignored: Vec<Ignored>,
-}
-
-/// A key that has no effect.
-#[derive(Clone, Debug, PartialEq, Eq, thiserror::Error)]
-#[error("{}:{}: {key:?} is unknown here and has no effect", place.line, place.column)]
-pub struct Ignored {
-    /// Where it is.
-    pub place: Place,
-    /// The key.
-    pub key: String,
+    /// The first mistakes of those that Consul accepts, and that existing policies may therefore have.
+    pub warnings: Vec<Error>,
 }
 
 /// Where a policy is wrong, and why.
@@ -66,6 +61,12 @@ pub enum Problem {
     /// A rule has a Sentinel condition. Ignoring it would grant more than its author meant to.
     #[error("sentinel is not supported")]
     Sentinel,
+    /// A warning: an unknown keyword.
+    #[error("{0:?} is unknown here and has no effect")]
+    Unknown(String),
+    /// A warning: `node { policy = "read" }`. As in Consul, that is a rule for the name `policy`.
+    #[error("this rule has no name; one for all names looks like key_prefix \"\" {{ policy = \"read\" }}")]
+    NoName,
 }
 
 /// Reads the text of a policy, up to its first mistake. An empty text has no rules.
@@ -79,14 +80,14 @@ pub fn parse(text: &str) -> Result<Parsed, Error> {
     })?;
     let mut parsed = Parsed::default();
     for entry in items.iter().map(Entry::of) {
-        match subject(&entry.key.name) {
+        match subject(&entry.keyword()) {
             Some((resource, scope)) if resource.has_names() => {
                 for rule in entry.children()? {
-                    parsed.read_block(resource, scope, rule)?;
+                    parsed.read_rule(resource, scope, rule)?;
                 }
             }
             Some((resource, Scope::Exact)) => parsed.read_attribute(resource, entry)?,
-            _ => parsed.ignore(entry.key)?,
+            _ => parsed.ignore(entry)?,
         }
     }
     Ok(parsed)
@@ -94,8 +95,7 @@ pub fn parse(text: &str) -> Result<Parsed, Error> {
 
 /// What a key at the top of a policy is about.
 fn subject(key: &str) -> Option<(Resource, Scope)> {
-    let key = key.to_lowercase();
-    let (word, scope) = key.strip_suffix("_prefix").map_or((&*key, Scope::Exact), |word| (word, Scope::Prefix));
+    let (word, scope) = key.strip_suffix("_prefix").map_or((key, Scope::Exact), |word| (word, Scope::Prefix));
     Some((Resource::from_word(word).filter(|resource| *resource != Resource::Intention)?, scope))
 }
 
@@ -111,39 +111,64 @@ impl Parsed {
     }
 
     /// Reads `"web" { policy = "read" }`.
-    fn read_block(&mut self, resource: Resource, scope: Scope, rule: Entry<'_>) -> Result<(), Error> {
-        match &rule.node.shape {
-            Shape::List(blocks) if !blocks.is_empty() => {
-                return blocks.iter().try_for_each(|node| self.read_block(resource, scope, Entry { node, ..rule }));
-            }
-            // The name was forgotten: `node { policy = "read" }`. Consul accepts that.
-            Shape::Literal(_) if rule.key.name.eq_ignore_ascii_case("policy") => return self.ignore(rule.key),
-            _ => {}
-        }
+    fn read_rule(&mut self, resource: Resource, scope: Scope, rule: Entry<'_>) -> Result<(), Error> {
+        let blocks = match &rule.node.shape {
+            Shape::List(blocks) if !blocks.is_empty() => blocks,
+            _ => std::slice::from_ref(rule.node),
+        };
+        // Merged first, so that a long name is not copied for each block.
         let (mut level, mut intentions) = (None, None);
-        for field in rule.children()? {
-            match &*field.key.name.to_lowercase() {
-                "policy" => level = field.level(resource)?,
-                "intentions" if resource == Resource::Service => intentions = field.level(Resource::Intention)?,
-                _ => self.ignore(field.key)?,
-            }
+        for node in blocks {
+            let (its_level, its_intentions) = self.read_block(resource, Entry { node, ..rule })?;
+            level = level.max(Some(its_level));
+            intentions = intentions.max(its_intentions);
         }
-        let Key { place, name } = rule.key;
-        let level = level.ok_or_else(|| Error { place: *place, problem: Problem::NoLevel(name.clone()) })?;
-        self.rules.table_mut(resource).add(scope, name.as_bytes(), level);
-        if let Some(level) = intentions {
-            self.rules.table_mut(Resource::Intention).add(scope, name.as_bytes(), level);
+        for (resource, level) in [(resource, level), (Resource::Intention, intentions)] {
+            if let Some(level) = level {
+                self.rules.table_mut(resource).add(scope, rule.key.name.as_bytes(), level);
+            }
         }
         Ok(())
     }
 
-    fn ignore(&mut self, key: &Key) -> Result<(), Error> {
-        if key.name.eq_ignore_ascii_case("sentinel") {
-            return Err(Error { place: key.place, problem: Problem::Sentinel });
+    /// Reads `{ policy = "read" }`. Returns the level, and that for intentions if there is one.
+    fn read_block(&mut self, resource: Resource, block: Entry<'_>) -> Result<(Level, Option<Level>), Error> {
+        let Key { place, name } = block.key;
+        let fields = if matches!(block.node.shape, Shape::Literal(_)) && block.keyword() == "policy" {
+            self.warn(*place, Problem::NoName);
+            vec![block]
+        } else {
+            block.children()?
+        };
+        let (mut level, mut intentions) = (None, None);
+        for field in fields {
+            match &*field.keyword() {
+                "policy" => level = field.level(resource)?,
+                "intentions" if resource == Resource::Service => intentions = field.level(Resource::Intention)?,
+                _ => self.ignore(field)?,
+            }
         }
-        self.ignored.push(Ignored { place: key.place, key: key.name.clone() });
+        let level = level.ok_or_else(|| Error { place: *place, problem: Problem::NoLevel(excerpt(name)) })?;
+        Ok((level, intentions))
+    }
+
+    fn ignore(&mut self, entry: Entry<'_>) -> Result<(), Error> {
+        if entry.keyword() == "sentinel" {
+            return Err(Error { place: entry.key.place, problem: Problem::Sentinel });
+        }
+        self.warn(entry.key.place, Problem::Unknown(excerpt(&entry.key.name)));
         Ok(())
     }
+
+    fn warn(&mut self, place: Place, problem: Problem) {
+        if self.warnings.len() < WARNINGS_MAX {
+            self.warnings.push(Error { place, problem });
+        }
+    }
+}
+
+fn excerpt(text: &str) -> String {
+    text.chars().take(EXCERPT_CHARS_MAX).collect()
 }
 
 /// A key or a label, and all that follows it.
@@ -159,6 +184,11 @@ impl<'a> Entry<'a> {
         Self { key: &item.key, labels: &item.labels, node: &item.node }
     }
 
+    /// Its key in lower case. Go counts the long s as an s.
+    fn keyword(self) -> String {
+        self.key.name.to_lowercase().replace('ſ', "s")
+    }
+
     /// What is inside it. `a "b" { }`, `a { b { } }` and `a = [{ b { } }]` all have one child, `b`.
     fn children(self) -> Result<Vec<Self>, Error> {
         match (self.labels, &self.node.shape) {
@@ -168,9 +198,7 @@ impl<'a> Entry<'a> {
                 let lists: Result<Vec<_>, _> = nodes.iter().map(|node| Self { node, ..self }.children()).collect();
                 Ok(lists?.concat())
             }
-            ([], Shape::Literal(_)) => {
-                Err(self.expected("a rule with a name, like key \"name\" { policy = \"read\" }"))
-            }
+            ([], Shape::Literal(_)) => Err(self.expected("a block, as in key \"name\" { policy = \"read\" }")),
         }
     }
 
@@ -181,13 +209,13 @@ impl<'a> Entry<'a> {
             Shape::Literal(Kind::Null) => "",
             _ => return Err(self.expected("a string")),
         };
-        match &*word.to_lowercase() {
+        match word {
             "" => Ok(None),
             "read" => Ok(Some(Level::Grant(Access::Read))),
             "list" if resource == Resource::Key => Ok(Some(Level::Grant(Access::List))),
             "write" => Ok(Some(Level::Grant(Access::Write))),
             "deny" => Ok(Some(Level::Deny)),
-            _ => Err(Error { place: self.node.place, problem: Problem::Level(word.to_owned()) }),
+            _ => Err(Error { place: self.node.place, problem: Problem::Level(excerpt(word)) }),
         }
     }
 

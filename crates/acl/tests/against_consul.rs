@@ -1,4 +1,5 @@
-//! Our decisions are those that `acceptance/acl-rules/run` recorded from Consul 1.13.9. It describes the file.
+//! Our decisions are those that `acceptance/acl-rules/run` recorded from Consul 1.13.9.
+//! That script documents the file's format.
 
 use quorate_acl::{Access, Authorizer, DefaultPolicy, Resource, Rules, parse};
 use serde::Deserialize;

@@ -14,7 +14,7 @@ fn mistakes_have_a_line_and_a_column() {
         ("node \"a\" {\n  policy = \"list\"\n}", r#"2:12: "list" is not a valid policy here"#),
         ("{\n\"acl\": \"all\"}", r#"2:8: "all" is not a valid policy here"#),
         (r#"key "a" { polcy = "read" }"#, r#"1:5: the rule for "a" has no policy"#),
-        (r#"key = "read""#, "1:7: expected a rule with a name"),
+        (r#"key = "read""#, "1:7: expected a block"),
         (r#"acl { policy = "read" }"#, "1:5: expected a string, found an object"),
         (r#"key "a" {"#, r#"1:10: expected a key or "}""#),
     ] {
@@ -27,9 +27,15 @@ fn mistakes_have_a_line_and_a_column() {
 fn unknown_keys_are_reported() {
     let parsed =
         parse("keys_prefix \"\" { policy = \"deny\" }\nnode \"a\" { policy = \"read\" intentions = \"read\" }");
-    let ignored: Vec<_> = parsed.unwrap().ignored.iter().map(ToString::to_string).collect();
+    let ignored: Vec<_> = parsed.unwrap().warnings.iter().map(ToString::to_string).collect();
     let expected = [r#"1:1: "keys_prefix""#, r#"2:28: "intentions""#];
     assert_eq!(ignored, expected.map(|key| format!("{key} is unknown here and has no effect")));
+}
+
+#[test]
+fn rules_without_a_name_are_reported_up_to_a_limit() {
+    let warnings = parse(&r#"key { policy = "read" }"#.repeat(100)).unwrap().warnings;
+    assert_eq!((&warnings[0].problem, warnings.len()), (&Problem::NoName, 16));
 }
 
 #[test]
@@ -45,25 +51,25 @@ fn sentinel_is_refused() {
     assert_eq!(error.to_string(), "1:28: sentinel is not supported");
 }
 
-/// Consul accepts these levels, but drops them for resources without names, and lets any other rule beat them.
+/// Consul accepts these levels but honours them only at times. Honouring them always would grant more than it does.
 #[test]
-fn levels_in_capitals_count_like_the_others() {
-    let token = token([r#"key "a" { policy = "DENY" } operator = "Read""#, r#"key "a" { policy = "read" }"#]);
-    assert!(!token.allows(Resource::Key, Access::Read, "a"));
-    assert!(token.allows(Resource::Operator, Access::Read, ""));
+fn levels_in_capitals_are_refused() {
+    for text in [r#"acl = "WRITE""#, r#"key "a" { policy = "Read" }"#] {
+        assert!(matches!(parse(text).unwrap_err().problem, Problem::Level(_)), "{text}");
+    }
+}
+
+/// Consul uses whatever it has read when it meets a mistake or a nested list.
+#[test]
+fn json_is_read_to_its_end() {
+    assert!(parse(r#"{"operator": "read""#).is_err() && parse(r#"{"operator": "read"}}"#).is_err());
+    assert!(token([r#"{"x": [[1]], "operator": "read"}"#]).allows(Resource::Operator, Access::Read, ""));
 }
 
 /// Consul accepts this only in JSON.
 #[test]
 fn rules_may_be_in_a_list() {
     assert!(token([r#"key = [{ a = { policy = "read" } }]"#]).allows(Resource::Key, Access::Read, "a"));
-}
-
-/// Consul makes up a name for it, so that it can stand in the way of a recursive delete.
-#[test]
-fn a_rule_without_a_name_is_only_reported() {
-    let parsed = parse(r#"key { policy = "read" }"#).unwrap();
-    assert_eq!((parsed.rules, parsed.ignored.len()), (quorate_acl::Rules::default(), 1));
 }
 
 /// By precedence.
