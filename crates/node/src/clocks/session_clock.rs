@@ -76,7 +76,10 @@ impl SessionClock {
                     None => timers.forget(id),
                 }
             }
-            self.changed.notify_one();
+            // Only at the end: the duty would wait for the lock on the runtime's thread, and the lock is not fair.
+            if sessions.peek().is_none() {
+                self.changed.notify_one();
+            }
         }
     }
 
