@@ -415,6 +415,18 @@ TLS = [
     case("tls cert create -client -ca=example-agent-ca.pem", errors=SAID),
 ]
 
+DEBUG = [
+    case("debug -capture=host -capture=agent -output=packed"),
+    case("debug -capture members -archive=false -duration=1m -interval=10s -output=below/loose"),
+    case("debug -capture=members -output=below/loose"),
+    case("debug -capture=nothing"),
+    case("debug -duration=9s -interval=5s", errors=SAID),
+    case("debug -interval=4s", errors=SAID),
+    case("debug -duration=10s", errors=SAID),
+    case("debug -http-addr=127.0.0.1:1", errors=SAID),
+    case("debug extra", errors=SAID),
+]
+
 # Exit with 0 and print something, each in its own words.
 HELP = ["-h", "--help", "agent -h", "kv -h", "kv get -h", "kv put --help", "kv delete -help", "kv export -h"]
 HELP += ["kv import -h", "snapshot -h", "snapshot save -h", "snapshot restore -h", "snapshot inspect -h"]
@@ -422,7 +434,7 @@ HELP += ["operator -h", "operator raft -h", "operator raft list-peers -h", "vers
 HELP += ["operator autopilot -h", "operator autopilot get-config -h", "operator autopilot set-config -h"]
 HELP += ["catalog -h", "catalog nodes -h", "services -h", "services register -h", "event -h", "lock -h", "watch -h"]
 HELP += ["maint -h", "monitor -h", "reload -h", "leave -h", "join -h", "force-leave -h", "validate -h", "members -h"]
-HELP += ["info -h", "keygen -h", "tls -h", "tls ca create -h", "tls cert create -h"]
+HELP += ["debug -h", "info -h", "keygen -h", "tls -h", "tls ca create -h", "tls cert create -h"]
 
 AREAS = {
     "writes": WRITES,
@@ -437,5 +449,6 @@ AREAS = {
     "locks": LOCKS,
     "agent": AGENT,
     "operator": OPERATOR,
+    "debug": DEBUG,
     "tls": TLS,
 }

@@ -4,6 +4,7 @@ import json
 import os
 import re
 import signal
+import tarfile
 import time
 
 # A lost lock is noticed immediately; Consul's server needs some seconds to leave.
@@ -163,7 +164,19 @@ def round_trip_times(side):
     return outcomes
 
 
+def debug_to_the_end(side):
+    """The shortest recording of everything, under its default name: the files, their index, and whole metrics."""
+    code, _, errors = ended(side, side.start("debug -duration=10s -interval=5s"))
+    (path,) = side.directory.glob("consul-debug-????-??-??T??-??-??*")
+    top = path.name.removesuffix(".tar.gz")
+    with tarfile.open(path) as archive:
+        files = {file.name.removeprefix(top): archive.extractfile(file).read() for file in archive if file.isfile()}
+    metrics, _ = json.JSONDecoder().raw_decode(files["/metrics.json"].decode())
+    return code, "Error" in errors, sorted(files), json.loads(files["/index.json"]), sorted(metrics)
+
+
 STORIES = [
+    debug_to_the_end,
     round_trip_times,
     lock_with_a_killed_session,
     lock_with_a_killed_session_and_exit_code,

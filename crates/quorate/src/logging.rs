@@ -191,7 +191,7 @@ fn lost_lines(count: u64, is_json: bool) -> String {
 }
 
 /// The time as lines begin with it.
-fn now() -> String {
+pub(crate) fn now() -> String {
     let mut time = String::new();
     // Writing to a String can't fail.
     let _ = SystemTime.format_time(&mut Writer::new(&mut time));

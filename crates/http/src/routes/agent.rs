@@ -65,6 +65,8 @@ fn debug_config(
         ("DataDir", json!(settings.data_directory)),
         ("DefaultQueryTime", json!(go_text(terms.wait_default))),
         ("DevMode", json!(settings.pretty_always)),
+        // Whether there are pprof routes. Consul's `debug` command does not start without this key.
+        ("EnableDebug", json!(false)),
         ("HTTPPort", json!(settings.http_port)),
         ("KVMaxValueSize", json!(terms.kv_value_bytes_max)),
         ("MaxQueryTime", json!(go_text(terms.wait_max))),

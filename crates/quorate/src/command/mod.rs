@@ -5,6 +5,7 @@ mod autopilot;
 mod catalog;
 mod completion;
 mod connect;
+mod debug;
 mod event;
 mod exec;
 mod import;
@@ -56,6 +57,7 @@ pub(crate) async fn run(command: Command) -> Result<(), Failure> {
         Command::Catalog(CatalogCommand::Nodes(flags)) => catalog::nodes(flags).await,
         Command::Catalog(CatalogCommand::Services(flags)) => catalog::services(flags).await,
         Command::Completion(flags) => completion::completion(&flags),
+        Command::Debug(flags) => debug::debug(flags).await,
         Command::Event(flags) => event::event(flags).await,
         Command::Exec(flags) => exec::exec(flags).await,
         Command::ForceLeave(flags) => agent_control::force_leave(flags).await,

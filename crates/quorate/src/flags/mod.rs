@@ -6,6 +6,7 @@
 
 mod agent;
 mod commands;
+mod debug;
 mod go_style;
 mod operator;
 mod tls;
@@ -19,6 +20,7 @@ use clap::{Args, CommandFactory, FromArgMatches, Parser, Subcommand};
 #[cfg(test)]
 pub(crate) use self::agent::flags_of;
 pub(crate) use self::commands::*;
+pub(crate) use self::debug::DebugFlags;
 pub(crate) use self::go_style::{Misuse, names};
 pub(crate) use self::operator::*;
 pub(crate) use self::tls::*;
@@ -55,6 +57,9 @@ pub(crate) enum Command {
     #[command(after_help = "Example: source <(quorate completion bash)")]
     #[command(override_usage = "quorate completion bash|zsh|fish")]
     Completion(CompletionFlags),
+    /// Records the agent's metrics, log, host, configuration and members in an archive.
+    #[command(after_help = debug::DEBUG_HELP)]
+    Debug(DebugFlags),
     /// Fires a custom event.
     #[command(after_help = "Example: quorate event -name=deploy 1609030")]
     #[command(override_usage = "quorate event [OPTIONS] [PAYLOAD]")]
