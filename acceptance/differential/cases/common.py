@@ -82,14 +82,7 @@ WRONG_VERBS = [
 
 
 # Routes of Consul 1.13 that Quorate does not serve yet. Those that stream, leave the cluster or reload are left out.
-LATER_READS = [
-    "agent/connect/ca/roots",
-    "catalog/connect/x",
-    "catalog/gateway-services/x",
-]
-LATER_READS += ["config/service-defaults", "connect/ca/roots", "connect/ca/configuration", "connect/intentions"]
-LATER_READS += ["connect/intentions/match", "discovery-chain/x", "health/connect/x", "health/ingress/x"]
-LATER_READS += ["internal/federation-states"]
+LATER_READS = ["internal/federation-states"]
 LATER_READS += [
     "internal/ui/nodes",
     "internal/ui/node/x",
@@ -99,8 +92,6 @@ LATER_READS += [
     "query/x",
 ]
 LATER_READS += ["operator/autopilot/health", "operator/autopilot/state"]
-LATER_READS += ["peerings", "peering/x"]
-LATER_WRITES = ["config"]
 
 
 @case
@@ -351,8 +342,6 @@ def acl_routes_of_the_removed_system(both):
 def routes_that_come_later(both):
     for route in LATER_READS:
         both.get(f"/v1/{route}", select=lambda body: "not compared")
-    for route in LATER_WRITES:
-        both.put(f"/v1/{route}", "")
 
 
 @case
@@ -429,11 +418,17 @@ def near_in_its_other_forms(both):
 @case
 def services_of_other_peers(both):
     both.put("/v1/catalog/register", {"Node": "host", "Address": "10.0.0.1", "Service": {"Service": "web"}})
-    for route in ["catalog/nodes", "catalog/services", "catalog/service/web", "catalog/node/host", "health/node/host"]:
-        both.get(f"/v1/{route}?peer=elsewhere")
-    for route in ["catalog/node-services/host", "health/checks/web", "health/state/any", "health/service/web"]:
-        both.get(f"/v1/{route}?peer=elsewhere")
+    both.get("/v1/catalog/service/web?peer=elsewhere", select=len)
+    both.get("/v1/health/service/web?peer=elsewhere")
     both.get("/v1/health/service/web?peer=elsewhere&index=1&wait=10ms")
+
+
+@case
+def lists_that_have_no_peers(both):
+    routes = ["catalog/nodes", "catalog/services", "catalog/node/host", "catalog/node-services/host"]
+    for route in [*routes, "health/node/host", "health/checks/web", "health/state/any"]:
+        both.get(f"/v1/{route}?peer=")
+        both.get(f"/v1/{route}?peer=elsewhere")
 
 
 @case

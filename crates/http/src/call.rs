@@ -121,6 +121,11 @@ impl Call {
 
     /// The same for questions about services and nodes, whose answers may be older if the agent is configured so.
     pub(crate) fn discovery_options(&self) -> Result<Options, Refused> {
+        if !self.parameters.first("sameness-group").is_empty() {
+            return Err(Refused::bad_request(
+                r#"Invalid query parameter: "sameness-group" - Sameness groups are a Consul Enterprise feature"#,
+            ));
+        }
         let options = self.options()?;
         let age_max = self.server.in_force().terms.discovery_max_stale;
         let is_chosen = options.consistency != Consistency::Default || options.cached || self.parameters.has("leader");

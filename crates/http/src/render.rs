@@ -9,6 +9,9 @@ use quorate_state::ValueShown;
 use crate::encode;
 use crate::views;
 
+/// Clients look for the first four words, which are Consul's.
+const NO_CONFIG_ENTRY: &str = "Config entry not found: Quorate does not serve the service mesh";
+
 /// What the body of an answer contains.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Hash)]
 pub(crate) enum Content {
@@ -36,6 +39,10 @@ impl Encoded {
         Self { status: StatusCode::OK, content: Content::Json, body: body.into() }
     }
 
+    fn text(status: StatusCode, text: &'static str) -> Self {
+        Self { status, content: Content::Text, body: text.into() }
+    }
+
     /// Nothing was found.
     pub(crate) fn not_found() -> Self {
         Self { status: StatusCode::NOT_FOUND, content: Content::None, body: Bytes::new() }
@@ -61,6 +68,8 @@ pub(crate) enum Form {
     Services,
     /// Instances, each in one record with its node.
     Instances,
+    /// An empty list in their place.
+    NoInstances,
     /// The services of a node, by id.
     NodeServices,
     /// The services of a node as a list.
@@ -72,6 +81,12 @@ pub(crate) enum Form {
     /// The same for a client whose `?passing` is not a boolean. Consul notices only after the query, so this answer has
     /// query headers.
     HealthInvalidPassing,
+    /// The services behind a gateway, of which there are none.
+    GatewayServices,
+    /// Any other list of the mesh, which is just as empty.
+    MeshList,
+    /// A config entry, which is never found.
+    ConfigEntry,
     /// Sessions.
     Sessions,
     /// Network coordinates.
@@ -95,8 +110,10 @@ impl Form {
     pub(crate) fn extra_headers(self) -> ExtraHeaders {
         let (shows_consistency, shows_on_error, shows_cache) = match self {
             Self::Key | Self::RawKey | Self::Keys | Self::Names | Self::RootNames => (false, false, false),
-            Self::Services | Self::Instances => (true, true, true),
+            Self::Services | Self::Instances | Self::NoInstances => (true, true, true),
             Self::Nodes | Self::NodeServices | Self::NodeServiceList | Self::Checks => (true, true, false),
+            Self::GatewayServices => (true, true, false),
+            Self::MeshList | Self::ConfigEntry => (false, false, false),
             Self::Health | Self::HealthInvalidPassing => (true, false, true),
             Self::Sessions | Self::Coordinates | Self::NodeCoordinate => (false, true, false),
         };
@@ -106,11 +123,9 @@ impl Form {
     /// The answer as this route shows it. It always has the kind that the route asked for.
     pub(crate) fn render(self, answer: &Answer, key: &[u8], datacenter: &str, pretty: bool) -> Encoded {
         match (self, answer) {
-            (Self::HealthInvalidPassing, _) => Encoded {
-                status: StatusCode::BAD_REQUEST,
-                content: Content::Text,
-                body: Bytes::from_static(b"Invalid value for ?passing"),
-            },
+            (Self::HealthInvalidPassing, _) => Encoded::text(StatusCode::BAD_REQUEST, "Invalid value for ?passing"),
+            (Self::NoInstances, _) => Encoded::json(encode::json(&[(); 0], pretty)),
+            (Self::ConfigEntry, _) => Encoded::text(StatusCode::NOT_FOUND, NO_CONFIG_ENTRY),
             (_, Answer::Key(None)) => Encoded::not_found(),
             (Self::RawKey, Answer::Key(Some(entry))) => {
                 Encoded { status: StatusCode::OK, content: Content::Raw, body: Bytes::copy_from_slice(&entry.value) }

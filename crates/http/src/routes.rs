@@ -23,6 +23,7 @@ mod filtering;
 mod health;
 mod keyring;
 mod kv;
+mod mesh;
 mod narrowing;
 mod not_yet;
 mod pool;

@@ -71,6 +71,19 @@ async fn an_answer_that_was_waited_for_is_sorted_only_for_who_asked() {
 }
 
 #[tokio::test]
+async fn the_empty_answers_of_the_mesh_wait_and_no_registration_wakes_them() {
+    let running = start(settings()).await;
+    let mut parked = Vec::new();
+    for route in ["health/connect/web", "catalog/connect/web", "config/mesh", "config/mesh/mesh", "exported-services"] {
+        parked.push((route, park(&running, &format!("/v1/{route}")).await));
+    }
+    put(&running, "/v1/catalog/register", r#"{"Node":"n2","Address":"10.0.0.2","Service":{"Service":"web"}}"#).await;
+    for (route, mut client) in parked {
+        assert!(client.is_quiet(QUIET).await, "{route}");
+    }
+}
+
+#[tokio::test]
 async fn a_change_that_a_filter_hides_wakes_nobody() {
     let running = start(settings()).await;
     let register = |status: &str, output: &str| {

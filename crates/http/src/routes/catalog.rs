@@ -5,7 +5,8 @@ use quorate_api as api;
 use quorate_node::{Body, Proposal, Question, Reply};
 use quorate_state::Operation;
 
-use super::{Action, HandlerFuture, narrowing, registration};
+use super::narrowing::{self, Instances};
+use super::{Action, HandlerFuture, registration};
 use crate::ask::{self, Ask};
 use crate::call::Call;
 use crate::catalog_log::Line;
@@ -19,31 +20,37 @@ pub(super) const DEREGISTER: Action = Action::Do(|call| Box::pin(deregister(call
 pub(super) const DATACENTERS: Action = Action::Do(|call| Box::pin(datacenters(call)) as HandlerFuture);
 pub(super) const NODES: Action = Action::Ask(ask_nodes);
 pub(super) const SERVICES: Action = Action::Ask(ask_services);
-pub(super) const SERVICE: Action = Action::Ask(ask_service);
+pub(super) const SERVICE: Action = Action::Ask(|call| ask_service(call, narrowing::instances(call)));
+pub(super) const CONNECT: Action = Action::Ask(|call| ask_service(call, Instances::Unserved));
 pub(super) const NODE: Action = Action::Ask(ask_node);
 pub(super) const NODE_SERVICES: Action = Action::Ask(ask_node_services);
 
 fn ask_nodes(call: &Call) -> Result<Ask, Refused> {
     call.refuse_partition()?;
-    let options = call.discovery_options()?;
+    let options = narrowing::options_without_peer(call)?;
     let question = Question::Nodes { meta: narrowing::node_meta(call)?, filter: narrowing::filter(call) };
     Ok(Ask { question, options, form: Form::Nodes })
 }
 
 fn ask_services(call: &Call) -> Result<Ask, Refused> {
     call.refuse_namespace()?;
-    let options = call.discovery_options()?;
+    let options = narrowing::options_without_peer(call)?;
     let question = Question::Services { meta: narrowing::node_meta(call)?, filter: narrowing::filter(call) };
     Ok(Ask { question, options, form: Form::Services })
 }
 
-fn ask_service(call: &Call) -> Result<Ask, Refused> {
+fn ask_service(call: &Call, instances: Instances) -> Result<Ask, Refused> {
     call.refuse_namespace()?;
     let options = call.discovery_options()?;
-    let service = call.named("Missing service name")?.into();
+    let name = call.named("Missing service name")?;
+    let (service, form) = match instances {
+        Instances::Own => (name.into(), Form::Instances),
+        // Asked only for an index and to check the filter. Without the name, changes of that service wake nobody.
+        Instances::Unserved => ("".into(), Form::NoInstances),
+    };
     let (tags, meta) = (narrowing::tags(call)?, narrowing::node_meta(call)?);
     let question = Question::Instances { service, tags, meta, filter: narrowing::filter(call) };
-    Ok(Ask { question, options, form: Form::Instances })
+    Ok(Ask { question, options, form })
 }
 
 fn ask_node(call: &Call) -> Result<Ask, Refused> {
@@ -56,7 +63,7 @@ fn ask_node_services(call: &Call) -> Result<Ask, Refused> {
 
 fn ask_services_of_node(call: &Call, form: Form) -> Result<Ask, Refused> {
     call.refuse_namespace()?;
-    let options = call.discovery_options()?;
+    let options = narrowing::options_without_peer(call)?;
     let node = call.named("Missing node name")?.into();
     Ok(Ask { question: Question::NodeServices { node, filter: narrowing::filter(call) }, options, form })
 }

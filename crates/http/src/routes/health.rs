@@ -3,7 +3,8 @@
 use quorate_node::{HealthQuestion, Question, Wanted};
 use quorate_state::CheckStatus;
 
-use super::{Action, narrowing};
+use super::Action;
+use super::narrowing::{self, Instances};
 use crate::ask::Ask;
 use crate::call::Call;
 use crate::go;
@@ -13,18 +14,19 @@ use crate::reply::Refused;
 pub(super) const NODE: Action = Action::Ask(ask_node);
 pub(super) const CHECKS: Action = Action::Ask(ask_checks);
 pub(super) const STATE: Action = Action::Ask(ask_state);
-pub(super) const SERVICE: Action = Action::Ask(ask_service);
+pub(super) const SERVICE: Action = Action::Ask(|call| ask_service(call, narrowing::instances(call)));
+pub(super) const IN_MESH: Action = Action::Ask(|call| ask_service(call, Instances::Unserved));
 
 fn ask_node(call: &Call) -> Result<Ask, Refused> {
     call.refuse_namespace()?;
-    let options = call.discovery_options()?;
+    let options = narrowing::options_without_peer(call)?;
     let node = call.named("Missing node name")?.into();
     Ok(Ask { question: Question::NodeChecks { node, filter: narrowing::filter(call) }, options, form: Form::Checks })
 }
 
 fn ask_checks(call: &Call) -> Result<Ask, Refused> {
     call.refuse_namespace()?;
-    let options = call.discovery_options()?;
+    let options = narrowing::options_without_peer(call)?;
     let service = call.named("Missing service name")?.into();
     let question =
         Question::ServiceChecks { service, meta: narrowing::node_meta(call)?, filter: narrowing::filter(call) };
@@ -33,7 +35,7 @@ fn ask_checks(call: &Call) -> Result<Ask, Refused> {
 
 fn ask_state(call: &Call) -> Result<Ask, Refused> {
     call.refuse_namespace()?;
-    let options = call.discovery_options()?;
+    let options = narrowing::options_without_peer(call)?;
     // States are matched without regard to case, but `any` is not.
     let status = match &*call.named("Missing check state")? {
         "any" => Wanted::Any,
@@ -43,7 +45,7 @@ fn ask_state(call: &Call) -> Result<Ask, Refused> {
     Ok(Ask { question, options, form: Form::Checks })
 }
 
-fn ask_service(call: &Call) -> Result<Ask, Refused> {
+fn ask_service(call: &Call, instances: Instances) -> Result<Ask, Refused> {
     call.refuse_namespace()?;
     let options = call.discovery_options()?;
     let parameters = &call.parameters;
@@ -57,7 +59,7 @@ fn ask_service(call: &Call) -> Result<Ask, Refused> {
         service,
         tags: narrowing::tags(call)?,
         only_passing: passing == Some(true),
-        is_imported: !parameters.first("peer").is_empty(),
+        is_imported: instances == Instances::Unserved,
         meta: narrowing::node_meta(call)?,
         filter: narrowing::filter(call),
     };

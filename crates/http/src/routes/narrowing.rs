@@ -1,14 +1,40 @@
-//! What narrows a list down: `filter`, `node-meta` and `tag`.
+//! What narrows a list down: `filter`, `node-meta`, `tag` and `peer`.
 
 use std::collections::BTreeMap;
 
 use quorate_node::{FilterText, NodeMeta, TAGS_MAX, Tags};
 
 use crate::call::Call;
+use crate::options::Options;
 use crate::reply::Refused;
 
 /// The most `node-meta` parameters in one request.
 const NODE_META_MAX: usize = 64;
+
+/// Which instances of a service are asked for.
+#[derive(Clone, Copy, PartialEq, Eq)]
+pub(super) enum Instances {
+    /// Those that are registered here.
+    Own,
+    /// Those in the mesh or of a peer. There are none.
+    Unserved,
+}
+
+/// Which instances `peer` asks for.
+pub(super) fn instances(call: &Call) -> Instances {
+    if call.parameters.first("peer").is_empty() { Instances::Own } else { Instances::Unserved }
+}
+
+/// The options of a list that has only this cluster's entries. It refuses `peer`, so that nobody takes them for a
+/// peer's.
+pub(super) fn options_without_peer(call: &Call) -> Result<Options, Refused> {
+    if !call.parameters.first("peer").is_empty() {
+        return Err(Refused::bad_request(
+            r#"Invalid query parameter: "peer" - Quorate does not serve cluster peering"#,
+        ));
+    }
+    call.discovery_options()
+}
 
 /// The filter as the client wrote it. It is parsed when the question is answered.
 pub(super) fn filter(call: &Call) -> FilterText {

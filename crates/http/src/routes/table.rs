@@ -3,11 +3,12 @@
 
 use hyper::Method;
 use quorate_node::Access::{Read, Write};
-use quorate_node::Resource::{Agent, Node, Operator, Service};
+use quorate_node::Resource::{Agent, Mesh, Node, Operator, Service};
 use quorate_node::Right::{self, Filtered, To};
 
 use super::Needs::{self, AsRequested, Own};
 use super::acl::DISABLED;
+use super::mesh::{self, NO_MESH, NO_PEERING};
 use super::not_yet::NOT_YET;
 use super::{
     Action, Verb, agent, agent_checks, agent_control, agent_health, agent_host, agent_metrics, agent_services,
@@ -36,7 +37,7 @@ const fn delete(needs: Needs, action: Action) -> Verb {
 
 /// All routes, in no order.
 pub(super) fn entries() -> impl Iterator<Item = Entry> {
-    [SERVED, ACL, AGENT, MESH_NOT_YET, INTERNAL_NOT_YET, OTHERS_NOT_YET].into_iter().flatten().copied()
+    [SERVED, ACL, AGENT, MESH, INTERNAL_NOT_YET, OTHERS_NOT_YET].into_iter().flatten().copied()
 }
 
 const SERVED: &[Entry] = &[
@@ -136,8 +137,6 @@ const ACL: &[Entry] = &[
 ];
 
 const GET_NOT_YET: &[Verb] = &[get(NOTHING, NOT_YET)];
-const PUT_NOT_YET: &[Verb] = &[put(NOTHING, NOT_YET)];
-const POST_NOT_YET: &[Verb] = &[post(NOTHING, NOT_YET)];
 const ITEM_NOT_YET: &[Verb] = &[get(NOTHING, NOT_YET), put(NOTHING, NOT_YET), delete(NOTHING, NOT_YET)];
 
 const AGENT: &[Entry] = &[
@@ -148,9 +147,6 @@ const AGENT: &[Entry] = &[
     ("/v1/agent/check/update/", &[put(Own(To(Service, Write)), agent_checks::UPDATE)]),
     ("/v1/agent/check/warn/", &[put(Own(To(Service, Write)), agent_checks::WARN)]),
     ("/v1/agent/checks", &[get(Own(Filtered(Service)), agent_checks::LIST)]),
-    ("/v1/agent/connect/authorize", POST_NOT_YET),
-    ("/v1/agent/connect/ca/leaf/", GET_NOT_YET),
-    ("/v1/agent/connect/ca/roots", GET_NOT_YET),
     ("/v1/agent/force-leave/", &[put(AsRequested, pool::FORCE_LEAVE)]),
     ("/v1/agent/health/service/id/", &[get(Own(To(Service, Read)), agent_health::BY_ID)]),
     ("/v1/agent/health/service/name/", &[get(Own(To(Service, Read)), agent_health::BY_NAME)]),
@@ -169,25 +165,33 @@ const AGENT: &[Entry] = &[
     ("/v1/agent/token/", &[put(NOTHING, DISABLED)]),
 ];
 
-const MESH_NOT_YET: &[Entry] = &[
-    ("/v1/catalog/connect/", GET_NOT_YET),
-    ("/v1/catalog/gateway-services/", GET_NOT_YET),
-    ("/v1/config", PUT_NOT_YET),
-    ("/v1/config/", &[get(NOTHING, NOT_YET), delete(NOTHING, NOT_YET)]),
-    ("/v1/connect/ca/configuration", &[get(NOTHING, NOT_YET), put(NOTHING, NOT_YET)]),
-    ("/v1/connect/ca/roots", GET_NOT_YET),
-    ("/v1/connect/intentions", &[get(NOTHING, NOT_YET), post(NOTHING, NOT_YET)]),
-    ("/v1/connect/intentions/", ITEM_NOT_YET),
-    ("/v1/connect/intentions/check", GET_NOT_YET),
-    ("/v1/connect/intentions/exact", ITEM_NOT_YET),
-    ("/v1/connect/intentions/match", GET_NOT_YET),
-    ("/v1/discovery-chain/", &[get(NOTHING, NOT_YET), post(NOTHING, NOT_YET)]),
-    ("/v1/health/connect/", GET_NOT_YET),
-    ("/v1/health/ingress/", GET_NOT_YET),
-    ("/v1/peering/", &[get(NOTHING, NOT_YET), delete(NOTHING, NOT_YET)]),
-    ("/v1/peering/establish", POST_NOT_YET),
-    ("/v1/peering/token", POST_NOT_YET),
-    ("/v1/peerings", GET_NOT_YET),
+const INTENTION: &[Verb] = &[get(NOTHING, NO_MESH), put(NOTHING, NO_MESH), delete(NOTHING, NO_MESH)];
+
+const MESH: &[Entry] = &[
+    ("/v1/agent/connect/authorize", &[post(NOTHING, NO_MESH)]),
+    ("/v1/agent/connect/ca/leaf/", &[get(NOTHING, NO_MESH)]),
+    ("/v1/agent/connect/ca/roots", &[get(NOTHING, NO_MESH)]),
+    ("/v1/catalog/connect/", &[get(AsRequested, catalog::CONNECT)]),
+    ("/v1/catalog/gateway-services/", &[get(AsRequested, mesh::GATEWAY_SERVICES)]),
+    ("/v1/config", &[put(NOTHING, NO_MESH)]),
+    ("/v1/config/", &[get(AsRequested, mesh::CONFIG), delete(NOTHING, NO_MESH)]),
+    ("/v1/connect/ca/configuration", &[get(NOTHING, NO_MESH), put(NOTHING, NO_MESH)]),
+    ("/v1/connect/ca/roots", &[get(NOTHING, NO_MESH)]),
+    ("/v1/connect/intentions", &[get(NOTHING, NO_MESH), post(NOTHING, NO_MESH)]),
+    ("/v1/connect/intentions/", INTENTION),
+    ("/v1/connect/intentions/check", &[get(NOTHING, NO_MESH)]),
+    ("/v1/connect/intentions/exact", INTENTION),
+    ("/v1/connect/intentions/match", &[get(NOTHING, NO_MESH)]),
+    ("/v1/discovery-chain/", &[get(NOTHING, NO_MESH), post(NOTHING, NO_MESH)]),
+    ("/v1/health/connect/", &[get(AsRequested, health::IN_MESH)]),
+    ("/v1/health/ingress/", &[get(AsRequested, health::IN_MESH)]),
+    ("/v1/peering/", &[get(NOTHING, NO_PEERING), delete(NOTHING, NO_PEERING)]),
+    ("/v1/peering/establish", &[post(NOTHING, NO_PEERING)]),
+    ("/v1/peering/token", &[post(NOTHING, NO_PEERING)]),
+    ("/v1/peerings", &[get(NOTHING, NO_PEERING)]),
+    // Newer than 1.13.
+    ("/v1/exported-services", &[get(Own(To(Mesh, Read)), mesh::SHARED_SERVICES)]),
+    ("/v1/imported-services", &[get(Own(To(Mesh, Read)), mesh::SHARED_SERVICES)]),
 ];
 
 const INTERNAL_NOT_YET: &[Entry] = &[
