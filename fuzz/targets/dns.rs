@@ -54,7 +54,7 @@ fuzz_target!(|bytes: &[u8]| {
             match responder.respond(&*STATE, bytes, transport, &foreign, &mut out) {
                 Outcome::Ignored | Outcome::Forward => {}
                 Outcome::Learn(subjects) => panic!("a whole state lacks {subjects:?}"),
-                Outcome::Answered(_) | Outcome::Resolve(_) => check(bytes, &out, transport),
+                Outcome::Answered(_) | Outcome::Resolve(_) | Outcome::Execute(_) => check(bytes, &out, transport),
             }
         }
     }

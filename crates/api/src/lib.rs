@@ -28,6 +28,7 @@ pub mod local;
 pub mod operator;
 pub mod port;
 pub mod proxy;
+pub mod query;
 pub mod session;
 pub mod txn;
 

@@ -19,11 +19,15 @@ use serde::de::DeserializeOwned;
 use serde_json::{Value as Json, json};
 use uuid::Uuid;
 
-use crate::json::{put, to_json};
+use crate::json::{put, text_map, to_json};
 use crate::kind::Kind;
+use crate::prepared;
 
 /// The fields of [`CheckDefinition`] that are nanoseconds in an archive, and text in JSON.
 const DURATIONS: [&str; 3] = ["Interval", "Timeout", "DeregisterCriticalServiceAfter"];
+
+/// The description of entries that were imported from other clusters.
+const OF_PEERS: &str = "nodes, services and checks of peered clusters";
 
 /// Appends the entry for a record, if Consul's state has such a thing.
 pub(crate) fn write(out: &mut Vec<u8>, record: &Record, state: &State, datacenter: &str) {
@@ -63,6 +67,10 @@ pub(crate) fn write(out: &mut Vec<u8>, record: &Record, state: &State, datacente
         Record::Autopilot(autopilot) => {
             out.push(Kind::AUTOPILOT.number());
             put(out, &autopilot_fields(autopilot));
+        }
+        Record::Query(query) => {
+            out.push(Kind::QUERY.number());
+            put(out, &prepared::fields(query));
         }
         Record::Header(_) | Record::LockDelay(..) | Record::Mark(..) | Record::Staging(..) | Record::Staged(_) => {}
     }
@@ -238,7 +246,8 @@ pub(crate) struct EntryReader {
 impl EntryReader {
     /// Appends the records for an entry, or returns a description of it if Quorate has no place for it.
     pub(crate) fn read(&mut self, kind: Kind, entry: &Value<'_>, records: &mut Vec<Record>) -> Option<&'static str> {
-        if let Some(foreign) = foreign(entry) {
+        // A query belongs to this cluster even if it looks in a peered one.
+        if let Some(foreign) = foreign(entry).filter(|what| kind != Kind::QUERY || *what != OF_PEERS) {
             return Some(foreign);
         }
         match kind {
@@ -259,6 +268,7 @@ impl EntryReader {
                 return entry.items().iter().find_map(foreign);
             }
             Kind::AUTOPILOT => records.push(Record::Autopilot(Arc::new(read_autopilot(entry)))),
+            Kind::QUERY => records.extend(prepared::read(entry).map(|query| Record::Query(Arc::new(query)))),
             other => return other.left_out(),
         }
         None
@@ -298,7 +308,7 @@ impl EntryReader {
 /// Without those, it would replace an entry of the same name.
 fn foreign(entry: &Value<'_>) -> Option<&'static str> {
     entry.fields().find_map(|(name, value)| match name {
-        b"PeerName" if !value.bytes().is_empty() => Some("nodes, services and checks of peered clusters"),
+        b"PeerName" if !value.bytes().is_empty() => Some(OF_PEERS),
         b"Namespace" | b"Partition" if !matches!(value.bytes(), b"" | b"default") => {
             Some("entries in namespaces or partitions of Consul Enterprise")
         }
@@ -499,10 +509,6 @@ fn read_check(entry: &Value<'_>) -> Check {
         }
     }
     check
-}
-
-fn text_map(value: &Value<'_>) -> BTreeMap<String, String> {
-    value.fields().map(|(name, value)| (String::from_utf8_lossy(name).into_owned(), value.text())).collect()
 }
 
 /// A part as the state keeps it, which is the same text as after a registration; empty for the default.

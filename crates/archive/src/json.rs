@@ -1,5 +1,7 @@
 //! Between JSON and the values of an archive.
 
+use std::collections::BTreeMap;
+
 use quorate_base::msgpack::{Value, put_bool, put_float, put_list, put_map, put_signed, put_text, put_unsigned};
 use serde_json::Value as Json;
 
@@ -23,6 +25,11 @@ pub(crate) fn to_json(value: &Value<'_>) -> Json {
             Json::Object(present.map(|(name, value)| (name.text(), to_json(value))).collect())
         }
     }
+}
+
+/// A map of texts.
+pub(crate) fn text_map(value: &Value<'_>) -> BTreeMap<String, String> {
+    value.fields().map(|(name, value)| (String::from_utf8_lossy(name).into_owned(), value.text())).collect()
 }
 
 /// Writes a value at the end of `out`.

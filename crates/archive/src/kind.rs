@@ -28,7 +28,7 @@ const KINDS: &[(u8, &str, &str, Use)] = &[
     (4, "ACL", "tokens of the old ACL system", LeftOut),
     (5, "Tombstone", "deleted keys", Restored),
     (6, "CoordinateBatchUpdate", "network coordinates", Restored),
-    (7, "PreparedQuery", "prepared queries", LeftOut),
+    (7, "PreparedQuery", "prepared queries", Restored),
     (9, "Autopilot", "autopilot configurations", Restored),
     (11, "ACLBootstrap", "marks that ACLs were bootstrapped", LeftOut),
     (12, "Intention", "intentions", LeftOut),
@@ -64,6 +64,8 @@ impl Kind {
     pub const TOMBSTONE: Self = Self(5);
     /// Network coordinates of nodes.
     pub const COORDINATES: Self = Self(6);
+    /// A prepared query.
+    pub const QUERY: Self = Self(7);
     /// How autopilot looks after the servers.
     pub const AUTOPILOT: Self = Self(9);
 

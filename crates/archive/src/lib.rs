@@ -23,6 +23,7 @@ mod extras;
 mod gunzip;
 mod json;
 mod kind;
+mod prepared;
 mod reader;
 mod writer;
 

@@ -7,8 +7,9 @@ use std::sync::Arc;
 use quorate_archive::{ArchiveError, ArchiveReader, ArchiveWriter, Contents, Next};
 use quorate_base::Coordinate;
 use quorate_state::{
-    Autopilot, Check, CheckStatus, Header, Key, KeyEntry, Node, NodeCoordinate, Record, Service, ServiceAddress,
-    ServiceCheckReference, Session, SessionBehavior, SessionId, Stamp, State, Weights,
+    Autopilot, Check, CheckStatus, Failover, FailoverTarget, Header, Key, KeyEntry, Node, NodeCoordinate,
+    PreparedQuery, Record, Selector, Service, ServiceAddress, ServiceCheckReference, Session, SessionBehavior,
+    SessionId, Stamp, State, Weights,
 };
 
 const STAMP: Stamp = Stamp { created: 3, modified: 5 };
@@ -108,8 +109,17 @@ fn records() -> Vec<Record> {
         Record::Tombstone("deleted".into(), 7),
         Record::Coordinate(Arc::new(coordinate())),
         Record::Autopilot(Arc::new(autopilot)),
+        Record::Query(Arc::new(query(session))),
         Record::LockDelay("lost".into(), 1_500),
     ]
+}
+
+/// One that looks in peered clusters. `acceptance/archives` compares the other fields with Consul's.
+fn query(session: SessionId) -> PreparedQuery {
+    let target = FailoverTarget { peer: text("a"), datacenter: text("b"), partition: text("c"), namespace: text("d") };
+    let failover = Failover { targets: Some(vec![target]), ..Failover::default() };
+    let selector = Selector { failover, peer: text("west"), tags: Some(Vec::new()), ..Selector::default() };
+    PreparedQuery { session: Some(session), selector, stamp: STAMP, ..PreparedQuery::default() }
 }
 
 fn coordinate() -> NodeCoordinate {

@@ -30,6 +30,7 @@ impl<'s> Finder<'s, '_> {
             Lookup::Parent => true,
             Lookup::Node(name) => self.node(name, kind, &mut answer),
             Lookup::Service { name, tag } => self.service(name, tag, kind, &mut answer),
+            Lookup::Query(name) => self.query(name, kind, &mut answer),
             Lookup::Address(address) => {
                 if Family::of(kind).has(address) && matches!(kind, Rtype::A | Rtype::AAAA | Rtype::ANY) {
                     answer.answers.push(self.record(Owner::Question, self.node_ttl(), Data::Address(address)));
@@ -38,6 +39,7 @@ impl<'s> Finder<'s, '_> {
             }
             Lookup::Nothing | Lookup::Outside | Lookup::Reverse(_) => false,
         };
+        answer.is_for_client = self.is_for_client;
         // The code is about the name at the end of the chain (RFC 6604).
         answer.rcode = match self.end {
             End::Outside(rcode) => rcode,
@@ -187,11 +189,25 @@ impl<'s> Finder<'s, '_> {
         }
         let ttl = self.zone.service_ttl(name);
         self.random.shuffle(&mut instances);
-        match kind {
-            Rtype::SRV => self.instances(&instances, ttl, answer),
-            _ => self.addresses(&instances, kind, ttl, answer),
-        }
+        self.in_order(&instances, kind, ttl, answer);
         true
+    }
+
+    fn query(&mut self, name: &str, kind: Rtype, answer: &mut Answer<'s>) -> bool {
+        let Some((instances, ttl)) = self.in_query(name) else {
+            // A protocol exists, as it does for services.
+            return name.starts_with('_') && !name.contains('.');
+        };
+        self.in_order(&instances, kind, ttl, answer);
+        true
+    }
+
+    /// Answers with instances, in the order given.
+    fn in_order(&mut self, instances: &[Instance<'s>], kind: Rtype, ttl: u32, answer: &mut Answer<'s>) {
+        match kind {
+            Rtype::SRV => self.instances(instances, ttl, answer),
+            _ => self.addresses(instances, kind, ttl, answer),
+        }
     }
 
     /// The addresses of instances, each once, up to the limit. A CNAME can't stand next to addresses or other CNAMEs:

@@ -120,6 +120,14 @@ impl<'s> From<&'s Found> for Instance<'s> {
     }
 }
 
+impl<'s> From<&'s quorate_node::Instance> for Instance<'s> {
+    fn from(found: &'s quorate_node::Instance) -> Self {
+        // A critical check here is one that the prepared query ignores.
+        let is_warning = found.checks.iter().any(|check| check.status != CheckStatus::Passing);
+        Self { node: &found.node, service: &found.service, is_warning }
+    }
+}
+
 impl<'s> Instance<'s> {
     /// Where the instance is: at its own address, or else at its node's. `None` if neither has one.
     pub(crate) fn place(&self, family: Family) -> Option<Place<'s>> {

@@ -6,8 +6,9 @@ use std::collections::HashSet;
 use std::net::IpAddr;
 
 use domain::base::iana::Rcode;
+use quorate_base::duration::GoDuration;
 use quorate_node::Subject;
-use quorate_state::{Node, State};
+use quorate_state::{Node, State, fold};
 
 use crate::catalog::{self, Found, Instance};
 use crate::foreign::Foreign;
@@ -18,6 +19,9 @@ use crate::zone::{Domain, Zone};
 
 /// How many missing subjects are fetched per round. The rest wait for the next round.
 const MISSING_MAX: usize = 32;
+
+/// The longest time-to-live, RFC 2181.
+const TTL_SECONDS_MAX: u64 = (1 << 31) - 1;
 
 /// Where the chain of names in an answer ends.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -49,6 +53,10 @@ pub(crate) struct Finder<'s, 'r> {
     pub(crate) unresolved: Vec<&'s str>,
     /// What must be known before the answer is complete.
     pub(crate) missing: Vec<Subject>,
+    /// The first prepared query that must run before the answer is complete.
+    pub(crate) unexecuted: Option<Box<str>>,
+    /// Whether the answer has instances from a prepared query, whose order may depend on the client.
+    pub(crate) is_for_client: bool,
     /// The foreign records in the answer, by owner, type and data. Each is written once (RFC 2181, 5).
     pub(crate) written: HashSet<(&'s [u8], u16, &'s [u8])>,
     /// Where the requested name leads, if it is an alias.
@@ -73,6 +81,8 @@ impl<'s, 'r> Finder<'s, 'r> {
             answers_max,
             unresolved: Vec::new(),
             missing: Vec::new(),
+            unexecuted: None,
+            is_for_client: false,
             written: HashSet::new(),
             end: End::Somewhere,
         }
@@ -92,6 +102,22 @@ impl<'s, 'r> Finder<'s, 'r> {
     pub(crate) fn in_service(&mut self, name: &str, tag: Option<&str>, only_passing: bool) -> Vec<Instance<'s>> {
         let state = self.known_or(self.source.service(name), || Subject::service(name));
         state.map_or_else(Vec::new, |state| catalog::in_service(state, name, tag, only_passing))
+    }
+
+    /// The instances that a prepared query found, in its order, and how long they may be cached. `None` if there are
+    /// none.
+    pub(crate) fn in_query(&mut self, name: &str) -> Option<(Vec<Instance<'s>>, u32)> {
+        let Some(executed) = self.source.query(name) else {
+            self.unexecuted.get_or_insert_with(|| name.into());
+            return None;
+        };
+        let found = executed.found.as_ref().filter(|found| !found.instances.is_empty())?;
+        self.is_for_client = true;
+        let ttl = match GoDuration::parse(&found.dns_ttl) {
+            Ok(ttl) => ttl.to_std().as_secs().min(TTL_SECONDS_MAX) as u32,
+            Err(_) => self.zone.service_ttl(&fold(&found.service)),
+        };
+        Some((found.instances.iter().map(Instance::from).collect(), ttl))
     }
 
     /// The node with this name.

@@ -1,5 +1,7 @@
 //! Follows names: an address in the catalog may be a name, in the zone or outside, and that may be an alias as well.
 
+use std::collections::HashSet;
+
 use domain::base::iana::Rtype;
 use quorate_state::Node;
 
@@ -42,7 +44,11 @@ impl<'s> Finder<'s, '_> {
             return self.follow(name, kind, owner, records, depth + 1);
         }
         let end = if addresses.is_empty() { End::NoData } else { End::Somewhere };
-        self.random.shuffle(&mut addresses);
+        // A prepared query has chosen the order.
+        if !matches!(lookup, Lookup::Query(_)) {
+            addresses.sort_unstable();
+            self.random.shuffle(&mut addresses);
+        }
         records.extend(addresses.into_iter().map(|address| Record { owner, ttl, data: Data::Address(address) }));
         end
     }
@@ -121,6 +127,10 @@ impl<'s> Finder<'s, '_> {
                 let places: Vec<_> = instances.iter().filter_map(|instance| self.place_of(instance, family)).collect();
                 (!instances.is_empty()).then(|| (places, self.zone.service_ttl(name)))
             }
+            Lookup::Query(name) => {
+                let (instances, ttl) = self.in_query(name)?;
+                Some((instances.iter().filter_map(|instance| self.place_of(instance, family)).collect(), ttl))
+            }
             Lookup::Address(address) => Some((vec![Place::Address(address)], self.node_ttl())),
             Lookup::Nothing => None,
             _ => Some((Vec::new(), 0)),
@@ -128,7 +138,7 @@ impl<'s> Finder<'s, '_> {
     }
 }
 
-/// The addresses of a family, sorted and without repetitions.
+/// The addresses of a family, without repetitions.
 fn addresses(places: &[Place<'_>], family: Family) -> Vec<std::net::IpAddr> {
     let mut addresses: Vec<_> = places
         .iter()
@@ -137,8 +147,8 @@ fn addresses(places: &[Place<'_>], family: Family) -> Vec<std::net::IpAddr> {
             _ => None,
         })
         .collect();
-    addresses.sort_unstable();
-    addresses.dedup();
+    let mut known = HashSet::new();
+    addresses.retain(|address| known.insert(*address));
     addresses
 }
 

@@ -10,6 +10,8 @@
 //! - Only this crate knows the DNS wire format.
 //! - A question about the zone takes no lock and does not involve consensus: it reads the published state. On a client
 //!   agent that has only what was asked for before, and a question about anything else waits for a server.
+//!   Prepared queries are the exception: a client agent asks a server each time, and a server briefly locks its
+//!   compiled regular expressions if the query has one.
 //! - No packet makes the core panic, and packets that are not queries get no answer.
 //! - An answer repeats the question exactly, and is never larger than the client accepts.
 
@@ -46,5 +48,5 @@ pub use random::Shuffle;
 pub use respond::{Asked, Outcome, Responder, Transport};
 pub use server::{Listeners, Server};
 pub use settings::{RecursorStrategy, Settings, Soa};
-pub use source::Source;
+pub use source::{Executed, Source, WithQueries};
 pub use zone::{BadName, Zone};

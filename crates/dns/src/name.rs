@@ -16,6 +16,8 @@ pub(crate) enum Lookup<'a> {
     Node(&'a str),
     /// `[TAG.]NAME.service[.DC]` or `_NAME._TAG[.service][.DC]`
     Service { name: &'a str, tag: Option<&'a str> },
+    /// `NAME.query[.DC]` or `_NAME._PROTOCOL.query[.DC]`: a prepared query, by name or id.
+    Query(&'a str),
     /// `HEXIP.addr[.DC]`: an address written as a name.
     Address(IpAddr),
     /// A name below `in-addr.arpa` or `ip6.arpa` that contains a complete address.
@@ -131,12 +133,13 @@ fn without_kind(name: &str) -> Lookup<'_> {
 /// What `name` refers to below this label, if the label is a kind.
 fn of_kind<'a>(kind: &str, name: &'a str) -> Option<Lookup<'a>> {
     let lookup = match kind {
-        "node" | "service" | "addr" if name.is_empty() => Lookup::Parent,
+        "node" | "service" | "query" | "addr" if name.is_empty() => Lookup::Parent,
         "node" => Lookup::Node(name),
         "service" => service(name),
+        "query" => Lookup::Query(query(name)),
         "addr" => address(name).map_or(Lookup::Nothing, Lookup::Address),
         // There is nothing below these yet.
-        "query" | "connect" | "virtual" | "ingress" => Lookup::Nothing,
+        "connect" | "virtual" | "ingress" => Lookup::Nothing,
         _ => return None,
     };
     Some(lookup)
@@ -151,6 +154,12 @@ fn split_last(name: &str) -> (&str, &str) {
 fn service(name: &str) -> Lookup<'_> {
     let (before, last) = split_last(name);
     by_protocol(before, last).unwrap_or(Lookup::Service { name: last, tag: (!before.is_empty()).then_some(before) })
+}
+
+/// The name of a prepared query, which may contain dots. In the form of RFC 2782, the protocol means nothing.
+fn query(name: &str) -> &str {
+    let (before, last) = split_last(name);
+    before.strip_prefix('_').filter(|query| !query.is_empty() && last.starts_with('_')).unwrap_or(name)
 }
 
 /// A service in the form of RFC 2782. The protocol stands for the tag; `_tcp` stands for no tag.

@@ -1,5 +1,7 @@
 //! Parses queries. They come from anybody, so nothing is trusted without a check.
 
+use std::net::IpAddr;
+
 use domain::base::iana::{Class, Opcode, OptRcode, Rcode, Rtype};
 use domain::base::message::Message;
 use domain::base::name::{ToLabelIter as _, ToName as _};
@@ -43,6 +45,25 @@ pub(crate) struct Edns<'a> {
     pub(crate) wants_signatures: bool,
     /// The subnet that the question is asked for, as the data of the option.
     pub(crate) subnet: Option<&'a [u8]>,
+}
+
+impl Edns<'_> {
+    /// The length of the subnet's prefix; 0 without a subnet.
+    pub(crate) fn prefix_bits(self) -> u8 {
+        self.subnet.and_then(|subnet| subnet.get(2).copied()).unwrap_or(0)
+    }
+
+    /// The first address of the subnet.
+    pub(crate) fn address(self) -> Option<IpAddr> {
+        fn padded<const BYTES: usize>(prefix: &[u8]) -> [u8; BYTES] {
+            std::array::from_fn(|place| prefix.get(place).copied().unwrap_or(0))
+        }
+        match self.subnet? {
+            [0, 1, _, _, prefix @ ..] => Some(padded::<4>(prefix).into()),
+            [0, 2, _, _, prefix @ ..] => Some(padded::<16>(prefix).into()),
+            _ => None,
+        }
+    }
 }
 
 /// Why a message is not a usable query.

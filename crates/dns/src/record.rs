@@ -72,6 +72,8 @@ pub(crate) struct Answer<'a> {
     pub(crate) answers: Vec<Record<'a>>,
     /// Whether more answers exist, which were left out because no message could hold them.
     pub(crate) is_partial: bool,
+    /// Whether a client in a different subnet might get a different answer.
+    pub(crate) is_for_client: bool,
     pub(crate) authority: Vec<Record<'a>>,
     pub(crate) additional: Vec<Record<'a>>,
 }
@@ -84,6 +86,7 @@ impl Answer<'_> {
             is_authoritative: true,
             answers: Vec::new(),
             is_partial: false,
+            is_for_client: false,
             authority: Vec::new(),
             additional: Vec::new(),
         }

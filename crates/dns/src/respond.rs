@@ -1,13 +1,13 @@
 //! From a packet to its answer: the entire core behind one function.
 
 use domain::base::iana::{Class, Rcode, Rtype};
-use quorate_node::Subject;
+use quorate_node::{Execute, Subject};
 
 use crate::cache::Cache;
 use crate::finder::Finder;
 use crate::foreign::Foreign;
 use crate::name::{Lookup, Text};
-use crate::query::{BAD_VERSION, Query, Unreadable};
+use crate::query::{BAD_VERSION, Edns, Query, Unreadable};
 use crate::random::Shuffle;
 use crate::record::Answer;
 use crate::source::Source;
@@ -39,6 +39,9 @@ pub enum Outcome {
     /// This client agent knows nothing of these yet. Respond again once it does; until then, the written answer lacks
     /// that.
     Learn(Vec<Subject>),
+    /// The answer needs the result of this prepared query. Respond again with that; until then, the written answer
+    /// lacks it. The request has an address only if the packet names a subnet.
+    Execute(Box<Execute>),
 }
 
 /// What a question was about, for metrics.
@@ -137,6 +140,10 @@ impl Responder {
         frame.write(&answer, out);
         if !finder.missing.is_empty() {
             return Outcome::Learn(finder.missing);
+        }
+        if let Some(name) = finder.unexecuted {
+            let (agent, address) = ((&*zone.settings.node_name).into(), query.edns.and_then(Edns::address));
+            return Outcome::Execute(Box::new(Execute { name, agent, address, ..Execute::default() }));
         }
         let unresolved = finder.unresolved;
         if !unresolved.is_empty() && frame.may_ask_recursors() {

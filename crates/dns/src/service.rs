@@ -11,7 +11,7 @@ use std::time::Duration;
 
 use quorate_base::Host;
 use quorate_base::metrics::Registry;
-use quorate_node::{Caller, Consistency, Handle, View};
+use quorate_node::{Answer, Body, Caller, Consistency, Execute, Handle, Refusal, Reply, Request, View};
 
 use crate::foreign::Foreign;
 use crate::health::Health;
@@ -19,6 +19,7 @@ use crate::measure::Metrics;
 use crate::random::Shuffle;
 use crate::recursor::{RecursorTransport, Recursors};
 use crate::respond::{self, Asked, Outcome, Responder, Transport};
+use crate::source::{Executed, WithQueries};
 use crate::waits::{WaitPlace, Waits};
 use crate::zone::{CurrentZone, Zone};
 
@@ -70,6 +71,7 @@ pub(crate) struct Wait {
     /// The zone when the packet arrived. It is answered from this one even if the zone changes.
     zone: Zone,
     outcome: Option<Outcome>,
+    client: IpAddr,
     _place: WaitPlace,
 }
 
@@ -123,7 +125,13 @@ impl Worker {
     pub(crate) fn handle(&mut self, packet: &[u8], transport: Transport, client: IpAddr, out: &mut Vec<u8>) -> Handled {
         self.follow_zone();
         let outcome = if let Some(state) = self.view() {
-            let outcome = self.responder.respond(&state, packet, transport, &self.nothing, out);
+            let mut outcome = self.responder.respond(&state, packet, transport, &self.nothing, out);
+            if let Outcome::Execute(execute) = &outcome
+                && let Some(executed) = self.service.execute_now(&state, execute, client)
+            {
+                let source = WithQueries(&state, &[executed]);
+                outcome = self.responder.respond(&source, packet, transport, &self.nothing, out);
+            }
             match outcome {
                 Outcome::Answered(asked) => return Handled::Answered(asked),
                 Outcome::Ignored => return Handled::Ignored,
@@ -138,7 +146,7 @@ impl Worker {
             _ => inner.waits.zone(client),
         };
         match place {
-            Some(place) => Handled::Later(Wait { zone: zone.clone(), outcome, _place: place }),
+            Some(place) => Handled::Later(Wait { zone: zone.clone(), outcome, client, _place: place }),
             None => {
                 inner.metrics.refused_waits.increment();
                 respond::respond_failure(zone, packet, transport, out);
@@ -183,6 +191,7 @@ impl Service {
             false => Consistency::Default,
         };
         let (mut out, mut foreign, mut outside_rounds) = (Vec::new(), Foreign::default(), 0);
+        let mut executed = Vec::new();
         let mut view = inner.node.view(&Caller::anonymous(), consistency).await;
         for _ in 0..ROUNDS_MAX {
             match outcome {
@@ -195,6 +204,10 @@ impl Service {
                         view = inner.node.complete(known, consistency, subjects).await;
                     }
                 }
+                Some(Outcome::Execute(execute)) => match self.execute(&execute, wait.client, consistency).await {
+                    Ok(result) => executed.push(result),
+                    Err(refusal) => view = Err(refusal),
+                },
                 None => {}
                 // Nothing in the catalog has the address that a reverse lookup asks for.
                 Some(Outcome::Forward) => return self.forward(zone, packet, transport).await,
@@ -209,9 +222,26 @@ impl Service {
             if !responder.zone().is(zone) {
                 responder.set_zone(zone.clone());
             }
-            outcome = Some(responder.respond(known, packet, transport, &foreign, &mut out));
+            outcome = Some(responder.respond(&WithQueries(known, &executed), packet, transport, &foreign, &mut out));
         }
         out
+    }
+
+    /// Runs a prepared query, if that is possible without waiting.
+    fn execute_now(&self, view: &View, execute: &Execute, client: IpAddr) -> Option<Executed> {
+        let execute = for_client(execute, client);
+        Some(Executed { found: self.0.node.execute_now(view, &execute)?, name: execute.name })
+    }
+
+    /// Has the node run a prepared query.
+    async fn execute(&self, execute: &Execute, client: IpAddr, consistency: Consistency) -> Result<Executed, Refusal> {
+        let request = Request::local(Body::Execute(Box::new(for_client(execute, client)), consistency));
+        if let Reply::Answered(answered) = self.0.node.serve(request).await.reply().await?
+            && let Answer::Execution(found) = &answered.answer.answer
+        {
+            return Ok(Executed { name: execute.name.clone(), found: found.clone() });
+        }
+        Err(Refusal::Other("the node gave the wrong kind of reply".to_owned()))
     }
 
     fn recursors<'a>(&'a self, zone: &'a Zone) -> Recursors<'a> {
@@ -252,4 +282,9 @@ impl Service {
             foreign.note(name, &answer);
         }
     }
+}
+
+/// The same request, with the sender's address unless the packet named a subnet.
+fn for_client(execute: &Execute, client: IpAddr) -> Execute {
+    Execute { address: execute.address.or(Some(client)), ..execute.clone() }
 }

@@ -1,8 +1,9 @@
 //! Where answers are found: in the whole state on a server, in parts of it on a client agent.
 
 use std::net::IpAddr;
+use std::sync::Arc;
 
-use quorate_node::View;
+use quorate_node::{Execution, View};
 use quorate_state::{Index, State};
 
 /// A catalog, of which some parts may not be known yet.
@@ -13,6 +14,10 @@ pub trait Source {
     fn node(&self, name: &str) -> Option<&State>;
     /// A state that has the nodes and services at an address. `None` if that is not known yet.
     fn address(&self, address: IpAddr) -> Option<&State>;
+    /// The result of a prepared query. `None` if it has not run yet.
+    fn query(&self, _name: &str) -> Option<&Executed> {
+        None
+    }
     /// A number that grows with each change.
     fn index(&self) -> Index;
 }
@@ -50,5 +55,39 @@ impl Source for View {
 
     fn index(&self) -> Index {
         self.index()
+    }
+}
+
+/// The result of a prepared query that ran for one packet.
+#[derive(Debug)]
+pub struct Executed {
+    /// The name that it was asked for by.
+    pub name: Box<str>,
+    /// What it found; `None` if there is no such query.
+    pub found: Option<Arc<Execution>>,
+}
+
+/// A catalog, with the results of the prepared queries that ran so far.
+pub struct WithQueries<'a>(pub &'a dyn Source, pub &'a [Executed]);
+
+impl Source for WithQueries<'_> {
+    fn service(&self, name: &str) -> Option<&State> {
+        self.0.service(name)
+    }
+
+    fn node(&self, name: &str) -> Option<&State> {
+        self.0.node(name)
+    }
+
+    fn address(&self, address: IpAddr) -> Option<&State> {
+        self.0.address(address)
+    }
+
+    fn query(&self, name: &str) -> Option<&Executed> {
+        self.1.iter().find(|executed| *executed.name == *name)
+    }
+
+    fn index(&self) -> Index {
+        self.0.index()
     }
 }

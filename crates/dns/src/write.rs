@@ -183,7 +183,7 @@ impl Frame<'_> {
             counts[2] += u16::from(place.is_some());
         }
         if let Some(edns) = self.query.edns {
-            writer.edns(edns, 0);
+            writer.edns(edns, 0, if answer.is_for_client { edns.prefix_bits() } else { 0 });
             counts[2] += 1;
         }
         writer.counts(counts);
@@ -206,7 +206,7 @@ impl Frame<'_> {
     pub(crate) fn write_bad_version(&self, edns: Edns<'_>, code: u16, out: &mut Vec<u8>) {
         let mut writer = Writer::new(self, out);
         writer.head(&Answer::code(Rcode::NOERROR), false);
-        writer.edns(edns, (code >> 4) as u8);
+        writer.edns(edns, (code >> 4) as u8, 0);
         writer.counts([0, 0, 1]);
     }
 }
@@ -401,7 +401,7 @@ impl<'w> Writer<'w> {
 
     /// Writes the EDNS record: it repeats the client's size and subnet. A scope of 0 says that the subnet had no
     /// influence on the answer.
-    fn edns(&mut self, edns: Edns<'_>, code_high: u8) {
+    fn edns(&mut self, edns: Edns<'_>, code_high: u8, scope_bits: u8) {
         self.out.push(0);
         self.number(Rtype::OPT.to_int());
         self.number(edns.size);
@@ -413,7 +413,7 @@ impl<'w> Writer<'w> {
                 self.number(subnet.len() as u16);
                 self.out.extend_from_slice(subnet);
                 let scope = self.out.len() - subnet.len() + 3;
-                self.out[scope] = 0;
+                self.out[scope] = scope_bits;
             }
             None => self.number(0),
         }

@@ -106,6 +106,18 @@ impl Pattern {
     pub fn matches(&self, text: &str, budget: &mut Budget) -> Result<bool, OverBudget> {
         self.0.matches(text.as_bytes(), budget)
     }
+
+    /// The first match in a text, followed by its groups; nothing if there is no match. A group that took no part in
+    /// the match is empty. There is no budget, so the caller must bound the text.
+    pub fn groups<'t>(&self, text: &'t str) -> Vec<&'t str> {
+        let Some(groups) = self.0.regex.captures(text.as_bytes()) else { return Vec::new() };
+        groups.iter().map(|group| group.and_then(|group| text.get(group.range())).unwrap_or("")).collect()
+    }
+
+    /// Roughly how many bytes it takes while it finds groups. The time for that grows in proportion.
+    pub fn weight_bytes_with_groups(&self) -> usize {
+        self.0.weight_bytes() + self.0.compiled_bytes * self.0.regex.captures_len()
+    }
 }
 
 /// Why a text is not a valid filter for an endpoint. Consul answers with status 500 and the error's text as the body.

@@ -3,6 +3,8 @@
 use std::sync::Arc;
 
 use hyper::header::{HeaderValue, RETRY_AFTER};
+use quorate_api::query::Meta;
+use quorate_base::duration::GoDuration;
 use quorate_node as node;
 use quorate_node::{Answered, Consistency, Freshness, Question, Reply as NodeReply, Served, Wait, Waiting};
 use quorate_state::Key;
@@ -49,6 +51,15 @@ pub(crate) async fn answer(call: Call, parse: fn(&Call) -> Result<Ask, Refused>,
         Served::Now(reply) => Outcome::Ready(asker.reply(reply).await),
         Served::Later(waiting) => Outcome::Parked(Box::pin(wait_for(waiting, Box::new(asker)))),
     }
+}
+
+/// Answers a read that is not a question, so that it never waits.
+pub(crate) async fn answer_now(call: Call, body: node::Body, options: Options, form: Form) -> Outcome {
+    call.server.requests.increment();
+    let reply = call.serve(body).await.reply().await;
+    // Nobody shares the answer, so it is compressed on its way out like any other.
+    let asker = Asker { pretty: call.pretty(), server: call.server, options, form, key: None, accepts_gzip: false };
+    Outcome::Ready(asker.reply(reply).await)
 }
 
 /// The node whose neighbours come first, if the client names one. That matters only for lists of nodes, or of what is
@@ -102,6 +113,9 @@ impl Asker {
     /// The encoded answer, shared by everybody who gets the same one.
     async fn rendered(&self, answered: &Answered) -> Result<Arc<Rendered>, Refused> {
         let answer = &answered.answer;
+        if self.form.lacks_query(&answer.answer) {
+            return Err(Refused::not_found("Query not found"));
+        }
         if !answered.is_shared {
             return self.render(answered).await;
         }
@@ -118,9 +132,16 @@ impl Asker {
         let (server, answer) = (self.server.clone(), answered.answer.clone());
         let (form, key, pretty) = (self.form, self.key.clone(), self.pretty);
         let is_long = answer.answer.is_long();
+        let meta = Meta {
+            index: answer.index,
+            last_contact: GoDuration::from_ms(answered.freshness.last_contact_ms).0.unsigned_abs(),
+            known_leader: answered.freshness.known_leader,
+            consistency_level: self.options.consistency_word(),
+            ..Meta::default()
+        };
         let render = move || {
             let key = key.as_ref().map_or(&[][..], Key::as_bytes);
-            let mut encoded = form.render(&answer.answer, key, server.node.datacenter(), pretty);
+            let mut encoded = form.render(&answer.answer, key, server.node.datacenter(), meta, pretty);
             encoded.body = server.large.count(encoded.body)?;
             Ok::<_, Refused>(Arc::new(Rendered::new(encoded)))
         };

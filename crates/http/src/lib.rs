@@ -30,6 +30,7 @@ mod networks;
 mod options;
 mod origins;
 mod path;
+mod prepared;
 mod query;
 mod render;
 mod reply;

@@ -38,7 +38,9 @@ impl RouteMetrics {
     /// Records how long a request took, including any wait, as Consul does.
     pub(crate) fn record(&self, route: RouteName<'_>, elapsed: Duration) {
         let sample = self.samples[route.number][route.place].get_or_init(|| {
-            let path = route.pattern.trim_start_matches('/').replace('/', "_");
+            // As in Consul, routes that differ only after a name are measured together.
+            let before_name = route.pattern.split_once('*').map_or(route.pattern, |(before, _)| before);
+            let path = before_name.trim_start_matches('/').replace('/', "_");
             let method = route.method.as_str();
             self.registry.sample(MetricName::with_labels("consul.api.http", &[("method", method), ("path", &path)]))
         });

@@ -3,10 +3,12 @@
 use bytes::Bytes;
 use hyper::StatusCode;
 use quorate_api as api;
+use quorate_api::query::{Explained, Meta};
 use quorate_node::{Answer, NodeServices};
 use quorate_state::ValueShown;
 
 use crate::encode;
+use crate::prepared;
 use crate::views;
 
 /// What the body of an answer contains.
@@ -78,6 +80,14 @@ pub(crate) enum Form {
     Coordinates,
     /// The network coordinates of one node, which has some if it is known.
     NodeCoordinate,
+    /// Prepared queries.
+    Queries,
+    /// A prepared query, as a list of one.
+    Query,
+    /// The prepared query that a name stands for.
+    Explained,
+    /// What a prepared query found.
+    Executed,
 }
 
 /// Which extra headers a route sends.
@@ -95,16 +105,26 @@ impl Form {
     pub(crate) fn extra_headers(self) -> ExtraHeaders {
         let (shows_consistency, shows_on_error, shows_cache) = match self {
             Self::Key | Self::RawKey | Self::Keys | Self::Names | Self::RootNames => (false, false, false),
-            Self::Services | Self::Instances => (true, true, true),
+            Self::Services | Self::Instances | Self::Executed => (true, true, true),
             Self::Nodes | Self::NodeServices | Self::NodeServiceList | Self::Checks => (true, true, false),
+            Self::Queries | Self::Query | Self::Explained => (true, true, false),
             Self::Health | Self::HealthInvalidPassing => (true, false, true),
             Self::Sessions | Self::Coordinates | Self::NodeCoordinate => (false, true, false),
         };
         ExtraHeaders { shows_consistency, shows_on_error, shows_cache }
     }
 
-    /// The answer as this route shows it. It always has the kind that the route asked for.
-    pub(crate) fn render(self, answer: &Answer, key: &[u8], datacenter: &str, pretty: bool) -> Encoded {
+    /// Whether the answer says that the prepared query doesn't exist, which is an error.
+    pub(crate) fn lacks_query(self, answer: &Answer) -> bool {
+        match answer {
+            Answer::Queries(queries) => queries.is_empty() && self != Self::Queries,
+            other => matches!(other, Answer::Execution(None)),
+        }
+    }
+
+    /// The answer as this route shows it. It always has the kind that the route asked for. `meta` is for
+    /// answers that are never shared.
+    pub(crate) fn render(self, answer: &Answer, key: &[u8], datacenter: &str, meta: Meta, pretty: bool) -> Encoded {
         match (self, answer) {
             (Self::HealthInvalidPassing, _) => Encoded {
                 status: StatusCode::BAD_REQUEST,
@@ -146,11 +166,7 @@ impl Form {
                 Encoded::json(encode::list(checks.iter().map(|check| views::check(check)), pretty))
             }
             (_, Answer::Health(instances)) => {
-                let entries = instances.iter().map(|instance| api::HealthEntry {
-                    node: views::node(&instance.node, datacenter),
-                    service: views::service(&instance.service),
-                    checks: instance.checks.iter().map(|check| views::check(check)).collect(),
-                });
+                let entries = instances.iter().map(|instance| views::health_entry(instance, datacenter));
                 Encoded::json(encode::list(entries, pretty))
             }
             (_, Answer::Sessions(sessions)) => {
@@ -160,7 +176,17 @@ impl Form {
             (_, Answer::Coordinates(found)) => {
                 Encoded::json(encode::list(found.iter().map(|coordinate| views::coordinate(coordinate)), pretty))
             }
-            (_, Answer::NodeEntries(_) | Answer::Autopilot(_) | Answer::Change(_)) => Encoded::not_found(),
+            (Self::Explained, Answer::Queries(found)) => {
+                let explained = found.first().map(|query| Explained { query: prepared::shown(query), meta });
+                Encoded::json(encode::json(&explained, pretty))
+            }
+            (_, Answer::Queries(all)) => Encoded::json(encode::list(all.iter().map(|it| prepared::shown(it)), pretty)),
+            (_, Answer::Execution(Some(found))) => {
+                Encoded::json(encode::json(&prepared::executed(found, datacenter, meta), pretty))
+            }
+            (_, Answer::NodeEntries(_) | Answer::Execution(None) | Answer::Autopilot(_) | Answer::Change(_)) => {
+                Encoded::not_found()
+            }
         }
     }
 }

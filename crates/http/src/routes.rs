@@ -2,6 +2,7 @@
 //!
 //! As in Go's `ServeMux`, a pattern that ends with a slash matches all paths below it, and the longest such pattern
 //! wins; any other pattern matches only itself. The two busiest routes are tried first, without a search.
+//! Prepared queries also have patterns with a `*`, which stands for the name in the middle of the path.
 //!
 //! Each method of a route has an *action*. [`Action::Ask`] turns the request into a question about the state, which
 //! `ask` answers, parks or shares; [`Action::Do`] is a handler of its own.
@@ -26,6 +27,7 @@ mod kv;
 mod narrowing;
 mod not_yet;
 mod pool;
+mod query;
 mod raft;
 mod registration;
 mod session;
@@ -135,6 +137,9 @@ pub(crate) fn find(path: &str) -> Found {
             return Found::Route(hot, hot.pattern.len());
         }
     }
+    if let Some(route) = of_named_query(path) {
+        return Found::Route(route, QUERY.len());
+    }
     if let Some(route) = exactly(path) {
         return Found::Route(route, path.len());
     }
@@ -147,6 +152,15 @@ pub(crate) fn find(path: &str) -> Found {
         }
     }
     Found::Nothing
+}
+
+/// What the paths of single prepared queries start with.
+const QUERY: &str = "/v1/query/";
+
+/// The route of a path that continues after the name of a prepared query.
+fn of_named_query(path: &str) -> Option<&'static Route> {
+    let (_, last) = path.strip_prefix(QUERY)?.rsplit_once('/')?;
+    exactly(&format!("{QUERY}*/{last}"))
 }
 
 /// Whether a path is a pattern once a slash is added. Then that route is meant, not a shorter pattern that would match

@@ -5,6 +5,7 @@ use std::collections::BTreeMap;
 
 use quorate_api as api;
 use quorate_base::duration::GoDuration;
+use quorate_node::Instance;
 use quorate_state as state;
 
 use crate::encode;
@@ -12,6 +13,15 @@ use crate::encode;
 /// A map that Consul shows as `null` if it is empty.
 fn or_null(map: &BTreeMap<String, String>) -> Option<Cow<'_, BTreeMap<String, String>>> {
     (!map.is_empty()).then_some(Cow::Borrowed(map))
+}
+
+/// An instance with its node and the checks of both.
+pub(crate) fn health_entry<'a>(instance: &'a Instance, datacenter: &'a str) -> api::HealthEntry<'a> {
+    api::HealthEntry {
+        node: node(&instance.node, datacenter),
+        service: service(&instance.service),
+        checks: instance.checks.iter().map(|it| check(it)).collect(),
+    }
 }
 
 /// A key with its entry.

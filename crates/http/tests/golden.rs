@@ -142,7 +142,7 @@ macro_rules! conversations {
     };
 }
 
-conversations!(common, kv, session, catalog, health, txn, event, agent, coordinate, autopilot, cluster);
+conversations!(common, kv, session, catalog, health, txn, event, agent, coordinate, autopilot, cluster, query);
 
 /// Terms that let the web pages of two origins use the API.
 fn terms_for_pages() -> Terms {

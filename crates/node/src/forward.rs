@@ -20,7 +20,7 @@ use crate::lost_leader::is_from_lost_server;
 use crate::message;
 use crate::peers::{Fault, Peers};
 use crate::question::LONG_BYTES;
-use crate::request::{Archive, Body, Reply, Request, Wait};
+use crate::request::{Archive, Ask, Body, Reply, Request, Wait};
 use crate::served::{Waiting, unexpected_reply};
 
 /// A server that has not replied after this long is probed for liveness.
@@ -49,7 +49,7 @@ fn demand_newest(body: &mut Body) {
     let consistency = match body {
         Body::Ask(ask) => &mut ask.consistency,
         Body::Txn(txn) => &mut txn.consistency,
-        Body::Save(consistency) => consistency,
+        Body::Save(consistency) | Body::Explain(_, consistency) | Body::Execute(_, consistency) => consistency,
         _ => return,
     };
     if let Consistency::Stale(_) = consistency {
@@ -112,7 +112,9 @@ impl Forwarded {
             // through.
             let is_lost = self.node.leaderless_since().is_some() && !is_write(&self.request.body);
             let give_up = (is_lost && until.is_none()).then(|| match self.request.body {
-                Body::Ask(_) if was_lost => self.node.patience(started).min(started + self.node.read_wait()),
+                Body::Ask(_) | Body::Explain(..) | Body::Execute(..) if was_lost => {
+                    self.node.patience(started).min(started + self.node.read_wait())
+                }
                 _ => self.node.patience(started),
             });
             let sent = match give_up {
@@ -155,7 +157,7 @@ impl Forwarded {
     /// cause.
     fn is_hopeless(&self, started: Instant, failures: usize) -> bool {
         const MINORITY_MAX: usize = 2;
-        matches!(&self.request.body, Body::Ask(ask) if ask.wait.is_none())
+        matches!(&self.request.body, Body::Ask(Ask { wait: None, .. }) | Body::Explain(..) | Body::Execute(..))
             && failures > MINORITY_MAX
             && started.elapsed() + LEADER_WAIT_FOR_OTHERS >= self.node.read_wait()
     }

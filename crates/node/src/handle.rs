@@ -30,6 +30,7 @@ use crate::metrics::Metrics;
 use crate::parked::{Parked, WaitPlace};
 use crate::peers::Peers;
 use crate::positions::Positions;
+use crate::prepared::Templates;
 use crate::question::Question;
 use crate::shown::Shown;
 use crate::status::ServerHealth;
@@ -69,6 +70,7 @@ struct Inner {
     account: Arc<Account>,
     kept: AnswerCache,
     turns: Turns,
+    templates: Templates,
     peers: Option<Arc<dyn Peers>>,
     gossip: Option<Gossip>,
     positions: Positions,
@@ -135,6 +137,7 @@ impl Handle {
             account: config.account,
             kept: AnswerCache::new(config.kept_answer_bytes_max),
             turns: Turns::default(),
+            templates: Templates::default(),
             peers: config.peers,
             gossip: config.gossip,
             positions: Positions::default(),
@@ -413,6 +416,11 @@ impl Handle {
     /// The node's datacenter.
     pub fn datacenter(&self) -> &str {
         &self.inner.datacenter
+    }
+
+    /// Checks and fills in the templates of prepared queries.
+    pub fn templates(&self) -> &Templates {
+        &self.inner.templates
     }
 
     /// Limits how many long answers are computed or encoded concurrently.

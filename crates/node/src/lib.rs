@@ -48,6 +48,8 @@ mod parked;
 mod peers;
 mod pool;
 mod positions;
+mod prepared;
+mod prepared_requests;
 mod question;
 mod reads;
 mod request;
@@ -88,9 +90,10 @@ pub use members::{Member as PoolMember, Presence, Tags as PoolTags};
 pub use parked::WaitPlace;
 pub use peers::{Fault, Peers};
 pub use pool::{KeyRequest, PoolReply, PoolRequest, PoolStatistics};
+pub use prepared::{Execute, Templates};
 pub use question::{
-    Answer, FilterText, HealthQuestion, Indexed, Instance, NodeEntries, NodeMeta, NodeServices, Question, TAGS_MAX,
-    Tags, Wanted, bytes_of,
+    Answer, Execution, FilterText, HealthQuestion, Indexed, Instance, NodeEntries, NodeMeta, NodeServices, Question,
+    TAGS_MAX, Tags, Wanted, bytes_of,
 };
 pub use quorate_consensus::recovery;
 pub use quorate_gossip::KeyReport;

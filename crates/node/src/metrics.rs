@@ -62,6 +62,9 @@ struct Kinds {
     restore: Sample,
     coordinates: Sample,
     autopilot: Sample,
+    query_create: Sample,
+    query_update: Sample,
+    query_delete: Sample,
 }
 
 /// The verbs that write a key.
@@ -115,6 +118,9 @@ impl Metrics {
             Operation::Restore(RestoreStep::Commit { .. }) => &kinds.restore,
             Operation::UpdateCoordinates(_) => &kinds.coordinates,
             Operation::SetAutopilot(..) => &kinds.autopilot,
+            Operation::QueryCreate(_) => &kinds.query_create,
+            Operation::QueryUpdate(_) => &kinds.query_update,
+            Operation::QueryDelete(_) => &kinds.query_delete,
             Operation::Restore(_) | Operation::ActivateFormat(_) => return None,
         })
     }
@@ -134,6 +140,9 @@ impl Kinds {
             restore: registry.sample("quorate.fsm.restore"),
             coordinates: registry.sample("consul.fsm.coordinate.batch-update"),
             autopilot: registry.sample("consul.fsm.autopilot"),
+            query_create: by_operation("consul.fsm.prepared-query", "create"),
+            query_update: by_operation("consul.fsm.prepared-query", "update"),
+            query_delete: by_operation("consul.fsm.prepared-query", "delete"),
         }
     }
 }

@@ -18,6 +18,7 @@ use tokio::sync::mpsc;
 use crate::events::{Event, EventList};
 use crate::freshness::{Consistency, Freshness};
 use crate::pool::{PoolReply, PoolRequest};
+use crate::prepared::Execute;
 use crate::question::{Indexed, Question};
 use crate::status::{Counts, ServerHealth, Status};
 use crate::txn::{Txn, TxnAnswer};
@@ -104,6 +105,11 @@ pub enum Body {
     /// A node reports its network coordinate, which a server will write to the catalog together with others. Answered
     /// by [`Reply::Done`].
     ReportCoordinate(NodeCoordinate),
+    /// Finds the prepared query for a name or id, and fills it in if it is a template. Answered by
+    /// [`Reply::Answered`] with [`Answer::Queries`](crate::Answer::Queries).
+    Explain(Box<str>, Consistency),
+    /// Runs a prepared query. Answered by [`Reply::Answered`] with [`Answer::Execution`](crate::Answer::Execution).
+    Execute(Box<Execute>, Consistency),
     /// A request to the agent's own gossip pool. It is never forwarded. Answered by [`Reply::Pool`].
     Pool(PoolRequest),
 }

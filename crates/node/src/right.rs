@@ -78,6 +78,9 @@ impl Body {
             Self::Govern(_) => Right::To(Resource::Operator, Access::Write),
             Self::Servers => Right::To(Resource::Operator, Access::Read),
             Self::ReportCoordinate(_) => Right::To(Resource::Node, Access::Write),
+            Self::Explain(..) => Right::To(Resource::Query, Access::Read),
+            // By the query's own token, if it has one.
+            Self::Execute(..) => Right::Filtered(Resource::Service),
             Self::Pool(request) => of_pool(request),
         }
     }
@@ -110,6 +113,9 @@ fn of_operation(operation: &Operation) -> Right {
             Right::To(Resource::Node, Access::Write)
         }
         Operation::SetAutopilot(..) => Right::To(Resource::Operator, Access::Write),
+        Operation::QueryCreate(_) | Operation::QueryUpdate(_) | Operation::QueryDelete(_) => {
+            Right::To(Resource::Query, Access::Write)
+        }
         Operation::Reap(_) | Operation::Restore(_) | Operation::ActivateFormat(_) => Right::Management,
     }
 }
@@ -130,6 +136,8 @@ fn of_question(question: &Question) -> Right {
         | Question::NodeEntries(_)
         | Question::NodeChange(_)
         | Question::NodeCoordinate { .. } => Right::To(Resource::Node, Access::Read),
+        Question::Queries => Right::Filtered(Resource::Query),
+        Question::Query(_) => Right::To(Resource::Query, Access::Read),
         Question::Autopilot => Right::To(Resource::Operator, Access::Read),
         Question::Session(_) | Question::NodeSessions(_) | Question::Sessions => Right::Filtered(Resource::Session),
     }

@@ -106,6 +106,8 @@ impl Handle {
                 self.reports().add(report.clone());
                 Reply::Done
             }
+            Body::Explain(name, consistency) => self.explain(name, *consistency).await?,
+            Body::Execute(execute, consistency) => self.execute(execute, *consistency).await?,
             Body::Pool(request) => Reply::Pool(self.ask_pool(request).await?),
             Body::Ask(_) | Body::Events(_) => return Err(Refusal::stopping()),
         })

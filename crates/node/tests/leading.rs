@@ -97,6 +97,13 @@ async fn the_newest_format_that_all_can_read_is_activated() {
     assert_eq!(state(&older).format(), FORMAT_FIRST);
 }
 
+#[tokio::test]
+async fn prepared_queries_are_refused_until_their_format_is_active() {
+    let older = start(Vec::new(), 3).await;
+    let response = older.propose(Operation::QueryCreate(Box::default())).await.unwrap();
+    assert!(format!("{response:?}").contains("this needs format 4"), "{response:?}");
+}
+
 /// A session on a node, which is tied to the node's health.
 fn session(id: SessionId, node: &str) -> Session {
     Session {

@@ -3,7 +3,9 @@
 use uuid::Uuid;
 
 use crate::record::Record;
-use crate::{Autopilot, Check, Format, Index, Key, Node, NodeCoordinate, Service, Session, SessionId};
+use crate::{
+    Autopilot, Check, Format, Index, Key, Node, NodeCoordinate, PreparedQuery, Service, Session, SessionId, parse_id,
+};
 
 /// One entry of the log.
 #[derive(Clone, Debug, PartialEq)]
@@ -44,6 +46,13 @@ pub enum Operation {
     /// Set how autopilot looks after the servers; its stamp is ignored. With an index only if it was last changed there; 0
     /// means that it was never set. Exists since format 3. Answered with [`crate::Response::Flag`]: whether that held.
     SetAutopilot(Autopilot, Option<Index>),
+    /// Create a prepared query; its stamp is ignored. Exists since format 4, like the next two. All three are answered
+    /// with [`crate::Response::Done`].
+    QueryCreate(Box<PreparedQuery>),
+    /// Replace the prepared query with the same id; an error if there is none.
+    QueryUpdate(Box<PreparedQuery>),
+    /// Delete a prepared query; an error if there is none.
+    QueryDelete(Uuid),
 }
 
 /// The most coordinates in one command, so that applying it stays short. Consul has the same limit.
@@ -96,10 +105,7 @@ pub struct SessionReference(pub String);
 impl SessionReference {
     /// The id, if the text is a UUID in the form that clients get their sessions in. Case does not matter.
     pub fn id(&self) -> Option<SessionId> {
-        if self.0.len() != uuid::fmt::Hyphenated::LENGTH {
-            return None;
-        }
-        Uuid::try_parse(&self.0).ok().and_then(SessionId::new)
+        parse_id(&self.0).and_then(SessionId::new)
     }
 }
 

@@ -26,7 +26,7 @@ mod tables;
 mod topic;
 mod types;
 
-pub use apply::{TXN_ANSWER_BYTES_MAX, validate_tags};
+pub use apply::{QUERY_BYTES_MAX, QUERY_NAME_BYTES_MAX, TXN_ANSWER_BYTES_MAX, validate_query, validate_tags};
 pub use command::*;
 pub use record::*;
 pub use records::StateBuilder;

@@ -4,7 +4,7 @@ use std::sync::Arc;
 
 use uuid::Uuid;
 
-use crate::{Autopilot, Check, Index, Key, KeyEntry, Node, NodeCoordinate, Service, Session, Topic};
+use crate::{Autopilot, Check, Index, Key, KeyEntry, Node, NodeCoordinate, PreparedQuery, Service, Session, Topic};
 
 /// One piece of the state. Records can be in any order, except that services, sessions and coordinates come after their
 /// node, and checks after their node and service.
@@ -36,6 +36,8 @@ pub enum Record {
     Coordinate(Arc<NodeCoordinate>),
     /// How autopilot looks after the servers. Exists since format 3.
     Autopilot(Arc<Autopilot>),
+    /// A prepared query. Exists since format 4.
+    Query(Arc<PreparedQuery>),
 }
 
 /// The number of an encoding of commands and records, on disk and between servers. Higher ones can express more.
@@ -45,7 +47,7 @@ pub type Format = u8;
 pub const FORMAT_FIRST: Format = 1;
 
 /// The newest format that this Quorate can read and write.
-pub const FORMAT_NEWEST: Format = 3;
+pub const FORMAT_NEWEST: Format = 4;
 
 /// The state's header.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]

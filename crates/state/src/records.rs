@@ -18,7 +18,7 @@ impl State {
 
     /// All records except those of an unfinished restore.
     fn own_records(&self) -> impl Iterator<Item = Record> + '_ {
-        let Self { header, keys, catalog, sessions, coordinates, autopilot, marks: _, staging: _ } = self;
+        let Self { header, keys, catalog, sessions, coordinates, autopilot, queries, marks: _, staging: _ } = self;
         std::iter::once(Record::Header(*header))
             .chain(catalog.nodes().cloned().map(Record::Node))
             .chain(catalog.services().cloned().map(Record::Service))
@@ -26,6 +26,7 @@ impl State {
             .chain(sessions.iter().cloned().map(Record::Session))
             .chain(coordinates.iter().cloned().map(Record::Coordinate))
             .chain(autopilot.iter().cloned().map(Record::Autopilot))
+            .chain(queries.iter().cloned().map(Record::Query))
             .chain(keys.entries().map(|(key, entry)| Record::Key(key.clone(), entry.clone())))
             .chain(keys.tombstones().map(|(key, index)| Record::Tombstone(key.clone(), *index)))
             .chain(keys.delays().map(|(key, until_ms)| Record::LockDelay(key.clone(), *until_ms)))
@@ -69,7 +70,7 @@ impl State {
 const KEYS_MAX: usize = 4096;
 
 /// Builds a state from its records. It accepts any records: one without its parent is dropped, and a lock whose session
-/// is missing is released.
+/// is missing is released. A prepared query is dropped if its name is taken or its session is missing.
 #[derive(Debug, Default)]
 pub struct StateBuilder {
     state: State,
@@ -91,7 +92,7 @@ impl StateBuilder {
 
     /// Adds a record.
     pub fn push(&mut self, record: Record) {
-        let State { header, keys, catalog, sessions, coordinates, autopilot, .. } = &mut self.state;
+        let State { header, keys, catalog, sessions, coordinates, autopilot, queries, .. } = &mut self.state;
         header.index = header.index.max(carried_index(&record));
         match record {
             Record::Header(saved) => *header = Header { index: header.index, ..saved },
@@ -133,6 +134,8 @@ impl StateBuilder {
                 }
             }
             Record::Autopilot(saved) => *autopilot = Some(saved),
+            Record::Query(query) if queries.is_name_taken(&query) => {}
+            Record::Query(query) => queries.put(query),
             Record::LockDelay(key, until_ms) => keys.delay(key, until_ms),
             Record::Mark(topic, index) => self.marks.push((topic, index)),
             Record::Staging(id, steps) => {
@@ -189,6 +192,11 @@ impl StateBuilder {
                 state.keys.put(key, Arc::new(entry));
             }
         }
+        let is_missing = |session| state.sessions.get(session).is_none();
+        let orphans = state.queries.iter().filter(|query| query.session.is_some_and(is_missing));
+        for id in orphans.map(|query| query.id).collect::<Vec<_>>() {
+            state.queries.remove(id);
+        }
         state
     }
 }
@@ -206,6 +214,7 @@ fn carried_index(record: &Record) -> Index {
         Record::Check(check) => check.stamp,
         Record::Session(session) => session.stamp,
         Record::Autopilot(autopilot) => autopilot.stamp,
+        Record::Query(query) => query.stamp,
     };
     stamp.modified.max(stamp.created)
 }

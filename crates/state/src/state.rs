@@ -1,6 +1,6 @@
 //! The state: its tables and its header.
 //!
-//! There are four families of tables, which keep their own indices ([`crate::tables`]), and the marks, which record when
+//! There are five families of tables, which keep their own indices ([`crate::tables`]), and the marks, which record when
 //! each topic last changed. Nothing here is ever locked: readers hold a clone, and the single writer publishes a
 //! new clone after each batch.
 
@@ -11,7 +11,7 @@ use uuid::Uuid;
 
 use crate::apply::Staging;
 use crate::marks::Marks;
-use crate::tables::{Catalog, Coordinates, Keys, Sessions};
+use crate::tables::{Catalog, Coordinates, Keys, Queries, Sessions};
 use crate::{Autopilot, Format, Header, Index, Topic};
 
 /// The replicated data. Cloning it increments some twenty reference counts; all entries are shared.
@@ -24,6 +24,7 @@ pub struct State {
     pub(crate) coordinates: Coordinates,
     /// `None` until it is set; then the default holds.
     pub(crate) autopilot: Option<Arc<Autopilot>>,
+    pub(crate) queries: Queries,
     pub(crate) marks: Marks,
     /// The unfinished restore, which nobody sees until it is complete.
     pub(crate) staging: Option<Arc<Staging>>,
@@ -40,6 +41,7 @@ impl PartialEq for State {
             && self.sessions == other.sessions
             && self.coordinates == other.coordinates
             && self.autopilot == other.autopilot
+            && self.queries == other.queries
             && self.staging == other.staging
             && self.marks.dead().eq(other.marks.dead())
             && own(self) == own(other)

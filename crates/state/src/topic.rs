@@ -48,6 +48,8 @@ pub enum Topic {
     NodeCoordinate(Arc<str>),
     /// How autopilot looks after the servers.
     Autopilot,
+    /// All prepared queries.
+    Queries,
 }
 
 impl Topic {

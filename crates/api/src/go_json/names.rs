@@ -7,6 +7,7 @@ pub(super) fn type_of_field(container: &str, field: &str) -> Option<&'static str
         ("structs.RegisterRequest", "Checks") => "structs.HealthChecks",
         ("structs.NodeService", "Kind") => "structs.ServiceKind",
         ("structs.MeshGatewayConfig", "Mode") => "structs.MeshGatewayMode",
+        ("structs.ServiceQuery", "IgnoreCheckIDs") => "[]types.CheckID",
         ("api.AutopilotConfiguration", "MinQuorum") => "uint",
         ("api.AgentService", "Kind") => "api.ServiceKind",
         ("api.KVTxnOp", "Verb") => "api.KVOp",
@@ -64,7 +65,7 @@ pub(super) fn path_of_field(container: &str, field: &str) -> String {
         "Address" if container == "struct { Address string; *structs.Alias }" => None,
         _ if container.starts_with("struct {") => (!field.contains('_')).then_some("Alias"),
         "CreateIndex" | "ModifyIndex" if container.starts_with("structs.") => Some("RaftIndex"),
-        "Token" => Some("WriteRequest"),
+        "Token" if container != "structs.PreparedQuery" => Some("WriteRequest"),
         _ => None,
     };
     match embedded {

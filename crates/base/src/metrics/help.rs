@@ -36,6 +36,7 @@ static HELP: &[(&str, &str)] = &[
     ("consul.fsm.deregister", "Time to apply a removal from the catalog to the state in ms."),
     ("consul.fsm.kvs", "Time to apply a write of a key to the state in ms, by operation."),
     ("consul.fsm.persist", "Time to encode the state into a snapshot in ms, without the final sync."),
+    ("consul.fsm.prepared-query", "Time to apply a change of a prepared query to the state in ms."),
     ("consul.fsm.register", "Time to apply a registration to the state in ms."),
     ("consul.fsm.session", "Time to apply a change of a session to the state in ms, by operation."),
     ("consul.fsm.tombstone", "Time to apply a tombstone reap in ms."),

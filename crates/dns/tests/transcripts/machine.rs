@@ -3,6 +3,7 @@
 //!     node NAME ADDRESS [meta.KEY=VALUE] [tagged.KEY=ADDRESS]
 //!     service NODE ID NAME PORT [address=] [tags=a,b] [weights=PASSING/WARNING] [tagged.KEY=ADDRESS]
 //!     check NODE ID STATUS [SERVICE-ID]
+//!     query NAME SERVICE [template] [near=NODE] [ttl=DURATION]
 //!     many COUNT NAME            this many nodes, each with an instance of a service
 //!     set KEY=VALUE ...          settings; times in seconds
 //!     outside NAME TYPE VALUE [OWNER]
@@ -13,10 +14,13 @@
 
 use std::net::IpAddr;
 
-use quorate_dns::{Foreign, Outcome, RecursorStrategy, Responder, Settings, Shuffle, Source, Transport, Zone};
-use quorate_node::Subject;
+use quorate_dns::{
+    Executed, Foreign, Outcome, RecursorStrategy, Responder, Settings, Shuffle, Source, Transport, WithQueries, Zone,
+};
+use quorate_node::{Execute, Subject, Templates};
 use quorate_state::{
-    Changes, Check, CheckStatus, Command, Node, Operation, Registration, Service, ServiceAddress, State, Weights,
+    Changes, Check, CheckStatus, Command, Node, Operation, PreparedQuery, Registration, Service, ServiceAddress, State,
+    Weights, parse_id,
 };
 
 use crate::print;
@@ -63,6 +67,7 @@ impl Machine {
             "node" => self.node(&words),
             "service" => self.service(&words),
             "check" => self.check(&words),
+            "query" => self.query(&words),
             "many" => self.many(words[0].parse().expect("a count"), words[1]),
             "set" => words.iter().for_each(|word| set(&mut self.settings, word)),
             "outside" => {
@@ -139,9 +144,33 @@ impl Machine {
         }
     }
 
+    fn query(&mut self, words: &[&str]) {
+        let id = parse_id(&format!("00000000-0000-0000-0000-{:012}", self.state.queries().count() + 1)).expect("an id");
+        let mut query = PreparedQuery { id, name: words[0].into(), ..PreparedQuery::default() };
+        query.selector.service = words[1].into();
+        for word in &words[2..] {
+            match word.split_once('=') {
+                Some(("near", node)) => query.selector.near = node.into(),
+                Some(("ttl", ttl)) => query.dns_ttl = ttl.into(),
+                None if *word == "template" => query.template.kind = "name_prefix_match".into(),
+                _ => panic!("no part of a query: {word}"),
+            }
+        }
+        self.carry_out(Operation::QueryCreate(query.into()));
+    }
+
+    fn execute(&self, execute: Execute) -> Executed {
+        let query = Templates::default().resolve(&self.state, &execute.name).expect("a valid query");
+        let found = query.map(|query| execute.run(&query, &self.state, 7).expect("a small answer").into());
+        Executed { name: execute.name, found }
+    }
+
     fn apply(&mut self, registration: Registration) {
+        self.carry_out(Operation::Register(Box::new(registration)));
+    }
+
+    fn carry_out(&mut self, operation: Operation) {
         self.log_index += 1;
-        let operation = Operation::Register(Box::new(registration));
         let mut changes = Changes::default();
         let response = self.state.apply(self.log_index, Command { now_ms: 1, operation }, &mut changes);
         assert!(matches!(response, quorate_state::Response::Done), "{response:?}");
@@ -152,21 +181,24 @@ impl Machine {
         let transport = if words.contains(&"tcp") { Transport::Tcp } else { Transport::Udp };
         let mut out = Vec::new();
         let mut responder = Responder::new(zone, Shuffle::new(7));
-        let mut learnt = String::new();
+        let (mut learnt, mut executed) = (String::new(), Vec::new());
         let outcome = loop {
             let parts = self.known.as_ref().map(|known| Parts(&self.state, known));
             let source: &dyn Source = parts.as_ref().map_or(&self.state, |parts| parts);
-            match (responder.respond(source, packet, transport, &self.foreign, &mut out), &mut self.known) {
+            let source = WithQueries(source, &executed);
+            match (responder.respond(&source, packet, transport, &self.foreign, &mut out), &mut self.known) {
                 (Outcome::Learn(subjects), Some(known)) => {
                     learnt += &format!("learns {subjects:?}\n");
                     known.extend(subjects);
                 }
+                (Outcome::Execute(execute), _) => executed.push(self.execute(*execute)),
                 (outcome, _) => break outcome,
             }
         };
         learnt
             + &match outcome {
                 Outcome::Learn(subjects) => panic!("a whole state lacks {subjects:?}"),
+                Outcome::Execute(execute) => panic!("{execute:?} did not run"),
                 Outcome::Answered(_) => print::answer(&out),
                 Outcome::Ignored => "no answer\n".to_owned(),
                 Outcome::Forward => "to a recursor\n".to_owned(),

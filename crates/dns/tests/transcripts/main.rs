@@ -12,7 +12,9 @@ use std::path::Path;
 
 use machine::Machine;
 
-quorate_transcript::transcripts!(play: addresses, client_agent, messages, names_as_addresses, nodes, services, settings, sizes, zone);
+quorate_transcript::transcripts!(
+    play: addresses, client_agent, messages, names_as_addresses, nodes, queries, services, settings, sizes, zone
+);
 
 fn play(path: &Path) {
     let mut machine = Machine::default();

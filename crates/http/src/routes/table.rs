@@ -12,7 +12,9 @@ use super::not_yet::NOT_YET;
 use super::{
     Action, Verb, agent, agent_checks, agent_control, agent_health, agent_host, agent_metrics, agent_services,
 };
-use super::{autopilot, catalog, coordinate, event, health, keyring, kv, pool, raft, session, snapshot, status, txn};
+use super::{
+    autopilot, catalog, coordinate, event, health, keyring, kv, pool, query, raft, session, snapshot, status, txn,
+};
 
 const NOTHING: Needs = Own(Right::Nothing);
 
@@ -79,6 +81,13 @@ const SERVED: &[Entry] = &[
     ("/v1/operator/raft/peer", &[delete(AsRequested, raft::REMOVE)]),
     // Newer than 1.13.
     ("/v1/operator/raft/transfer-leader", &[post(AsRequested, raft::TRANSFER)]),
+    ("/v1/query", &[get(AsRequested, query::LIST), post(AsRequested, query::CREATE)]),
+    (
+        "/v1/query/",
+        &[get(AsRequested, query::GET), put(AsRequested, query::UPDATE), delete(AsRequested, query::DELETE)],
+    ),
+    ("/v1/query/*/execute", &[get(AsRequested, query::EXECUTE)]),
+    ("/v1/query/*/explain", &[get(AsRequested, query::EXPLAIN)]),
     ("/v1/session/create", &[put(AsRequested, session::CREATE)]),
     ("/v1/session/destroy/", &[put(AsRequested, session::DESTROY)]),
     ("/v1/session/info/", &[get(AsRequested, session::INFO)]),
@@ -209,6 +218,4 @@ const INTERNAL_NOT_YET: &[Entry] = &[
 const OTHERS_NOT_YET: &[Entry] = &[
     // Newer than 1.13.
     ("/v1/operator/usage", GET_NOT_YET),
-    ("/v1/query", &[get(NOTHING, NOT_YET), post(NOTHING, NOT_YET)]),
-    ("/v1/query/", ITEM_NOT_YET),
 ];

@@ -85,6 +85,7 @@ fn kind_of(record: &Record) -> Option<Kind> {
         Record::Session(_) => Some(Kind::SESSION),
         Record::Coordinate(_) => Some(Kind::COORDINATES),
         Record::Autopilot(_) => Some(Kind::AUTOPILOT),
+        Record::Query(_) => Some(Kind::QUERY),
         Record::Header(_) | Record::LockDelay(..) | Record::Mark(..) | Record::Staging(..) | Record::Staged(_) => None,
     }
 }

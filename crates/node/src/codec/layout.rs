@@ -21,6 +21,9 @@ wire_enum!(Operation {
     9 = ActivateFormat(format) since 2,
     10 = UpdateCoordinates(coordinates) since 3,
     11 = SetAutopilot(autopilot, at) since 3,
+    12 = QueryCreate(query) since 4,
+    13 = QueryUpdate(query) since 4,
+    14 = QueryDelete(id) since 4,
 });
 wire_struct!(KeyOperation { key, verb });
 wire_enum!(KeyVerb {
@@ -126,6 +129,23 @@ wire_struct!(Autopilot {
     upgrade_version_tag,
     stamp,
 });
+wire_struct!(PreparedQuery { id, name, session, token, template, selector, dns_ttl, stamp });
+wire_struct!(Secret { exposed });
+wire_struct!(QueryTemplate { kind, regexp, remove_empty_tags });
+wire_struct!(Selector {
+    service,
+    failover,
+    only_passing,
+    ignored_checks,
+    near,
+    tags,
+    node_meta,
+    service_meta,
+    only_mesh,
+    peer,
+});
+wire_struct!(Failover { nearest, datacenters, targets });
+wire_struct!(FailoverTarget { peer, datacenter, partition, namespace });
 wire_enum!(Topic {
     1 = Key(key),
     2 = KeysUnder(key),
@@ -144,6 +164,7 @@ wire_enum!(Topic {
     15 = Coordinates since 3,
     16 = NodeCoordinate(name) since 3,
     17 = Autopilot since 3,
+    18 = Queries since 4,
 });
 wire_struct!(Header { index, offset, floor, restored, clock_ms, format since 2 else FORMAT_FIRST });
 
@@ -198,6 +219,10 @@ impl Wire for Record {
                 out.need(3);
                 tagged(13, autopilot, out);
             }
+            Self::Query(query) => {
+                out.need(4);
+                tagged(14, query, out);
+            }
         }
     }
 
@@ -218,6 +243,7 @@ impl Wire for Record {
             STAGED => Self::Staged(Wire::take(from)?),
             12 if from.knows(3) => Self::Coordinate(Wire::take(from)?),
             13 if from.knows(3) => Self::Autopilot(Wire::take(from)?),
+            14 if from.knows(4) => Self::Query(Wire::take(from)?),
             tag => return Err(Malformed::Tag(tag)),
         })
     }

@@ -22,8 +22,10 @@ use crate::error::{ReadError, Refusal};
 use crate::events::{Event, EventList};
 use crate::freshness::{Consistency, Freshness};
 use crate::pool::PoolRequest;
+use crate::prepared::Execute;
 use crate::question::{
-    Answer, FilterText, HealthQuestion, Indexed, Instance, NodeEntries, NodeMeta, NodeServices, Question, Tags, Wanted,
+    Answer, Execution, FilterText, HealthQuestion, Indexed, Instance, NodeEntries, NodeMeta, NodeServices, Question,
+    Tags, Wanted,
 };
 use crate::request::{
     Answered, Archive, Ask, AskEvents, Body, Caller, Govern, Proposal, Reply, Request, StatusFreshness, Wait,
@@ -134,7 +136,10 @@ wire_enum!(Body {
     13 = Servers,
     14 = Pool(request),
     15 = ReportCoordinate(coordinate) since 3,
+    16 = Explain(name, consistency) since 4,
+    17 = Execute(execute, consistency) since 4,
 });
+wire_struct!(Execute { name, near, agent, address, limit, only_mesh });
 wire_enum!(Govern { 1 = Remove(id), 2 = TransferLeadership(id) });
 wire_struct!(Proposal { operation, term });
 wire_struct!(Wait { seen, at_most });
@@ -170,6 +175,8 @@ wire_enum!(Question {
     19 = NodesAt(address) since 3,
     20 = InstancesAt(address) since 3,
     21 = NodeChange(node) since 3,
+    22 = Queries since 4,
+    23 = Query(id) since 4,
 });
 wire_struct!(HealthQuestion { service, tags, only_passing, is_imported, meta, filter });
 wire_enum!(Wanted { 1 = Any, 2 = In(status), 3 = Unknown });
@@ -188,7 +195,10 @@ wire_enum!(Answer {
     12 = Coordinates(coordinates) since 3,
     13 = Autopilot(autopilot) since 3,
     14 = Change(index) since 3,
+    15 = Queries(queries) since 4,
+    16 = Execution(execution) since 4,
 });
+wire_struct!(Execution { service, peer, dns_ttl, instances });
 wire_struct!(NodeServices { node, has_services, services });
 wire_struct!(Instance { node, service, checks });
 wire_struct!(NodeEntries { node, services, checks });

@@ -65,7 +65,9 @@ impl Question {
             | Self::Autopilot
             | Self::NodesAt(_)
             | Self::InstancesAt(_)
-            | Self::NodeChange(_) => None,
+            | Self::NodeChange(_)
+            | Self::Queries
+            | Self::Query(_) => None,
         }
     }
 
@@ -77,7 +79,8 @@ impl Question {
     /// Whether the answer has to look at more than `limit` entries of the state. Stops counting there.
     pub(crate) fn has_more_than(&self, limit: usize, state: &State) -> bool {
         match self {
-            Self::Key(_) | Self::Session(_) | Self::Autopilot | Self::NodeChange(_) => false,
+            Self::Key(_) | Self::Session(_) | Self::Autopilot | Self::NodeChange(_) | Self::Query(_) => false,
+            Self::Queries => state.queries().nth(limit).is_some(),
             Self::Keys(prefix) | Self::KeyNames { prefix, .. } => {
                 state.keys_under(prefix.as_bytes()).nth(limit).is_some()
             }
@@ -89,12 +92,7 @@ impl Question {
             Self::Instances { service, .. } => {
                 exceeds(limit, state.instances(service).map(|(_, service)| 1 + service.tags.len() / TAGS_PER_ENTRY))
             }
-            Self::Health(question) => {
-                let entries = |(node, service): (&Arc<Node>, &Arc<Service>)| {
-                    2 + service.tags.len() / TAGS_PER_ENTRY + checks_of(state, node, service).take(limit).count()
-                };
-                exceeds(limit, state.instances(&question.service).map(entries))
-            }
+            Self::Health(question) => health_exceeds(limit, state, &question.service),
             Self::NodeServices { node, .. } => state
                 .node_by_name_or_id_prefix(node)
                 .is_some_and(|node| state.services_on(&node.name).nth(limit).is_some()),
@@ -114,6 +112,34 @@ impl Question {
             Self::InstancesAt(address) => state.services_at(*address).nth(limit).is_some(),
         }
     }
+}
+
+/// Whether the instances of a service and their checks are more than `limit` entries.
+fn health_exceeds(limit: usize, state: &State, service: &str) -> bool {
+    let entries = |(node, service): (&Arc<Node>, &Arc<Service>)| {
+        2 + service.tags.len() / TAGS_PER_ENTRY + checks_of(state, node, service).take(limit).count()
+    };
+    exceeds(limit, state.instances(service).map(entries))
+}
+
+/// Whether it takes a long time to go through the instances of a service and their checks.
+pub(crate) fn is_health_long(state: &State, service: &str) -> bool {
+    health_exceeds(LONG_ENTRIES, state, service)
+}
+
+/// The wanted instances of a service, with the checks that affect them.
+pub(crate) fn instances_where(
+    state: &State,
+    service: &str,
+    is_wanted: impl Fn(&Instance) -> bool,
+) -> Result<Vec<Instance>, TooCostly> {
+    let mut room = Room(INSTANCES_BYTES_MAX);
+    let all = state.instances(service).map(|(node, service)| Instance {
+        node: node.clone(),
+        service: service.clone(),
+        checks: checks_of(state, node, service).cloned().collect(),
+    });
+    all.filter(is_wanted).map(|it| room.count(&it.node, &it.service, &it.checks).map(|()| it)).collect()
 }
 
 /// Whether a sum is above the limit. Stops adding there.
@@ -150,7 +176,7 @@ impl Evaluator {
 
     fn answer(&self, state: &State, datacenter: &str) -> Result<Answer, TooCostly> {
         let mut evaluation =
-            Evaluation { state, datacenter, filter: self.filter.run(), bytes_left: INSTANCES_BYTES_MAX };
+            Evaluation { state, datacenter, filter: self.filter.run(), room: Room(INSTANCES_BYTES_MAX) };
         Ok(match &self.question {
             Question::Key(key) => Answer::Key(state.key(key.as_bytes()).cloned()),
             Question::Keys(prefix) => {
@@ -195,6 +221,8 @@ impl Evaluator {
                 Answer::Instances(with_nodes.collect())
             }
             Question::NodeChange(_) => Answer::Change(self.question.index(state)),
+            Question::Queries => Answer::Queries(state.queries().cloned().collect()),
+            Question::Query(id) => Answer::Queries(state.query(*id).into_iter().cloned().collect()),
         })
     }
 }
@@ -204,17 +232,22 @@ struct Evaluation<'a> {
     state: &'a State,
     datacenter: &'a str,
     filter: Run<'a>,
-    bytes_left: usize,
+    room: Room,
 }
 
-impl<'a> Evaluation<'a> {
+/// How many more bytes a list of instances may have.
+struct Room(usize);
+
+impl Room {
     /// Counts an instance towards the size of the answer.
     fn count(&mut self, node: &Node, service: &Service, checks: &[Arc<Check>]) -> Result<(), TooCostly> {
         let bytes = bytes_of(&(node, service, checks)) + FIELDS_BYTES * (2 + checks.len());
-        self.bytes_left = self.bytes_left.checked_sub(bytes).ok_or(TooCostly::TooLarge)?;
+        self.0 = self.0.checked_sub(bytes).ok_or(TooCostly::TooLarge)?;
         Ok(())
     }
+}
 
+impl<'a> Evaluation<'a> {
     fn nodes(&mut self, meta: &NodeMeta) -> Result<Answer, TooCostly> {
         let nodes = self.state.nodes().filter(|node| meta.matches(&node.meta));
         Ok(Answer::Nodes(passing(nodes, |node| self.filter.passes(&selection::node(node, self.datacenter)))?))
@@ -240,7 +273,7 @@ impl<'a> Evaluation<'a> {
                 && meta.matches(&node.meta)
                 && self.filter.passes(&selection::instance(node, service, self.datacenter))?
             {
-                self.count(node, service, &[])?;
+                self.room.count(node, service, &[])?;
                 instances.push((node.clone(), service.clone()));
             }
         }
@@ -264,7 +297,7 @@ impl<'a> Evaluation<'a> {
         for (node, service) in self.state.instances(&question.service).filter(|_| !question.is_imported) {
             let Some(checks) = wanted_checks(question, self.state, node, service) else { continue };
             if self.filter.passes(&selection::health(node, service, &checks, self.datacenter))? {
-                self.count(node, service, &checks)?;
+                self.room.count(node, service, &checks)?;
                 instances.push(Instance { node: node.clone(), service: service.clone(), checks });
             }
         }

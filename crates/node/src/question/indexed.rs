@@ -108,6 +108,8 @@ impl Answer {
             }),
             Self::Autopilot(autopilot) => autopilot.hash(hasher),
             Self::Change(index) => index.hash(hasher),
+            Self::Queries(queries) => queries.hash(hasher),
+            Self::Execution(execution) => execution.hash(hasher),
         }
     }
 }

@@ -16,11 +16,12 @@ use std::net::IpAddr;
 use std::sync::Arc;
 
 use quorate_state::{
-    Autopilot, Check, CheckStatus, Index, Key, KeyEntry, Node, NodeCoordinate, Service, Session, SessionId, State,
-    Topic,
+    Autopilot, Check, CheckStatus, Index, Key, KeyEntry, Node, NodeCoordinate, PreparedQuery, Service, Session,
+    SessionId, State, Topic,
 };
+use uuid::Uuid;
 
-pub(crate) use evaluate::Evaluator;
+pub(crate) use evaluate::{Evaluator, TooCostly, instances_where, is_health_long};
 pub use indexed::{Indexed, bytes_of};
 pub(crate) use indexed::{LONG_BYTES, is_long};
 pub use select::{FilterText, NodeMeta, TAGS_MAX, Tags};
@@ -125,6 +126,10 @@ pub enum Question {
     /// When anything on a node last changed, which is cheaper to watch than what changed. Answered by
     /// [`Answer::Change`].
     NodeChange(Box<str>),
+    /// All prepared queries. Answered by [`Answer::Queries`].
+    Queries,
+    /// One prepared query. Answered by [`Answer::Queries`].
+    Query(Uuid),
 }
 
 /// Asks for the instances of a service with their checks.
@@ -186,6 +191,23 @@ pub enum Answer {
     Autopilot(Option<Arc<Autopilot>>),
     /// The index of the last change.
     Change(Index),
+    /// Prepared queries, by id.
+    Queries(Vec<Arc<PreparedQuery>>),
+    /// What a prepared query found; `None` if there is no such query.
+    Execution(Option<Arc<Execution>>),
+}
+
+/// What a prepared query found.
+#[derive(Clone, Debug, PartialEq, Eq, Hash)]
+pub struct Execution {
+    /// The service that it looked for.
+    pub service: String,
+    /// The peered cluster that it looked in; empty for this one.
+    pub peer: String,
+    /// The query's time-to-live for DNS; empty for none.
+    pub dns_ttl: String,
+    /// The instances, in the order in which they should be tried.
+    pub instances: Vec<Instance>,
 }
 
 /// A node with services.
@@ -257,6 +279,7 @@ impl Question {
             Self::Coordinates(_) => vec![Topic::Coordinates],
             Self::NodeCoordinate { node, .. } => vec![Topic::node_coordinate(node)],
             Self::Autopilot => vec![Topic::Autopilot],
+            Self::Queries | Self::Query(_) => vec![Topic::Queries],
             Self::NodesAt(_) => vec![Topic::Nodes],
             Self::InstancesAt(_) => vec![Topic::Instances, Topic::Nodes],
         }
@@ -278,7 +301,8 @@ impl Question {
             | Self::Instances { .. }
             | Self::ServiceChecks { .. }
             | Self::ChecksIn { .. }
-            | Self::Health(_) => true,
+            | Self::Health(_)
+            | Self::Queries => true,
             Self::Key(_)
             | Self::NodeServices { .. }
             | Self::NodeChecks { .. }
@@ -291,7 +315,8 @@ impl Question {
             | Self::Autopilot
             | Self::NodesAt(_)
             | Self::InstancesAt(_)
-            | Self::NodeChange(_) => false,
+            | Self::NodeChange(_)
+            | Self::Query(_) => false,
         }
     }
 }
@@ -315,6 +340,7 @@ fn node_named<'a>(state: &'a State, text: &'a str) -> &'a str {
 impl Answer {
     /// How many entries it has, as a measure of how much there is to send.
     pub fn entries(&self) -> usize {
+        let in_instances = |instances: &[Instance]| instances.iter().map(|it| 2 + it.checks.len()).sum();
         match self {
             Self::Key(entry) => usize::from(entry.is_some()),
             Self::Keys(keys) => keys.len(),
@@ -324,12 +350,14 @@ impl Answer {
             Self::Instances(instances) => instances.len(),
             Self::NodeServices(node) => node.as_ref().map_or(0, |node| 1 + node.services.len()),
             Self::Checks(checks) => checks.len(),
-            Self::Health(instances) => instances.iter().map(|instance| 2 + instance.checks.len()).sum(),
+            Self::Health(instances) => in_instances(instances),
             Self::NodeEntries(entries) => entries.services.len() + entries.checks.len(),
             Self::Sessions(sessions) => sessions.len(),
             Self::Coordinates(coordinates) => coordinates.len(),
             Self::Autopilot(autopilot) => usize::from(autopilot.is_some()),
             Self::Change(_) => 0,
+            Self::Queries(queries) => queries.len(),
+            Self::Execution(found) => found.as_ref().map_or(0, |found| in_instances(&found.instances)),
         }
     }
 }

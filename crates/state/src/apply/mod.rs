@@ -6,6 +6,7 @@ mod coordinates;
 mod format;
 mod keys;
 mod nodes;
+mod prepared;
 mod reap;
 mod registration;
 mod restore;
@@ -18,6 +19,7 @@ use crate::effects::Effects;
 use crate::marks::Existence;
 use crate::{Changes, Command, Format, Index, Operation, Refusal, Response, State, Topic};
 
+pub use prepared::{QUERY_BYTES_MAX, QUERY_NAME_BYTES_MAX, validate_query};
 pub(crate) use restore::Staging;
 pub use services::validate_tags;
 pub use txn::TXN_ANSWER_BYTES_MAX;
@@ -62,6 +64,9 @@ impl State {
             Operation::ActivateFormat(format) => done(self.activate_format(format)),
             Operation::UpdateCoordinates(updates) => done(self.update_coordinates(updates, effects)),
             Operation::SetAutopilot(autopilot, at) => self.set_autopilot(autopilot, at, effects),
+            Operation::QueryCreate(query) => done(self.create_query(*query, effects)),
+            Operation::QueryUpdate(query) => done(self.update_query(*query, effects)),
+            Operation::QueryDelete(id) => done(self.delete_query(id, effects)),
         }
     }
 
@@ -93,7 +98,8 @@ impl State {
             | Topic::Checks
             | Topic::ChecksIn(_)
             | Topic::Sessions
-            | Topic::Coordinates => true,
+            | Topic::Coordinates
+            | Topic::Queries => true,
         }
     }
 }

@@ -31,7 +31,8 @@ const WEIGHT_MAX: i64 = 65535;
 impl State {
     /// Writes a service of an existing node.
     pub(super) fn put_service(&mut self, mut service: Service, effects: &mut Effects) -> Outcome {
-        validate_meta(&service).map_err(|reason| {
+        let is_allowed = |key: &str| service.kind == MESH_GATEWAY && META_KEYS_OF_MESH_GATEWAYS.contains(&key);
+        validate_meta(&service.meta, &is_allowed).map_err(|reason| {
             format!("Invalid Service Meta for node {} and serviceID {}: {reason}", service.node, service.id)
         })?;
         if self.header.format >= FORMAT_OF_BOUNDS {
@@ -103,20 +104,20 @@ pub fn validate_tags(service_id: &str, tags: &[String]) -> Result<(), String> {
     Ok(())
 }
 
-fn validate_meta(service: &Service) -> Outcome {
-    let meta: &BTreeMap<String, String> = &service.meta;
+/// Refuses invalid metadata. `is_allowed` says which of the reserved keys may be used.
+pub(super) fn validate_meta(meta: &BTreeMap<String, String>, is_allowed: &dyn Fn(&str) -> bool) -> Outcome {
     if meta.len() > META_PAIRS_MAX {
         // Consul says "Node" for services, too.
         return Err(format!("Node metadata cannot contain more than {META_PAIRS_MAX} key/value pairs"));
     }
     for (key, value) in meta {
-        validate_meta_pair(key, value, &service.kind)
+        validate_meta_pair(key, value, is_allowed)
             .map_err(|reason| format!("Couldn't load metadata pair ('{key}', '{value}'): {reason}"))?;
     }
     Ok(())
 }
 
-fn validate_meta_pair(key: &str, value: &str, kind: &str) -> Outcome {
+fn validate_meta_pair(key: &str, value: &str, is_allowed: &dyn Fn(&str) -> bool) -> Outcome {
     if key.is_empty() {
         return Err("Key cannot be blank".to_owned());
     }
@@ -126,8 +127,7 @@ fn validate_meta_pair(key: &str, value: &str, kind: &str) -> Outcome {
     if key.len() > META_KEY_BYTES_MAX {
         return Err(format!("Key is too long (limit: {META_KEY_BYTES_MAX} characters)"));
     }
-    let allowed = kind == MESH_GATEWAY && META_KEYS_OF_MESH_GATEWAYS.contains(&key);
-    if key.starts_with(META_KEY_RESERVED) && !allowed {
+    if key.starts_with(META_KEY_RESERVED) && !is_allowed(key) {
         return Err(format!("Key prefix '{META_KEY_RESERVED}' is reserved for internal use"));
     }
     if value.len() > META_VALUE_BYTES_MAX {

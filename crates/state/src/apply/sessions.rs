@@ -48,9 +48,11 @@ impl State {
     }
 
     /// Ends a session if it exists. Its keys are released or deleted, and can't be locked until its lock delay is over.
+    /// Its prepared queries are deleted.
     pub(super) fn end_session(&mut self, id: SessionId, effects: &mut Effects) {
         let Some(session) = self.sessions.remove(id) else { return };
         touch(&session, effects);
+        self.delete_queries_of(id, effects);
         let delay_ms = session.lock_delay_ns.max(0).unsigned_abs().div_ceil(NS_PER_MS).min(LOCK_DELAY_MS_MAX);
         let keys: Vec<Key> = self.keys.held_by(id).cloned().collect();
         for key in keys {

@@ -10,8 +10,8 @@ const SHORT_ENTRIES_MAX: usize = 1_000;
 /// How many entries creating a session counts for. It takes some 12 µs among a million sessions.
 const SESSION_ENTRIES: usize = 4;
 
-/// How many entries a node, a service or a check counts for. Each of them is in several tables, and registering a
-/// service with a check takes some 50 µs among 100,000.
+/// How many entries a node, a service, a check or a prepared query counts for. Each of them is in several tables, and
+/// registering a service with a check takes some 50 µs among 100,000.
 const CATALOG_ENTRIES: usize = 8;
 
 impl State {
@@ -69,6 +69,9 @@ impl State {
             Operation::Restore(RestoreStep::Commit { .. }) => true,
             Operation::Restore(RestoreStep::Add { records, .. }) => takes(records.len(), left),
             Operation::UpdateCoordinates(updates) => takes(updates.len(), left),
+            Operation::QueryCreate(_) | Operation::QueryUpdate(_) | Operation::QueryDelete(_) => {
+                takes(CATALOG_ENTRIES, left)
+            }
             Operation::Restore(_) | Operation::ActivateFormat(_) | Operation::SetAutopilot(..) => takes(1, left),
         }
     }
@@ -96,7 +99,7 @@ impl State {
     }
 
     fn session_exceeds(&self, id: SessionId, left: &mut usize) -> bool {
-        takes(SESSION_ENTRIES, left) || exceeds(self.keys.held_by(id), left)
+        takes(SESSION_ENTRIES, left) || exceeds(self.keys.held_by(id), left) || exceeds(self.queries.owned_by(id), left)
     }
 }
 

@@ -4,5 +4,6 @@ mod catalog;
 mod cluster;
 mod cost;
 mod keys;
+mod prepared;
 mod sessions;
 mod topics;

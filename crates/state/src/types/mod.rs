@@ -3,11 +3,13 @@
 mod catalog;
 mod cluster;
 mod key;
+mod prepared;
 mod session;
 
 pub use catalog::*;
 pub use cluster::*;
 pub use key::*;
+pub use prepared::*;
 pub use session::*;
 
 /// A position in the history of the state. 0 is before everything; answers have at least 1.

@@ -5,8 +5,8 @@ use proptest::sample::select;
 use quorate_base::Coordinate;
 use quorate_state::{
     Autopilot, CatalogVerb, Check, CheckStatus, Command, Deregistration, Header, Key, KeyEntry, KeyOperation, KeyValue,
-    KeyVerb, Node, NodeCoordinate, Operation, Record, Registration, RestoreStep, Service, ServiceCheckReference,
-    Session, SessionBehavior, SessionId, SessionReference, Stamp, Topic, TxnOperation,
+    KeyVerb, Node, NodeCoordinate, Operation, PreparedQuery, Record, Registration, RestoreStep, Service,
+    ServiceCheckReference, Session, SessionBehavior, SessionId, SessionReference, Stamp, Topic, TxnOperation,
 };
 use uuid::Uuid;
 
@@ -115,6 +115,9 @@ fn lively_operation() -> impl Strategy<Value = Operation> {
         1 => index().prop_map(Operation::Reap),
         3 => prop::collection::vec(coordinate(), 0..4).prop_map(Operation::UpdateCoordinates),
         2 => (autopilot(), prop::option::of(index())).prop_map(|(autopilot, at)| Operation::SetAutopilot(autopilot, at)),
+        3 => query().prop_map(|query| Operation::QueryCreate(query.into())),
+        2 => query().prop_map(|query| Operation::QueryUpdate(query.into())),
+        1 => query().prop_map(|query| Operation::QueryDelete(query.id)),
     ]
 }
 
@@ -131,6 +134,15 @@ fn coordinate() -> impl Strategy<Value = NodeCoordinate> {
 
 fn autopilot() -> impl Strategy<Value = Autopilot> {
     (0..3u64).prop_map(|min_quorum| Autopilot { min_quorum, ..Autopilot::default() })
+}
+
+fn query() -> impl Strategy<Value = PreparedQuery> {
+    let parts = (1..4u128, name(&["", "q", "Q", "q1"]), prop::option::of(session_id()), name(&["", "template"]));
+    parts.prop_map(|(id, name, session, kind)| {
+        let mut query = PreparedQuery { id: Uuid::from_u128(id), name, session, ..PreparedQuery::default() };
+        (query.template.kind, query.selector.service) = (kind, "web".into());
+        query
+    })
 }
 
 fn index() -> impl Strategy<Value = u64> {
@@ -323,6 +335,7 @@ fn record() -> impl Strategy<Value = Record> {
             .prop_map(|(coordinate, modified)| Record::Coordinate(NodeCoordinate { modified, ..coordinate }.into())),
         (autopilot(), stamp())
             .prop_map(|(autopilot, stamp)| Record::Autopilot(Autopilot { stamp, ..autopilot }.into())),
+        (query(), stamp()).prop_map(|(query, stamp)| Record::Query(PreparedQuery { stamp, ..query }.into())),
         (key(), 0..90_000u64).prop_map(|(key, until_ms)| Record::LockDelay(key, until_ms)),
         index().prop_map(|index| Record::Mark(Topic::Nodes, index)),
         Just(Record::Staging(Uuid::from_u128(9), 0)),

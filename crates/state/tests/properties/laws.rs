@@ -150,6 +150,11 @@ fn parents_exist(state: &State, what: &str) -> Law {
     for service in state.services() {
         prop_assert!(state.node(&service.node).is_some(), "{service:?} has no node after {what}");
     }
+    for query in state.queries() {
+        prop_assert!(query.session.is_none_or(|id| state.session(id).is_some()), "{query:?} is orphaned after {what}");
+        let is_found = state.query_for(&query.name) == Some(query);
+        prop_assert_eq!(is_found, query.is_template() || !query.name.is_empty(), "{:?} after {}", query, what);
+    }
     for coordinate in state.coordinates() {
         prop_assert!(state.node(&coordinate.node).is_some(), "{coordinate:?} has no node after {what}");
     }

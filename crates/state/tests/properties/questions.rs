@@ -9,7 +9,7 @@ use crate::commands::{KEYS, NODES, SERVICES, SESSIONS, session};
 /// Everything that can be waited for.
 pub(crate) fn all() -> Vec<Topic> {
     let mut topics = vec![Topic::Nodes, Topic::Services, Topic::Instances, Topic::Checks, Topic::Sessions];
-    topics.extend([Topic::Coordinates, Topic::Autopilot]);
+    topics.extend([Topic::Coordinates, Topic::Autopilot, Topic::Queries]);
     topics.extend(KEYS.map(|key| Topic::Key(key.into())));
     topics.extend(["", "a", "a/", "c", "nothing"].map(|prefix| Topic::KeysUnder(Key::from(prefix))));
     topics.extend(CheckStatus::ALL.map(Topic::ChecksIn));
@@ -52,6 +52,7 @@ pub(crate) fn answer(state: &State, topic: &Topic) -> String {
         Topic::Coordinates => text(state.coordinates()),
         Topic::NodeCoordinate(name) => text(state.coordinates_of(name)),
         Topic::Autopilot => text([state.autopilot()]),
+        Topic::Queries => text(state.queries()),
     }
 }
 

@@ -4,8 +4,8 @@ use std::collections::BTreeMap;
 
 use quorate_base::Coordinate;
 use quorate_state::{
-    Autopilot, Check, CheckStatus, Key, KeyValue, Node, NodeCoordinate, Service, ServiceCheckReference, Session,
-    SessionBehavior, SessionId, SessionReference, Stamp,
+    Autopilot, Check, CheckStatus, Key, KeyValue, Node, NodeCoordinate, PreparedQuery, QueryTemplate, Selector,
+    Service, ServiceCheckReference, Session, SessionBehavior, SessionId, SessionReference, Stamp,
 };
 use uuid::Uuid;
 
@@ -94,6 +94,19 @@ impl<'a> Arguments<'a> {
     pub(crate) fn session_reference(&mut self) -> SessionReference {
         let text = self.text("session");
         SessionReference(session_id(&text).map_or(text, |id| id.to_string()))
+    }
+
+    pub(crate) fn query(&mut self) -> PreparedQuery {
+        let kind = if self.flag("template") { "name_prefix_match" } else { "" };
+        let tags = Some(vec![String::new(); self.number_or("empty_tags", 0) as usize]);
+        PreparedQuery {
+            id: Uuid::from_u128(self.number("id").into()),
+            name: self.text("name"),
+            session: session_id(&self.text("session")),
+            template: QueryTemplate { kind: kind.into(), ..QueryTemplate::default() },
+            selector: Selector { service: self.text("service"), tags, ..Selector::default() },
+            ..PreparedQuery::default()
+        }
     }
 
     pub(crate) fn session(&mut self) -> Session {

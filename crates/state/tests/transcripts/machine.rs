@@ -52,6 +52,9 @@ impl Machine {
                 let at = arguments.get("at").map(|index| index.parse().expect("an index"));
                 Some(Operation::SetAutopilot(arguments.autopilot(), at))
             }
+            "query-create" => Some(Operation::QueryCreate(arguments.query().into())),
+            "query-update" => Some(Operation::QueryUpdate(arguments.query().into())),
+            "query-delete" => Some(Operation::QueryDelete(arguments.query().id)),
             "reap" => Some(Operation::Reap(arguments.number("up_to"))),
             "restore" => Some(Operation::Restore(self.restore_step(&mut arguments))),
             "get-alone" => Some(Operation::Key(KeyOperation { key: arguments.key(), verb: KeyVerb::Get })),
@@ -205,6 +208,8 @@ fn ask_catalog(state: &State, verb: &str, arguments: &mut Arguments<'_>) -> Vec<
             time.map(|time| format!("{time:?}\n")).into_iter().collect()
         }
         "autopilot" => state.autopilot().map(|autopilot| print::autopilot(autopilot)).into_iter().collect(),
+        "queries" => state.queries().map(|query| print::query(query)).collect(),
+        "query-for" => state.query_for(&arguments.word()).map(|query| print::query(query)).into_iter().collect(),
         "sessions" => state.sessions().map(|session| print::session(session)).collect(),
         "sessions-on" => state.sessions_on(&arguments.word()).map(|session| print::session(session)).collect(),
         other => panic!("unknown command: {other}"),
@@ -320,6 +325,7 @@ fn topic(text: &str) -> Topic {
         "coordinates" => Topic::Coordinates,
         "node-coordinate" => Topic::node_coordinate(name),
         "autopilot" => Topic::Autopilot,
+        "queries" => Topic::Queries,
         other => panic!("unknown topic: {other}"),
     }
 }

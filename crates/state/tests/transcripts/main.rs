@@ -24,6 +24,7 @@ quorate_transcript::transcripts!(
     lock_delay,
     locks,
     nodes,
+    queries,
     restore,
     sessions,
     tombstones,

@@ -1,8 +1,8 @@
 //! How transcripts print the state's answers.
 
 use quorate_state::{
-    Autopilot, Check, Header, Key, KeyEntry, Node, NodeCoordinate, Record, Response, Service, Session, SessionId,
-    Stamp, Topic, TxnError, TxnResult, ValueShown,
+    Autopilot, Check, Header, Key, KeyEntry, Node, NodeCoordinate, PreparedQuery, Record, Response, Service, Session,
+    SessionId, Stamp, Topic, TxnError, TxnResult, ValueShown,
 };
 
 pub(crate) fn response(response: &Response) -> String {
@@ -107,6 +107,13 @@ pub(crate) fn autopilot(autopilot: &Autopilot) -> String {
     format!("autopilot min quorum {}{}", autopilot.min_quorum, stamp(&autopilot.stamp))
 }
 
+pub(crate) fn query(query: &PreparedQuery) -> String {
+    let kind = if query.is_template() { "template" } else { "query" };
+    let owner = query.session.map(|id| format!(" of {}", session_id(id))).unwrap_or_default();
+    let (id, name) = (query.id.as_u128(), show(query.name.as_bytes()));
+    format!("{kind} {id} {name}{owner} for {}{}", query.selector.service, stamp(&query.stamp))
+}
+
 fn stamp(stamp: &Stamp) -> String {
     format!(" @{}-{}\n", stamp.created, stamp.modified)
 }
@@ -127,6 +134,7 @@ pub(crate) fn record(record: &Record) -> String {
         Record::Staging(id, steps) => format!("staging {} steps {steps}\n", id.as_u128()),
         Record::Coordinate(entry) => coordinate(entry),
         Record::Autopilot(entry) => autopilot(entry),
+        Record::Query(entry) => query(entry),
         Record::Staged(inner) => format!("staged {}", self::record(inner)),
     }
 }
@@ -150,6 +158,7 @@ pub(crate) fn topic(topic: &Topic) -> String {
         Topic::Coordinates => "coordinates".to_owned(),
         Topic::NodeCoordinate(name) => format!("node-coordinate:{name}"),
         Topic::Autopilot => "autopilot".to_owned(),
+        Topic::Queries => "queries".to_owned(),
     }
 }
 

@@ -4,7 +4,11 @@
 use std::sync::Arc;
 
 use quorate_base::Coordinate;
-use quorate_state::{Autopilot, Format, Header, NodeCoordinate, Operation, Record, Stamp, Topic};
+use quorate_state::{
+    Autopilot, Failover, FailoverTarget, Format, Header, NodeCoordinate, Operation, PreparedQuery, QueryTemplate,
+    Record, Secret, Selector, SessionId, Stamp, Topic,
+};
+use uuid::Uuid;
 
 pub(crate) fn coordinate() -> NodeCoordinate {
     let position = [0.001, -0.002, 0.003, 0.004, 0.005, 0.006, 0.007, 8e-9];
@@ -30,6 +34,34 @@ pub(crate) fn autopilot() -> Autopilot {
     }
 }
 
+pub(crate) fn query() -> PreparedQuery {
+    let list = |text: &str| Some(vec![text.to_owned()]);
+    let map = |key: &str| Some([(key.to_owned(), "1".to_owned())].into());
+    let [peer, datacenter, partition, namespace] = ["east", "dc3", "part", "space"].map(String::from);
+    let targets = Some(vec![FailoverTarget { peer, datacenter, partition, namespace }]);
+    PreparedQuery {
+        id: Uuid::from_u128(7),
+        name: "Geo-".into(),
+        session: SessionId::new(Uuid::from_u128(8)),
+        token: Secret { exposed: "sesame".into() },
+        template: QueryTemplate { kind: "name_prefix_match".into(), regexp: "-(.*)".into(), remove_empty_tags: true },
+        selector: Selector {
+            service: "${match(1)}".into(),
+            failover: Failover { nearest: 2, datacenters: list("dc2"), targets },
+            only_passing: true,
+            ignored_checks: list("disk"),
+            near: "_agent".into(),
+            tags: list("!old"),
+            node_meta: map("rack"),
+            service_meta: map("version"),
+            only_mesh: true,
+            peer: "west".into(),
+        },
+        dns_ttl: "10s".into(),
+        stamp: Stamp { created: 300, modified: 301 },
+    }
+}
+
 /// The operations introduced in this format, by name.
 pub(crate) fn operations(since: Format) -> Vec<(&'static str, Operation)> {
     match since {
@@ -38,6 +70,11 @@ pub(crate) fn operations(since: Format) -> Vec<(&'static str, Operation)> {
             ("update-coordinates", Operation::UpdateCoordinates(vec![coordinate(), coordinate()])),
             ("set-autopilot", Operation::SetAutopilot(autopilot(), None)),
             ("set-autopilot-cas", Operation::SetAutopilot(autopilot(), Some(300))),
+        ],
+        4 => vec![
+            ("query-create", Operation::QueryCreate(query().into())),
+            ("query-update", Operation::QueryUpdate(query().into())),
+            ("query-delete", Operation::QueryDelete(query().id)),
         ],
         _ => Vec::new(),
     }
@@ -54,6 +91,7 @@ pub(crate) fn records(since: Format) -> Vec<(&'static str, Record)> {
             ("mark-node-coordinate", Record::Mark(Topic::node_coordinate("Node-1"), 4)),
             ("mark-autopilot", Record::Mark(Topic::Autopilot, 4)),
         ],
+        4 => vec![("query", Record::Query(query().into())), ("mark-queries", Record::Mark(Topic::Queries, 4))],
         _ => Vec::new(),
     }
 }

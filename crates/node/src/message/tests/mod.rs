@@ -51,28 +51,41 @@ fn replies_of_version_1_are_read_as_before() {
     }
 }
 
-/// What format 3 added, in a file of its own: the first has only what format 1 can express.
+/// What later formats added, each in a file of its own: the first has only what format 1 can express.
 #[test]
-fn messages_with_values_of_format_3_are_read_and_written_as_before() {
+fn messages_with_values_of_later_formats_are_read_and_written_as_before() {
+    (3..=FORMAT_NEWEST).for_each(check_additions);
+}
+
+fn check_additions(format: Format) {
     let hex = |bytes: &[u8]| bytes.iter().map(|byte| format!("{byte:02x}")).collect::<String>();
     let mut text = String::new();
-    for (name, request) in added::requests() {
-        let bytes = encode_request(&request, 3).expect("format 3 can express it");
+    for (name, request) in added::requests(format) {
+        let bytes = encode_request(&request, format).expect("the format can express it");
         text += &format!("request {name} {}\n", hex(&bytes));
-        assert_eq!(decode_request(&bytes), Ok((request, 3)), "{name}");
+        assert_eq!(decode_request(&bytes), Ok((request, format)), "{name}");
     }
-    for (name, reply) in added::replies() {
-        let bytes = encode_reply(&Ok(reply), 3);
+    for (name, reply) in added::replies(format) {
+        let bytes = encode_reply(&Ok(reply), format);
         text += &format!("reply {name} {}\n", hex(&bytes));
         let read = decode_reply(&bytes).expect("a reply").expect("no refusal");
-        assert_eq!(hex(&encode_reply(&Ok(read), 3)), hex(&bytes), "{name}");
+        assert_eq!(hex(&encode_reply(&Ok(read), format)), hex(&bytes), "{name}");
     }
-    frozen(&Path::new(env!("CARGO_MANIFEST_DIR")).join("src/message/tests/v1-format3.txt"), text.as_bytes());
+    let name = format!("src/message/tests/v1-format{format}.txt");
+    frozen(&Path::new(env!("CARGO_MANIFEST_DIR")).join(name), text.as_bytes());
+}
+
+#[test]
+fn prepared_queries_are_not_sent_to_older_servers_and_their_tokens_are_not_printed() {
+    for (name, request) in added::requests(4) {
+        assert_eq!(encode_request(&request, 3), Err(NeedsNewerFormat { needed: 4, format: 3 }.into()), "{name}");
+        assert!(!format!("{request:?}").contains("sesame"), "{name}");
+    }
 }
 
 #[test]
 fn an_older_server_gets_a_question_without_the_wish_for_an_order() {
-    let (_, request) = added::requests().remove(0);
+    let (_, request) = added::requests(3).remove(0);
     let Body::Ask(ask) = &request.body else { panic!("a question") };
     assert!(ask.near.is_some());
     let bytes = encode_request(&request, 2).expect("format 2 can express the rest");

@@ -1,0 +1,131 @@
+//! Prepared queries: `/v1/query`.
+
+use std::net::IpAddr;
+
+use hyper::StatusCode;
+use quorate_api::query as api;
+use quorate_node::{Body, Execute, Question};
+use quorate_state::{Operation, PreparedQuery, Refusal, SessionId, parse_id, validate_query};
+use uuid::Uuid;
+
+use super::{Action, HandlerFuture};
+use crate::ask::{self, Ask};
+use crate::call::{Call, DECODE_FAILED};
+use crate::render::Form;
+use crate::reply::{self, Outcome, Refused};
+use crate::{go, prepared};
+
+pub(super) const LIST: Action = Action::Ask(ask_list);
+pub(super) const CREATE: Action = Action::Do(|call| Box::pin(create(call)) as HandlerFuture);
+pub(super) const GET: Action = Action::Ask(ask_one);
+pub(super) const UPDATE: Action = Action::Do(|call| Box::pin(update(call)) as HandlerFuture);
+pub(super) const DELETE: Action = Action::Do(|call| Box::pin(delete(call)) as HandlerFuture);
+pub(super) const EXECUTE: Action = Action::Do(|call| Box::pin(execute(call)) as HandlerFuture);
+pub(super) const EXPLAIN: Action = Action::Do(|call| Box::pin(explain(call)) as HandlerFuture);
+
+fn ask_list(call: &Call) -> Result<Ask, Refused> {
+    Ok(Ask { question: Question::Queries, options: call.options()?, form: Form::Queries })
+}
+
+fn ask_one(call: &Call) -> Result<Ask, Refused> {
+    let options = call.options()?;
+    Ok(Ask { question: Question::Query(id(call)?), options, form: Form::Query })
+}
+
+async fn create(mut call: Call) -> Result<Outcome, Refused> {
+    let sent: api::PreparedQuery = call.take_decoded(DECODE_FAILED).await?;
+    if !sent.id.is_empty() {
+        return Err(Refused::internal("ID must be empty when creating a new prepared query"));
+    }
+    let id = call.server.node.host().random.uuid();
+    write(&call, Operation::QueryCreate(checked(&call, sent, id).await?)).await?;
+    Ok(Outcome::Ready(call.json(&api::Created { id: id.to_string() })))
+}
+
+async fn update(mut call: Call) -> Result<Outcome, Refused> {
+    let sent = if call.has_sized_body() { call.take_decoded(DECODE_FAILED).await? } else { Default::default() };
+    write(&call, Operation::QueryUpdate(checked(&call, sent, id(&call)?).await?)).await?;
+    Ok(Outcome::Ready(reply::empty(StatusCode::OK)))
+}
+
+async fn delete(call: Call) -> Result<Outcome, Refused> {
+    write(&call, Operation::QueryDelete(id(&call)?)).await?;
+    Ok(Outcome::Ready(reply::empty(StatusCode::OK)))
+}
+
+async fn write(call: &Call, operation: Operation) -> Result<(), Refused> {
+    call.server.requests.increment();
+    super::done(super::propose(call, operation).await?)
+}
+
+/// The query that a client sent, unless it is invalid. The state doesn't look into templates, so they are tried here.
+async fn checked(call: &Call, sent: api::PreparedQuery, id: Uuid) -> Result<Box<PreparedQuery>, Refused> {
+    let session = parse_id(&sent.session).and_then(SessionId::new);
+    if session.is_none() && !sent.session.is_empty() {
+        return Err(Refused::internal(format!("raft apply failed: {}", Refusal::InvalidSession(sent.session))));
+    }
+    let query = Box::new(prepared::stored(sent, id, session));
+    validate_query(&query).map_err(Refused::internal)?;
+    if !query.is_template() {
+        return Ok(query);
+    }
+    let node = call.server.node.clone();
+    let tried = call.server.node.in_turn(move || node.templates().fill_in(&query, &query.name).map(|_| query)).await?;
+    tried.map_err(|reason| Refused::internal(format!("raft apply failed: failed compiling template: {reason}")))
+}
+
+async fn explain(call: Call) -> Result<Outcome, Refused> {
+    let options = call.options()?;
+    limit(&call)?;
+    let body = Body::Explain(name(&call), options.consistency);
+    Ok(ask::answer_now(call, body, options, Form::Explained).await)
+}
+
+async fn execute(call: Call) -> Result<Outcome, Refused> {
+    let options = call.options()?;
+    let execute = Execute {
+        name: name(&call),
+        near: call.parameters.first("near").into(),
+        agent: (&*call.server.settings.node_name).into(),
+        address: forwarded_for(&call).or(call.peer),
+        limit: limit(&call)?,
+        only_mesh: only_mesh(&call)?,
+    };
+    Ok(ask::answer_now(call, Body::Execute(Box::new(execute), options.consistency), options, Form::Executed).await)
+}
+
+/// The id that the path ends with.
+fn id(call: &Call) -> Result<Uuid, Refused> {
+    let text = call.rest_text();
+    let malformed = || format!("failed prepared query lookup: {} is not a UUID", go::go_quoted(&text));
+    parse_id(&text).ok_or_else(|| Refused::internal(malformed()))
+}
+
+/// The name or id before the last part of the path.
+fn name(call: &Call) -> Box<str> {
+    call.rest_text().rsplit_once('/').map_or("", |(name, _)| name).into()
+}
+
+/// The most instances that the client wants. A number below 1 means all.
+fn limit(call: &Call) -> Result<Option<usize>, Refused> {
+    let number = match &*call.parameters.first("limit") {
+        "" => 0,
+        text => go::parse_signed(text).map_err(|error| Refused::internal(format!("Bad limit: {error}")))?,
+    };
+    Ok(usize::try_from(number).ok().filter(|limit| *limit > 0))
+}
+
+fn only_mesh(call: &Call) -> Result<bool, Refused> {
+    match &*call.parameters.first("connect") {
+        "" => Ok(false),
+        text => go::parse_bool(text).ok_or_else(|| {
+            let reason = format!("strconv.ParseBool: parsing {}: invalid syntax", go::go_quoted(text));
+            Refused::internal(format!("Error parsing 'connect' value: {reason}"))
+        }),
+    }
+}
+
+/// The client that a proxy asks for. Anybody can claim that, but it decides only the order of the answer.
+fn forwarded_for(call: &Call) -> Option<IpAddr> {
+    call.head.headers.get("x-forwarded-for")?.to_str().ok()?.split(',').next()?.trim().parse().ok()
+}

@@ -1,0 +1,36 @@
+//! Prepared queries on the leader, on followers and on client agents.
+
+use std::time::Duration;
+
+use quorate_node::{Answer, Body, Consistency, Execute, Question, Reply};
+use quorate_state::{Operation, PreparedQuery, SERVER_SERVICE, Selector};
+
+use crate::world::*;
+
+/// The nodes of the instances that the query `servers` finds.
+async fn found(world: &World, by: u8) -> Vec<String> {
+    let execute = Execute { name: "servers".into(), ..Execute::default() };
+    let reply = world.serve(by, Body::Execute(execute.into(), Consistency::Default)).await;
+    let Ok(Reply::Answered(answered)) = reply else { panic!("{reply:?}") };
+    let Answer::Execution(Some(found)) = &answered.answer.answer else { panic!("{answered:?}") };
+    found.instances.iter().map(|instance| instance.node.name.clone()).collect()
+}
+
+#[tokio::test(start_paused = true)]
+async fn every_node_runs_a_query_and_learns_of_its_end() {
+    let world = World::start().await;
+    let selector = Selector { service: SERVER_SERVICE.into(), ..Selector::default() };
+    let query = PreparedQuery { name: "servers".into(), selector, ..PreparedQuery::default() };
+    let list = now(Question::Queries, Consistency::Default);
+    for node in SERVERS.into_iter().chain(CLIENTS) {
+        world.propose(node, Operation::QueryCreate(query.clone().into())).await;
+        until("it finds all servers", async || found(&world, node).await.len() == SERVERS.len()).await;
+        let first = found(&world, node).await;
+        until("their order changes", async || found(&world, node).await != first).await;
+        let seen = world.ask(node, list.clone()).await.unwrap().answer.index;
+        let waiting = timed(world.ask(node, newer(list.clone(), seen, Duration::from_mins(5))));
+        let ((answered, waited), ()) = tokio::join!(waiting, world.propose(node, Operation::QueryDelete(query.id)));
+        assert_eq!(answered.unwrap().answer.answer, Answer::Queries(Vec::new()));
+        assert!(waited < Duration::from_secs(1), "{waited:?}");
+    }
+}
