@@ -34,6 +34,7 @@ def clear(side: Side) -> list[Outcome]:
     try:
         clear_agent(side)
         clear_keys_and_sessions(side)
+        clear_queries(side)
         clear_catalog(side)
         return []
     except (Refused, WireError, ValueError, LookupError, TypeError) as error:
@@ -56,6 +57,11 @@ def clear_keys_and_sessions(side: Side) -> None:
     done(side, "DELETE", "/v1/kv/?recurse")
     for session in json.loads(done(side, "GET", "/v1/session/list")):
         done(side, "PUT", f"/v1/session/destroy/{session['ID']}")
+
+
+def clear_queries(side: Side) -> None:
+    for query in json.loads(done(side, "GET", "/v1/query")):
+        done(side, "DELETE", f"/v1/query/{query['ID']}")
 
 
 def clear_agent(side: Side) -> None:

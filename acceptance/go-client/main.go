@@ -29,12 +29,12 @@ type story struct {
 
 // stories in the order in which they run. Restore replaces the whole state, so it is the last.
 var stories = slices.Concat(kvStories, txnStories, lockStories, semaphoreStories, sessionStories, catalogStories,
-	healthStories, watchStories, agentStories, clusterStories, serverStories)
+	healthStories, queryStories, watchStories, agentStories, clusterStories, serverStories)
 
 // beyondConsul113 names the stories that need more than Consul 1.13.9 has.
 var beyondConsul113 = []string{
 	"txn-get-or-empty", "agent-version", "lock-index-fences", "agent-service-of-newer-clients",
-	"cluster-leader-transfer",
+	"cluster-leader-transfer", "query-targets-of-newer-clients",
 }
 
 func main() {

@@ -95,8 +95,6 @@ LATER_READS += [
     "internal/ui/node/x",
     "internal/ui/services",
     "operator/keyring",
-    "query",
-    "query/x",
 ]
 LATER_READS += ["operator/autopilot/health", "operator/autopilot/state"]
 LATER_READS += ["peerings", "peering/x"]

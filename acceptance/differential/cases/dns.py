@@ -189,7 +189,7 @@ def the_zone_itself(both):
 @case
 def what_does_not_exist_yet(both):
     three_webs(both)
-    for name in ("web.query", "web.connect", "web.virtual", "web.ingress", "web.query.dc1", "query"):
+    for name in ("web.connect", "web.virtual", "web.ingress"):
         both.dns(f"{name}.consul")
         both.dns(f"{name}.consul", "SRV")
 

@@ -12,8 +12,8 @@ use quorate_state::{CheckStatus, Node, Service, State};
 pub(crate) struct Instance<'s> {
     pub(crate) node: &'s Node,
     pub(crate) service: &'s Service,
-    /// Whether one of its checks, or of its node's, is warning.
-    pub(crate) is_warning: bool,
+    /// The worst status of its checks and its node's.
+    pub(crate) status: CheckStatus,
 }
 
 /// The same, with ownership.
@@ -21,8 +21,8 @@ pub(crate) struct Instance<'s> {
 pub(crate) struct Found {
     pub(crate) node: Arc<Node>,
     pub(crate) service: Arc<Service>,
-    /// Whether one of its checks, or of its node's, is warning.
-    pub(crate) is_warning: bool,
+    /// The worst status of its checks and its node's.
+    pub(crate) status: CheckStatus,
 }
 
 /// Where something is.
@@ -74,24 +74,22 @@ impl Family {
 /// `only_passing`, warning.
 pub(crate) fn in_service<'s>(state: &'s State, name: &str, tag: Option<&str>, only_passing: bool) -> Vec<Instance<'s>> {
     let instances = judged(state, name, tag, only_passing);
-    instances.map(|(node, service, is_warning)| Instance { node, service, is_warning }).collect()
+    instances.map(|(node, service, status)| Instance { node, service, status }).collect()
 }
 
 /// The same, with ownership.
 pub(crate) fn found_in_service(state: &State, name: &str, tag: Option<&str>, only_passing: bool) -> Vec<Found> {
     let instances = judged(state, name, tag, only_passing);
-    instances
-        .map(|(node, service, is_warning)| Found { node: node.clone(), service: service.clone(), is_warning })
-        .collect()
+    instances.map(|(node, service, status)| Found { node: node.clone(), service: service.clone(), status }).collect()
 }
 
-/// Healthy instances, each with whether a check is warning.
+/// Healthy instances, each with the worst status of its checks.
 fn judged<'s, 'n>(
     state: &'s State,
     name: &'n str,
     tag: Option<&'n str>,
     only_passing: bool,
-) -> impl Iterator<Item = (&'s Arc<Node>, &'s Arc<Service>, bool)> + use<'s, 'n> {
+) -> impl Iterator<Item = (&'s Arc<Node>, &'s Arc<Service>, CheckStatus)> + use<'s, 'n> {
     let worst_taken = if only_passing { CheckStatus::Passing } else { CheckStatus::Warning };
     let has_tag = move |service: &Service| tag.is_none_or(|tag| service.tags.iter().any(|known| is_same(known, tag)));
     let instances = state.instances(name).filter(move |(_, service)| has_tag(service));
@@ -104,7 +102,7 @@ fn judged<'s, 'n>(
                 return None;
             }
         }
-        Some((node, service, worst == CheckStatus::Warning))
+        Some((node, service, worst))
     })
 }
 
@@ -116,15 +114,14 @@ fn is_same(known: &str, asked: &str) -> bool {
 
 impl<'s> From<&'s Found> for Instance<'s> {
     fn from(found: &'s Found) -> Self {
-        Self { node: &found.node, service: &found.service, is_warning: found.is_warning }
+        Self { node: &found.node, service: &found.service, status: found.status }
     }
 }
 
 impl<'s> From<&'s quorate_node::Instance> for Instance<'s> {
     fn from(found: &'s quorate_node::Instance) -> Self {
-        // A critical check here is one that the prepared query ignores.
-        let is_warning = found.checks.iter().any(|check| check.status != CheckStatus::Passing);
-        Self { node: &found.node, service: &found.service, is_warning }
+        let status = found.checks.iter().map(|check| check.status).max().unwrap_or(CheckStatus::Passing);
+        Self { node: &found.node, service: &found.service, status }
     }
 }
 
@@ -147,7 +144,12 @@ impl<'s> Instance<'s> {
     /// Its current weight.
     pub(crate) fn weight(&self) -> u16 {
         let weights = self.service.weights;
-        let weight = if self.is_warning { weights.warning } else { weights.passing };
+        let weight = match self.status {
+            CheckStatus::Passing => weights.passing,
+            CheckStatus::Warning => weights.warning,
+            // Only a prepared query that ignores the check finds such an instance.
+            CheckStatus::Critical => 0,
+        };
         weight.clamp(0, u16::MAX.into()) as u16
     }
 

@@ -100,6 +100,12 @@ impl Asker {
             Ok(other) => return self.refusal(unexpected(&other)),
             Err(refusal) => return self.refusal(refusal.into()),
         };
+        if self.form.lacks_query(&answered.answer.answer) {
+            let mut reply = self.refusal(Refused::not_found("Query not found"));
+            // The index must not go back when a query is deleted.
+            reply.headers_mut().insert(reply::INDEX, HeaderValue::from(answered.answer.index));
+            return reply;
+        }
         let reply = match self.rendered(&answered).await {
             Ok(rendered) => self.send(&answered, &rendered).await,
             Err(refused) => self.refusal(refused),
@@ -113,9 +119,6 @@ impl Asker {
     /// The encoded answer, shared by everybody who gets the same one.
     async fn rendered(&self, answered: &Answered) -> Result<Arc<Rendered>, Refused> {
         let answer = &answered.answer;
-        if self.form.lacks_query(&answer.answer) {
-            return Err(Refused::not_found("Query not found"));
-        }
         if !answered.is_shared {
             return self.render(answered).await;
         }
