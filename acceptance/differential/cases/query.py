@@ -18,14 +18,12 @@ def create(both, name, service=None, **more):
     return both.request("POST", "/v1/query", definition(name, service, **more))
 
 
-def timeless(body):
-    """An answer without its age, which differs in a cluster."""
-    return {**body, "LastContact": 0} if isinstance(body, dict) else body
+def by_node(body):
+    """An answer without its age, which differs in a cluster, and in a fixed order: both shuffle."""
+    return {**body, "LastContact": 0, "Nodes": sorted(body["Nodes"], key=lambda it: it["Node"]["Node"])}
 
 
 def execute(both, name, parameters=""):
-    """Both shuffle the instances."""
-    by_node = lambda body: {**timeless(body), "Nodes": sorted(body["Nodes"], key=lambda it: it["Node"]["Node"])}  # noqa: E731
     both.get(f"/v1/query/{name}/execute{parameters}", select=by_node)
 
 
@@ -89,7 +87,8 @@ def malformed_templates(both):
 def selectors(both):
     three_webs(both)
     register(both, "n4", "10.0.0.4", {"Service": "web", "Meta": {"v": "2"}})
-    selectors = [{}, {"OnlyPassing": True}, {"IgnoreCheckIDs": ["c", "w"], "OnlyPassing": True}, {"IgnoreCheckIDs": ["C"]}]
+    selectors = [{}, {"OnlyPassing": True}, {"IgnoreCheckIDs": ["c", "w"], "OnlyPassing": True}]
+    selectors += [{"IgnoreCheckIDs": ["C"]}]
     selectors += [{"Tags": tags} for tags in (["V1"], ["v1", "!PRIMARY"], ["!v1"], [""], ["!"])]
     selectors += [{"NodeMeta": {"env": "prod"}}, {"ServiceMeta": {"v": "2"}}, {"ServiceMeta": {"v": ""}}]
     selectors += [{"Service": "WEB"}, {"Connect": True}, {"PeerName": "east"}]
@@ -140,7 +139,8 @@ def the_nearest_come_first(both):
     both.agree("the order in DNS", lambda side: [record.data for record in answer_of(side, asked, False).answer])
     both.put("/v1/agent/service/register", {"Name": "web"})
     nodes = lambda body: [instance["Node"]["Node"] for instance in body["Nodes"]]  # noqa: E731
-    both.get("/v1/query/fixed/execute?near=_agent&limit=1", until=lambda it: nodes(it) == [both.own_node()], select=nodes)
+    own = [both.own_node()]
+    both.get("/v1/query/fixed/execute?near=_agent&limit=1", until=lambda body: nodes(body) == own, select=nodes)
 
 
 @case
@@ -159,10 +159,10 @@ def in_dns(both):
     create(both, "Site", DNS={"TTL": "90.9s"})
     create(both, "geo.", {"Service": "${name.suffix}", "OnlyPassing": True}, Template=PREFIX)
     create(both, "lenient", {"IgnoreCheckIDs": ["c"]})
-    for name in ("site.query", "SITE.query.dc1", "geo.web.query", "geo.db.query", "no.query", "site.query.dc2", "lenient.query"):
+    for name in ("site.query", "SITE.query.dc1", "geo.web.query", "geo.db.query", "no.query", "site.query.dc2"):
         for kind in ("A", "AAAA", "SRV"):
             both.dns(f"{name}.consul", kind)
-    both.dns("site.query.consul", "SRV", tcp=True)
+    both.dns("lenient.query.consul", "SRV", tcp=True)
     both.dns("no.query.consul", subnet=(1, 8, b"\x0a"))
     both.dns("alias.node.consul")
     both.dns("query.consul")

@@ -1,7 +1,7 @@
 //! The state: its tables and its header.
 //!
-//! There are five families of tables, which keep their own indices ([`crate::tables`]), and the marks, which record when
-//! each topic last changed. Nothing here is ever locked: readers hold a clone, and the single writer publishes a
+//! There are five families of tables, which keep their own indices ([`crate::tables`]), and the marks, which record
+//! when each topic last changed. Nothing here is ever locked: readers hold a clone, and the single writer publishes a
 //! new clone after each batch.
 
 use std::collections::BTreeMap;
