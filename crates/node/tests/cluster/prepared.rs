@@ -3,13 +3,13 @@
 use std::time::Duration;
 
 use quorate_node::{Answer, Body, Consistency, Execute, Question, Reply};
-use quorate_state::{Operation, PreparedQuery, SERVER_SERVICE, Selector};
+use quorate_state::{Node, Operation, PreparedQuery, Registration, Selector, Service};
 
 use crate::world::*;
 
-/// The nodes of the instances that the query `servers` finds.
+/// The nodes of the instances that the query `site` finds.
 async fn found(world: &World, by: u8) -> Vec<String> {
-    let execute = Execute { name: "servers".into(), ..Execute::default() };
+    let execute = Execute { name: "site".into(), ..Execute::default() };
     let reply = world.serve(by, Body::Execute(execute.into(), Consistency::Default)).await;
     let Ok(Reply::Answered(answered)) = reply else { panic!("{reply:?}") };
     let Answer::Execution(Some(found)) = &answered.answer.answer else { panic!("{answered:?}") };
@@ -19,13 +19,18 @@ async fn found(world: &World, by: u8) -> Vec<String> {
 #[tokio::test(start_paused = true)]
 async fn every_node_runs_a_query_and_learns_of_its_end() {
     let world = World::start().await;
-    let selector = Selector { service: SERVER_SERVICE.into(), ..Selector::default() };
-    let query = PreparedQuery { name: "servers".into(), selector, ..PreparedQuery::default() };
+    for name in ["a", "b", "c"] {
+        let node = Node { name: name.into(), address: "10.0.1.1".into(), ..Node::default() };
+        let service = Some(Service { name: "web".into(), ..Service::default() });
+        world.propose(4, Operation::Register(Registration { node, service, ..Registration::default() }.into())).await;
+    }
+    let selector = Selector { service: "web".into(), ..Selector::default() };
+    let query = PreparedQuery { name: "site".into(), selector, ..PreparedQuery::default() };
     let list = now(Question::Queries, Consistency::Default);
     for node in SERVERS.into_iter().chain(CLIENTS) {
         world.propose(node, Operation::QueryCreate(query.clone().into())).await;
-        until("it finds all servers", async || found(&world, node).await.len() == SERVERS.len()).await;
         let first = found(&world, node).await;
+        assert_eq!(first.len(), 3);
         until("their order changes", async || found(&world, node).await != first).await;
         let seen = world.ask(node, list.clone()).await.unwrap().answer.index;
         let waiting = timed(world.ask(node, newer(list.clone(), seen, Duration::from_mins(5))));
