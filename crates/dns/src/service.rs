@@ -143,6 +143,7 @@ impl Worker {
         let (inner, zone) = (&*self.service.0, self.responder.zone());
         let place = match outcome {
             Some(Outcome::Forward) => inner.waits.outside(client),
+            Some(Outcome::Execute(_)) => inner.waits.query(client),
             _ => inner.waits.zone(client),
         };
         match place {
@@ -206,7 +207,10 @@ impl Service {
                 }
                 Some(Outcome::Execute(execute)) => match self.execute(&execute, wait.client, consistency).await {
                     Ok(result) => executed.push(result),
-                    Err(refusal) => view = Err(refusal),
+                    Err(refusal) => {
+                        tracing::debug!(query = ?execute.name, %refusal, "a prepared query failed");
+                        view = Err(refusal);
+                    }
                 },
                 None => {}
                 // Nothing in the catalog has the address that a reverse lookup asks for.

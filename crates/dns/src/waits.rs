@@ -1,7 +1,8 @@
 //! Places for questions that have to wait, limited in total and per client.
 //!
 //! Questions about the zone (to follow a CNAME, or to ask the leader) have separate places, so that they don't suffer
-//! from questions about names outside the zone, however many there are and however long they take.
+//! from questions about names outside the zone, however many there are and however long they take. So do prepared
+//! queries, which always wait on a client agent.
 
 use std::net::IpAddr;
 use std::sync::Arc;
@@ -22,6 +23,7 @@ const ZONE_PER_CLIENT_MAX: usize = ZONE_MAX / 4 * 3;
 pub(crate) struct Waits {
     outside: Places,
     zone: Places,
+    queries: Places,
 }
 
 struct Places {
@@ -40,6 +42,7 @@ impl Waits {
         Self {
             outside: Places::new(OUTSIDE_MAX, OUTSIDE_PER_CLIENT_MAX),
             zone: Places::new(ZONE_MAX, ZONE_PER_CLIENT_MAX),
+            queries: Places::new(ZONE_MAX, ZONE_PER_CLIENT_MAX),
         }
     }
 
@@ -51,6 +54,11 @@ impl Waits {
     /// A slot for a client's question about the zone, if one is free.
     pub(crate) fn zone(&self, client: IpAddr) -> Option<WaitPlace> {
         self.zone.take(client)
+    }
+
+    /// A slot for a client's prepared query, if one is free.
+    pub(crate) fn query(&self, client: IpAddr) -> Option<WaitPlace> {
+        self.queries.take(client)
     }
 }
 
@@ -71,7 +79,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn neither_one_client_nor_outside_questions_take_all_places() {
+    fn neither_one_client_nor_one_kind_of_question_takes_all_places() {
         let waits = Waits::new();
         let client = |number: u8| IpAddr::from([10, 0, 0, number]);
         let mut held: Vec<_> = std::iter::from_fn(|| waits.outside(client(1))).collect();
@@ -79,6 +87,7 @@ mod tests {
         held.extend(std::iter::from_fn(|| waits.outside(client(2))));
         assert_eq!(held.len(), OUTSIDE_MAX);
         assert!(waits.outside(client(3)).is_none());
+        held.extend(std::iter::from_fn(|| waits.query(client(1))));
         assert!(waits.zone(client(1)).is_some());
         held.clear();
         assert!(waits.outside(client(3)).is_some());

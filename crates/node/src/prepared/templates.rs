@@ -3,7 +3,9 @@
 use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
 
 use quorate_filter::Pattern;
-use quorate_state::{FailoverTarget, PreparedQuery, QUERY_BYTES_MAX, QUERY_NAME_BYTES_MAX, Selector, State, parse_id};
+use quorate_state::{
+    FailoverTarget, PreparedQuery, QUERY_BYTES_MAX, QUERY_NAME_BYTES_MAX, Selector, State, parse_id, validate_query,
+};
 
 use super::interpolate::Scope;
 use crate::generations::Generations;
@@ -18,9 +20,11 @@ const PATTERN_BYTES_MAX: usize = 2 << 20;
 const QUICK_PATTERN_BYTES_MAX: usize = 192 << 10;
 /// The most memory for all compiled expressions. Beyond it, those that were not used recently are dropped.
 const PATTERNS_BYTES_MAX: usize = 64 << 20;
+/// What a failure counts for: its expression, and a message that may repeat it.
+const FAILURE_BYTES: usize = 4 * REGEXP_BYTES_MAX;
 
-/// Compiled expressions, by their text.
-type Patterns = Generations<String, Arc<Pattern>>;
+/// Compiled expressions, by their text. Failures are kept too: a restored template may fail each time it is asked for.
+type Patterns = Generations<String, Result<Arc<Pattern>, String>>;
 
 /// Fills in templates. It keeps their regular expressions compiled, which affects only speed.
 pub struct Templates(Mutex<Patterns>);
@@ -44,9 +48,10 @@ impl Templates {
     pub(crate) fn is_long(&self, state: &State, name: &str) -> bool {
         let Ok(Some(query)) = find(state, name) else { return false };
         let regexp = &query.template.regexp;
-        query.is_template()
-            && !regexp.is_empty()
-            && self.patterns().get(regexp).is_none_or(|it| it.weight_bytes_with_groups() > QUICK_PATTERN_BYTES_MAX)
+        let is_large = |pattern: &Arc<Pattern>| pattern.weight_bytes_with_groups() > QUICK_PATTERN_BYTES_MAX;
+        let is_slow = || self.patterns().get(regexp).is_none_or(|compiled| compiled.as_ref().is_ok_and(is_large));
+        // A query from a snapshot of Consul may be beyond our bounds.
+        query.is_template() && (validate_query(query).is_err() || (!regexp.is_empty() && is_slow()))
     }
 
     /// The query that a template stands for under a name. This may take long.
@@ -74,16 +79,16 @@ impl Templates {
         if regexp.len() > REGEXP_BYTES_MAX {
             return Err(format!("it has {} bytes, and the limit is {REGEXP_BYTES_MAX}", regexp.len()));
         }
-        if let Some(pattern) = self.patterns().get(&regexp) {
-            return Ok(pattern.clone());
+        if let Some(compiled) = self.patterns().get(&regexp) {
+            return compiled.clone();
         }
-        let pattern = Arc::new(Pattern::parse(&regexp)?);
-        let bytes = pattern.weight_bytes_with_groups();
-        if bytes > PATTERN_BYTES_MAX {
-            return Err(format!("it takes {bytes} bytes when compiled, and the limit is {PATTERN_BYTES_MAX}"));
-        }
-        self.patterns().insert(regexp, pattern.clone(), bytes);
-        Ok(pattern)
+        let compiled = Pattern::parse(&regexp).and_then(|pattern| match pattern.weight_bytes_with_groups() {
+            0..=PATTERN_BYTES_MAX => Ok(Arc::new(pattern)),
+            bytes => Err(format!("it takes {bytes} bytes when compiled, and the limit is {PATTERN_BYTES_MAX}")),
+        });
+        let bytes = compiled.as_ref().map_or(FAILURE_BYTES, |pattern| pattern.weight_bytes_with_groups());
+        self.patterns().insert(regexp, compiled.clone(), bytes);
+        compiled
     }
 
     fn patterns(&self) -> MutexGuard<'_, Patterns> {
@@ -129,5 +134,6 @@ mod tests {
         assert!(first.weight_bytes_with_groups() <= QUICK_PATTERN_BYTES_MAX);
         assert!(templates.compiled("a".repeat(REGEXP_BYTES_MAX + 1)).unwrap_err().ends_with("the limit is 1024"));
         assert!(templates.compiled("(a?)".repeat(250)).unwrap_err().contains("when compiled"));
+        assert!(templates.patterns().get(&"(a?)".repeat(250)).is_some(), "a failure is not repeated");
     }
 }

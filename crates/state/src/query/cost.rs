@@ -99,7 +99,9 @@ impl State {
     }
 
     fn session_exceeds(&self, id: SessionId, left: &mut usize) -> bool {
-        takes(SESSION_ENTRIES, left) || exceeds(self.keys.held_by(id), left) || exceeds(self.queries.owned_by(id), left)
+        takes(SESSION_ENTRIES, left)
+            || exceeds(self.keys.held_by(id), left)
+            || self.queries.owned_by(id).any(|_| takes(CATALOG_ENTRIES, left))
     }
 }
 
