@@ -416,17 +416,11 @@ def near_in_its_other_forms(both):
 @case
 def services_of_other_peers(both):
     both.put("/v1/catalog/register", {"Node": "host", "Address": "10.0.0.1", "Service": {"Service": "web"}})
-    both.get("/v1/catalog/service/web?peer=elsewhere", select=len)
-    both.get("/v1/health/service/web?peer=elsewhere")
-    both.get("/v1/health/service/web?peer=elsewhere&index=1&wait=10ms")
-
-
-@case
-def lists_that_have_no_peers(both):
-    routes = ["catalog/nodes", "catalog/services", "catalog/node/host", "catalog/node-services/host"]
-    for route in [*routes, "health/node/host", "health/checks/web", "health/state/any"]:
-        both.get(f"/v1/{route}?peer=")
+    for route in ["catalog/nodes", "catalog/services", "catalog/service/web", "catalog/node/host", "health/node/host"]:
         both.get(f"/v1/{route}?peer=elsewhere")
+    for route in ["catalog/node-services/host", "health/checks/web", "health/state/any", "health/service/web"]:
+        both.get(f"/v1/{route}?peer=elsewhere")
+    both.get("/v1/health/service/web?peer=elsewhere&index=1&wait=10ms")
 
 
 @case

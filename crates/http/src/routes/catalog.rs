@@ -20,21 +20,21 @@ pub(super) const DEREGISTER: Action = Action::Do(|call| Box::pin(deregister(call
 pub(super) const DATACENTERS: Action = Action::Do(|call| Box::pin(datacenters(call)) as HandlerFuture);
 pub(super) const NODES: Action = Action::Ask(ask_nodes);
 pub(super) const SERVICES: Action = Action::Ask(ask_services);
-pub(super) const SERVICE: Action = Action::Ask(|call| ask_service(call, narrowing::instances(call)));
+pub(super) const SERVICE: Action = Action::Ask(|call| ask_service(call, Instances::Own));
 pub(super) const CONNECT: Action = Action::Ask(|call| ask_service(call, Instances::Unserved));
 pub(super) const NODE: Action = Action::Ask(ask_node);
 pub(super) const NODE_SERVICES: Action = Action::Ask(ask_node_services);
 
 fn ask_nodes(call: &Call) -> Result<Ask, Refused> {
     call.refuse_partition()?;
-    let options = narrowing::options_without_peer(call)?;
+    let options = call.discovery_options()?;
     let question = Question::Nodes { meta: narrowing::node_meta(call)?, filter: narrowing::filter(call) };
     Ok(Ask { question, options, form: Form::Nodes })
 }
 
 fn ask_services(call: &Call) -> Result<Ask, Refused> {
     call.refuse_namespace()?;
-    let options = narrowing::options_without_peer(call)?;
+    let options = call.discovery_options()?;
     let question = Question::Services { meta: narrowing::node_meta(call)?, filter: narrowing::filter(call) };
     Ok(Ask { question, options, form: Form::Services })
 }
@@ -63,7 +63,7 @@ fn ask_node_services(call: &Call) -> Result<Ask, Refused> {
 
 fn ask_services_of_node(call: &Call, form: Form) -> Result<Ask, Refused> {
     call.refuse_namespace()?;
-    let options = narrowing::options_without_peer(call)?;
+    let options = call.discovery_options()?;
     let node = call.named("Missing node name")?.into();
     Ok(Ask { question: Question::NodeServices { node, filter: narrowing::filter(call) }, options, form })
 }

@@ -19,14 +19,14 @@ pub(super) const IN_MESH: Action = Action::Ask(|call| ask_service(call, Instance
 
 fn ask_node(call: &Call) -> Result<Ask, Refused> {
     call.refuse_namespace()?;
-    let options = narrowing::options_without_peer(call)?;
+    let options = call.discovery_options()?;
     let node = call.named("Missing node name")?.into();
     Ok(Ask { question: Question::NodeChecks { node, filter: narrowing::filter(call) }, options, form: Form::Checks })
 }
 
 fn ask_checks(call: &Call) -> Result<Ask, Refused> {
     call.refuse_namespace()?;
-    let options = narrowing::options_without_peer(call)?;
+    let options = call.discovery_options()?;
     let service = call.named("Missing service name")?.into();
     let question =
         Question::ServiceChecks { service, meta: narrowing::node_meta(call)?, filter: narrowing::filter(call) };
@@ -35,7 +35,7 @@ fn ask_checks(call: &Call) -> Result<Ask, Refused> {
 
 fn ask_state(call: &Call) -> Result<Ask, Refused> {
     call.refuse_namespace()?;
-    let options = narrowing::options_without_peer(call)?;
+    let options = call.discovery_options()?;
     // States are matched without regard to case, but `any` is not.
     let status = match &*call.named("Missing check state")? {
         "any" => Wanted::Any,

@@ -5,7 +5,6 @@ use std::collections::BTreeMap;
 use quorate_node::{FilterText, NodeMeta, TAGS_MAX, Tags};
 
 use crate::call::Call;
-use crate::options::Options;
 use crate::reply::Refused;
 
 /// The most `node-meta` parameters in one request.
@@ -23,17 +22,6 @@ pub(super) enum Instances {
 /// Which instances `peer` asks for.
 pub(super) fn instances(call: &Call) -> Instances {
     if call.parameters.first("peer").is_empty() { Instances::Own } else { Instances::Unserved }
-}
-
-/// The options of a list that has only this cluster's entries. It refuses `peer`, so that nobody takes them for a
-/// peer's.
-pub(super) fn options_without_peer(call: &Call) -> Result<Options, Refused> {
-    if !call.parameters.first("peer").is_empty() {
-        return Err(Refused::bad_request(
-            r#"Invalid query parameter: "peer" - Quorate does not serve cluster peering"#,
-        ));
-    }
-    call.discovery_options()
 }
 
 /// The filter as the client wrote it. It is parsed when the question is answered.
