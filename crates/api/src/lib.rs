@@ -13,6 +13,7 @@
 //!
 //! **Invariant:** nothing here knows the state, the node or the HTTP server. This crate only converts bytes and types.
 
+pub mod acl;
 pub mod agent;
 pub mod catalog;
 pub mod check;
@@ -32,6 +33,7 @@ pub mod query;
 pub mod session;
 pub mod txn;
 
+mod time;
 mod wire;
 
 pub use agent::{AgentConfig, AgentSelf, AgentVersion, Member};

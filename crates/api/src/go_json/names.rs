@@ -8,6 +8,7 @@ pub(super) fn type_of_field(container: &str, field: &str) -> Option<&'static str
         ("structs.NodeService", "Kind") => "structs.ServiceKind",
         ("structs.MeshGatewayConfig", "Mode") => "structs.MeshGatewayMode",
         ("structs.ServiceQuery", "IgnoreCheckIDs") => "[]types.CheckID",
+        ("structs.ACLAuthorizationRequest", "Resource") => "acl.Resource",
         ("api.AutopilotConfiguration", "MinQuorum") => "uint",
         ("api.AgentService", "Kind") => "api.ServiceKind",
         ("api.KVTxnOp", "Verb") => "api.KVOp",
@@ -26,6 +27,10 @@ fn type_of_checked_field(container: &str, field: &str) -> Option<&'static str> {
         "CheckID" if is_own || container == "structs.HealthCheck" => Some("types.CheckID"),
         "Checks" if is_own => Some("[]types.CheckID"),
         "Behavior" if is_own => Some("structs.SessionBehavior"),
+        "Roles" if is_own => Some("[]structs.ACLTokenRoleLink"),
+        "Policies" if container.starts_with("struct { Hash") => Some("[]structs.ACLRolePolicyLink"),
+        "ServiceIdentities" if is_own => Some("structs.ACLServiceIdentities"),
+        "NodeIdentities" if is_own => Some("structs.ACLNodeIdentities"),
         "Mode" if is_own => Some("structs.ProxyMode"),
         "Upstreams" if is_own => Some("structs.Upstreams"),
         "Kind" if container.starts_with("struct { EnableTagOverrideSnake") => Some("structs.ServiceKind"),
@@ -63,6 +68,7 @@ pub(super) fn path_of_field(container: &str, field: &str) -> String {
     let embedded = match field {
         // These and the older spellings are next to the embedded type, not in it.
         "Address" if container == "struct { Address string; *structs.Alias }" => None,
+        "Hash" | "Token" if container.contains(&format!(" {field} string")) => None,
         _ if container.starts_with("struct {") => (!field.contains('_')).then_some("Alias"),
         "CreateIndex" | "ModifyIndex" if container.starts_with("structs.") => Some("RaftIndex"),
         "Token" if container != "structs.PreparedQuery" => Some("WriteRequest"),
