@@ -43,6 +43,17 @@ pub static AGENT_MEMBERS: Schema = Schema {
     ],
 };
 
+/// The selector of a binding rule, for auth methods of the types `jwt` and `oidc`: the mapped claims.
+pub static JWT_IDENTITY: Schema = Schema { fields: &[field("value", Map(&String)), field("list", Map(&Strings))] };
+
+/// The selector of a binding rule, for auth methods of the type `kubernetes`.
+pub static SERVICE_ACCOUNT_IDENTITY: Schema = Schema {
+    fields: &[field(
+        "serviceaccount",
+        Record(&[field("namespace", String), field("name", String), field("uid", String)]),
+    )],
+};
+
 const fn field(name: &'static str, kind: Kind) -> Field {
     Field { name, kind }
 }

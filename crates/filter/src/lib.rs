@@ -31,7 +31,10 @@ mod syntax_error;
 #[cfg(test)]
 mod tests;
 
-pub use endpoints::{AGENT_MEMBERS, CATALOG_NODE, CATALOG_NODES, CATALOG_SERVICE, HEALTH_CHECKS, HEALTH_SERVICE};
+pub use endpoints::{
+    AGENT_MEMBERS, CATALOG_NODE, CATALOG_NODES, CATALOG_SERVICE, HEALTH_CHECKS, HEALTH_SERVICE, JWT_IDENTITY,
+    SERVICE_ACCOUNT_IDENTITY,
+};
 pub use schema::Schema;
 
 use std::sync::Arc;

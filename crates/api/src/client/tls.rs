@@ -64,6 +64,13 @@ impl Tls {
         Ok(Self { config: Arc::new(config), server_name: settings.server_name.clone() })
     }
 
+    /// Trusts these authorities, and has no certificate of its own.
+    pub(super) fn with_roots(roots: RootCertStore) -> Result<Self, rustls::Error> {
+        let provider = Arc::new(ring::default_provider());
+        let builder = ClientConfig::builder_with_provider(provider.clone()).with_safe_default_protocol_versions()?;
+        Ok(Self { config: Arc::new(trusting(builder, provider, roots).with_no_client_auth()), server_name: None })
+    }
+
     pub(super) fn connector(&self) -> TlsConnector {
         TlsConnector::from(self.config.clone())
     }

@@ -1,0 +1,73 @@
+//! Single requests to servers that don't have Consul's API, such as identity providers.
+
+use std::sync::{Arc, OnceLock};
+
+use bytes::Bytes;
+use http_body_util::{BodyExt as _, Full, LengthLimitError, Limited};
+use hyper::{Request, Response};
+use hyper_util::client::legacy;
+use hyper_util::client::legacy::connect::HttpConnector;
+use hyper_util::rt::TokioExecutor;
+use quorate_base::Host;
+use rustls::RootCertStore;
+use rustls::pki_types::CertificateDer;
+use rustls::pki_types::pem::PemObject as _;
+
+use super::Error;
+use super::connector::Connector;
+use super::tls::{Tls, TlsSettings};
+
+/// The certificate authorities that a third party's server is verified with.
+#[derive(Clone)]
+pub struct Authorities(Option<Arc<Tls>>);
+
+impl Authorities {
+    /// Those of the machine. They are read once, at the first request that needs them.
+    pub fn of_machine() -> Self {
+        Self(None)
+    }
+
+    /// Those in a PEM text; `None` if it has no valid certificate.
+    pub fn from_pem(text: &str) -> Option<Self> {
+        let mut roots = RootCertStore::empty();
+        let (added, _) = roots.add_parsable_certificates(CertificateDer::pem_slice_iter(text.as_bytes()).flatten());
+        Tls::with_roots(roots).ok().filter(|_| added > 0).map(|tls| Self(Some(Arc::new(tls))))
+    }
+
+    /// Sends a request on a connection of its own, and reads an answer of at most `bytes_max`. Redirects and time-outs
+    /// are up to the caller.
+    pub async fn fetch(&self, request: Request<Bytes>, bytes_max: usize) -> Result<Response<Bytes>, Error> {
+        let url = request.uri().to_string();
+        let refused = |problem: &str| Error::Request { url: url.clone(), problem: problem.to_owned() };
+        let tls = match request.uri().scheme_str() {
+            Some("http") => None,
+            Some("https") => Some(self.tls().await.ok_or_else(|| refused("TLS can't be set up"))?),
+            _ => return Err(refused("the URL must start with http:// or https://")),
+        };
+        let mut http = HttpConnector::new();
+        http.set_nodelay(true);
+        http.enforce_http(false);
+        let connector = Connector { http, tls, socket: None };
+        let client = legacy::Client::builder(TokioExecutor::new()).pool_max_idle_per_host(0).build(connector);
+        let answer = client.request(request.map(Full::new)).await;
+        let (head, body) =
+            answer.map_err(|error| Error::Transport { url: url.clone(), source: error.into() })?.into_parts();
+        match Limited::new(body, bytes_max).collect().await {
+            Ok(body) => Ok(Response::from_parts(head, body.to_bytes())),
+            Err(error) if error.is::<LengthLimitError>() => {
+                Err(Error::Answer { url, problem: format!("it is longer than {bytes_max} bytes") })
+            }
+            Err(source) => Err(Error::Transport { url, source }),
+        }
+    }
+
+    async fn tls(&self) -> Option<Arc<Tls>> {
+        static MACHINE: OnceLock<Option<Arc<Tls>>> = OnceLock::new();
+        if self.0.is_some() {
+            return self.0.clone();
+        }
+        // On a different thread, since it reads hundreds of files.
+        let read = || MACHINE.get_or_init(|| Tls::new(&TlsSettings::default()).ok().map(Arc::new)).clone();
+        Host::real().offload(read).await?
+    }
+}

@@ -1,0 +1,81 @@
+//! Requests to the provider of one auth method: few at a time, and each with a time-out.
+
+use std::sync::Arc;
+use std::time::Duration;
+
+use bytes::Bytes;
+use hyper::header::{ACCEPT, AUTHORIZATION, CONTENT_TYPE, LOCATION, USER_AGENT};
+use hyper::{Request, Response};
+use quorate_api::client::Authorities;
+use quorate_base::Host;
+use tokio::sync::Semaphore;
+
+use crate::url::redirected;
+use crate::web::Web;
+
+/// How long a request to a provider may take, including the wait for its turn.
+const CALL_TIMEOUT: Duration = Duration::from_secs(10);
+/// How many requests one auth method sends concurrently.
+const CALLS_MAX: usize = 16;
+/// How many redirects are followed to a public document.
+const REDIRECTS_MAX: usize = 3;
+
+/// The way to one auth method's provider. Clones share its limits.
+#[derive(Clone)]
+pub(crate) struct Remote {
+    web: Arc<dyn Web>,
+    calls: Arc<Semaphore>,
+    authorities: Authorities,
+    pub(crate) host: Host,
+}
+
+/// A request to a provider.
+#[derive(Default)]
+pub(crate) struct Call<'a> {
+    pub(crate) url: &'a str,
+    /// The value of the header `Authorization`.
+    pub(crate) authorization: Option<String>,
+    /// The content type and the body of a POST.
+    pub(crate) body: Option<(&'static str, String)>,
+}
+
+impl Remote {
+    pub(crate) fn new(authorities: Authorities, host: Host, web: Arc<dyn Web>) -> Self {
+        Self { web, calls: Arc::new(Semaphore::new(CALLS_MAX)), authorities, host }
+    }
+
+    /// Sends a request. Redirects are not followed, so a credential goes nowhere else.
+    pub(crate) async fn call(&self, call: Call<'_>) -> Result<Response<Bytes>, String> {
+        let url = call.url;
+        let mut request = Request::get(url).header(ACCEPT, "application/json").header(USER_AGENT, "Quorate");
+        if let Some(authorization) = call.authorization {
+            request = request.header(AUTHORIZATION, authorization);
+        }
+        let request = match call.body {
+            Some((kind, body)) => request.method("POST").header(CONTENT_TYPE, kind).body(body.into()),
+            None => request.body(Bytes::new()),
+        };
+        let request = request.map_err(|error| format!("{url}: the request can't be sent: {error}"))?;
+        let answer = tokio::time::timeout(CALL_TIMEOUT, async {
+            let _turn = self.calls.acquire().await;
+            self.web.fetch(request, &self.authorities).await
+        });
+        answer.await.map_err(|_| format!("{url}: no answer within {CALL_TIMEOUT:?}"))?
+    }
+
+    /// Reads a public document. Errors leave out the body: they reach anonymous callers, and the server may be internal.
+    pub(crate) async fn document(&self, url: &str) -> Result<Bytes, String> {
+        let mut url = url.to_owned();
+        for _ in 0..=REDIRECTS_MAX {
+            let answer = self.call(Call { url: &url, ..Call::default() }).await?;
+            let status = answer.status();
+            if status.is_success() {
+                return Ok(answer.into_body());
+            }
+            let location = answer.headers().get(LOCATION).filter(|_| status.is_redirection());
+            let next = location.and_then(|location| redirected(&url, location.to_str().ok()?));
+            url = next.ok_or_else(|| format!("{url}: {status}"))?;
+        }
+        Err(format!("{url}: stopped after {REDIRECTS_MAX} redirects"))
+    }
+}
