@@ -68,9 +68,22 @@ impl Client {
 
     /// Writes to any route.
     pub async fn raw_put(&self, path: &str, parameters: &[(&str, &str)], body: Vec<u8>) -> Result<RawAnswer, Error> {
-        let target = target(path, parameters, &Query::default());
+        self.raw_write(Method::PUT, target(path, parameters, &Query::default()), body).await
+    }
+
+    /// Posts to any route.
+    pub async fn raw_post(&self, path: &str, body: Vec<u8>) -> Result<RawAnswer, Error> {
+        self.raw_write(Method::POST, Target::new("").path(path), body).await
+    }
+
+    /// Deletes at any route.
+    pub async fn raw_delete(&self, path: &str) -> Result<RawAnswer, Error> {
+        self.raw_write(Method::DELETE, Target::new("").path(path), Vec::new()).await
+    }
+
+    async fn raw_write(&self, method: Method, target: Target, body: Vec<u8>) -> Result<RawAnswer, Error> {
         let body = (!body.is_empty()).then(|| ("application/json", Content::Whole(body.into())));
-        let (url, response) = self.send(Method::PUT, target, body, Duration::ZERO).await?;
+        let (url, response) = self.send(method, target, body, Duration::ZERO).await?;
         raw(&url, response).await
     }
 

@@ -67,12 +67,12 @@ fn old_flags(flags: &mut ImportFlags, url: String) -> HttpFlags {
     }
 }
 
-/// How to reach the agent to copy to. It gets no token: the one in the flags or the environment is for the old Consul.
+/// How to reach the agent to copy to. It has its own token: `-token` and the environment are for the old Consul.
 fn new_flags(flags: &ImportFlags) -> HttpFlags {
     HttpFlags {
         http_addr: flags.http_addr.clone(),
-        token: Some(String::new()),
-        token_file: Some(String::new()),
+        token: Some(flags.to_token.clone().unwrap_or_default()),
+        token_file: Some(flags.to_token_file.clone().unwrap_or_default()),
         datacenter: None,
         stale: None,
         tls: flags.tls.clone(),

@@ -14,7 +14,7 @@ use serde::{Deserialize, Serialize};
 use super::connect::{client, query};
 use super::key_transactions::{OPERATIONS_MAX, run};
 use super::kv::key_of;
-use super::output::{Failure, data, print, write};
+use super::output::{Failure, data, go_json, print, write};
 use super::progress::Progress;
 use crate::flags::{KvExportFlags, KvImportFlags};
 
@@ -67,7 +67,7 @@ pub(super) async fn export(flags: KvExportFlags) -> Result<(), Failure> {
         value: STANDARD.encode(pair.value_bytes()),
     });
     let exported: Vec<Exported> = exported.collect();
-    print(to_json(&exported).map_err(Failure::of("Error exporting KV data"))?)
+    print(go_json(&exported, "\t").map_err(Failure::of("Error exporting KV data"))?)
 }
 
 /// On a terminal, up to this many keys are listed. For more, there is a counter instead.
@@ -118,21 +118,6 @@ pub(super) async fn import(flags: KvImportFlags) -> Result<(), Failure> {
     if is_listed { Ok(()) } else { print(format!("Imported {imported} keys")) }
 }
 
-/// The JSON of an export, as Go writes it.
-fn to_json(exported: &[Exported<'_>]) -> Result<String, serde_json::Error> {
-    let mut json = Vec::new();
-    let formatter = serde_json::ser::PrettyFormatter::with_indent(b"\t");
-    exported.serialize(&mut serde_json::Serializer::with_formatter(&mut json, formatter))?;
-    let mut json = String::from_utf8_lossy(&json).into_owned();
-    // Go escapes these in strings, and they occur only in strings.
-    for (character, escape) in
-        [('<', "\\u003c"), ('>', "\\u003e"), ('&', "\\u0026"), ('\u{2028}', "\\u2028"), ('\u{2029}', "\\u2029")]
-    {
-        json = json.replace(character, escape);
-    }
-    Ok(json)
-}
-
 /// Decodes an export to the operations that write its keys. Mistakes are found here, before any key is written.
 fn from_json(json: &[u8]) -> Result<Vec<TxnKv>, Failure> {
     let failed = "Cannot unmarshal data";
@@ -172,13 +157,13 @@ mod tests {
     fn what_is_exported_is_imported() {
         let entry = |key, flags, value: &[u8]| Exported { key, flags, value: STANDARD.encode(value) };
         let exported = [entry("a//b/", 42, b""), entry("<é&>", u64::MAX, b"\x00\xff")];
-        let json = to_json(&exported).unwrap();
+        let json = go_json(&exported, "\t").unwrap();
         assert!(json.contains("\"key\": \"\\u003cé\\u0026\\u003e\""), "{json}");
         assert_eq!(
             read(json.as_bytes()),
             [("a//b/".to_owned(), vec![], 42), ("<é&>".to_owned(), vec![0, 0xff], u64::MAX)]
         );
-        assert_eq!(to_json(&[]).unwrap(), "[]");
+        assert_eq!(go_json(&Vec::<Exported<'_>>::new(), "\t").unwrap(), "[]");
     }
 
     #[test]

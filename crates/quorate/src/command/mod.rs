@@ -1,5 +1,6 @@
 //! The commands other than `agent`. Their output and exit codes are those of Consul 1.13.9; error messages are similar.
 
+mod acl;
 mod agent_control;
 mod autopilot;
 mod catalog;
@@ -15,6 +16,7 @@ mod keyring;
 mod kv;
 mod kv_transfer;
 mod lock;
+mod login;
 mod members;
 mod operator;
 mod output;
@@ -53,6 +55,7 @@ pub(crate) async fn run(command: Command) -> Result<(), Failure> {
         Command::Operator(OperatorCommand::Raft(RaftCommand::TransferLeader(flags))) => {
             operator::transfer_leader(flags).await
         }
+        Command::Acl(command) => acl::run(*command).await,
         Command::Catalog(CatalogCommand::Datacenters(flags)) => catalog::datacenters(flags).await,
         Command::Catalog(CatalogCommand::Nodes(flags)) => catalog::nodes(flags).await,
         Command::Catalog(CatalogCommand::Services(flags)) => catalog::services(flags).await,
@@ -68,6 +71,8 @@ pub(crate) async fn run(command: Command) -> Result<(), Failure> {
         Command::Keyring(flags) => keyring::keyring(flags).await,
         Command::Leave(flags) => agent_control::leave(flags).await,
         Command::Lock(flags) => lock::lock(flags).await,
+        Command::Login(flags) => login::login(flags).await,
+        Command::Logout(flags) => login::logout(flags).await,
         Command::Maint(flags) => agent_control::maint(flags).await,
         Command::Members(flags) => members::members(flags).await,
         Command::Monitor(flags) => agent_control::monitor(flags).await,

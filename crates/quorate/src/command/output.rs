@@ -9,6 +9,8 @@ use std::fmt::Display;
 use std::io::{self, Write};
 use std::process::ExitCode;
 
+use serde::Serialize;
+
 /// The exit code of a program that SIGPIPE ended, as shells show it: 128 plus the signal's number.
 const PIPE_CLOSED: u8 = 128 + 13;
 
@@ -88,6 +90,18 @@ pub(super) fn no_arguments(arguments: &[OsString]) -> Result<(), Failure> {
     Err(Failure::new(format!("Too many arguments (expected 0, got {})", arguments.len())))
 }
 
+/// Fails with this message if a value is empty.
+pub(super) fn require(value: &str, message: &str) -> Result<(), Failure> {
+    if value.is_empty() { Err(Failure::new(message)) } else { Ok(()) }
+}
+
+/// Replaces a field with the value of a flag, unless that is empty.
+pub(super) fn replace_if_given(field: &mut String, flag: &str) {
+    if !flag.is_empty() {
+        flag.clone_into(field);
+    }
+}
+
 /// An argument that must be text.
 pub(super) fn text(argument: OsString) -> Result<String, Failure> {
     argument.into_string().map_err(|argument| Failure::new(format!("Error! {argument:?} is not UTF-8")))
@@ -95,20 +109,43 @@ pub(super) fn text(argument: OsString) -> Result<String, Failure> {
 
 /// The data that an argument stands for: itself, the content of a file (`@FILE`), or standard input (`-`).
 pub(super) fn data(argument: OsString) -> Result<Vec<u8>, Failure> {
+    load(argument).map_err(|problem| Failure::new(format!("Error! {problem}")))
+}
+
+/// The same for text. The caller says what the error belongs to.
+pub(super) fn load_text(argument: &str) -> Result<String, String> {
+    String::from_utf8(load(argument.into())?).map_err(|_| format!("{argument} is not UTF-8"))
+}
+
+fn load(argument: OsString) -> Result<Vec<u8>, String> {
     let bytes = argument.into_encoded_bytes();
     match bytes.split_first() {
         Some((b'@', path)) => {
             let path = String::from_utf8_lossy(path).into_owned();
-            std::fs::read(&path)
-                .map_err(|error| Failure::new(format!("Error! Failed to read file: open {path}: {error}")))
+            std::fs::read(&path).map_err(|error| format!("Failed to read file: open {path}: {error}"))
         }
         Some((b'-', [])) => {
             let mut data = Vec::new();
             let read = std::io::Read::read_to_end(&mut std::io::stdin().lock(), &mut data);
-            read.map(|_| data).map_err(Failure::of("Error! Failed to read stdin"))
+            read.map(|_| data).map_err(|error| format!("Failed to read stdin: {error}"))
         }
         _ => Ok(bytes),
     }
+}
+
+/// Indented JSON, as Go writes it.
+pub(super) fn go_json(value: &impl Serialize, indent: &str) -> Result<String, serde_json::Error> {
+    let mut json = Vec::new();
+    let formatter = serde_json::ser::PrettyFormatter::with_indent(indent.as_bytes());
+    value.serialize(&mut serde_json::Serializer::with_formatter(&mut json, formatter))?;
+    let mut json = String::from_utf8_lossy(&json).into_owned();
+    // Go escapes these in strings, and they occur only in strings.
+    for (character, escape) in
+        [('<', "\\u003c"), ('>', "\\u003e"), ('&', "\\u0026"), ('\u{2028}', "\\u2028"), ('\u{2029}', "\\u2029")]
+    {
+        json = json.replace(character, escape);
+    }
+    Ok(json)
 }
 
 /// Aligns rows in columns, `gap` spaces apart. The last column is not padded.

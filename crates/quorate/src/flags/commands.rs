@@ -447,6 +447,12 @@ pub(crate) struct ImportFlags {
     /// A file that contains the ACL token for the old Consul; default CONSUL_HTTP_TOKEN_FILE.
     #[arg(long, value_name = "FILE")]
     pub(crate) token_file: Option<String>,
+    /// The ACL token for the agent to copy to; default none.
+    #[arg(long, value_name = "TOKEN")]
+    pub(crate) to_token: Option<String>,
+    /// A file that contains that token.
+    #[arg(long, value_name = "FILE")]
+    pub(crate) to_token_file: Option<String>,
     /// The datacenter to copy from; default the old agent's.
     #[arg(long)]
     pub(crate) datacenter: Option<String>,

@@ -37,7 +37,7 @@ impl Misuse {
 const UNKNOWN_COMMAND: u8 = 127;
 
 /// Commands of Consul that are not available yet.
-const MISSING_COMMANDS: &[&str] = &["acl", "config", "connect", "intention", "login", "logout", "peering"];
+const MISSING_COMMANDS: &[&str] = &["config", "connect", "intention", "peering"];
 
 /// Rewrites a command line for clap. `arguments` do not include the program's name; the result does.
 pub(super) fn rewrite(

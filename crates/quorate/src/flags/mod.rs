@@ -4,10 +4,12 @@
 //! `-switch`, `-switch=false`; flags come before arguments; if a flag is repeated, the last one wins. [`go_style`] rewrites it
 //! to what clap parses, which has the definitions and prints the help.
 
+mod acl;
 mod agent;
 mod commands;
 mod debug;
 mod go_style;
+mod login;
 mod operator;
 mod tls;
 mod values;
@@ -17,11 +19,13 @@ use std::path::Path;
 
 use clap::{Args, CommandFactory, FromArgMatches, Parser, Subcommand};
 
+pub(crate) use self::acl::*;
 #[cfg(test)]
 pub(crate) use self::agent::flags_of;
 pub(crate) use self::commands::*;
 pub(crate) use self::debug::DebugFlags;
 pub(crate) use self::go_style::{Misuse, names};
+pub(crate) use self::login::*;
 pub(crate) use self::operator::*;
 pub(crate) use self::tls::*;
 pub(crate) use self::values::{go_bool, go_count, go_duration, go_int, go_port, go_uint, key_value};
@@ -50,6 +54,9 @@ pub(crate) enum Command {
     /// Tools for cluster operators.
     #[command(subcommand, after_help = "Example: quorate operator raft list-peers")]
     Operator(OperatorCommand),
+    /// Manages who may do what: tokens, policies, roles and auth methods.
+    #[command(subcommand, after_help = "Example: quorate acl bootstrap")]
+    Acl(Box<AclCommand>),
     /// Lists datacenters, nodes and services.
     #[command(subcommand, after_help = "Example: quorate catalog services")]
     Catalog(CatalogCommand),
@@ -97,6 +104,12 @@ pub(crate) enum Command {
         quorate lock -n=3 service/batch/slots ./job.sh")]
     #[command(override_usage = "quorate lock [OPTIONS] PREFIX COMMAND...")]
     Lock(LockFlags),
+    /// Exchanges the credentials of a third party for a token.
+    #[command(after_help = LOGIN_HELP)]
+    Login(LoginFlags),
+    /// Deletes a token that `login` created.
+    #[command(after_help = "Example: quorate logout -token-file=token")]
+    Logout(LogoutFlags),
     /// Puts the node or a service into maintenance mode, ends it, or shows what is in it.
     #[command(after_help = "Example: quorate maint -enable -service=web -reason='new disk'")]
     Maint(MaintFlags),
@@ -131,6 +144,41 @@ pub(crate) enum Command {
     /// Prints the version of Quorate and that of the Consul API it serves.
     #[command(after_help = "Example: quorate version -format=json")]
     Version(VersionFlags),
+}
+
+/// What to do with ACLs.
+#[derive(Debug, Subcommand)]
+pub(crate) enum AclCommand {
+    /// Creates the first management token. This works once.
+    #[command(after_help = "Example: quorate acl bootstrap")]
+    #[command(override_usage = "quorate acl bootstrap [OPTIONS] [FILE]")]
+    Bootstrap(BootstrapFlags),
+    /// Manages tokens, the secrets that requests carry.
+    #[command(subcommand, after_help = "Example: quorate acl token create -policy-name=web")]
+    Token(TokenCommand),
+    /// Manages policies, which are named sets of rules.
+    #[command(subcommand, after_help = "Example: quorate acl policy create -name=web -rules=@web.hcl")]
+    Policy(PolicyCommand),
+    /// Manages roles, which bundle policies for many tokens.
+    #[command(subcommand, after_help = "Example: quorate acl role create -name=ops -policy-name=web")]
+    Role(RoleCommand),
+    /// Manages auth methods, which exchange the credentials of a third party for tokens.
+    #[command(subcommand, after_help = "Example: quorate acl auth-method list")]
+    AuthMethod(AuthMethodCommand),
+    /// Manages binding rules, which say what those who log in are granted.
+    #[command(subcommand, after_help = "Example: quorate acl binding-rule list -method=sso")]
+    BindingRule(BindingRuleCommand),
+    /// Shows the built-in templates of policies.
+    #[command(subcommand, after_help = "Example: quorate acl templated-policy list")]
+    TemplatedPolicy(TemplateCommand),
+    /// Sets one of the tokens that the agent itself uses.
+    #[command(after_help = "Example: quorate acl set-agent-token agent @agent.token")]
+    #[command(override_usage = "quorate acl set-agent-token [OPTIONS] TYPE TOKEN")]
+    SetAgentToken(AgentTokenFlags),
+    /// Rewrites rules from before Consul 1.4, in which every name was a prefix.
+    #[command(after_help = "Example: quorate acl translate-rules @legacy.hcl")]
+    #[command(override_usage = "quorate acl translate-rules [OPTIONS] RULES")]
+    TranslateRules(TranslateFlags),
 }
 
 /// What to do with keys.
@@ -177,7 +225,7 @@ pub(crate) enum SnapshotCommand {
 }
 
 /// How to reach an agent. Every command that talks to one has these flags.
-#[derive(Debug, Args)]
+#[derive(Clone, Debug, Args)]
 pub(crate) struct HttpFlags {
     /// The agent's address: HOST:PORT, http://, https:// or unix://PATH; default CONSUL_HTTP_ADDR, else 127.0.0.1:8500. Of several,
     /// separated by commas, the first that answers is used.

@@ -75,7 +75,7 @@ fn mistakes_are_one_line() {
         ("kv get -modify-index=3 k", "flag provided but not defined: -modify-index"),
         ("agent -http-port=x", "invalid value \"x\" for flag -http-port: parse error"),
         ("agent -http-prot=1", "flag provided but not defined: -http-prot; did you mean -http-port?"),
-        ("acl", "\"quorate acl\" is not available yet"),
+        ("peering", "\"quorate peering\" is not available yet"),
     ] {
         assert_eq!(mistake(text), message, "{text}");
     }
@@ -123,7 +123,7 @@ fn unknown_commands_get_a_suggestion() {
 #[test]
 fn called_as_consul_the_help_of_each_command_says_so() {
     let tree = tree();
-    let words = tree.get_subcommands().map(clap::Command::get_name).chain(["acl", "operator", "connect", "intention"]);
+    let words = tree.get_subcommands().map(clap::Command::get_name).chain(["operator", "connect", "intention"]);
     for word in words {
         let said = match line(&format!("--help {word}")).map_err(|misuse| misuse.under("consul")) {
             Err(Misuse::Help(said) | Misuse::Mistake(said)) => said,
@@ -152,7 +152,7 @@ fn help_is_asked_for_anywhere_before_two_dashes() {
     }
     assert_eq!(help("-h kv"), help("kv -h"));
     assert_eq!(help("kv nope -h"), help("kv -h"));
-    assert_eq!(mistake("-h acl"), "\"quorate acl\" is not available yet");
+    assert_eq!(mistake("-h peering"), "\"quorate peering\" is not available yet");
     assert_eq!(put("k -- -h").arguments.len(), 3);
     assert!(help("agent -h").contains(" -retry-join-wan "), "{}", help("agent -h"));
 }

@@ -1,4 +1,7 @@
-//! Lists what the old cluster has and Quorate does not support yet, as far as the API shows it.
+//! Lists what the old cluster has and `import` does not copy, as far as the API shows it.
+//!
+//! ACLs are among that on purpose. The API gives new ids to policies and roles and can't recreate tokens from logins,
+//! so a copy would differ from the original where it matters most. A snapshot carries them as they are.
 
 use quorate_api::client::Query;
 use serde_json::Value;
@@ -58,6 +61,7 @@ impl Transfer {
                 }
             }
             if !names.is_empty() {
+                summary.has_acls |= kind.starts_with("ACL ");
                 summary.leftovers.push((kind, names));
             }
         }

@@ -73,6 +73,8 @@ pub(super) struct Summary {
     pub(super) gossiping_nodes: Names,
     /// Everything else that can't be copied, by kind.
     pub(super) leftovers: Vec<(&'static str, Names)>,
+    /// Whether ACLs are among them.
+    pub(super) has_acls: bool,
     /// The kinds of entries that this token may not list.
     pub(super) hidden: Vec<&'static str>,
 }
@@ -109,6 +111,9 @@ impl Summary {
         ];
         let leftovers = self.leftovers.iter().map(|(kind, names)| line(kind, names));
         section(&mut text, "Not copied", not_copied.into_iter().chain(leftovers));
+        if self.has_acls {
+            text.push_str("\n  The ACLs that protect this data move only with `snapshot save` and `snapshot restore`.");
+        }
         let nodes = line("nodes", &self.gossiping_nodes);
         section(&mut text, "Without an agent here; their checks keep this status until you update them", [nodes]);
         let hidden = self.hidden.iter().map(|kind| Some((*kind).to_owned()));

@@ -1,0 +1,139 @@
+//! `acl auth-method`.
+
+use quorate_api::acl::{AuthMethod, AuthMethodStub};
+use serde::Serialize;
+
+use super::routes::Routes;
+use super::show::{Page, Printer, Show};
+use crate::command::output::{Failure, go_json, load_text, replace_if_given, require};
+use crate::flags::{
+    AuthMethodCommand, AuthMethodCreateFlags, AuthMethodFlags, AuthMethodNameFlags, AuthMethodReadFlags,
+    AuthMethodUpdateFlags, ListFlags,
+};
+
+const NO_NAME: &str = "Must specify the -name parameter";
+
+pub(super) async fn run(command: AuthMethodCommand) -> Result<(), Failure> {
+    match command {
+        AuthMethodCommand::Create(flags) => create(flags).await,
+        AuthMethodCommand::Read(flags) => read(flags).await,
+        AuthMethodCommand::Update(flags) => update(flags).await,
+        AuthMethodCommand::Delete(flags) => delete(flags).await,
+        AuthMethodCommand::List(flags) => list(flags).await,
+    }
+}
+
+async fn create(flags: AuthMethodCreateFlags) -> Result<(), Failure> {
+    let given = &flags.method;
+    require(&flags.r#type, "Missing required '-type' flag")?;
+    require(&given.which.name, "Missing required '-name' flag")?;
+    let (printer, routes) = (Printer::new(&given.show)?, Routes::of(&given.which.agent).await?);
+    let method = AuthMethod { name: given.which.name.clone(), kind: flags.r#type, ..AuthMethod::default() };
+    let created = routes.put("acl/auth-method", &merged(method, given)?).await;
+    printer.one::<AuthMethod>(&created.map_err(Failure::of("Failed to create new auth method"))?)
+}
+
+async fn read(flags: AuthMethodReadFlags) -> Result<(), Failure> {
+    let name = &flags.which.name;
+    require(name, NO_NAME)?;
+    let (printer, routes) = (Printer::new(&flags.show)?, Routes::of(&flags.which.agent).await?);
+    printer.one(&named(&routes, name, &format!("Error reading auth method {name:?}")).await?)
+}
+
+async fn update(flags: AuthMethodUpdateFlags) -> Result<(), Failure> {
+    let (given, name) = (&flags.method, &flags.method.which.name);
+    require(name, "Cannot update an auth method without specifying the -name parameter")?;
+    let (printer, routes) = (Printer::new(&given.show)?, Routes::of(&given.which.agent).await?);
+    let mut old = named(&routes, name, "Error when retrieving current auth method").await?;
+    if flags.no_merge == Some(true) {
+        old = AuthMethod { name: old.name, kind: old.kind, ..AuthMethod::default() };
+    }
+    let updated = routes.put(&format!("acl/auth-method/{}", old.name), &merged(old, given)?).await;
+    printer.one::<AuthMethod>(&updated.map_err(Failure::of(&format!("Error updating auth method {name:?}")))?)
+}
+
+async fn delete(flags: AuthMethodNameFlags) -> Result<(), Failure> {
+    require(&flags.name, NO_NAME)?;
+    Routes::of(&flags.agent).await?.delete("Auth method", "acl/auth-method", &flags.name).await
+}
+
+async fn list(flags: ListFlags) -> Result<(), Failure> {
+    let (printer, routes) = (Printer::new(&flags.show)?, Routes::of(&flags.agent).await?);
+    let methods = routes.get::<Vec<AuthMethodStub>>("acl/auth-methods", &[]).await;
+    printer.list(&methods.map_err(Failure::of("Failed to retrieve the auth method list"))?)
+}
+
+async fn named(routes: &Routes, name: &str, failed: &str) -> Result<AuthMethod, Failure> {
+    let method = routes.find(&format!("acl/auth-method/{name}")).await.map_err(Failure::of(failed))?;
+    method.ok_or_else(|| Failure::new(format!("Auth method not found with name {name:?}")))
+}
+
+/// An auth method with what the flags change in it.
+fn merged(mut method: AuthMethod, flags: &AuthMethodFlags) -> Result<AuthMethod, Failure> {
+    replace_if_given(&mut method.display_name, &flags.display_name);
+    replace_if_given(&mut method.description, &flags.description);
+    replace_if_given(&mut method.token_locality, &flags.token_locality);
+    method.max_token_ttl = flags.max_token_ttl.unwrap_or(method.max_token_ttl);
+    let certificate =
+        load_text(&flags.kubernetes_ca_cert).map_err(Failure::of("Invalid '-kubernetes-ca-cert' value"))?;
+    if !flags.kubernetes_ca_cert.is_empty() {
+        require(&certificate, "Kubernetes CA Cert is empty")?;
+    }
+    let kubernetes = [
+        ("Host", "host", &flags.kubernetes_host),
+        ("CACert", "ca-cert", &certificate),
+        ("ServiceAccountJWT", "service-account-jwt", &flags.kubernetes_service_account_jwt),
+    ];
+    let has_kubernetes = kubernetes.iter().any(|(.., value)| !value.is_empty());
+    if !flags.config.is_empty() {
+        if has_kubernetes {
+            return Err(Failure::new("Cannot use command line arguments with '-config' flags"));
+        }
+        let text = load_text(&flags.config).map_err(Failure::of("Error loading configuration file"))?;
+        method.config = serde_json::from_str(&text).map_err(Failure::of("Error parsing JSON configuration file"))?;
+    } else if method.kind == "kubernetes" {
+        let is_new = method.config.is_none();
+        for (key, flag, value) in kubernetes.into_iter().filter(|(.., value)| is_new || !value.is_empty()) {
+            require(value, &format!("Missing required '-kubernetes-{flag}' flag"))?;
+            method.config.get_or_insert_default().insert(key.to_owned(), value.as_str().into());
+        }
+    } else if has_kubernetes {
+        return Err(Failure::new("The -kubernetes flags are only for auth methods of type kubernetes"));
+    }
+    Ok(method)
+}
+
+impl Show for AuthMethod {
+    fn pretty(&self, page: &mut Page) {
+        page.label_width = "TokenLocality: ".len();
+        page.field("Name", &self.name);
+        page.field("Type", &self.kind);
+        page.filled("DisplayName", &self.display_name);
+        page.field("Description", &self.description);
+        if self.max_token_ttl.0 > 0 {
+            page.field("MaxTokenTTL", self.max_token_ttl);
+        }
+        page.filled("TokenLocality", &self.token_locality);
+        page.indexes(self.create_index, self.modify_index);
+        // What was read from JSON can be written as JSON.
+        page.block("Config", &go_json(&self.config, "  ").unwrap_or_default());
+    }
+
+    fn json(&self) -> impl Serialize {
+        self
+    }
+}
+
+impl Show for AuthMethodStub {
+    fn pretty(&self, page: &mut Page) {
+        page.heading(&self.name);
+        page.field("Type", &self.kind);
+        page.filled("DisplayName", &self.display_name);
+        page.field("Description", &self.description);
+        page.indexes(self.create_index, self.modify_index);
+    }
+
+    fn json(&self) -> impl Serialize {
+        self
+    }
+}

@@ -1,0 +1,132 @@
+//! `acl role`.
+
+use quorate_api::acl::Role;
+use serde::{Deserialize, Serialize};
+
+use super::grants::{self, Grants, merge};
+use super::routes::{ROLE, Routes};
+use super::show::{Page, Printer, Show};
+use crate::command::output::{Failure, replace_if_given, require};
+use crate::flags::{ListFlags, NamedFlags, NamedReadFlags, RoleCommand, RoleFlags, RoleUpdateFlags};
+
+const NO_GRANTS: &str = "Cannot create a role without specifying -policy-name, -policy-id, -service-identity, or \
+    -node-identity at least once";
+
+pub(super) async fn run(command: RoleCommand) -> Result<(), Failure> {
+    match command {
+        RoleCommand::Create(flags) => create(flags).await,
+        RoleCommand::Read(flags) => read(flags).await,
+        RoleCommand::Update(flags) => update(*flags).await,
+        RoleCommand::Delete(flags) => delete(flags).await,
+        RoleCommand::List(flags) => list(flags).await,
+    }
+}
+
+async fn create(flags: RoleFlags) -> Result<(), Failure> {
+    require(&flags.name, "Missing require '-name' flag")?;
+    let (printer, routes) = (Printer::new(&flags.show)?, Routes::of(&flags.agent).await?);
+    let grants = Grants::of(&flags.grants, &routes).await?;
+    if grants.is_empty() {
+        return Err(Failure::new(NO_GRANTS));
+    }
+    let role = merged(Role::default(), flags, grants);
+    printer.one::<Role>(&routes.put("acl/role", &role).await.map_err(Failure::of("Failed to create new role"))?)
+}
+
+async fn read(flags: NamedReadFlags) -> Result<(), Failure> {
+    let NamedFlags { id, name, agent } = flags.which;
+    let (printer, routes) = (Printer::new(&flags.show)?, Routes::of(&agent).await?);
+    let (route, by, which) = if id.is_empty() {
+        require(&name, "Must specify either the -id or -name parameters")?;
+        ("acl/role/name", "name", name)
+    } else {
+        ("acl/role", "ID", routes.id(&ROLE, &id).await?)
+    };
+    let role = routes.find::<Role>(&format!("{route}/{which}")).await;
+    let role = role.map_err(Failure::of(&format!("Error reading role {which:?}")))?;
+    printer.one(&role.ok_or_else(|| Failure::new(format!("Role not found with {by} {which:?}")))?)
+}
+
+async fn update(flags: RoleUpdateFlags) -> Result<(), Failure> {
+    require(&flags.id, "Cannot update a role without specifying the -id parameter")?;
+    let (printer, routes) = (Printer::new(&flags.role.show)?, Routes::of(&flags.role.agent).await?);
+    let id = routes.id(&ROLE, &flags.id).await?;
+    let mut grants = Grants::of(&flags.role.grants, &routes).await?;
+    grants.templates.extend(grants::templates_in(&flags.append_templated_policy_file)?);
+    let route = format!("acl/role/{id}");
+    let old: Option<Role> = routes.find(&route).await.map_err(Failure::of("Error when retrieving current role"))?;
+    let mut old = old.ok_or_else(|| Failure::new(format!("Role not found with ID {id:?}")))?;
+    if flags.no_merge == Some(true) {
+        old = Role { id: old.id, ..Role::default() };
+    } else if !flags.role.grants.templated_policy_file.is_empty() {
+        old.templated_policies.clear();
+    }
+    let updated = routes.put(&route, &merged(old, flags.role, grants)).await;
+    printer.one::<Role>(&updated.map_err(Failure::of(&format!("Error updating role {id:?}")))?)
+}
+
+/// A role with what the flags add to it.
+fn merged(mut role: Role, flags: RoleFlags, grants: Grants) -> Role {
+    replace_if_given(&mut role.name, &flags.name);
+    replace_if_given(&mut role.description, &flags.description);
+    merge(&mut role.policies, grants.policies);
+    merge(&mut role.service_identities, grants.services);
+    merge(&mut role.node_identities, grants.nodes);
+    merge(&mut role.templated_policies, grants.templates);
+    role
+}
+
+async fn delete(flags: NamedFlags) -> Result<(), Failure> {
+    let routes = Routes::of(&flags.agent).await?;
+    let id = if flags.id.is_empty() {
+        require(&flags.name, "Must specify the -id or -name parameters")?;
+        let role = routes.find::<Role>(&format!("acl/role/name/{}", flags.name)).await;
+        let role = role.and_then(|role| role.ok_or_else(|| format!("No such role with name {}", flags.name)));
+        role.map_err(Failure::of("Error determining role ID"))?.id
+    } else {
+        routes.id(&ROLE, &flags.id).await?
+    };
+    routes.delete("Role", "acl/role", &id).await
+}
+
+async fn list(flags: ListFlags) -> Result<(), Failure> {
+    let (printer, routes) = (Printer::new(&flags.show)?, Routes::of(&flags.agent).await?);
+    let roles = routes.get::<Vec<Listed>>(ROLE.list, &[]).await;
+    printer.list(&roles.map_err(Failure::of("Failed to retrieve the role list"))?)
+}
+
+/// A role in a list.
+#[derive(Deserialize)]
+struct Listed(Role);
+
+impl Show for Role {
+    fn pretty(&self, page: &mut Page) {
+        page.field("ID", &self.id);
+        page.field("Name", &self.name);
+        details(self, page);
+    }
+
+    fn json(&self) -> impl Serialize {
+        self
+    }
+}
+
+impl Show for Listed {
+    fn pretty(&self, page: &mut Page) {
+        page.heading(&self.0.name);
+        page.field("ID", &self.0.id);
+        details(&self.0, page);
+    }
+
+    fn json(&self) -> impl Serialize {
+        &self.0
+    }
+}
+
+fn details(role: &Role, page: &mut Page) {
+    page.field("Description", &role.description);
+    page.hash(&role.hash);
+    page.indexes(role.create_index, role.modify_index);
+    page.links("Policies", &role.policies);
+    page.identities(&role.service_identities, &role.node_identities, &role.templated_policies);
+}

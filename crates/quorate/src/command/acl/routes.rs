@@ -1,0 +1,136 @@
+//! Asks an agent about ACLs, and finds entries by a prefix of their id.
+
+use quorate_api::client::{Client, Error, Query, RawAnswer};
+use serde::de::DeserializeOwned;
+use serde::{Deserialize, Serialize};
+
+use crate::command::connect::{client, query};
+use crate::command::output::{Failure, print};
+use crate::flags::{AgentFlags, HttpFlags};
+
+/// The length of a UUID. Anything else is taken for a prefix.
+const ID_LENGTH: usize = 36;
+
+/// A kind of entry that has ids.
+pub(super) struct Kind {
+    /// What messages call it.
+    pub(super) noun: &'static str,
+    /// What messages about prefixes call it.
+    short_noun: &'static str,
+    /// The route that lists it.
+    pub(super) list: &'static str,
+    /// The word that may stand for the built-in entry, and its id.
+    built_in: Option<(&'static str, &'static str)>,
+}
+
+pub(super) const TOKEN: Kind = Kind {
+    noun: "token",
+    short_noun: "token",
+    list: "acl/tokens",
+    built_in: Some(("anonymous", "00000000-0000-0000-0000-000000000002")),
+};
+pub(super) const POLICY: Kind = Kind {
+    noun: "policy",
+    short_noun: "policy",
+    list: "acl/policies",
+    built_in: Some(("global-management", "00000000-0000-0000-0000-000000000001")),
+};
+pub(super) const ROLE: Kind = Kind { noun: "role", short_noun: "role", list: "acl/roles", built_in: None };
+pub(super) const BINDING_RULE: Kind =
+    Kind { noun: "binding rule", short_noun: "rule", list: "acl/binding-rules", built_in: None };
+
+/// The part of a listed entry that names it.
+#[derive(Deserialize)]
+struct Identified {
+    #[serde(rename = "ID", alias = "AccessorID")]
+    id: String,
+}
+
+/// The routes below `/v1`. Errors are texts, which the caller puts after what it was doing.
+pub(in crate::command) struct Routes {
+    client: Client,
+    query: Query,
+}
+
+impl Routes {
+    /// Those of the agent that the flags name.
+    pub(in crate::command) async fn of(flags: &AgentFlags) -> Result<Self, Failure> {
+        Ok(Self { client: client(&flags.http, Some(&flags.tenant)).await?, query: query(&flags.http) })
+    }
+
+    /// The same for commands that have no flags for a tenant.
+    pub(super) async fn at(flags: &HttpFlags) -> Result<Self, Failure> {
+        Ok(Self { client: client(flags, None).await?, query: query(flags) })
+    }
+
+    pub(super) async fn get<T: DeserializeOwned>(&self, route: &str, parameters: &[(&str, &str)]) -> Result<T, String> {
+        decode(self.client.raw_get(&path(route), parameters, &self.query).await)
+    }
+
+    /// Reads an entry that may not exist.
+    pub(super) async fn find<T: DeserializeOwned>(&self, route: &str) -> Result<Option<T>, String> {
+        match self.client.raw_get(&path(route), &[], &self.query).await {
+            Ok(answer) if answer.status == 404 => Ok(None),
+            answer => decode(answer),
+        }
+    }
+
+    pub(super) async fn put<T: DeserializeOwned>(&self, route: &str, body: &impl Serialize) -> Result<T, String> {
+        decode(self.client.raw_put(&path(route), &[], encode(body)?).await)
+    }
+
+    pub(in crate::command) async fn post<T: DeserializeOwned>(
+        &self,
+        route: &str,
+        body: &impl Serialize,
+    ) -> Result<T, String> {
+        decode(self.client.raw_post(&path(route), encode(body)?).await)
+    }
+
+    /// Deletes an entry and says so. `noun` is its kind as a sentence starts with it.
+    pub(super) async fn delete(&self, noun: &str, route: &str, id: &str) -> Result<(), Failure> {
+        let deleted = self.client.raw_delete(&path(&format!("{route}/{id}"))).await.and_then(RawAnswer::success);
+        deleted.map_err(Failure::of(&format!("Error deleting {} {id:?}", noun.to_lowercase())))?;
+        print(format!("{noun} {id:?} deleted successfully"))
+    }
+
+    /// The id of the entry that a command is about.
+    pub(super) async fn id(&self, kind: &Kind, prefix: &str) -> Result<String, Failure> {
+        self.complete(kind, prefix).await.map_err(Failure::of(&format!("Error determining {} ID", kind.noun)))
+    }
+
+    /// The only id with this prefix. A whole id is not looked up, so it needs no right to list.
+    pub(super) async fn complete(&self, kind: &Kind, prefix: &str) -> Result<String, String> {
+        if let Some((_, id)) = kind.built_in.filter(|(word, _)| *word == prefix) {
+            return Ok(id.to_owned());
+        }
+        if prefix.len() == ID_LENGTH {
+            return Ok(prefix.to_owned());
+        }
+        // An empty prefix is a variable that a script has not set. It must not pick the only entry.
+        if prefix.is_empty() {
+            return Err(format!("The {} ID is empty", kind.short_noun));
+        }
+        let entries: Vec<Identified> = self.get(kind.list, &[]).await?;
+        let mut ids = entries.into_iter().map(|entry| entry.id).filter(|id| id.starts_with(prefix));
+        match (ids.next(), ids.next()) {
+            (Some(id), None) => Ok(id),
+            (Some(_), Some(_)) => Err(format!("Partial {} ID is not unique", kind.short_noun)),
+            (None, _) => Err(format!("No such {} ID with prefix: {prefix}", kind.short_noun)),
+        }
+    }
+}
+
+fn path(route: &str) -> String {
+    format!("/v1/{route}")
+}
+
+fn encode(body: &impl Serialize) -> Result<Vec<u8>, String> {
+    serde_json::to_vec(body).map_err(|error| error.to_string())
+}
+
+/// An answer without a body counts as `null`.
+fn decode<T: DeserializeOwned>(answer: Result<RawAnswer, Error>) -> Result<T, String> {
+    let body = answer.and_then(RawAnswer::success).map_err(|error| error.to_string())?;
+    serde_json::from_slice(if body.is_empty() { b"null" } else { &body }).map_err(|error| error.to_string())
+}
