@@ -3,10 +3,10 @@
 
 As a library it provides `Server`. As a command it runs a program against a fresh server:
 
-    acceptance/server.py PROGRAM [ARGUMENT...]
+    acceptance/server.py [--closed] PROGRAM [ARGUMENT...]
 
 The program finds the server by CONSUL_HTTP_ADDR, as every Consul client does, and its node name by SERVER_NODE.
-The command exits as the program did, and shows the server's log if it failed.
+The command exits as the program did, and shows the server's log if it failed. With --closed it is a `ClosedServer`.
 
 The environment says what is started:
     QUORATE_BIN     the Quorate binary, by default target/release/quorate of this checkout
@@ -206,6 +206,17 @@ class Server(Agent):
             agent.stop()
 
 
+class ClosedServer(Server):
+    """A server of its own whose ACLs deny by default. It has no tokens until somebody bootstraps it."""
+
+    def __init__(self, directory: str):
+        super().__init__(directory, arguments=('-hcl=acl { enabled = true, default_policy = "deny" }',), place=None)
+
+    def wait_until_ready(self) -> None:
+        """Waits until it leads and has made the built-in token."""
+        self.wait_for("/v1/acl/token/self?token=anonymous", bool)
+
+
 def role(place: str | None, leader_port: int) -> list[str]:
     """What an agent is started with for its place in a cluster whose leader has this port for gossip."""
     arguments = [f"-server-port={free_port()}"]
@@ -226,10 +237,10 @@ def exit_on_sigterm() -> None:
     signal.signal(signal.SIGTERM, lambda *_: sys.exit(143))
 
 
-def run_against_fresh_server(program: list[str]) -> int:
+def run_against_fresh_server(kind: type[Server], program: list[str]) -> int:
     """Starts a server, runs `program` to its end and returns its exit code."""
     with tempfile.TemporaryDirectory(prefix="acceptance-") as directory:
-        server = Server(directory)
+        server = kind(directory)
         try:
             server.start()
             environment = os.environ | {"CONSUL_HTTP_ADDR": server.address, "SERVER_NODE": server.node}
@@ -244,6 +255,7 @@ def run_against_fresh_server(program: list[str]) -> int:
 if __name__ == "__main__":
     exit_on_sigterm()
     try:
-        sys.exit(run_against_fresh_server(sys.argv[1:]))
+        kind, program = (ClosedServer, sys.argv[2:]) if sys.argv[1:2] == ["--closed"] else (Server, sys.argv[1:])
+        sys.exit(run_against_fresh_server(kind, program))
     except ServerError as error:
         sys.exit(f"acceptance/server.py: {error}")

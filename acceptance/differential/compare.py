@@ -17,13 +17,19 @@ from lib.wire import Answer
 from server import PLACE
 
 UUID = re.compile(r"[0-9a-fA-F]{8}-[0-9a-fA-F]{4}-[0-9a-fA-F]{4}-[0-9a-fA-F]{4}-[0-9a-fA-F]{12}")
+# Ids that are the same on both sides: the built-in ones, and the accessors and secrets that cases choose.
+ACCESSOR_PREFIX, SECRET_PREFIX = "acce5500-", "5ec2e700-"
+FIXED_IDS = ("00000000-0000-0000-0000-", ACCESSOR_PREFIX, SECRET_PREFIX)
 # Error texts that carry an index number.
-INDEX_IN_TEXT = re.compile(r"(current modify index )\d+( != \d+)?")
+INDEX_IN_TEXT = re.compile(r"(current modify index |reset index: )\d+( != \d+)?")
+# When a token was made and when it ends. Go's zero time is no moment, and is compared as it is.
+TIME_KEYS = {"CreateTime", "ExpirationTime"}
+TIME = re.compile(r"2\d{3}-\d\d-\d\dT\d\d:\d\d:\d\d(\.\d{1,9})?(Z|[+-]\d\d:\d\d)")
 # Consul says how often a request was passed on inside the cluster.
 PASSED_ON = re.compile(r"(rpc error making call: )+")
 INDEX_KEYS = {"CreateIndex", "ModifyIndex"}
 # What differs between two servers, and so must not decide about an order.
-OWN_KEYS = INDEX_KEYS | {"Port", "port"}
+OWN_KEYS = INDEX_KEYS | TIME_KEYS | {"Port", "port", "Hash"}
 PORT = re.compile(r"(?<=:)\d+$")
 # The logical clock of events: it also ticks for events that are not shown, so only its order counts.
 CLOCK_KEYS = {"LTime"}
@@ -62,6 +68,7 @@ class Normalizer:
     ports: set[int]
     version: str
     boot_index: int
+    in_a_cluster: bool = bool(PLACE)
     _ids: dict[str, str] = field(default_factory=dict)
 
     def forget_ids(self) -> None:
@@ -78,17 +85,22 @@ class Normalizer:
 
     def leaf(self, key: str, value):
         """A JSON leaf under `key`, with what is the server's own replaced."""
+        if isinstance(value, str) and key == "Hash":
+            # Clients only compare it with an earlier one. Quorate uses a different function.
+            return f"<hash of {len(value)} characters>"
         if isinstance(value, str):
-            return self.text(value)
+            return "<time>" if key in TIME_KEYS and TIME.fullmatch(value) else self.text(value)
         if key in ("Port", "ServicePort") and value in self.ports:
             return "<port>"
-        return 0 if key in AGE_KEYS and PLACE and type(value) is int else value
+        return 0 if key in AGE_KEYS and self.in_a_cluster and type(value) is int else value
 
     def index(self, value: int) -> int:
         """An index; all that were written before the first case count as one moment."""
         return 0 if value <= self.boot_index else value
 
     def _id(self, raw: str) -> str:
+        if raw.startswith(FIXED_IDS):
+            return raw
         return self._ids.setdefault(raw, f"<id {len(self._ids) + 1}>")
 
 

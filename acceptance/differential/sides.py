@@ -26,16 +26,19 @@ def side_of(name: str, server, laws: IndexLaws | None) -> Side:
     return side
 
 
-def clear(side: Side) -> list[Outcome]:
+def clear(side: Side, *more) -> list[Outcome]:
     """Removes all keys and sessions, every node but the agents' own, and whatever a case registered on that one.
 
-    Returns a failed outcome if that fails, because the cases that follow could not be trusted.
+    `more` are functions that remove other things. Returns a failed outcome if anything fails, because the cases that
+    follow could not be trusted.
     """
     try:
         clear_agent(side)
         clear_keys_and_sessions(side)
         clear_queries(side)
         clear_catalog(side)
+        for clear_more in more:
+            clear_more(side)
         return []
     except (Refused, WireError, ValueError, LookupError, TypeError) as error:
         failure = Disagreement("clearing up", "cleared", f"{side.name}: {type(error).__name__} {error}")
@@ -47,7 +50,7 @@ class Refused(Exception):
 
 
 def done(side: Side, method: str, target: str, body=None) -> bytes:
-    answer = side.connection.request(method, target, body)
+    answer = side.connection.request(method, target, body, side.token_header())
     if answer.status != 200:
         raise Refused(f"{method} {target}: {answer.status} {answer.body[:200]!r}")
     return answer.body

@@ -29,6 +29,7 @@ CASES: list["Case"] = []
 # Consul answers these in the order of random ids or of a hash table.
 UNORDERED = ("/v1/session/list", "/v1/session/node/", "/v1/catalog/services", "/v1/coordinate/node/")
 UNORDERED += ("/v1/agent/members", "/v1/operator/raft/configuration")
+UNORDERED += tuple(f"/v1/acl/{listed}" for listed in ("tokens", "policies", "roles", "binding-rules"))
 # How long a parked question waits. A wake-up takes about ten milliseconds; a question that nothing wakes costs this
 # much, and only on a very busy machine would a wake-up be missed.
 WATCH_SECONDS = 1.5
@@ -71,6 +72,11 @@ class Side:
     laws: IndexLaws | None = None
     dns_port: int = 0
     taken: dict[str, object] = field(default_factory=dict)
+    # The secret that is sent with every request.
+    token: "str | Taken | None" = None
+
+    def token_header(self) -> list[tuple[str, str]]:
+        return [("X-Consul-Token", self.fill(str(self.token)))] if self.token else []
 
     def fill(self, template):
         """Replaces the placeholders of `Taken` with this server's own values."""
@@ -121,6 +127,32 @@ class Both:
         from dns_story import asked
 
         self.outcomes.append(asked(self.sides, name, kind, **options))
+
+    @contextmanager
+    def holding(self, name: str, secret: "str | Taken | None"):
+        """The steps inside are sent with this token, or with none. The report shows its name."""
+        before = self.reference.token
+        self._hold(secret)
+        with self.noting(f"token: {name}"):
+            yield
+        self._hold(before)
+
+    def _hold(self, secret) -> None:
+        for side in self.sides:
+            side.token = secret
+        # The answer to a different token is the answer to a different question.
+        self.forget_indices()
+
+    @contextmanager
+    def noting(self, note: str):
+        """Adds a note to the names of the steps inside."""
+        first = len(self.outcomes)
+        yield
+        for outcome in self.outcomes[first:]:
+            outcome.what += f" [{note}]"
+
+    def post(self, target, body=None, **options) -> "Step":
+        return self.request("POST", target, body, **options)
 
     def get(self, target, **options) -> "Step":
         return self.request("GET", target, **options)
@@ -232,6 +264,18 @@ class Both:
             return ([Disagreement("connection", *texts)] if texts[0] != texts[1] else []), []
         return compare(*answers, (self.reference.normalizer, self.subject.normalizer), view)
 
+    def in_parallel(self, story, variants) -> None:
+        """Runs `story(both, variant)` for all variants at the same time. Each must use servers of its own."""
+        inner = [Both(*self.sides) for _ in variants]
+        with ThreadPoolExecutor(len(inner)) as pool:
+            list(pool.map(story, inner, variants))
+        self.outcomes += [outcome for both in inner for outcome in both.outcomes]
+
+    def forget_ids(self) -> None:
+        """Numbers ids from 1 again, so that an id that only one side has shown doesn't fail all later steps."""
+        for side in self.sides:
+            side.normalizer.forget_ids()
+
     def agree(self, what: str, look) -> None:
         """Compares what `look(side)` returns, for things that no single answer shows."""
         reference, subject = (look(side) for side in self.sides)
@@ -290,7 +334,7 @@ class Watcher:
     """One question parked on one server, in a thread and on a connection of its own."""
 
     def __init__(self, side: Side, question: str):
-        self.side, self.question = side, side.fill(question)
+        self.side, self.question, self.headers = side, side.fill(question), side.token_header()
         self.before: Answer | WireError | None = None
         self.answer: Answer | None = None
         self.woke, self.seconds = False, 0.0
@@ -315,7 +359,7 @@ class Watcher:
         target = f"{self.question}{joint}{since}&wait={int(WATCH_SECONDS * 1000)}ms"
         connection = Connection(self.side.connection.host, self.side.connection.port)
         try:
-            self.answer = connection.request("GET", target)
+            self.answer = connection.request("GET", target, headers=self.headers)
             self.seconds = self.answer.seconds
             self.woke = self.seconds < WATCH_SECONDS
         except WireError:
@@ -363,7 +407,7 @@ def plain_answer(question: str, answer: Answer):
 
 def exchange(side: Side, method, target, payload, headers, chunked) -> Answer | WireError:
     """One request to one server, or how the connection failed."""
-    filled = [(name, side.fill(value)) for name, value in headers or []]
+    filled = [(name, side.fill(value)) for name, value in headers or []] + side.token_header()
     body = side.fill(payload)
     body = body.encode() if isinstance(body, str) else body
     try:

@@ -79,6 +79,17 @@ class Bodies(unittest.TestCase):
         self.assertEqual(places(answer([ONE, TWO, ONE]), answer([TWO, THREE, THREE])), ["body.2"])
         self.assertEqual(places(answer([ONE]), answer([""])), ["body.0"])
 
+    def test_ids_that_a_case_has_chosen_are_compared_as_they_are(self):
+        one, two = (f"acce5500{id[8:]}" for id in (ONE, TWO))
+        self.assertEqual(places(answer([one]), answer([two])), ["body.0"])
+
+    def test_hashes_and_times_keep_their_form(self):
+        self.assertEqual(places(answer({"Hash": "YQ=="}), answer({"Hash": "Yg=="})), [])
+        self.assertEqual(places(answer({"Hash": "YQ=="}), answer({"Hash": ""})), ["body.Hash"])
+        made = answer({"CreateTime": "2026-01-02T03:04:05.6Z"})
+        self.assertEqual(places(made, answer({"CreateTime": "2026-01-02T03:04:06+01:00"})), [])
+        self.assertEqual(places(made, answer({"CreateTime": "0001-01-01T00:00:00Z"})), ["body.CreateTime"])
+
     def test_ports_and_versions_are_the_servers_own(self):
         self.assertEqual(places(answer({"Port": 1001}), answer({"Port": 2002})), [])
         self.assertEqual(places(answer({"Port": 1001}), answer({"Port": 80})), ["body.Port"])

@@ -2,6 +2,7 @@
 //
 // Each story is a function that makes its own names, so stories don't interfere. A story fails by t.fail or one of the
 // checks built on it, or by not ending within storyTimeMax. The server is found by CONSUL_HTTP_ADDR.
+// CLOSED=1 says that its ACLs deny by default; then the stories about them run instead of the others.
 package main
 
 import (
@@ -35,10 +36,16 @@ var stories = slices.Concat(kvStories, txnStories, lockStories, semaphoreStories
 var beyondConsul113 = []string{
 	"txn-get-or-empty", "agent-version", "lock-index-fences", "agent-service-of-newer-clients",
 	"cluster-leader-transfer", "options-of-newer-clients", "query-targets-of-newer-clients",
+	"acl-bootstrap-with-secret", "acl-missing-by-name", "acl-templated-policies", "acl-tokens-of-a-service",
+	"acl-tokens-of-newer-agents", "login-of-newer-clients",
 }
 
 func main() {
 	passed, failed, skipped := 0, 0, 0
+	if os.Getenv("CLOSED") != "" {
+		bootstrap()
+		stories = slices.Concat(aclStories, loginStories)
+	}
 	for _, story := range stories {
 		if len(os.Args) > 1 && !slices.Contains(os.Args[1:], story.name) {
 			continue

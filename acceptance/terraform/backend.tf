@@ -1,0 +1,5 @@
+# The state and its lock are in the cluster, too.
+
+terraform {
+  backend "consul" { path = "terraform/state" }
+}
