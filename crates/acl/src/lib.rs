@@ -1,6 +1,6 @@
 //! Consul's ACL rules, and the decisions that follow from them. Pure: a text goes in, yes or no comes out.
 //!
-//! A policy or an identity gives [`Rules`]. An [`Authorizer`] joins all the rules of a token and decides:
+//! A policy or a [`Template`] gives [`Rules`]. An [`Authorizer`] joins all the rules of a token and decides:
 //!
 //! 1. An exact rule wins, then the rule with the longest prefix, then the default policy.
 //! 2. Among rules for the same name or the same prefix, `deny` beats `write`, which beats `list`, which beats `read`.
@@ -24,12 +24,15 @@
 //! `tests/consul.jsonl` holds the decisions of Consul 1.13.9, and `tests/rules.rs` the cases where ours differ.
 
 mod authorizer;
+pub mod names;
 mod parse;
 mod resource;
 mod rules;
 mod table;
+mod template;
 
 pub use authorizer::{Authorizer, DefaultPolicy};
 pub use parse::{Error, Parsed, Problem, TEXT_BYTES_MAX, parse};
 pub use resource::{Access, Resource};
 pub use rules::Rules;
+pub use template::{Template, management_rules, recovery_rules};

@@ -74,7 +74,7 @@ impl Resource {
     }
 
     /// Whether its rules are for names. The others have one rule for everything: `operator = "read"`.
-    pub(crate) fn has_names(self) -> bool {
+    pub fn has_names(self) -> bool {
         !matches!(self, Self::Acl | Self::Keyring | Self::Mesh | Self::Operator | Self::Peering)
     }
 }
@@ -88,6 +88,17 @@ pub enum Access {
     List,
     /// `write`
     Write,
+}
+
+impl Access {
+    /// Its word in rules and messages.
+    pub fn word(self) -> &'static str {
+        match self {
+            Self::Read => "read",
+            Self::List => "list",
+            Self::Write => "write",
+        }
+    }
 }
 
 /// What a rule says. Of two rules for the same thing, the greater one counts.

@@ -1,33 +1,13 @@
 //! The rules of a policy or an identity.
 
-use crate::resource::{Access, Level, Resource};
-use crate::table::{Scope, Table};
+use crate::resource::{Level, Resource};
+use crate::table::Table;
 
 /// The rules of a policy or an identity. The default has none.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub struct Rules([Table; Resource::ALL.len()]);
 
 impl Rules {
-    /// What a service identity may do: register the service and its sidecar, and discover all others.
-    pub fn service_identity(name: &str) -> Self {
-        Self::default()
-            .granting(Access::Write, Resource::Service, Scope::Exact, name)
-            .granting(Access::Write, Resource::Service, Scope::Exact, &format!("{name}-sidecar-proxy"))
-            .granting(Access::Read, Resource::Service, Scope::Prefix, "")
-            .granting(Access::Read, Resource::Node, Scope::Prefix, "")
-    }
-
-    /// What a node identity may do: register the node, and read services, which anti-entropy needs.
-    pub fn node_identity(name: &str) -> Self {
-        let rules = Self::default().granting(Access::Write, Resource::Node, Scope::Exact, name);
-        rules.granting(Access::Read, Resource::Service, Scope::Prefix, "")
-    }
-
-    fn granting(mut self, access: Access, resource: Resource, scope: Scope, name: &str) -> Self {
-        self.table_mut(resource).add(scope, name.as_bytes(), Level::Grant(access));
-        self
-    }
-
     pub(crate) fn table(&self, resource: Resource) -> &Table {
         &self.0[resource as usize]
     }

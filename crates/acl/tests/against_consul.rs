@@ -1,7 +1,7 @@
 //! Our decisions are those that `acceptance/acl-rules/run` recorded from Consul 1.13.9.
 //! That script documents the file's format.
 
-use quorate_acl::{Access, Authorizer, DefaultPolicy, Resource, Rules, parse};
+use quorate_acl::{Access, Authorizer, DefaultPolicy, Resource, Rules, Template, parse};
 use serde::Deserialize;
 
 #[derive(Deserialize)]
@@ -20,8 +20,8 @@ impl Case {
         let parsed: Result<Vec<_>, _> =
             self.policies.iter().map(|text| parse(text).map(|parsed| parsed.rules)).collect();
         let Ok(mut rules) = parsed else { return "refused".to_owned() };
-        rules.extend(self.service.as_deref().map(Rules::service_identity));
-        rules.extend(self.node.as_deref().map(Rules::node_identity));
+        rules.extend(self.service.as_deref().map(|name| identity(Template::SERVICE, name)));
+        rules.extend(self.node.as_deref().map(|name| identity(Template::NODE, name)));
         let (token, resource) = (Authorizer::new(&rules, default), Resource::from_word(&self.resource).unwrap());
         names.iter().map(|name| letters(&token, resource, name)).collect::<Vec<_>>().join(" ")
     }
@@ -52,4 +52,8 @@ fn every_decision_is_the_one_that_consul_makes() {
     }
     assert!(differences.is_empty(), "{differences}");
     assert_eq!(untested, []);
+}
+
+fn identity(template: Template, name: &str) -> Rules {
+    quorate_acl::parse(&template.rules(name)).expect("built-in rules are valid").rules
 }

@@ -1,5 +1,6 @@
 //! The agent: the machine behind one lock, and the tasks that carry out its effects.
 
+mod access;
 mod restore;
 mod tasks;
 
@@ -11,6 +12,7 @@ use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
 
 use quorate_api as api;
 use quorate_base::Host;
+use quorate_node::{Caller, Rights};
 use quorate_state::{CheckStatus, Index};
 use tokio::sync::{Notify, Semaphore, oneshot, watch};
 use tokio::time::Instant;
@@ -20,7 +22,7 @@ use crate::catalog::Catalog;
 use crate::convert;
 use crate::definition::{CheckDefinition, ServiceDefinition, Source};
 use crate::error::{AgentError, DefinitionError};
-use crate::machine::{Changed, Effect, Entries, Machine, StoreKey, TtlState};
+use crate::machine::{Changed, Effect, Entries, Machine, Reason, StoreKey, TtlState};
 use crate::run::{Guard, Runner};
 use crate::settings::Settings;
 use crate::store::{Receipt, Record, Store};
@@ -31,6 +33,8 @@ pub struct Agent {
     inner: Arc<Inner>,
     /// The client on whose behalf this handle is used, for the log.
     client: Option<IpAddr>,
+    /// What that client may do.
+    rights: Rights,
 }
 
 struct Inner {
@@ -119,11 +123,12 @@ impl Agent {
             node_name: settings.node.name.clone(),
             host: host.clone(),
         };
-        let agent = Self { inner: Arc::new(inner), client: None };
+        let agent = Self { inner: Arc::new(inner), client: None, rights: Rights::all(Caller::anonymous()) };
         agent.restore(records, services, checks);
         agent.repeat(Self::drive);
         agent.repeat(Self::keep_catalog);
         host.spawn(agent.clone().watch_catalog());
+        host.spawn(agent.clone().watch_tokens());
         if agent.inner.store.is_some() {
             let writer = agent.clone();
             host.spawn(async move {
@@ -135,9 +140,9 @@ impl Agent {
         Ok(agent)
     }
 
-    /// The same agent, used on behalf of a client whose address belongs in the log.
-    pub fn for_client(&self, client: Option<IpAddr>) -> Self {
-        Self { client, ..self.clone() }
+    /// The same agent, used on behalf of a client, whose rights apply and whose address belongs in the log.
+    pub fn for_client(&self, client: Option<IpAddr>, rights: Rights) -> Self {
+        Self { inner: self.inner.clone(), client, rights }
     }
 
     /// Applies new settings, except for the directory and the node's name.
@@ -170,9 +175,11 @@ impl Agent {
                 format!("{count} checks in one registration are more than {CHECKS_OF_SERVICE_MAX}, which is the limit");
             return Err(DefinitionError(text).into());
         }
+        let body = api::ServiceDefinition { token: self.token().to_owned(), ..body };
         let definition = ServiceDefinition::try_from(body.clone())?;
         let id = definition.service.id.clone();
         let (registered, written) = self.act(|machine, now| {
+            self.may_register_service(machine, &definition)?;
             let before = machine.entries();
             machine.register_service(now, definition, Source::Api, replace_checks)?;
             self.log_service(&id, &before, &machine.entries());
@@ -183,7 +190,9 @@ impl Agent {
 
     /// Removes a service with its checks.
     pub async fn deregister_service(&self, id: &str) -> Result<(), AgentError> {
-        let (removed, written) = self.act(|machine, now| machine.deregister_service(now, id));
+        let (removed, written) = self.act(|machine, now| {
+            self.may_change_service(machine, id).and_then(|()| machine.deregister_service(now, id))
+        });
         removed?;
         tracing::info!(service = id, client = self.client(), "Deregistering service");
         self.kept(written).await
@@ -191,10 +200,12 @@ impl Agent {
 
     /// Registers a check of the node or of an existing service.
     pub async fn register_check(&self, body: api::AgentCheckDefinition) -> Result<(), AgentError> {
+        let body = api::AgentCheckDefinition { token: self.token().to_owned(), ..body };
         let record = Record::Check { definition: Box::new(body.clone()), is_of_service: false };
         let definition = CheckDefinition::try_from(body)?;
         let id = definition.id.clone();
         let registered = self.act(|machine, now| {
+            self.may_register_check(machine, &definition)?;
             let before = machine.checks().get(&*id).map(|entry| entry.definition.clone());
             let is_same = before.as_deref() == Some(&definition);
             machine.register_check(now, definition, Source::Api)?;
@@ -213,7 +224,8 @@ impl Agent {
 
     /// Removes a check.
     pub async fn deregister_check(&self, id: &str) -> Result<(), AgentError> {
-        let (removed, written) = self.act(|machine, now| machine.deregister_check(now, id));
+        let (removed, written) = self
+            .act(|machine, now| self.may_change_check(machine, id).and_then(|()| machine.deregister_check(now, id)));
         removed?;
         tracing::info!(check = id, client = self.client(), "Deregistering check");
         self.kept(written).await
@@ -221,7 +233,9 @@ impl Agent {
 
     /// Takes a report for a TTL check. When this returns, the report is written and survives a kill of the process.
     pub async fn update_ttl(&self, id: &str, status: CheckStatus, output: String) -> Result<(), AgentError> {
-        let (updated, written) = self.act(|machine, now| machine.update_ttl(now, id, status, output));
+        let (updated, written) = self.act(|machine, now| {
+            self.may_change_check(machine, id).and_then(|()| machine.update_ttl(now, id, status, output))
+        });
         updated?;
         self.kept(written).await
     }
@@ -229,7 +243,8 @@ impl Agent {
     /// Turns maintenance mode of a service on, with a reason, or off, with none.
     pub async fn service_maintenance(&self, id: &str, reason: Option<&str>) -> Result<(), AgentError> {
         let (kept, forgotten) = self.act(|machine, now| {
-            let changed = machine.service_maintenance(now, id, reason)?;
+            self.may_change_service(machine, id)?;
+            let changed = machine.service_maintenance(now, id, self.with_token(reason))?;
             let client = self.client();
             match &changed {
                 Changed::Added(_) => {
@@ -245,8 +260,9 @@ impl Agent {
 
     /// Turns maintenance mode of the node on, with a reason, or off, with none.
     pub async fn node_maintenance(&self, reason: Option<&str>) -> Result<(), AgentError> {
+        self.may_change_node()?;
         let (kept, forgotten) = self.act(|machine, now| {
-            let changed = machine.node_maintenance(now, reason);
+            let changed = machine.node_maintenance(now, self.with_token(reason));
             let client = self.client();
             match &changed {
                 Changed::Added(_) => tracing::info!(reason, client, "Node entered maintenance mode"),
@@ -270,9 +286,13 @@ impl Agent {
         receipts
     }
 
+    fn with_token<'a>(&'a self, reason: Option<&'a str>) -> Option<Reason<'a>> {
+        reason.map(|text| Reason { text, token: self.token() })
+    }
+
     fn keep_maintenance(&self, changed: Changed) -> Option<Receipt> {
         let Changed::Added(check) = changed else { return None };
-        let record = Record::Maintenance { service_id: check.service_id, notes: check.notes };
+        let record = Record::Maintenance { service_id: check.service_id, notes: check.notes, token: check.token };
         self.keep(&StoreKey::Check(check.id.as_str().into()), record)
     }
 

@@ -7,13 +7,14 @@ use std::pin::Pin;
 use std::time::Duration;
 
 use quorate_node::{
-    Answer, Answered, Ask, Body, Consistency, Handle, NodeEntries, Proposal, ProposeError, Question, Refusal, Reply,
-    Request, Wait,
+    AgentToken, Answer, Answered, Ask, Body, Caller, Consistency, Handle, NodeEntries, Proposal, ProposeError,
+    Question, Refusal, Reply, Request, Wait,
 };
-use quorate_state::{CheckStatus, Index, Operation, Response};
+use quorate_state::{CheckStatus, Index, Operation, Response, Secret};
+use tokio::sync::watch;
 
-use crate::definition::Alias;
-use crate::machine::{NodeView, Outcome, Step};
+use crate::definition::{Alias, Source};
+use crate::machine::{NodeView, Outcome, Step, Writer};
 
 /// A boxed future.
 pub type BoxFuture<T> = Pin<Box<dyn Future<Output = T> + Send>>;
@@ -32,11 +33,15 @@ pub trait Catalog: Send + Sync + 'static {
     /// The entries of a node.
     fn view(&self, node: &str) -> BoxFuture<Result<NodeView, String>>;
     /// Makes a write, and waits for its outcome.
-    fn write(&self, step: &Step) -> BoxFuture<Outcome>;
+    fn write(&self, step: &Step, writer: &Writer) -> BoxFuture<Outcome>;
     /// The index of the last change to the entries of a node, once it is larger than `seen`.
     fn changed(&self, node: &str, seen: Index) -> BoxFuture<Result<Index, String>>;
-    /// The health of a service of a node, or of the node itself.
-    fn health(&self, alias: &Alias) -> BoxFuture<Result<AliasView, String>>;
+    /// The health of a service of a node, or of the node itself, as far as this token may see it.
+    fn health(&self, alias: &Alias, token: &Secret) -> BoxFuture<Result<AliasView, String>>;
+    /// Signals each change of the agent's tokens, if it has any.
+    fn token_changes(&self) -> Option<watch::Receiver<()>> {
+        None
+    }
 }
 
 /// The catalog as the node of the agent knows it.
@@ -47,10 +52,29 @@ pub struct NodeCatalog(pub Handle);
 const WATCH_WAIT: Duration = Duration::from_secs(600);
 
 impl NodeCatalog {
+    /// The holder of a token or, if that is empty, of the agent's token for a purpose.
+    fn caller(&self, token: &Secret, purpose: AgentToken) -> Caller {
+        Caller::with_token(&token.exposed).or_else(|| self.0.tokens().for_use(purpose))
+    }
+
+    async fn propose(&self, caller: Caller, operation: Operation) -> Outcome {
+        let body = Body::Propose(Proposal { operation, term: None });
+        match self.0.serve(Request::by(caller, body)).await.reply().await {
+            Ok(Reply::Written(Response::Refused(refusal))) => Outcome::Refused(refusal.to_string()),
+            Ok(_) => Outcome::Applied,
+            Err(Refusal::Denied(reason)) => Outcome::Denied(reason),
+            // Only whoever may write the node can remove what isn't there. Either way, it is gone.
+            Err(Refusal::Other(reason)) if reason.starts_with("Unknown ") => Outcome::Applied,
+            // It would be as large next time.
+            Err(error @ Refusal::NotWritten(ProposeError::TooLarge { .. })) => Outcome::Refused(error.to_string()),
+            Err(error) => Outcome::Failed(error.to_string()),
+        }
+    }
+
     /// Asks the leader, or a server that knows as much.
-    async fn ask(&self, question: Question, wait: Option<Wait>) -> Result<Answered, String> {
+    async fn ask(&self, caller: Caller, question: Question, wait: Option<Wait>) -> Result<Answered, String> {
         let ask = Ask { question, consistency: Consistency::Default, wait, near: None };
-        match self.0.serve(Request::local(Body::Ask(ask))).await.reply().await {
+        match self.0.serve(Request::by(caller, Body::Ask(ask))).await.reply().await {
             Ok(Reply::Answered(answered)) => Ok(answered),
             Ok(other) => Err(format!("unexpected reply: {other:?}")),
             Err(refusal) => Err(refusal.to_string()),
@@ -58,8 +82,8 @@ impl NodeCatalog {
     }
 
     /// The entries of a node, with their index.
-    async fn entries(&self, node: &str) -> Result<(Index, NodeEntries), String> {
-        let answered = self.ask(Question::NodeEntries(node.into()), None).await?;
+    async fn entries(&self, caller: Caller, node: &str) -> Result<(Index, NodeEntries), String> {
+        let answered = self.ask(caller, Question::NodeEntries(node.into()), None).await?;
         match &answered.answer.answer {
             Answer::NodeEntries(entries) => Ok((answered.answer.index, entries.clone())),
             other => Err(format!("unexpected answer: {other:?}")),
@@ -71,25 +95,29 @@ impl Catalog for NodeCatalog {
     fn view(&self, node: &str) -> BoxFuture<Result<NodeView, String>> {
         let (catalog, node) = (self.clone(), node.to_owned());
         Box::pin(async move {
-            let (index, NodeEntries { node, services, checks }) = catalog.entries(&node).await?;
+            let (index, NodeEntries { node, services, checks }) =
+                catalog.entries(catalog.0.agent_caller(), &node).await?;
             Ok(NodeView { index, members: catalog.0.members_alive(), node, services, checks })
         })
     }
 
-    fn write(&self, step: &Step) -> BoxFuture<Outcome> {
-        let handle = self.0.clone();
+    fn write(&self, step: &Step, writer: &Writer) -> BoxFuture<Outcome> {
         let operation = match step {
             Step::Register(registration) => Operation::Register(registration.clone()),
             Step::Deregister(what) => Operation::Deregister(what.clone()),
         };
-        let body = Body::Propose(Proposal { operation, term: None });
+        let (catalog, agent) = (self.clone(), self.0.agent_caller());
+        let caller = match writer {
+            Writer::Agent => agent.clone(),
+            Writer::Owner(token, Source::Api) => self.caller(token, AgentToken::Default),
+            Writer::Owner(token, Source::File) => self.caller(token, AgentToken::Registration),
+            Writer::FormerOwner(token) => self.caller(token, AgentToken::Agent),
+        };
+        let second_try = (matches!(writer, Writer::FormerOwner(_)) && caller != agent).then(|| operation.clone());
         Box::pin(async move {
-            match handle.serve(Request::local(body)).await.reply().await {
-                Ok(Reply::Written(Response::Refused(refusal))) => Outcome::Refused(refusal.to_string()),
-                Ok(_) => Outcome::Applied,
-                // It would be as large next time.
-                Err(error @ Refusal::NotWritten(ProposeError::TooLarge { .. })) => Outcome::Refused(error.to_string()),
-                Err(error) => Outcome::Failed(error.to_string()),
+            match (catalog.propose(caller, operation).await, second_try) {
+                (Outcome::Denied(_), Some(operation)) => catalog.propose(agent, operation).await,
+                (outcome, _) => outcome,
             }
         })
     }
@@ -99,7 +127,7 @@ impl Catalog for NodeCatalog {
         let wait = (seen > 0).then_some(Wait { seen, at_most: WATCH_WAIT });
         Box::pin(async move {
             loop {
-                let index = catalog.ask(question.clone(), wait).await?.answer.index;
+                let index = catalog.ask(catalog.0.agent_caller(), question.clone(), wait).await?.answer.index;
                 if index > seen {
                     return Ok(index);
                 }
@@ -107,10 +135,14 @@ impl Catalog for NodeCatalog {
         })
     }
 
-    fn health(&self, alias: &Alias) -> BoxFuture<Result<AliasView, String>> {
-        let (catalog, alias) = (self.clone(), alias.clone());
+    fn token_changes(&self) -> Option<watch::Receiver<()>> {
+        Some(self.0.tokens().changes())
+    }
+
+    fn health(&self, alias: &Alias, token: &Secret) -> BoxFuture<Result<AliasView, String>> {
+        let (catalog, alias, caller) = (self.clone(), alias.clone(), self.caller(token, AgentToken::Default));
         Box::pin(async move {
-            let (_, entries) = catalog.entries(&alias.node).await?;
+            let (_, entries) = catalog.entries(caller, &alias.node).await?;
             let of_service = entries.checks.iter().filter(|check| {
                 check.service_id.is_empty() || !alias.service_id.is_empty() && check.service_id == alias.service_id
             });

@@ -45,7 +45,7 @@ impl TryFrom<api::ServiceDefinition> for ServiceDefinition {
             check
         });
         let checks = checks.collect();
-        Ok(Self { service: service(id, body)?, checks })
+        Ok(Self { token: (&*body.token).into(), service: service(id, body)?, checks })
     }
 }
 
@@ -69,6 +69,7 @@ pub(crate) fn checks_of(body: &api::ServiceDefinition) -> Vec<api::AgentCheckDef
             check.name = format!("Service '{}' check", body.name);
         }
         id.clone_into(&mut check.service_id);
+        check.token.clone_from(&body.token);
         check
     };
     given.into_iter().enumerate().map(named).collect()
@@ -252,6 +253,7 @@ fn converted(body: api::AgentCheckDefinition) -> CheckDefinition {
         thresholds,
         deregister_after: (body.deregister_critical_service_after.0 > 0)
             .then(|| body.deregister_critical_service_after.to_std()),
+        token: (&*body.token).into(),
         output_bytes_max: usize::try_from(body.output_max_size).ok().filter(|size| *size > 0),
         check: check(body),
     }

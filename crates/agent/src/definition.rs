@@ -2,7 +2,7 @@
 
 use std::time::Duration;
 
-use quorate_state::{CheckStatus, Service};
+use quorate_state::{CheckStatus, Secret, Service};
 
 /// A service with its checks.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
@@ -11,6 +11,8 @@ pub struct ServiceDefinition {
     pub service: Service,
     /// Its checks, in order.
     pub checks: Vec<CheckDefinition>,
+    /// The token with which it is written to the catalog; empty for the agent's default.
+    pub token: Secret,
 }
 
 /// A check: its description, and how it runs.
@@ -42,6 +44,9 @@ pub struct CheckDefinition {
     pub deregister_after: Option<Duration>,
     /// How many bytes of output are kept; `None` for the agent's setting.
     pub output_bytes_max: Option<usize>,
+    /// The token with which it is written to the catalog, and with which an alias looks at a different node; empty for
+    /// the agent's default.
+    pub token: Secret,
 }
 
 /// The most bytes of output that are kept, whatever is configured: the check must fit into one write to the catalog.

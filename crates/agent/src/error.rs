@@ -37,6 +37,9 @@ pub enum AgentError {
     /// The entry belongs to the server.
     #[error("{0:?} belongs to the server itself and can't be registered")]
     Protected(String),
+    /// The caller lacks a right.
+    #[error("{0}")]
+    Denied(String),
     /// The limit is reached.
     #[error("there are {0} already, which is the limit")]
     TooMany(usize),

@@ -66,8 +66,8 @@ pub struct ServiceDefinition {
     /// How much traffic it wants.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub weights: Option<Weights>,
-    /// Accepted, but ignored while there are no ACLs.
-    #[serde(skip_serializing)]
+    /// The token with which it is written to the catalog. In a request, the request's own token replaces it.
+    #[serde(skip_serializing_if = "String::is_empty")]
     pub token: String,
     /// Whether others may change its tags in the catalog.
     #[serde(alias = "enable_tag_override", skip_serializing_if = "is_false")]
@@ -256,8 +256,8 @@ pub struct AgentCheckDefinition {
     /// The service that it checks; empty for the node.
     #[serde(rename = "ServiceID", alias = "service_id", skip_serializing_if = "String::is_empty")]
     pub service_id: String,
-    /// Accepted, but ignored while there are no ACLs.
-    #[serde(skip_serializing)]
+    /// The token with which it is written to the catalog. In a request, the request's own token replaces it.
+    #[serde(skip_serializing_if = "String::is_empty")]
     pub token: String,
     /// Whether redirects are not followed.
     #[serde(alias = "disable_redirects", skip_serializing_if = "is_false")]

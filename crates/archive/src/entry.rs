@@ -72,6 +72,7 @@ pub(crate) fn write(out: &mut Vec<u8>, record: &Record, state: &State, datacente
             out.push(Kind::QUERY.number());
             put(out, &prepared::fields(query));
         }
+        Record::Acl(_) | Record::AclBootstrap(_) => {}
         Record::Header(_) | Record::LockDelay(..) | Record::Mark(..) | Record::Staging(..) | Record::Staged(_) => {}
     }
 }

@@ -21,6 +21,7 @@ pub mod metrics;
 pub mod msgpack;
 pub mod network;
 pub mod task;
+pub mod text_file;
 
 pub use account::Account;
 pub use coordinate::Coordinate;

@@ -57,8 +57,12 @@ impl<'s> Finder<'s, '_> {
     /// DNS name.
     pub(crate) fn reverse(&mut self, address: std::net::IpAddr, kind: Rtype) -> Option<Answer<'s>> {
         let state = self.at(address)?;
-        let nodes = state.nodes_at(address).map(|node| Target::Node(&node.name));
-        let services = state.services_at(address).map(|service| Target::Service(&service.name));
+        let nodes =
+            state.nodes_at(address).filter(|node| self.shows_node(&node.name)).map(|node| Target::Node(&node.name));
+        let services = state
+            .services_at(address)
+            .filter(|it| self.shows_service(it))
+            .map(|service| Target::Service(&service.name));
         let target = nodes.chain(services).find(|target| self.is_writable(*target))?;
         let mut answer = Answer::empty();
         if matches!(kind, Rtype::PTR | Rtype::ANY) {
@@ -180,7 +184,7 @@ impl<'s> Finder<'s, '_> {
 
     fn service(&mut self, name: &str, tag: Option<&str>, kind: Rtype, answer: &mut Answer<'s>) -> bool {
         let mut instances: Vec<Instance<'s>> = match self.known {
-            Some(known) => known.iter().map(Instance::from).collect(),
+            Some(known) => self.shown(known.iter().map(Instance::from).collect()),
             None => self.in_service(name, tag, self.zone.settings.only_passing),
         };
         if instances.is_empty() {

@@ -8,7 +8,7 @@ use std::net::IpAddr;
 use domain::base::iana::Rcode;
 use quorate_base::duration::GoDuration;
 use quorate_node::Subject;
-use quorate_state::{Node, State, fold};
+use quorate_state::{Node, Service, State, fold};
 
 use crate::catalog::{self, Found, Instance};
 use crate::foreign::Foreign;
@@ -101,7 +101,25 @@ impl<'s, 'r> Finder<'s, 'r> {
     /// The healthy instances of a service.
     pub(crate) fn in_service(&mut self, name: &str, tag: Option<&str>, only_passing: bool) -> Vec<Instance<'s>> {
         let state = self.known_or(self.source.service(name), || Subject::service(name));
-        state.map_or_else(Vec::new, |state| catalog::in_service(state, name, tag, only_passing))
+        self.shown(state.map_or_else(Vec::new, |state| catalog::in_service(state, name, tag, only_passing)))
+    }
+
+    /// Those instances that the agent's token may read.
+    pub(crate) fn shown(&self, mut instances: Vec<Instance<'s>>) -> Vec<Instance<'s>> {
+        if self.source.rights().is_some() {
+            instances.retain(|instance| self.shows_service(instance.service));
+        }
+        instances
+    }
+
+    /// Whether the agent's token may read a node.
+    pub(crate) fn shows_node(&self, name: &str) -> bool {
+        self.source.rights().is_none_or(|rights| rights.sees_node(name))
+    }
+
+    /// Whether it may read an instance, which includes its node.
+    pub(crate) fn shows_service(&self, service: &Service) -> bool {
+        self.shows_node(&service.node) && self.source.rights().is_none_or(|rights| rights.sees_service(&service.name))
     }
 
     /// The instances that a prepared query found, in its order, and how long they may be cached. `None` if there are
@@ -123,7 +141,7 @@ impl<'s, 'r> Finder<'s, 'r> {
     /// The node with this name.
     pub(crate) fn node_named(&mut self, name: &str) -> Option<&'s Node> {
         let state = self.known_or(self.source.node(name), || Subject::node(name));
-        state?.node(name).map(|node| &**node)
+        state?.node(name).filter(|node| self.shows_node(&node.name)).map(|node| &**node)
     }
 
     /// A state that has the nodes and services at an address.

@@ -11,7 +11,7 @@ use std::time::Duration;
 
 use quorate_base::Host;
 use quorate_base::metrics::Registry;
-use quorate_node::{Answer, Body, Caller, Consistency, Execute, Handle, Refusal, Reply, Request, View};
+use quorate_node::{AgentToken, Answer, Body, Caller, Consistency, Execute, Handle, Refusal, Reply, Request, View};
 
 use crate::foreign::Foreign;
 use crate::health::Health;
@@ -47,6 +47,13 @@ struct Inner {
     /// Answers questions that waited, one at a time and on one thread.
     late: Mutex<Responder>,
     is_stopping: AtomicBool,
+}
+
+impl Inner {
+    /// DNS questions carry no token, so all of them are asked with the agent's.
+    fn caller(&self) -> Caller {
+        self.node.tokens().for_use(AgentToken::Dns)
+    }
 }
 
 /// What one thread keeps between packets.
@@ -168,9 +175,9 @@ impl Worker {
     fn view(&self) -> Option<View> {
         let (inner, settings) = (&*self.service.0, &self.responder.zone().settings);
         if !settings.allow_stale {
-            return inner.node.view_now(&Caller::anonymous(), Consistency::Default);
+            return inner.node.view_now(&inner.caller(), Consistency::Default);
         }
-        let view = inner.node.view_now(&Caller::anonymous(), Consistency::Stale(Some(settings.max_stale)))?;
+        let view = inner.node.view_now(&inner.caller(), Consistency::Stale(Some(settings.max_stale)))?;
         if Duration::from_millis(view.freshness().last_contact_ms) > STALE {
             inner.metrics.stale_queries.increment();
         }
@@ -193,7 +200,7 @@ impl Service {
         };
         let (mut out, mut foreign, mut outside_rounds) = (Vec::new(), Foreign::default(), 0);
         let mut executed = Vec::new();
-        let mut view = inner.node.view(&Caller::anonymous(), consistency).await;
+        let mut view = inner.node.view(&inner.caller(), consistency).await;
         for _ in 0..ROUNDS_MAX {
             match outcome {
                 Some(Outcome::Resolve(names)) if outside_rounds < OUTSIDE_ROUNDS_MAX => {
@@ -239,7 +246,7 @@ impl Service {
 
     /// Has the node run a prepared query.
     async fn execute(&self, execute: &Execute, client: IpAddr, consistency: Consistency) -> Result<Executed, Refusal> {
-        let request = Request::local(Body::Execute(Box::new(for_client(execute, client)), consistency));
+        let request = Request::by(self.0.caller(), Body::Execute(Box::new(for_client(execute, client)), consistency));
         if let Reply::Answered(answered) = self.0.node.serve(request).await.reply().await?
             && let Answer::Execution(found) = &answered.answer.answer
         {

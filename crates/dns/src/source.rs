@@ -3,7 +3,7 @@
 use std::net::IpAddr;
 use std::sync::Arc;
 
-use quorate_node::{Execution, View};
+use quorate_node::{Execution, Rights, View};
 use quorate_state::{Index, State};
 
 /// A catalog, of which some parts may not be known yet.
@@ -16,6 +16,10 @@ pub trait Source {
     fn address(&self, address: IpAddr) -> Option<&State>;
     /// The result of a prepared query. `None` if it has not run yet.
     fn query(&self, _name: &str) -> Option<&Executed> {
+        None
+    }
+    /// What may be shown of it; `None` for everything.
+    fn rights(&self) -> Option<&Rights> {
         None
     }
     /// A number that grows with each change.
@@ -53,6 +57,10 @@ impl Source for View {
         self.about_address(address)
     }
 
+    fn rights(&self) -> Option<&Rights> {
+        Some(self.rights()).filter(|rights| !rights.is_unlimited())
+    }
+
     fn index(&self) -> Index {
         self.index()
     }
@@ -85,6 +93,10 @@ impl Source for WithQueries<'_> {
 
     fn query(&self, name: &str) -> Option<&Executed> {
         self.1.iter().find(|executed| *executed.name == *name)
+    }
+
+    fn rights(&self) -> Option<&Rights> {
+        self.0.rights()
     }
 
     fn index(&self) -> Index {

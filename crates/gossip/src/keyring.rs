@@ -15,7 +15,7 @@ use base64::Engine as _;
 use base64::engine::general_purpose::STANDARD;
 use quorate_base::Disk;
 
-use crate::file;
+use quorate_base::text_file;
 
 /// The maximum number of keys. A rotation takes two. All of them must fit into a serf response of 1,024 bytes, and an
 /// unreadable packet is tried with each.
@@ -158,13 +158,13 @@ impl Keyring {
     /// Reads the file in `directory`; `None` if there is none. If its content is wrong, the error is `InvalidData` and
     /// contains a [`KeyringError`].
     pub fn load(disk: &dyn Disk, directory: &Path) -> io::Result<Option<Self>> {
-        let Some(text) = file::read(disk, &directory.join(FILE), FILE_BYTES_MAX)? else { return Ok(None) };
+        let Some(text) = text_file::read(disk, &directory.join(FILE), FILE_BYTES_MAX)? else { return Ok(None) };
         Self::from_file(&text).map(Some).map_err(|error| io::Error::new(io::ErrorKind::InvalidData, error))
     }
 
     /// Replaces the file in `directory`, which is created if it is missing. After `Ok`, the keys survive a crash.
     pub fn save(&self, disk: &dyn Disk, directory: &Path) -> io::Result<()> {
-        file::replace(disk, directory, FILE, &self.to_file())
+        text_file::replace(disk, directory, FILE, &self.to_file())
     }
 
     /// Reads the text of the file: a JSON list of keys in base64, with the primary one first.

@@ -9,7 +9,6 @@
 //!
 //! `examples/member.rs` is a small program to try it.
 
-mod file;
 mod gossip;
 pub mod keyring;
 pub mod pool;

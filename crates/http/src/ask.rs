@@ -140,11 +140,12 @@ impl Asker {
             last_contact: GoDuration::from_ms(answered.freshness.last_contact_ms).0.unsigned_abs(),
             known_leader: answered.freshness.known_leader,
             consistency_level: self.options.consistency_word(),
+            results_filtered_by_acls: answer.is_filtered,
             ..Meta::default()
         };
         let render = move || {
             let key = key.as_ref().map_or(&[][..], Key::as_bytes);
-            let mut encoded = form.render(&answer.answer, key, server.node.datacenter(), meta, pretty);
+            let mut encoded = form.render(&answer.answer, key, &server.node, meta, pretty);
             encoded.body = server.large.count(encoded.body)?;
             Ok::<_, Refused>(Arc::new(Rendered::new(encoded)))
         };
@@ -159,6 +160,7 @@ impl Asker {
         }
         let mut reply = rendered.to_reply(self.accepts_gzip, &self.server.large);
         show_freshness(&mut reply, answered.answer.index, answered.freshness);
+        reply::show_filtered(&mut reply, answered.answer.is_filtered);
         let extra_headers = self.form.extra_headers();
         if extra_headers.shows_consistency {
             let word = HeaderValue::from_static(self.options.consistency_word());

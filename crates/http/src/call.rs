@@ -8,7 +8,7 @@ use std::sync::Arc;
 use hyper::header::{AUTHORIZATION, HeaderName};
 use quorate_base::account::Charge;
 use quorate_node as node;
-use quorate_node::{Caller, Consistency, Served};
+use quorate_node::{AgentToken, Caller, Consistency, Rights, Served};
 
 use crate::body::RequestBody;
 use crate::encode;
@@ -79,23 +79,32 @@ impl Call {
         self.head.headers.get(name).and_then(|value| value.to_str().ok()).unwrap_or("")
     }
 
-    /// The token that the client sent.
+    /// The token that the client sent. As in Consul, one in the query comes before one in a header.
     fn token(&self) -> Cow<'_, str> {
-        let token = self.header(TOKEN);
-        if !token.is_empty() {
-            return token.into();
+        match (self.parameters.first("token"), self.header(TOKEN)) {
+            (in_query, _) if !in_query.is_empty() => in_query,
+            (_, "") => match self.header(AUTHORIZATION).split_once(' ') {
+                Some((scheme, token)) if scheme.eq_ignore_ascii_case("bearer") => token.trim().into(),
+                _ => "".into(),
+            },
+            (_, in_header) => in_header.into(),
         }
-        if let Some((scheme, token)) = self.header(AUTHORIZATION).split_once(' ')
-            && scheme.eq_ignore_ascii_case("bearer")
-        {
-            return token.trim().into();
-        }
-        self.parameters.first("token")
     }
 
-    /// Who is asking.
+    /// Who is asking. A request without a token gets the agent's default one.
     pub(crate) fn caller(&self) -> Caller {
-        Caller::with_token(&self.token())
+        Caller::with_token(&self.token()).or_else(|| self.server.node.tokens().get(AgentToken::Default))
+    }
+
+    /// The caller's rights, for what the agent answers itself.
+    pub(crate) async fn rights(&self) -> Result<Rights, Refused> {
+        Ok(self.server.node.rights(&self.caller()).await?)
+    }
+
+    /// Asks this node on its own behalf, for parts of an answer that the caller has the right to as a whole.
+    pub(crate) async fn ask_itself(&self, body: node::Body) -> Result<node::Reply, Refused> {
+        let request = node::Request { client: self.peer, ..node::Request::by(Caller::itself(), body) };
+        Ok(self.server.node.serve(request).await.reply().await?)
     }
 
     /// Asks the node on behalf of the client, in the datacenter that the query names.

@@ -13,8 +13,10 @@ use hyper::header::{
 use hyper::http::request::Parts;
 use hyper::{Method, Request, StatusCode, Version};
 use quorate_base::account::{COUNTED_BYTES_MIN, Charge, NoRoom};
+use quorate_node::Refusal;
 use tokio::time::Instant;
 
+use crate::acl;
 use crate::ask;
 use crate::body::RequestBody;
 use crate::call::Call;
@@ -25,7 +27,7 @@ use crate::path;
 use crate::query::Parameters;
 use crate::reply::{self, Body, Outcome, Refused, Reply};
 use crate::request_log::RequestLog;
-use crate::routes::{self, Action, Found, Route};
+use crate::routes::{self, Action, Found, Needs, Route};
 use crate::shared::Shared;
 use crate::stream::Peer;
 
@@ -82,9 +84,12 @@ async fn answer_without_headers(server: Arc<Shared>, peer: Peer, request: Reques
         Err(error) => return Outcome::Ready(common.add_to(Refused::from(error).into_reply())),
     };
     let call = Call { held, server: server.clone(), peer, head, body, rest_at, parameters };
-    let outcome = match action {
-        Action::Ask(parse) => ask::answer(call, parse, common.gzip).await,
-        Action::Do(handler) => handler(call).await.unwrap_or_else(|refused| Outcome::Ready(refused.into_reply())),
+    let outcome = match (check_own_right(&call, route, place).await, action) {
+        (Err(refused), _) => Outcome::Ready(refused.into_reply()),
+        (Ok(()), Action::Ask(parse)) => ask::answer(call, parse, common.gzip).await,
+        (Ok(()), Action::Do(handler)) => {
+            handler(call).await.unwrap_or_else(|refused| Outcome::Ready(refused.into_reply()))
+        }
     };
     match outcome {
         Outcome::Ready(reply) => Outcome::Ready(answered.finish(&server, reply).await),
@@ -93,6 +98,18 @@ async fn answer_without_headers(server: Arc<Shared>, peer: Peer, request: Reques
             // Boxed so that it takes no room during the long wait.
             Box::pin(async move { answered.finish(&server, reply).await }).await
         })),
+    }
+}
+
+/// Checks the right to what the agent answers about itself. All other rights are checked where the request is carried out.
+async fn check_own_right(call: &Call, route: &Route, place: usize) -> Result<(), Refused> {
+    match (call.server.node.acl(), route.verbs[place].needs) {
+        (None, _) if route.is_about_acls => Err(Refusal::AclsDisabled.into()),
+        // Boxed, so that other requests don't pay for this future's size.
+        (Some(_), Needs::Own(resource, access)) => {
+            Ok(Box::pin(call.rights()).await?.require(resource, access, &*call.server.settings.node_name)?)
+        }
+        _ => Ok(()),
     }
 }
 
@@ -115,7 +132,8 @@ fn admit(server: &Shared, peer: Peer, head: &Parts) -> Result<Admitted, Box<Repl
         return Err(Box::new(last(status, "431 Request Header Fields Too Large")));
     }
     let (route, rest_at) = find_route(head)?;
-    let common = CommonHeaders { gzip: gzip::is_accepted(&head.headers) };
+    let common =
+        CommonHeaders { gzip: gzip::is_accepted(&head.headers), default_policy: acl::default_policy(&server.node) };
     let refused = |reply: Reply| Box::new(common.add_to(reply));
     if let Some(refusal) = in_force.rules.blocked(head.uri.path()) {
         return Err(refused(refusal));
@@ -341,13 +359,15 @@ fn redirect(head: &Parts, path: &str) -> Reply {
 struct CommonHeaders {
     /// Whether the client accepts gzip.
     gzip: bool,
+    /// What holds where no ACL rule applies.
+    default_policy: &'static str,
 }
 
 impl CommonHeaders {
     fn add_to(self, reply: Reply) -> Reply {
         let mut reply = self.compress(reply);
         reply.headers_mut().insert(VARY, HeaderValue::from_static("Accept-Encoding"));
-        reply.headers_mut().insert(reply::DEFAULT_ACL_POLICY, HeaderValue::from_static("allow"));
+        reply.headers_mut().insert(reply::DEFAULT_ACL_POLICY, HeaderValue::from_static(self.default_policy));
         reply
     }
 

@@ -12,6 +12,7 @@
 //! - A parked query is answered when its answer changes, when the whole state is replaced, when its time is up, or when
 //!   the server stops, and for no other reason.
 
+mod acl;
 mod answers;
 mod ask;
 mod body;
@@ -44,7 +45,7 @@ mod stream;
 pub mod tls;
 mod views;
 
-pub use local::{Hooks, Leaving, Local, LogSource, Reloading};
+pub use local::{Hooks, Leaving, Local, LogSource, Reloading, SettingToken};
 pub use networks::{InvalidNetwork, Network};
 pub use origins::{InvalidOrigin, Origin};
 pub use rules::is_header;

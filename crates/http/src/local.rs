@@ -6,6 +6,8 @@ use std::sync::Arc;
 
 use bytes::Bytes;
 use quorate_agent::Agent;
+use quorate_node::AgentToken;
+use quorate_state::Secret;
 use tokio::sync::mpsc;
 use tracing::Level;
 
@@ -27,12 +29,17 @@ pub struct Hooks {
     /// Leaves the cluster and stops the program. Resolves when the others know that this agent has left; the request is
     /// still answered after that.
     pub leave: Option<Arc<dyn Fn() -> Leaving + Send + Sync>>,
+    /// Sets one of the agent's tokens and keeps it over restarts. Without this hook, it is set until the agent stops.
+    pub set_token: Option<Arc<dyn Fn(AgentToken, Secret) -> SettingToken + Send + Sync>>,
     /// The source of log lines.
     pub logs: Option<Arc<dyn LogSource>>,
 }
 
 /// A reload in progress.
 pub type Reloading = Pin<Box<dyn Future<Output = Result<String, String>> + Send>>;
+
+/// A token on its way to the disk. The error is for the client.
+pub type SettingToken = Pin<Box<dyn Future<Output = Result<(), String>> + Send>>;
 
 /// An agent that is leaving.
 pub type Leaving = Pin<Box<dyn Future<Output = ()> + Send>>;

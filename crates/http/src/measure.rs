@@ -5,7 +5,7 @@ use std::time::Duration;
 
 use hyper::Method;
 use quorate_base::metrics::{Counter, Gauge, MetricName, Registry, Sample};
-use quorate_node::{Body, Handle, PoolReply, PoolRequest, Reply, Request, Role, StatusFreshness};
+use quorate_node::{Body, Caller, Handle, PoolReply, PoolRequest, Reply, Request, Role, StatusFreshness};
 use tokio::time::Instant;
 
 /// A route and one of its methods, as metrics name them.
@@ -163,7 +163,7 @@ impl ServerGauges {
     }
 
     async fn refresh(&self, node: &Handle) {
-        let ask = |body| async { node.serve(Request::local(body)).await.reply().await };
+        let ask = |body| async { node.serve(Request::by(Caller::itself(), body)).await.reply().await };
         if let Ok(Reply::Counts(counts)) = ask(Body::Counts).await {
             self.kv_entries.set(counts.keys as f64);
             self.nodes.set(counts.nodes as f64);

@@ -4,9 +4,10 @@ use bytes::Bytes;
 use hyper::StatusCode;
 use quorate_api as api;
 use quorate_api::query::{Explained, Meta};
-use quorate_node::{Answer, NodeServices};
+use quorate_node::{Answer, Handle, NodeServices};
 use quorate_state::ValueShown;
 
+use crate::acl::AclForm;
 use crate::encode;
 use crate::prepared;
 use crate::views;
@@ -103,6 +104,8 @@ pub(crate) enum Form {
     Explained,
     /// What a prepared query found.
     Executed,
+    /// Tokens, policies, roles, auth methods or binding rules.
+    Acl(AclForm),
 }
 
 /// Which extra headers a route sends.
@@ -125,7 +128,7 @@ impl Form {
             Self::GatewayServices | Self::Queries | Self::Query | Self::Explained => (true, true, false),
             Self::MeshList | Self::ConfigEntry => (false, false, false),
             Self::Health | Self::HealthInvalidPassing => (true, false, true),
-            Self::Sessions | Self::Coordinates | Self::NodeCoordinate => (false, true, false),
+            Self::Sessions | Self::Coordinates | Self::NodeCoordinate | Self::Acl(_) => (false, true, false),
         };
         ExtraHeaders { shows_consistency, shows_on_error, shows_cache }
     }
@@ -140,8 +143,14 @@ impl Form {
 
     /// The answer as this route shows it. It always has the kind that the route asked for. `meta` is for
     /// answers that are never shared.
-    pub(crate) fn render(self, answer: &Answer, key: &[u8], datacenter: &str, meta: Meta, pretty: bool) -> Encoded {
+    pub(crate) fn render(self, answer: &Answer, key: &[u8], node: &Handle, meta: Meta, pretty: bool) -> Encoded {
+        let datacenter = node.datacenter();
         match (self, answer) {
+            (Self::Acl(form), Answer::Acl(entries)) => match form.render(entries, node, pretty) {
+                Ok(json) => Encoded::json(json),
+                Err((_, "")) => Encoded::not_found(),
+                Err((status, text)) => Encoded::text(status, text),
+            },
             (Self::HealthInvalidPassing, _) => Encoded::text(StatusCode::BAD_REQUEST, "Invalid value for ?passing"),
             (Self::NoInstances, _) => Encoded::json(encode::json(&[(); 0], pretty)),
             (Self::ConfigEntry, _) => Encoded::text(StatusCode::NOT_FOUND, NO_CONFIG_ENTRY),
@@ -198,9 +207,14 @@ impl Form {
             (_, Answer::Execution(Some(found))) => {
                 Encoded::json(encode::json(&prepared::executed(found, datacenter, meta), pretty))
             }
-            (_, Answer::NodeEntries(_) | Answer::Execution(None) | Answer::Autopilot(_) | Answer::Change(_)) => {
-                Encoded::not_found()
-            }
+            (
+                _,
+                Answer::NodeEntries(_)
+                | Answer::Execution(None)
+                | Answer::Autopilot(_)
+                | Answer::Change(_)
+                | Answer::Acl(_),
+            ) => Encoded::not_found(),
         }
     }
 }

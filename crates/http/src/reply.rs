@@ -36,7 +36,7 @@ pub(crate) const LAST_CONTACT: HeaderName = HeaderName::from_static("x-consul-la
 pub(crate) const EFFECTIVE_CONSISTENCY: HeaderName = HeaderName::from_static("x-consul-effective-consistency");
 /// How the answer was found; always the same value.
 pub(crate) const QUERY_BACKEND: HeaderName = HeaderName::from_static("x-consul-query-backend");
-/// What applies where no ACL rule matches; there are no ACLs yet.
+/// What applies where no ACL rule matches.
 pub(crate) const DEFAULT_ACL_POLICY: HeaderName = HeaderName::from_static("x-consul-default-acl-policy");
 /// A hash of a service's definition. Clients wait for it to change.
 pub(crate) const CONTENT_HASH: HeaderName = HeaderName::from_static("x-consul-contenthash");
@@ -44,6 +44,13 @@ pub(crate) const CONTENT_HASH: HeaderName = HeaderName::from_static("x-consul-co
 pub(crate) const REASON: HeaderName = HeaderName::from_static("x-consul-reason");
 /// Whether `?cached` was answered from the cache.
 pub(crate) const X_CACHE: HeaderName = HeaderName::from_static("x-cache");
+
+/// Reports it if entries were left out of an answer because the caller may not read them.
+pub(crate) fn show_filtered(reply: &mut Reply, is_filtered: bool) {
+    if is_filtered {
+        reply.headers_mut().insert(HeaderName::from_static("x-consul-results-filtered-by-acls"), truth(true));
+    }
+}
 
 /// A boolean as a header value.
 pub(crate) fn truth(value: bool) -> HeaderValue {
@@ -149,6 +156,11 @@ impl Refused {
     /// The server is at one of its limits.
     pub(crate) fn overloaded(text: impl Into<Cow<'static, str>>) -> Self {
         Self { status: StatusCode::TOO_MANY_REQUESTS, text: text.into() }
+    }
+
+    /// The caller's token is unknown, or lacks a right.
+    pub(crate) fn forbidden(text: impl Into<Cow<'static, str>>) -> Self {
+        Self { status: StatusCode::FORBIDDEN, text: text.into() }
     }
 
     /// What was asked for does not exist.

@@ -41,9 +41,9 @@ use std::future::Future;
 use std::pin::Pin;
 use std::sync::LazyLock;
 
-use hyper::Method;
+use hyper::{Method, StatusCode};
 use quorate_base::account::NoRoom;
-use quorate_node::{Body, Proposal, ProposeError, ReadError, Refusal, Reply, Right};
+use quorate_node::{Access, Body, Proposal, ProposeError, ReadError, Refusal, Reply, Resource};
 use quorate_state::{Operation, Response};
 
 use crate::ask::{self, Ask};
@@ -62,21 +62,24 @@ pub(crate) enum Action {
     Do(fn(Call) -> HandlerFuture),
 }
 
-/// The right that a client needs.
+/// The right that a client needs. A test holds each route to it.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(crate) enum Needs {
-    /// The right that the node's request names: `node::Body::right`.
-    AsRequested,
-    /// This right, for what the agent answers itself.
-    #[allow(dead_code, reason = "as for `Verb::needs`")]
-    Own(Right),
+    /// None: anybody gets the same answer.
+    Nothing,
+    /// This one, or the node or the agent refuses the request.
+    To(Resource, Access),
+    /// Reading this resource, or the node or the agent leaves entries out.
+    Sees(Resource),
+    /// This one, for the agent's own name. It is checked before the handler, which asks nobody who would refuse.
+    Own(Resource, Access),
 }
 
 /// What a route does for a method, and the right that the client needs.
 pub(crate) struct Verb {
     /// The method.
     pub(crate) method: Method,
-    /// The right. Nothing is refused for lack of one yet.
-    #[allow(dead_code, reason = "every route has to state it; it is used once there are tokens")]
+    /// The right.
     pub(crate) needs: Needs,
     /// What to do.
     pub(crate) action: Action,
@@ -90,6 +93,8 @@ pub(crate) struct Route {
     pub(crate) verbs: &'static [Verb],
     /// The index among all routes, which identifies its metrics.
     pub(crate) number: usize,
+    /// Whether it exists only while ACLs are enabled.
+    pub(crate) is_about_acls: bool,
 }
 
 impl Route {
@@ -110,7 +115,14 @@ static ROUTES: LazyLock<Vec<Route>> = LazyLock::new(|| {
     let mut entries: Vec<_> = table::entries().collect();
     entries.sort_by_key(|(pattern, _)| *pattern);
     let numbered = entries.into_iter().enumerate();
-    numbered.map(|(number, (pattern, verbs))| Route { pattern, verbs, number }).collect()
+    numbered
+        .map(|(number, (pattern, verbs))| Route {
+            pattern,
+            verbs,
+            number,
+            is_about_acls: table::is_about_acls(pattern),
+        })
+        .collect()
 });
 
 /// The busiest routes, which are tried first.
@@ -211,6 +223,8 @@ impl From<Refusal> for Refused {
             Refusal::NoRoom(error) => error.into(),
             Refusal::Busy(error) => Self::overloaded(error.to_string()),
             Refusal::TooCostly(text) => Self::bad_request(text),
+            Refusal::Denied(text) => Self::forbidden(text),
+            off @ Refusal::AclsDisabled => Self { status: StatusCode::UNAUTHORIZED, text: off.to_string().into() },
             other => Self::internal(other.to_string()),
         }
     }

@@ -9,6 +9,7 @@ use crate::error::Refusal;
 use crate::handle::Handle;
 use crate::members::Member;
 use crate::pool::{KeyRequest, PoolReply, PoolRequest, PoolStatistics};
+use crate::rights::{Rights, Screen};
 
 /// Up to this many members are read in place. Decoding the tags of one takes some microseconds.
 const MEMBERS_AT_ONCE: usize = 500;
@@ -19,16 +20,16 @@ impl Handle {
         self.gossip().map_or(1, |gossip| gossip.members().iter().filter(|member| !member.is_gone()).count())
     }
 
-    pub(crate) async fn ask_pool(&self, request: &PoolRequest) -> Result<PoolReply, Refusal> {
+    pub(crate) async fn ask_pool(&self, rights: &Rights, request: &PoolRequest) -> Result<PoolReply, Refusal> {
         let gossip = self.gossip().ok_or_else(Refusal::no_pool)?;
         match request {
             PoolRequest::Members => {
                 let members = gossip.members();
                 let is_long = members.len() > MEMBERS_AT_ONCE;
-                let read = move || members.iter().map(Member::from).collect();
-                Ok(PoolReply::Members(self.here_or_in_turn(is_long, read).await?))
+                let rights = rights.clone();
+                self.here_or_in_turn(is_long, move || screened(&rights, members.iter().map(Member::from))).await
             }
-            PoolRequest::Member(name) => Ok(PoolReply::Members(gossip.member(name).iter().map(Member::from).collect())),
+            PoolRequest::Member(name) => Ok(screened(rights, gossip.member(name).iter().map(Member::from))),
             PoolRequest::Statistics => Ok(PoolReply::Statistics(Box::new(PoolStatistics::of(gossip)))),
             PoolRequest::Join(addresses) => {
                 let answered = join_once(self.host(), gossip, addresses).await.answered();
@@ -42,6 +43,12 @@ impl Handle {
             PoolRequest::Keys { request, relay_factor } => ask_about_keys(gossip, request, *relay_factor).await,
         }
     }
+}
+
+fn screened(rights: &Rights, members: impl Iterator<Item = Member>) -> PoolReply {
+    let screen = Screen::new(rights);
+    let members = members.filter(|member| screen.node(&member.name)).collect();
+    PoolReply::Members(members, screen.is_filtered())
 }
 
 async fn ask_about_keys(gossip: &Gossip, request: &KeyRequest, relay_factor: u8) -> Result<PoolReply, Refusal> {

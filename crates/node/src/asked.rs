@@ -2,16 +2,18 @@
 
 use std::sync::Arc;
 
+use quorate_state::{State, Topic};
+
 use crate::error::Refusal;
 use crate::message;
 use crate::question::{Evaluator, Question};
-use crate::request::Caller;
+use crate::rights::Rights;
 
 /// Everything that determines an answer, given a state. Equal values share an answer.
 #[derive(Clone, Debug, PartialEq, Eq, Hash)]
 pub(crate) struct Asked {
-    /// The caller.
-    pub(crate) caller: Caller,
+    /// The caller, and what it may see.
+    pub(crate) rights: Rights,
     /// What is asked.
     pub(crate) question: Question,
 }
@@ -20,7 +22,15 @@ impl Asked {
     /// Its approximate size in memory, in bytes. The question is stored twice: as it was asked, and for evaluating or
     /// watching it.
     pub(crate) fn weight_bytes(&self) -> usize {
-        2 * message::question_bytes(&self.question) + self.caller.token().map_or(0, str::len)
+        2 * message::question_bytes(&self.question) + self.rights.caller().token().map_or(0, str::len)
+    }
+
+    /// What a waiting caller watches: the question's topics, and its own rights.
+    pub(crate) fn topics(&self, state: &State) -> Vec<Topic> {
+        let mut topics = self.question.topics(state);
+        let of_rights: Vec<Topic> = self.rights.topics().filter(|topic| !topics.contains(topic)).collect();
+        topics.extend(of_rights);
+        topics
     }
 }
 
@@ -40,9 +50,5 @@ impl Evaluated {
     /// Its approximate size in memory, in bytes.
     pub(crate) fn weight_bytes(&self) -> usize {
         self.asked.weight_bytes() + self.evaluator.weight_bytes()
-    }
-
-    pub(crate) fn question(&self) -> &Question {
-        &self.evaluator.question
     }
 }

@@ -11,6 +11,7 @@ use quorate_state::{Autopilot, FORMAT_NEWEST, Format, Node, Registration};
 
 use crate::client::RequestRate;
 use crate::peers::Peers;
+use crate::rights::{AclConfig, AgentTokens};
 
 /// The usual [`Config::read_wait`]: just enough to replace a leader that has fallen silent.
 pub const READ_WAIT: Duration = Duration::from_millis(950);
@@ -64,6 +65,10 @@ pub struct Config {
     pub request_timeout: Duration,
     /// The rate limit on a client agent's requests to servers; `None` for unlimited.
     pub request_rate: Option<RequestRate>,
+    /// How ACLs are enforced; `None` if everybody may do everything.
+    pub acl: Option<AclConfig>,
+    /// The agent's own tokens. They are sent to servers even if this agent enforces nothing itself.
+    pub tokens: Arc<AgentTokens>,
     /// Where metrics go.
     pub metrics: Registry,
 }
@@ -93,6 +98,8 @@ impl Config {
             read_wait: READ_WAIT,
             request_timeout: Duration::from_secs(60),
             request_rate: None,
+            acl: None,
+            tokens: Arc::default(),
             metrics,
         }
     }

@@ -23,7 +23,7 @@ pub(crate) async fn report(there: WeakHandle, config: CoordinateConfig) {
         let Some(node) = there.upgrade() else { return };
         let coordinate = node.gossip().map(Gossip::coordinate).unwrap_or_default();
         let report = NodeCoordinate { node: node.name().to_owned(), coordinate, ..NodeCoordinate::default() };
-        let reported = node.serve(Request::local(Body::ReportCoordinate(report))).await.reply().await;
+        let reported = node.serve(Request::by(node.agent_caller(), Body::ReportCoordinate(report))).await.reply().await;
         if let Err(error) = reported {
             tracing::debug!(%error, "this node's network coordinate could not be reported");
         }

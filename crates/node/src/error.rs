@@ -55,12 +55,33 @@ pub enum Refusal {
     /// Answering the question would take more work than a single question may cost.
     #[error("{0}")]
     TooCostly(String),
+    /// The caller's token is unknown, or lacks a right. Nothing was changed.
+    #[error("{0}")]
+    Denied(String),
+    /// The request is about ACLs, which are switched off.
+    #[error("ACL support disabled")]
+    AclsDisabled,
     /// Anything else, as a message for the client.
     #[error("{0}")]
     Other(String),
 }
 
 impl Refusal {
+    /// The error for a caller that lacks a right. Clients look for its beginning, which is Consul's.
+    pub fn denied(reason: impl std::fmt::Display) -> Self {
+        Self::Denied(format!("Permission denied: {reason}"))
+    }
+
+    /// The same where the reason would give away a name that the caller may not see.
+    pub fn denied_without_reason() -> Self {
+        Self::Denied("Permission denied".to_owned())
+    }
+
+    /// The error for a token that doesn't exist or has expired, in Consul's words.
+    pub fn unknown_token() -> Self {
+        Self::Denied("ACL not found".to_owned())
+    }
+
     /// The error of a node that runs without gossip.
     pub(crate) fn no_pool() -> Self {
         Self::Other("this agent has no gossip pool".to_owned())

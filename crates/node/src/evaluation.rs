@@ -86,19 +86,24 @@ pub(crate) async fn prepare_to_compare(node: &Handle, answer: &Arc<Indexed>) {
 }
 
 fn is_long(node: &Handle, evaluated: &Evaluated) -> bool {
-    evaluated.evaluator.is_long(&node.state_for(evaluated.question()))
+    match node.part_for(&evaluated.asked) {
+        Some(part) => evaluated.evaluator.is_long(&part.state),
+        None => evaluated.evaluator.is_long(&node.published()),
+    }
 }
 
-/// Finds the answer, on the state as it is when called.
+/// Finds the answer. A server uses its state as it is when the result is called.
 fn on_state(
     node: &Handle,
     evaluated: &Evaluated,
 ) -> impl FnOnce() -> Result<(Index, Arc<Indexed>), Refusal> + Send + use<> {
+    let (part, rights) = (node.part_for(&evaluated.asked), evaluated.asked.rights.clone());
     let (node, evaluator) = (node.clone(), evaluated.evaluator.clone());
     move || {
-        let state = node.state_for(&evaluator.question);
-        let mut answer =
-            evaluator.evaluate(&state, node.datacenter()).map_err(|error| Refusal::TooCostly(error.to_string()))?;
+        let state = part.as_ref().map_or_else(|| node.snapshot(), |part| part.state.clone());
+        let answer = evaluator.evaluate(&state, node.datacenter(), &rights);
+        let mut answer = answer.map_err(|error| Refusal::TooCostly(error.to_string()))?;
+        answer.is_filtered |= part.is_some_and(|part| part.is_filtered);
         if let Answer::Autopilot(config @ None) = &mut answer.answer {
             // Until the state has a configuration, the servers follow their own.
             *config = Some(Arc::new(node.autopilot().clone()));

@@ -15,6 +15,8 @@ use uuid::Uuid;
 pub(crate) use audience::Audience;
 pub(crate) use wire::{Unreadable, from_gossip, to_gossip};
 
+use crate::rights::{Resource, Rights, Screen};
+
 /// How many events are kept, as in Consul.
 const EVENTS_MAX: usize = 256;
 /// How many ids of events are remembered, so that none is handled twice. Gossip itself remembers as many.
@@ -67,6 +69,8 @@ pub struct EventList {
     pub index: u64,
     /// The events, oldest first.
     pub events: Vec<Event>,
+    /// Whether to report that events were left out, because the caller may not read them.
+    pub is_filtered: bool,
 }
 
 /// The two halves of an id, combined.
@@ -156,10 +160,15 @@ impl Events {
     }
 
     /// The events with this name, or all if it is empty; oldest first.
-    pub(crate) fn list(&self, name: &str) -> EventList {
-        let listed = &self.seen().listed;
-        let events: Vec<Event> = listed.iter().filter(|event| name.is_empty() || event.name == name).cloned().collect();
-        EventList { index: events.last().map_or(1, |event| index_of(event.id)), events }
+    pub(crate) fn list(&self, name: &str, rights: &Rights) -> EventList {
+        let (listed, screen) = (&self.seen().listed, Screen::new(rights));
+        let named = listed.iter().filter(|event| name.is_empty() || event.name == name);
+        let events: Vec<Event> = named.filter(|event| screen.shows(Resource::Event, &event.name)).cloned().collect();
+        EventList {
+            index: events.last().map_or(1, |event| index_of(event.id)),
+            events,
+            is_filtered: screen.is_filtered(),
+        }
     }
 
     /// Ends all waits.
@@ -192,8 +201,8 @@ mod tests {
             events.take(event(number, ""));
         }
         assert!(!events.hear(Uuid::from_u128(600 - HEARD_MAX as u128)));
-        assert!(events.list("none").events.is_empty());
-        let list = events.list("").events;
+        assert!(events.list("none", &Rights::all(Default::default())).events.is_empty());
+        let list = events.list("", &Rights::all(Default::default())).events;
         assert_eq!((list.len(), list[0].id), (EVENTS_MAX, Uuid::from_u128(344)));
     }
 
@@ -216,7 +225,7 @@ mod tests {
         assert!(events.begin(Arc::new(Receiver)).is_none() && events.own_services().len() == 1);
         events.take(event(1, "secret"));
         events.take(event(2, "open"));
-        let listed = events.list("").events;
+        let listed = events.list("", &Rights::all(Default::default())).events;
         assert_eq!(listed.iter().map(|event| &*event.name).collect::<Vec<_>>(), ["open"]);
     }
 }

@@ -12,6 +12,7 @@ use futures_util::future::BoxFuture;
 use quorate_consensus::{Member, NodeId, Outcome, ProposeError, TransportError};
 use tokio::time::{Instant, timeout, timeout_at};
 
+use crate::caller::Caller;
 use crate::error::{ReadError, Refusal};
 use crate::freshness::Consistency;
 use crate::handle::{Handle, LEADER_WAIT_FOR_OTHERS};
@@ -112,7 +113,7 @@ impl Forwarded {
             // through.
             let is_lost = self.node.leaderless_since().is_some() && !is_write(&self.request.body);
             let give_up = (is_lost && until.is_none()).then(|| match self.request.body {
-                Body::Ask(_) | Body::Explain(..) | Body::Execute(..) if was_lost => {
+                Body::Ask(_) | Body::Explain(..) | Body::Execute(..) | Body::Resolve if was_lost => {
                     self.node.patience(started).min(started + self.node.read_wait())
                 }
                 _ => self.node.patience(started),
@@ -157,8 +158,10 @@ impl Forwarded {
     /// cause.
     fn is_hopeless(&self, started: Instant, failures: usize) -> bool {
         const MINORITY_MAX: usize = 2;
-        matches!(&self.request.body, Body::Ask(Ask { wait: None, .. }) | Body::Explain(..) | Body::Execute(..))
-            && failures > MINORITY_MAX
+        matches!(
+            &self.request.body,
+            Body::Ask(Ask { wait: None, .. }) | Body::Explain(..) | Body::Execute(..) | Body::Resolve
+        ) && failures > MINORITY_MAX
             && started.elapsed() + LEADER_WAIT_FOR_OTHERS >= self.node.read_wait()
     }
 
@@ -391,6 +394,9 @@ impl Handle {
         if let Asker::Client(address) = from {
             // Requests that originate on the agent's own host are charged to that host.
             request.client = request.client.filter(|client| !client.is_loopback()).or(Some(address));
+            if request.caller.is_itself() {
+                request.caller = Caller::anonymous();
+            }
         }
         Ok((request, format))
     }
@@ -408,7 +414,7 @@ pub enum Asker {
 /// Whether it matters if a request is carried out twice.
 fn is_write(body: &Body) -> bool {
     match body {
-        Body::Propose(_) | Body::Govern(_) => true,
+        Body::Propose(_) | Body::Govern(_) | Body::Acl(_) => true,
         Body::Txn(txn) => txn.writes,
         _ => false,
     }

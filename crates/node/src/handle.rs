@@ -20,7 +20,9 @@ use uuid::Uuid;
 
 use crate::application::{Replicated, Shared};
 use crate::archive::{self, Origin};
-use crate::client::{Client, Subject};
+use crate::asked::Asked;
+use crate::caller::Caller;
+use crate::client::{Client, Part, Sight};
 use crate::clocks::{LeaderClock, SessionClock};
 use crate::config::Config;
 use crate::coordinates::Reports;
@@ -31,7 +33,7 @@ use crate::parked::{Parked, WaitPlace};
 use crate::peers::Peers;
 use crate::positions::Positions;
 use crate::prepared::Templates;
-use crate::question::Question;
+use crate::rights::{self, AclConfig, AgentToken, AgentTokens};
 use crate::shown::Shown;
 use crate::status::ServerHealth;
 use crate::turns::Turns;
@@ -71,6 +73,9 @@ struct Inner {
     kept: AnswerCache,
     turns: Turns,
     templates: Templates,
+    acl: Option<AclConfig>,
+    tokens: Arc<AgentTokens>,
+    rights: rights::Cache,
     peers: Option<Arc<dyn Peers>>,
     gossip: Option<Gossip>,
     positions: Positions,
@@ -138,6 +143,9 @@ impl Handle {
             kept: AnswerCache::new(config.kept_answer_bytes_max),
             turns: Turns::default(),
             templates: Templates::default(),
+            acl: config.acl,
+            tokens: config.tokens,
+            rights: rights::Cache::default(),
             peers: config.peers,
             gossip: config.gossip,
             positions: Positions::default(),
@@ -205,12 +213,9 @@ impl Handle {
         self.inner.shared.published.load_full()
     }
 
-    /// The state on which a question is answered. A client agent has only parts of one.
-    pub(crate) fn state_for(&self, question: &Question) -> Arc<State> {
-        match self.client().and_then(|client| client.views.get(&Subject::of(question)?)) {
-            Some(part) => part.state.clone(),
-            None => self.snapshot(),
-        }
+    /// The part of the state on which a client agent answers a question.
+    pub(crate) fn part_for(&self, asked: &Asked) -> Option<Arc<Part>> {
+        self.client()?.views.get(&Sight::of(asked)?)
     }
 
     /// Starts watching these topics. Call this before evaluating the question.
@@ -421,6 +426,25 @@ impl Handle {
     /// Checks and fills in the templates of prepared queries.
     pub fn templates(&self) -> &Templates {
         &self.inner.templates
+    }
+
+    /// How ACLs are enforced; `None` if they are off.
+    pub fn acl(&self) -> Option<&AclConfig> {
+        self.inner.acl.as_ref()
+    }
+
+    /// The agent's own tokens.
+    pub fn tokens(&self) -> &AgentTokens {
+        &self.inner.tokens
+    }
+
+    /// The caller for what the agent does on its own behalf.
+    pub fn agent_caller(&self) -> Caller {
+        self.tokens().for_use(AgentToken::Agent)
+    }
+
+    pub(crate) fn rights_cache(&self) -> &rights::Cache {
+        &self.inner.rights
     }
 
     /// Limits how many long answers are computed or encoded concurrently.

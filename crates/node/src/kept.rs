@@ -63,12 +63,13 @@ mod tests {
     use quorate_state::{Changes, Topic};
 
     use super::*;
+    use crate::caller::Caller;
     use crate::question::{Answer, Question};
-    use crate::request::Caller;
+    use crate::rights::Rights;
     use crate::watch::WatchTable;
 
     fn asked(prefix: &str) -> Asked {
-        Asked { caller: Caller::anonymous(), question: Question::Keys(prefix.into()) }
+        Asked { rights: Rights::all(Caller::anonymous()), question: Question::Keys(prefix.into()) }
     }
 
     fn answer() -> Arc<Indexed> {
@@ -85,7 +86,7 @@ mod tests {
         keep("a/");
         keep("b/");
         assert!(kept.get(&asked("a/")).is_some() && kept.get(&asked("b/")).is_some());
-        let token = Asked { caller: Caller::with_token("secret"), ..asked("a/") };
+        let token = Asked { rights: Rights::all(Caller::with_token("secret")), ..asked("a/") };
         assert!(kept.get(&token).is_none(), "callers never share answers");
         table.publish(&Changes::of([Topic::Key("a/1".into())]), || {
             assert!(kept.get(&asked("b/")).is_none(), "it is not known yet what the change touches");

@@ -9,12 +9,14 @@
 //! - Nothing above this crate touches consensus, and it reaches the state only through a request or a [`View`].
 //! - A watch is registered before its question is evaluated, and a batch is published before watches are woken.
 //! - A leader's duties are proposals like any other.
-//! - Answers are shared only if everything that determines them is equal, including the caller.
+//! - Answers are shared only if everything that determines them is equal, including the caller and its rights.
 
+mod access;
 mod application;
 pub mod archive;
 mod ask_pool;
 mod asked;
+mod caller;
 mod client;
 mod client_answers;
 mod clocks;
@@ -54,7 +56,7 @@ mod question;
 mod reads;
 mod request;
 mod restore;
-mod right;
+mod rights;
 #[cfg(feature = "sabotage")]
 mod sabotage;
 mod selection;
@@ -70,6 +72,8 @@ mod view;
 mod watch;
 mod writes;
 
+pub use access::{checked_template, proxy_destination};
+pub use caller::Caller;
 pub use client::{RequestRate, Subject};
 #[cfg(feature = "sabotage")]
 pub use clocks::history::last_change_of_leader;
@@ -92,16 +96,19 @@ pub use peers::{Fault, Peers};
 pub use pool::{KeyRequest, PoolReply, PoolRequest, PoolStatistics};
 pub use prepared::{Execute, Templates};
 pub use question::{
-    Answer, Execution, FilterText, HealthQuestion, Indexed, Instance, NodeEntries, NodeMeta, NodeServices, Question,
-    TAGS_MAX, Tags, Wanted, bytes_of,
+    AclQuestion, Answer, Execution, FilterText, HealthQuestion, Indexed, Instance, NodeEntries, NodeMeta, NodeServices,
+    Question, TAGS_MAX, Tags, TokenFilter, Wanted, bytes_of,
 };
 pub use quorate_consensus::recovery;
 pub use quorate_gossip::KeyReport;
 pub use request::{
-    Answered, Archive, Ask, AskEvents, Body, Caller, Govern, Proposal, Reply, Request, StatusFreshness, Wait,
+    AclRequest, Answered, Archive, Ask, AskEvents, Body, Govern, Proposal, Reply, Request, StatusFreshness, Wait,
 };
 pub use restore::{Restore, Restored};
-pub use right::{Access, Resource, Right};
+pub use rights::{
+    Access, AclConfig, AgentToken, AgentTokens, DefaultPolicy, DownPolicy, HIDDEN, Holder, Resource, Rights,
+    rules_of_identities,
+};
 #[cfg(feature = "sabotage")]
 pub use sabotage::Sabotage;
 pub use served::{Served, Waiting};

@@ -44,6 +44,9 @@ pub(crate) struct Metrics {
     pub(crate) answers_hit: Counter,
     /// Cacheable questions that missed the cache.
     pub(crate) answers_missed: Counter,
+    /// Tokens whose rights were in the cache, and those whose rights were not.
+    pub(crate) tokens_hit: Counter,
+    pub(crate) tokens_missed: Counter,
     /// The time to apply one command, in milliseconds.
     apply_time: Sample,
     /// The same by kind of command.
@@ -65,6 +68,7 @@ struct Kinds {
     query_create: Sample,
     query_update: Sample,
     query_delete: Sample,
+    acl: Sample,
 }
 
 /// The verbs that write a key.
@@ -91,6 +95,8 @@ impl Metrics {
             parked_woken: registry.counter("quorate.http.parked.woken"),
             answers_hit: registry.counter("quorate.http.answers.hit"),
             answers_missed: registry.counter("quorate.http.answers.miss"),
+            tokens_hit: registry.counter("consul.acl.token.cache_hit"),
+            tokens_missed: registry.counter("consul.acl.token.cache_miss"),
             apply_time: registry.sample("consul.raft.fsm.apply"),
             kinds: Kinds::new(registry),
         }
@@ -121,6 +127,7 @@ impl Metrics {
             Operation::QueryCreate(_) => &kinds.query_create,
             Operation::QueryUpdate(_) => &kinds.query_update,
             Operation::QueryDelete(_) => &kinds.query_delete,
+            Operation::Acl(_) => &kinds.acl,
             Operation::Restore(_) | Operation::ActivateFormat(_) => return None,
         })
     }
@@ -143,6 +150,7 @@ impl Kinds {
             query_create: by_operation("consul.fsm.prepared-query", "create"),
             query_update: by_operation("consul.fsm.prepared-query", "update"),
             query_delete: by_operation("consul.fsm.prepared-query", "delete"),
+            acl: registry.sample("consul.fsm.acl"),
         }
     }
 }

@@ -29,7 +29,7 @@ pub(crate) async fn nearest_first(node: &Handle, near: &str, reply: Result<Reply
     let is_long = original.answer.entries() > LONG_ENTRIES;
     let sort = move || {
         let answer = sorted(&original.answer, &there.snapshot(), &near);
-        Arc::new(Indexed::new(original.index, answer).counted(there.account()))
+        Arc::new(Indexed::new(original.index, answer).filtered(original.is_filtered).counted(there.account()))
     };
     let answer = node.here_or_in_turn(is_long, sort).await?;
     Ok(Reply::Answered(Answered { answer, is_shared: false, ..answered }))

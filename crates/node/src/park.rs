@@ -30,6 +30,9 @@ pub(crate) async fn join(node: &Handle, client: Option<IpAddr>, asked: Asked, wa
     let charge = node.parked().charge(client, &evaluated)?;
     // The watch comes first. Any later change is then either seen by the evaluation or wakes the watch.
     let (watch, topics) = watch(node, &evaluated)?;
+    if !node.has_same_rights(&evaluated.asked.rights).await {
+        return Ok(Joined::OldAndUnknown);
+    }
     let (until, answer) = evaluation::answer(node, &evaluated).await?;
     if answer.index > wait.seen {
         return Ok(Joined::Old(answer));
@@ -53,11 +56,11 @@ pub(crate) async fn join(node: &Handle, client: Option<IpAddr>, asked: Asked, wa
 
 /// Watches what a question depends on.
 fn watch(node: &Handle, evaluated: &Evaluated) -> Result<(Watch, Vec<Topic>), TooManyWatches> {
-    let mut topics = evaluated.question().topics(&node.published());
+    let mut topics = evaluated.asked.topics(&node.published());
     loop {
         let watch = node.watch(&topics)?;
         // The topics may have changed before the watch was registered.
-        let topics_now = evaluated.question().topics(&node.published());
+        let topics_now = evaluated.asked.topics(&node.published());
         if topics_now == topics {
             return Ok((watch, topics));
         }
@@ -100,9 +103,13 @@ impl Driver {
 
     /// Finds the answer after a change. Returns false if there is none; then nobody follows the question any more.
     async fn evaluate(&mut self, woken: Woken) -> bool {
+        if !self.node.has_same_rights(&self.entry.evaluated.asked.rights).await {
+            self.node.parked().abandon(&self.entry);
+            return false;
+        }
         // If the watch limit is reached, the old topics suffice: nothing that the answer depends on can appear without
         // touching one of them.
-        if self.entry.evaluated.question().topics(&self.node.published()) != self.topics
+        if self.entry.evaluated.asked.topics(&self.node.published()) != self.topics
             && let Ok(watched) = watch(&self.node, &self.entry.evaluated)
         {
             (self.watch, self.topics) = watched;

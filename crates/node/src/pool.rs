@@ -48,8 +48,8 @@ pub enum KeyRequest {
 /// A reply from the gossip pool.
 #[derive(Clone, Debug, PartialEq)]
 pub enum PoolReply {
-    /// The members.
-    Members(Vec<Member>),
+    /// The members, and whether to report that some were left out, because the caller may not read them.
+    Members(Vec<Member>, bool),
     /// The agent's gossip statistics.
     Statistics(Box<PoolStatistics>),
     /// How many of the addresses led to a pool.

@@ -5,35 +5,54 @@
 
 use std::sync::Arc;
 
-use quorate_state::{Index, PreparedQuery};
+use quorate_state::{Index, PreparedQuery, State};
 
+use crate::caller::Caller;
 use crate::error::Refusal;
 use crate::freshness::{Consistency, Freshness};
 use crate::handle::Handle;
 use crate::prepared::Execute;
-use crate::question::{Answer, Execution, Indexed, is_health_long};
+use crate::question::{Answer, Execution, Indexed, Instance, is_health_long};
 use crate::request::{Answered, Reply};
+use crate::rights::{Rights, Screen};
 use crate::view::View;
 
 /// The index of these answers, as in Consul. There is no waiting for the next one.
 const INDEX: Index = 1;
 
 impl Handle {
-    pub(crate) async fn explain(&self, name: &str, consistency: Consistency) -> Result<Reply, Refusal> {
+    pub(crate) async fn explain(
+        &self,
+        rights: &Rights,
+        name: &str,
+        consistency: Consistency,
+    ) -> Result<Reply, Refusal> {
         let freshness = self.ready(consistency).await?;
         let query = self.resolve_query(name).await?;
-        Ok(self.unshared(Answer::Queries(query.into_iter().collect()), freshness))
+        let screen = Screen::new(rights);
+        if query.as_ref().is_some_and(|query| !screen.query(query)) {
+            return Err(Refusal::denied_without_reason());
+        }
+        let queries = query.iter().map(|query| screen.redacted_query(query)).collect();
+        Ok(self.unshared(Indexed::new(INDEX, Answer::Queries(queries)), freshness))
     }
 
-    pub(crate) async fn execute(&self, execute: &Execute, consistency: Consistency) -> Result<Reply, Refusal> {
+    pub(crate) async fn execute(
+        &self,
+        caller: &Caller,
+        execute: &Execute,
+        consistency: Consistency,
+    ) -> Result<Reply, Refusal> {
         let freshness = self.ready(consistency).await?;
         let Some(query) = self.resolve_query(&execute.name).await? else {
-            return Ok(self.unshared(Answer::Execution(None), freshness));
+            return Ok(self.unshared(Indexed::new(INDEX, Answer::Execution(None)), freshness));
         };
+        let rights = self.rights_in_state(&runner(&query, caller)).await?;
         let is_long = is_health_long(&self.published(), &query.selector.service);
         let (there, execute, seed) = (self.clone(), execute.clone(), self.host().random.number());
-        let found = self.here_or_in_turn(is_long, move || execute.run(&query, &there.snapshot(), seed)).await??;
-        Ok(self.unshared(Answer::Execution(Some(Arc::new(found))), freshness))
+        let run = move || run(&execute, &query, &there.snapshot(), seed, &rights);
+        let (found, is_filtered) = self.here_or_in_turn(is_long, run).await??;
+        Ok(self.unshared(Indexed::new(INDEX, Answer::Execution(Some(found))).filtered(is_filtered), freshness))
     }
 
     /// Runs a prepared query on a view, and returns the content of its [`Answer::Execution`]. `None` if that takes a
@@ -44,7 +63,10 @@ impl Handle {
         }
         match self.templates().resolve(view, &execute.name).ok()? {
             Some(query) if is_health_long(view, &query.selector.service) => None,
-            Some(query) => Some(Some(Arc::new(execute.run(&query, view, self.host().random.number()).ok()?))),
+            Some(query) => {
+                let rights = self.rights_now(&runner(&query, view.rights().caller()))?.ok()?;
+                Some(Some(run(execute, &query, view, self.host().random.number(), &rights).ok()?.0))
+            }
             None => Some(None),
         }
     }
@@ -56,8 +78,25 @@ impl Handle {
         self.here_or_in_turn(is_long, resolve).await?.map_err(Refusal::Other)
     }
 
-    fn unshared(&self, answer: Answer, freshness: Freshness) -> Reply {
-        let answer = Arc::new(Indexed::new(INDEX, answer).counted(self.account()));
-        Reply::Answered(Answered { answer, freshness, is_shared: false, is_kept: false })
+    fn unshared(&self, answer: Indexed, freshness: Freshness) -> Reply {
+        Reply::Answered(Answered::new(Arc::new(answer.counted(self.account())), freshness))
     }
+}
+
+/// Whose rights a query runs with: those of its own token, if it has one.
+fn runner(query: &PreparedQuery, caller: &Caller) -> Caller {
+    Caller::with_token(&query.token.exposed).or_else(|| caller.clone())
+}
+
+/// Runs a query, and says whether to report that instances were left out.
+fn run(
+    execute: &Execute,
+    query: &PreparedQuery,
+    state: &State,
+    seed: u64,
+    rights: &Rights,
+) -> Result<(Arc<Execution>, bool), Refusal> {
+    let screen = Screen::new(rights);
+    let found = execute.run(query, state, seed, |it: &Instance| screen.instance(&it.node, &it.service))?;
+    Ok((Arc::new(found), screen.is_filtered()))
 }

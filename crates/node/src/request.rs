@@ -2,56 +2,28 @@
 //! server wants of it.
 //!
 //! A request names the caller, the datacenter and the action. [`Handle::serve`](crate::Handle::serve) answers it here
-//! or hands it to the leader, so the caller need not know which server that is. Rights will be checked in the same
-//! place ([`Body::right`]).
+//! or hands it to the leader, so the caller need not know which server that is. Rights are checked in the same
+//! place ([`access`](crate::access)).
 
-use std::fmt;
 use std::net::IpAddr;
 use std::sync::Arc;
 use std::time::Duration;
 
 use bytes::Bytes;
 use quorate_consensus::NodeId;
-use quorate_state::{Index, NodeCoordinate, Operation, Response, Session, SessionId};
+use quorate_state::{AclEntry, AclId, Index, NodeCoordinate, Operation, Response, Secret, Session, SessionId, Token};
 use tokio::sync::mpsc;
+use uuid::Uuid;
 
+use crate::caller::Caller;
 use crate::events::{Event, EventList};
 use crate::freshness::{Consistency, Freshness};
 use crate::pool::{PoolReply, PoolRequest};
 use crate::prepared::Execute;
 use crate::question::{Indexed, Question};
+use crate::rights::Holder;
 use crate::status::{Counts, ServerHealth, Status};
 use crate::txn::{Txn, TxnAnswer};
-
-/// The caller. Answers are shared between requests of the same caller only.
-#[derive(Clone, Default, PartialEq, Eq, Hash)]
-pub struct Caller {
-    token: Option<Arc<str>>,
-}
-
-impl Caller {
-    /// An anonymous caller.
-    pub fn anonymous() -> Self {
-        Self::default()
-    }
-
-    /// The holder of this secret; anonymous if the secret is empty.
-    pub fn with_token(secret: &str) -> Self {
-        Self { token: (!secret.is_empty()).then(|| secret.into()) }
-    }
-
-    /// The secret, if there is one.
-    pub fn token(&self) -> Option<&str> {
-        self.token.as_deref()
-    }
-}
-
-impl fmt::Debug for Caller {
-    /// Without the secret.
-    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        f.write_str(if self.token.is_some() { "Caller(with a token)" } else { "Caller(anonymous)" })
-    }
-}
 
 /// A request.
 #[derive(Clone, Debug, PartialEq)]
@@ -69,7 +41,12 @@ pub struct Request {
 impl Request {
     /// An anonymous request to the node's own datacenter.
     pub fn local(body: Body) -> Self {
-        Self { datacenter: "".into(), caller: Caller::anonymous(), client: None, body }
+        Self::by(Caller::anonymous(), body)
+    }
+
+    /// A request of this caller to the node's own datacenter.
+    pub fn by(caller: Caller, body: Body) -> Self {
+        Self { datacenter: "".into(), caller, client: None, body }
     }
 }
 
@@ -112,6 +89,26 @@ pub enum Body {
     Execute(Box<Execute>, Consistency),
     /// A request to the agent's own gossip pool. It is never forwarded. Answered by [`Reply::Pool`].
     Pool(PoolRequest),
+    /// Changes the ACL system. Answered by [`Reply::Acl`].
+    Acl(AclRequest),
+    /// The rules of the caller's own token. Client agents ask servers. Answered by [`Reply::Holder`].
+    Resolve,
+}
+
+/// A change to the ACL system, as a client asks for it.
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub enum AclRequest {
+    /// Creates the first management token, with this secret unless it is empty.
+    Bootstrap(Secret),
+    /// Creates a token that expires after this many nanoseconds, unless that is 0. A nil accessor and an empty secret
+    /// are replaced by fresh ones.
+    CreateToken(Arc<Token>, i64),
+    /// Creates a token like the one with this accessor, with this description unless it is empty.
+    CloneToken(Uuid, String),
+    /// Replaces an entry. A policy, a role or a binding rule with a nil id is created, and so is an unknown auth method.
+    Write(AclEntry),
+    /// Deletes an entry, if it exists.
+    Delete(AclId),
 }
 
 /// Changes the membership or the leader.
@@ -203,6 +200,10 @@ pub enum Reply {
     Servers(Vec<ServerHealth>),
     /// What the pool answered.
     Pool(PoolReply),
+    /// The ACL entry that was written; `None` after a delete.
+    Acl(Option<AclEntry>),
+    /// The rules of a token.
+    Holder(Holder),
 }
 
 /// The answer to a question.
@@ -216,6 +217,15 @@ pub struct Answered {
     pub is_shared: bool,
     /// Whether it was computed for an earlier caller.
     pub is_kept: bool,
+    /// Whether a wait ended because the caller's rights changed. The answer may then differ although its index doesn't.
+    pub has_new_rights: bool,
+}
+
+impl Answered {
+    /// An answer for one caller only.
+    pub(crate) fn new(answer: Arc<Indexed>, freshness: Freshness) -> Self {
+        Self { answer, freshness, is_shared: false, is_kept: false, has_new_rights: false }
+    }
 }
 
 /// The state as an archive.

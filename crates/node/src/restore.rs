@@ -9,10 +9,11 @@ use tokio::time::Instant;
 use uuid::Uuid;
 
 use crate::archive::{ArchiveError, ArchiveReader, Next, RECORD_BYTES, RESTORE_BYTES_MAX};
+use crate::caller::Caller;
 use crate::codec::{self, FORMAT_NEWEST, Format};
 use crate::error::{Refusal, RestoreError};
 use crate::handle::Handle;
-use crate::request::{Body, Caller, Proposal, Reply, Request};
+use crate::request::{Body, Proposal, Reply, Request};
 
 /// A restore takes a step at least this often while its client sends anything. That is well before the leader considers
 /// it abandoned.
@@ -217,7 +218,7 @@ fn check_size(bytes: u64) -> Result<(), RestoreError> {
 
 async fn propose(node: &Handle, caller: Caller, step: RestoreStep) -> Result<(), RestoreError> {
     let body = Body::Propose(Proposal { operation: Operation::Restore(step), term: None });
-    let request = Request { caller, ..Request::local(body) };
+    let request = Request::by(caller, body);
     match node.serve(request).await.reply().await? {
         Reply::Written(Response::Refused(refusal)) => Err(RestoreError::Refused(refusal.to_string())),
         _ => Ok(()),

@@ -1,16 +1,16 @@
 //! The single entry point to a node's state: a request in, a reply out.
 //!
-//! The checks, in order: the datacenter, the caller's rights (once there are tokens), whether to answer here or
-//! forward, and whether the state is fresh enough. A question that waits is parked by [`crate::parked`]; the entire
+//! The checks, in order: the datacenter, whether to answer here or forward, whether the state is fresh enough, and the
+//! caller's rights. A question that waits is parked by [`crate::parked`]; the entire
 //! cost of the wait is in its [`Waiting`] and in the parked question.
 
-use std::net::IpAddr;
 use std::sync::Arc;
 
 use quorate_consensus::ProposeError;
 use quorate_state::{Index, Operation, Response};
 
 use crate::asked::Asked;
+use crate::caller::Caller;
 use crate::client_answers;
 use crate::error::{ReadError, Refusal};
 use crate::evaluation;
@@ -21,9 +21,10 @@ use crate::lost_leader::while_fresh;
 use crate::near::nearest_first;
 use crate::park;
 use crate::parked::{Ended, Joined};
-use crate::question::Indexed;
+use crate::question::{Indexed, Question};
 use crate::request::{Answered, Archive, Ask, AskEvents, Body, Proposal, Reply, Request, StatusFreshness};
-use crate::served::Served;
+use crate::rights::Rights;
+use crate::served::{Served, unexpected};
 use crate::status::Counts;
 use crate::txn::{Txn, TxnAnswer};
 
@@ -46,29 +47,29 @@ impl Handle {
         if let Err(refusal) = self.check_datacenter(&request.datacenter) {
             return Served::Now(Err(refusal));
         }
-        // The one place where the caller's rights are checked, by `body.right()`, once there are tokens.
         match &request.body {
             Body::Ask(ask) if !self.is_server() => Box::pin(client_answers::ask(self, request, ask)).await,
             Body::Ask(ask) => match &ask.near {
                 None => self.ask(request, ask).await,
                 Some(near) => Box::pin(self.ask_near(request, ask, near)).await,
             },
-            Body::Events(ask) => self.ask_events(request.client, ask).await,
+            Body::Events(ask) => Box::pin(self.ask_events(request, ask)).await,
             // Boxed, because a write's future is much larger than a read's.
-            body => Served::Now(Box::pin(self.serve_now(body)).await),
+            body => Served::Now(Box::pin(self.serve_now(&request.caller, body)).await),
         }
     }
 
     /// The one place where a datacenter is chosen; an empty name stands for this one.
-    pub(crate) fn check_datacenter(&self, name: &str) -> Result<(), Refusal> {
+    pub fn check_datacenter(&self, name: &str) -> Result<(), Refusal> {
         if name.is_empty() || name == self.datacenter() { Ok(()) } else { Err(Refusal::NoPath) }
     }
 
     /// Answers requests that never wait for a change.
-    async fn serve_now(&self, body: &Body) -> Result<Reply, Refusal> {
+    async fn serve_now(&self, caller: &Caller, body: &Body) -> Result<Reply, Refusal> {
+        let rights = self.admit(caller, body).await?;
         Ok(match body {
             Body::Propose(Proposal { operation, term }) => Reply::Written(self.commit(operation, *term).await?),
-            Body::Txn(txn) => Reply::Txn(self.transact(txn).await?),
+            Body::Txn(txn) => Reply::Txn(self.transact(&rights, txn).await?.screened(&rights)),
             Body::RenewSession(id) => {
                 self.lead_now().await?;
                 Reply::Session(self.renew_session(*id))
@@ -106,9 +107,11 @@ impl Handle {
                 self.reports().add(report.clone());
                 Reply::Done
             }
-            Body::Explain(name, consistency) => self.explain(name, *consistency).await?,
-            Body::Execute(execute, consistency) => self.execute(execute, *consistency).await?,
-            Body::Pool(request) => Reply::Pool(self.ask_pool(request).await?),
+            Body::Explain(name, consistency) => self.explain(&rights, name, *consistency).await?,
+            Body::Execute(execute, consistency) => self.execute(caller, execute, *consistency).await?,
+            Body::Pool(request) => Reply::Pool(self.ask_pool(&rights, request).await?),
+            Body::Acl(request) => Reply::Acl(self.change_acl(&rights, request.clone()).await?),
+            Body::Resolve => Reply::Holder(self.holder(caller).await?),
             Body::Ask(_) | Body::Events(_) => return Err(Refusal::stopping()),
         })
     }
@@ -122,7 +125,11 @@ impl Handle {
         if has_many { self.host().offload(count).await.ok_or_else(Refusal::stopping) } else { Ok(count()) }
     }
 
-    async fn transact(&self, txn: &Txn) -> Result<TxnAnswer, Refusal> {
+    async fn transact(&self, rights: &Rights, txn: &Txn) -> Result<TxnAnswer, Refusal> {
+        let denied = self.denied_steps(rights, &txn.operations);
+        if !denied.is_empty() {
+            return Ok(txn.denied(denied, &self.published()));
+        }
         if !txn.writes {
             let freshness = self.ready(txn.consistency).await?;
             if !txn.may_read_much() {
@@ -137,11 +144,11 @@ impl Handle {
             let (there, txn) = (self.clone(), txn.clone());
             let errors = self.in_turn(move || txn.errors_before(&there.snapshot())).await?;
             if !errors.is_empty() {
-                return Ok(TxnAnswer { outcome: Err(errors), freshness: None });
+                return Ok(TxnAnswer::new(Err(errors), None));
             }
         }
         match self.commit(&txn.to_operation(), None).await? {
-            Response::Txn(outcome) => Ok(TxnAnswer { outcome, freshness: None }),
+            Response::Txn(outcome) => Ok(TxnAnswer::new(outcome, None)),
             Response::Refused(refusal) => Err(Refusal::Other(refusal.to_string())),
             other => Err(unexpected(&other)),
         }
@@ -153,7 +160,10 @@ impl Handle {
             Ok(freshness) => freshness,
             Err(error) => return Served::Now(Err(error.into())),
         };
-        let asked = Asked { caller: request.caller.clone(), question: question.clone() };
+        let asked = match self.asked(&request.caller, question.clone()).await {
+            Ok(asked) => asked,
+            Err(refusal) => return Served::Now(Err(refusal)),
+        };
         let Some(wait) = wait.map(|wait| while_fresh(wait, *consistency, freshness)) else {
             return Served::Now(self.answer(asked, freshness).await);
         };
@@ -169,9 +179,16 @@ impl Handle {
                 }))
             }
             Ok(Joined::Old(answer)) => Served::Now(Ok(shared(answer, freshness))),
-            Ok(Joined::OldAndUnknown) => Served::Now(self.answer(asked, freshness).await),
+            Ok(Joined::OldAndUnknown) => Served::Now(Box::pin(self.answer_anew(asked, None, freshness)).await),
             Err(refusal) => Served::Now(Err(refusal)),
         }
+    }
+
+    /// A question with the rights of its caller, unless it is refused. The state must be fresh enough already.
+    async fn asked(&self, caller: &Caller, question: Question) -> Result<Asked, Refusal> {
+        let rights = self.rights_in_state(caller).await?;
+        self.check_question(&rights, &question)?;
+        Ok(Asked { rights, question })
     }
 
     /// Asks, and sorts the answer once it is ready.
@@ -193,11 +210,15 @@ impl Handle {
     pub(crate) async fn answer(&self, asked: Asked, freshness: Freshness) -> Result<Reply, Refusal> {
         if !asked.question.is_kept() {
             let (_, answer) = evaluation::answer(self, &evaluation::ready(self, asked).await?).await?;
-            return Ok(Reply::Answered(Answered { answer, freshness, is_shared: false, is_kept: false }));
+            return Ok(Reply::Answered(Answered::new(answer, freshness)));
         }
         if let Some(answer) = self.kept().get(&asked) {
             self.metrics().answers_hit.increment();
-            return Ok(Reply::Answered(Answered { answer, freshness, is_shared: true, is_kept: true }));
+            return Ok(Reply::Answered(Answered {
+                is_shared: true,
+                is_kept: true,
+                ..Answered::new(answer, freshness)
+            }));
         }
         self.metrics().answers_missed.increment();
         // Register the watch first, so that a change during evaluation invalidates the answer. Without a watch, the
@@ -210,7 +231,7 @@ impl Handle {
             Some(watch) => self.kept().keep(evaluated.asked, answer.clone(), watch),
             None => false,
         };
-        Ok(Reply::Answered(Answered { answer, freshness, is_shared, is_kept: false }))
+        Ok(Reply::Answered(Answered { is_shared, ..Answered::new(answer, freshness) }))
     }
 
     async fn answer_after_wait(
@@ -231,38 +252,60 @@ impl Handle {
             Ok(freshness) => freshness,
             Err(ReadError::NotLeader { leader }) => {
                 let ask = Ask { question: asked.question, consistency, wait: None, near: None };
-                let request = Request { caller: asked.caller, ..Request::local(Body::Ask(ask)) };
+                let request = Request::by(asked.rights.caller().clone(), Body::Ask(ask));
                 return Forwarded::new(self.clone(), request, Some(leader)).waiting().await;
             }
             Err(error) => return Err(error.into()),
         };
-        match ended {
-            // This answer was computed before the quorum check, so recompute it.
-            Ended::News(_) if consistency == Consistency::Consistent => self.answer(asked, freshness).await,
-            Ended::News(answer) => {
-                self.metrics().parked_woken.increment();
-                Ok(shared(answer, freshness))
-            }
-            Ended::Nothing => self.answer(asked, freshness).await,
-        }
+        let news = match ended {
+            // A consistent answer must be computed after the quorum check.
+            Ended::News(answer) if consistency != Consistency::Consistent => Some(answer),
+            Ended::News(_) | Ended::Nothing => None,
+        };
+        self.answer_anew(asked, news, freshness).await
     }
 
-    async fn ask_events(&self, client: Option<IpAddr>, ask: &AskEvents) -> Served {
-        let list = self.events().list(&ask.name);
-        match ask.wait {
-            Some(wait) if wait.seen == list.index => {
-                let (node, ask) = (self.clone(), ask.clone());
-                Served::Later(Box::pin(
-                    async move { Ok(Reply::Events(node.wait_for_events(client, &ask, wait).await?)) },
-                ))
-            }
-            _ => Served::Now(Ok(Reply::Events(list))),
+    /// Answers a question that was admitted a while ago. `news` is used only if the caller's rights are still the same.
+    async fn answer_anew(
+        &self,
+        before: Asked,
+        news: Option<Arc<Indexed>>,
+        freshness: Freshness,
+    ) -> Result<Reply, Refusal> {
+        let asked = self.asked(before.rights.caller(), before.question).await?;
+        let has_new_rights = asked.rights != before.rights;
+        if let Some(answer) = news.filter(|_| !has_new_rights) {
+            self.metrics().parked_woken.increment();
+            return Ok(shared(answer, freshness));
         }
+        Ok(match self.answer(asked, freshness).await? {
+            Reply::Answered(answered) => Reply::Answered(Answered { has_new_rights, ..answered }),
+            other => other,
+        })
+    }
+
+    async fn ask_events(&self, request: &Request, ask: &AskEvents) -> Served {
+        let list = match self.admit(&request.caller, &request.body).await {
+            Ok(rights) => self.events().list(&ask.name, &rights),
+            Err(refusal) => return Served::Now(Err(refusal)),
+        };
+        let Some(wait) = ask.wait.filter(|wait| wait.seen == list.index) else {
+            return Served::Now(Ok(Reply::Events(list)));
+        };
+        let (node, client, caller, ask) = (self.clone(), request.client, request.caller.clone(), ask.clone());
+        Served::Later(Box::pin(
+            async move { Ok(Reply::Events(node.wait_for_events(client, &caller, &ask, wait).await?)) },
+        ))
     }
 
     /// Commits an operation and gives the state's answer. For callers inside the node and for tests of it.
     pub async fn propose(&self, operation: Operation) -> Result<Response, ProposeError> {
-        match self.serve(Request::local(Body::Propose(Proposal { operation, term: None }))).await.reply().await {
+        match self
+            .serve(Request::by(Caller::itself(), Body::Propose(Proposal { operation, term: None })))
+            .await
+            .reply()
+            .await
+        {
             Ok(Reply::Written(response)) => Ok(response),
             Err(Refusal::NotWritten(error)) => Err(error),
             other => Err(ProposeError::Stopped {
@@ -275,11 +318,5 @@ impl Handle {
 
 /// A reply with an answer that others may get, too.
 fn shared(answer: Arc<Indexed>, freshness: Freshness) -> Reply {
-    Reply::Answered(Answered { answer, freshness, is_shared: true, is_kept: false })
-}
-
-/// The error for a response from the state that doesn't match the command.
-pub(crate) fn unexpected(response: &Response) -> Refusal {
-    tracing::error!(?response, "the state gave an answer that does not belong to the command");
-    Refusal::Other("the state gave an answer that does not belong to the request".to_owned())
+    Reply::Answered(Answered { is_shared: true, ..Answered::new(answer, freshness) })
 }

@@ -1,6 +1,7 @@
 //! The outcome of serving a request.
 
 use quorate_consensus::BoxFuture;
+use quorate_state::Response;
 
 use crate::error::Refusal;
 use crate::request::Reply;
@@ -30,4 +31,10 @@ impl Served {
 pub(crate) fn unexpected_reply(reply: &Reply) -> Refusal {
     tracing::error!(?reply, "a server gave an answer that does not belong to the request");
     Refusal::Other("a server gave an answer that does not belong to the request".to_owned())
+}
+
+/// The error for a response from the state that doesn't match the command.
+pub(crate) fn unexpected(response: &Response) -> Refusal {
+    tracing::error!(?response, "the state gave an answer that does not belong to the command");
+    Refusal::Other("the state gave an answer that does not belong to the request".to_owned())
 }

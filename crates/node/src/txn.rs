@@ -10,6 +10,7 @@ use quorate_state::{
 
 use crate::freshness::{Consistency, Freshness};
 use crate::question::{bytes_of, is_long};
+use crate::rights::{Rights, Screen};
 
 /// A transaction.
 #[derive(Clone, Debug, Default, PartialEq)]
@@ -35,9 +36,25 @@ pub struct TxnAnswer {
     pub outcome: Result<Vec<TxnResult>, Vec<TxnError>>,
     /// How fresh the answer is, if no step writes. `None` if the transaction was refused before anything was looked up.
     pub freshness: Option<Freshness>,
+    /// Whether to report that results were left out, because the caller may not read them.
+    pub is_filtered: bool,
 }
 
 impl TxnAnswer {
+    pub(crate) fn new(outcome: Result<Vec<TxnResult>, Vec<TxnError>>, freshness: Option<Freshness>) -> Self {
+        Self { outcome, freshness, is_filtered: false }
+    }
+
+    /// The same answer without the results that the caller may not read.
+    pub(crate) fn screened(mut self, rights: &Rights) -> Self {
+        let screen = Screen::new(rights);
+        if let Ok(results) = &mut self.outcome {
+            results.retain(|result| screen.txn_result(result));
+        }
+        // As in Consul, only a transaction that reads reports it.
+        Self { is_filtered: screen.is_filtered() && self.freshness.is_some(), ..self }
+    }
+
     /// The results; none if it failed.
     pub fn results(&self) -> &[TxnResult] {
         self.outcome.as_deref().unwrap_or_default()
@@ -104,14 +121,14 @@ impl Txn {
     pub(crate) fn read(&self, state: &State, freshness: Freshness) -> TxnAnswer {
         // As in Consul, a refusal without a look-up doesn't say how fresh it is.
         if !self.unacceptable(state).is_empty() {
-            return TxnAnswer { outcome: Err(self.errors(state)), freshness: None };
+            return TxnAnswer::new(Err(self.errors(state)), None);
         }
         let outcome = match self.too_much_catalog(state) {
             _ if !self.is_understood() => Err(self.errors(state)),
             Some(error) => Err(self.placed(vec![error])),
             None => state.read_txn(&self.operations),
         };
-        TxnAnswer { outcome, freshness: Some(freshness) }
+        TxnAnswer::new(outcome, Some(freshness))
     }
 
     /// The errors that keep a write transaction from being proposed: some steps are invalid, or its answer would be too
@@ -123,6 +140,15 @@ impl Txn {
         self.placed(
             state.too_large_for_txn(&self.operations).or_else(|| self.too_much_catalog(state)).into_iter().collect(),
         )
+    }
+
+    /// The answer to a transaction with steps that the caller may not take. No step is tried.
+    pub(crate) fn denied(&self, denied: Vec<TxnError>, state: &State) -> TxnAnswer {
+        let mut errors = self.unacceptable(state);
+        errors.extend(self.placed(denied));
+        errors.sort_by_key(|error| error.operation);
+        errors.dedup_by_key(|error| error.operation);
+        TxnAnswer::new(Err(errors), None)
     }
 
     /// All errors of a transaction that can't succeed.

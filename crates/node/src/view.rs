@@ -1,7 +1,7 @@
 //! The catalog as a caller may see it, for code that finds an answer through many small look-ups: DNS.
 //!
-//! The same rules apply to a view as to an answer: it must be fresh enough, and anything the caller may not see will be
-//! left out. A server's view is its whole state. A client agent's has only what it knows of certain subjects; the
+//! The same rules apply to a view as to an answer: it must be fresh enough, and whoever reads it must leave out what its
+//! [rights](View::rights) don't cover. A server's view is its whole state. A client agent's has only what it knows of certain subjects; the
 //! others must be [added](Handle::complete) first.
 
 use std::net::IpAddr;
@@ -11,13 +11,14 @@ use std::sync::Arc;
 use quorate_state::{Index, State};
 use tokio::time::Instant;
 
-use crate::client::{Known, Part, Subject};
+use crate::caller::Caller;
+use crate::client::{Known, Part, Sight, Subject};
 use crate::client_answers::learn;
 use crate::error::{ReadError, Refusal};
 use crate::freshness::{Consistency, Freshness};
 use crate::handle::Handle;
 use crate::reads::freshness_within;
-use crate::request::Caller;
+use crate::rights::Rights;
 
 /// The catalog at one moment, for one caller. On a server it is the whole state; on a client agent it is empty except
 /// for what [`about_service`](Self::about_service) and the methods after it return.
@@ -25,6 +26,7 @@ use crate::request::Caller;
 pub struct View {
     state: Arc<State>,
     freshness: Freshness,
+    rights: Rights,
     parts: Option<Parts>,
 }
 
@@ -39,9 +41,9 @@ struct Parts {
 }
 
 impl Parts {
-    fn get(&self, subject: &Subject) -> Option<&State> {
-        let added = self.added.iter().find(|(added, _)| added == subject).map(|(_, part)| part);
-        let known = || self.known.get(subject).filter(|_| self.is_fresh);
+    fn get(&self, sight: &Sight) -> Option<&State> {
+        let added = self.added.iter().find(|(added, _)| *added == sight.subject).map(|(_, part)| part);
+        let known = || self.known.get(sight).filter(|_| self.is_fresh);
         added.or_else(known).map(|part| &*part.state)
     }
 }
@@ -50,6 +52,11 @@ impl View {
     /// How fresh it is.
     pub fn freshness(&self) -> Freshness {
         self.freshness
+    }
+
+    /// What the caller may see.
+    pub fn rights(&self) -> &Rights {
+        &self.rights
     }
 
     /// A state that has everything about a service. `None` if the subject must be added first.
@@ -70,7 +77,7 @@ impl View {
     fn about(&self, subject: impl FnOnce() -> Subject) -> Option<&State> {
         match &self.parts {
             None => Some(&self.state),
-            Some(parts) => parts.get(&subject()),
+            Some(parts) => parts.get(&Sight { rights: self.rights.clone(), subject: subject() }),
         }
     }
 
@@ -89,30 +96,35 @@ impl Deref for View {
 }
 
 impl Handle {
-    /// What `caller` may see, or `None` if confirming freshness would require waiting. Costs a few nanoseconds.
+    /// The view for a caller, or `None` if confirming its freshness or the token would require waiting. Costs well
+    /// under a microsecond.
     pub fn view_now(&self, caller: &Caller, consistency: Consistency) -> Option<View> {
+        self.view_with(self.rights_now(caller)?.ok()?, consistency)
+    }
+
+    fn view_with(&self, rights: Rights, consistency: Consistency) -> Option<View> {
         if let Some(client) = self.client() {
             let freshness = client.contact.freshness_within(consistency);
             let parts = Parts { known: client.views.known(), is_fresh: freshness.is_some(), added: Vec::new() };
-            return Some(self.view_of(caller, freshness.unwrap_or(Freshness::LEADER), Some(parts)));
+            return Some(self.view_of(rights, freshness.unwrap_or(Freshness::LEADER), Some(parts)));
         }
         let freshness = match consistency {
             // A view can't be forwarded, and its clients see no index that could go back.
             Consistency::Stale(age_max) if self.shown().has_caught_up() => freshness_within(self.consensus()?, age_max),
             _ => self.ready_now(consistency),
         }?;
-        Some(self.view_of(caller, freshness, None))
+        Some(self.view_of(rights, freshness, None))
     }
 
     /// The same, after waiting until the state is fresh enough.
     pub async fn view(&self, caller: &Caller, consistency: Consistency) -> Result<View, Refusal> {
-        if let Some(view) = self.view_now(caller, consistency) {
+        if let Some(view) = self.view_with(self.rights(caller).await?, consistency) {
             return Ok(view);
         }
         let deadline = self.patience(Instant::now());
         loop {
             match self.ready(consistency).await {
-                Ok(freshness) => return Ok(self.view_of(caller, freshness, None)),
+                Ok(freshness) => return Ok(self.view_of(self.rights_in_state(caller).await?, freshness, None)),
                 // Only this server's own state will do, so it has to catch up.
                 Err(ReadError::NotLeader { .. }) if Instant::now() < deadline => self.next_try(deadline).await,
                 Err(error) => return Err(error.into()),
@@ -129,16 +141,16 @@ impl Handle {
     ) -> Result<View, Refusal> {
         if let Some(parts) = &mut view.parts {
             let learnt = subjects.into_iter().map(async |subject| {
-                let part = learn(self, &subject, consistency).await?;
-                Ok::<_, Refusal>((subject, part))
+                let sight = Sight { rights: view.rights.clone(), subject };
+                let part = learn(self, &sight, consistency).await?;
+                Ok::<_, Refusal>((sight.subject, part))
             });
             parts.added.extend(futures_util::future::try_join_all(learnt).await?);
         }
         Ok(view)
     }
 
-    /// The one place that will leave out anything the caller has no right to.
-    fn view_of(&self, _caller: &Caller, freshness: Freshness, parts: Option<Parts>) -> View {
-        View { state: self.snapshot(), freshness, parts }
+    fn view_of(&self, rights: Rights, freshness: Freshness, parts: Option<Parts>) -> View {
+        View { state: self.snapshot(), freshness, rights, parts }
     }
 }

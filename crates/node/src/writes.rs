@@ -13,7 +13,7 @@ use crate::handle::Handle;
 /// The leader's time. It is only valid in its term.
 pub(crate) struct Timestamp {
     term: u64,
-    now_ms: u64,
+    pub(crate) now_ms: u64,
 }
 
 impl Handle {

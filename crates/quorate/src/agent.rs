@@ -30,6 +30,7 @@ mod signals;
 mod start;
 mod telemetry;
 mod terms;
+mod tokens;
 mod watches;
 
 use anyhow::Context as _;

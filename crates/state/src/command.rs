@@ -4,7 +4,8 @@ use uuid::Uuid;
 
 use crate::record::Record;
 use crate::{
-    Autopilot, Check, Format, Index, Key, Node, NodeCoordinate, PreparedQuery, Service, Session, SessionId, parse_id,
+    AclOperation, Autopilot, Check, Format, Index, Key, Node, NodeCoordinate, PreparedQuery, Service, Session,
+    SessionId, parse_id,
 };
 
 /// One entry of the log.
@@ -53,6 +54,8 @@ pub enum Operation {
     QueryUpdate(Box<PreparedQuery>),
     /// Delete a prepared query; an error if there is none.
     QueryDelete(Uuid),
+    /// Change who may do what. Exists since format 5.
+    Acl(AclOperation),
 }
 
 /// The most coordinates in one command, so that applying it stays short. Consul has the same limit.

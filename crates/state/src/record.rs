@@ -4,7 +4,9 @@ use std::sync::Arc;
 
 use uuid::Uuid;
 
-use crate::{Autopilot, Check, Index, Key, KeyEntry, Node, NodeCoordinate, PreparedQuery, Service, Session, Topic};
+use crate::{
+    AclEntry, Autopilot, Check, Index, Key, KeyEntry, Node, NodeCoordinate, PreparedQuery, Service, Session, Topic,
+};
 
 /// One piece of the state. Records can be in any order, except that services, sessions and coordinates come after their
 /// node, and checks after their node and service.
@@ -38,6 +40,10 @@ pub enum Record {
     Autopilot(Arc<Autopilot>),
     /// A prepared query. Exists since format 4.
     Query(Arc<PreparedQuery>),
+    /// A token, a policy, a role, an auth method or a binding rule. Exists since format 5, like the next.
+    Acl(AclEntry),
+    /// The index at which the ACL system was last bootstrapped.
+    AclBootstrap(Index),
 }
 
 /// The number of an encoding of commands and records, on disk and between servers. Higher ones can express more.
@@ -47,7 +53,7 @@ pub type Format = u8;
 pub const FORMAT_FIRST: Format = 1;
 
 /// The newest format that this Quorate can read and write.
-pub const FORMAT_NEWEST: Format = 4;
+pub const FORMAT_NEWEST: Format = 5;
 
 /// The state's header.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]

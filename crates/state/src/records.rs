@@ -18,7 +18,7 @@ impl State {
 
     /// All records except those of an unfinished restore.
     fn own_records(&self) -> impl Iterator<Item = Record> + '_ {
-        let Self { header, keys, catalog, sessions, coordinates, autopilot, queries, marks: _, staging: _ } = self;
+        let Self { header, keys, catalog, sessions, coordinates, autopilot, queries, acl, marks: _, staging: _ } = self;
         std::iter::once(Record::Header(*header))
             .chain(catalog.nodes().cloned().map(Record::Node))
             .chain(catalog.services().cloned().map(Record::Service))
@@ -27,6 +27,8 @@ impl State {
             .chain(coordinates.iter().cloned().map(Record::Coordinate))
             .chain(autopilot.iter().cloned().map(Record::Autopilot))
             .chain(queries.iter().cloned().map(Record::Query))
+            .chain(acl.iter().map(Record::Acl))
+            .chain(acl.bootstrapped.map(Record::AclBootstrap))
             .chain(keys.entries().map(|(key, entry)| Record::Key(key.clone(), entry.clone())))
             .chain(keys.tombstones().map(|(key, index)| Record::Tombstone(key.clone(), *index)))
             .chain(keys.delays().map(|(key, until_ms)| Record::LockDelay(key.clone(), *until_ms)))
@@ -70,7 +72,8 @@ impl State {
 const KEYS_MAX: usize = 4096;
 
 /// Builds a state from its records. It accepts any records: one without its parent is dropped, and a lock whose session
-/// is missing is released. A prepared query is dropped if its name is taken or its session is missing.
+/// is missing is released. A prepared query is dropped if its name is taken or its session is missing. References between
+/// ACL entries end as if what is missing had been deleted, and an entry whose name or secret is taken is dropped.
 #[derive(Debug, Default)]
 pub struct StateBuilder {
     state: State,
@@ -92,7 +95,7 @@ impl StateBuilder {
 
     /// Adds a record.
     pub fn push(&mut self, record: Record) {
-        let State { header, keys, catalog, sessions, coordinates, autopilot, queries, .. } = &mut self.state;
+        let State { header, keys, catalog, sessions, coordinates, autopilot, queries, acl, .. } = &mut self.state;
         header.index = header.index.max(carried_index(&record));
         match record {
             Record::Header(saved) => *header = Header { index: header.index, ..saved },
@@ -136,6 +139,9 @@ impl StateBuilder {
             Record::Autopilot(saved) => *autopilot = Some(saved),
             Record::Query(query) if queries.is_name_taken(&query) => {}
             Record::Query(query) => queries.put(query),
+            Record::Acl(entry) if acl.is_taken(&entry) => {}
+            Record::Acl(entry) => Arc::make_mut(acl).put(entry),
+            Record::AclBootstrap(index) => Arc::make_mut(acl).bootstrapped = Some(index),
             Record::LockDelay(key, until_ms) => keys.delay(key, until_ms),
             Record::Mark(topic, index) => self.marks.push((topic, index)),
             Record::Staging(id, steps) => {
@@ -197,6 +203,9 @@ impl StateBuilder {
         for id in orphans.map(|query| query.id).collect::<Vec<_>>() {
             state.queries.remove(id);
         }
+        for missing in state.acl.missing() {
+            Arc::make_mut(&mut state.acl).release(&missing);
+        }
         state
     }
 }
@@ -205,7 +214,7 @@ impl StateBuilder {
 fn carried_index(record: &Record) -> Index {
     let stamp = match record {
         Record::Header(header) => return header.index.max(header.floor).max(header.restored),
-        Record::Tombstone(_, index) | Record::Mark(_, index) => return *index,
+        Record::Tombstone(_, index) | Record::Mark(_, index) | Record::AclBootstrap(index) => return *index,
         Record::Coordinate(coordinate) => return coordinate.modified,
         Record::LockDelay(..) | Record::Staging(..) | Record::Staged(_) => return 0,
         Record::Key(_, entry) => entry.stamp,
@@ -215,6 +224,7 @@ fn carried_index(record: &Record) -> Index {
         Record::Session(session) => session.stamp,
         Record::Autopilot(autopilot) => autopilot.stamp,
         Record::Query(query) => query.stamp,
+        Record::Acl(entry) => entry.stamp(),
     };
     stamp.modified.max(stamp.created)
 }

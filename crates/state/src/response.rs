@@ -3,7 +3,7 @@
 use std::sync::Arc;
 
 use crate::quote::quote;
-use crate::{Check, Index, Key, KeyEntry, Node, Service, SessionId};
+use crate::{AclEntry, Check, Index, Key, KeyEntry, Node, Service, SessionId};
 
 /// The answer to a command.
 #[derive(Clone, Debug, PartialEq)]
@@ -16,6 +16,8 @@ pub enum Response {
     Session(SessionId),
     /// The transaction was carried out with these results, or failed with these errors and changed nothing.
     Txn(Result<Vec<TxnResult>, Vec<TxnError>>),
+    /// This entry was written. Its links have their names.
+    Acl(AclEntry),
     /// The command was refused and changed nothing.
     Refused(Refusal),
 }

@@ -1,6 +1,6 @@
 //! The state: its tables and its header.
 //!
-//! There are five families of tables, which keep their own indices ([`crate::tables`]), and the marks, which record
+//! There are six families of tables, which keep their own indices ([`crate::tables`]), and the marks, which record
 //! when each topic last changed. Nothing here is ever locked: readers hold a clone, and the single writer publishes a
 //! new clone after each batch.
 
@@ -11,7 +11,7 @@ use uuid::Uuid;
 
 use crate::apply::Staging;
 use crate::marks::Marks;
-use crate::tables::{Catalog, Coordinates, Keys, Queries, Sessions};
+use crate::tables::{Acl, Catalog, Coordinates, Keys, Queries, Sessions};
 use crate::{Autopilot, Format, Header, Index, Topic};
 
 /// The replicated data. Cloning it increments some twenty reference counts; all entries are shared.
@@ -25,6 +25,8 @@ pub struct State {
     /// `None` until it is set; then the default holds.
     pub(crate) autopilot: Option<Arc<Autopilot>>,
     pub(crate) queries: Queries,
+    /// Behind one pointer, because it has many tables and seldom changes.
+    pub(crate) acl: Arc<Acl>,
     pub(crate) marks: Marks,
     /// The unfinished restore, which nobody sees until it is complete.
     pub(crate) staging: Option<Arc<Staging>>,
@@ -42,6 +44,7 @@ impl PartialEq for State {
             && self.coordinates == other.coordinates
             && self.autopilot == other.autopilot
             && self.queries == other.queries
+            && self.acl == other.acl
             && self.staging == other.staging
             && self.marks.dead().eq(other.marks.dead())
             && own(self) == own(other)
@@ -62,6 +65,11 @@ impl State {
     /// The state's clock in milliseconds since the Unix epoch: the largest time that a command carried.
     pub fn clock_ms(&self) -> u64 {
         self.header.clock_ms
+    }
+
+    /// The index of the last restore; 0 if there was none.
+    pub fn restored(&self) -> Index {
+        self.header.restored
     }
 
     /// The restore in progress, and how many of its steps have arrived.

@@ -7,6 +7,8 @@
 use std::collections::BTreeSet;
 use std::sync::Arc;
 
+use uuid::Uuid;
+
 use crate::tables::{Name, fold};
 use crate::{CheckStatus, Key, SessionId};
 
@@ -50,6 +52,14 @@ pub enum Topic {
     Autopilot,
     /// All prepared queries.
     Queries,
+    /// All tokens.
+    Tokens,
+    /// One token, by its accessor.
+    Token(Uuid),
+    /// All policies and roles, and the links to them.
+    Rules,
+    /// All auth methods and binding rules.
+    Logins,
 }
 
 impl Topic {

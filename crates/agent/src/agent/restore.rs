@@ -8,7 +8,7 @@ use super::Agent;
 use crate::convert;
 use crate::definition::{CheckDefinition, ServiceDefinition, Source};
 use crate::error::AgentError;
-use crate::machine::{Effect, StoreKey, TtlState, maintenance_of};
+use crate::machine::{Effect, Reason, StoreKey, TtlState, maintenance_of};
 use crate::store::Record;
 
 impl Agent {
@@ -75,12 +75,22 @@ impl Agent {
                     self.restore_definition(definition, is_of_service, by_file)
                 })
             }
-            Record::Maintenance { service_id, notes } if service_id.is_empty() => {
-                self.act(|machine, now| machine.node_maintenance(now, Some(&notes)));
+            Record::Maintenance { service_id, notes, token } if service_id.is_empty() => {
+                self.act(|machine, now| {
+                    machine.node_maintenance(now, Some(Reason { text: &notes, token: &token.exposed }))
+                });
                 Ok(())
             }
-            Record::Maintenance { service_id, notes } => {
-                let put = self.act(|machine, now| machine.service_maintenance(now, &service_id, Some(&notes))).0;
+            Record::Maintenance { service_id, notes, token } => {
+                let put = self
+                    .act(|machine, now| {
+                        machine.service_maintenance(
+                            now,
+                            &service_id,
+                            Some(Reason { text: &notes, token: &token.exposed }),
+                        )
+                    })
+                    .0;
                 if put.is_err() {
                     self.forget(StoreKey::Check(maintenance_of(&service_id).into()));
                 }

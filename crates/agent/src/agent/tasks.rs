@@ -9,7 +9,7 @@ use tokio::sync::oneshot;
 
 use super::{Agent, Seen};
 use crate::definition::{Check, CheckDefinition};
-use crate::machine::Extent;
+use crate::machine::{Extent, Machine};
 
 /// How many catalog writes may be in flight. The servers' log syncs them as a batch.
 const STEPS_AT_ONCE: usize = 16;
@@ -117,16 +117,20 @@ impl Agent {
         if let Some(extent) = self.act(|machine, _| machine.take_comparison()).0 {
             self.compare(extent).await;
         }
-        let steps = self.act(|machine, _| machine.take_steps(STEPS_AT_ONCE)).0;
+        let with_writers = |machine: &mut Machine, _| {
+            let steps = machine.take_steps(STEPS_AT_ONCE);
+            steps.into_iter().map(|step| (machine.writer_of(&step), step)).collect::<Vec<_>>()
+        };
+        let steps = self.act(with_writers).0;
         if steps.is_empty() {
             self.recognise_own_changes().await;
             return self.inner.wake_sync.notified().await;
         }
         let Ok(_turn) = self.inner.may_sync.acquire().await else { return std::future::pending().await };
         self.inner.seen.send_modify(|seen| seen.is_writing = true);
-        let writes = steps.iter().map(|step| self.inner.catalog.write(step));
+        let writes = steps.iter().map(|(writer, step)| self.inner.catalog.write(step, writer));
         let outcomes = futures_util::future::join_all(writes).await;
-        for (step, outcome) in steps.into_iter().zip(outcomes) {
+        for ((_, step), outcome) in steps.into_iter().zip(outcomes) {
             self.act(|machine, now| machine.step_ended(now, step, outcome));
         }
     }
@@ -150,6 +154,14 @@ impl Agent {
                 tracing::debug!(reason, "reading the catalog failed and will be retried");
                 self.act(|machine, now| machine.comparison_failed(now, extent, &reason));
             }
+        }
+    }
+
+    /// Asks for a comparison whenever the agent gets a different token, which may allow what was denied.
+    pub(super) async fn watch_tokens(self) {
+        let Some(mut changes) = self.inner.catalog.token_changes() else { return };
+        while changes.changed().await.is_ok() {
+            self.act(|machine, _| machine.compare_soon(Extent::All));
         }
     }
 

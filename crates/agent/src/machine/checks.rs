@@ -151,6 +151,7 @@ impl Machine {
         self.unlink_check(id);
         let Some(entry) = self.checks.remove(id) else { return };
         self.sync.gone_checks.insert(id.clone());
+        self.keep_former_token(sync::Entry::Check(id.clone()), &entry.definition.token);
         self.emit(Effect::Forget(StoreKey::Check(id.clone())));
         if matches!(entry.definition.check, Check::Ttl(_)) {
             self.emit(Effect::Forget(StoreKey::State(id.clone())));

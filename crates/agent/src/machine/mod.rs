@@ -5,6 +5,7 @@
 //! - `aliases`: checks that take over the health of others;
 //! - `sync`: what the catalog doesn't know yet;
 //! - `compare`: finding out by comparing everything;
+//! - `tokens`: on whose behalf each write is made;
 //! - `turns`: which checks may run, and which wait;
 //! - `timers`: the one table of deadlines.
 //!
@@ -17,13 +18,14 @@ mod compare;
 mod services;
 mod sync;
 mod timers;
+mod tokens;
 mod turns;
 
 use std::collections::{BTreeSet, VecDeque};
 use std::sync::Arc;
 
 use imbl::OrdMap;
-use quorate_state::{CheckStatus, Service};
+use quorate_state::{CheckStatus, Secret, Service};
 
 use crate::definition::{CheckDefinition, ServiceDefinition, Source};
 use crate::settings::Settings;
@@ -31,9 +33,10 @@ use timers::{Timer, Timers};
 use turns::Turns;
 
 pub(crate) use aliases::health_of;
-pub use services::Changed;
 pub(crate) use services::maintenance_of;
+pub use services::{Changed, Reason};
 pub use sync::{Extent, NodeView, Outcome, Step};
+pub use tokens::Writer;
 
 /// The id of a service or check.
 pub type Id = Arc<str>;
@@ -120,6 +123,8 @@ pub struct ServiceEntry {
     pub service: Service,
     /// Where it came from.
     pub source: Source,
+    /// The token that it was registered with.
+    token: Secret,
     /// The definition from a configuration file, to compare with at the next reload.
     of_file: Option<Box<ServiceDefinition>>,
 }

@@ -2,6 +2,7 @@
 
 use std::collections::BTreeSet;
 
+use super::sync::Entry;
 use super::*;
 use crate::definition::Check;
 use crate::error::AgentError;
@@ -9,6 +10,15 @@ use crate::error::AgentError;
 /// The ids of maintenance checks.
 const NODE_MAINTENANCE: &str = "_node_maintenance";
 const SERVICE_MAINTENANCE: &str = "_service_maintenance:";
+
+/// Why maintenance mode is turned on, and by whom.
+#[derive(Clone, Copy)]
+pub struct Reason<'a> {
+    /// For people to read.
+    pub text: &'a str,
+    /// The token with which its check is written to the catalog; empty for the agent's default.
+    pub token: &'a str,
+}
 
 impl Machine {
     /// Refuses ids of the server's own entries, and new entries beyond the limit.
@@ -63,9 +73,9 @@ impl Machine {
             }
         }
         let of_file = (source == Source::File).then(|| Box::new(definition.clone()));
-        let ServiceDefinition { service, checks } = definition;
-        let is_same = self.services.get(&id).is_some_and(|entry| entry.service == service);
-        self.services.insert(id.clone(), ServiceEntry { service, source, of_file });
+        let ServiceDefinition { service, checks, token } = definition;
+        let is_same = self.services.get(&id).is_some_and(|entry| entry.service == service && entry.token == token);
+        self.services.insert(id.clone(), ServiceEntry { service, source, token, of_file });
         self.service_is_back(&id);
         if !is_same {
             self.service_is_dirty(&id);
@@ -83,11 +93,12 @@ impl Machine {
 
     /// Removes a service with its checks.
     pub fn deregister_service(&mut self, now: u64, id: &str) -> Result<(), AgentError> {
-        let Some((id, _)) = self.services.remove_with_key(id) else {
+        let Some((id, entry)) = self.services.remove_with_key(id) else {
             return Err(AgentError::UnknownService(id.to_owned()));
         };
         let checks: Vec<Id> = self.checks_of.get(&id).into_iter().flatten().cloned().collect();
         self.without_aliases(|machine| checks.iter().for_each(|check| machine.remove_check(now, check)));
+        self.keep_former_token(Entry::Service(id.clone()), &entry.token);
         self.service_is_gone(&id, checks);
         self.emit(Effect::Forget(StoreKey::Service(id.clone())));
         self.emit(Effect::ServicesChanged);
@@ -136,7 +147,12 @@ impl Machine {
     }
 
     /// Turns maintenance mode of a service on (with a reason) or off. If it is on already, the old reason stays.
-    pub fn service_maintenance(&mut self, now: u64, id: &str, reason: Option<&str>) -> Result<Changed, AgentError> {
+    pub fn service_maintenance(
+        &mut self,
+        now: u64,
+        id: &str,
+        reason: Option<Reason<'_>>,
+    ) -> Result<Changed, AgentError> {
         if !self.services.contains_key(id) {
             return Err(AgentError::UnknownService(id.to_owned()));
         }
@@ -144,15 +160,15 @@ impl Machine {
     }
 
     /// Turns maintenance mode of the node on (with a reason) or off.
-    pub fn node_maintenance(&mut self, now: u64, reason: Option<&str>) -> Changed {
+    pub fn node_maintenance(&mut self, now: u64, reason: Option<Reason<'_>>) -> Changed {
         self.maintenance(now, NODE_MAINTENANCE.to_owned(), "", reason)
     }
 
-    fn maintenance(&mut self, now: u64, id: String, service_id: &str, reason: Option<&str>) -> Changed {
+    fn maintenance(&mut self, now: u64, id: String, service_id: &str, reason: Option<Reason<'_>>) -> Changed {
         let is_there = self.checks.contains_key(&*id);
         match reason {
-            Some(reason) if !is_there => {
-                let definition = maintenance_check(id, service_id, reason);
+            Some(Reason { text, token }) if !is_there => {
+                let definition = CheckDefinition { token: token.into(), ..maintenance_check(id, service_id, text) };
                 self.put_check(now, definition.clone(), Source::Api, false, CheckStatus::Critical);
                 Changed::Added(Box::new(definition))
             }
@@ -276,5 +292,6 @@ pub(crate) fn maintenance_check(id: String, service_id: &str, reason: &str) -> C
         thresholds: Default::default(),
         deregister_after: None,
         output_bytes_max: None,
+        token: Secret::default(),
     }
 }

@@ -11,7 +11,7 @@
 use std::collections::BTreeMap;
 use std::sync::Arc;
 
-use quorate_state::{Check, Deregistration, Index, Node, Registration};
+use quorate_state::{Check, Deregistration, Index, Node, Registration, Secret};
 
 use super::*;
 
@@ -54,6 +54,8 @@ pub(super) struct SyncState {
     /// The checks that the catalog removes with a service, by service, until it has done so. If the service comes back
     /// before then, they must be removed one by one.
     removed_with: BTreeMap<Id, BTreeSet<Id>>,
+    /// The tokens of entries that are gone, until the catalog has removed them.
+    pub(super) former_tokens: BTreeMap<Entry, Secret>,
     /// What was in a write that was refused, and is sent alone now.
     isolated: BTreeMap<Entry, Isolation>,
     /// The comparison that is due.
@@ -71,6 +73,16 @@ pub(super) struct SyncState {
 pub(super) enum Entry {
     Service(Id),
     Check(Id),
+}
+
+impl Entry {
+    /// The entry that a write removes.
+    pub(super) fn removed_by(what: &Deregistration) -> Self {
+        match &*what.service_id {
+            "" => Self::Check(what.check_id.as_str().into()),
+            id => Self::Service(id.into()),
+        }
+    }
 }
 
 /// Why an entry is sent alone.
@@ -123,6 +135,8 @@ pub enum Outcome {
     /// The catalog refused it, or it is too large, and a retry would end the same way. A single entry is left alone
     /// until it changes or until the next full comparison.
     Refused(String),
+    /// The token lacks a right. The entry is left alone until it changes or until the next comparison of any kind.
+    Denied(String),
     /// The catalog could not be reached, or may not have applied it.
     Failed(String),
 }
@@ -201,7 +215,12 @@ impl Machine {
         while steps.len() < steps_max
             && let Some(step) = self.take_step()
         {
+            // The token of a service can't create the node, so nothing goes together with the node's first write.
+            let comes_first = !self.sync.is_node_known && matches!(&step, Step::Register(it) if is_of_node(it));
             steps.push(step);
+            if comes_first {
+                break;
+            }
         }
         steps
     }
@@ -236,7 +255,9 @@ impl Machine {
         let first = self.sync.dirty_checks.first()?.clone();
         let fitting = match self.sync.is_sent_alone(Entry::Check(first.clone())) {
             true => Vec::new(),
-            false => self.fitting(self.sync.dirty_checks.iter().take(CHECKS_IN_STEP_MAX), 0),
+            false => {
+                self.fitting(self.sync.dirty_checks.iter().take(CHECKS_IN_STEP_MAX), &self.writer_of_check(&first), 0)
+            }
         };
         let checks = if fitting.is_empty() { vec![first] } else { fitting };
         Some(self.registration(None, checks))
@@ -248,12 +269,17 @@ impl Machine {
             return Vec::new();
         }
         let of_it = self.checks_of.get(id).into_iter().flatten();
-        self.fitting(of_it.filter(|check| self.sync.dirty_checks.contains(*check)), service_bytes(service))
+        self.fitting(
+            of_it.filter(|check| self.sync.dirty_checks.contains(*check)),
+            &self.writer_of_service(id),
+            service_bytes(service),
+        )
     }
 
-    /// The checks that fit into one registration that already has this many bytes.
-    fn fitting<'a>(&self, checks: impl Iterator<Item = &'a Id>, mut bytes: usize) -> Vec<Id> {
+    /// The checks that fit into one registration by this writer that already has this many bytes.
+    fn fitting<'a>(&self, checks: impl Iterator<Item = &'a Id>, writer: &Writer, mut bytes: usize) -> Vec<Id> {
         let mut fitting = Vec::new();
+        let checks = checks.filter(|id| self.writer_of_check(id) == *writer);
         for id in checks.filter(|id| !self.sync.is_sent_alone(Entry::Check((*id).clone()))) {
             bytes += self.checks.get(id).map_or(0, check_bytes);
             if bytes > STEP_BYTES_MAX {
@@ -299,7 +325,11 @@ impl Machine {
     /// A write has ended. If it failed, its entries go back into the sets, unless they have been removed or added again
     /// since.
     pub fn step_ended(&mut self, now: u64, step: Step, outcome: Outcome) {
+        if let (Step::Deregister(what), false) = (&step, matches!(outcome, Outcome::Failed(_))) {
+            self.sync.former_tokens.remove(&Entry::removed_by(what));
+        }
         match outcome {
+            Outcome::Denied(reason) => self.denied(&step, &reason),
             Outcome::Applied => self.applied(step),
             Outcome::Refused(reason) => self.refused(step, &reason),
             Outcome::Failed(reason) => {
@@ -354,6 +384,37 @@ impl Machine {
                     }
                 }
             }
+        }
+    }
+
+    /// Logs in Consul's words, which operators search for.
+    fn denied(&mut self, step: &Step, reason: &str) {
+        match step {
+            Step::Register(it) if is_of_node(it) => {
+                tracing::warn!(node = it.node.name, reason, "Node info update blocked by ACLs")
+            }
+            Step::Register(it) => match &it.service {
+                Some(service) => tracing::warn!(service = service.id, reason, "Service registration blocked by ACLs"),
+                None => it
+                    .checks
+                    .iter()
+                    .for_each(|it| tracing::warn!(check = it.id, reason, "Check registration blocked by ACLs")),
+            },
+            Step::Deregister(what) if what.service_id.is_empty() => {
+                tracing::warn!(check = what.check_id, reason, "Check deregistration blocked by ACLs");
+            }
+            Step::Deregister(what) => {
+                tracing::warn!(service = what.service_id, reason, "Service deregistration blocked by ACLs");
+                self.sync.removed_with.remove(&*what.service_id);
+            }
+        }
+        // A token may cover only some of the checks in one write.
+        if let Step::Register(it) = step
+            && it.service.is_none()
+            && it.checks.len() > 1
+        {
+            self.sync.isolated.extend(entries_of(it).into_iter().map(|entry| (entry, Isolation::Suspected)));
+            self.put_back(step.clone());
         }
     }
 
@@ -435,6 +496,7 @@ impl Machine {
     /// The catalog removes this check with its service.
     pub(super) fn check_goes_with(&mut self, service: &Id, check: Id) {
         self.sync.gone_checks.remove(&check);
+        self.sync.former_tokens.remove(&Entry::Check(check.clone()));
         self.sync.removed_with.entry(service.clone()).or_default().insert(check);
     }
 

@@ -28,7 +28,7 @@ use std::time::Duration;
 
 use arc_swap::ArcSwap;
 use quorate_base::Host;
-use quorate_state::CheckStatus;
+use quorate_state::{CheckStatus, Secret};
 
 use crate::catalog::Catalog;
 use crate::definition::{Alias, Check, CheckDefinition};
@@ -93,15 +93,15 @@ impl Runner {
             Check::Grpc(grpc) => grpc::run(&self.tls, &self.host, grpc, timeout).await,
             Check::H2Ping(ping) => h2ping::run(&self.tls, ping, timeout).await,
             Check::Docker(docker) => docker::run(&settings.docker_socket, docker, timeout, bytes_max).await,
-            Check::Alias(alias) => self.look_up(alias).await,
+            Check::Alias(alias) => self.look_up(alias, &definition.token).await,
             Check::OsService(name) => os_service::run(self.guard.as_ref(), name, timeout, bytes_max).await,
             // The machine never runs these.
             Check::Ttl(_) | Check::Maintenance => critical("this kind of check does not run"),
         }
     }
 
-    async fn look_up(&self, alias: &Alias) -> RunResult {
-        match self.catalog.health(alias).await {
+    async fn look_up(&self, alias: &Alias, token: &Secret) -> RunResult {
+        match self.catalog.health(alias, token).await {
             Ok(view) => {
                 let checks = view.checks.iter().map(|(name, status, output)| (&**name, *status, &**output));
                 let (status, output) = health_of(&alias.node, &alias.service_id, view.exists, checks);

@@ -31,8 +31,11 @@ fn records() -> Vec<(StoreKey, Record)> {
         definition: Box::new(go_json::from_slice(definition.as_bytes()).unwrap()),
         is_of_service,
     };
-    let maintenance =
-        |service_id: &str, notes: &str| Record::Maintenance { service_id: service_id.into(), notes: notes.into() };
+    let maintenance = |service_id: &str, notes: &str| Record::Maintenance {
+        service_id: service_id.into(),
+        notes: notes.into(),
+        token: "".into(),
+    };
     let state = Record::State {
         id: "disk".into(),
         status: CheckStatus::Warning,

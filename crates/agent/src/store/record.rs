@@ -9,12 +9,14 @@
 //!
 //! The checksum covers every byte before `,"crc32c"`. Version 1 is the same without it.
 //!
+//! A registration keeps its token: in the definition, or as `"token"` of a maintenance mode.
+//!
 //! Definitions are stored as clients send them and read the same way, so a newer agent applies its own rules to them.
 
 use quorate_api as api;
 use quorate_api::go_json;
 use quorate_base::framing::checksum;
-use quorate_state::CheckStatus;
+use quorate_state::{CheckStatus, Secret};
 use serde::{Deserialize, Serialize};
 
 /// The version that is written.
@@ -46,6 +48,8 @@ pub enum Record {
         service_id: String,
         /// The reason given.
         notes: String,
+        /// The token of whoever turned it on.
+        token: Secret,
     },
     /// The last report of a TTL check.
     State {
@@ -84,10 +88,25 @@ struct File {
 #[derive(Serialize, Deserialize)]
 #[serde(tag = "kind", rename_all = "snake_case")]
 enum Content {
-    Service { definition: Box<serde_json::Value> },
-    Check { definition: Box<serde_json::Value>, is_of_service: bool },
-    Maintenance { service_id: String, notes: String },
-    State { id: String, status: String, output: String, expires_ms: u64 },
+    Service {
+        definition: Box<serde_json::Value>,
+    },
+    Check {
+        definition: Box<serde_json::Value>,
+        is_of_service: bool,
+    },
+    Maintenance {
+        service_id: String,
+        notes: String,
+        #[serde(default, skip_serializing_if = "String::is_empty")]
+        token: String,
+    },
+    State {
+        id: String,
+        status: String,
+        output: String,
+        expires_ms: u64,
+    },
 }
 
 impl Record {
@@ -100,9 +119,11 @@ impl Record {
             Self::Check { definition, is_of_service } => {
                 Content::Check { definition: value(serde_json::to_value(definition)), is_of_service: *is_of_service }
             }
-            Self::Maintenance { service_id, notes } => {
-                Content::Maintenance { service_id: service_id.clone(), notes: notes.clone() }
-            }
+            Self::Maintenance { service_id, notes, token } => Content::Maintenance {
+                service_id: service_id.clone(),
+                notes: notes.clone(),
+                token: token.exposed.clone(),
+            },
             Self::State { id, status, output, expires_ms } => Content::State {
                 id: id.clone(),
                 status: status.as_str().to_owned(),
@@ -142,7 +163,9 @@ impl Record {
             Content::Check { definition, is_of_service } => {
                 Self::Check { definition: Box::new(go_json::from_slice(&text(&definition))?), is_of_service }
             }
-            Content::Maintenance { service_id, notes } => Self::Maintenance { service_id, notes },
+            Content::Maintenance { service_id, notes, token } => {
+                Self::Maintenance { service_id, notes, token: (&*token).into() }
+            }
             Content::State { id, status, output, expires_ms } => {
                 let status = CheckStatus::from_word(&status).ok_or("unknown status")?;
                 Self::State { id, status, output, expires_ms }
@@ -168,7 +191,7 @@ mod tests {
         [
             Record::Service(Box::new(service)),
             Record::Check { definition: Box::new(check), is_of_service: true },
-            Record::Maintenance { service_id: "web".into(), notes: "why".into() },
+            Record::Maintenance { service_id: "web".into(), notes: "why".into(), token: "secret".into() },
             Record::State { id: "c".into(), status: CheckStatus::Warning, output: "\u{1}".into(), expires_ms: 5 },
         ]
     }

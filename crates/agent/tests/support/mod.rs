@@ -8,10 +8,10 @@ use std::sync::{Arc, Mutex};
 use std::time::Duration;
 
 use quorate_agent::catalog::{AliasView, BoxFuture, Catalog};
-use quorate_agent::machine::{NodeView, Outcome, Step};
+use quorate_agent::machine::{NodeView, Outcome, Step, Writer};
 use quorate_agent::{Alias, CheckDefinition};
 use quorate_api::{AgentCheckDefinition, ServiceDefinition, go_json};
-use quorate_state::{Check, CheckStatus, Index, Node, Service};
+use quorate_state::{Check, CheckStatus, Index, Node, Secret, Service};
 use tokio::net::TcpSocket;
 use tokio::sync::watch;
 
@@ -118,7 +118,7 @@ impl Catalog for Memory {
         Box::pin(std::future::ready(view))
     }
 
-    fn write(&self, step: &Step) -> BoxFuture<Outcome> {
+    fn write(&self, step: &Step, _: &Writer) -> BoxFuture<Outcome> {
         let outcome = self.with(|held| {
             if held.is_away {
                 return Outcome::Failed("it is away".into());
@@ -151,7 +151,7 @@ impl Catalog for Memory {
         )
     }
 
-    fn health(&self, alias: &Alias) -> BoxFuture<Result<AliasView, String>> {
+    fn health(&self, alias: &Alias, _: &Secret) -> BoxFuture<Result<AliasView, String>> {
         let held = self.held.lock().expect("no test panics with it");
         let checks = held.checks.values().filter(|check| check.service_id == alias.service_id);
         let view = AliasView {

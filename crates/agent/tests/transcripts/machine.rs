@@ -5,7 +5,7 @@ use std::fmt::Write;
 use std::sync::Arc;
 use std::time::Duration;
 
-use quorate_agent::machine::{Effect, Extent, Machine, NodeView, Outcome, RunResult, Step, StoreKey, TtlState};
+use quorate_agent::machine::{Effect, Extent, Machine, NodeView, Outcome, Reason, RunResult, Step, StoreKey, TtlState};
 use quorate_agent::{AgentError, CheckDefinition, ServiceDefinition, Settings, Source};
 use quorate_api::{definition, go_json};
 use quorate_state::{Check, CheckStatus, Node, Service};
@@ -141,15 +141,20 @@ impl Stage {
                 machine.run_ended(now, number(run), id, Some(result));
                 ok()
             }
-            ["maintenance", "node", reason @ ..] => {
-                Ok(format!("{:?}", machine.node_maintenance(now, reason_of(reason).as_deref()))
-                    .split('(')
-                    .next()
-                    .unwrap_or_default()
-                    .to_owned())
-            }
+            ["maintenance", "node", reason @ ..] => Ok(format!(
+                "{:?}",
+                machine.node_maintenance(now, reason_of(reason).as_deref().map(|text| Reason { text, token: "" }))
+            )
+            .split('(')
+            .next()
+            .unwrap_or_default()
+            .to_owned()),
             ["maintenance", id, reason @ ..] => {
-                let changed = machine.service_maintenance(now, id, reason_of(reason).as_deref())?;
+                let changed = machine.service_maintenance(
+                    now,
+                    id,
+                    reason_of(reason).as_deref().map(|text| Reason { text, token: "" }),
+                )?;
                 Ok(format!("{changed:?}").split('(').next().unwrap_or_default().to_owned())
             }
             ["files"] => self.files(more, out),

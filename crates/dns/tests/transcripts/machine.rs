@@ -161,7 +161,7 @@ impl Machine {
 
     fn execute(&self, execute: Execute) -> Executed {
         let query = Templates::default().resolve(&self.state, &execute.name).expect("a valid query");
-        let found = query.map(|query| execute.run(&query, &self.state, 7).expect("a small answer").into());
+        let found = query.map(|query| execute.run(&query, &self.state, 7, |_| true).expect("a small answer").into());
         Executed { name: execute.name, found }
     }
 

@@ -10,8 +10,8 @@ use tokio::time::{Instant, timeout};
 
 use super::locked;
 use super::shared::{Shared, stopped};
-use crate::file;
 use crate::pool::{SAVED_MEMBERS_MAX, SavedState};
+use quorate_base::text_file;
 
 /// The name of the file.
 pub const FILE: &str = "local.members";
@@ -25,7 +25,7 @@ const FILE_BYTES_MAX: usize = 128 + 64 * SAVED_MEMBERS_MAX;
 /// Loads the file. It only saves time, so a member can start without it.
 pub(super) fn load(host: &Host, directory: &Path) -> SavedState {
     let path = directory.join(FILE);
-    let text = match file::read(&*host.disk, &path, FILE_BYTES_MAX) {
+    let text = match text_file::read(&*host.disk, &path, FILE_BYTES_MAX) {
         Ok(Some(text)) => text,
         Ok(None) => return SavedState::default(),
         Err(error) => return without(&path, &error),
@@ -61,7 +61,7 @@ pub(super) async fn keep(shared: Arc<Shared>, directory: PathBuf, mut is_stopped
 
 async fn save(host: &Host, directory: &Path, state: &SavedState) {
     let (disk, text, target) = (host.disk.clone(), state.to_text(), directory.to_owned());
-    if let Some(Err(error)) = host.offload(move || file::replace(&*disk, &target, FILE, &text)).await {
+    if let Some(Err(error)) = host.offload(move || text_file::replace(&*disk, &target, FILE, &text)).await {
         let path = directory.join(FILE);
         tracing::warn!("{} can't be written, so a restarted member may not find its pool: {error}", path.display());
     }

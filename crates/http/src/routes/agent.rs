@@ -59,7 +59,7 @@ fn debug_config(
 ) -> BTreeMap<Cow<'static, str>, serde_json::Value> {
     let (settings, datacenter) = (&call.server.settings, call.server.node.datacenter());
     let entries = [
-        ("ACLsEnabled", json!(false)),
+        ("ACLsEnabled", json!(call.server.node.acl().is_some())),
         ("AdvertiseAddrLAN", json!(settings.advertise_address)),
         ("Datacenter", json!(datacenter)),
         ("DataDir", json!(settings.data_directory)),

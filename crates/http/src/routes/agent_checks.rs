@@ -3,7 +3,7 @@
 use std::borrow::Cow;
 use std::collections::BTreeMap;
 
-use quorate_agent::machine::{CheckEntry, Machine, Services};
+use quorate_agent::machine::{CheckEntry, Services};
 use quorate_api as api;
 use quorate_filter::HEALTH_CHECKS;
 use quorate_state::CheckStatus;
@@ -51,9 +51,11 @@ async fn list(call: Call) -> Result<Outcome, Refused> {
         if error.is_schema_mismatch() { Refused::internal(error.reason().to_owned()) } else { error.into() }
     })
     .await?;
-    let entries = agent(&call)?.look(Machine::entries);
+    let agent = agent(&call).await?;
+    let (entries, is_filtered) =
+        call.server.node.here_or_in_turn(agent.is_long_to_screen(), move || agent.checks()).await?;
     let is_long = filtering.may_be_slow || is_long(entries.checks.values().map(text_bytes));
-    own_answer(&call, is_long, move |server, pretty| {
+    own_answer(&call, is_long, is_filtered, move |server, pretty| {
         let mut passing = BTreeMap::new();
         for (id, entry) in &entries.checks {
             let check = view(&entries.services, entry, &server.settings.node_name);
@@ -74,20 +76,20 @@ pub(super) fn text_bytes(entry: &CheckEntry) -> usize {
 async fn register(mut call: Call) -> Result<Outcome, Refused> {
     call.refuse_namespace()?;
     let body: api::AgentCheckDefinition = call.take_decoded(DECODE_FAILED).await?;
-    agent(&call)?.register_check(body).await?;
+    agent(&call).await?.register_check(body).await?;
     Ok(done())
 }
 
 async fn deregister(call: Call) -> Result<Outcome, Refused> {
     call.refuse_namespace()?;
-    agent(&call)?.deregister_check(&call.rest_text()).await?;
+    agent(&call).await?.deregister_check(&call.rest_text()).await?;
     Ok(done())
 }
 
 async fn set_status(call: Call, status: CheckStatus) -> Result<Outcome, Refused> {
     call.refuse_namespace()?;
     let note = call.parameters.first("note").into_owned();
-    agent(&call)?.update_ttl(&call.rest_text(), status, note).await?;
+    agent(&call).await?.update_ttl(&call.rest_text(), status, note).await?;
     Ok(done())
 }
 
@@ -97,6 +99,6 @@ async fn update(mut call: Call) -> Result<Outcome, Refused> {
         return Err(Refused::bad_request(format!("Invalid check status: '{}'", body.status)));
     };
     call.refuse_namespace()?;
-    agent(&call)?.update_ttl(&call.rest_text(), status, body.output).await?;
+    agent(&call).await?.update_ttl(&call.rest_text(), status, body.output).await?;
     Ok(done())
 }

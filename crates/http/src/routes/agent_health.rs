@@ -9,6 +9,7 @@ use hyper::header::{CONTENT_TYPE, HeaderValue};
 use quorate_agent::Check;
 use quorate_agent::machine::{CheckEntry, Entries, Machine, ServiceEntry};
 use quorate_api as api;
+use quorate_node::{Access, Resource};
 use quorate_state::CheckStatus;
 
 use super::agent_checks::text_bytes;
@@ -132,7 +133,10 @@ async fn by_id(call: Call) -> Result<Outcome, Refused> {
         return Err(Refused::internal("Missing serviceID"));
     }
     call.refuse_namespace()?;
-    let entries = agent(&call)?.look(Machine::entries);
+    let entries = agent(&call).await?.look(Machine::entries);
+    if let Some(entry) = entries.services.get(&*id) {
+        call.rights().await?.require(Resource::Service, Access::Read, &entry.service.name)?;
+    }
     let service = entries.services.get(&*id).into_iter();
     let is_long = is_long(service.flat_map(|service| checks_for(&entries, service)).map(text_bytes));
     let find = move |server: &Shared, pretty| match entries.services.get(&*id) {
@@ -163,7 +167,8 @@ async fn by_name(call: Call) -> Result<Outcome, Refused> {
         return Err(Refused::internal("Missing service Name"));
     }
     call.refuse_namespace()?;
-    let entries = agent(&call)?.look(Machine::entries);
+    call.rights().await?.require(Resource::Service, Access::Read, &name)?;
+    let entries = agent(&call).await?.look(Machine::entries);
     let is_long = {
         let checks = named(&entries, &name).flat_map(|service| checks_for(&entries, service));
         entries.services.len() > LONG_SERVICES || is_long(checks.map(text_bytes))

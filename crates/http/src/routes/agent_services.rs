@@ -10,7 +10,7 @@ use quorate_agent::machine::Services;
 use quorate_agent::{Agent, AgentError};
 use quorate_api as api;
 use quorate_filter::CATALOG_NODE;
-use quorate_node::bytes_of;
+use quorate_node::{Access, Resource, bytes_of};
 use quorate_state::Service;
 use tokio::time::Instant;
 
@@ -31,10 +31,10 @@ pub(super) const DEREGISTER: Action = Action::Do(|call| Box::pin(deregister(call
 pub(super) const MAINTENANCE: Action = Action::Do(|call| Box::pin(maintenance(call)) as HandlerFuture);
 pub(super) const NODE_MAINTENANCE: Action = Action::Do(|call| Box::pin(node_maintenance(call)) as HandlerFuture);
 
-/// The agent that this server speaks for.
-pub(super) fn agent(call: &Call) -> Result<Agent, Refused> {
-    let local = call.server.local.as_ref();
-    local.map(|local| local.agent.for_client(call.peer)).ok_or_else(|| Refused::internal("this server has no agent"))
+/// The agent that this server speaks for, on behalf of the caller.
+pub(super) async fn agent(call: &Call) -> Result<Agent, Refused> {
+    let local = call.server.local.as_ref().ok_or_else(|| Refused::internal("this server has no agent"))?;
+    Ok(local.agent.for_client(call.peer, call.rights().await?))
 }
 
 impl From<AgentError> for Refused {
@@ -55,6 +55,7 @@ impl From<AgentError> for Refused {
             AgentError::UnknownService(_) | AgentError::UnknownCheck(_) | AgentError::NoService(_) => {
                 Self::not_found(text)
             }
+            AgentError::Denied(_) => Self::forbidden(text),
             AgentError::TooMany(_) => Self::overloaded(text),
             AgentError::NotTtl(_) | AgentError::RemoteScripts | AgentError::Scripts | AgentError::NotKept(_) => {
                 Self::internal(text)
@@ -104,9 +105,11 @@ pub(super) fn view<'a>(service: &'a Service, datacenter: &'a str) -> api::AgentS
 async fn list(call: Call) -> Result<Outcome, Refused> {
     call.refuse_namespace()?;
     let mut filtering = Filtering::of(&call, &CATALOG_NODE, Refused::from).await?;
-    let services = agent(&call)?.look(|machine| machine.services().clone());
+    let agent = agent(&call).await?;
+    let (services, is_filtered) =
+        call.server.node.here_or_in_turn(agent.is_long_to_screen(), move || agent.services()).await?;
     let is_long = filtering.may_be_slow || is_long(services.values().map(|entry| bytes_of(&entry.service)));
-    own_answer(&call, is_long, move |server, pretty| {
+    own_answer(&call, is_long, is_filtered, move |server, pretty| {
         let mut passing = BTreeMap::new();
         for (id, entry) in &services {
             let service = view(&entry.service, server.node.datacenter());
@@ -135,6 +138,7 @@ fn service_of<'a>(services: &'a Services, id: &str) -> Option<&'a Service> {
 /// A service with its hash, or a refusal if there is none.
 async fn found(call: &Call, services: &Services, id: &str) -> Result<(String, Reply), Refused> {
     let service = service_of(services, id).ok_or_else(|| Refused::not_found(format!("unknown service ID: {id}")))?;
+    call.rights().await?.require(Resource::Service, Access::Read, &service.name)?;
     let service = service.clone();
     let is_long = is_long([bytes_of(&service)]);
     let encode = move |server: &Shared, pretty| {
@@ -155,7 +159,7 @@ async fn found(call: &Call, services: &Services, id: &str) -> Result<(String, Re
 async fn one(call: Call) -> Result<Outcome, Refused> {
     let options = Options::of_waiting(&call.parameters)?;
     call.refuse_namespace()?;
-    let agent = agent(&call)?;
+    let agent = agent(&call).await?;
     let id = call.rest_text().into_owned();
     let seen = call.parameters.first("hash").into_owned();
     let mut changes = agent.changes();
@@ -198,13 +202,13 @@ async fn register(mut call: Call) -> Result<Outcome, Refused> {
         let value = parameters.first("replace-existing-checks");
         parameters.has("replace-existing-checks") && (value.is_empty() || value == "true")
     };
-    agent(&call)?.register_service(body, replace).await?;
+    agent(&call).await?.register_service(body, replace).await?;
     Ok(done())
 }
 
 async fn deregister(call: Call) -> Result<Outcome, Refused> {
     call.refuse_namespace()?;
-    agent(&call)?.deregister_service(&call.rest_text()).await?;
+    agent(&call).await?.deregister_service(&call.rest_text()).await?;
     Ok(done())
 }
 
@@ -224,13 +228,13 @@ async fn maintenance(call: Call) -> Result<Outcome, Refused> {
     let enable = enabled(&call)?;
     call.refuse_namespace()?;
     let reason = call.parameters.first("reason").into_owned();
-    agent(&call)?.service_maintenance(&id, enable.then_some(&reason)).await?;
+    agent(&call).await?.service_maintenance(&id, enable.then_some(&reason)).await?;
     Ok(done())
 }
 
 async fn node_maintenance(call: Call) -> Result<Outcome, Refused> {
     let enable = enabled(&call)?;
     let reason = call.parameters.first("reason").into_owned();
-    agent(&call)?.node_maintenance(enable.then_some(&reason)).await?;
+    agent(&call).await?.node_maintenance(enable.then_some(&reason)).await?;
     Ok(done())
 }

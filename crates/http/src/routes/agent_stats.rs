@@ -38,10 +38,10 @@ pub(super) async fn stats(
         true => {
             let status = own_status(call).await?;
             let is_first = member.is_some_and(|member| member.tags.contains_key("bootstrap"));
-            parts.push(("consul", server(&status, is_first)));
+            parts.push(("consul", server(call, &status, is_first)));
             parts.push(("raft", raft(&status, call.server.node.last_contact())));
         }
-        false => parts.push(("consul", client(pool))),
+        false => parts.push(("consul", client(call, pool))),
     }
     Ok(parts.into_iter().map(|(name, part)| (name.into(), part)).collect())
 }
@@ -92,9 +92,13 @@ fn runtime() -> Texts {
     ])
 }
 
-fn server(status: &Status, is_first: bool) -> Texts {
+fn acl(call: &Call) -> String {
+    if call.server.node.acl().is_some() { "enabled" } else { "disabled" }.to_owned()
+}
+
+fn server(call: &Call, status: &Status, is_first: bool) -> Texts {
     part([
-        ("acl", "disabled".into()),
+        ("acl", acl(call)),
         ("bootstrap", is_first.to_string()),
         ("known_datacenters", "1".into()),
         ("leader", status.leads().to_string()),
@@ -103,8 +107,8 @@ fn server(status: &Status, is_first: bool) -> Texts {
     ])
 }
 
-fn client(pool: &PoolStatistics) -> Texts {
-    part([("acl", "disabled".into()), ("known_servers", pool.servers.to_string()), ("server", "false".into())])
+fn client(call: &Call, pool: &PoolStatistics) -> Texts {
+    part([("acl", acl(call)), ("known_servers", pool.servers.to_string()), ("server", "false".into())])
 }
 
 fn serf(pool: &PoolStatistics) -> Texts {

@@ -183,7 +183,7 @@ fn view(
 async fn metadata(call: &Call, node: &str) -> Result<BTreeMap<String, String>, Refused> {
     let question = Question::NodeEntries(node.into());
     let ask = node::Ask { question, consistency: Consistency::STALE, wait: None, near: None };
-    match call.serve_now(Body::Ask(ask)).await? {
+    match call.ask_itself(Body::Ask(ask)).await? {
         Reply::Answered(answered) => match &answered.answer.answer {
             Answer::NodeEntries(entries) => Ok(entries.node.as_ref().map(|node| node.meta.clone()).unwrap_or_default()),
             _ => Ok(BTreeMap::new()),

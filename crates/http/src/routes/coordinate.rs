@@ -56,12 +56,15 @@ async fn datacenters(call: Call) -> Result<Outcome, Refused> {
 async fn coordinate_of(call: &Call, node: &str) -> Result<Option<api::Coordinate>, Refused> {
     let question = Question::NodeCoordinate { node: node.into(), segment: Some("".into()) };
     let ask = node::Ask { question, consistency: Consistency::STALE, wait: None, near: None };
-    match call.serve_in("", Body::Ask(ask)).await.reply().await? {
-        Reply::Answered(answered) => match &answered.answer.answer {
+    match call.ask_itself(Body::Ask(ask)).await {
+        Ok(Reply::Answered(answered)) => match &answered.answer.answer {
             Answer::Coordinates(found) => Ok(found.first().map(|found| found.coordinate.into())),
             _ => Ok(None),
         },
-        other => Err(ask::unexpected(&other)),
+        Ok(other) => Err(ask::unexpected(&other)),
+        // As in Consul, anybody may ask for the servers. A client agent may be refused their coordinates.
+        Err(refused) if refused.status == StatusCode::FORBIDDEN => Ok(None),
+        Err(refused) => Err(refused),
     }
 }
 

@@ -70,7 +70,7 @@ async fn list(call: Call) -> Result<Outcome, Refused> {
 }
 
 fn listed(call: &Call, reply: Result<NodeReply, Refusal>) -> Reply {
-    let EventList { index, events } = match reply {
+    let EventList { index, events, is_filtered } = match reply {
         Ok(NodeReply::Events(list)) => list,
         Ok(other) => return ask::unexpected(&other).into_reply(),
         Err(refusal) => return Refused::from(refusal).into_reply(),
@@ -78,5 +78,6 @@ fn listed(call: &Call, reply: Result<NodeReply, Refusal>) -> Reply {
     let views: Vec<_> = events.iter().map(view).collect();
     let mut reply = call.json(&views);
     reply.headers_mut().insert(reply::INDEX, HeaderValue::from(index));
+    reply::show_filtered(&mut reply, is_filtered);
     reply
 }

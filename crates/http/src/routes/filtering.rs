@@ -76,14 +76,17 @@ pub(super) async fn produce<T: Send + 'static>(
     call.server.node.here_or_in_turn(is_long, move || make(&server, pretty)).await?
 }
 
-/// The same for JSON.
+/// The same for a JSON list, of which entries may have been left out because the caller may not read them.
 pub(super) async fn own_answer(
     call: &Call,
     is_long: bool,
+    is_filtered: bool,
     encode: impl FnOnce(&Shared, bool) -> Result<Vec<u8>, Refused> + Send + 'static,
 ) -> Result<Outcome, Refused> {
     let make = |server: &Shared, pretty| Ok(server.large.count(encode(server, pretty)?.into())?);
-    Ok(Outcome::Ready(reply::json(produce(call, is_long, make).await?)))
+    let mut reply = reply::json(produce(call, is_long, make).await?);
+    reply::show_filtered(&mut reply, is_filtered);
+    Ok(Outcome::Ready(reply))
 }
 
 impl From<FilterError> for Refused {

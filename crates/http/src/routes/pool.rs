@@ -36,16 +36,17 @@ pub(super) fn unexpected(reply: &PoolReply) -> Refused {
     Refused::internal("internal error: the gossip pool gave the wrong kind of reply")
 }
 
-async fn ask_members(call: &Call, request: PoolRequest) -> Result<Vec<PoolMember>, Refused> {
-    match ask_pool(call, request).await? {
-        PoolReply::Members(members) => Ok(members),
-        other => Err(unexpected(&other)),
+/// The members in a reply, and whether some were left out.
+fn members_in(reply: Reply) -> Result<(Vec<PoolMember>, bool), Refused> {
+    match reply {
+        Reply::Pool(PoolReply::Members(members, is_filtered)) => Ok((members, is_filtered)),
+        other => Err(ask::unexpected(&other)),
     }
 }
 
-/// The member with this name.
+/// The member with this name, as part of an answer that the caller has the right to.
 pub(super) async fn member_named(call: &Call, name: &str) -> Result<Option<PoolMember>, Refused> {
-    Ok(ask_members(call, PoolRequest::Member(name.to_owned())).await?.pop())
+    Ok(members_in(call.ask_itself(Body::Pool(PoolRequest::Member(name.to_owned()))).await?)?.0.pop())
 }
 
 /// What gossip does, in numbers.
@@ -99,8 +100,8 @@ async fn members(call: Call) -> Result<Outcome, Refused> {
         }));
     }
     let mut filtering = Filtering::of(&call, &AGENT_MEMBERS, Refused::from).await?;
-    let members = ask_members(&call, PoolRequest::Members).await?;
-    own_answer(&call, members.len() > MANY, move |_, pretty| {
+    let (members, is_filtered) = members_in(Reply::Pool(ask_pool(&call, PoolRequest::Members).await?))?;
+    own_answer(&call, members.len() > MANY, is_filtered, move |_, pretty| {
         let mut passing = Vec::new();
         for member in members.iter().map(view) {
             if filtering.passes(&member)? {

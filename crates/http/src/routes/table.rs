@@ -3,11 +3,10 @@
 
 use hyper::Method;
 use quorate_node::Access::{Read, Write};
-use quorate_node::Resource::{Agent, Mesh, Node, Operator, Service};
-use quorate_node::Right::{self, Filtered, To};
+use quorate_node::Resource::{Acl, Agent, Event, Key, Keyring, Mesh, Node, Operator, Query, Service, Session};
 
-use super::Needs::{self, AsRequested, Own};
-use super::acl::DISABLED;
+use super::Needs::{self, Nothing, Own, Sees, To};
+use super::acl::{own, read, write};
 use super::mesh::{self, NO_MESH, NO_PEERING};
 use super::not_yet::NOT_YET;
 use super::{
@@ -16,8 +15,6 @@ use super::{
 use super::{
     autopilot, catalog, coordinate, event, health, keyring, kv, pool, query, raft, session, snapshot, status, txn,
 };
-
-const NOTHING: Needs = Own(Right::Nothing);
 
 type Entry = (&'static str, &'static [Verb]);
 
@@ -42,168 +39,201 @@ pub(super) fn entries() -> impl Iterator<Item = Entry> {
     [SERVED, ACL, AGENT, MESH, INTERNAL_NOT_YET, OTHERS_NOT_YET].into_iter().flatten().copied()
 }
 
+/// Whether a route exists only while ACLs are enabled.
+pub(super) fn is_about_acls(pattern: &str) -> bool {
+    ACL.iter().any(|(own, _)| *own == pattern)
+}
+
 const SERVED: &[Entry] = &[
-    ("/v1/agent/members", &[get(AsRequested, pool::MEMBERS)]),
-    ("/v1/agent/metrics", &[get(Own(To(Agent, Read)), agent_metrics::GET)]),
-    ("/v1/agent/self", &[get(Own(To(Agent, Read)), agent::SELF)]),
-    ("/v1/agent/version", &[get(Own(To(Agent, Read)), agent::VERSION)]),
-    ("/v1/catalog/datacenters", &[get(AsRequested, catalog::DATACENTERS)]),
-    ("/v1/catalog/deregister", &[put(AsRequested, catalog::DEREGISTER)]),
-    ("/v1/catalog/node-services/", &[get(AsRequested, catalog::NODE_SERVICES)]),
-    ("/v1/catalog/node/", &[get(AsRequested, catalog::NODE)]),
-    ("/v1/catalog/nodes", &[get(AsRequested, catalog::NODES)]),
-    ("/v1/catalog/register", &[put(AsRequested, catalog::REGISTER)]),
-    ("/v1/catalog/service/", &[get(AsRequested, catalog::SERVICE)]),
-    ("/v1/catalog/services", &[get(AsRequested, catalog::SERVICES)]),
-    ("/v1/coordinate/datacenters", &[get(Own(Filtered(Node)), coordinate::DATACENTERS)]),
-    ("/v1/coordinate/node/", &[get(AsRequested, coordinate::NODE)]),
-    ("/v1/coordinate/nodes", &[get(AsRequested, coordinate::NODES)]),
-    ("/v1/coordinate/update", &[put(AsRequested, coordinate::UPDATE)]),
-    ("/v1/event/fire/", &[put(AsRequested, event::FIRE)]),
-    ("/v1/event/list", &[get(AsRequested, event::LIST)]),
-    ("/v1/health/checks/", &[get(AsRequested, health::CHECKS)]),
-    ("/v1/health/node/", &[get(AsRequested, health::NODE)]),
-    ("/v1/health/service/", &[get(AsRequested, health::SERVICE)]),
-    ("/v1/health/state/", &[get(AsRequested, health::STATE)]),
-    ("/v1/kv/", &[get(AsRequested, kv::GET), put(AsRequested, kv::PUT), delete(AsRequested, kv::DELETE)]),
-    ("/v1/operator/autopilot/configuration", &[get(AsRequested, autopilot::GET), put(AsRequested, autopilot::PUT)]),
-    ("/v1/operator/autopilot/health", &[get(AsRequested, autopilot::HEALTH)]),
-    ("/v1/operator/autopilot/state", &[get(AsRequested, autopilot::STATE)]),
+    ("/v1/agent/members", &[get(Sees(Node), pool::MEMBERS)]),
+    ("/v1/agent/metrics", &[get(Own(Agent, Read), agent_metrics::GET)]),
+    ("/v1/agent/self", &[get(Own(Agent, Read), agent::SELF)]),
+    ("/v1/agent/version", &[get(Nothing, agent::VERSION)]),
+    ("/v1/catalog/datacenters", &[get(Nothing, catalog::DATACENTERS)]),
+    ("/v1/catalog/deregister", &[put(To(Node, Write), catalog::DEREGISTER)]),
+    ("/v1/catalog/node-services/", &[get(Sees(Node), catalog::NODE_SERVICES)]),
+    ("/v1/catalog/node/", &[get(Sees(Node), catalog::NODE)]),
+    ("/v1/catalog/nodes", &[get(Sees(Node), catalog::NODES)]),
+    ("/v1/catalog/register", &[put(To(Node, Write), catalog::REGISTER)]),
+    ("/v1/catalog/service/", &[get(Sees(Service), catalog::SERVICE)]),
+    ("/v1/catalog/services", &[get(Sees(Service), catalog::SERVICES)]),
+    ("/v1/coordinate/datacenters", &[get(Nothing, coordinate::DATACENTERS)]),
+    ("/v1/coordinate/node/", &[get(To(Node, Read), coordinate::NODE)]),
+    ("/v1/coordinate/nodes", &[get(Sees(Node), coordinate::NODES)]),
+    ("/v1/coordinate/update", &[put(To(Node, Write), coordinate::UPDATE)]),
+    ("/v1/event/fire/", &[put(To(Event, Write), event::FIRE)]),
+    ("/v1/event/list", &[get(Sees(Event), event::LIST)]),
+    ("/v1/health/checks/", &[get(Sees(Service), health::CHECKS)]),
+    ("/v1/health/node/", &[get(Sees(Node), health::NODE)]),
+    ("/v1/health/service/", &[get(Sees(Service), health::SERVICE)]),
+    ("/v1/health/state/", &[get(Sees(Node), health::STATE)]),
+    ("/v1/kv/", &[get(To(Key, Read), kv::GET), put(To(Key, Write), kv::PUT), delete(To(Key, Write), kv::DELETE)]),
+    (
+        "/v1/operator/autopilot/configuration",
+        &[get(To(Operator, Read), autopilot::GET), put(To(Operator, Write), autopilot::PUT)],
+    ),
+    ("/v1/operator/autopilot/health", &[get(To(Operator, Read), autopilot::HEALTH)]),
+    ("/v1/operator/autopilot/state", &[get(To(Operator, Read), autopilot::STATE)]),
     (
         "/v1/operator/keyring",
         &[
-            get(AsRequested, keyring::LIST),
-            post(AsRequested, keyring::INSTALL),
-            put(AsRequested, keyring::USE),
-            delete(AsRequested, keyring::REMOVE),
+            get(To(Keyring, Read), keyring::LIST),
+            post(To(Keyring, Write), keyring::INSTALL),
+            put(To(Keyring, Write), keyring::USE),
+            delete(To(Keyring, Write), keyring::REMOVE),
         ],
     ),
-    ("/v1/operator/raft/configuration", &[get(Own(To(Operator, Read)), raft::CONFIGURATION)]),
-    ("/v1/operator/raft/peer", &[delete(AsRequested, raft::REMOVE)]),
+    ("/v1/operator/raft/configuration", &[get(Own(Operator, Read), raft::CONFIGURATION)]),
+    ("/v1/operator/raft/peer", &[delete(Own(Operator, Write), raft::REMOVE)]),
     // Newer than 1.13.
-    ("/v1/operator/raft/transfer-leader", &[post(AsRequested, raft::TRANSFER)]),
-    ("/v1/query", &[get(AsRequested, query::LIST), post(AsRequested, query::CREATE)]),
+    ("/v1/operator/raft/transfer-leader", &[post(Own(Operator, Write), raft::TRANSFER)]),
+    ("/v1/query", &[get(Sees(Query), query::LIST), post(To(Query, Write), query::CREATE)]),
     (
         "/v1/query/",
-        &[get(AsRequested, query::GET), put(AsRequested, query::UPDATE), delete(AsRequested, query::DELETE)],
+        &[
+            get(To(Query, Read), query::GET),
+            put(To(Query, Write), query::UPDATE),
+            delete(To(Query, Write), query::DELETE),
+        ],
     ),
-    ("/v1/query/*/execute", &[get(AsRequested, query::EXECUTE)]),
-    ("/v1/query/*/explain", &[get(AsRequested, query::EXPLAIN)]),
-    ("/v1/session/create", &[put(AsRequested, session::CREATE)]),
-    ("/v1/session/destroy/", &[put(AsRequested, session::DESTROY)]),
-    ("/v1/session/info/", &[get(AsRequested, session::INFO)]),
-    ("/v1/session/list", &[get(AsRequested, session::LIST)]),
-    ("/v1/session/node/", &[get(AsRequested, session::NODE)]),
-    ("/v1/session/renew/", &[put(AsRequested, session::RENEW)]),
-    ("/v1/snapshot", &[get(AsRequested, snapshot::GET), put(AsRequested, snapshot::PUT)]),
-    ("/v1/status/leader", &[get(AsRequested, status::LEADER)]),
+    ("/v1/query/*/execute", &[get(Sees(Service), query::EXECUTE)]),
+    ("/v1/query/*/explain", &[get(To(Query, Read), query::EXPLAIN)]),
+    ("/v1/session/create", &[put(To(Session, Write), session::CREATE)]),
+    ("/v1/session/destroy/", &[put(To(Session, Write), session::DESTROY)]),
+    ("/v1/session/info/", &[get(Sees(Session), session::INFO)]),
+    ("/v1/session/list", &[get(Sees(Session), session::LIST)]),
+    ("/v1/session/node/", &[get(Sees(Session), session::NODE)]),
+    ("/v1/session/renew/", &[put(To(Session, Write), session::RENEW)]),
+    ("/v1/snapshot", &[get(To(Acl, Write), snapshot::GET), put(Own(Acl, Write), snapshot::PUT)]),
+    ("/v1/status/leader", &[get(Nothing, status::LEADER)]),
     // Our own, for proxies and orchestration.
-    ("/v1/status/leader-check", &[get(NOTHING, status::LEADER_CHECK)]),
-    ("/v1/status/leader-check/", &[get(NOTHING, status::LEADER_CHECK)]),
-    ("/v1/status/peers", &[get(AsRequested, status::PEERS)]),
-    ("/v1/status/raft-health", &[get(NOTHING, status::RAFT_HEALTH)]),
-    ("/v1/txn", &[put(AsRequested, txn::PUT)]),
+    ("/v1/status/leader-check", &[get(Nothing, status::LEADER_CHECK)]),
+    ("/v1/status/leader-check/", &[get(Nothing, status::LEADER_CHECK)]),
+    ("/v1/status/peers", &[get(Nothing, status::PEERS)]),
+    ("/v1/status/raft-health", &[get(Nothing, status::RAFT_HEALTH)]),
+    ("/v1/txn", &[put(To(Key, Write), txn::PUT)]),
 ];
 
-const ACL_ITEM: &[Verb] = &[get(NOTHING, DISABLED), put(NOTHING, DISABLED), delete(NOTHING, DISABLED)];
+const READ_ACL: Needs = To(Acl, Read);
+const WRITE_ACL: Needs = To(Acl, Write);
 
-/// These include the routes of the ACL system before Consul 1.4. Consul removed them in 1.11 and says so in its
-/// answers, but that would be wrong for Quorate, which never had them.
 const ACL: &[Entry] = &[
-    ("/v1/acl/auth-method", &[put(NOTHING, DISABLED)]),
-    ("/v1/acl/auth-method/", ACL_ITEM),
-    ("/v1/acl/auth-methods", &[get(NOTHING, DISABLED)]),
-    ("/v1/acl/binding-rule", &[put(NOTHING, DISABLED)]),
-    ("/v1/acl/binding-rule/", ACL_ITEM),
-    ("/v1/acl/binding-rules", &[get(NOTHING, DISABLED)]),
-    ("/v1/acl/bootstrap", &[put(NOTHING, DISABLED)]),
-    ("/v1/acl/clone/", &[put(NOTHING, DISABLED)]),
-    ("/v1/acl/create", &[put(NOTHING, DISABLED)]),
-    ("/v1/acl/destroy/", &[put(NOTHING, DISABLED)]),
-    ("/v1/acl/info/", &[get(NOTHING, DISABLED)]),
-    ("/v1/acl/list", &[get(NOTHING, DISABLED)]),
-    ("/v1/acl/login", &[post(NOTHING, DISABLED)]),
-    ("/v1/acl/logout", &[post(NOTHING, DISABLED)]),
-    ("/v1/acl/policies", &[get(NOTHING, DISABLED)]),
-    ("/v1/acl/policy", &[put(NOTHING, DISABLED)]),
-    ("/v1/acl/policy/", ACL_ITEM),
-    ("/v1/acl/policy/name/", &[get(NOTHING, DISABLED)]),
-    ("/v1/acl/replication", &[get(NOTHING, DISABLED)]),
-    ("/v1/acl/role", &[put(NOTHING, DISABLED)]),
-    ("/v1/acl/role/", ACL_ITEM),
-    ("/v1/acl/role/name/", &[get(NOTHING, DISABLED)]),
-    ("/v1/acl/roles", &[get(NOTHING, DISABLED)]),
-    ("/v1/acl/rules/translate", &[post(NOTHING, DISABLED)]),
-    ("/v1/acl/rules/translate/", &[get(NOTHING, DISABLED)]),
-    // The two for templated policies are newer than 1.13.
-    ("/v1/acl/templated-policies", &[get(NOTHING, DISABLED)]),
-    ("/v1/acl/templated-policy/", &[get(NOTHING, DISABLED), post(NOTHING, DISABLED)]),
-    ("/v1/acl/token", &[put(NOTHING, DISABLED)]),
-    ("/v1/acl/token/", ACL_ITEM),
-    ("/v1/acl/token/self", &[get(NOTHING, DISABLED)]),
-    ("/v1/acl/tokens", &[get(NOTHING, DISABLED)]),
-    ("/v1/acl/update", &[put(NOTHING, DISABLED)]),
+    ("/v1/acl/auth-method", &[put(WRITE_ACL, write::AUTH_METHOD)]),
+    (
+        "/v1/acl/auth-method/",
+        &[
+            get(READ_ACL, read::AUTH_METHOD),
+            put(WRITE_ACL, write::AUTH_METHOD),
+            delete(WRITE_ACL, write::DELETE_AUTH_METHOD),
+        ],
+    ),
+    ("/v1/acl/auth-methods", &[get(READ_ACL, read::AUTH_METHODS)]),
+    ("/v1/acl/binding-rule", &[put(WRITE_ACL, write::BINDING_RULE)]),
+    (
+        "/v1/acl/binding-rule/",
+        &[
+            get(READ_ACL, read::BINDING_RULE),
+            put(WRITE_ACL, write::BINDING_RULE),
+            delete(WRITE_ACL, write::DELETE_BINDING_RULE),
+        ],
+    ),
+    ("/v1/acl/binding-rules", &[get(READ_ACL, read::BINDING_RULES)]),
+    ("/v1/acl/bootstrap", &[put(Nothing, write::BOOTSTRAP)]),
+    ("/v1/acl/login", &[post(Nothing, NOT_YET)]),
+    ("/v1/acl/logout", &[post(Nothing, NOT_YET)]),
+    ("/v1/acl/policies", &[get(READ_ACL, read::POLICIES)]),
+    ("/v1/acl/policy", &[put(WRITE_ACL, write::POLICY)]),
+    (
+        "/v1/acl/policy/",
+        &[get(READ_ACL, read::POLICY), put(WRITE_ACL, write::POLICY), delete(WRITE_ACL, write::DELETE_POLICY)],
+    ),
+    ("/v1/acl/policy/name/", &[get(READ_ACL, read::POLICY_NAMED)]),
+    ("/v1/acl/replication", &[get(Nothing, own::REPLICATION)]),
+    ("/v1/acl/role", &[put(WRITE_ACL, write::ROLE)]),
+    ("/v1/acl/role/", &[get(READ_ACL, read::ROLE), put(WRITE_ACL, write::ROLE), delete(WRITE_ACL, write::DELETE_ROLE)]),
+    ("/v1/acl/role/name/", &[get(READ_ACL, read::ROLE_NAMED)]),
+    ("/v1/acl/roles", &[get(READ_ACL, read::ROLES)]),
+    ("/v1/acl/token", &[put(WRITE_ACL, write::TOKEN)]),
+    (
+        "/v1/acl/token/",
+        &[get(READ_ACL, read::TOKEN), put(WRITE_ACL, write::TOKEN), delete(WRITE_ACL, write::DELETE_TOKEN)],
+    ),
+    ("/v1/acl/token/self", &[get(Nothing, read::OWN_TOKEN)]),
+    ("/v1/acl/tokens", &[get(READ_ACL, read::TOKENS)]),
+    ("/v1/agent/token/", &[put(Own(Agent, Write), own::AGENT_TOKEN)]),
+    ("/v1/internal/acl/authorize", &[post(Nothing, own::AUTHORIZE)]),
+    // Newer than 1.13.
+    ("/v1/acl/templated-policies", &[get(Own(Acl, Read), own::TEMPLATES)]),
+    ("/v1/acl/templated-policy/name/", &[get(Own(Acl, Read), own::TEMPLATE)]),
+    ("/v1/acl/templated-policy/preview/", &[post(Own(Acl, Read), own::PREVIEW)]),
+    // Older than 1.4.
+    ("/v1/acl/clone/", &[put(Nothing, own::LEGACY)]),
+    ("/v1/acl/create", &[put(Nothing, own::LEGACY)]),
+    ("/v1/acl/destroy/", &[put(Nothing, own::LEGACY)]),
+    ("/v1/acl/info/", &[get(Nothing, own::LEGACY)]),
+    ("/v1/acl/list", &[get(Nothing, own::LEGACY)]),
+    ("/v1/acl/rules/translate", &[post(Nothing, own::LEGACY)]),
+    ("/v1/acl/rules/translate/", &[get(Nothing, own::LEGACY)]),
+    ("/v1/acl/update", &[put(Nothing, own::LEGACY)]),
 ];
 
-const GET_NOT_YET: &[Verb] = &[get(NOTHING, NOT_YET)];
+const GET_NOT_YET: &[Verb] = &[get(Nothing, NOT_YET)];
 
 const AGENT: &[Entry] = &[
-    ("/v1/agent/check/deregister/", &[put(Own(To(Service, Write)), agent_checks::DEREGISTER)]),
-    ("/v1/agent/check/fail/", &[put(Own(To(Service, Write)), agent_checks::FAIL)]),
-    ("/v1/agent/check/pass/", &[put(Own(To(Service, Write)), agent_checks::PASS)]),
-    ("/v1/agent/check/register", &[put(Own(To(Service, Write)), agent_checks::REGISTER)]),
-    ("/v1/agent/check/update/", &[put(Own(To(Service, Write)), agent_checks::UPDATE)]),
-    ("/v1/agent/check/warn/", &[put(Own(To(Service, Write)), agent_checks::WARN)]),
-    ("/v1/agent/checks", &[get(Own(Filtered(Service)), agent_checks::LIST)]),
-    ("/v1/agent/force-leave/", &[put(AsRequested, pool::FORCE_LEAVE)]),
-    ("/v1/agent/health/service/id/", &[get(Own(To(Service, Read)), agent_health::BY_ID)]),
-    ("/v1/agent/health/service/name/", &[get(Own(To(Service, Read)), agent_health::BY_NAME)]),
-    ("/v1/agent/host", &[get(Own(To(Operator, Read)), agent_host::GET)]),
-    ("/v1/agent/join/", &[put(AsRequested, pool::JOIN)]),
-    ("/v1/agent/leave", &[put(Own(To(Agent, Write)), agent_control::LEAVE)]),
-    ("/v1/agent/maintenance", &[put(Own(To(Node, Write)), agent_services::NODE_MAINTENANCE)]),
-    ("/v1/agent/metrics/stream", &[get(Own(To(Agent, Read)), agent_metrics::STREAM)]),
-    ("/v1/agent/monitor", &[get(Own(To(Agent, Read)), agent_control::MONITOR)]),
-    ("/v1/agent/reload", &[put(Own(To(Agent, Write)), agent_control::RELOAD)]),
-    ("/v1/agent/service/", &[get(Own(To(Service, Read)), agent_services::ONE)]),
-    ("/v1/agent/service/deregister/", &[put(Own(To(Service, Write)), agent_services::DEREGISTER)]),
-    ("/v1/agent/service/maintenance/", &[put(Own(To(Service, Write)), agent_services::MAINTENANCE)]),
-    ("/v1/agent/service/register", &[put(Own(To(Service, Write)), agent_services::REGISTER)]),
-    ("/v1/agent/services", &[get(Own(Filtered(Service)), agent_services::LIST)]),
-    ("/v1/agent/token/", &[put(NOTHING, DISABLED)]),
+    ("/v1/agent/check/deregister/", &[put(To(Service, Write), agent_checks::DEREGISTER)]),
+    ("/v1/agent/check/fail/", &[put(To(Service, Write), agent_checks::FAIL)]),
+    ("/v1/agent/check/pass/", &[put(To(Service, Write), agent_checks::PASS)]),
+    ("/v1/agent/check/register", &[put(To(Service, Write), agent_checks::REGISTER)]),
+    ("/v1/agent/check/update/", &[put(To(Service, Write), agent_checks::UPDATE)]),
+    ("/v1/agent/check/warn/", &[put(To(Service, Write), agent_checks::WARN)]),
+    ("/v1/agent/checks", &[get(Sees(Service), agent_checks::LIST)]),
+    ("/v1/agent/force-leave/", &[put(Own(Operator, Write), pool::FORCE_LEAVE)]),
+    ("/v1/agent/health/service/id/", &[get(To(Service, Read), agent_health::BY_ID)]),
+    ("/v1/agent/health/service/name/", &[get(To(Service, Read), agent_health::BY_NAME)]),
+    ("/v1/agent/host", &[get(Own(Operator, Read), agent_host::GET)]),
+    ("/v1/agent/join/", &[put(Own(Agent, Write), pool::JOIN)]),
+    ("/v1/agent/leave", &[put(Own(Agent, Write), agent_control::LEAVE)]),
+    ("/v1/agent/maintenance", &[put(To(Node, Write), agent_services::NODE_MAINTENANCE)]),
+    ("/v1/agent/metrics/stream", &[get(Own(Agent, Read), agent_metrics::STREAM)]),
+    ("/v1/agent/monitor", &[get(Own(Agent, Read), agent_control::MONITOR)]),
+    ("/v1/agent/reload", &[put(Own(Agent, Write), agent_control::RELOAD)]),
+    ("/v1/agent/service/", &[get(To(Service, Read), agent_services::ONE)]),
+    ("/v1/agent/service/deregister/", &[put(To(Service, Write), agent_services::DEREGISTER)]),
+    ("/v1/agent/service/maintenance/", &[put(To(Service, Write), agent_services::MAINTENANCE)]),
+    ("/v1/agent/service/register", &[put(To(Service, Write), agent_services::REGISTER)]),
+    ("/v1/agent/services", &[get(Sees(Service), agent_services::LIST)]),
 ];
 
-const INTENTION: &[Verb] = &[get(NOTHING, NO_MESH), put(NOTHING, NO_MESH), delete(NOTHING, NO_MESH)];
+const INTENTION: &[Verb] = &[get(Nothing, NO_MESH), put(Nothing, NO_MESH), delete(Nothing, NO_MESH)];
 
 const MESH: &[Entry] = &[
-    ("/v1/agent/connect/authorize", &[post(NOTHING, NO_MESH)]),
-    ("/v1/agent/connect/ca/leaf/", &[get(NOTHING, NO_MESH)]),
-    ("/v1/agent/connect/ca/roots", &[get(NOTHING, NO_MESH)]),
-    ("/v1/catalog/connect/", &[get(AsRequested, catalog::CONNECT)]),
-    ("/v1/catalog/gateway-services/", &[get(AsRequested, mesh::GATEWAY_SERVICES)]),
-    ("/v1/config", &[put(NOTHING, NO_MESH)]),
-    ("/v1/config/", &[get(AsRequested, mesh::CONFIG), delete(NOTHING, NO_MESH)]),
-    ("/v1/connect/ca/configuration", &[get(NOTHING, NO_MESH), put(NOTHING, NO_MESH)]),
-    ("/v1/connect/ca/roots", &[get(NOTHING, NO_MESH)]),
-    ("/v1/connect/intentions", &[get(NOTHING, NO_MESH), post(NOTHING, NO_MESH)]),
+    ("/v1/agent/connect/authorize", &[post(Nothing, NO_MESH)]),
+    ("/v1/agent/connect/ca/leaf/", &[get(Nothing, NO_MESH)]),
+    ("/v1/agent/connect/ca/roots", &[get(Nothing, NO_MESH)]),
+    ("/v1/catalog/connect/", &[get(Nothing, catalog::CONNECT)]),
+    ("/v1/catalog/gateway-services/", &[get(Nothing, mesh::GATEWAY_SERVICES)]),
+    ("/v1/config", &[put(Nothing, NO_MESH)]),
+    ("/v1/config/", &[get(Nothing, mesh::CONFIG), delete(Nothing, NO_MESH)]),
+    ("/v1/connect/ca/configuration", &[get(Nothing, NO_MESH), put(Nothing, NO_MESH)]),
+    ("/v1/connect/ca/roots", &[get(Nothing, NO_MESH)]),
+    ("/v1/connect/intentions", &[get(Nothing, NO_MESH), post(Nothing, NO_MESH)]),
     ("/v1/connect/intentions/", INTENTION),
-    ("/v1/connect/intentions/check", &[get(NOTHING, NO_MESH)]),
+    ("/v1/connect/intentions/check", &[get(Nothing, NO_MESH)]),
     ("/v1/connect/intentions/exact", INTENTION),
-    ("/v1/connect/intentions/match", &[get(NOTHING, NO_MESH)]),
-    ("/v1/discovery-chain/", &[get(NOTHING, NO_MESH), post(NOTHING, NO_MESH)]),
-    ("/v1/health/connect/", &[get(AsRequested, health::IN_MESH)]),
-    ("/v1/health/ingress/", &[get(AsRequested, health::IN_MESH)]),
-    ("/v1/peering/", &[get(NOTHING, NO_PEERING), delete(NOTHING, NO_PEERING)]),
-    ("/v1/peering/establish", &[post(NOTHING, NO_PEERING)]),
-    ("/v1/peering/token", &[post(NOTHING, NO_PEERING)]),
-    ("/v1/peerings", &[get(NOTHING, NO_PEERING)]),
+    ("/v1/connect/intentions/match", &[get(Nothing, NO_MESH)]),
+    ("/v1/discovery-chain/", &[get(Nothing, NO_MESH), post(Nothing, NO_MESH)]),
+    ("/v1/health/connect/", &[get(Nothing, health::IN_MESH)]),
+    ("/v1/health/ingress/", &[get(Nothing, health::IN_MESH)]),
+    ("/v1/peering/", &[get(Nothing, NO_PEERING), delete(Nothing, NO_PEERING)]),
+    ("/v1/peering/establish", &[post(Nothing, NO_PEERING)]),
+    ("/v1/peering/token", &[post(Nothing, NO_PEERING)]),
+    ("/v1/peerings", &[get(Nothing, NO_PEERING)]),
     // Newer than 1.13.
-    ("/v1/exported-services", &[get(Own(To(Mesh, Read)), mesh::SHARED_SERVICES)]),
-    ("/v1/imported-services", &[get(Own(To(Mesh, Read)), mesh::SHARED_SERVICES)]),
+    ("/v1/exported-services", &[get(Own(Mesh, Read), mesh::SHARED_SERVICES)]),
+    ("/v1/imported-services", &[get(Own(Mesh, Read), mesh::SHARED_SERVICES)]),
 ];
 
 const INTERNAL_NOT_YET: &[Entry] = &[
-    ("/v1/internal/acl/authorize", &[post(NOTHING, DISABLED)]),
     ("/v1/internal/federation-state/", GET_NOT_YET),
     ("/v1/internal/federation-states", GET_NOT_YET),
     ("/v1/internal/federation-states/mesh-gateways", GET_NOT_YET),

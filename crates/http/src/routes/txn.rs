@@ -99,7 +99,7 @@ async fn wait_for_room(call: &mut Call, bytes: usize) -> Result<(), Refused> {
 }
 
 fn encode_answer(answer: &TxnAnswer, datacenter: &str, pretty: bool, reads_only: bool) -> Reply {
-    let TxnAnswer { outcome, freshness } = answer;
+    let TxnAnswer { outcome, freshness, is_filtered } = answer;
     if !reads_only {
         return reply(encode::json(&response(outcome, datacenter), pretty), outcome.is_err());
     }
@@ -110,11 +110,13 @@ fn encode_answer(answer: &TxnAnswer, datacenter: &str, pretty: bool, reads_only:
         index: u64::from(freshness.is_some()),
         last_contact: shown.last_contact_ms.saturating_mul(1_000_000),
         known_leader: shown.known_leader,
+        results_filtered_by_acls: *is_filtered,
         ..Default::default()
     };
     let mut reply = reply(encode::json(&body, pretty), outcome.is_err());
     reply.headers_mut().insert(reply::KNOWN_LEADER, reply::truth(shown.known_leader));
     reply.headers_mut().insert(reply::LAST_CONTACT, HeaderValue::from(shown.last_contact_ms));
+    reply::show_filtered(&mut reply, *is_filtered);
     reply
 }
 

@@ -86,7 +86,13 @@ fn kind_of(record: &Record) -> Option<Kind> {
         Record::Coordinate(_) => Some(Kind::COORDINATES),
         Record::Autopilot(_) => Some(Kind::AUTOPILOT),
         Record::Query(_) => Some(Kind::QUERY),
-        Record::Header(_) | Record::LockDelay(..) | Record::Mark(..) | Record::Staging(..) | Record::Staged(_) => None,
+        Record::Header(_)
+        | Record::Acl(_)
+        | Record::AclBootstrap(_)
+        | Record::LockDelay(..)
+        | Record::Mark(..)
+        | Record::Staging(..)
+        | Record::Staged(_) => None,
     }
 }
 

@@ -5,6 +5,7 @@
 mod contact;
 mod marks;
 mod rate;
+mod refreshing;
 mod views;
 mod waits;
 
@@ -17,6 +18,7 @@ use crate::error::Refusal;
 use contact::Contact;
 use marks::Marks;
 use rate::Throttle;
+use refreshing::Refreshing;
 use views::Views;
 use waits::Waits;
 
@@ -24,7 +26,7 @@ pub use rate::RequestRate;
 pub use views::Subject;
 #[cfg(test)]
 pub(crate) use views::VIEWS_MAX;
-pub(crate) use views::{Known, Part, Use};
+pub(crate) use views::{Known, Part, Sight, Use};
 pub(crate) use waits::{Answer, Key};
 
 /// See the module's description.
@@ -33,6 +35,7 @@ pub(crate) struct Client {
     pub(crate) marks: Marks,
     pub(crate) waits: Waits,
     pub(crate) views: Views,
+    pub(crate) refreshing: Refreshing,
     throttle: Option<Throttle>,
     /// Requests refused by the throttle.
     throttled: Counter,
@@ -57,6 +60,7 @@ impl Client {
             marks: Marks::default(),
             waits: Waits::default(),
             views: Views::default(),
+            refreshing: Refreshing::default(),
             throttle,
             throttled: registry.counter("consul.client.rpc.exceeded"),
             tasks,

@@ -13,7 +13,9 @@ use arc_swap::ArcSwap;
 use quorate_state::{Changes, Index, Record, State, Topic, fold};
 use tokio::sync::Notify;
 
+use crate::asked::Asked;
 use crate::question::{Answer, FilterText, HealthQuestion, Indexed, NodeMeta, Question, Tags};
+use crate::rights::Rights;
 use crate::watch::WatchTable;
 
 /// The maximum number of views. Each has a blocking query parked on a server.
@@ -42,14 +44,6 @@ impl Subject {
     /// The node with this name, regardless of case.
     pub fn node(name: &str) -> Self {
         Self::Node(fold(name).into())
-    }
-
-    /// The subject needed to answer a question, if a view can answer it.
-    pub(crate) fn of(question: &Question) -> Option<Self> {
-        match question {
-            Question::Health(question) => Some(Self::service(&question.service)),
-            _ => None,
-        }
     }
 
     /// The questions whose answers fully describe the subject.
@@ -84,12 +78,32 @@ impl Subject {
     }
 }
 
+/// A subject as a caller may see it. Servers screen what they send, so each caller has views of its own, and new ones
+/// when its rights change.
+#[derive(Clone, Debug, PartialEq, Eq, Hash)]
+pub(crate) struct Sight {
+    pub(crate) rights: Rights,
+    pub(crate) subject: Subject,
+}
+
+impl Sight {
+    /// The view needed to answer a question, if a view can answer it.
+    pub(crate) fn of(asked: &Asked) -> Option<Self> {
+        match &asked.question {
+            Question::Health(it) => Some(Self { rights: asked.rights.clone(), subject: Subject::service(&it.service) }),
+            _ => None,
+        }
+    }
+}
+
 /// What is known about a subject.
 pub(crate) struct Part {
     /// A state that contains only this subject.
     pub(crate) state: Arc<State>,
     /// The index of the answers that it was built from.
     pub(crate) index: Index,
+    /// Whether the servers reported that they left something out.
+    pub(crate) is_filtered: bool,
     entries: usize,
 }
 
@@ -103,7 +117,8 @@ impl Part {
         let index = answers.iter().map(|answer| answer.index).max().unwrap_or(1);
         subject.topics().into_iter().for_each(|topic| builder.push(Record::Mark(topic, index)));
         let entries = answers.iter().map(|answer| answer.answer.entries()).sum();
-        Self { state: Arc::new(builder.finish()), index, entries }
+        let is_filtered = answers.iter().any(|answer| answer.is_filtered);
+        Self { state: Arc::new(builder.finish()), index, is_filtered, entries }
     }
 
     pub(crate) fn entries(&self) -> usize {
@@ -169,7 +184,7 @@ impl Clone for View {
 /// All views at one moment.
 #[derive(Clone, Default)]
 pub(crate) struct Known {
-    views: HashMap<Subject, View>,
+    views: HashMap<Sight, View>,
     entries: usize,
     /// The largest index so far.
     pub(crate) index: Index,
@@ -177,8 +192,8 @@ pub(crate) struct Known {
 
 impl Known {
     /// What is known about a subject.
-    pub(crate) fn get(&self, subject: &Subject) -> Option<&Arc<Part>> {
-        let view = self.views.get(subject)?;
+    pub(crate) fn get(&self, sight: &Sight) -> Option<&Arc<Part>> {
+        let view = self.views.get(sight)?;
         // Writing every time would contend with readers on other cores.
         if !view.used.is_recent.load(Ordering::Relaxed) {
             view.used.is_recent.store(true, Ordering::Relaxed);
@@ -186,8 +201,8 @@ impl Known {
         Some(&view.part)
     }
 
-    fn remove(&mut self, subject: &Subject) {
-        if let Some(view) = self.views.remove(subject) {
+    fn remove(&mut self, sight: &Sight) {
+        if let Some(view) = self.views.remove(sight) {
             self.entries -= view.part.entries;
             view.used.over.notify_one();
         }
@@ -202,7 +217,7 @@ impl Known {
         while !has_room(self) {
             let is_idle = |view: &View| !view.part.exists() || !view.used.is_recent.load(Ordering::Relaxed);
             let idle = self.views.iter().filter(|_| part.exists()).find(|(_, view)| is_idle(view));
-            let Some(idle) = idle.map(|(subject, _)| subject.clone()) else { return false };
+            let Some(idle) = idle.map(|(sight, _)| sight.clone()) else { return false };
             self.remove(&idle);
         }
         true
@@ -224,52 +239,52 @@ impl Views {
     }
 
     /// What is known about a subject.
-    pub(crate) fn get(&self, subject: &Subject) -> Option<Arc<Part>> {
-        self.known.load().get(subject).cloned()
+    pub(crate) fn get(&self, sight: &Sight) -> Option<Arc<Part>> {
+        self.known.load().get(sight).cloned()
     }
 
     /// Adds a view, if there is room for it and it is new. A caller that gets a `Use` back must keep the view current.
-    pub(crate) fn add(&self, subject: &Subject, part: Arc<Part>, watches: &WatchTable) -> Option<Arc<Use>> {
-        self.change(subject, watches, |known| {
-            if known.views.contains_key(subject) || !known.make_room(&part) {
+    pub(crate) fn add(&self, sight: &Sight, part: Arc<Part>, watches: &WatchTable) -> Option<Arc<Use>> {
+        self.change(sight, watches, |known| {
+            if known.views.contains_key(sight) || !known.make_room(&part) {
                 return None;
             }
             let used = Arc::new(Use { is_recent: true.into(), over: Notify::new() });
-            known.insert(subject, View { part, used: used.clone() });
+            known.insert(sight, View { part, used: used.clone() });
             Some(used)
         })
     }
 
     /// Replaces a view with a newer one. Returns whether it is still wanted and still fits.
-    pub(crate) fn replace(&self, subject: &Subject, part: Arc<Part>, watches: &WatchTable) -> bool {
-        self.change(subject, watches, |known| {
-            let used = known.views.get(subject)?.used.clone();
-            known.entries -= known.views.remove(subject)?.part.entries;
-            known.make_room(&part).then(|| known.insert(subject, View { part, used }))
+    pub(crate) fn replace(&self, sight: &Sight, part: Arc<Part>, watches: &WatchTable) -> bool {
+        self.change(sight, watches, |known| {
+            let used = known.views.get(sight)?.used.clone();
+            known.entries -= known.views.remove(sight)?.part.entries;
+            known.make_room(&part).then(|| known.insert(sight, View { part, used }))
         })
         .is_some()
     }
 
     /// Forgets a view.
-    pub(crate) fn forget(&self, subject: &Subject, watches: &WatchTable) {
-        self.change(subject, watches, |known| known.remove(subject));
+    pub(crate) fn forget(&self, sight: &Sight, watches: &WatchTable) {
+        self.change(sight, watches, |known| known.remove(sight));
     }
 
     /// Changes the view of a subject, and wakes its watchers.
-    fn change<T>(&self, subject: &Subject, watches: &WatchTable, change: impl FnOnce(&mut Known) -> T) -> T {
+    fn change<T>(&self, sight: &Sight, watches: &WatchTable, change: impl FnOnce(&mut Known) -> T) -> T {
         let _changing = self.changing.lock().unwrap_or_else(PoisonError::into_inner);
         let mut known = Known::clone(&self.known.load());
         let result = change(&mut known);
-        watches.publish(&Changes::of(subject.topics()), || self.known.store(Arc::new(known)));
+        watches.publish(&Changes::of(sight.subject.topics()), || self.known.store(Arc::new(known)));
         result
     }
 }
 
 impl Known {
-    fn insert(&mut self, subject: &Subject, view: View) {
+    fn insert(&mut self, sight: &Sight, view: View) {
         self.entries += view.part.entries;
         self.index = self.index.max(view.part.index);
-        self.views.insert(subject.clone(), view);
+        self.views.insert(sight.clone(), view);
     }
 }
 
@@ -279,8 +294,12 @@ mod tests {
 
     #[test]
     fn a_view_that_outgrows_its_share_is_dropped() {
-        let (views, watches, web) = (Views::default(), WatchTable::new(1), Subject::service("web"));
-        let part = |entries| Arc::new(Part { state: Arc::default(), index: 1, entries });
+        let (views, watches, web) = (
+            Views::default(),
+            WatchTable::new(1),
+            Sight { rights: Rights::all(Default::default()), subject: Subject::service("web") },
+        );
+        let part = |entries| Arc::new(Part { state: Arc::default(), index: 1, is_filtered: false, entries });
         assert!(views.add(&web, part(1), &watches).is_some());
         assert!(views.replace(&web, part(ENTRIES_MAX / 4), &watches));
         assert!(!views.replace(&web, part(ENTRIES_MAX / 4 + 1), &watches));

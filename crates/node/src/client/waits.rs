@@ -12,8 +12,9 @@ use futures_util::FutureExt as _;
 use futures_util::future::{BoxFuture, Shared, WeakShared};
 use tokio::sync::watch;
 
+use crate::caller::Caller;
 use crate::error::Refusal;
-use crate::request::{Answered, Ask, Caller};
+use crate::request::{Answered, Ask};
 
 /// The caller and its question. Waits are equal if they wait for the same change.
 pub(crate) type Key = (Caller, Ask);

@@ -14,10 +14,12 @@ mod sharing;
 mod tests;
 
 use crate::asked::Asked;
-use crate::client::Subject;
-use crate::error::ReadError;
+use crate::caller::Caller;
+use crate::client::Sight;
+use crate::error::{ReadError, Refusal};
 use crate::freshness::Freshness;
 use crate::handle::Handle;
+use crate::question::Question;
 use crate::request::{Ask, Reply, Request};
 use crate::served::Served;
 
@@ -25,29 +27,29 @@ pub(crate) use follow::learn;
 
 /// Answers a question on a client agent. An error that names a server means that the question must be forwarded.
 pub(crate) async fn ask(node: &Handle, request: &Request, ask: &Ask) -> Served {
-    let asked = Asked { caller: request.caller.clone(), question: ask.question.clone() };
     if let Some(wait) = ask.wait {
         // A wait on a server also takes a local slot.
         let place = match node.parked().take_place(request.client) {
             Ok(place) => place,
             Err(refusal) => return Served::Now(Err(refusal)),
         };
-        let (node, ask) = (node.clone(), Ask { wait: None, ..ask.clone() });
+        let (node, caller, ask) = (node.clone(), request.caller.clone(), Ask { wait: None, ..ask.clone() });
         return Served::Later(Box::pin(async move {
             let _place = place;
-            let refusal = match sharing::wait(&node, asked.caller.clone(), ask.clone(), wait).await {
+            let refusal = match sharing::wait(&node, caller.clone(), ask.clone(), wait).await {
                 Ok(answered) => return Ok(Reply::Answered(answered)),
+                Err(refusal @ Refusal::Denied(_)) => return Err(refusal),
                 Err(refusal) => refusal,
             };
             // If all servers are down, the local view may still be good enough.
-            let Some(freshness) = view_of(&node, &ask).await else { return Err(refusal) };
+            let Some((asked, freshness)) = view_of(&node, &caller, &ask).await else { return Err(refusal) };
             match node.answer(asked, freshness).await {
                 Ok(Reply::Answered(known)) if known.answer.index < wait.seen => Err(refusal),
                 reply => reply,
             }
         }));
     }
-    let (Some(freshness), Some(client)) = (view_of(node, ask).await, node.client()) else {
+    let (Some((asked, freshness)), Some(client)) = (view_of(node, &request.caller, ask).await, node.client()) else {
         return Served::Now(Err(no_state(node).into()));
     };
     let mark = client.marks.of(&ask.question);
@@ -65,15 +67,16 @@ pub(crate) async fn ask(node: &Handle, request: &Request, ask: &Ask) -> Served {
 
 /// Makes sure that this agent can answer a question itself, and returns how fresh the answer will be. `None` if it
 /// can't.
-async fn view_of(node: &Handle, ask: &Ask) -> Option<Freshness> {
-    let subject = Subject::of(&ask.question).filter(|_| ask.near.is_none())?;
-    let client = node.client()?;
+async fn view_of(node: &Handle, caller: &Caller, ask: &Ask) -> Option<(Asked, Freshness)> {
+    let client = node.client().filter(|_| ask.near.is_none() && matches!(ask.question, Question::Health(_)))?;
     let freshness = client.contact.freshness_within(ask.consistency)?;
-    if client.views.get(&subject).is_none() {
-        learn(node, &subject, ask.consistency).await.ok()?;
+    let asked = Asked { rights: node.rights(caller).await.ok()?, question: ask.question.clone() };
+    let sight = Sight::of(&asked)?;
+    if client.views.get(&sight).is_none() {
+        learn(node, &sight, ask.consistency).await.ok()?;
     }
     // There may have been no room for the view.
-    client.views.get(&subject).map(|_| freshness)
+    client.views.get(&sight).map(|_| (asked, freshness))
 }
 
 /// The error for a request that a client agent can't answer locally. It names a server to ask, if there is one.

@@ -4,12 +4,13 @@ use std::time::Duration;
 
 use tokio::time::{Instant, sleep_until};
 
+use crate::caller::Caller;
 use crate::client::{Answer, Client, Key};
 use crate::error::Refusal;
 use crate::forward::Forwarded;
 use crate::freshness::Consistency;
 use crate::handle::Handle;
-use crate::request::{Answered, Ask, Body, Caller, Reply, Request, Wait};
+use crate::request::{Answered, Ask, Body, Reply, Request, Wait};
 use crate::served::unexpected_reply;
 
 /// How long a question waits at a server before it is asked again. Matches the longest wait allowed to clients.
@@ -19,7 +20,7 @@ fn join(client: &Client, node: &Handle, key: &Key) -> (u64, Answer) {
     client.waits.join(key, || {
         let (node, (caller, ask)) = (node.clone(), key.clone());
         Box::pin(async move {
-            let request = Request { caller, ..Request::local(Body::Ask(ask)) };
+            let request = Request::by(caller, Body::Ask(ask));
             match Forwarded::new(node, request, None).reply().await? {
                 Reply::Answered(answered) => Ok(answered),
                 other => Err(unexpected_reply(&other)),
@@ -35,6 +36,7 @@ pub(crate) async fn wait(node: &Handle, caller: Caller, ask: Ask, wait: Wait) ->
     let (came, deadline) = (client.waits.next(), Instant::now() + wait.at_most);
     let mut ends = client.waits.ends();
     let key = (caller, Ask { wait: Some(Wait { at_most: WAIT_THERE, ..wait }), ..ask });
+    let mut has_new_rights = false;
     let news = loop {
         let (sent, answer) = join(client, node, &key);
         let answered = tokio::select! {
@@ -43,7 +45,8 @@ pub(crate) async fn wait(node: &Handle, caller: Caller, ask: Ask, wait: Wait) ->
             _ = ends.changed() => break None,
         };
         // If nothing changed, the server's wait timed out, not the caller's.
-        if answered.answer.index != wait.seen {
+        has_new_rights = answered.has_new_rights;
+        if answered.answer.index != wait.seen || has_new_rights {
             break Some(answered).filter(|_| counts(&key, sent, came));
         }
     };
@@ -54,7 +57,7 @@ pub(crate) async fn wait(node: &Handle, caller: Caller, ask: Ask, wait: Wait) ->
         None => latest(client, node, now.clone(), came).await?,
     };
     if answered.answer.index >= wait.seen {
-        return Ok(answered);
+        return Ok(Answered { has_new_rights, ..answered });
     }
     // That server lags behind the previous one, or the cluster is new. Only the leader can say which.
     now.1.consistency = Consistency::Default;

@@ -13,13 +13,14 @@ use tokio::sync::{mpsc, watch};
 use tokio::time::sleep;
 
 use super::*;
-use crate::client::VIEWS_MAX;
+use crate::client::{Subject, VIEWS_MAX};
 use crate::config::Config;
 use crate::freshness::Consistency;
 use crate::message;
 use crate::peers::{Fault, Peers};
 use crate::question::{Answer, Evaluator, Question};
-use crate::request::{Answered, Body, Caller, Wait};
+use crate::request::{Answered, Body, Wait};
+use crate::rights::Rights;
 
 /// Stands in for all servers.
 struct Servers {
@@ -48,11 +49,12 @@ impl Servers {
         let seen = ask.wait.map_or(0, |wait| wait.seen);
         let mut states = self.state.subscribe();
         let is_news = |state: &State| evaluator.question.index(state) > seen;
-        let answer = evaluator.evaluate(&states.wait_for(is_news).await.expect("a state"), "dc1").expect("an answer");
+        let answer = evaluator
+            .evaluate(&states.wait_for(is_news).await.expect("a state"), "dc1", &Rights::all(request.caller))
+            .expect("an answer");
         let delay = *self.delay.borrow();
         sleep(delay).await;
-        let answered =
-            Answered { answer: answer.into(), freshness: Freshness::LEADER, is_shared: false, is_kept: false };
+        let answered = Answered::new(answer.into(), Freshness::LEADER);
         message::encode_reply(&Ok(Reply::Answered(answered)), format)
     }
 
@@ -120,16 +122,20 @@ async fn start() -> (Handle, Arc<Servers>) {
     (node, servers)
 }
 
+fn service(name: &str) -> Sight {
+    Sight { rights: Rights::all(Caller::anonymous()), subject: Subject::service(name) }
+}
+
 fn instances(node: &Handle, name: &str) -> Option<usize> {
     let known = node.client()?.views.known();
-    Some(known.get(&Subject::service(name))?.state.instances(name).count())
+    Some(known.get(&service(name))?.state.instances(name).count())
 }
 
 #[tokio::test(start_paused = true)]
 async fn a_view_is_current_as_long_as_it_is_used_and_then_forgotten() {
     let (node, servers) = start().await;
     servers.register("one");
-    learn(&node, &Subject::service("web"), Consistency::STALE).await.expect("an answer");
+    learn(&node, &service("web"), Consistency::STALE).await.expect("an answer");
     for number in 2..20 {
         servers.register(&number.to_string());
         sleep(Duration::from_mins(1)).await;
@@ -143,7 +149,7 @@ async fn a_view_is_current_as_long_as_it_is_used_and_then_forgotten() {
 async fn invented_names_push_nothing_out() {
     let (node, servers) = start().await;
     servers.register("one");
-    let ask = async |name: &str| drop(learn(&node, &Subject::service(name), Consistency::STALE).await);
+    let ask = async |name: &str| drop(learn(&node, &service(name), Consistency::STALE).await);
     for number in 0..2_000 {
         ask(&format!("invented-{number}")).await;
     }

@@ -24,7 +24,9 @@ wire_enum!(Operation {
     12 = QueryCreate(query) since 4,
     13 = QueryUpdate(query) since 4,
     14 = QueryDelete(id) since 4,
+    15 = Acl(operation) since 5,
 });
+wire_enum!(AclOperation { 1 = Create(entry), 2 = Update(entry), 3 = Delete(id), 4 = Bootstrap(token, reset), 5 = Expire });
 wire_struct!(KeyOperation { key, verb });
 wire_enum!(KeyVerb {
     1 = Set(value),
@@ -146,6 +148,18 @@ wire_struct!(Selector {
 });
 wire_struct!(Failover { nearest, datacenters, targets });
 wire_struct!(FailoverTarget { peer, datacenter, partition, namespace });
+wire_enum!(AclEntry { 1 = Token(it), 2 = Policy(it), 3 = Role(it), 4 = AuthMethod(it), 5 = BindingRule(it) });
+wire_enum!(AclId { 1 = Token(id), 2 = Policy(id), 3 = Role(id), 4 = AuthMethod(name), 5 = BindingRule(id) });
+wire_struct!(Token { accessor, secret, description, grants, is_local, auth_method, created_ns, expires_ns, stamp });
+wire_struct!(Grants { policies, roles, services, nodes, templates });
+wire_struct!(Link { id, name });
+wire_struct!(ServiceIdentity { service, datacenters });
+wire_struct!(NodeIdentity { node, datacenter });
+wire_struct!(TemplatedPolicy { template, name, datacenters });
+wire_struct!(Policy { id, name, description, rules, datacenters, stamp });
+wire_struct!(Role { id, name, description, grants, stamp });
+wire_struct!(AuthMethod { name, kind, display_name, description, token_ttl_ns, token_locality, config, stamp });
+wire_struct!(BindingRule { id, description, auth_method, selector, bind_type, bind_name, bind_variables, stamp });
 wire_enum!(Topic {
     1 = Key(key),
     2 = KeysUnder(key),
@@ -165,6 +179,10 @@ wire_enum!(Topic {
     16 = NodeCoordinate(name) since 3,
     17 = Autopilot since 3,
     18 = Queries since 4,
+    19 = Tokens since 5,
+    20 = Token(accessor) since 5,
+    21 = Rules since 5,
+    22 = Logins since 5,
 });
 wire_struct!(Header { index, offset, floor, restored, clock_ms, format since 2 else FORMAT_FIRST });
 
@@ -223,6 +241,14 @@ impl Wire for Record {
                 out.need(4);
                 tagged(14, query, out);
             }
+            Self::Acl(entry) => {
+                out.need(5);
+                tagged(15, entry, out);
+            }
+            Self::AclBootstrap(index) => {
+                out.need(5);
+                tagged(16, index, out);
+            }
         }
     }
 
@@ -244,6 +270,8 @@ impl Wire for Record {
             12 if from.knows(3) => Self::Coordinate(Wire::take(from)?),
             13 if from.knows(3) => Self::Autopilot(Wire::take(from)?),
             14 if from.knows(4) => Self::Query(Wire::take(from)?),
+            15 if from.knows(5) => Self::Acl(Wire::take(from)?),
+            16 if from.knows(5) => Self::AclBootstrap(Wire::take(from)?),
             tag => return Err(Malformed::Tag(tag)),
         })
     }

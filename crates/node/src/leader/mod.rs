@@ -4,6 +4,7 @@
 //! Whatever they propose is committed in the leader's own term or not at all. So a leader that was deposed but doesn't
 //! know it yet can't interfere with the duties of the next one.
 
+mod acl;
 mod formats;
 mod members;
 mod registration;
@@ -92,6 +93,7 @@ fn own_duties(node: &Handle) -> Vec<Arc<dyn Duty>> {
         Arc::new(servers::KeepServers { joining: joining.clone() }),
         Arc::new(room::LeadWithRoom),
         Arc::new(restores::EndRestores),
+        Arc::new(acl::KeepAcls),
         Arc::new(formats::ActivateFormats { joining }),
     ]
 }

@@ -14,6 +14,7 @@ use quorate_consensus::{LogId, Member, Outcome, Progress, ProposeError, Role};
 use quorate_state::*;
 use tokio::sync::mpsc;
 
+use crate::caller::Caller;
 use crate::codec::wire::{
     Malformed, NeedsNewerFormat, Reader, Wire, Writer, put_bytes, wire_enum, wire_field, wire_struct,
 };
@@ -24,12 +25,13 @@ use crate::freshness::{Consistency, Freshness};
 use crate::pool::PoolRequest;
 use crate::prepared::Execute;
 use crate::question::{
-    Answer, Execution, FilterText, HealthQuestion, Indexed, Instance, NodeEntries, NodeMeta, NodeServices, Question,
-    Tags, Wanted,
+    AclQuestion, Answer, Execution, FilterText, HealthQuestion, Indexed, Instance, NodeEntries, NodeMeta, NodeServices,
+    Question, Tags, TokenFilter, Wanted,
 };
 use crate::request::{
-    Answered, Archive, Ask, AskEvents, Body, Caller, Govern, Proposal, Reply, Request, StatusFreshness, Wait,
+    AclRequest, Answered, Archive, Ask, AskEvents, Body, Govern, Proposal, Reply, Request, StatusFreshness, Wait,
 };
+use crate::rights::Holder;
 use crate::status::{Counts, Server, ServerHealth, Status};
 use crate::turns::Busy;
 use crate::txn::{Txn, TxnAnswer};
@@ -77,8 +79,9 @@ pub fn encode_reply(reply: &Result<Reply, Refusal>, format: Format) -> Bytes {
         },
         Err(refusal) => refusal.clone(),
     };
-    // An error is short, and every format can express it.
-    encode(format, |out| tagged(REFUSAL, &refusal, out)).unwrap_or_default()
+    // An error is short, and every format can express at least its text.
+    let encoded = |refusal: &Refusal| encode(format, |out| tagged(REFUSAL, refusal, out));
+    encoded(&refusal).or_else(|_| encoded(&Refusal::Other(refusal.to_string()))).unwrap_or_default()
 }
 
 /// Decodes a reply.
@@ -138,7 +141,17 @@ wire_enum!(Body {
     15 = ReportCoordinate(coordinate) since 3,
     16 = Explain(name, consistency) since 4,
     17 = Execute(execute, consistency) since 4,
+    18 = Acl(request) since 5,
+    19 = Resolve since 5,
 });
+wire_enum!(AclRequest {
+    1 = Bootstrap(secret),
+    2 = CreateToken(token, ttl_ns),
+    3 = CloneToken(accessor, description),
+    4 = Write(entry),
+    5 = Delete(id),
+});
+wire_struct!(Holder { accessor, expires_ms, rules });
 wire_struct!(Execute { name, near, agent, address, limit, only_mesh });
 wire_enum!(Govern { 1 = Remove(id), 2 = TransferLeadership(id) });
 wire_struct!(Proposal { operation, term });
@@ -146,9 +159,9 @@ wire_struct!(Wait { seen, at_most });
 wire_struct!(AskEvents { name, wait });
 wire_enum!(StatusFreshness { 1 = Local, 2 = After(consistency) });
 wire_enum!(Consistency { 1 = Default, 2 = Consistent, 3 = Stale(age_max) });
-wire_struct!(EventList { index, events });
+wire_struct!(EventList { index, events, is_filtered since 5 else false });
 wire_struct!(Txn { operations, places, incomplete, unknown_verbs, writes, consistency });
-wire_struct!(TxnAnswer { outcome, freshness });
+wire_struct!(TxnAnswer { outcome, freshness, is_filtered since 5 else false });
 wire_struct!(TxnError { operation, reason });
 wire_enum!(TxnResult { 1 = Key(key, entry, shown), 2 = Node(node), 3 = Service(service), 4 = Check(check) });
 wire_enum!(ValueShown { 1 = Yes, 2 = No });
@@ -177,7 +190,21 @@ wire_enum!(Question {
     21 = NodeChange(node) since 3,
     22 = Queries since 4,
     23 = Query(id) since 4,
+    24 = Acl(question) since 5,
 });
+wire_enum!(AclQuestion {
+    1 = Entry(id),
+    2 = PolicyNamed(name),
+    3 = RoleNamed(name),
+    4 = OwnToken,
+    5 = Expanded(accessor),
+    6 = Tokens(filter),
+    7 = Policies,
+    8 = Roles(policy),
+    9 = AuthMethods,
+    10 = BindingRules(method),
+});
+wire_struct!(TokenFilter { depending_on, service });
 wire_struct!(HealthQuestion { service, tags, only_passing, is_imported, meta, filter });
 wire_enum!(Wanted { 1 = Any, 2 = In(status), 3 = Unknown });
 wire_enum!(Answer {
@@ -197,12 +224,13 @@ wire_enum!(Answer {
     14 = Change(index) since 3,
     15 = Queries(queries) since 4,
     16 = Execution(execution) since 4,
+    17 = Acl(entries) since 5,
 });
 wire_struct!(Execution { service, peer, dns_ttl, instances });
 wire_struct!(NodeServices { node, has_services, services });
 wire_struct!(Instance { node, service, checks });
 wire_struct!(NodeEntries { node, services, checks });
-wire_enum!(Response { 1 = Done, 2 = Flag(flag), 3 = Session(id), 4 = Txn(outcome), 5 = Refused(refusal) });
+wire_enum!(Response { 1 = Done, 2 = Flag(flag), 3 = Session(id), 4 = Txn(outcome), 5 = Refused(refusal), 6 = Acl(entry) since 5 });
 wire_enum!(Refusal {
     1 = NoPath,
     2 = NotWritten(error),
@@ -212,6 +240,8 @@ wire_enum!(Refusal {
     6 = Other(text),
     7 = NoRoom(error),
     8 = Busy(error),
+    9 = Denied(text) since 5,
+    10 = AclsDisabled since 5,
 });
 wire_enum!(NoRoom { 1 = InTotal { bytes, limit }, 2 = InShare { bytes, limit } });
 wire_enum!(ReadError { 1 = NoLeader, 2 = NotLeader { leader }, 3 = TooManyWatches(error), 4 = Stopped(reason) });
@@ -264,11 +294,23 @@ impl Wire for Indexed {
     fn put(&self, out: &mut Writer<'_>) {
         self.index.put(out);
         self.answer.put(out);
+        put_hint(self.is_filtered, out);
     }
 
     fn take(from: &mut Reader<'_>) -> Result<Self, Malformed> {
-        Ok(Self::new(Wire::take(from)?, Wire::take(from)?))
+        Ok(Self::new(Wire::take(from)?, Wire::take(from)?).filtered(take_hint(from)?))
     }
+}
+
+/// Writes a flag about access control. Older formats leave it out, which does no harm.
+fn put_hint(flag: bool, out: &mut Writer<'_>) {
+    if out.knows(5) {
+        flag.put(out);
+    }
+}
+
+fn take_hint(from: &mut Reader<'_>) -> Result<bool, Malformed> {
+    if from.knows(5) { Wire::take(from) } else { Ok(false) }
 }
 
 impl Wire for Event {
@@ -368,9 +410,10 @@ impl Wire for Reply {
             Self::Written(response) => tagged(1, response, out),
             Self::Txn(answer) => tagged(2, answer, out),
             // Whether the answer is shared or cached matters only on this server.
-            Self::Answered(Answered { answer, freshness, .. }) => {
+            Self::Answered(Answered { answer, freshness, has_new_rights, .. }) => {
                 tagged(3, answer, out);
                 freshness.put(out);
+                put_hint(*has_new_rights, out);
             }
             Self::Session(session) => tagged(4, session, out),
             Self::Done => out.push(5),
@@ -385,6 +428,8 @@ impl Wire for Reply {
             }
             Self::Position(index) => tagged(11, index, out),
             Self::Servers(servers) => tagged(12, servers, out),
+            Self::Acl(entry) => tagged(13, entry, out),
+            Self::Holder(holder) => tagged(14, holder, out),
             Self::Pool(_) => out.push(NEVER_SENT),
         }
     }
@@ -393,12 +438,10 @@ impl Wire for Reply {
         Ok(match from.byte()? {
             1 => Self::Written(Wire::take(from)?),
             2 => Self::Txn(Wire::take(from)?),
-            3 => Self::Answered(Answered {
-                answer: Wire::take(from)?,
-                freshness: Wire::take(from)?,
-                is_shared: false,
-                is_kept: false,
-            }),
+            3 => {
+                let answered = Answered::new(Wire::take(from)?, Wire::take(from)?);
+                Self::Answered(Answered { has_new_rights: take_hint(from)?, ..answered })
+            }
             4 => Self::Session(Wire::take(from)?),
             5 => Self::Done,
             6 => Self::Events(Wire::take(from)?),
@@ -411,6 +454,8 @@ impl Wire for Reply {
             }
             11 => Self::Position(Wire::take(from)?),
             12 => Self::Servers(Wire::take(from)?),
+            13 if from.knows(5) => Self::Acl(Wire::take(from)?),
+            14 if from.knows(5) => Self::Holder(Wire::take(from)?),
             tag => return Err(Malformed::Tag(tag)),
         })
     }
@@ -437,10 +482,12 @@ fn tagged(tag: u8, value: &impl Wire, out: &mut Writer<'_>) {
 impl Wire for Caller {
     fn put(&self, out: &mut Writer<'_>) {
         self.token().unwrap_or("").to_owned().put(out);
+        put_hint(self.is_itself(), out);
     }
 
     fn take(from: &mut Reader<'_>) -> Result<Self, Malformed> {
-        Ok(Self::with_token(&String::take(from)?))
+        let secret = String::take(from)?;
+        Ok(if take_hint(from)? { Self::itself() } else { Self::with_token(&secret) })
     }
 }
 

@@ -28,14 +28,22 @@ pub struct Execute {
 }
 
 impl Execute {
-    /// Runs the query that the name was resolved to. `seed` orders the instances that are equally near.
-    pub fn run(&self, query: &PreparedQuery, state: &State, seed: u64) -> Result<Execution, Refusal> {
+    /// Runs the query that the name was resolved to. `seed` orders the instances that are equally near, and `shows`
+    /// leaves out those that the caller may not see.
+    pub fn run(
+        &self,
+        query: &PreparedQuery,
+        state: &State,
+        seed: u64,
+        shows: impl Fn(&Instance) -> bool,
+    ) -> Result<Execution, Refusal> {
         let selector = &query.selector;
         // There is no mesh, and there are no peered clusters.
         let mut instances = match self.only_mesh || selector.only_mesh || !selector.peer.is_empty() {
             true => Vec::new(),
             false => select(selector, state).map_err(|error| Refusal::TooCostly(error.to_string()))?,
         };
+        instances.retain(shows);
         let origin = self.origin(selector, state).map(fold);
         instances.sort_by_cached_key(|Instance { node, service, .. }| {
             // The origin itself comes first, even without a coordinate.

@@ -4,12 +4,13 @@ use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
 
 use quorate_filter::{self as schema, Filter, FilterError, OverBudget, Schema};
-use quorate_state::{Check, CheckStatus, Node, NodeCoordinate, Service, State};
+use quorate_state::{Check, CheckStatus, Node, NodeCoordinate, PreparedQuery, Service, Session, State};
 
 use super::select::{Compiled, NodeMeta, Run, Tags};
 use super::{
     Answer, HealthQuestion, Indexed, Instance, NodeEntries, NodeServices, Question, Wanted, bytes_of, node_named,
 };
+use crate::rights::{Access, Resource, Rights, Screen};
 use crate::selection;
 
 /// An answer that looks at more entries than this is computed on another thread, because it takes about a millisecond,
@@ -67,7 +68,8 @@ impl Question {
             | Self::InstancesAt(_)
             | Self::NodeChange(_)
             | Self::Queries
-            | Self::Query(_) => None,
+            | Self::Query(_)
+            | Self::Acl(_) => None,
         }
     }
 
@@ -80,6 +82,7 @@ impl Question {
     pub(crate) fn has_more_than(&self, limit: usize, state: &State) -> bool {
         match self {
             Self::Key(_) | Self::Session(_) | Self::Autopilot | Self::NodeChange(_) | Self::Query(_) => false,
+            Self::Acl(question) => question.has_more_than(limit, state),
             Self::Queries => state.queries().nth(limit).is_some(),
             Self::Keys(prefix) | Self::KeyNames { prefix, .. } => {
                 state.keys_under(prefix.as_bytes()).nth(limit).is_some()
@@ -169,24 +172,28 @@ impl Evaluator {
         is_slow || self.question.has_more_than(limit, state)
     }
 
-    /// The answer on this state.
-    pub(crate) fn evaluate(&self, state: &State, datacenter: &str) -> Result<Indexed, TooCostly> {
-        Ok(Indexed::new(self.question.index(state), self.answer(state, datacenter)?))
+    /// The answer on this state, as far as the caller may see it.
+    pub(crate) fn evaluate(&self, state: &State, datacenter: &str, rights: &Rights) -> Result<Indexed, TooCostly> {
+        let screen = Screen::new(rights);
+        let answer = self.answer(state, datacenter, &screen)?;
+        Ok(Indexed::new(self.question.index(state), answer).filtered(screen.is_filtered()))
     }
 
-    fn answer(&self, state: &State, datacenter: &str) -> Result<Answer, TooCostly> {
+    fn answer(&self, state: &State, datacenter: &str, screen: &Screen<'_>) -> Result<Answer, TooCostly> {
         let mut evaluation =
-            Evaluation { state, datacenter, filter: self.filter.run(), room: Room(INSTANCES_BYTES_MAX) };
+            Evaluation { state, datacenter, screen, filter: self.filter.run(), room: Room(INSTANCES_BYTES_MAX) };
         Ok(match &self.question {
-            Question::Key(key) => Answer::Key(state.key(key.as_bytes()).cloned()),
+            Question::Key(key) => Answer::Key(state.key(key.as_bytes()).filter(|_| screen.key(key)).cloned()),
             Question::Keys(prefix) => {
-                let keys = state.keys_under(prefix.as_bytes());
+                let keys = state.keys_under(prefix.as_bytes()).filter(|(key, _)| screen.key(key));
                 Answer::Keys(keys.map(|(key, entry)| (key.clone(), entry.clone())).collect())
             }
-            Question::KeyNames { prefix, separator } => Answer::Names(state.key_names(prefix.as_bytes(), separator)),
+            Question::KeyNames { prefix, separator } => evaluation.key_names(prefix.as_bytes(), separator),
             Question::Nodes { meta, .. } => evaluation.nodes(meta)?,
             Question::Services { meta, filter } if meta.is_empty() && filter.is_empty() => {
-                Answer::Services(all_service_tags(state))
+                let mut services = all_service_tags(state);
+                services.retain(|name, _| screen.service(name));
+                Answer::Services(services)
             }
             Question::Services { meta, .. } => evaluation.services(meta)?,
             Question::Instances { service, tags, meta, .. } => evaluation.instances(service, tags, meta)?,
@@ -198,39 +205,41 @@ impl Evaluator {
                 evaluation.checks(checks_in(state, *status).filter(|check| is_on_matching_node(state, check, meta)))?
             }
             Question::Health(question) => evaluation.health(question)?,
-            Question::NodeEntries(node) => Answer::NodeEntries(NodeEntries {
-                node: state.node(node).cloned(),
-                services: state.services_on(node).cloned().collect(),
-                checks: state.checks_on(node).cloned().collect(),
-            }),
-            Question::Session(id) => {
-                Answer::Sessions(id.and_then(|id| state.session(id)).into_iter().cloned().collect())
+            Question::NodeEntries(node) => evaluation.node_entries(node),
+            Question::Session(id) => evaluation.sessions(id.and_then(|id| state.session(id)).into_iter()),
+            Question::NodeSessions(node) => evaluation.sessions(state.sessions_on(node_named(state, node))),
+            Question::Sessions => evaluation.sessions(state.sessions()),
+            Question::Coordinates(segment) => evaluation.coordinates(state.coordinates(), segment.as_deref()),
+            Question::NodeCoordinate { node, segment } => {
+                evaluation.coordinates(state.coordinates_of(node), segment.as_deref())
             }
-            Question::NodeSessions(node) => {
-                Answer::Sessions(state.sessions_on(node_named(state, node)).cloned().collect())
-            }
-            Question::Sessions => Answer::Sessions(state.sessions().cloned().collect()),
-            Question::Coordinates(segment) => in_segment(state.coordinates(), segment.as_deref()),
-            Question::NodeCoordinate { node, segment } => in_segment(state.coordinates_of(node), segment.as_deref()),
             Question::Autopilot => Answer::Autopilot(state.autopilot().cloned()),
-            Question::NodesAt(address) => Answer::Nodes(state.nodes_at(*address).cloned().collect()),
+            Question::NodesAt(address) => {
+                Answer::Nodes(state.nodes_at(*address).filter(|node| screen.node(&node.name)).cloned().collect())
+            }
             Question::InstancesAt(address) => {
                 let services = state.services_at(*address);
                 let with_nodes =
                     services.filter_map(|service| Some((state.node(&service.node)?.clone(), service.clone())));
-                Answer::Instances(with_nodes.collect())
+                Answer::Instances(with_nodes.filter(|(node, service)| screen.instance(node, service)).collect())
             }
             Question::NodeChange(_) => Answer::Change(self.question.index(state)),
-            Question::Queries => Answer::Queries(state.queries().cloned().collect()),
-            Question::Query(id) => Answer::Queries(state.query(*id).into_iter().cloned().collect()),
+            Question::Queries => evaluation.queries(state.queries().filter(|query| screen.query(query))),
+            Question::Query(id) => {
+                let query = state.query(*id).filter(|query| query.acl_name().is_none() || screen.query(query));
+                evaluation.queries(query.into_iter())
+            }
+            Question::Acl(question) => Answer::Acl(question.answer(state, screen)),
         })
     }
 }
 
-/// Evaluates one question on a state, with its filter.
+/// Evaluates one question on a state. The screen comes before the filter. Otherwise a caller could probe hidden entries
+/// with filters, and watch whether the answer reports that something was left out.
 struct Evaluation<'a> {
     state: &'a State,
     datacenter: &'a str,
+    screen: &'a Screen<'a>,
     filter: Run<'a>,
     room: Room,
 }
@@ -248,8 +257,40 @@ impl Room {
 }
 
 impl<'a> Evaluation<'a> {
+    fn key_names(&self, prefix: &[u8], separator: &[u8]) -> Answer {
+        Answer::Names(match self.screen.rights().allows_all_under(Resource::Key, Access::Read, prefix) {
+            true => self.state.key_names(prefix, separator),
+            false => self.state.key_names_where(prefix, separator, Some(&|key| self.screen.key(key))),
+        })
+    }
+
+    fn node_entries(&self, node: &str) -> Answer {
+        let Some(node) = self.state.node(node).filter(|node| self.screen.node(&node.name)) else {
+            return Answer::NodeEntries(NodeEntries::default());
+        };
+        Answer::NodeEntries(NodeEntries {
+            node: Some(node.clone()),
+            services: self.state.services_on(&node.name).filter(|it| self.screen.service(&it.name)).cloned().collect(),
+            checks: self.state.checks_on(&node.name).filter(|check| self.screen.check(check)).cloned().collect(),
+        })
+    }
+
+    fn sessions(&self, sessions: impl Iterator<Item = &'a Arc<Session>>) -> Answer {
+        Answer::Sessions(sessions.filter(|session| self.screen.session(session)).cloned().collect())
+    }
+
+    /// The coordinates in a segment; all if none is named.
+    fn coordinates(&self, coordinates: impl Iterator<Item = &'a Arc<NodeCoordinate>>, segment: Option<&str>) -> Answer {
+        let shown = coordinates.filter(|coordinate| self.screen.node(&coordinate.node));
+        Answer::Coordinates(shown.filter(|it| segment.is_none_or(|segment| it.segment == segment)).cloned().collect())
+    }
+
+    fn queries(&self, queries: impl Iterator<Item = &'a Arc<PreparedQuery>>) -> Answer {
+        Answer::Queries(queries.map(|query| self.screen.redacted_query(query)).collect())
+    }
+
     fn nodes(&mut self, meta: &NodeMeta) -> Result<Answer, TooCostly> {
-        let nodes = self.state.nodes().filter(|node| meta.matches(&node.meta));
+        let nodes = self.state.nodes().filter(|node| meta.matches(&node.meta) && self.screen.node(&node.name));
         Ok(Answer::Nodes(passing(nodes, |node| self.filter.passes(&selection::node(node, self.datacenter)))?))
     }
 
@@ -258,7 +299,12 @@ impl<'a> Evaluation<'a> {
         let mut services: BTreeMap<Box<str>, BTreeSet<Box<str>>> = BTreeMap::new();
         for service in self.state.services() {
             let Some(node) = self.state.node(&service.node).filter(|node| meta.matches(&node.meta)) else { continue };
-            if self.filter.passes(&selection::instance(node, service, self.datacenter))? {
+            // A filter can look at the instance's node.
+            let is_shown = match self.filter.is_empty() {
+                true => self.screen.service(&service.name),
+                false => self.screen.instance(node, service),
+            };
+            if is_shown && self.filter.passes(&selection::instance(node, service, self.datacenter))? {
                 let tags = services.entry((*service.name).into()).or_default();
                 tags.extend(service.tags.iter().map(|tag| (**tag).into()));
             }
@@ -271,6 +317,7 @@ impl<'a> Evaluation<'a> {
         for (node, service) in self.state.instances(service) {
             if tags.matches(&service.tags)
                 && meta.matches(&node.meta)
+                && self.screen.instance(node, service)
                 && self.filter.passes(&selection::instance(node, service, self.datacenter))?
             {
                 self.room.count(node, service, &[])?;
@@ -281,14 +328,17 @@ impl<'a> Evaluation<'a> {
     }
 
     fn node_services(&mut self, node: &str) -> Result<Answer, TooCostly> {
-        let Some(node) = self.state.node_by_name_or_id_prefix(node) else { return Ok(Answer::NodeServices(None)) };
-        let all = || self.state.services_on(&node.name);
+        let Some(node) = self.state.node_by_name_or_id_prefix(node).filter(|node| self.screen.node(&node.name)) else {
+            return Ok(Answer::NodeServices(None));
+        };
+        let all = || self.state.services_on(&node.name).filter(|service| self.screen.service(&service.name));
         let services = passing(all(), |service| self.filter.passes(&selection::service(service)))?;
         let has_services = all().next().is_some();
         Ok(Answer::NodeServices(Some(NodeServices { node: node.clone(), has_services, services })))
     }
 
     fn checks(&mut self, checks: impl Iterator<Item = &'a Arc<Check>>) -> Result<Answer, TooCostly> {
+        let checks = checks.filter(|check| self.screen.check(check));
         Ok(Answer::Checks(passing(checks, |check| self.filter.passes(&selection::check(check)))?))
     }
 
@@ -296,7 +346,9 @@ impl<'a> Evaluation<'a> {
         let mut instances = Vec::new();
         for (node, service) in self.state.instances(&question.service).filter(|_| !question.is_imported) {
             let Some(checks) = wanted_checks(question, self.state, node, service) else { continue };
-            if self.filter.passes(&selection::health(node, service, &checks, self.datacenter))? {
+            if self.screen.instance(node, service)
+                && self.filter.passes(&selection::health(node, service, &checks, self.datacenter))?
+            {
                 self.room.count(node, service, &checks)?;
                 instances.push(Instance { node: node.clone(), service: service.clone(), checks });
             }
@@ -312,12 +364,6 @@ fn checks_in(state: &State, wanted: Wanted) -> Box<dyn Iterator<Item = &Arc<Chec
         Wanted::In(status) => Box::new(state.checks_in(status)),
         Wanted::Unknown => Box::new(std::iter::empty()),
     }
-}
-
-/// The coordinates in a segment; all if none is named.
-fn in_segment<'a>(coordinates: impl Iterator<Item = &'a Arc<NodeCoordinate>>, segment: Option<&str>) -> Answer {
-    let wanted = coordinates.filter(|coordinate| segment.is_none_or(|segment| coordinate.segment == segment));
-    Answer::Coordinates(wanted.cloned().collect())
 }
 
 /// The items of a list that pass.

@@ -16,6 +16,8 @@ pub struct Indexed {
     pub index: Index,
     /// The answer.
     pub answer: Answer,
+    /// Whether to report that entries were left out, because the caller may not read them.
+    pub is_filtered: bool,
     fingerprint: OnceLock<u64>,
     /// Counts the answer as memory held for clients.
     _charge: Option<Charge>,
@@ -28,7 +30,12 @@ const ENTRY_BYTES: usize = 96;
 impl Indexed {
     /// An answer with its index.
     pub fn new(index: Index, answer: Answer) -> Self {
-        Self { index, answer, fingerprint: OnceLock::new(), _charge: None }
+        Self { index, answer, is_filtered: false, fingerprint: OnceLock::new(), _charge: None }
+    }
+
+    /// The same answer, which says whether entries were left out.
+    pub(crate) fn filtered(self, is_filtered: bool) -> Self {
+        Self { is_filtered, ..self }
     }
 
     /// Roughly how much memory it takes.
@@ -109,6 +116,7 @@ impl Answer {
             Self::Autopilot(autopilot) => autopilot.hash(hasher),
             Self::Change(index) => index.hash(hasher),
             Self::Queries(queries) => queries.hash(hasher),
+            Self::Acl(entries) => entries.hash(hasher),
             Self::Execution(execution) => execution.hash(hasher),
         }
     }

@@ -7,6 +7,7 @@
 //!
 //! The index of an answer is that of the last change to anything the question depends on.
 
+mod acl;
 mod evaluate;
 mod indexed;
 mod select;
@@ -16,11 +17,12 @@ use std::net::IpAddr;
 use std::sync::Arc;
 
 use quorate_state::{
-    Autopilot, Check, CheckStatus, Index, Key, KeyEntry, Node, NodeCoordinate, PreparedQuery, Service, Session,
-    SessionId, State, Topic,
+    AclEntry, Autopilot, Check, CheckStatus, Index, Key, KeyEntry, Node, NodeCoordinate, PreparedQuery, Service,
+    Session, SessionId, State, Topic,
 };
 use uuid::Uuid;
 
+pub use acl::{AclQuestion, TokenFilter};
 pub(crate) use evaluate::{Evaluator, TooCostly, instances_where, is_health_long};
 pub use indexed::{Indexed, bytes_of};
 pub(crate) use indexed::{LONG_BYTES, is_long};
@@ -130,6 +132,8 @@ pub enum Question {
     Queries,
     /// One prepared query. Answered by [`Answer::Queries`].
     Query(Uuid),
+    /// Tokens, policies, roles, auth methods or binding rules. Answered by [`Answer::Acl`].
+    Acl(AclQuestion),
 }
 
 /// Asks for the instances of a service with their checks.
@@ -195,6 +199,8 @@ pub enum Answer {
     Queries(Vec<Arc<PreparedQuery>>),
     /// What a prepared query found; `None` if there is no such query.
     Execution(Option<Arc<Execution>>),
+    /// ACL entries, with the names in their links.
+    Acl(Vec<AclEntry>),
 }
 
 /// What a prepared query found.
@@ -280,6 +286,7 @@ impl Question {
             Self::NodeCoordinate { node, .. } => vec![Topic::node_coordinate(node)],
             Self::Autopilot => vec![Topic::Autopilot],
             Self::Queries | Self::Query(_) => vec![Topic::Queries],
+            Self::Acl(question) => question.topics(),
             Self::NodesAt(_) => vec![Topic::Nodes],
             Self::InstancesAt(_) => vec![Topic::Instances, Topic::Nodes],
         }
@@ -316,7 +323,8 @@ impl Question {
             | Self::NodesAt(_)
             | Self::InstancesAt(_)
             | Self::NodeChange(_)
-            | Self::Query(_) => false,
+            | Self::Query(_)
+            | Self::Acl(_) => false,
         }
     }
 }
@@ -357,6 +365,7 @@ impl Answer {
             Self::Autopilot(autopilot) => usize::from(autopilot.is_some()),
             Self::Change(_) => 0,
             Self::Queries(queries) => queries.len(),
+            Self::Acl(entries) => entries.len(),
             Self::Execution(found) => found.as_ref().map_or(0, |found| in_instances(&found.instances)),
         }
     }

@@ -64,6 +64,11 @@ pub(crate) struct Run<'a> {
 }
 
 impl Run<'_> {
+    /// Whether everything passes.
+    pub(crate) fn is_empty(&self) -> bool {
+        self.filter.is_none()
+    }
+
     /// Whether an element passes.
     pub(crate) fn passes(&mut self, element: &impl Select) -> Result<bool, OverBudget> {
         match self.filter {

@@ -2,7 +2,7 @@
 
 use std::fmt::Display;
 
-use quorate_node::NodeId;
+use quorate_node::{DefaultPolicy, NodeId};
 
 use super::cluster::kept_keys;
 use crate::config::Settings;
@@ -20,6 +20,11 @@ pub(super) fn of(settings: &Settings, id: NodeId) -> String {
         addresses => addresses,
     };
     let is_encrypted = settings.gossip.key.is_some() || matches!(kept_keys(settings), Ok(Some(_)));
+    let acls = match settings.acl.enforced.as_ref().map(|acl| acl.default_policy) {
+        Some(DefaultPolicy::Deny) => "on (default policy: deny)",
+        Some(DefaultPolicy::Allow) => "on (default policy: allow)",
+        None => "off",
+    };
     let rows = [
         ("Version", format!("'{}' (API of Consul {})", version::QUORATE, version::CONSUL_API)),
         ("Node ID", format!("'{id}'")),
@@ -34,6 +39,7 @@ pub(super) fn of(settings: &Settings, id: NodeId) -> String {
         ("Gossip Addr", addresses.gossip.to_string()),
         ("Gossip Encryption", is_encrypted.to_string()),
         ("TLS between nodes", settings.peers.tls.summary()),
+        ("ACLs", acls.to_owned()),
         ("Data directory", data(settings)),
     ];
     let lines = rows.iter().map(|(label, value)| format!("    {label:>17}: {value}\n"));

@@ -7,13 +7,14 @@ use anyhow::Context as _;
 use quorate_agent::catalog::NodeCatalog;
 use quorate_agent::{Agent, Settings as AgentSettings};
 use quorate_base::Host;
-use quorate_http::{Hooks, Leaving, Local, Reloading};
+use quorate_http::{Hooks, Leaving, Local, Reloading, SettingToken};
 use quorate_node::Handle;
 use tokio::sync::{mpsc, oneshot};
 use tracing::warn;
 
 use super::open_files;
 use super::side_thread::SideThread;
+use super::tokens::Tokens;
 use crate::config::Settings;
 use crate::config::definitions::OF_THE_SERVER;
 use crate::config::settings::Mode;
@@ -36,7 +37,7 @@ pub(super) fn start(
     directory: &Path,
     node: &Handle,
     thread: Arc<SideThread>,
-    program: Program,
+    hooks: Hooks,
 ) -> anyhow::Result<Local> {
     let files = directory.join("agent");
     let directory = match settings.mode {
@@ -51,7 +52,7 @@ pub(super) fn start(
     let agent = agent.with_context(|| format!("the registrations in {}", files.display()))?;
     // Only now does the agent know the services that clients registered before.
     settings.definitions.refusal(|services, checks| agent.refusal_of_files(services, checks))?;
-    Ok(Local { agent, hooks: program.hooks() })
+    Ok(Local { agent, hooks })
 }
 
 /// The settings of the agent, except for where its files are.
@@ -86,7 +87,7 @@ fn docker_socket() -> Option<PathBuf> {
 }
 
 impl Program {
-    fn hooks(self) -> Hooks {
+    pub(super) fn hooks(self, tokens: Arc<Tokens>) -> Hooks {
         let Self { log, leave, reload } = self;
         Hooks {
             reload: Some(Arc::new(move || -> Reloading {
@@ -106,6 +107,10 @@ impl Program {
                         let _ = receiver.await;
                     }
                 })
+            })),
+            set_token: Some(Arc::new(move |purpose, secret| -> SettingToken {
+                let tokens = tokens.clone();
+                Box::pin(async move { tokens.set(purpose, secret).await })
             })),
             logs: Some(log.followers),
         }

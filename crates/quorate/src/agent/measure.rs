@@ -7,7 +7,7 @@ use std::time::Duration;
 use quorate_base::Host;
 use quorate_base::metrics::{Counter, Gauge, MetricName, Registry};
 use quorate_http::tls::Tls;
-use quorate_node::{Body, ClusterHealth, Handle, Reply, Request};
+use quorate_node::{Body, Caller, ClusterHealth, Handle, Reply, Request};
 use rustix::process::{Resource, getrlimit};
 
 use crate::version;
@@ -181,7 +181,7 @@ impl Autopilot {
 
     /// A cluster whose leader does not answer is not healthy.
     async fn ask_leader(&self) -> ClusterHealth {
-        let reply = async { self.node.serve(Request::local(Body::Servers)).await.reply().await };
+        let reply = async { self.node.serve(Request::by(Caller::itself(), Body::Servers)).await.reply().await };
         match tokio::time::timeout(ASK_INTERVAL, reply).await {
             Ok(Ok(Reply::Servers(servers))) => ClusterHealth::of(&servers),
             _ => ClusterHealth::default(),

@@ -19,6 +19,7 @@ use tracing::{error, info, warn};
 
 use super::listening;
 use super::terms::{proposal_bytes_max, terms};
+use super::tokens::Tokens;
 use super::watches::Watches;
 use super::{local, registration};
 use crate::config::definitions::Definitions;
@@ -31,6 +32,11 @@ use crate::logging::Log;
 
 /// Keys whose new values take effect immediately. A group stands for all its keys.
 const RELOADED: &[&str] = &[
+    "acl.tokens.agent",
+    "acl.tokens.agent_recovery",
+    "acl.tokens.config_file_service_registration",
+    "acl.tokens.default",
+    "acl.tokens.dns",
     "alt_domain",
     "check",
     "check_output_max_size",
@@ -103,6 +109,7 @@ impl Changeable {
     /// with.
     fn adopt(self, now: &mut Settings, fresh: Settings) {
         now.definitions = fresh.definitions;
+        now.acl.tokens = fresh.acl.tokens;
         now.warnings = fresh.warnings;
         now.node.meta = fresh.node.meta;
         now.drain = fresh.drain;
@@ -146,6 +153,7 @@ pub(super) struct Parts {
     /// DNS, if that is served.
     pub(super) dns: Option<quorate_dns::Server>,
     pub(super) telemetry: watch::Sender<TelemetrySettings>,
+    pub(super) tokens: Arc<Tokens>,
 }
 
 /// What the agent was started with, its current settings, and the parts that a reload affects.
@@ -207,6 +215,7 @@ impl Reloader {
         let zone = self.check(&configuration)?;
         // This is the last step that can fail, and so the first that changes something.
         self.replace_certificates(&configuration.settings).await?;
+        self.parts.tokens.reload(&self.current.acl, &configuration.settings.acl).await;
         // The others were logged before.
         let is_new = |warning: &&String| !self.current.warnings.contains(warning);
         for warning in configuration.settings.warnings.iter().filter(is_new) {

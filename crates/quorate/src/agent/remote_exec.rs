@@ -87,7 +87,7 @@ impl RemoteExec {
         for consistency in [Consistency::STALE, Consistency::Default] {
             let question = Question::Key(order.key(JOB).as_str().into());
             let ask = Ask { question, consistency, wait: None, near: None };
-            let reply = self.node.serve(Request::local(Body::Ask(ask))).await.reply().await;
+            let reply = self.node.serve(Request::by(self.node.agent_caller(), Body::Ask(ask))).await.reply().await;
             if let Reply::Answered(answered) = reply.map_err(|refusal| refusal.to_string())?
                 && let Answer::Key(Some(entry)) = &answered.answer.answer
             {
@@ -192,7 +192,7 @@ impl Report<'_> {
         let key = self.order.key(&format!("{}/{key}", self.name));
         let operation = Operation::Key(KeyOperation { key: key.as_str().into(), verb });
         let body = Body::Propose(Proposal { operation, term: None });
-        match self.node.serve(Request::local(body)).await.reply().await {
+        match self.node.serve(Request::by(self.node.agent_caller(), body)).await.reply().await {
             Ok(Reply::Written(Response::Flag(true))) => Ok(()),
             Ok(_) => Err("nobody waits for it any more".to_owned()),
             Err(refusal) => Err(refusal.to_string()),

@@ -24,6 +24,7 @@ use super::identity::Identity;
 use super::reload::{Parts, Reloader};
 use super::side_thread::SideThread;
 use super::terms::{http_settings, node_config, terms};
+use super::tokens::Tokens;
 use super::watches::Watches;
 use super::{
     Askers, banner, cluster, data_directory, events, files, listening, local, measure, open_files, preflight, telemetry,
@@ -78,11 +79,12 @@ pub(super) async fn start(configuration: Configuration, program: local::Program)
     info!(version = version::QUORATE, node = settings.node.name, %id, data = banner::data(settings), "starting");
     let metrics = Registry::new(host.wall.now_ms());
     let node_tls = cluster::tls(settings, &host)?;
-    let (node, cluster) = start_node(settings, id, &directory, &host, &metrics, node_tls.clone()).await?;
+    let tokens = Tokens::load(&settings.acl, &host, &directory)?;
+    let (node, cluster) = start_node(settings, id, &directory, &host, &metrics, node_tls.clone(), &tokens).await?;
     measure::register(&metrics, &node, tls.clone());
     log.lost.count_into(&metrics);
     let check_thread = Arc::new(SideThread::new("checks"));
-    let local = local::start(settings, &host, &directory, &node, check_thread.clone(), program)?;
+    let local = local::start(settings, &host, &directory, &node, check_thread.clone(), program.hooks(tokens.clone()))?;
     let agent = local.agent.clone();
     node.receive_events(Arc::new(events::Receiver::new(settings, &node, &agent)));
 
@@ -111,6 +113,7 @@ pub(super) async fn start(configuration: Configuration, program: local::Program)
         node_tls,
         dns,
         telemetry,
+        tokens,
     };
     let reloader = Reloader::new(configuration, parts);
     Ok(Running { node, reloader, cluster, server, agent, check_thread, http_thread, _files: files })
@@ -166,9 +169,10 @@ async fn start_node(
     host: &Host,
     metrics: &Registry,
     tls: Arc<quorate_peer::Tls>,
+    tokens: &Tokens,
 ) -> anyhow::Result<(Handle, Cluster)> {
     let has_log = data_directory::has_log(host, directory)?;
-    let config = node_config(settings, id, raft_directory(directory), metrics.clone());
+    let config = node_config(settings, id, raft_directory(directory), tokens.in_use.clone(), metrics.clone());
     let cluster = cluster::config(settings, id, host, directory, metrics, tls)?;
     let (node, cluster) = quorate_node::start_cluster(config, cluster, Vec::new(), host).await?;
     if has_log {

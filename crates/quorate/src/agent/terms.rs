@@ -1,13 +1,14 @@
 //! Converts the settings to those of each part of a server.
 
 use std::path::PathBuf;
+use std::sync::Arc;
 use std::time::Duration;
 
 use quorate_base::Account;
 use quorate_base::duration::GoDuration;
 use quorate_base::metrics::Registry;
 use quorate_node::codec::FORMAT_NEWEST;
-use quorate_node::{Config, ConsensusConfig, NodeId};
+use quorate_node::{AclConfig, AgentTokens, Config, ConsensusConfig, NodeId};
 use quorate_state::Autopilot;
 
 use super::{open_files, registration};
@@ -33,7 +34,13 @@ const KEPT_ANSWER_BYTES_MAX: usize = 16 << 20;
 /// The most answers that are kept: each counts for at least half a kilobyte. They also wait for changes.
 const KEPT_ANSWERS_MAX: usize = KEPT_ANSWER_BYTES_MAX / 512;
 
-pub(super) fn node_config(settings: &Settings, id: NodeId, directory: PathBuf, metrics: Registry) -> Config {
+pub(super) fn node_config(
+    settings: &Settings,
+    id: NodeId,
+    directory: PathBuf,
+    tokens: Arc<AgentTokens>,
+    metrics: Registry,
+) -> Config {
     let election_ms = (ELECTION_MS * u64::from(settings.raft_multiplier)).max(ELECTION_MS_MIN);
     let defaults = ConsensusConfig::new(id, directory);
     let proposal_bytes_max = proposal_bytes_max(&settings.limits);
@@ -46,6 +53,10 @@ pub(super) fn node_config(settings: &Settings, id: NodeId, directory: PathBuf, m
         proposals_bytes_max: defaults.proposals_bytes_max.max(proposal_bytes_max),
         segment_bytes: defaults.segment_bytes.max(8 * proposal_bytes_max as u64),
         ..defaults
+    };
+    let bootstrap_reset_file = match &settings.mode {
+        Mode::Dev => None,
+        Mode::Disk(path) => Some(path.join("acl-bootstrap-reset")),
     };
     Config {
         id,
@@ -67,6 +78,8 @@ pub(super) fn node_config(settings: &Settings, id: NodeId, directory: PathBuf, m
         read_wait: settings.peers.read_wait,
         request_timeout: settings.peers.request_timeout,
         request_rate: settings.peers.request_rate,
+        acl: settings.acl.enforced.clone().map(|acl| AclConfig { bootstrap_reset_file, ..acl }),
+        tokens,
         metrics,
     }
 }

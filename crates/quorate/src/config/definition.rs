@@ -83,7 +83,7 @@ impl Definition {
                 }
             }
         }
-        // Only files can give the check of a service a token, which means nothing while there are no ACLs.
+        // Only files can give the check of a service a token. As in Consul, the service's counts.
         for key in ["check", "checks"] {
             let checks = match json.get_mut(key) {
                 Some(serde_json::Value::Array(checks)) => checks.as_mut_slice(),

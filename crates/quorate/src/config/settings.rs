@@ -13,6 +13,7 @@ use super::merge::Merged;
 use super::network::{self, Machine};
 use super::{ConfigError, Finding, Findings, Purpose};
 
+mod acl;
 mod autopilot;
 mod cluster;
 mod coordinates;
@@ -30,6 +31,7 @@ mod role;
 mod tls;
 mod unserved;
 
+pub(crate) use self::acl::AclSettings;
 pub(crate) use self::autopilot::AutopilotSettings;
 pub(crate) use self::cluster::ClusterSettings;
 pub(crate) use self::coordinates::CoordinateSettings;
@@ -49,6 +51,8 @@ pub(crate) struct Settings {
     pub(crate) mode: Mode,
     /// The agent's role in the cluster, and how it finds other members.
     pub(crate) cluster: ClusterSettings,
+    /// Who may do what.
+    pub(crate) acl: AclSettings,
     /// Gossip access control, encryption and failure detection.
     pub(crate) gossip: GossipSettings,
     /// How nodes talk to each other.
@@ -169,6 +173,7 @@ pub(super) fn resolve(
     resolver.check_durations();
     resolver.treat_unserved();
     let datacenter = resolver.datacenter();
+    let acl = resolver.acl(&datacenter);
     let node = resolver.node(machine);
     let (addresses, sockets) = resolver.addresses(machine);
     let http = resolver.http_settings(sockets);
@@ -181,7 +186,7 @@ pub(super) fn resolve(
     let http_thread = resolver.flag("performance.http_thread").unwrap_or(cluster.has_other_servers());
     let dns = resolver.dns();
     let peers = resolver.peers(server_name(&datacenter, &dns.zone.domain));
-    let checks = resolver.checks(&addresses);
+    let checks = resolver.checks(&addresses, &acl);
     let log = resolver.log();
     let process = resolver.process();
     let gossip = resolver.gossip();
@@ -196,6 +201,7 @@ pub(super) fn resolve(
     Ok(Settings {
         mode,
         cluster,
+        acl,
         gossip,
         peers,
         coordinates,
@@ -288,9 +294,10 @@ impl Resolver<'_> {
         (ips.into_iter().map(|address| SocketAddr::new(address, port)).collect(), sockets)
     }
 
-    fn checks(&self, addresses: &Addresses) -> CheckSettings {
+    fn checks(&self, addresses: &Addresses, acl: &AclSettings) -> CheckSettings {
         let enable_scripts = self.flag("enable_script_checks").unwrap_or(false);
-        if enable_scripts && addresses.http.iter().any(|address| !address.ip().is_loopback()) {
+        if enable_scripts && acl.enforced.is_none() && addresses.http.iter().any(|address| !address.ip().is_loopback())
+        {
             let problem = "everybody who reaches the HTTP address can run commands on this machine; \
                            enable_local_script_checks allows scripts from configuration files only";
             self.warn("enable_script_checks", problem);

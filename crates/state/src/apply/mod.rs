@@ -1,5 +1,6 @@
 //! How commands change the state, with one file per family.
 
+mod acl;
 mod autopilot;
 mod checks;
 mod coordinates;
@@ -67,6 +68,7 @@ impl State {
             Operation::QueryCreate(query) => done(self.create_query(*query, effects)),
             Operation::QueryUpdate(query) => done(self.update_query(*query, effects)),
             Operation::QueryDelete(id) => done(self.delete_query(id, effects)),
+            Operation::Acl(operation) => self.apply_acl(operation, effects),
         }
     }
 
@@ -74,7 +76,9 @@ impl State {
     pub(crate) fn mark(&mut self, topic: &Topic, index: Index) {
         match (topic, self.exists(topic)) {
             // The entry's own stamp has the index.
-            (Topic::Session(_) | Topic::NodeCoordinate(_) | Topic::Autopilot, true) => self.marks.remove(topic),
+            (Topic::Session(_) | Topic::NodeCoordinate(_) | Topic::Autopilot | Topic::Token(_), true) => {
+                self.marks.remove(topic)
+            }
             (_, true) => self.marks.set(topic, index, Existence::Present),
             (_, false) => self.marks.set(topic, index, Existence::Gone),
         }
@@ -91,6 +95,7 @@ impl State {
             Topic::Session(id) => self.sessions.get(*id).is_some(),
             Topic::NodeCoordinate(name) => self.coordinates.of(name).next().is_some(),
             Topic::Autopilot => self.autopilot.is_some(),
+            Topic::Token(accessor) => self.token(*accessor).is_some(),
             Topic::KeysUnder(_)
             | Topic::Nodes
             | Topic::Services
@@ -99,7 +104,10 @@ impl State {
             | Topic::ChecksIn(_)
             | Topic::Sessions
             | Topic::Coordinates
-            | Topic::Queries => true,
+            | Topic::Queries
+            | Topic::Tokens
+            | Topic::Rules
+            | Topic::Logins => true,
         }
     }
 }

@@ -1,7 +1,10 @@
 //! Estimates whether commands take long, so that those that do can be applied on a thread where nobody has to wait.
 
 use crate::tables::fold;
-use crate::{Deregistration, Key, KeyOperation, KeyVerb, Operation, RestoreStep, SessionId, State, TxnOperation};
+use crate::{
+    AclOperation, Deregistration, EXPIRED_TOKENS_MAX, Key, KeyOperation, KeyVerb, Operation, RestoreStep, SessionId,
+    State, TxnOperation,
+};
 
 /// How many entries the commands of a batch may change in total before it counts as long. Each takes 2 µs to 5 µs, so a
 /// batch stays well below 5 ms, which doesn't affect heartbeats.
@@ -72,6 +75,15 @@ impl State {
             Operation::QueryCreate(_) | Operation::QueryUpdate(_) | Operation::QueryDelete(_) => {
                 takes(CATALOG_ENTRIES, left)
             }
+            Operation::Acl(AclOperation::Delete(id)) => {
+                takes(CATALOG_ENTRIES, left) || self.acl.dependents_of(id).any(|_| takes(CATALOG_ENTRIES, left))
+            }
+            Operation::Acl(AclOperation::Create(entry) | AclOperation::Update(entry)) => {
+                let links = entry.grants().map_or(0, |grants| grants.policies.len() + grants.roles.len());
+                takes(CATALOG_ENTRIES + links, left)
+            }
+            Operation::Acl(AclOperation::Expire) => takes(SESSION_ENTRIES * EXPIRED_TOKENS_MAX, left),
+            Operation::Acl(AclOperation::Bootstrap(..)) => takes(CATALOG_ENTRIES, left),
             Operation::Restore(_) | Operation::ActivateFormat(_) | Operation::SetAutopilot(..) => takes(1, left),
         }
     }

@@ -20,14 +20,22 @@ impl State {
     /// The names of the keys with this prefix, each cut off after the first separator that follows the prefix; in
     /// order, each once. Keys that share a name are skipped quickly, however many there are.
     pub fn key_names(&self, prefix: &[u8], separator: &[u8]) -> Vec<Key> {
+        self.key_names_where(prefix, separator, None)
+    }
+
+    /// The same for those keys that pass a test. Each key is tested, so nothing is skipped.
+    pub fn key_names_where(&self, prefix: &[u8], separator: &[u8], passes: Option<&dyn Fn(&Key) -> bool>) -> Vec<Key> {
         /// Once this many keys had the same name, a search for the next name is quicker than visiting the rest.
         const STEPS_MAX: usize = 32;
         // Takes linear time, however long the separator is.
         let finder = memmem::Finder::new(separator);
         let prefix_key = Key::from(prefix);
         let mut keys = self.keys.under_from(&prefix_key, &prefix_key).peekable();
-        let mut names = Vec::new();
+        let mut names: Vec<Key> = Vec::new();
         while let Some((key, _)) = keys.next() {
+            if passes.is_some_and(|passes| !passes(key)) {
+                continue;
+            }
             let key_bytes = key.as_bytes();
             let place = if separator.is_empty() { None } else { finder.find(&key_bytes[prefix.len()..]) };
             let Some(place) = place else {
@@ -35,7 +43,12 @@ impl State {
                 continue;
             };
             let name = &key_bytes[..prefix.len() + place + separator.len()];
-            names.push(Key::from(name));
+            if names.last().is_none_or(|last| last.as_bytes() != name) {
+                names.push(Key::from(name));
+            }
+            if passes.is_some() {
+                continue;
+            }
             let is_same = |next: &(&Key, _)| next.0.as_bytes().starts_with(name);
             let passed = std::iter::from_fn(|| keys.next_if(is_same)).take(STEPS_MAX).count();
             if passed == STEPS_MAX {

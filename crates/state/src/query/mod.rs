@@ -1,5 +1,6 @@
 //! Questions to the state, with one file per family.
 
+mod acl;
 mod catalog;
 mod cluster;
 mod cost;

@@ -17,6 +17,10 @@ impl State {
                 Some(session) => session.stamp.modified,
                 None => self.marks.get(topic).unwrap_or(header.floor),
             },
+            Topic::Token(accessor) => match self.token(*accessor) {
+                Some(token) => token.stamp.modified,
+                None => self.marks.get(topic).unwrap_or(header.floor),
+            },
             Topic::NodeCoordinate(name) => {
                 match self.coordinates.of(name).map(|coordinate| coordinate.modified).max() {
                     Some(modified) => modified,

@@ -4,6 +4,7 @@
 //! to a table that has clones copies the nodes on the path to the entry. So a reader can hold a whole state without a
 //! lock, and a transaction can work on a clone that is thrown away if it fails.
 
+mod acl;
 mod addresses;
 mod catalog;
 mod coordinates;
@@ -14,6 +15,7 @@ mod sessions;
 mod spans;
 mod table;
 
+pub(crate) use acl::Acl;
 pub(crate) use addresses::Addresses;
 pub(crate) use catalog::Catalog;
 pub(crate) use coordinates::Coordinates;

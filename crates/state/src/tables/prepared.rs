@@ -73,5 +73,5 @@ impl Queries {
 
 /// The folded name by which a query is found. An empty one counts only for a template, where it matches every name.
 fn name_of(query: &PreparedQuery) -> Option<Name> {
-    (query.is_template() || !query.name.is_empty()).then(|| fold(&query.name).into())
+    query.acl_name().map(|name| fold(name).into())
 }

@@ -1,15 +1,19 @@
 //! The types of what the state holds, with one file per family.
 
+mod acl;
 mod catalog;
 mod cluster;
 mod key;
 mod prepared;
+mod secret;
 mod session;
 
+pub use acl::*;
 pub use catalog::*;
 pub use cluster::*;
 pub use key::*;
 pub use prepared::*;
+pub use secret::*;
 pub use session::*;
 
 /// A position in the history of the state. 0 is before everything; answers have at least 1.

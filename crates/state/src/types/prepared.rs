@@ -1,11 +1,10 @@
 //! Prepared queries: stored look-ups of a service, which clients run by name or id.
 
 use std::collections::BTreeMap;
-use std::fmt;
 
 use uuid::Uuid;
 
-use super::{SessionId, Stamp};
+use super::{Secret, SessionId, Stamp};
 
 /// A prepared query.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Hash)]
@@ -33,24 +32,16 @@ impl PreparedQuery {
     pub fn is_template(&self) -> bool {
         !self.template.kind.is_empty()
     }
+
+    /// The name to which ACL rules apply. A query without one is protected by its id alone.
+    pub fn acl_name(&self) -> Option<&str> {
+        (self.is_template() || !self.name.is_empty()).then_some(&self.name)
+    }
 }
 
 /// The id in a text, if that is a UUID with hyphens. Case does not matter.
 pub fn parse_id(text: &str) -> Option<Uuid> {
     Uuid::try_parse(text).ok().filter(|_| text.len() == uuid::fmt::Hyphenated::LENGTH)
-}
-
-/// A text that must stay out of logs.
-#[derive(Clone, Default, PartialEq, Eq, Hash)]
-pub struct Secret {
-    /// The text itself.
-    pub exposed: String,
-}
-
-impl fmt::Debug for Secret {
-    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        f.write_str("Secret(hidden)")
-    }
 }
 
 /// How a template is filled in.

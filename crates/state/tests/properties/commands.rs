@@ -99,6 +99,11 @@ pub(crate) fn on_keys() -> impl Strategy<Value = Command> {
     ])
 }
 
+/// Commands on tokens, policies, roles, auth methods and binding rules.
+pub(crate) fn on_acls() -> impl Strategy<Value = Vec<Command>> {
+    prop::collection::vec(at_times(crate::acl::operation().prop_map(Operation::Acl)), 1..2 * crate::COMMANDS_MAX)
+}
+
 /// The clock advances, stands still or, with a new leader, goes back.
 fn at_times(operation: impl Strategy<Value = Operation>) -> impl Strategy<Value = Command> {
     (0..40_000u64, operation).prop_map(|(now_ms, operation)| Command { now_ms, operation })
@@ -115,6 +120,7 @@ fn lively_operation() -> impl Strategy<Value = Operation> {
         1 => index().prop_map(Operation::Reap),
         3 => prop::collection::vec(coordinate(), 0..4).prop_map(Operation::UpdateCoordinates),
         2 => (autopilot(), prop::option::of(index())).prop_map(|(autopilot, at)| Operation::SetAutopilot(autopilot, at)),
+        4 => crate::acl::operation().prop_map(Operation::Acl),
         3 => query().prop_map(|query| Operation::QueryCreate(query.into())),
         2 => query().prop_map(|query| Operation::QueryUpdate(query.into())),
         1 => query().prop_map(|query| Operation::QueryDelete(query.id)),

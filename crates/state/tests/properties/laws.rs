@@ -41,6 +41,7 @@ pub(crate) fn check(commands: Vec<Command>) -> Law {
         an_index_means_a_change(&before, &after, &changes, &command.operation, &response, &what)?;
         lock_indices_only_grow(&before, &after, &changes, &what)?;
         parents_exist(&state, &what)?;
+        crate::acl::no_orphans(&state, &what)?;
         addresses_lead_to_their_entries(&state, &what)?;
         if !restored {
             sessions_end_with_their_checks(&state, &what)?;

@@ -3,6 +3,7 @@
 //! `PROPTEST_CASES=20000 cargo test -p quorate-state --test properties` searches longer. A failure prints the shortest
 //! sequence that shows it.
 
+mod acl;
 mod commands;
 mod laws;
 mod model;
@@ -35,6 +36,12 @@ proptest! {
     /// The same, with something to change from the first command on.
     #[test]
     fn lively_commands_keep_the_laws(commands in commands::lively()) {
+        laws::check(commands)?;
+    }
+
+    /// No sequence of ACL commands leaves an orphan.
+    #[test]
+    fn acl_commands_keep_the_laws(commands in commands::on_acls()) {
         laws::check(commands)?;
     }
 

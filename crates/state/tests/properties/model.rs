@@ -39,7 +39,9 @@ pub(crate) fn check(commands: Vec<Command>) -> Result<(), TestCaseError> {
         model.written.clear();
         let verdict = model.apply(index, command.clone());
         let got = match response {
-            Response::Done | Response::Flag(true) | Response::Session(_) | Response::Txn(Ok(_)) => Verdict::Yes,
+            Response::Done | Response::Acl(_) | Response::Flag(true) | Response::Session(_) | Response::Txn(Ok(_)) => {
+                Verdict::Yes
+            }
             Response::Flag(false) | Response::Txn(Err(_)) => Verdict::No,
             Response::Refused(_) => Verdict::Unacceptable,
         };

@@ -9,7 +9,8 @@ use crate::commands::{KEYS, NODES, SERVICES, SESSIONS, session};
 /// Everything that can be waited for.
 pub(crate) fn all() -> Vec<Topic> {
     let mut topics = vec![Topic::Nodes, Topic::Services, Topic::Instances, Topic::Checks, Topic::Sessions];
-    topics.extend([Topic::Coordinates, Topic::Autopilot, Topic::Queries]);
+    topics.extend([Topic::Coordinates, Topic::Autopilot, Topic::Queries, Topic::Tokens, Topic::Rules, Topic::Logins]);
+    topics.extend(crate::acl::IDS.map(Topic::Token));
     topics.extend(KEYS.map(|key| Topic::Key(key.into())));
     topics.extend(["", "a", "a/", "c", "nothing"].map(|prefix| Topic::KeysUnder(Key::from(prefix))));
     topics.extend(CheckStatus::ALL.map(Topic::ChecksIn));
@@ -53,6 +54,11 @@ pub(crate) fn answer(state: &State, topic: &Topic) -> String {
         Topic::NodeCoordinate(name) => text(state.coordinates_of(name)),
         Topic::Autopilot => text([state.autopilot()]),
         Topic::Queries => text(state.queries()),
+        // A token loses links without a new stamp. Whoever shows them also watches the rules.
+        Topic::Tokens => text(state.tokens().map(|token| (token.accessor, token.stamp))),
+        Topic::Token(accessor) => text([state.token(*accessor).map(|token| token.stamp)]),
+        Topic::Rules => text(state.policies()) + &text(state.roles()),
+        Topic::Logins => text(state.auth_methods()) + &text(state.binding_rules()),
     }
 }
 

@@ -11,6 +11,7 @@ pub(crate) fn response(response: &Response) -> String {
         Response::Flag(flag) => format!("{flag}\n"),
         Response::Session(id) => format!("session {}\n", session_id(*id)),
         Response::Txn(outcome) => txn(outcome),
+        Response::Acl(entry) => format!("{entry:?}\n"),
         Response::Refused(refusal) => format!("refused: {refusal}\n"),
     }
 }
@@ -135,6 +136,8 @@ pub(crate) fn record(record: &Record) -> String {
         Record::Coordinate(entry) => coordinate(entry),
         Record::Autopilot(entry) => autopilot(entry),
         Record::Query(entry) => query(entry),
+        Record::Acl(entry) => format!("{entry:?}\n"),
+        Record::AclBootstrap(index) => format!("bootstrapped @{index}\n"),
         Record::Staged(inner) => format!("staged {}", self::record(inner)),
     }
 }
@@ -159,6 +162,10 @@ pub(crate) fn topic(topic: &Topic) -> String {
         Topic::NodeCoordinate(name) => format!("node-coordinate:{name}"),
         Topic::Autopilot => "autopilot".to_owned(),
         Topic::Queries => "queries".to_owned(),
+        Topic::Tokens => "tokens".to_owned(),
+        Topic::Token(accessor) => format!("token:{}", accessor.as_u128()),
+        Topic::Rules => "rules".to_owned(),
+        Topic::Logins => "logins".to_owned(),
     }
 }
 

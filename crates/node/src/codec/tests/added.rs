@@ -5,8 +5,9 @@ use std::sync::Arc;
 
 use quorate_base::Coordinate;
 use quorate_state::{
-    Autopilot, Failover, FailoverTarget, Format, Header, NodeCoordinate, Operation, PreparedQuery, QueryTemplate,
-    Record, Secret, Selector, SessionId, Stamp, Topic,
+    AclEntry, AclOperation, AuthMethod, Autopilot, BindingRule, Failover, FailoverTarget, Format, Grants, Header, Link,
+    NodeCoordinate, NodeIdentity, Operation, Policy, PreparedQuery, QueryTemplate, Record, Role, Secret, Selector,
+    ServiceIdentity, SessionId, Stamp, TemplatedPolicy, Token, Topic,
 };
 use uuid::Uuid;
 
@@ -62,6 +63,90 @@ pub(crate) fn query() -> PreparedQuery {
     }
 }
 
+pub(crate) fn token() -> Arc<Token> {
+    let datacenters = || vec!["dc2".to_owned()];
+    let grants = Grants {
+        policies: vec![Link { id: Uuid::from_u128(11), name: "read".into() }],
+        roles: vec![Link { id: Uuid::from_u128(12), name: "ops".into() }],
+        services: vec![ServiceIdentity { service: "web".into(), datacenters: datacenters() }],
+        nodes: vec![NodeIdentity { node: "node-1".into(), datacenter: "dc1".into() }],
+        templates: vec![TemplatedPolicy {
+            template: "builtin/node".into(),
+            name: "n".into(),
+            datacenters: datacenters(),
+        }],
+    };
+    Arc::new(Token {
+        accessor: Uuid::from_u128(10),
+        secret: "sesame".into(),
+        description: "for tests".into(),
+        grants,
+        is_local: true,
+        auth_method: "sso".into(),
+        created_ns: 1_800_000_000_000_000_001,
+        expires_ns: Some(1_800_000_060_000_000_000),
+        stamp: Stamp { created: 300, modified: 301 },
+    })
+}
+
+/// An entry of each kind, by name.
+pub(crate) fn acl_entries() -> [(&'static str, AclEntry); 5] {
+    let (id, stamp, text) = (Uuid::from_u128(11), Stamp { created: 300, modified: 301 }, String::from);
+    let (rules, datacenters) = ("operator = \"read\"".into(), vec![text("dc2")]);
+    let policy = Policy { id, name: text("read"), description: text("reads"), rules, datacenters, stamp };
+    let role = Role { id, name: text("ops"), description: text("operates"), grants: token().grants.clone(), stamp };
+    let method = AuthMethod {
+        name: text("sso"),
+        kind: text("jwt"),
+        display_name: text("SSO"),
+        description: text("signs on"),
+        token_ttl_ns: 60_000_000_000,
+        token_locality: text("global"),
+        config: r#"{"Key":"sesame"}"#.into(),
+        stamp,
+    };
+    let rule = BindingRule {
+        id,
+        description: text("binds"),
+        auth_method: text("sso"),
+        selector: text("value.team == ops"),
+        bind_type: text("templated-policy"),
+        bind_name: text("builtin/node"),
+        bind_variables: [(text("name"), text("${value.host}"))].into(),
+        stamp,
+    };
+    [
+        ("token", AclEntry::Token(token())),
+        ("policy", AclEntry::Policy(policy.into())),
+        ("role", AclEntry::Role(role.into())),
+        ("auth-method", AclEntry::AuthMethod(method.into())),
+        ("binding-rule", AclEntry::BindingRule(rule.into())),
+    ]
+}
+
+fn acl_operations() -> Vec<(&'static str, Operation)> {
+    let names = ["delete-token", "delete-policy", "delete-role", "delete-auth-method", "delete-binding-rule"];
+    let deletes = names.into_iter().zip(acl_entries().map(|(_, entry)| AclOperation::Delete(entry.id())));
+    let others = [
+        ("acl-create", AclOperation::Create(AclEntry::Token(token()))),
+        ("acl-update", AclOperation::Update(AclEntry::Token(token()))),
+        ("acl-bootstrap", AclOperation::Bootstrap(token(), Some(300))),
+        ("acl-expire", AclOperation::Expire),
+    ];
+    deletes.chain(others).map(|(name, operation)| (name, Operation::Acl(operation))).collect()
+}
+
+fn acl_records() -> Vec<(&'static str, Record)> {
+    let others = [
+        ("acl-bootstrap", Record::AclBootstrap(300)),
+        ("mark-tokens", Record::Mark(Topic::Tokens, 4)),
+        ("mark-token", Record::Mark(Topic::Token(token().accessor), 4)),
+        ("mark-rules", Record::Mark(Topic::Rules, 4)),
+        ("mark-logins", Record::Mark(Topic::Logins, 4)),
+    ];
+    acl_entries().map(|(name, entry)| (name, Record::Acl(entry))).into_iter().chain(others).collect()
+}
+
 /// The operations introduced in this format, by name.
 pub(crate) fn operations(since: Format) -> Vec<(&'static str, Operation)> {
     match since {
@@ -76,6 +161,7 @@ pub(crate) fn operations(since: Format) -> Vec<(&'static str, Operation)> {
             ("query-update", Operation::QueryUpdate(query().into())),
             ("query-delete", Operation::QueryDelete(query().id)),
         ],
+        5 => acl_operations(),
         _ => Vec::new(),
     }
 }
@@ -92,6 +178,7 @@ pub(crate) fn records(since: Format) -> Vec<(&'static str, Record)> {
             ("mark-autopilot", Record::Mark(Topic::Autopilot, 4)),
         ],
         4 => vec![("query", Record::Query(query().into())), ("mark-queries", Record::Mark(Topic::Queries, 4))],
+        5 => acl_records(),
         _ => Vec::new(),
     }
 }

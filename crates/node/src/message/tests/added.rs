@@ -1,22 +1,27 @@
-//! What formats 3 and 4 have added to requests and replies. Nothing here ever changes.
+//! What formats from 3 on have added to requests and replies. Nothing here ever changes.
 
 use std::sync::Arc;
 
-use quorate_state::Format;
+use quorate_state::{AclEntry, AclId, Format};
 
-use crate::codec::tests::added::{autopilot, coordinate, operations, query};
+use crate::codec::tests::added::{acl_entries, autopilot, coordinate, operations, query, token};
 use crate::{
-    Answer, Answered, Ask, Body, Consistency, Execute, Execution, Freshness, Indexed, Instance, Proposal, Question,
-    Reply, Request,
+    AclQuestion, AclRequest, Answer, Answered, Ask, Body, Caller, Consistency, Execute, Execution, Freshness, Holder,
+    Indexed, Instance, Proposal, Question, Reply, Request, TokenFilter,
 };
 
 /// The requests introduced in this format, by name.
 pub(super) fn requests(since: Format) -> Vec<(String, Request)> {
-    let mut bodies = if since == 3 { bodies_of_format_3() } else { bodies_of_format_4() };
+    let mut bodies = match since {
+        3 => bodies_of_format_3(),
+        4 => bodies_of_format_4(),
+        _ => bodies_of_format_5(),
+    };
     let propose = |operation| Body::Propose(Proposal { operation, term: None });
     bodies
         .extend(operations(since).into_iter().map(|(name, operation)| (format!("propose-{name}"), propose(operation))));
-    bodies.into_iter().map(|(name, body)| (name, Request::local(body))).collect()
+    let by_itself = (since == 5).then(|| ("by-itself".to_owned(), Request::by(Caller::itself(), Body::Servers)));
+    bodies.into_iter().map(|(name, body)| (name, Request::local(body))).chain(by_itself).collect()
 }
 
 fn ask(question: Question, near: Option<&str>) -> Body {
@@ -52,6 +57,46 @@ fn bodies_of_format_4() -> Vec<(String, Body)> {
     ]
 }
 
+fn bodies_of_format_5() -> Vec<(String, Body)> {
+    let id = token().accessor;
+    let filter = TokenFilter { depending_on: Some(AclId::Role(id)), service: "web".into() };
+    let questions = [
+        ("entry", AclQuestion::Entry(AclId::Token(id))),
+        ("policy-named", AclQuestion::PolicyNamed("read".into())),
+        ("role-named", AclQuestion::RoleNamed("ops".into())),
+        ("own-token", AclQuestion::OwnToken),
+        ("expanded", AclQuestion::Expanded(id)),
+        ("tokens", AclQuestion::Tokens(filter)),
+        ("policies", AclQuestion::Policies),
+        ("roles", AclQuestion::Roles(Some(id))),
+        ("auth-methods", AclQuestion::AuthMethods),
+        ("binding-rules", AclQuestion::BindingRules("sso".into())),
+    ];
+    let changes = [
+        ("bootstrap", AclRequest::Bootstrap("sesame".into())),
+        ("create-token", AclRequest::CreateToken(token(), 60_000_000_000)),
+        ("clone-token", AclRequest::CloneToken(id, "copy".into())),
+        ("write", AclRequest::Write(AclEntry::Token(token()))),
+        ("delete", AclRequest::Delete(AclId::Token(id))),
+    ];
+    let questions = questions.map(|(name, question)| (format!("ask-{name}"), ask(Question::Acl(question), None)));
+    let changes = changes.map(|(name, change)| (format!("acl-{name}"), Body::Acl(change)));
+    questions.into_iter().chain(changes).chain([("resolve".to_owned(), Body::Resolve)]).collect()
+}
+
+fn replies_of_format_5() -> Vec<(&'static str, Reply)> {
+    let answer = Indexed::new(300, Answer::Acl(acl_entries().map(|(_, entry)| entry).into())).filtered(true);
+    let holder = Holder { accessor: token().accessor, expires_ms: Some(300), rules: vec!["acl = \"read\"".into()] };
+    vec![
+        (
+            "answer-acl",
+            Reply::Answered(Answered { has_new_rights: true, ..Answered::new(answer.into(), Freshness::LEADER) }),
+        ),
+        ("acl", Reply::Acl(Some(AclEntry::Token(token())))),
+        ("holder", Reply::Holder(holder)),
+    ]
+}
+
 fn execution() -> Execution {
     let instances = vec![Instance { node: Arc::default(), service: Arc::default(), checks: vec![Arc::default()] }];
     Execution { service: "db".into(), peer: "west".into(), dns_ttl: "10s".into(), instances }
@@ -65,8 +110,12 @@ pub(super) fn replies(since: Format) -> Vec<(&'static str, Reply)> {
             freshness: Freshness { known_leader: true, last_contact_ms: 130 },
             is_shared: false,
             is_kept: false,
+            has_new_rights: false,
         })
     };
+    if since == 5 {
+        return replies_of_format_5();
+    }
     if since == 4 {
         return vec![
             ("answer-queries", answered(Answer::Queries(vec![query().into()]))),

@@ -84,6 +84,13 @@ fn prepared_queries_are_not_sent_to_older_servers_and_their_tokens_are_not_print
 }
 
 #[test]
+fn no_request_about_acls_prints_a_secret() {
+    for (name, request) in added::requests(5) {
+        assert!(!format!("{request:?}").contains("sesame"), "{name}");
+    }
+}
+
+#[test]
 fn an_older_server_gets_a_question_without_the_wish_for_an_order() {
     let (_, request) = added::requests(3).remove(0);
     let Body::Ask(ask) = &request.body else { panic!("a question") };
@@ -142,7 +149,7 @@ fn a_message_over_the_limit_is_not_sent() {
     };
     let fire = Request::local(Body::Fire(event.clone()));
     assert!(matches!(encode_request(&fire, FORMAT_FIRST), Err(Unsendable::TooLong { .. })));
-    let reply = Ok(Reply::Events(EventList { index: 1, events: vec![event] }));
+    let reply = Ok(Reply::Events(EventList { index: 1, events: vec![event], is_filtered: false }));
     let Ok(Err(Refusal::Other(reason))) = decode_reply(&encode_reply(&reply, FORMAT_FIRST)) else {
         panic!("a reply that is too long becomes an error")
     };

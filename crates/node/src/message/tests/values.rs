@@ -293,9 +293,14 @@ pub(super) fn replies() -> Named<Result<Reply, Refusal>> {
             freshness: freshness(),
             is_shared: false,
             is_kept: false,
+            has_new_rights: false,
         })
     };
-    let failed = TxnAnswer { outcome: Err(vec![TxnError { operation: 1, reason: "failed".into() }]), freshness: None };
+    let failed = TxnAnswer {
+        is_filtered: false,
+        outcome: Err(vec![TxnError { operation: 1, reason: "failed".into() }]),
+        freshness: None,
+    };
     let mut replies: Named<Reply> = Vec::new();
     replies.extend(responses().into_iter().map(|(name, response)| (name, Reply::Written(response))));
     replies.extend(answers().into_iter().map(|(name, answer)| (name, answered(answer))));
@@ -303,12 +308,15 @@ pub(super) fn replies() -> Named<Result<Reply, Refusal>> {
     replies.extend(named(
         "reply",
         [
-            ("txn", Reply::Txn(TxnAnswer { outcome: Ok(Vec::new()), freshness: Some(freshness()) })),
+            (
+                "txn",
+                Reply::Txn(TxnAnswer { is_filtered: false, outcome: Ok(Vec::new()), freshness: Some(freshness()) }),
+            ),
             ("txn-failed", Reply::Txn(failed)),
             ("session", Reply::Session(Some(Arc::new(session(SessionBehavior::Release))))),
             ("no-session", Reply::Session(None)),
             ("done", Reply::Done),
-            ("events", Reply::Events(EventList { index: 300, events: vec![event()] })),
+            ("events", Reply::Events(EventList { is_filtered: false, index: 300, events: vec![event()] })),
             ("counts", Reply::Counts(Counts { keys: 1, nodes: 200, services: 3, instances: 4 })),
             ("datacenters", Reply::Datacenters(vec!["dc1".into(), "dc2".into()])),
         ],

@@ -1,16 +1,16 @@
 //! Keys from Consul releases other than 1.13, so that a configuration can be migrated from any of them.
 
 use super::Kind::{AnyObject, Bool, Duration, Float, Int, List, Text, TextMap};
-use super::Treatment::{Moot, MootIf, Renamed, WarnedThat};
-use super::{ENTERPRISE, GRPC, Key, MESH, NO_ACL, key};
+use super::Treatment::{Moot, MootIf, Renamed, Served, WarnedThat};
+use super::{ENTERPRISE, GRPC, Key, MESH, key};
 
 const LOG: &str = "the log is in a format of its own";
 const TIMEOUTS: &str = "the timeouts of connections are fixed";
 
 pub(super) static KEYS: &[Key] = &[
     // Later ones.
-    key("acl.tokens.config_file_service_registration", Text, WarnedThat(NO_ACL)),
-    key("acl.tokens.dns", Text, WarnedThat(NO_ACL)),
+    key("acl.tokens.config_file_service_registration", Text, Served),
+    key("acl.tokens.dns", Text, Served),
     key("addresses.grpc_tls", Text, WarnedThat(GRPC)),
     key("cloud", AnyObject, WarnedThat("HashiCorp's cloud service is not supported")),
     key("default_intention_policy", Text, WarnedThat(MESH)),

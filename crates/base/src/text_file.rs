@@ -3,10 +3,10 @@
 use std::io;
 use std::path::Path;
 
-use quorate_base::{Disk, OpenMode};
+use crate::disk::{Disk, OpenMode};
 
 /// Reads a file, up to `bytes_max`; `None` if there is none. Invalid UTF-8 becomes U+FFFD.
-pub(crate) fn read(disk: &dyn Disk, path: &Path, bytes_max: usize) -> io::Result<Option<String>> {
+pub fn read(disk: &dyn Disk, path: &Path, bytes_max: usize) -> io::Result<Option<String>> {
     let file = match disk.open(path, OpenMode::Read) {
         Err(error) if error.kind() == io::ErrorKind::NotFound => return Ok(None),
         file => file?,
@@ -18,7 +18,7 @@ pub(crate) fn read(disk: &dyn Disk, path: &Path, bytes_max: usize) -> io::Result
 }
 
 /// Replaces a file in `directory`, which is created if it is missing. After `Ok`, the new text survives a crash.
-pub(crate) fn replace(disk: &dyn Disk, directory: &Path, name: &str, text: &str) -> io::Result<()> {
+pub fn replace(disk: &dyn Disk, directory: &Path, name: &str, text: &str) -> io::Result<()> {
     disk.create_directory(directory)?;
     let unfinished = directory.join(format!("{name}.new"));
     let file = disk.open(&unfinished, OpenMode::Replace)?;

@@ -1,0 +1,93 @@
+//! The rights that reading and changing the local state need.
+//!
+//! A service belongs to whoever may write its name, a check to whoever
+//! may write its service or, without one, this node. Replacing an entry also needs the right to the old one.
+
+use imbl::OrdMap;
+use quorate_node::{Access, Resource, proxy_destination};
+
+use super::Agent;
+use crate::definition::{CheckDefinition, ServiceDefinition};
+use crate::error::AgentError;
+use crate::machine::{Entries, Id, Machine, Services};
+
+type Decision = Result<(), AgentError>;
+
+impl Agent {
+    /// Whether leaving out what the client may not read takes more than about a millisecond.
+    pub fn is_long_to_screen(&self) -> bool {
+        const ENTRIES_MAX: usize = 2_000;
+        !self.rights.is_unlimited()
+            && self.look(|machine| machine.services().len() + machine.checks().len()) > ENTRIES_MAX
+    }
+
+    /// The services that the client may read, and whether to report that there are others.
+    pub fn services(&self) -> (Services, bool) {
+        let mut services = self.look(|machine| machine.services().clone());
+        let is_filtered = self.screen(&mut services, |entry| self.rights.sees_service(&entry.service.name));
+        (services, is_filtered)
+    }
+
+    /// The same for checks. All services are left in, to look up those of the checks.
+    pub fn checks(&self) -> (Entries, bool) {
+        let mut entries = self.look(Machine::entries);
+        let is_filtered =
+            self.screen(&mut entries.checks, |check| match entries.services.get(&*check.definition.service_id) {
+                Some(entry) => self.rights.sees_service(&entry.service.name),
+                None => self.rights.sees_node(&self.inner.node_name),
+            });
+        (entries, is_filtered)
+    }
+
+    fn screen<T: Clone>(&self, entries: &mut OrdMap<Id, T>, sees: impl Fn(&T) -> bool) -> bool {
+        if self.rights.is_unlimited() {
+            return false;
+        }
+        let hidden: Vec<Id> = entries.iter().filter(|(_, entry)| !sees(entry)).map(|(id, _)| id.clone()).collect();
+        hidden.iter().for_each(|id| drop(entries.remove(id)));
+        !hidden.is_empty() && self.rights.learns_of_hidden()
+    }
+
+    /// The client's token, which its registrations keep; empty for none.
+    pub(super) fn token(&self) -> &str {
+        self.rights.caller().token().unwrap_or_default()
+    }
+
+    fn may_write(&self, resource: Resource, name: &str) -> Decision {
+        self.rights.require(resource, Access::Write, name).map_err(|refusal| AgentError::Denied(refusal.to_string()))
+    }
+
+    pub(super) fn may_change_node(&self) -> Decision {
+        self.may_write(Resource::Node, &self.inner.node_name)
+    }
+
+    /// An unknown id is left for the machine to report.
+    pub(super) fn may_change_service(&self, machine: &Machine, id: &str) -> Decision {
+        machine.services().get(id).map_or(Ok(()), |entry| self.may_write(Resource::Service, &entry.service.name))
+    }
+
+    pub(super) fn may_change_check(&self, machine: &Machine, id: &str) -> Decision {
+        machine.checks().get(id).map_or(Ok(()), |entry| self.may_change_owner(machine, &entry.definition))
+    }
+
+    fn may_change_owner(&self, machine: &Machine, check: &CheckDefinition) -> Decision {
+        match &*check.service_id {
+            "" => self.may_change_node(),
+            id => self.may_change_service(machine, id),
+        }
+    }
+
+    pub(super) fn may_register_service(&self, machine: &Machine, definition: &ServiceDefinition) -> Decision {
+        self.may_write(Resource::Service, &definition.service.name)?;
+        self.may_change_service(machine, &definition.service.id)?;
+        if let Some(destination) = proxy_destination(&definition.service) {
+            self.may_write(Resource::Service, &destination)?;
+        }
+        definition.checks.iter().try_for_each(|check| self.may_change_check(machine, &check.id))
+    }
+
+    pub(super) fn may_register_check(&self, machine: &Machine, check: &CheckDefinition) -> Decision {
+        self.may_change_owner(machine, check)?;
+        self.may_change_check(machine, &check.id)
+    }
+}

@@ -1,0 +1,7 @@
+//! `/v1/acl/`: reading and writing its entries, and what an agent answers about ACLs by itself.
+//!
+//! The errors are Consul 1.13's, including its habit of answering mistakes of clients with 500.
+
+pub(super) mod own;
+pub(super) mod read;
+pub(super) mod write;

@@ -1,0 +1,134 @@
+//! What an agent answers about ACLs by itself: what a token may do, the built-in templates, and its own tokens.
+
+use std::collections::BTreeMap;
+
+use hyper::StatusCode;
+use quorate_acl::Template;
+use quorate_api::acl as api;
+use quorate_node::{Access, AgentToken, Consistency, Resource, Rights, checked_template};
+use quorate_state::Policy;
+
+use crate::acl;
+use crate::call::{Call, DECODE_FAILED};
+use crate::go;
+use crate::reply::{self, Outcome, Refused};
+use crate::routes::status::cluster_status;
+use crate::routes::{Action, HandlerFuture};
+use crate::stream::ClientAddress;
+
+pub(crate) const AUTHORIZE: Action = Action::Do(|call| Box::pin(authorize(call)) as HandlerFuture);
+pub(crate) const REPLICATION: Action = Action::Do(|call| Box::pin(replication(call)) as HandlerFuture);
+pub(crate) const TEMPLATES: Action = Action::Do(|call| Box::pin(templates(call)) as HandlerFuture);
+pub(crate) const TEMPLATE: Action = Action::Do(|call| Box::pin(template(call)) as HandlerFuture);
+pub(crate) const PREVIEW: Action = Action::Do(|call| Box::pin(preview(call)) as HandlerFuture);
+pub(crate) const AGENT_TOKEN: Action = Action::Do(|call| Box::pin(agent_token(call)) as HandlerFuture);
+/// A route of the ACL system before Consul 1.4.
+pub(crate) const LEGACY: Action = Action::Do(|_| {
+    const TEXT: &str = "This endpoint belongs to the legacy ACL system, which was removed in Consul 1.11.";
+    Box::pin(async { Err(Refused { status: StatusCode::GONE, text: TEXT.into() }) }) as HandlerFuture
+});
+
+/// The most questions in one request to `authorize`, as in Consul.
+const AUTHORIZATIONS_MAX: usize = 64;
+
+/// The JSON schema of the variables of a template that takes a name.
+const SCHEMA: &str = r#"{"type":"object","properties":{"name":{"type":"string","minLength":1}},"required":["name"]}"#;
+
+async fn authorize(mut call: Call) -> Result<Outcome, Refused> {
+    let requests: Vec<api::AuthorizationRequest> = call.take_decoded("Failed to decode request body").await?;
+    if requests.len() > AUTHORIZATIONS_MAX {
+        return Err(Refused::bad_request(format!(
+            "Refusing to process more than {AUTHORIZATIONS_MAX} authorizations at once"
+        )));
+    }
+    let mut answers = Vec::new();
+    if !requests.is_empty() {
+        call.server.node.check_datacenter(&call.parameters.first("dc"))?;
+        let rights = call.rights().await?;
+        for request in requests {
+            answers
+                .push(api::Authorization { allow: allows(&rights, &request).map_err(Refused::bad_request)?, request });
+        }
+    }
+    Ok(Outcome::Ready(call.json(&answers)))
+}
+
+fn allows(rights: &Rights, request: &api::AuthorizationRequest) -> Result<bool, String> {
+    let api::AuthorizationRequest { resource: word, segment, access } = request;
+    let resource = Resource::from_word(word);
+    let resource = resource.ok_or_else(|| format!("Invalid ACL resource requested: {}", go::go_quoted(word)))?;
+    match (resource, &*access.to_lowercase()) {
+        (_, "read") => Ok(rights.allows(resource, Access::Read, segment)),
+        (_, "write") => Ok(rights.allows(resource, Access::Write, segment)),
+        (Resource::Key, "list") => Ok(rights.allows(resource, Access::List, segment)),
+        (Resource::Key, "write-prefix") => Ok(rights.allows_all_under(resource, Access::Write, segment)),
+        _ => Err(format!("Invalid access level for {word} resource: {access}")),
+    }
+}
+
+/// Only a secondary datacenter replicates, and this is the only one.
+async fn replication(call: Call) -> Result<Outcome, Refused> {
+    call.options()?;
+    cluster_status(&call, Consistency::Default).await?;
+    Ok(Outcome::Ready(call.json(&api::ReplicationStatus::default())))
+}
+
+fn shown(template: Template) -> api::Template {
+    api::Template {
+        template_name: template.name.to_owned(),
+        schema: if template.takes_name() { SCHEMA } else { "" }.to_owned(),
+        template: template.text(),
+        description: template.description.to_owned(),
+    }
+}
+
+async fn templates(call: Call) -> Result<Outcome, Refused> {
+    call.refuse_namespace()?;
+    Ok(Outcome::Ready(call.json(&BTreeMap::from(Template::ALL.map(|template| (template.name, shown(template)))))))
+}
+
+fn named_template(call: &Call) -> Result<Template, Refused> {
+    call.refuse_namespace()?;
+    let name = call.named("Missing templated policy Name")?;
+    Template::named(&name).ok_or_else(|| Refused::bad_request(format!("Invalid templated policy Name: {name}")))
+}
+
+async fn template(call: Call) -> Result<Outcome, Refused> {
+    Ok(Outcome::Ready(call.json(&shown(named_template(&call)?))))
+}
+
+async fn preview(mut call: Call) -> Result<Outcome, Refused> {
+    let template = named_template(&call)?;
+    let variables: api::TemplateVariables = match call.has_sized_body() {
+        true => call.take_decoded("Failed to decode request body").await?,
+        false => api::TemplateVariables::default(),
+    };
+    checked_template(template.name, &variables.name).map_err(Refused::bad_request)?;
+    let description = format!("synthetic policy generated from templated policy: {}", template.name);
+    let policy = Policy { description, rules: template.rules(&variables.name).into(), ..Policy::default() };
+    Ok(Outcome::Ready(call.json(&acl::policy(&policy))))
+}
+
+/// The purpose that a word of the API stands for, including the words of older releases.
+fn purpose(word: &str) -> Option<AgentToken> {
+    match word {
+        "acl_token" => Some(AgentToken::Default),
+        "acl_agent_token" => Some(AgentToken::Agent),
+        "acl_agent_master_token" | "agent_master" => Some(AgentToken::Recovery),
+        "acl_replication_token" => Some(AgentToken::Replication),
+        word => AgentToken::ALL.into_iter().find(|purpose| purpose.word() == word),
+    }
+}
+
+async fn agent_token(mut call: Call) -> Result<Outcome, Refused> {
+    let sent: api::AgentToken = call.take_decoded(DECODE_FAILED).await?;
+    let word = call.rest_text();
+    let purpose =
+        purpose(&word).ok_or_else(|| Refused::not_found(format!("Token {} is unknown", go::go_quoted(&word))))?;
+    match call.server.local.as_ref().and_then(|local| local.hooks.set_token.as_ref()) {
+        Some(set_token) => set_token(purpose, (&*sent.token).into()).await.map_err(Refused::internal)?,
+        None => call.server.node.tokens().set(purpose, &sent.token),
+    }
+    tracing::info!(token = purpose.word(), client = %ClientAddress(call.peer), "Updated agent's ACL token");
+    Ok(Outcome::Ready(reply::empty(StatusCode::OK)))
+}

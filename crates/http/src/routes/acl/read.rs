@@ -1,0 +1,78 @@
+//! Reads tokens, policies, roles, auth methods and binding rules. All of these can wait for a change.
+
+use quorate_node::{AclQuestion, Question, TokenFilter};
+use quorate_state::{AclId, parse_id};
+use uuid::Uuid;
+
+use crate::acl::AclForm::{self, Expanded, List, One, OneOrRefusal};
+use crate::ask::Ask;
+use crate::call::Call;
+use crate::render::Form;
+use crate::reply::Refused;
+use crate::routes::Action;
+
+pub(crate) const TOKEN: Action = Action::Ask(|call| {
+    let accessor = id(&call.named("Missing token ID")?, "token")?;
+    match call.parameters.has("expanded") {
+        true => ask(call, AclQuestion::Expanded(accessor), Expanded),
+        false => ask(call, AclQuestion::Entry(AclId::Token(accessor)), OneOrRefusal),
+    }
+});
+pub(crate) const OWN_TOKEN: Action = Action::Ask(|call| ask(call, AclQuestion::OwnToken, OneOrRefusal));
+pub(crate) const TOKENS: Action = Action::Ask(|call| ask(call, AclQuestion::Tokens(token_filter(call)?), List));
+
+pub(crate) const POLICY: Action = Action::Ask(|call| {
+    let policy = AclId::Policy(id(&call.named("Missing policy ID")?, "policy")?);
+    ask(call, AclQuestion::Entry(policy), OneOrRefusal)
+});
+pub(crate) const POLICY_NAMED: Action =
+    Action::Ask(|call| ask(call, AclQuestion::PolicyNamed(call.named("Missing policy Name")?), OneOrRefusal));
+pub(crate) const POLICIES: Action = Action::Ask(|call| ask(call, AclQuestion::Policies, List));
+
+pub(crate) const ROLE: Action =
+    Action::Ask(|call| ask(call, AclQuestion::Entry(AclId::Role(id(&call.named("Missing role ID")?, "role")?)), One));
+pub(crate) const ROLE_NAMED: Action =
+    Action::Ask(|call| ask(call, AclQuestion::RoleNamed(call.named("Missing role Name")?), One));
+pub(crate) const ROLES: Action = Action::Ask(|call| {
+    let policy = parameter(call, "policy").map(|policy| id(&policy, "role")).transpose()?;
+    ask(call, AclQuestion::Roles(policy), List)
+});
+
+pub(crate) const AUTH_METHOD: Action =
+    Action::Ask(|call| ask(call, AclQuestion::Entry(AclId::AuthMethod(call.named("Missing auth method name")?)), One));
+pub(crate) const AUTH_METHODS: Action = Action::Ask(|call| ask(call, AclQuestion::AuthMethods, List));
+
+pub(crate) const BINDING_RULE: Action = Action::Ask(|call| {
+    let rule = AclId::BindingRule(id(&call.named("Missing binding rule ID")?, "binding rule")?);
+    ask(call, AclQuestion::Entry(rule), One)
+});
+pub(crate) const BINDING_RULES: Action =
+    Action::Ask(|call| ask(call, AclQuestion::BindingRules(call.parameters.first("authmethod").into_owned()), List));
+
+fn ask(call: &Call, question: AclQuestion, form: AclForm) -> Result<Ask, Refused> {
+    let options = call.options()?;
+    call.refuse_namespace()?;
+    Ok(Ask { question: Question::Acl(question), options, form: Form::Acl(form) })
+}
+
+/// The id by which an entry of this kind is looked up. The error doesn't repeat the text, which may be a secret.
+pub(super) fn id(text: &str, kind: &str) -> Result<Uuid, Refused> {
+    let problem =
+        if text.len() == uuid::fmt::Hyphenated::LENGTH { "Invalid UUID" } else { "UUID must be 36 characters" };
+    parse_id(text).ok_or_else(|| Refused::internal(format!("failed acl {kind} lookup: index error: {problem}")))
+}
+
+fn parameter(call: &Call, name: &str) -> Option<String> {
+    Some(call.parameters.first(name).into_owned()).filter(|value| !value.is_empty())
+}
+
+fn token_filter(call: &Call) -> Result<TokenFilter, Refused> {
+    let depending_on = match ["policy", "role", "authmethod"].map(|name| parameter(call, name)) {
+        [None, None, None] => None,
+        [Some(policy), None, None] => Some(AclId::Policy(id(&policy, "token")?)),
+        [None, Some(role), None] => Some(AclId::Role(id(&role, "token")?)),
+        [None, None, Some(method)] => Some(AclId::AuthMethod(method)),
+        _ => return Err(Refused::internal("can only filter by one of policy, role, or auth method at a time")),
+    };
+    Ok(TokenFilter { depending_on, service: call.parameters.first("servicename").into_owned() })
+}

@@ -1,0 +1,147 @@
+//! Creates, changes and deletes tokens, policies, roles, auth methods and binding rules.
+
+use quorate_api::acl as api;
+use quorate_node::{Access, AclRequest, Body, Reply, Resource};
+use quorate_state::{AclEntry, AclId, parse_id};
+
+use super::read::id;
+use crate::call::{Call, DECODE_FAILED};
+use crate::reply::{Outcome, Refused};
+use crate::routes::{Action, HandlerFuture};
+use crate::{acl, ask};
+
+pub(crate) const BOOTSTRAP: Action = Action::Do(|call| Box::pin(bootstrap(call)) as HandlerFuture);
+/// These also create. The path of a new entry ends before the id.
+pub(crate) const TOKEN: Action = Action::Do(|call| Box::pin(token(call)) as HandlerFuture);
+pub(crate) const POLICY: Action = Action::Do(|call| Box::pin(policy(call)) as HandlerFuture);
+pub(crate) const ROLE: Action = Action::Do(|call| Box::pin(role(call)) as HandlerFuture);
+pub(crate) const AUTH_METHOD: Action = Action::Do(|call| Box::pin(auth_method(call)) as HandlerFuture);
+pub(crate) const BINDING_RULE: Action = Action::Do(|call| Box::pin(binding_rule(call)) as HandlerFuture);
+
+pub(crate) const DELETE_TOKEN: Action = Action::Do(|call| {
+    let invalid = || Refused::internal("Accessor ID is missing or an invalid UUID");
+    delete(call, "Missing token ID", move |text| parse_id(text).map(AclId::Token).ok_or_else(invalid))
+});
+pub(crate) const DELETE_POLICY: Action =
+    Action::Do(|call| delete(call, "Missing policy ID", |text| id(text, "policy").map(AclId::Policy)));
+pub(crate) const DELETE_ROLE: Action =
+    Action::Do(|call| delete(call, "Missing role ID", |text| id(text, "role").map(AclId::Role)));
+pub(crate) const DELETE_AUTH_METHOD: Action =
+    Action::Do(|call| delete(call, "Missing auth method name", |name| Ok(AclId::AuthMethod(name.to_owned()))));
+pub(crate) const DELETE_BINDING_RULE: Action =
+    Action::Do(|call| delete(call, "Missing binding rule ID", |text| id(text, "binding rule").map(AclId::BindingRule)));
+
+/// Has the leader carry out a request. If the request is invalid, only a caller who could have made it learns why.
+async fn change(call: &Call, request: Result<AclRequest, Refused>) -> Result<Option<AclEntry>, Refused> {
+    if request.is_err() {
+        call.rights().await?.require(Resource::Acl, Access::Write, "")?;
+    }
+    call.server.requests.increment();
+    match call.serve_now(Body::Acl(request?)).await? {
+        Reply::Acl(entry) => Ok(entry),
+        other => Err(ask::unexpected(&other)),
+    }
+}
+
+async fn write(call: &Call, request: Result<AclRequest, String>) -> Result<Outcome, Refused> {
+    let entry = change(call, request.map_err(Refused::internal)).await?;
+    Ok(Outcome::Ready(call.json(&entry.as_ref().map(acl::whole))))
+}
+
+fn delete(
+    call: Call,
+    missing: &'static str,
+    id: impl FnOnce(&str) -> Result<AclId, Refused> + Send + 'static,
+) -> HandlerFuture {
+    Box::pin(async move {
+        let named = call.named(missing)?;
+        call.refuse_namespace()?;
+        change(&call, id(&named).map(AclRequest::Delete)).await?;
+        Ok(Outcome::Ready(call.json(&true)))
+    })
+}
+
+async fn bootstrap(mut call: Call) -> Result<Outcome, Refused> {
+    let sent: api::BootstrapRequest = match call.has_sized_body() {
+        true => call.take_decoded(DECODE_FAILED).await?,
+        false => api::BootstrapRequest::default(),
+    };
+    match change(&call, Ok(AclRequest::Bootstrap((&*sent.bootstrap_secret).into()))).await? {
+        Some(AclEntry::Token(token)) => {
+            let answer = api::Bootstrapped { id: token.secret.exposed.clone(), token: acl::token(&token) };
+            Ok(Outcome::Ready(call.json(&answer)))
+        }
+        other => Err(ask::unexpected(&Reply::Acl(other))),
+    }
+}
+
+/// Whether the path is that for new entries, which has no slash for an id to follow.
+fn creates(call: &Call) -> bool {
+    call.rest().is_empty() && !call.head.uri.path().ends_with('/')
+}
+
+/// Takes the id from the path. The body may repeat it.
+fn take_id(call: &Call, in_body: &mut String, what: &str) -> Result<(), Refused> {
+    let in_path = call.rest_text().into_owned();
+    if !in_body.is_empty() && *in_body != in_path {
+        return Err(Refused::bad_request(format!("{what} in URL and payload do not match")));
+    }
+    *in_body = in_path;
+    Ok(())
+}
+
+async fn token(mut call: Call) -> Result<Outcome, Refused> {
+    call.refuse_namespace()?;
+    let mut sent: api::Token = call.take_decoded("Token decoding failed").await?;
+    if let Some(original) = call.rest_text().strip_suffix("/clone") {
+        let accessor = id(original, "token").map_err(|refused| refused.text.into_owned());
+        return write(&call, accessor.map(|accessor| AclRequest::CloneToken(accessor, sent.description))).await;
+    }
+    if !creates(&call) {
+        take_id(&call, &mut sent.accessor_id, "Token Accessor ID")?;
+    }
+    let ttl_ns = sent.expiration_ttl.0;
+    let request = if creates(&call) || sent.accessor_id.is_empty() {
+        let token = acl::stored_token(sent, "Invalid Token: AccessorID - not a valid UUID");
+        token.map(|token| AclRequest::CreateToken(token.into(), ttl_ns))
+    } else {
+        acl::stored_token(sent, "AccessorID is not a valid UUID").and_then(|token| match ttl_ns {
+            0 => Ok(AclRequest::Write(AclEntry::Token(token.into()))),
+            _ => Err(format!("Cannot change expiration time of {}", token.accessor)),
+        })
+    };
+    write(&call, request).await
+}
+
+async fn policy(mut call: Call) -> Result<Outcome, Refused> {
+    call.refuse_namespace()?;
+    let mut sent: api::Policy = call.take_decoded("Policy decoding failed").await?;
+    if creates(&call) && !sent.id.is_empty() {
+        return Err(Refused::bad_request("Cannot specify the ID when creating a new policy"));
+    }
+    take_id(&call, &mut sent.id, "Policy ID")?;
+    write(&call, acl::stored_policy(sent).map(AclRequest::Write)).await
+}
+
+async fn role(mut call: Call) -> Result<Outcome, Refused> {
+    call.refuse_namespace()?;
+    let mut sent: api::Role = call.take_decoded("Role decoding failed").await?;
+    take_id(&call, &mut sent.id, "Role ID")?;
+    write(&call, acl::stored_role(sent).map(AclRequest::Write)).await
+}
+
+async fn auth_method(mut call: Call) -> Result<Outcome, Refused> {
+    call.refuse_namespace()?;
+    let mut sent: api::AuthMethod = call.take_decoded("AuthMethod decoding failed").await?;
+    if !call.rest().is_empty() {
+        take_id(&call, &mut sent.name, "AuthMethod Name")?;
+    }
+    write(&call, acl::stored_auth_method(sent).map(AclRequest::Write)).await
+}
+
+async fn binding_rule(mut call: Call) -> Result<Outcome, Refused> {
+    call.refuse_namespace()?;
+    let mut sent: api::BindingRule = call.take_decoded("BindingRule decoding failed").await?;
+    take_id(&call, &mut sent.id, "BindingRule ID")?;
+    write(&call, acl::stored_binding_rule(sent).map(AclRequest::Write)).await
+}

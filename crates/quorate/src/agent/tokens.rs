@@ -1,0 +1,96 @@
+//! The agent's own tokens: those from the configuration, and those that were set through the API.
+//!
+//! With `acl.enable_token_persistence`, the second kind is kept in `acl-tokens.json`, in Consul's layout, and comes before
+//! the first. Without it, such a token lasts until the agent stops, or until a reload changes that token.
+
+use std::collections::BTreeMap;
+use std::path::{Path, PathBuf};
+use std::sync::Arc;
+
+use anyhow::Context as _;
+use quorate_base::{Host, text_file};
+use quorate_node::{AgentToken, AgentTokens};
+use quorate_state::Secret;
+use tokio::sync::Mutex;
+
+use crate::config::settings::AclSettings;
+
+const FILE: &str = "acl-tokens.json";
+/// Far more than six tokens take.
+const FILE_BYTES_MAX: usize = 64 << 10;
+/// The longest token that can be set. Secrets have 36 bytes.
+const TOKEN_BYTES_MAX: usize = 1 << 10;
+
+/// See the module's description.
+pub(super) struct Tokens {
+    host: Host,
+    /// The tokens that the node uses.
+    pub(super) in_use: Arc<AgentTokens>,
+    /// The data directory, if tokens are kept.
+    directory: Option<PathBuf>,
+    /// What the file holds, by the word for each purpose. Locked while it is written.
+    kept: Mutex<BTreeMap<String, String>>,
+}
+
+impl Tokens {
+    /// Reads the tokens of an agent that starts.
+    pub(super) fn load(settings: &AclSettings, host: &Host, directory: &Path) -> anyhow::Result<Arc<Self>> {
+        let path = directory.join(FILE);
+        let kept = match settings.keeps_tokens {
+            true => read(host, &path).with_context(|| path.display().to_string())?,
+            false => BTreeMap::new(),
+        };
+        let in_use = Arc::new(AgentTokens::default());
+        for purpose in AgentToken::ALL {
+            let configured = settings.tokens.get(&purpose).map(|secret| &secret.exposed);
+            let kept = kept.get(purpose.word());
+            if kept.is_some() && configured.is_some_and(|configured| Some(configured) != kept) {
+                tracing::warn!(
+                    token = purpose.word(),
+                    "the token that was set through the API replaces the configured one"
+                );
+            }
+            in_use.set(purpose, kept.or(configured).map_or("", String::as_str));
+        }
+        let directory = settings.keeps_tokens.then(|| directory.to_owned());
+        Ok(Arc::new(Self { host: host.clone(), in_use, directory, kept: kept.into() }))
+    }
+
+    /// Sets a token; an empty one removes it. If it can't be kept, nothing changes.
+    pub(super) async fn set(&self, purpose: AgentToken, secret: Secret) -> Result<(), String> {
+        if secret.exposed.len() > TOKEN_BYTES_MAX {
+            return Err(format!("a token has at most {TOKEN_BYTES_MAX} bytes"));
+        }
+        let mut kept = self.kept.lock().await;
+        if let Some(directory) = self.directory.clone() {
+            let mut next = kept.clone();
+            next.insert(purpose.word().to_owned(), secret.exposed.clone());
+            next.retain(|_, secret| !secret.is_empty());
+            let (disk, text) = (self.host.disk.clone(), serde_json::json!(next).to_string());
+            let written = self.host.offload(move || text_file::replace(&*disk, &directory, FILE, &text)).await;
+            written
+                .ok_or("the agent is stopping")?
+                .map_err(|error| format!("the token was not set: {FILE}: {error}"))?;
+            *kept = next;
+        }
+        self.in_use.set(purpose, &secret.exposed);
+        Ok(())
+    }
+
+    /// Applies the tokens that a reload has changed.
+    pub(super) async fn reload(&self, before: &AclSettings, now: &AclSettings) {
+        let kept = self.kept.lock().await;
+        for purpose in AgentToken::ALL {
+            let configured = now.tokens.get(&purpose);
+            if configured != before.tokens.get(&purpose) && !kept.contains_key(purpose.word()) {
+                self.in_use.set(purpose, configured.map_or("", |secret| &secret.exposed));
+            }
+        }
+    }
+}
+
+fn read(host: &Host, path: &Path) -> anyhow::Result<BTreeMap<String, String>> {
+    let Some(text) = text_file::read(&*host.disk, path, FILE_BYTES_MAX)? else { return Ok(BTreeMap::new()) };
+    // The parser's own error could quote a token.
+    serde_json::from_str(&text).ok().context("it is damaged; remove it, and set the agent's tokens again")
+}

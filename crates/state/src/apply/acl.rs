@@ -1,0 +1,231 @@
+//! Writes and deletes tokens, policies, roles, auth methods and binding rules.
+//!
+//! Only what depends on other entries is checked here: that names and secrets are unique, that links lead somewhere, and
+//! that what never changes stays. The errors are Consul's.
+
+use std::collections::BTreeSet;
+use std::sync::Arc;
+
+use uuid::Uuid;
+
+use crate::apply::Outcome;
+use crate::effects::Effects;
+use crate::quote::quote;
+use crate::{
+    ANONYMOUS_TOKEN, AclEntry, AclId, AclOperation, BindingRule, EXPIRED_TOKENS_MAX, Grants, Index, Link,
+    MANAGEMENT_POLICY, Policy, Refusal, Response, SecretDigest, Stamp, State, Token, Topic, parse_id,
+};
+
+impl State {
+    pub(super) fn apply_acl(&mut self, operation: AclOperation, effects: &mut Effects) -> Response {
+        let written = match operation {
+            AclOperation::Create(entry) => self.create_acl(entry, effects).map(Some),
+            AclOperation::Update(entry) => self.update_acl(entry, effects).map(Some),
+            AclOperation::Bootstrap(token, reset) => self.bootstrap(token, reset, effects).map(Some),
+            AclOperation::Delete(id) => self.delete_acl(&id, effects).map(|()| None),
+            AclOperation::Expire => self.expire_tokens(effects).map(|()| None),
+        };
+        match written {
+            Ok(Some(entry)) => Response::Acl(self.acl_named(entry)),
+            Ok(None) => Response::Done,
+            Err(reason) => Response::Refused(Refusal::Invalid(reason)),
+        }
+    }
+
+    /// Why the ACL system can't be bootstrapped with this reset index, if it can't.
+    pub fn check_bootstrap(&self, reset: Option<Index>) -> Result<(), String> {
+        match (self.acl.bootstrapped, reset) {
+            (Some(last), None) => Err(format!("ACL bootstrap no longer allowed (reset index: {last})")),
+            (Some(last), Some(given)) if given != last => {
+                Err(format!("Invalid bootstrap reset index (specified {given}, reset index: {last})"))
+            }
+            _ => Ok(()),
+        }
+    }
+
+    fn bootstrap(&mut self, token: Arc<Token>, reset: Option<Index>, effects: &mut Effects) -> Outcome<AclEntry> {
+        self.check_bootstrap(reset)?;
+        let token = self.create_acl(AclEntry::Token(token), effects)?;
+        Arc::make_mut(&mut self.acl).bootstrapped = Some(effects.index);
+        Ok(token)
+    }
+
+    fn create_acl(&mut self, entry: AclEntry, effects: &mut Effects) -> Outcome<AclEntry> {
+        match &entry {
+            AclEntry::Token(token) => self.check_new_token(token)?,
+            _ if self.acl.get(&entry.id()).is_some() => return Err("it was created just now; try again".to_owned()),
+            AclEntry::Policy(policy) if self.acl.is_taken(&entry) => {
+                return Err(format!("Invalid Policy: A Policy with Name {} already exists", quote(&policy.name)));
+            }
+            AclEntry::Role(role) if self.acl.is_taken(&entry) => {
+                return Err(format!("Invalid Role: A Role with Name {} already exists", quote(&role.name)));
+            }
+            AclEntry::BindingRule(rule) => self.check_method(&rule.auth_method)?,
+            _ => {}
+        }
+        self.store_acl(entry, effects.index, effects)
+    }
+
+    /// An accessor is public, so it must not be anybody's secret either.
+    fn check_new_token(&self, token: &Token) -> Outcome {
+        let is_in_use = |text: &str| {
+            self.token_by_secret(&SecretDigest::of(text)).is_some()
+                || parse_id(text).is_some_and(|id| self.token(id).is_some())
+        };
+        if is_in_use(&token.accessor.to_string()) {
+            return Err("Invalid Token: AccessorID is already in use".to_owned());
+        }
+        if is_in_use(&token.secret.exposed) || parse_id(&token.secret.exposed) == Some(token.accessor) {
+            return Err("Invalid Token: SecretID is already in use".to_owned());
+        }
+        if token.auth_method.is_empty() { Ok(()) } else { self.check_method(&token.auth_method) }
+    }
+
+    fn check_method(&self, name: &str) -> Outcome {
+        self.auth_method(name).map(drop).ok_or_else(|| format!("cannot find auth method with name {}", quote(name)))
+    }
+
+    fn update_acl(&mut self, mut entry: AclEntry, effects: &mut Effects) -> Outcome<AclEntry> {
+        let has_expired = |old: &AclEntry| matches!(old, AclEntry::Token(old) if old.has_expired(self.clock_ms()));
+        let old = self.acl.get(&entry.id()).filter(|old| !has_expired(old)).ok_or_else(|| not_found(&entry.id()))?;
+        let is_taken = self.acl.is_taken(&entry);
+        match (&mut entry, &old) {
+            (AclEntry::Token(token), AclEntry::Token(old)) => carry_over_token(Arc::make_mut(token), old)?,
+            (AclEntry::Policy(policy), _) if is_taken => {
+                return Err(format!("Invalid Policy: A policy with name {} already exists", quote(&policy.name)));
+            }
+            (AclEntry::Policy(policy), AclEntry::Policy(old)) => check_management(policy, old)?,
+            (AclEntry::Role(role), _) if is_taken => {
+                return Err(format!("Invalid Role: A role with name {} already exists", quote(&role.name)));
+            }
+            (AclEntry::AuthMethod(method), AclEntry::AuthMethod(old)) if method.kind != old.kind => {
+                return Err("the Type field of an Auth Method is immutable".to_owned());
+            }
+            (AclEntry::BindingRule(rule), AclEntry::BindingRule(old)) => check_same_method(rule, old)?,
+            _ => {}
+        }
+        self.store_acl(entry, old.stamp().created, effects)
+    }
+
+    fn store_acl(&mut self, mut entry: AclEntry, created: Index, effects: &mut Effects) -> Outcome<AclEntry> {
+        if let Some(grants) = entry.grants_mut() {
+            self.resolve_links(grants)?;
+        }
+        *entry.stamp_mut() = Stamp { created, modified: effects.index };
+        touch(&entry.id(), effects);
+        Arc::make_mut(&mut self.acl).put(entry.clone());
+        Ok(entry)
+    }
+
+    fn resolve_links(&self, grants: &mut Grants) -> Outcome {
+        grants.roles = resolved(&grants.roles, "role", |link| {
+            if link.id.is_nil() { self.role_named(&link.name) } else { self.role(link.id) }.map(|role| role.id)
+        })?;
+        grants.policies = resolved(&grants.policies, "policy", |link| {
+            if link.id.is_nil() { self.policy_named(&link.name) } else { self.policy(link.id) }.map(|policy| policy.id)
+        })?;
+        Ok(())
+    }
+
+    fn delete_acl(&mut self, id: &AclId, effects: &mut Effects) -> Outcome {
+        match id {
+            AclId::Token(ANONYMOUS_TOKEN) => Err("Delete operation not permitted on the anonymous token".to_owned()),
+            AclId::Policy(MANAGEMENT_POLICY) => {
+                Err("Delete operation not permitted on the builtin global-management policy".to_owned())
+            }
+            _ if self.acl.get(id).is_none() => Ok(()),
+            _ => {
+                let acl = Arc::make_mut(&mut self.acl);
+                acl.remove(id);
+                touch(id, effects);
+                // Whoever shows links already watches policies and roles, so losing a link touches nothing more.
+                let released = acl.release(id);
+                released.iter().filter(|_| matches!(id, AclId::AuthMethod(_))).for_each(|id| touch(id, effects));
+                Ok(())
+            }
+        }
+    }
+
+    fn expire_tokens(&mut self, effects: &mut Effects) -> Outcome {
+        let expired = self.acl.expiries().take_while(|(expires_ms, _)| *expires_ms <= self.clock_ms());
+        for (_, accessor) in expired.take(EXPIRED_TOKENS_MAX).collect::<Vec<_>>() {
+            Arc::make_mut(&mut self.acl).remove(&AclId::Token(accessor));
+            touch(&AclId::Token(accessor), effects);
+        }
+        Ok(())
+    }
+}
+
+fn touch(id: &AclId, effects: &mut Effects) {
+    match id {
+        AclId::Token(accessor) => {
+            effects.touch(Topic::Token(*accessor));
+            effects.touch(Topic::Tokens);
+        }
+        AclId::Policy(_) | AclId::Role(_) => effects.touch(Topic::Rules),
+        AclId::AuthMethod(_) | AclId::BindingRule(_) => effects.touch(Topic::Logins),
+    }
+}
+
+fn not_found(id: &AclId) -> String {
+    match id {
+        AclId::Token(id) => format!("Cannot find token \"{id}\""),
+        AclId::Policy(id) => format!("cannot find policy {id}"),
+        AclId::Role(id) => format!("cannot find role {id}"),
+        AclId::AuthMethod(name) => format!("cannot find auth method with name {}", quote(name)),
+        AclId::BindingRule(id) => format!("cannot find binding rule {id}"),
+    }
+}
+
+/// The same links by id, each once.
+fn resolved(links: &[Link], kind: &str, find: impl Fn(&Link) -> Option<Uuid>) -> Outcome<Vec<Link>> {
+    let mut seen = BTreeSet::new();
+    let mut resolved = Vec::new();
+    for link in links {
+        let id = find(link).ok_or_else(|| match link.id.is_nil() {
+            true => format!("No such ACL {kind} with name {}", quote(&link.name)),
+            false => format!("No such ACL {kind} with ID \"{}\"", link.id),
+        })?;
+        resolved.extend(seen.insert(id).then(|| Link::to(id)));
+    }
+    Ok(resolved)
+}
+
+/// Keeps what never changes. An update may leave it out, or repeat it.
+fn carry_over_token(token: &mut Token, old: &Token) -> Outcome {
+    let accessor = token.accessor;
+    if !token.secret.exposed.is_empty() && token.secret.digest() != old.secret.digest() {
+        return Err("Changing a token's SecretID is not permitted".to_owned());
+    }
+    if token.is_local != old.is_local {
+        return Err(format!("Cannot toggle local mode of {accessor}"));
+    }
+    if !token.auth_method.is_empty() && token.auth_method != old.auth_method {
+        return Err(format!("Cannot change AuthMethod of {accessor}"));
+    }
+    if token.expires_ns.is_some() && token.expires_ns != old.expires_ns {
+        return Err(format!("Cannot change expiration time of {accessor}"));
+    }
+    let (description, grants) = (std::mem::take(&mut token.description), std::mem::take(&mut token.grants));
+    *token = Token { description, grants, ..old.clone() };
+    Ok(())
+}
+
+fn check_management(policy: &Policy, old: &Policy) -> Outcome {
+    match policy.id {
+        MANAGEMENT_POLICY if !policy.datacenters.is_empty() => {
+            Err("Changing the Datacenters of the builtin global-management policy is not permitted".to_owned())
+        }
+        MANAGEMENT_POLICY if policy.rules != old.rules => {
+            Err("Changing the Rules for the builtin global-management policy is not permitted".to_owned())
+        }
+        _ => Ok(()),
+    }
+}
+
+fn check_same_method(rule: &BindingRule, old: &BindingRule) -> Outcome {
+    match rule.auth_method == old.auth_method {
+        true => Ok(()),
+        false => Err("the AuthMethod field of an Binding Rule is immutable".to_owned()),
+    }
+}
