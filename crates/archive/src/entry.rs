@@ -21,7 +21,7 @@ use uuid::Uuid;
 
 use crate::json::{put, text_map, to_json};
 use crate::kind::Kind;
-use crate::prepared;
+use crate::{acl, prepared};
 
 /// The fields of [`CheckDefinition`] that are nanoseconds in an archive, and text in JSON.
 const DURATIONS: [&str; 3] = ["Interval", "Timeout", "DeregisterCriticalServiceAfter"];
@@ -72,7 +72,8 @@ pub(crate) fn write(out: &mut Vec<u8>, record: &Record, state: &State, datacente
             out.push(Kind::QUERY.number());
             put(out, &prepared::fields(query));
         }
-        Record::Acl(_) | Record::AclBootstrap(_) => {}
+        Record::Acl(entry) => acl::write(out, entry),
+        Record::AclBootstrap(index) => acl::write_bootstrap(out, *index),
         Record::Header(_) | Record::LockDelay(..) | Record::Mark(..) | Record::Staging(..) | Record::Staged(_) => {}
     }
 }
@@ -270,7 +271,10 @@ impl EntryReader {
             }
             Kind::AUTOPILOT => records.push(Record::Autopilot(Arc::new(read_autopilot(entry)))),
             Kind::QUERY => records.extend(prepared::read(entry).map(|query| Record::Query(Arc::new(query)))),
-            other => return other.left_out(),
+            other => match acl::read(other, entry) {
+                Ok(record) => records.extend(record),
+                Err(what) => return Some(what),
+            },
         }
         None
     }

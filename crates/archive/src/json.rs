@@ -32,6 +32,16 @@ pub(crate) fn text_map(value: &Value<'_>) -> BTreeMap<String, String> {
     value.fields().map(|(name, value)| (String::from_utf8_lossy(name).into_owned(), value.text())).collect()
 }
 
+/// A field of a struct, unless it is absent or nil.
+pub(crate) fn given<'v, 'a>(of: &'v Value<'a>, name: &str) -> Option<&'v Value<'a>> {
+    of.fields().find(|(key, value)| *key == name.as_bytes() && **value != Value::Nil).map(|(_, value)| value)
+}
+
+/// A field of a struct; nil if it is absent.
+pub(crate) fn field<'v, 'a>(of: &'v Value<'a>, name: &str) -> &'v Value<'a> {
+    given(of, name).unwrap_or(&Value::Nil)
+}
+
 /// Writes a value at the end of `out`.
 pub(crate) fn put(out: &mut Vec<u8>, value: &Json) {
     match value {

@@ -30,18 +30,18 @@ const KINDS: &[(u8, &str, &str, Use)] = &[
     (6, "CoordinateBatchUpdate", "network coordinates", Restored),
     (7, "PreparedQuery", "prepared queries", Restored),
     (9, "Autopilot", "autopilot configurations", Restored),
-    (11, "ACLBootstrap", "marks that ACLs were bootstrapped", LeftOut),
+    (11, "ACLBootstrap", "marks that ACLs were bootstrapped", Restored),
     (12, "Intention", "intentions", LeftOut),
     (13, "ConnectCA", "root certificates of the mesh", LeftOut),
     (14, "ConnectCAProviderState", "states of the mesh's certificate authority", LeftOut),
     (15, "ConnectCAConfig", "configurations of the mesh's certificate authority", LeftOut),
     (16, "Index", "last changes of tables", Bookkeeping),
-    (17, "ACLToken", "ACL tokens", LeftOut),
-    (19, "ACLPolicy", "ACL policies", LeftOut),
+    (17, "ACLToken", "ACL tokens", Restored),
+    (19, "ACLPolicy", "ACL policies", Restored),
     (22, "ConfigEntry", "config entries", LeftOut),
-    (23, "ACLRole", "ACL roles", LeftOut),
-    (25, "ACLBindingRule", "ACL binding rules", LeftOut),
-    (27, "ACLAuthMethod", "ACL auth methods", LeftOut),
+    (23, "ACLRole", "ACL roles", Restored),
+    (25, "ACLBindingRule", "ACL binding rules", Restored),
+    (27, "ACLAuthMethod", "ACL auth methods", Restored),
     (29, "ChunkingState", "unfinished writes", Bookkeeping),
     (30, "FederationState", "marks of datacenters", Bookkeeping),
     (31, "SystemMetadata", "marks of upgrades", Bookkeeping),
@@ -68,6 +68,20 @@ impl Kind {
     pub const QUERY: Self = Self(7);
     /// How autopilot looks after the servers.
     pub const AUTOPILOT: Self = Self(9);
+    /// That ACLs were bootstrapped, as Consul said it before 1.4.
+    pub const OLD_BOOTSTRAP: Self = Self(11);
+    /// When a table last changed, or when ACLs were bootstrapped.
+    pub const INDEX: Self = Self(16);
+    /// An ACL token.
+    pub const TOKEN: Self = Self(17);
+    /// An ACL policy.
+    pub const POLICY: Self = Self(19);
+    /// An ACL role.
+    pub const ROLE: Self = Self(23);
+    /// A binding rule.
+    pub const BINDING_RULE: Self = Self(25);
+    /// An auth method.
+    pub const AUTH_METHOD: Self = Self(27);
 
     /// The kind with this number.
     pub(crate) fn from_number(number: u8) -> Self {

@@ -17,6 +17,7 @@
 //! **Invariant:** nothing from an archive takes effect before [`ArchiveReader::next`] has returned [`Next::End`], because the
 //! checksums are compared last.
 
+mod acl;
 mod container;
 mod entry;
 mod extras;
@@ -25,6 +26,7 @@ mod json;
 mod kind;
 mod prepared;
 mod reader;
+mod time;
 mod writer;
 
 pub use container::Meta;

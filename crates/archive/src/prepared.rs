@@ -6,7 +6,7 @@ use quorate_state::{
 };
 use serde_json::{Value as Json, json};
 
-use crate::json::text_map;
+use crate::json::{field, given, text_map};
 
 /// The fields of a query's entry.
 pub(crate) fn fields(query: &PreparedQuery) -> Json {
@@ -94,14 +94,4 @@ fn read_target(value: &Value<'_>) -> FailoverTarget {
 /// The field was renamed after Consul 1.13.
 fn read_peer(value: &Value<'_>) -> String {
     given(value, "PeerName").unwrap_or_else(|| field(value, "Peer")).text()
-}
-
-/// A field of a struct, unless it is absent or nil.
-fn given<'v, 'a>(of: &'v Value<'a>, name: &str) -> Option<&'v Value<'a>> {
-    of.fields().find(|(key, value)| *key == name.as_bytes() && **value != Value::Nil).map(|(_, value)| value)
-}
-
-/// A field of a struct; nil if it is absent.
-fn field<'v, 'a>(of: &'v Value<'a>, name: &str) -> &'v Value<'a> {
-    given(of, name).unwrap_or(&Value::Nil)
 }

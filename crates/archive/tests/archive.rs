@@ -6,10 +6,12 @@ use std::sync::Arc;
 
 use quorate_archive::{ArchiveError, ArchiveReader, ArchiveWriter, Contents, Next};
 use quorate_base::Coordinate;
+use quorate_base::msgpack::{put_map, put_text};
 use quorate_state::{
-    Autopilot, Check, CheckStatus, Failover, FailoverTarget, Header, Key, KeyEntry, Node, NodeCoordinate,
-    PreparedQuery, Record, Selector, Service, ServiceAddress, ServiceCheckReference, Session, SessionBehavior,
-    SessionId, Stamp, State, Weights,
+    ANONYMOUS_TOKEN, AclEntry, AuthMethod, Autopilot, BindingRule, Check, CheckStatus, Failover, FailoverTarget,
+    Grants, Header, Key, KeyEntry, Link, MANAGEMENT_POLICY, Node, NodeCoordinate, NodeIdentity, Policy, PreparedQuery,
+    Record, Role, Selector, Service, ServiceAddress, ServiceCheckReference, ServiceIdentity, Session, SessionBehavior,
+    SessionId, Stamp, State, TemplatedPolicy, Token, Weights,
 };
 
 const STAMP: Stamp = Stamp { created: 3, modified: 5 };
@@ -244,6 +246,14 @@ fn records_of_consul() -> Vec<Record> {
     let mut of_shelf = NodeCoordinate { node: text("shelf"), modified: 900, ..NodeCoordinate::default() };
     of_shelf.coordinate.position[0] = 1e-5;
     records.insert(7, Record::Coordinate(Arc::new(of_shelf)));
+    let anonymous = Token {
+        accessor: ANONYMOUS_TOKEN,
+        secret: "anonymous".into(),
+        created_ns: 1_700_000_000_000_000_005,
+        stamp: STAMP,
+        ..Token::default()
+    };
+    records.insert(8, Record::Acl(AclEntry::Token(Arc::new(anonymous))));
     records
 }
 
@@ -252,7 +262,115 @@ fn records_of_consul() -> Vec<Record> {
 fn an_archive_of_consul_is_read_in_full() {
     let (records, left_out) = read_all(include_bytes!("consul-1.13.snap"), 100).expect("it is whole");
     assert_eq!(records, records_of_consul());
-    assert_eq!(left_out, ["nodes, services and checks of peered clusters", "ACL tokens"]);
+    assert_eq!(left_out, ["nodes, services and checks of peered clusters"]);
+}
+
+/// One ACL entry of each kind, with a different value in each field.
+fn acl_records() -> Vec<Record> {
+    let [policy, role, rule, accessor] = [0xa, 0xb, 0xc, 0xd].map(uuid::Uuid::from_u128);
+    let template =
+        |template, name| TemplatedPolicy { template: text(template), name: text(name), datacenters: vec![text("dc4")] };
+    let grants = Grants {
+        policies: vec![Link::to(policy)],
+        roles: Vec::new(),
+        services: vec![ServiceIdentity { service: text("web"), datacenters: vec![text("dc2")] }],
+        nodes: vec![NodeIdentity { node: text("shelf"), datacenter: text("dc3") }],
+        templates: vec![template("builtin/service", "db"), template("builtin/dns", "")],
+    };
+    let token = Token {
+        accessor,
+        secret: "not a UUID".into(),
+        description: text("a token"),
+        grants: Grants { roles: vec![Link::to(role)], ..grants.clone() },
+        is_local: true,
+        auth_method: text("ci"),
+        created_ns: 1_700_000_000_000_000_001,
+        expires_ns: Some(1_800_000_000_999_999_999),
+        stamp: STAMP,
+    };
+    let method = AuthMethod {
+        name: text("ci"),
+        kind: text("jwt"),
+        display_name: text("CI"),
+        description: text("a method"),
+        token_ttl_ns: 60_000_000_000,
+        token_locality: text("global"),
+        config: r#"{"BoundAudiences":["a"],"ClockSkewLeeway":-1}"#.into(),
+        stamp: STAMP,
+    };
+    let rule = BindingRule {
+        id: rule,
+        description: text("a rule"),
+        auth_method: text("ci"),
+        selector: text("value.a == b"),
+        bind_type: text("templated-policy"),
+        bind_name: text("builtin/node"),
+        bind_variables: map("name", "${value.a}"),
+        stamp: STAMP,
+    };
+    let (rules, datacenters) = ("acl = \"read\"".into(), vec![text("dc1")]);
+    let policy =
+        Policy { id: policy, name: text("p"), description: text("a policy"), rules, datacenters, stamp: STAMP };
+    let role = Role { id: role, name: text("r"), description: text("a role"), grants, stamp: STAMP };
+    vec![
+        Record::Header(Header { index: 900, ..Header::default() }),
+        Record::Acl(AclEntry::Policy(Arc::new(policy))),
+        Record::Acl(AclEntry::Role(Arc::new(role))),
+        Record::Acl(AclEntry::AuthMethod(Arc::new(method))),
+        Record::Acl(AclEntry::BindingRule(Arc::new(rule))),
+        Record::Acl(AclEntry::Token(Arc::new(token))),
+        Record::AclBootstrap(4),
+    ]
+}
+
+#[test]
+fn acls_read_back() {
+    assert_eq!(read_all(&archive(&acl_records()), 7), Ok((acl_records(), Vec::new())));
+}
+
+/// A real Consul 1.13.9 saved the file, in the time zone +05:30, after `fill` of `acceptance/archives/acl.py`.
+#[test]
+fn the_acls_of_a_real_consul_are_restored() {
+    let (records, _) = read_all(include_bytes!("consul-1.13-acl.snap"), 100).expect("it is whole");
+    assert!(records.contains(&Record::AclBootstrap(9)));
+    let mut builder = State::from_records();
+    records.into_iter().for_each(|record| builder.push(record));
+    let state = builder.finish();
+    let token = |secret: &str| state.token_by_secret(&quorate_state::SecretDigest::of(secret)).expect("it is there");
+    assert_eq!(token("097ed6f3-b1cf-8ffd-84fb-e55acd704a0b").grants.policies, [Link::to(MANAGEMENT_POLICY)]);
+    // Consul had kept its link to a deleted policy.
+    let expiring = token("aaaaaaaa-1111-4111-8111-111111111111");
+    assert_eq!(expiring.grants.policies, [Link::to(state.policy_named("no-a").expect("it is there").id)]);
+    let expires = quorate_api::acl::Time::parse("2026-12-26T01:11:03.387158317+05:30").expect("it is a time");
+    assert_eq!((expiring.expires_ns, expiring.is_local), (expires.ns(), true));
+    let of_login = token("57bd0cde-baaa-46d4-4d4f-1181f1cd6bf1");
+    let role = state.role_named("ops").expect("it is there");
+    assert_eq!((&*of_login.auth_method, &of_login.grants.roles[..]), ("ci", &[Link::to(role.id)][..]));
+    assert_eq!((&*role.grants.services[0].service, &*role.grants.nodes[0].node), ("web", "shelf"));
+    let config = &state.auth_method("ci").expect("it is there").config.exposed;
+    assert!(config.starts_with(r#"{"ClaimMappings":{"team":"team"},"ClockSkewLeeway":5000000000,"#), "{config}");
+}
+
+#[test]
+fn a_token_is_left_out_rather_than_given_other_rights() {
+    let outcome = |changes: &[(&str, &str)]| {
+        let mut fields = BTreeMap::from([("AccessorID", "aaaaaaaa-0000-4000-8000-000000000001"), ("SecretID", "s")]);
+        fields.extend(changes.iter().copied());
+        let mut state = b"\x80\x11".to_vec();
+        put_map(&mut state, fields.len());
+        fields.iter().flat_map(|(name, value)| [name, value]).for_each(|text| put_text(&mut state, text.as_bytes()));
+        let (records, left_out) =
+            read_all(&pack(&[("meta.json", b"{}"), ("state.bin", &state)]), 100).expect("it is whole");
+        assert_eq!(records.len() + left_out.len(), 2, "the header, and the token or its description");
+        left_out.first().copied()
+    };
+    assert_eq!(outcome(&[("Type", "client")]), None);
+    for legacy in [("Rules", "key \"\" { policy = \"deny\" }"), ("Type", "management"), ("AccessorID", "")] {
+        assert_eq!(outcome(&[legacy]), Some("legacy ACL tokens"), "{legacy:?}");
+    }
+    for unreadable in [("ExpirationTime", "soon"), ("AccessorID", "7"), ("SecretID", "")] {
+        assert_eq!(outcome(&[unreadable]), Some("ACL entries that can't be read"), "{unreadable:?}");
+    }
 }
 
 #[test]

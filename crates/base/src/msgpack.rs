@@ -196,8 +196,7 @@ impl Head {
             0xde => (2, number(2).map(|count| Self::Map(count as u32))),
             0xdf => (4, number(4).map(|count| Self::Map(count as u32))),
             0xe0..=0xff => (0, Some(Self::Signed((marker as i8).into()))),
-            // Extensions: a byte for the type, then the content. Newer releases of Consul write times like this, in entries
-            // that are not restored.
+            // Extensions: a byte for the type, then the content. Newer releases of Consul write times like this.
             0xc7 => (1, number(1).map(|length| Self::Bytes(1 + length as usize))),
             0xc8 => (2, number(2).map(|length| Self::Bytes(1 + length as usize))),
             0xc9 => (4, number(4).map(|length| Self::Bytes(1 + length as usize))),

@@ -72,7 +72,7 @@ const CONSUL_ARCHIVE: &str = concat!(env!("CARGO_MANIFEST_DIR"), "/../archive/te
 #[test]
 fn what_a_snapshot_of_consul_loses_is_printed() {
     let agent = Agent::start_in_memory(&[]);
-    let lost = "1 ACL tokens, 1 nodes, services and checks of peered clusters";
+    let lost = "1 nodes, services and checks of peered clusters";
     let inspected = agent.tell(&["snapshot", "inspect", CONSUL_ARCHIVE], b"");
     assert!(inspected.ends_with(&format!("\n\n Not restored by Quorate yet: {lost}\n")), "{inspected}");
     assert_eq!(

@@ -1,5 +1,6 @@
 //! How tokens are printed: alone, in a list, and with all the rules behind them.
 
+use quorate_acl::Template;
 use quorate_api::acl::{
     ExpandedToken, Link, NodeIdentity, Policy, Role, ServiceIdentity, TemplatedPolicy, Time, Token,
 };
@@ -229,26 +230,27 @@ impl Tree<'_> {
         self.heading(depth, "Service Identities", services);
         for identity in services {
             self.lines(depth + 1, &format!("Name: {}", service_line(identity)));
-            self.synthetic(depth + 2, &format!("service identity {:?}", identity.service_name));
+            self.synthetic(depth + 2, "service", Template::SERVICE, &identity.service_name);
         }
         self.heading(depth, "Node Identities", nodes);
         for identity in nodes {
             self.lines(depth + 1, &format!("Name: {}", node_line(identity)));
-            self.synthetic(depth + 2, &format!("node identity {:?}", identity.node_name));
+            self.synthetic(depth + 2, "node", Template::NODE, &identity.node_name);
         }
         self.heading(depth, "Templated Policies", templates);
         for policy in templates {
             self.lines(depth + 1, &format!("Name: {}", template_line(policy)));
+            if let Some(template) = Template::named(&policy.template_name) {
+                let name = policy.template_variables.as_ref().map_or("", |variables| &variables.name);
+                self.rules(depth + 2, template.rules(name).trim_start());
+            }
         }
     }
 
-    /// The policy that the server has made for an identity.
-    fn synthetic(&mut self, depth: usize, identity: &str) {
-        let description = format!("synthetic policy for {identity}");
-        self.lines(depth, &format!("Description: {description}"));
-        if let Some(policy) = self.policies.iter().find(|policy| policy.description == description) {
-            self.rules(depth, policy.rules.trim_start());
-        }
+    /// The rules that an identity stands for.
+    fn synthetic(&mut self, depth: usize, kind: &str, template: Template, name: &str) {
+        self.lines(depth, &format!("Description: synthetic policy for {kind} identity {name:?}"));
+        self.rules(depth, template.rules(name).trim_start());
     }
 
     fn role(&mut self, role: &Role) {

@@ -1,0 +1,263 @@
+//! Converts between the entries of the ACL system and those of `state.bin`.
+//!
+//! - **No token is restored with other rights than it had.** One that can't be carried as it is, is left out and reported.
+//! - Consul caches parsed rules by the `Hash` of their policy, so policies with different rules must not share one. It only
+//!   compares hashes, so ours need not be computed as its own are. It computes those of tokens itself.
+//! - Links are written without names; Consul fills them in when it answers.
+//! - Templated policies have the field names of the newer API. Consul 1.13 ignores them.
+//! - That ACLs were bootstrapped is an entry of Consul's table of indices.
+
+use std::sync::Arc;
+
+use quorate_base::msgpack::{Value, put_map, put_text};
+use quorate_state::{
+    AclEntry, AuthMethod, BindingRule, Grants, Index, Link, MANAGEMENT_POLICY, NodeIdentity, Policy, Record, Role,
+    Secret, ServiceIdentity, Stamp, TemplatedPolicy, Token, parse_id,
+};
+use ring::digest::{SHA256, digest};
+use serde_json::{Value as Json, json};
+use uuid::Uuid;
+
+use crate::json::{field, given, put, to_json};
+use crate::kind::Kind;
+use crate::time;
+
+/// The name of the index at which ACLs were last bootstrapped.
+const BOOTSTRAP_INDEX: &str = "acl-token-bootstrap";
+
+/// The description of tokens from before Consul 1.4 that were never upgraded.
+const LEGACY_TOKENS: &str = "legacy ACL tokens";
+/// The description of entries without a valid id or time.
+const UNREADABLE: &str = "ACL entries that can't be read";
+
+/// Appends an entry.
+pub(crate) fn write(out: &mut Vec<u8>, entry: &AclEntry) {
+    let (kind, mut fields) = match entry {
+        AclEntry::Token(token) => (Kind::TOKEN, token_fields(token)),
+        AclEntry::Policy(policy) => (Kind::POLICY, policy_fields(policy)),
+        AclEntry::Role(role) => (Kind::ROLE, role_fields(role)),
+        AclEntry::AuthMethod(method) => (Kind::AUTH_METHOD, method_fields(method)),
+        AclEntry::BindingRule(rule) => (Kind::BINDING_RULE, rule_fields(rule)),
+    };
+    // The fields that are bytes, which JSON can't hold.
+    let binary = match entry {
+        AclEntry::Token(token) => {
+            let times = [("CreateTime", Some(token.created_ns)), ("ExpirationTime", token.expires_ns)];
+            times.into_iter().filter_map(|(name, ns)| Some((name, time::bytes(ns?)))).collect()
+        }
+        AclEntry::Policy(_) | AclEntry::Role(_) => {
+            vec![("Hash", digest(&SHA256, fields.to_string().as_bytes()).as_ref().to_vec())]
+        }
+        AclEntry::AuthMethod(_) | AclEntry::BindingRule(_) => Vec::new(),
+    };
+    fields["CreateIndex"] = entry.stamp().created.into();
+    fields["ModifyIndex"] = entry.stamp().modified.into();
+    let fields: Vec<_> = fields.as_object().into_iter().flatten().collect();
+    out.push(kind.number());
+    put_map(out, fields.len() + binary.len());
+    for (name, value) in fields {
+        put_text(out, name.as_bytes());
+        put(out, value);
+    }
+    for (name, bytes) in binary {
+        put_text(out, name.as_bytes());
+        put_text(out, &bytes);
+    }
+}
+
+/// Appends the index at which ACLs were last bootstrapped.
+pub(crate) fn write_bootstrap(out: &mut Vec<u8>, index: Index) {
+    out.push(Kind::INDEX.number());
+    put(out, &json!({"Key": BOOTSTRAP_INDEX, "Value": index}));
+}
+
+fn token_fields(token: &Token) -> Json {
+    let mut fields = grant_fields(&token.grants);
+    fields["AccessorID"] = token.accessor.to_string().into();
+    fields["SecretID"] = token.secret.exposed.as_str().into();
+    fields["Description"] = token.description.as_str().into();
+    fields["Local"] = token.is_local.into();
+    fields["AuthMethod"] = token.auth_method.as_str().into();
+    fields
+}
+
+fn role_fields(role: &Role) -> Json {
+    let mut fields = grant_fields(&role.grants);
+    fields["ID"] = role.id.to_string().into();
+    fields["Name"] = role.name.as_str().into();
+    fields["Description"] = role.description.as_str().into();
+    fields
+}
+
+fn grant_fields(grants: &Grants) -> Json {
+    let link = |link: &Link| json!({"ID": link.id.to_string()});
+    let service = |of: &ServiceIdentity| json!({"ServiceName": of.service, "Datacenters": of.datacenters});
+    let node = |of: &NodeIdentity| json!({"NodeName": of.node, "Datacenter": of.datacenter});
+    let template = |of: &TemplatedPolicy| {
+        let variables = (!of.name.is_empty()).then(|| json!({"Name": of.name}));
+        json!({"TemplateName": of.template, "TemplateVariables": variables, "Datacenters": of.datacenters})
+    };
+    json!({
+        "Policies": grants.policies.iter().map(link).collect::<Json>(),
+        "Roles": grants.roles.iter().map(link).collect::<Json>(),
+        "ServiceIdentities": grants.services.iter().map(service).collect::<Json>(),
+        "NodeIdentities": grants.nodes.iter().map(node).collect::<Json>(),
+        "TemplatedPolicies": grants.templates.iter().map(template).collect::<Json>(),
+    })
+}
+
+fn policy_fields(policy: &Policy) -> Json {
+    json!({
+        "ID": policy.id.to_string(),
+        "Name": policy.name,
+        "Description": policy.description,
+        "Rules": &*policy.rules,
+        // Consul lists an empty one as `[]`, not as `null`.
+        "Datacenters": Some(&policy.datacenters).filter(|datacenters| !datacenters.is_empty()),
+    })
+}
+
+fn method_fields(method: &AuthMethod) -> Json {
+    json!({
+        "Name": method.name,
+        "Type": method.kind,
+        "DisplayName": method.display_name,
+        "Description": method.description,
+        "MaxTokenTTL": method.token_ttl_ns,
+        "TokenLocality": method.token_locality,
+        "Config": serde_json::from_str::<Json>(&method.config.exposed).unwrap_or_default(),
+    })
+}
+
+fn rule_fields(rule: &BindingRule) -> Json {
+    let variable = rule.bind_variables.iter().find(|(key, _)| key.eq_ignore_ascii_case("name"));
+    json!({
+        "ID": rule.id.to_string(),
+        "Description": rule.description,
+        "AuthMethod": rule.auth_method,
+        "Selector": rule.selector,
+        "BindType": rule.bind_type,
+        "BindName": rule.bind_name,
+        "BindVars": variable.map(|(_, name)| json!({"Name": name})),
+    })
+}
+
+/// The record for an entry, if it is about ACLs; or a description of why it is left out.
+pub(crate) fn read(kind: Kind, entry: &Value<'_>) -> Result<Option<Record>, &'static str> {
+    Ok(Some(match kind {
+        Kind::TOKEN => Record::Acl(AclEntry::Token(Arc::new(read_token(entry)?))),
+        Kind::POLICY => Record::Acl(AclEntry::Policy(Arc::new(read_policy(entry)?))),
+        Kind::ROLE => Record::Acl(AclEntry::Role(Arc::new(read_role(entry)?))),
+        Kind::AUTH_METHOD => Record::Acl(AclEntry::AuthMethod(Arc::new(read_method(entry)))),
+        Kind::BINDING_RULE => Record::Acl(AclEntry::BindingRule(Arc::new(read_rule(entry)?))),
+        Kind::INDEX if text(entry, "Key") == BOOTSTRAP_INDEX => Record::AclBootstrap(field(entry, "Value").unsigned()),
+        Kind::OLD_BOOTSTRAP => Record::AclBootstrap(stamp(entry).modified),
+        _ => return Ok(None),
+    }))
+}
+
+fn read_token(entry: &Value<'_>) -> Result<Token, &'static str> {
+    let grants = read_grants(entry)?;
+    // Such a token has rights that come from its type or its own rules, not from links.
+    let is_manager_by_type =
+        text(entry, "Type") == "management" && !grants.policies.contains(&Link::to(MANAGEMENT_POLICY));
+    if is_manager_by_type || !text(entry, "Rules").is_empty() || text(entry, "AccessorID").is_empty() {
+        return Err(LEGACY_TOKENS);
+    }
+    let time = |name| time::read(field(entry, name).bytes()).map_err(|time::NoTime| UNREADABLE);
+    Ok(Token {
+        accessor: id(entry, "AccessorID")?,
+        secret: Secret {
+            exposed: Some(text(entry, "SecretID")).filter(|secret| !secret.is_empty()).ok_or(UNREADABLE)?,
+        },
+        description: text(entry, "Description"),
+        grants,
+        is_local: field(entry, "Local").is_true(),
+        auth_method: text(entry, "AuthMethod"),
+        created_ns: time("CreateTime")?.unwrap_or(0),
+        expires_ns: time("ExpirationTime")?,
+        stamp: stamp(entry),
+    })
+}
+
+fn read_grants(entry: &Value<'_>) -> Result<Grants, &'static str> {
+    let items = |name| field(entry, name).items().iter();
+    let links = |name| items(name).map(|link| id(link, "ID").map(Link::to)).collect::<Result<_, _>>();
+    let datacenters = |of: &Value<'_>| field(of, "Datacenters").texts();
+    let service = |of| ServiceIdentity { service: text(of, "ServiceName"), datacenters: datacenters(of) };
+    let node = |of| NodeIdentity { node: text(of, "NodeName"), datacenter: text(of, "Datacenter") };
+    let template = |of| TemplatedPolicy {
+        template: text(of, "TemplateName"),
+        name: text(field(of, "TemplateVariables"), "Name"),
+        datacenters: datacenters(of),
+    };
+    Ok(Grants {
+        policies: links("Policies")?,
+        roles: links("Roles")?,
+        services: items("ServiceIdentities").map(service).collect(),
+        nodes: items("NodeIdentities").map(node).collect(),
+        templates: items("TemplatedPolicies").map(template).collect(),
+    })
+}
+
+fn read_policy(entry: &Value<'_>) -> Result<Policy, &'static str> {
+    Ok(Policy {
+        id: id(entry, "ID")?,
+        name: text(entry, "Name"),
+        description: text(entry, "Description"),
+        rules: text(entry, "Rules").into(),
+        datacenters: field(entry, "Datacenters").texts(),
+        stamp: stamp(entry),
+    })
+}
+
+fn read_role(entry: &Value<'_>) -> Result<Role, &'static str> {
+    Ok(Role {
+        id: id(entry, "ID")?,
+        name: text(entry, "Name"),
+        description: text(entry, "Description"),
+        grants: Grants { roles: Vec::new(), ..read_grants(entry)? },
+        stamp: stamp(entry),
+    })
+}
+
+fn read_method(entry: &Value<'_>) -> AuthMethod {
+    AuthMethod {
+        name: text(entry, "Name"),
+        kind: text(entry, "Type"),
+        display_name: text(entry, "DisplayName"),
+        description: text(entry, "Description"),
+        token_ttl_ns: field(entry, "MaxTokenTTL").signed(),
+        token_locality: text(entry, "TokenLocality"),
+        config: Secret {
+            exposed: given(entry, "Config").map(|config| to_json(config).to_string()).unwrap_or_default(),
+        },
+        stamp: stamp(entry),
+    }
+}
+
+fn read_rule(entry: &Value<'_>) -> Result<BindingRule, &'static str> {
+    let variable = given(entry, "BindVars").map(|variables| ("name".to_owned(), text(variables, "Name")));
+    Ok(BindingRule {
+        id: id(entry, "ID")?,
+        description: text(entry, "Description"),
+        auth_method: text(entry, "AuthMethod"),
+        selector: text(entry, "Selector"),
+        bind_type: text(entry, "BindType"),
+        bind_name: text(entry, "BindName"),
+        bind_variables: variable.into_iter().collect(),
+        stamp: stamp(entry),
+    })
+}
+
+fn text(of: &Value<'_>, name: &str) -> String {
+    field(of, name).text()
+}
+
+fn id(of: &Value<'_>, name: &str) -> Result<Uuid, &'static str> {
+    parse_id(&text(of, name)).ok_or(UNREADABLE)
+}
+
+fn stamp(of: &Value<'_>) -> Stamp {
+    Stamp { created: field(of, "CreateIndex").unsigned(), modified: field(of, "ModifyIndex").unsigned() }
+}
