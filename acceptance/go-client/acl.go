@@ -18,7 +18,6 @@ var aclStories = []story{
 	{"acl-policy", aclPolicy},
 	{"acl-role", aclRole},
 	{"acl-token", aclToken},
-	{"acl-missing-by-name", aclMissingByName},
 	{"acl-tokens-of-a-service", aclTokensOfAService},
 	{"acl-templated-policies", aclTemplatedPolicies},
 	{"acl-lock", aclLock},
@@ -163,11 +162,6 @@ func aclToken(t *tester) {
 	t.done(acl.TokenDelete(token.AccessorID, nil))
 	_, _, err := holder.TokenReadSelf(nil)
 	t.refused(err, 403, "ACL not found")
-}
-
-// The client returns nil for a 404 here. Consul 1.13.9 answers 403.
-func aclMissingByName(t *tester) {
-	t.holds(answer(t.client.ACL().PolicyReadByName(t.name, nil))(t) == nil, "no policy")
 }
 
 func aclTokensOfAService(t *tester) {

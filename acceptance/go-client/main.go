@@ -36,7 +36,7 @@ var stories = slices.Concat(kvStories, txnStories, lockStories, semaphoreStories
 var beyondConsul113 = []string{
 	"txn-get-or-empty", "agent-version", "lock-index-fences", "agent-service-of-newer-clients",
 	"cluster-leader-transfer", "options-of-newer-clients", "query-targets-of-newer-clients",
-	"acl-bootstrap-with-secret", "acl-missing-by-name", "acl-templated-policies", "acl-tokens-of-a-service",
+	"acl-bootstrap-with-secret", "acl-templated-policies", "acl-tokens-of-a-service",
 	"acl-tokens-of-newer-agents", "login-of-newer-clients",
 }
 

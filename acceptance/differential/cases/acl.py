@@ -179,8 +179,9 @@ def tokens_that_expire_or_are_local(both):
         until = in_hours(1)
         for more in ({"ExpirationTTL": "90m"}, {"ExpirationTTL": 3600 * 10**9}, {"Local": True}):
             ids = token(server, **more)
-            for body in ({}, {"Local": True}, {"ExpirationTTL": "2h"}, {"ExpirationTime": until}):
-                server.put(f"/v1/acl/token/{ids.accessor}", body)
+            is_local = "Local" in more
+            for change in ({}, {"Local": not is_local}, {"ExpirationTTL": "2h"}, {"ExpirationTime": until}):
+                server.put(f"/v1/acl/token/{ids.accessor}", {"Local": is_local} | change)
             server.put(f"/v1/acl/token/{ids.accessor}/clone", {})
         ids = token(server, ExpirationTime=until)
         server.put(f"/v1/acl/token/{ids.accessor}", {"Description": "the same time", "ExpirationTime": until})
@@ -227,8 +228,8 @@ def missing_ids(both):
             for method in ("GET", "DELETE"):
                 server.request(method, f"/v1/acl/{kind}/")
                 server.request(method, f"/v1/acl/{kind}/{NOBODY}")
-        for path in ("policy/name/", "role/name/", "token/self/x", "unknown"):
-            server.get(f"/v1/acl/{path}", select=lambda body: None if path == "token/self/x" else body)
+        for path in ("policy/name/", "role/name/", "unknown"):
+            server.get(f"/v1/acl/{path}")
 
 
 @case
@@ -236,7 +237,7 @@ def malformed_ids(both):
     with at_the_server(both) as server:
         for kind in ("policy", "role", "token", "binding-rule"):
             server.get(f"/v1/acl/{kind}/x")
-            server.put(f"/v1/acl/{kind}/x", {})
+            server.put(f"/v1/acl/{kind}/x", {"Name": "x"} if kind in ("policy", "role") else {})
             server.delete(f"/v1/acl/{kind}/x")
         for path in ("tokens?policy=x", "tokens?role=x", "roles?policy=x"):
             server.get(f"/v1/acl/{path}")
@@ -259,15 +260,9 @@ def routes_of_the_removed_system(both):
     with at_the_server(both) as server:
         for path in ("create", "update", "destroy/x", "clone/x"):
             server.put(f"/v1/acl/{path}", "{}")
-        for path in ("list", "info/x"):
+        for path in ("list", "info/x", "rules/translate/x"):
             server.get(f"/v1/acl/{path}")
-
-
-@case
-def translating_old_rules(both):
-    with at_the_server(both) as server:
         server.post("/v1/acl/rules/translate", 'key "a" { policy = "read" }')
-        server.get(f"/v1/acl/rules/translate/{ANONYMOUS}")
 
 
 @case

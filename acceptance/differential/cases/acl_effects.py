@@ -4,6 +4,7 @@ import re
 import time
 
 from cases.acl_matrix import NARROW, READ_ONLY, error_only, fill_catalog, fill_keys, register
+from cases.txn import check
 from closed import ANONYMOUS, MANAGEMENT, RECOVERY, UNKNOWN, leader_of, policy, shared, token
 from compare import Disagreement, compare
 from sides import done
@@ -109,6 +110,14 @@ def filters_and_hidden_entries(both):
             for name in ("secret", "seen", "missing"):
                 server.get(f"/v1/catalog/nodes?filter=Node=={name}")
                 server.get(f"/v1/health/service/seen?filter=Node.Node=={name}")
+
+
+@case
+def a_check_that_names_the_wrong_service(both):
+    with shared(both, "deny") as (server, _):
+        register(server, "seen", "seen")
+        with server.holding("narrow", token(server, NARROW).secret):
+            server.put("/v1/txn", [check("set", "seen", "seen", ServiceID="seen", ServiceName="own")], opaque=True)
 
 
 @case

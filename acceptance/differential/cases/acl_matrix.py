@@ -170,7 +170,7 @@ def writes_of_keys_and_sessions(server, client):
             for key in ("own/new", "seen", "other"):
                 agent.put(f"/v1/kv/{key}", name)
             for key in ("own", "seen"):
-                agent.put(f"/v1/kv/{key}?acquire={sessions[1]}")
+                agent.put(f"/v1/kv/{key}/lock?acquire={sessions[1]}")
                 agent.put(f"/v1/kv/{key}?cas=0")
             for path in ("own/a", "seen/a", "own/tree?recurse", "own/?recurse", "other/?recurse"):
                 agent.delete(f"/v1/kv/{path}")
@@ -208,7 +208,7 @@ def writes_to_the_catalog(server, client):
             for on in ("own", "seen"):
                 agent.put("/v1/coordinate/update", {"Node": on, "Coord": coordinate(1)})
                 agent.put("/v1/txn", [node("set", on, Address="10.9.9.7"), service("set", on, Service="own", ID="own")])
-                agent.put("/v1/txn", [check("set", on, "txn", Status="passing", ServiceID=on)])
+                agent.put("/v1/txn", [check("set", on, "txn", Status="passing", ServiceID=on, ServiceName=on)])
                 for what in ({"CheckID": "host"}, {"CheckID": on}, {"ServiceID": "seen"}, {"ServiceID": "missing"}):
                     agent.put("/v1/catalog/deregister", {"Node": on, **what})
             agent.put("/v1/catalog/deregister", {"Node": "seen"})
