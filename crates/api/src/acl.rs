@@ -424,6 +424,9 @@ pub struct OidcCallback {
     pub code: String,
     /// The nonce of the first request.
     pub client_nonce: String,
+    /// Added to that of the first request.
+    #[serde(skip_serializing_if = "BTreeMap::is_empty")]
+    pub meta: BTreeMap<String, String>,
 }
 
 /// The body of `PUT /v1/acl/bootstrap`, which may be left out.

@@ -16,11 +16,11 @@ use crate::settings::{self, Endpoint, KeySource};
 use crate::web::Web;
 
 /// The types of auth methods.
-pub const KINDS: [&str; 3] = ["jwt", "kubernetes", "oidc"];
+pub(crate) const KINDS: [&str; 3] = ["jwt", "kubernetes", "oidc"];
 
 /// How many logins with one auth method may be in progress: enough for a large deployment that starts all at once.
 /// Each method has its own limit, so a slow provider holds up no other.
-pub(crate) const LOGINS_MAX: usize = 512;
+const LOGINS_MAX: usize = 512;
 
 /// Why settings or a credential were not accepted.
 #[derive(Clone, Debug, PartialEq, Eq, thiserror::Error)]
@@ -55,7 +55,7 @@ enum Kind {
 }
 
 impl Method {
-    /// Builds a method of one of the [`KINDS`] from its `Config`, a JSON object with Consul's keys. Nothing is fetched.
+    /// Builds a method of a type from its `Config`, a JSON object with Consul's keys. Nothing is fetched.
     pub fn new(kind: &str, config: &str, host: &Host, web: &Arc<dyn Web>) -> Result<Self, Error> {
         let remote = |endpoint: &Endpoint| Remote::new(endpoint.authorities.clone(), host.clone(), web.clone());
         let provider =

@@ -26,7 +26,7 @@ use crate::url::{form, form_escaped, is_same_redirect};
 const ATTEMPT_LIFE: Duration = Duration::from_secs(10 * 60);
 /// How many unfinished attempts an auth method remembers. Beyond that it forgets the oldest, so that a flood does no
 /// harm once it is over.
-pub(crate) const ATTEMPTS_MAX: usize = 1_024;
+const ATTEMPTS_MAX: usize = 1_024;
 
 /// What a client wants noted in the description of its token.
 pub type Meta = BTreeMap<String, String>;

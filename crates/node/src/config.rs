@@ -3,6 +3,7 @@
 use std::sync::Arc;
 use std::time::Duration;
 
+use quorate_auth::{NoWeb, Web};
 use quorate_base::Account;
 use quorate_base::metrics::Registry;
 use quorate_consensus::NodeId;
@@ -67,6 +68,8 @@ pub struct Config {
     pub request_rate: Option<RequestRate>,
     /// How ACLs are enforced; `None` if everybody may do everything.
     pub acl: Option<AclConfig>,
+    /// How auth methods reach their providers.
+    pub web: Arc<dyn Web>,
     /// The agent's own tokens. They are sent to servers even if this agent enforces nothing itself.
     pub tokens: Arc<AgentTokens>,
     /// Where metrics go.
@@ -99,6 +102,7 @@ impl Config {
             request_timeout: Duration::from_secs(60),
             request_rate: None,
             acl: None,
+            web: Arc::new(NoWeb),
             tokens: Arc::default(),
             metrics,
         }

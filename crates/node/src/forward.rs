@@ -414,7 +414,7 @@ pub enum Asker {
 /// Whether it matters if a request is carried out twice.
 fn is_write(body: &Body) -> bool {
     match body {
-        Body::Propose(_) | Body::Govern(_) | Body::Acl(_) => true,
+        Body::Propose(_) | Body::Govern(_) | Body::Acl(_) | Body::Login(_) | Body::Logout => true,
         Body::Txn(txn) => txn.writes,
         _ => false,
     }

@@ -8,6 +8,7 @@ use std::time::Duration;
 
 use arc_swap::{ArcSwap, Guard};
 use bytes::Bytes;
+use quorate_auth::Methods;
 use quorate_base::{Account, Host};
 use quorate_consensus::{
     BootstrapError, Consensus, Member, NodeId, Role, Rpc, RpcError, RpcReply, StartError, Transport,
@@ -73,6 +74,7 @@ struct Inner {
     kept: AnswerCache,
     turns: Turns,
     templates: Templates,
+    auth_methods: Methods,
     acl: Option<AclConfig>,
     tokens: Arc<AgentTokens>,
     rights: rights::Cache,
@@ -122,6 +124,7 @@ impl Handle {
             clock: LeaderClock::default(),
             metrics: Metrics::new(&config.metrics),
         });
+        let auth_methods = Methods::new(host.clone(), config.web);
         let election_ms = config.consensus.as_ref().map_or(0, |consensus| consensus.election_ms_max);
         let consensus = match config.consensus {
             Some(consensus) => {
@@ -143,6 +146,7 @@ impl Handle {
             kept: AnswerCache::new(config.kept_answer_bytes_max),
             turns: Turns::default(),
             templates: Templates::default(),
+            auth_methods,
             acl: config.acl,
             tokens: config.tokens,
             rights: rights::Cache::default(),
@@ -426,6 +430,10 @@ impl Handle {
     /// Checks and fills in the templates of prepared queries.
     pub fn templates(&self) -> &Templates {
         &self.inner.templates
+    }
+
+    pub(crate) fn auth_methods(&self) -> &Methods {
+        &self.inner.auth_methods
     }
 
     /// How ACLs are enforced; `None` if they are off.

@@ -102,7 +102,8 @@ pub use question::{
 pub use quorate_consensus::recovery;
 pub use quorate_gossip::KeyReport;
 pub use request::{
-    AclRequest, Answered, Archive, Ask, AskEvents, Body, Govern, Proposal, Reply, Request, StatusFreshness, Wait,
+    AclRequest, Answered, Archive, Ask, AskEvents, Body, Govern, Login, LoginStep, Proposal, Reply, Request,
+    StatusFreshness, Wait,
 };
 pub use restore::{Restore, Restored};
 pub use rights::{

@@ -5,6 +5,7 @@
 //! or hands it to the leader, so the caller need not know which server that is. Rights are checked in the same
 //! place ([`access`](crate::access)).
 
+use std::collections::BTreeMap;
 use std::net::IpAddr;
 use std::sync::Arc;
 use std::time::Duration;
@@ -93,6 +94,44 @@ pub enum Body {
     Acl(AclRequest),
     /// The rules of the caller's own token. Client agents ask servers. Answered by [`Reply::Holder`].
     Resolve,
+    /// A step of logging in. Answered by [`Reply::Acl`] with the new token, or by [`Reply::AuthUrl`].
+    Login(Box<Login>),
+    /// Deletes the caller's token, if it came from a login. Answered by [`Reply::Done`].
+    Logout,
+}
+
+/// A step of logging in.
+#[derive(Clone, Debug, PartialEq, Eq, Hash)]
+pub struct Login {
+    /// The name of the auth method.
+    pub method: String,
+    /// What the client wants noted in the description of its token.
+    pub meta: BTreeMap<String, String>,
+    /// What it presents.
+    pub step: LoginStep,
+}
+
+/// What a client presents to an auth method.
+#[derive(Clone, Debug, PartialEq, Eq, Hash)]
+pub enum LoginStep {
+    /// A third party's token.
+    Bearer(Secret),
+    /// The wish to log in with a browser.
+    StartOidc {
+        /// Where the provider sends the browser afterwards.
+        redirect_uri: String,
+        /// What the client will repeat when it finishes.
+        client_nonce: Secret,
+    },
+    /// What the browser brought back.
+    FinishOidc {
+        /// Names the login.
+        state: Secret,
+        /// The provider exchanges it for an ID token.
+        code: Secret,
+        /// As at the start.
+        client_nonce: Secret,
+    },
 }
 
 /// A change to the ACL system, as a client asks for it.
@@ -204,6 +243,8 @@ pub enum Reply {
     Acl(Option<AclEntry>),
     /// The rules of a token.
     Holder(Holder),
+    /// Where to log in with a browser.
+    AuthUrl(Secret),
 }
 
 /// The answer to a question.

@@ -111,6 +111,8 @@ impl Handle {
             Body::Execute(execute, consistency) => self.execute(caller, execute, *consistency).await?,
             Body::Pool(request) => Reply::Pool(self.ask_pool(&rights, request).await?),
             Body::Acl(request) => Reply::Acl(self.change_acl(&rights, request.clone()).await?),
+            Body::Login(login) => Box::pin(self.log_in(login)).await?,
+            Body::Logout => self.log_out(caller).await?,
             Body::Resolve => Reply::Holder(self.holder(caller).await?),
             Body::Ask(_) | Body::Events(_) => return Err(Refusal::stopping()),
         })

@@ -6,7 +6,7 @@ use quorate_node::Access::{Read, Write};
 use quorate_node::Resource::{Acl, Agent, Event, Key, Keyring, Mesh, Node, Operator, Query, Service, Session};
 
 use super::Needs::{self, Nothing, Own, Sees, To};
-use super::acl::{own, read, write};
+use super::acl::{login, own, read, write};
 use super::mesh::{self, NO_MESH, NO_PEERING};
 use super::not_yet::NOT_YET;
 use super::{
@@ -139,8 +139,10 @@ const ACL: &[Entry] = &[
     ),
     ("/v1/acl/binding-rules", &[get(READ_ACL, read::BINDING_RULES)]),
     ("/v1/acl/bootstrap", &[put(Nothing, write::BOOTSTRAP)]),
-    ("/v1/acl/login", &[post(Nothing, NOT_YET)]),
-    ("/v1/acl/logout", &[post(Nothing, NOT_YET)]),
+    ("/v1/acl/login", &[post(Nothing, login::LOGIN)]),
+    ("/v1/acl/logout", &[post(Nothing, login::LOGOUT)]),
+    ("/v1/acl/oidc/auth-url", &[post(Nothing, login::OIDC_AUTH_URL)]),
+    ("/v1/acl/oidc/callback", &[post(Nothing, login::OIDC_CALLBACK)]),
     ("/v1/acl/policies", &[get(READ_ACL, read::POLICIES)]),
     ("/v1/acl/policy", &[put(WRITE_ACL, write::POLICY)]),
     (

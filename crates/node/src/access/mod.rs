@@ -1,5 +1,5 @@
 //! Access control: finds the [`Rights`](crate::Rights) of a caller (`resolve`), decides whether they cover a request
-//! (`needs`), and carries out changes to tokens, policies and roles at the leader (`write`).
+//! (`needs`), and carries out changes to tokens, policies and roles (`write`) and logins (`login`) at the leader.
 //!
 //! **Invariants**
 //! - Whatever reads or writes the state is decided by a server, on a state that is as fresh as the request asks for. A
@@ -7,6 +7,7 @@
 //! - An answer is screened while it is computed, and its caller's rights are part of the key under which it is shared.
 //! - A question that waits also watches its caller's rights.
 
+mod login;
 mod needs;
 mod resolve;
 mod validate;

@@ -36,7 +36,7 @@ enum Judge {
 fn judge(body: &Body) -> Judge {
     match body {
         Body::Status(_) | Body::Counts | Body::Datacenters | Body::Position(_) | Body::Resolve => Judge::Nobody,
-        Body::Acl(AclRequest::Bootstrap(_)) => Judge::Nobody,
+        Body::Acl(AclRequest::Bootstrap(_)) | Body::Login(_) | Body::Logout => Judge::Nobody,
         // The query's own token may stand in for the caller's.
         Body::Execute(..) => Judge::Nobody,
         Body::Pool(_) | Body::Fire(_) | Body::Events(_) => Judge::Agent,
@@ -98,6 +98,7 @@ impl Handle {
             // These are checked step by step, or screened, while they are answered.
             Body::Txn(_) | Body::Events(_) | Body::Explain(..) | Body::Execute(..) => Ok(()),
             Body::Status(_) | Body::Counts | Body::Datacenters | Body::Position(_) | Body::Resolve => Ok(()),
+            Body::Login(_) | Body::Logout => Ok(()),
         }
     }
 

@@ -27,6 +27,9 @@ impl Handle {
             AclRequest::CloneToken(accessor, description) => self.clone_token(accessor, description).await,
             AclRequest::Write(entry) => {
                 let operation = self.checked(self.completed(entry)).await?;
+                if let AclOperation::Create(entry) | AclOperation::Update(entry) = &operation {
+                    self.check_for_logins(entry).await?;
+                }
                 self.write_acl(operation).await
             }
             AclRequest::Delete(AclId::Token(accessor))
@@ -38,7 +41,7 @@ impl Handle {
         }
     }
 
-    async fn lead_for_acls_if_enabled(&self) -> Result<(), Refusal> {
+    pub(super) async fn lead_for_acls_if_enabled(&self) -> Result<(), Refusal> {
         if self.is_server() && self.acl().is_none() {
             return Err(Refusal::AclsDisabled);
         }

@@ -29,7 +29,8 @@ use crate::question::{
     Question, Tags, TokenFilter, Wanted,
 };
 use crate::request::{
-    AclRequest, Answered, Archive, Ask, AskEvents, Body, Govern, Proposal, Reply, Request, StatusFreshness, Wait,
+    AclRequest, Answered, Archive, Ask, AskEvents, Body, Govern, Login, LoginStep, Proposal, Reply, Request,
+    StatusFreshness, Wait,
 };
 use crate::rights::Holder;
 use crate::status::{Counts, Server, ServerHealth, Status};
@@ -143,6 +144,14 @@ wire_enum!(Body {
     17 = Execute(execute, consistency) since 4,
     18 = Acl(request) since 5,
     19 = Resolve since 5,
+    30 = Login(login) since 5,
+    31 = Logout since 5,
+});
+wire_struct!(Login { method, meta, step });
+wire_enum!(LoginStep {
+    1 = Bearer(token),
+    2 = StartOidc { redirect_uri, client_nonce },
+    3 = FinishOidc { state, code, client_nonce },
 });
 wire_enum!(AclRequest {
     1 = Bootstrap(secret),
@@ -430,6 +439,7 @@ impl Wire for Reply {
             Self::Servers(servers) => tagged(12, servers, out),
             Self::Acl(entry) => tagged(13, entry, out),
             Self::Holder(holder) => tagged(14, holder, out),
+            Self::AuthUrl(url) => tagged(30, url, out),
             Self::Pool(_) => out.push(NEVER_SENT),
         }
     }
@@ -456,6 +466,7 @@ impl Wire for Reply {
             12 => Self::Servers(Wire::take(from)?),
             13 if from.knows(5) => Self::Acl(Wire::take(from)?),
             14 if from.knows(5) => Self::Holder(Wire::take(from)?),
+            30 if from.knows(5) => Self::AuthUrl(Wire::take(from)?),
             tag => return Err(Malformed::Tag(tag)),
         })
     }

@@ -4,6 +4,7 @@ use std::path::PathBuf;
 use std::sync::Arc;
 use std::time::Duration;
 
+use quorate_auth::SystemWeb;
 use quorate_base::Account;
 use quorate_base::duration::GoDuration;
 use quorate_base::metrics::Registry;
@@ -79,6 +80,7 @@ pub(super) fn node_config(
         request_timeout: settings.peers.request_timeout,
         request_rate: settings.peers.request_rate,
         acl: settings.acl.enforced.clone().map(|acl| AclConfig { bootstrap_reset_file, ..acl }),
+        web: Arc::new(SystemWeb),
         tokens,
         metrics,
     }

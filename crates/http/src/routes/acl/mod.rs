@@ -2,6 +2,7 @@
 //!
 //! The errors are Consul 1.13's, including its habit of answering mistakes of clients with 500.
 
+pub(super) mod login;
 pub(super) mod own;
 pub(super) mod read;
 pub(super) mod write;

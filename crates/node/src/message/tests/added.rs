@@ -7,7 +7,7 @@ use quorate_state::{AclEntry, AclId, Format};
 use crate::codec::tests::added::{acl_entries, autopilot, coordinate, operations, query, token};
 use crate::{
     AclQuestion, AclRequest, Answer, Answered, Ask, Body, Caller, Consistency, Execute, Execution, Freshness, Holder,
-    Indexed, Instance, Proposal, Question, Reply, Request, TokenFilter,
+    Indexed, Instance, Login, LoginStep, Proposal, Question, Reply, Request, TokenFilter,
 };
 
 /// The requests introduced in this format, by name.
@@ -81,7 +81,20 @@ fn bodies_of_format_5() -> Vec<(String, Body)> {
     ];
     let questions = questions.map(|(name, question)| (format!("ask-{name}"), ask(Question::Acl(question), None)));
     let changes = changes.map(|(name, change)| (format!("acl-{name}"), Body::Acl(change)));
-    questions.into_iter().chain(changes).chain([("resolve".to_owned(), Body::Resolve)]).collect()
+    questions.into_iter().chain(changes).chain([("resolve".to_owned(), Body::Resolve)]).chain(logins()).collect()
+}
+
+fn logins() -> [(String, Body); 4] {
+    let login =
+        |step| Body::Login(Login { method: "sso".into(), meta: [("pod".into(), "a".into())].into(), step }.into());
+    let [state, code, client_nonce] = ["sesame-1", "sesame-2", "sesame-3"].map(Into::into);
+    let start = LoginStep::StartOidc { redirect_uri: "http://localhost/".into(), client_nonce: "sesame".into() };
+    [
+        ("login".to_owned(), login(LoginStep::Bearer("sesame".into()))),
+        ("start-oidc".to_owned(), login(start)),
+        ("finish-oidc".to_owned(), login(LoginStep::FinishOidc { state, code, client_nonce })),
+        ("logout".to_owned(), Body::Logout),
+    ]
 }
 
 fn replies_of_format_5() -> Vec<(&'static str, Reply)> {
@@ -94,6 +107,7 @@ fn replies_of_format_5() -> Vec<(&'static str, Reply)> {
         ),
         ("acl", Reply::Acl(Some(AclEntry::Token(token())))),
         ("holder", Reply::Holder(holder)),
+        ("auth-url", Reply::AuthUrl("https://id.example/".into())),
     ]
 }
 

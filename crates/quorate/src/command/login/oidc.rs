@@ -54,7 +54,12 @@ pub(super) async fn login(routes: &Routes, flags: &LoginFlags) -> Result<Token, 
     let token = match parameter(&target, "code") {
         Some(code) => {
             let OidcAuthUrlRequest { auth_method, client_nonce, .. } = request;
-            routes.post("acl/oidc/callback", &OidcCallback { auth_method, state, code, client_nonce }).await
+            routes
+                .post(
+                    "acl/oidc/callback",
+                    &OidcCallback { auth_method, state, code, client_nonce, ..OidcCallback::default() },
+                )
+                .await
         }
         None => {
             let reason = parameter(&target, "error_description").or_else(|| parameter(&target, "error"));

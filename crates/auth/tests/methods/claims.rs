@@ -1,0 +1,90 @@
+//! When a token is valid, and what becomes of its claims.
+
+use quorate_auth::interpolate;
+use serde_json::{Value, json};
+
+use crate::world::{ISSUER, NOW_S, Signer, World, expect, with};
+
+#[tokio::test]
+async fn times_hold_up_to_their_leeways() {
+    let world = World::new();
+    let seconds = |setting: &str, seconds: i64| json!({ setting: seconds * 1_000_000_000 });
+    for (config, times, words) in [
+        (json!({}), &[][..], "no issue time"),
+        (json!({}), &[("exp", -59)], ""),
+        (json!({}), &[("exp", -60)], "(exp)"),
+        (json!({}), &[("nbf", 60), ("exp", 999)], ""),
+        (json!({}), &[("nbf", 61), ("exp", 999)], "(nbf)"),
+        (json!({}), &[("nbf", 0), ("iat", 61)], "(iat)"),
+        (json!({}), &[("iat", -209)], ""),
+        (json!({}), &[("iat", -210)], "(exp)"),
+        (json!({}), &[("exp", 210)], ""),
+        (json!({}), &[("exp", 211)], "(nbf)"),
+        (json!({ "ClockSkewLeeway": -1 }), &[("exp", 0)], "(exp)"),
+        (seconds("ClockSkewLeeway", 600), &[("exp", -599)], ""),
+        (seconds("ExpirationLeeway", 600), &[("iat", -659)], ""),
+        (seconds("ExpirationLeeway", 600), &[("exp", -60)], "(exp)"),
+        (seconds("NotBeforeLeeway", 600), &[("exp", 660)], ""),
+    ] {
+        let claims: Value = times.iter().map(|&(name, from_now_s)| (name, NOW_S + from_now_s)).collect();
+        expect(world.jwt(config).verify(&Signer(1).sign(&claims)).await, words);
+    }
+    for (claims, words) in [(json!({ "iat": 1e300 }), "(nbf)"), (json!({ "exp": -1e300 }), "(exp)")] {
+        expect(world.jwt(json!({})).verify(&Signer(1).sign(&claims)).await, words);
+    }
+}
+
+#[tokio::test]
+async fn the_token_of_a_discovered_issuer_must_name_it_and_expire() {
+    let config = json!({ "OIDCDiscoveryURL": ISSUER, "JWTSupportedAlgs": ["EdDSA"], "BoundAudiences": ["us"] });
+    let method = World::new().method("jwt", &config).unwrap();
+    for (claims, words) in [
+        (json!({}), ""),
+        (json!({ "iss": "https://evil.example" }), "different provider"),
+        (json!({ "aud": "them" }), "any bound audience"),
+        (json!({ "exp": NOW_S }), "expired"),
+        (json!({ "exp": null, "iat": NOW_S }), "expired"),
+        (json!({ "nbf": NOW_S + 61 }), "not before"),
+    ] {
+        let claims = with(json!({ "iss": ISSUER, "aud": ["them", "us"], "exp": NOW_S + 1 }), claims);
+        expect(method.verify(&Signer(1).sign(&claims)).await, words);
+    }
+}
+
+#[tokio::test]
+async fn selectors_see_mapped_claims_and_a_missing_one_matches_no_pattern() {
+    let method = World::new().jwt(json!({
+        "ClaimMappings": { "/a~1b/0/team": "team", "level": "level", "email": "email" },
+        "ListClaimMappings": { "groups": "groups", "level": "levels" },
+    }));
+    let claims = json!({ "iat": NOW_S, "a/b": [{ "team": "Web" }], "level": 2.9, "groups": ["ops", true, ""] });
+    let identity = method.verify(&Signer(1).sign(&claims)).await.unwrap();
+    for (selector, holds) in [
+        ("value.team == Web and value.level == 2", true),
+        (r#"ops in list.groups and "true" in list.groups and "" not in list.groups and 2 in list.levels"#, true),
+        (r#"value.email matches "@example.com$""#, false),
+        (r#"value.email != """#, false),
+        ("email in value", false),
+        ("email not in value or value.team == Web", true),
+    ] {
+        assert_eq!(identity.matches(selector), Ok(holds), "{selector}");
+    }
+    assert_eq!(
+        interpolate("A-${ value.team }${value.email}-$${x}", |name| identity.variable(name)).unwrap(),
+        "A-web-${x}"
+    );
+}
+
+#[test]
+fn only_variables_are_filled_in_and_no_letter_turns_into_ascii() {
+    let filled = |text: &str| interpolate(text, |name| (name == "name").then_some("\u{212a}im ${name}"));
+    assert_eq!(filled("${name}").unwrap(), "\u{212a}im ${name}");
+    for (text, words) in [
+        ("a-${other}", "1:5: unknown variable accessed: other"),
+        ("${name", "parse error"),
+        ("${lower(name)}", "parse error"),
+        (&"${name}".repeat(10_000), "would be filled in"),
+    ] {
+        assert!(filled(text).unwrap_err().contains(words), "{words}");
+    }
+}
