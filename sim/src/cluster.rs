@@ -27,6 +27,10 @@ pub struct Cluster {
     started: Instant,
     /// How many servers form it. More may join them later.
     pub(crate) founders: usize,
+    /// Whether its nodes enforce ACLs. All of them run the newest program then, since older ones can't.
+    pub(crate) has_acls: bool,
+    /// How long its nodes trust what they know about a token.
+    pub(crate) acl_ttl: Duration,
     /// When a fault last began or ended, except for frozen machines.
     pub(crate) disturbed: Instant,
     pub(crate) weather: Weather,
@@ -49,6 +53,8 @@ impl Cluster {
             seed,
             started: Instant::now(),
             founders,
+            has_acls: false,
+            acl_ttl: settings::ACL_TTL,
             disturbed: Instant::now(),
             weather: Weather::FAIR,
             is_divided: false,
@@ -88,10 +94,13 @@ impl Cluster {
         let seed = self.seed.wrapping_mul(31) ^ (position as u64) << 32 ^ machine.starts;
         let life = Life::new(seed, &machine.disk, &self.network, machine.address, self.started);
         // Some get the newer program, either at first or at a restart.
-        if life.host.random.number().is_multiple_of(2) {
+        if life.host.random.number().is_multiple_of(2) || self.has_acls {
             machine.format_newest = FORMAT_NEWEST;
         }
-        let config = settings::node(machine, &life);
+        let config = quorate_node::Config {
+            acl: self.has_acls.then(|| settings::acl(self.acl_ttl)),
+            ..settings::node(machine, &life)
+        };
         let others = settings::others(machine, &life, &servers, expected);
         // Runs in a task of the host, so that everything the start itself spawns belongs to the host, too.
         let (sender, receiver) = oneshot::channel();

@@ -113,6 +113,8 @@ fn violation(property: &str, what: impl ToString) -> Violation {
 impl Run {
     fn new(plan: Plan) -> Self {
         let mut cluster = Cluster::new(plan.seed, plan.servers, CLIENT_AGENTS);
+        cluster.has_acls =
+            plan.sabotage.map_or(plan.seed.is_multiple_of(3), |sabotage| sabotage == Sabotage::OldRights);
         if let Some(sabotage) = plan.sabotage {
             sabotage.begin(&mut cluster);
         }
@@ -150,6 +152,9 @@ impl Run {
             writers.spawn(clients::measure_delays(client, self.router()));
             writers.spawn(clients::use_registers(client, self.router()));
             writers.spawn(clients::renew_sessions(client, divisor, self.router()));
+        }
+        for client in (0..CLIENTS).filter(|_| self.cluster.has_acls).collect::<Vec<_>>() {
+            writers.spawn(clients::use_tokens(client, self.router()));
         }
         writers.spawn(clients::register_home(self.router()));
         writers.spawn(clients::interrupt_restores(self.router()));

@@ -29,6 +29,8 @@ pub enum Sabotage {
     HurriedClock,
     /// Sessions get only a part of the time that their clients count on.
     ShortSessions,
+    /// Client agents trust their cache of tokens for much longer than the TTL.
+    OldRights,
 }
 
 /// How many times longer an election takes when servers are too patient.
@@ -41,6 +43,7 @@ impl Sabotage {
             Self::LyingDisks => cluster.servers().for_each(|server| server.disk.ignore_syncs()),
             Self::PatientVoters => cluster.machines.iter_mut().for_each(|machine| machine.patience = PATIENCE),
             Self::LongLease => cluster.machines[0].patience = PATIENCE,
+            Self::OldRights => cluster.acl_ttl *= 100,
             _ => {}
         }
         let of_nodes = quorate_node::Sabotage {

@@ -6,7 +6,10 @@ use std::time::Duration;
 
 use quorate_base::metrics::Registry;
 use quorate_gossip::{pool, swim};
-use quorate_node::{ClusterConfig, Config, ConsensusConfig, CoordinateConfig, Joining, LogWriter, PoolTags};
+use quorate_node::{
+    AclConfig, Caller, ClusterConfig, Config, ConsensusConfig, CoordinateConfig, DownPolicy, Joining, LogWriter,
+    PoolTags,
+};
 use quorate_peer::{Limits, Tls, TlsSettings};
 use quorate_state::{Autopilot, Check, CheckStatus, MEMBERSHIP_CHECK, Node, Registration};
 
@@ -19,6 +22,10 @@ const SEGMENT_BYTES: u64 = 256 << 10;
 const SNAPSHOT_AFTER_BYTES: u64 = 128 << 10;
 /// How long a server must be stable before autopilot adds or removes its vote.
 const STABILIZATION: Duration = Duration::from_secs(1);
+
+/// How long an agent trusts what it knows about a token. A server does so for no less than it waits for a leader.
+pub const ACL_TTL: Duration = Duration::from_secs(2);
+const MANAGEMENT_SECRET: &str = "management";
 
 /// Where servers listen for other nodes, and all nodes for gossip.
 const NODE_PORT: u16 = 8300;
@@ -37,6 +44,17 @@ pub fn node(machine: &Machine, life: &Life) -> Config {
         leader_wait_ms: 2_000,
         ..Config::new(machine.id, &*machine.name, Registry::default())
     }
+}
+
+/// How ACLs are enforced in the runs that have them. Most clients are anonymous, so the default is to allow.
+pub fn acl(ttl: Duration) -> AclConfig {
+    let initial_management = MANAGEMENT_SECRET.into();
+    AclConfig { down_policy: DownPolicy::Deny, ttl, initial_management, ..AclConfig::default() }
+}
+
+/// The caller that may do everything.
+pub fn management() -> Caller {
+    Caller::with_token(MANAGEMENT_SECRET)
 }
 
 fn consensus(machine: &Machine, life: &Life) -> ConsensusConfig {

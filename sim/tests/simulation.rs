@@ -123,6 +123,11 @@ fn sessions_that_end_early_are_noticed() {
 }
 
 #[test]
+fn tokens_that_outlive_their_deletion_are_noticed() {
+    notices("tokens", "old-rights", "3");
+}
+
+#[test]
 fn indexes_that_go_back_are_noticed() {
     notices("indexes", "lying-disks", "1");
 }

@@ -499,9 +499,9 @@ pub struct Authorization {
     pub allow: bool,
 }
 
-/// The body of `PUT /v1/agent/token/KIND`. Unknown fields are ignored, as in Consul.
+/// The body of `PUT /v1/agent/token/KIND`.
 #[derive(Clone, Default, PartialEq, Eq, Serialize, Deserialize)]
-#[serde(rename = "struct { Token string } loose", rename_all = "PascalCase", default)]
+#[serde(rename = "api.AgentToken", rename_all = "PascalCase", default)]
 pub struct AgentToken {
     /// The secret.
     pub token: String,

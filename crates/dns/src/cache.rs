@@ -31,6 +31,8 @@ struct Entry {
     changed: Index,
     /// When the catalog had last changed at the latest check.
     catalog_changed: Index,
+    /// On a client agent, what the servers send depends on the rights of the agent's token, too.
+    edition: u64,
     instances: Vec<Found>,
 }
 
@@ -52,8 +54,8 @@ impl Cache {
     }
 
     /// Whether the entry for `asked`, about the service `name`, is still valid.
-    fn has_current(&mut self, state: &State, asked: &[u8], name: &str) -> bool {
-        let Some(entry) = self.entries.get_mut(asked) else { return false };
+    fn has_current(&mut self, (state, edition): (&State, u64), asked: &[u8], name: &str) -> bool {
+        let Some(entry) = self.entries.get_mut(asked).filter(|entry| entry.edition == edition) else { return false };
         let catalog_changed = state.last_change_of_catalog();
         if entry.catalog_changed != catalog_changed {
             if entry.changed != state.last_change(&Topic::health(name)) {
@@ -68,13 +70,13 @@ impl Cache {
     /// remember. An empty result is remembered only if the service exists, so that invented names push nothing out.
     pub(crate) fn in_service(
         &mut self,
-        state: &State,
+        (state, edition): (&State, u64),
         asked: &[u8],
         name: &str,
         tag: Option<&str>,
         only_passing: bool,
     ) -> Option<&[Found]> {
-        if !self.has_current(state, asked, name) {
+        if !self.has_current((state, edition), asked, name) {
             self.forget(asked);
             let instances = catalog::found_in_service(state, name, tag, only_passing);
             let is_made_up = instances.is_empty() && (tag.is_some() || state.instances(name).next().is_none());
@@ -90,7 +92,7 @@ impl Cache {
             self.instances += instances.len();
             let changed = state.last_change(&Topic::health(name));
             let catalog_changed = state.last_change_of_catalog();
-            self.entries.insert(asked.into(), Entry { changed, catalog_changed, instances });
+            self.entries.insert(asked.into(), Entry { changed, catalog_changed, edition, instances });
         }
         self.entries.get(asked).map(|entry| entry.instances.as_slice())
     }

@@ -115,7 +115,7 @@ impl Responder {
             return outside(&frame, out);
         }
         let known = match lookup {
-            Lookup::Service { name, tag } => match source.service(name) {
+            Lookup::Service { name, tag } => match source.edition_of_service(name) {
                 Some(state) => self.cache.in_service(state, text.as_bytes(), name, tag, zone.settings.only_passing),
                 None => return Outcome::Learn(vec![Subject::service(name)]),
             },

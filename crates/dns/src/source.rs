@@ -10,6 +10,10 @@ use quorate_state::{Index, State};
 pub trait Source {
     /// A state that has everything about a service. `None` if that is not known yet.
     fn service(&self, name: &str) -> Option<&State>;
+    /// The same with a number that changes whenever that state may differ although its indices don't.
+    fn edition_of_service(&self, name: &str) -> Option<(&State, u64)> {
+        Some((self.service(name)?, 0))
+    }
     /// A state that has a node, if it exists. `None` if that is not known yet.
     fn node(&self, name: &str) -> Option<&State>;
     /// A state that has the nodes and services at an address. `None` if that is not known yet.
@@ -49,6 +53,10 @@ impl Source for View {
         self.about_service(name)
     }
 
+    fn edition_of_service(&self, name: &str) -> Option<(&State, u64)> {
+        self.edition_of_service(name)
+    }
+
     fn node(&self, name: &str) -> Option<&State> {
         self.about_node(name)
     }
@@ -58,7 +66,7 @@ impl Source for View {
     }
 
     fn rights(&self) -> Option<&Rights> {
-        Some(self.rights()).filter(|rights| !rights.is_unlimited())
+        self.screen()
     }
 
     fn index(&self) -> Index {
@@ -81,6 +89,10 @@ pub struct WithQueries<'a>(pub &'a dyn Source, pub &'a [Executed]);
 impl Source for WithQueries<'_> {
     fn service(&self, name: &str) -> Option<&State> {
         self.0.service(name)
+    }
+
+    fn edition_of_service(&self, name: &str) -> Option<(&State, u64)> {
+        self.0.edition_of_service(name)
     }
 
     fn node(&self, name: &str) -> Option<&State> {

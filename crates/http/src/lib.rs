@@ -48,6 +48,7 @@ mod views;
 pub use local::{Hooks, Leaving, Local, LogSource, Reloading, SettingToken};
 pub use networks::{InvalidNetwork, Network};
 pub use origins::{InvalidOrigin, Origin};
+pub use routes::{Needs, described as routes};
 pub use rules::is_header;
 pub use server::Server;
 pub use settings::{Settings, Terms};

@@ -64,7 +64,7 @@ pub(crate) enum Action {
 
 /// The right that a client needs. A test holds each route to it.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub(crate) enum Needs {
+pub enum Needs {
     /// None: anybody gets the same answer.
     Nothing,
     /// This one, or the node or the agent refuses the request.
@@ -131,6 +131,11 @@ static HOT: LazyLock<[Option<&'static Route>; 2]> = LazyLock::new(|| ["/v1/kv/",
 /// All routes.
 pub(crate) fn all() -> &'static [Route] {
     &ROUTES
+}
+
+/// Each method and pattern that is served, with the right that it needs.
+pub fn described() -> impl Iterator<Item = (&'static str, &'static str, Needs)> {
+    all().iter().flat_map(|route| route.verbs.iter().map(|verb| (verb.method.as_str(), route.pattern, verb.needs)))
 }
 
 /// What a path leads to.

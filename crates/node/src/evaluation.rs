@@ -7,9 +7,11 @@ use quorate_consensus::BoxFuture;
 use quorate_state::Index;
 
 use crate::asked::{Asked, Evaluated};
+use crate::caller::Caller;
 use crate::error::Refusal;
 use crate::handle::Handle;
 use crate::question::{Answer, Indexed};
+use crate::rights::Rights;
 
 impl Handle {
     /// Does expensive work for a request, on another thread and when its turn comes. Refused if too many are waiting
@@ -97,7 +99,9 @@ fn on_state(
     node: &Handle,
     evaluated: &Evaluated,
 ) -> impl FnOnce() -> Result<(Index, Arc<Indexed>), Refusal> + Send + use<> {
-    let (part, rights) = (node.part_for(&evaluated.asked), evaluated.asked.rights.clone());
+    let part = node.part_for(&evaluated.asked);
+    // A server has screened the part already, by rights that may be newer than those known here.
+    let rights = if part.is_some() { Rights::all(Caller::anonymous()) } else { evaluated.asked.rights.clone() };
     let (node, evaluator) = (node.clone(), evaluated.evaluator.clone());
     move || {
         let state = part.as_ref().map_or_else(|| node.snapshot(), |part| part.state.clone());

@@ -64,7 +64,7 @@ impl Handle {
         match self.templates().resolve(view, &execute.name).ok()? {
             Some(query) if is_health_long(view, &query.selector.service) => None,
             Some(query) => {
-                let rights = self.rights_now(&runner(&query, view.rights().caller()))?.ok()?;
+                let rights = self.rights_now(&runner(&query, view.caller()))?.ok()?;
                 Some(Some(run(execute, &query, view, self.host().random.number(), &rights).ok()?.0))
             }
             None => Some(None),

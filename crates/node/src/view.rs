@@ -1,7 +1,7 @@
 //! The catalog as a caller may see it, for code that finds an answer through many small look-ups: DNS.
 //!
 //! The same rules apply to a view as to an answer: it must be fresh enough, and whoever reads it must leave out what its
-//! [rights](View::rights) don't cover. A server's view is its whole state. A client agent's has only what it knows of certain subjects; the
+//! [screen](View::screen) doesn't cover. A server's view is its whole state. A client agent's has only what it knows of certain subjects; the
 //! others must be [added](Handle::complete) first.
 
 use std::net::IpAddr;
@@ -26,7 +26,9 @@ use crate::rights::Rights;
 pub struct View {
     state: Arc<State>,
     freshness: Freshness,
-    rights: Rights,
+    caller: Caller,
+    /// `None` if the caller's token is not confirmed. Then nothing is known about any subject.
+    rights: Option<Rights>,
     parts: Option<Parts>,
 }
 
@@ -41,10 +43,10 @@ struct Parts {
 }
 
 impl Parts {
-    fn get(&self, sight: &Sight) -> Option<&State> {
+    fn get(&self, sight: &Sight) -> Option<&Part> {
         let added = self.added.iter().find(|(added, _)| *added == sight.subject).map(|(_, part)| part);
         let known = || self.known.get(sight).filter(|_| self.is_fresh);
-        added.or_else(known).map(|part| &*part.state)
+        added.or_else(known).map(|part| &**part)
     }
 }
 
@@ -54,30 +56,43 @@ impl View {
         self.freshness
     }
 
-    /// What the caller may see.
-    pub fn rights(&self) -> &Rights {
-        &self.rights
+    /// The rights by which entries must be left out; `None` if all may be shown. What a client agent has, a server has
+    /// screened already.
+    pub fn screen(&self) -> Option<&Rights> {
+        self.rights.as_ref().filter(|rights| self.parts.is_none() && !rights.is_unlimited())
+    }
+
+    pub(crate) fn caller(&self) -> &Caller {
+        &self.caller
     }
 
     /// A state that has everything about a service. `None` if the subject must be added first.
     pub fn about_service(&self, name: &str) -> Option<&State> {
+        self.about(|| Subject::service(name)).map(|(state, _)| state)
+    }
+
+    /// The same with a number that changes whenever that state may differ although its indices don't.
+    pub fn edition_of_service(&self, name: &str) -> Option<(&State, u64)> {
         self.about(|| Subject::service(name))
     }
 
     /// A state that has a node, if it exists. `None` if the subject must be added first.
     pub fn about_node(&self, name: &str) -> Option<&State> {
-        self.about(|| Subject::node(name))
+        self.about(|| Subject::node(name)).map(|(state, _)| state)
     }
 
     /// A state that has the nodes and the instances at an address. `None` if the subject must be added first.
     pub fn about_address(&self, address: IpAddr) -> Option<&State> {
-        self.about(|| Subject::Address(address))
+        self.about(|| Subject::Address(address)).map(|(state, _)| state)
     }
 
-    fn about(&self, subject: impl FnOnce() -> Subject) -> Option<&State> {
+    fn about(&self, subject: impl FnOnce() -> Subject) -> Option<(&State, u64)> {
+        let rights = self.rights.as_ref()?;
         match &self.parts {
-            None => Some(&self.state),
-            Some(parts) => parts.get(&Sight { rights: self.rights.clone(), subject: subject() }),
+            None => Some((&self.state, 0)),
+            Some(parts) => parts
+                .get(&Sight { rights: rights.clone(), subject: subject() })
+                .map(|part| (&*part.state, part.edition)),
         }
     }
 
@@ -96,35 +111,37 @@ impl Deref for View {
 }
 
 impl Handle {
-    /// The view for a caller, or `None` if confirming its freshness or the token would require waiting. Costs well
-    /// under a microsecond.
+    /// The view for a caller, or `None` if confirming freshness would require waiting. If confirming the token would, the
+    /// view knows no subject. Costs well under a microsecond.
     pub fn view_now(&self, caller: &Caller, consistency: Consistency) -> Option<View> {
-        self.view_with(self.rights_now(caller)?.ok()?, consistency)
+        self.view_with(caller, self.rights_now(caller).and_then(Result::ok), consistency)
     }
 
-    fn view_with(&self, rights: Rights, consistency: Consistency) -> Option<View> {
+    fn view_with(&self, caller: &Caller, rights: Option<Rights>, consistency: Consistency) -> Option<View> {
         if let Some(client) = self.client() {
             let freshness = client.contact.freshness_within(consistency);
             let parts = Parts { known: client.views.known(), is_fresh: freshness.is_some(), added: Vec::new() };
-            return Some(self.view_of(rights, freshness.unwrap_or(Freshness::LEADER), Some(parts)));
+            return Some(self.view_of(caller, rights, freshness.unwrap_or(Freshness::LEADER), Some(parts)));
         }
         let freshness = match consistency {
             // A view can't be forwarded, and its clients see no index that could go back.
             Consistency::Stale(age_max) if self.shown().has_caught_up() => freshness_within(self.consensus()?, age_max),
             _ => self.ready_now(consistency),
         }?;
-        Some(self.view_of(rights, freshness, None))
+        Some(self.view_of(caller, rights, freshness, None))
     }
 
-    /// The same, after waiting until the state is fresh enough.
+    /// The same, after waiting until the state is fresh enough and the token was looked up.
     pub async fn view(&self, caller: &Caller, consistency: Consistency) -> Result<View, Refusal> {
-        if let Some(view) = self.view_with(self.rights(caller).await?, consistency) {
+        if let Some(view) = self.view_with(caller, self.rights(caller).await.ok(), consistency) {
             return Ok(view);
         }
         let deadline = self.patience(Instant::now());
         loop {
             match self.ready(consistency).await {
-                Ok(freshness) => return Ok(self.view_of(self.rights_in_state(caller).await?, freshness, None)),
+                Ok(freshness) => {
+                    return Ok(self.view_of(caller, self.rights_in_state(caller).await.ok(), freshness, None));
+                }
                 // Only this server's own state will do, so it has to catch up.
                 Err(ReadError::NotLeader { .. }) if Instant::now() < deadline => self.next_try(deadline).await,
                 Err(error) => return Err(error.into()),
@@ -139,9 +156,10 @@ impl Handle {
         consistency: Consistency,
         subjects: Vec<Subject>,
     ) -> Result<View, Refusal> {
+        let rights = view.rights.as_ref().ok_or_else(Refusal::unknown_token)?;
         if let Some(parts) = &mut view.parts {
             let learnt = subjects.into_iter().map(async |subject| {
-                let sight = Sight { rights: view.rights.clone(), subject };
+                let sight = Sight { rights: rights.clone(), subject };
                 let part = learn(self, &sight, consistency).await?;
                 Ok::<_, Refusal>((sight.subject, part))
             });
@@ -150,7 +168,7 @@ impl Handle {
         Ok(view)
     }
 
-    fn view_of(&self, rights: Rights, freshness: Freshness, parts: Option<Parts>) -> View {
-        View { state: self.snapshot(), freshness, rights, parts }
+    fn view_of(&self, caller: &Caller, rights: Option<Rights>, freshness: Freshness, parts: Option<Parts>) -> View {
+        View { state: self.snapshot(), freshness, caller: caller.clone(), rights, parts }
     }
 }

@@ -13,6 +13,7 @@ mod restores;
 mod router;
 mod sessions;
 mod stale;
+mod tokens;
 mod watchers;
 
 use std::collections::BTreeMap;
@@ -32,6 +33,7 @@ pub use restores::{UNDONE, interrupt_restores, restore_everything};
 pub use router::{Router, ask};
 pub use sessions::renew_sessions;
 pub use stale::read_stale;
+pub use tokens::use_tokens;
 pub use watchers::{watch, watched};
 
 /// What the clients know. Clones share it.

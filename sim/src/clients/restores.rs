@@ -1,13 +1,15 @@
 //! Restores: interrupted ones, which must never become visible or leave anything behind, and a complete one.
 
 use std::fmt::Display;
+use std::sync::Arc;
 use std::time::Duration;
 
-use quorate_node::{Archive, Body, Caller, Consistency, Handle, Reply, Request};
-use quorate_state::{KeyOperation, KeyValue, KeyVerb, Operation};
+use quorate_node::{AclRequest, Archive, Body, Caller, Consistency, Handle, Refusal, Reply, Request};
+use quorate_state::{AclEntry, AclId, KeyOperation, KeyValue, KeyVerb, Operation, Token};
 use tokio::time::{sleep, timeout};
 
 use super::Router;
+use crate::settings::{ACL_TTL, management};
 
 /// How long a client spends on one restore that it interrupts.
 const PATIENCE: Duration = Duration::from_secs(4);
@@ -31,7 +33,7 @@ pub async fn interrupt_restores(mut router: Router) {
 async fn interrupt_one(node: Handle, mut random: fastrand::Rng) -> Option<()> {
     let archive = save(&node, Consistency::STALE).await?;
     let part = &archive[..random.usize(..archive.len().max(1))];
-    let mut restore = node.restore_archive("", Caller::anonymous(), None).ok()?;
+    let mut restore = node.restore_archive("", management(), None).ok()?;
     for piece in part.chunks(random.usize(1_000..100_000)) {
         restore.feed(piece).await.ok()?;
     }
@@ -43,24 +45,66 @@ async fn interrupt_one(node: Handle, mut random: fastrand::Rng) -> Option<()> {
 pub async fn restore_everything(mut router: Router) {
     loop {
         if let Some(node) = router.pick()
-            && let Some(Some(())) = node.run(undo(node.handle.clone())).await
+            && let Some(Some(tokens)) = node.run(undo(node.handle.clone())).await
         {
-            return;
+            return check_tokens(tokens, router).await;
         }
         router.pause(100).await;
     }
 }
 
+/// A token that a restore has brought back, and one that it has undone.
+type Restored = Option<[Caller; 2]>;
+
+/// After a restore, every node knows the tokens of the archive and no others.
+async fn check_tokens(tokens: Restored, router: Router) {
+    let Some([back, undone]) = tokens else { return };
+    sleep(ACL_TTL).await;
+    for node in router.directory.get() {
+        for (caller, is_known) in [(back.clone(), true), (undone.clone(), false)] {
+            let handle = node.handle.clone();
+            let rights = node.run(async move { handle.rights(&caller).await }).await;
+            if rights.is_some_and(|rights| (rights == Err(Refusal::unknown_token())) == is_known) {
+                router.accounts.complain("tokens", format!("after a restore, a token is known: {}", !is_known));
+            }
+        }
+    }
+}
+
+async fn change_acl(node: &Handle, request: AclRequest) -> Option<Option<AclEntry>> {
+    match noted(node.serve(Request::by(management(), Body::Acl(request))).await.reply().await)? {
+        Reply::Acl(entry) => Some(entry),
+        _ => None,
+    }
+}
+
+/// A new token, if the cluster has ACLs.
+async fn new_token(node: &Handle) -> Option<Option<Arc<Token>>> {
+    if node.acl().is_none() {
+        return Some(None);
+    }
+    match change_acl(node, AclRequest::CreateToken(Arc::default(), 0)).await? {
+        Some(AclEntry::Token(token)) => Some(Some(token)),
+        _ => None,
+    }
+}
+
 /// Writes something and undoes it by a restore; `None` if a step fails.
-async fn undo(node: Handle) -> Option<()> {
+async fn undo(node: Handle) -> Option<Restored> {
     let change = |verb| Operation::Key(KeyOperation { key: UNDONE.into(), verb });
     // An earlier attempt may have got this far.
     noted(node.propose(change(KeyVerb::Delete)).await)?;
+    let saved = new_token(&node).await?;
     let archive = save(&node, Consistency::Consistent).await?;
+    if let Some(saved) = &saved {
+        change_acl(&node, AclRequest::Delete(AclId::Token(saved.accessor))).await?;
+    }
+    let later = new_token(&node).await?;
     noted(node.propose(change(KeyVerb::Set(KeyValue { value: Box::default(), flags: 0 }))).await)?;
-    let mut restore = noted(node.restore_archive("", Caller::anonymous(), None))?;
+    let mut restore = noted(node.restore_archive("", management(), None))?;
     noted(restore.feed(&archive).await)?;
-    noted(restore.finish().await).map(drop)
+    noted(restore.finish().await)?;
+    Some(saved.zip(later).map(|(saved, later)| [saved, later].map(|token| Caller::with_token(&token.secret.exposed))))
 }
 
 /// Returns the value on success, and logs the error otherwise.
@@ -69,7 +113,7 @@ fn noted<T>(result: Result<T, impl Display>) -> Option<T> {
 }
 
 async fn save(node: &Handle, consistency: Consistency) -> Option<Vec<u8>> {
-    let saved = node.serve(Request::local(Body::Save(consistency))).await.reply().await;
+    let saved = node.serve(Request::by(management(), Body::Save(consistency))).await.reply().await;
     let Ok(Reply::Archive(Archive { mut pieces, .. })) = saved else { return None };
     let mut archive = Vec::new();
     while let Some(piece) = pieces.recv().await {

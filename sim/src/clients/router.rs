@@ -2,7 +2,9 @@
 
 use std::time::Duration;
 
-use quorate_node::{Answered, Ask, Body, Consistency, Outcome, Proposal, Question, Refusal, Reply, Request, Wait};
+use quorate_node::{
+    Answered, Ask, Body, Caller, Consistency, Outcome, Proposal, Question, Refusal, Reply, Request, Wait,
+};
 use quorate_state::{Operation, Response};
 use tokio::time::{sleep, timeout};
 
@@ -96,8 +98,13 @@ impl Router {
 
 /// Sends a request to a node. `None` if its machine crashes first.
 pub(super) async fn serve(node: &Node, body: Body) -> Option<Result<Reply, Refusal>> {
+    serve_by(node, Caller::anonymous(), body).await
+}
+
+/// The same for any caller.
+pub(super) async fn serve_by(node: &Node, caller: Caller, body: Body) -> Option<Result<Reply, Refusal>> {
     let handle = node.handle.clone();
-    node.run(async move { handle.serve(Request::local(body)).await.reply().await }).await
+    node.run(async move { handle.serve(Request::by(caller, body)).await.reply().await }).await
 }
 
 /// Asks a node a question, optionally waiting for a change. `None` if its machine crashes first.

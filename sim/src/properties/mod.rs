@@ -92,6 +92,7 @@ pub fn all() -> Vec<(&'static str, Box<dyn Property>)> {
         ("lock-holders", Box::<lock_holders::LockHolders>::default()),
         ("sessions", Box::new(complaints::Complaints("sessions"))),
         ("indexes", Box::new(complaints::Complaints("indexes"))),
+        ("tokens", Box::new(complaints::Complaints("tokens"))),
         ("watches", Box::<watches::Watches>::default()),
     ]
 }

@@ -84,6 +84,7 @@ async fn ask(call: &Call, request: KeyRequest, relay_factor: u8) -> Result<KeyRe
     let report = match ask_pool(call, PoolRequest::Keys { request, relay_factor }).await {
         Ok(PoolReply::Keys(report)) => report,
         Ok(other) => return Err(unexpected(&other)),
+        Err(refused) if refused.status == hyper::StatusCode::FORBIDDEN => return Err(refused),
         Err(refused) => return Err(errors(&[format!("{datacenter} (LAN) error: {}", refused.text)])),
     };
     if report.failures.is_empty() {

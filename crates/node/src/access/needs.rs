@@ -64,7 +64,8 @@ impl Handle {
                 self.rights_in_state(caller).await?
             }
             Judge::Leader => {
-                self.lead_for_acls().await.map_err(|error| not_led(error, body))?;
+                let led = if let Body::Acl(_) = body { self.lead_for_acls().await } else { self.lead_now().await };
+                led.map_err(|error| not_led(error, body))?;
                 self.rights_in_state(caller).await?
             }
         };

@@ -111,7 +111,9 @@ impl Handle {
     pub(crate) async fn holder(&self, caller: &Caller) -> Result<Holder, Refusal> {
         self.ready(Consistency::Default).await?;
         self.acl().ok_or(Refusal::AclsDisabled)?;
-        self.acls_set_up().await;
+        if caller.token().is_some() {
+            self.acls_set_up().await;
+        }
         let state = self.published();
         match state.token_by_secret(&caller.digest()) {
             Some(token) if !token.has_expired(self.now_ms()) => Ok(Holder::of(token, &state, self.datacenter())),

@@ -6,7 +6,7 @@
 
 use std::collections::HashMap;
 use std::net::IpAddr;
-use std::sync::atomic::{AtomicBool, Ordering};
+use std::sync::atomic::{AtomicBool, AtomicU64, Ordering};
 use std::sync::{Arc, Mutex, PoisonError};
 
 use arc_swap::ArcSwap;
@@ -104,12 +104,15 @@ pub(crate) struct Part {
     pub(crate) index: Index,
     /// Whether the servers reported that they left something out.
     pub(crate) is_filtered: bool,
+    /// Differs between all parts. Those for different rights may have the same index.
+    pub(crate) edition: u64,
     entries: usize,
 }
 
 impl Part {
     /// Puts a state together. This takes about a microsecond for each entry.
     pub(crate) fn new(subject: &Subject, answers: &[Arc<Indexed>]) -> Self {
+        static EDITIONS: AtomicU64 = AtomicU64::new(1);
         let mut builder = State::from_records();
         for answer in answers {
             records(subject, &answer.answer).into_iter().for_each(|record| builder.push(record));
@@ -118,7 +121,13 @@ impl Part {
         subject.topics().into_iter().for_each(|topic| builder.push(Record::Mark(topic, index)));
         let entries = answers.iter().map(|answer| answer.answer.entries()).sum();
         let is_filtered = answers.iter().any(|answer| answer.is_filtered);
-        Self { state: Arc::new(builder.finish()), index, is_filtered, entries }
+        Self {
+            state: Arc::new(builder.finish()),
+            index,
+            is_filtered,
+            edition: EDITIONS.fetch_add(1, Ordering::Relaxed),
+            entries,
+        }
     }
 
     pub(crate) fn entries(&self) -> usize {
@@ -299,7 +308,8 @@ mod tests {
             WatchTable::new(1),
             Sight { rights: Rights::all(Default::default()), subject: Subject::service("web") },
         );
-        let part = |entries| Arc::new(Part { state: Arc::default(), index: 1, is_filtered: false, entries });
+        let part =
+            |entries| Arc::new(Part { state: Arc::default(), index: 1, is_filtered: false, edition: 1, entries });
         assert!(views.add(&web, part(1), &watches).is_some());
         assert!(views.replace(&web, part(ENTRIES_MAX / 4), &watches));
         assert!(!views.replace(&web, part(ENTRIES_MAX / 4 + 1), &watches));

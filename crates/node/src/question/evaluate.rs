@@ -331,8 +331,9 @@ impl<'a> Evaluation<'a> {
         let Some(node) = self.state.node_by_name_or_id_prefix(node).filter(|node| self.screen.node(&node.name)) else {
             return Ok(Answer::NodeServices(None));
         };
-        let all = || self.state.services_on(&node.name).filter(|service| self.screen.service(&service.name));
-        let services = passing(all(), |service| self.filter.passes(&selection::service(service)))?;
+        let all = || self.state.services_on(&node.name);
+        let shown = all().filter(|service| self.screen.service(&service.name));
+        let services = passing(shown, |service| self.filter.passes(&selection::service(service)))?;
         let has_services = all().next().is_some();
         Ok(Answer::NodeServices(Some(NodeServices { node: node.clone(), has_services, services })))
     }

@@ -1,5 +1,6 @@
 //! Three servers and two client agents that find each other, talk and fail.
 
+mod acl;
 mod members;
 mod prepared;
 mod reads;

@@ -50,18 +50,22 @@ impl World {
 
     /// The same for servers that have recorded that they belong to a cluster, but have no log.
     pub(crate) async fn start_in(cluster: Option<NodeId>) -> Self {
-        let network = MemoryNetwork::new(1);
-        let mut machines = Vec::new();
-        for number in SERVERS.into_iter().chain(CLIENTS) {
-            let known = cluster.filter(|_| SERVERS.contains(&number));
-            let disk = MemoryDisk::simulated(number.into());
-            machines.push(Machine::start(&network, number, disk, |_, others| others.cluster = known).await);
-        }
-        let world = Self { network, machines };
+        let world =
+            Self::start_with(|config, others| others.cluster = cluster.filter(|_| config.consensus.is_some())).await;
         for client in CLIENTS {
             until("it can write", async || world.write(client, "started", "").await.is_ok()).await;
         }
         world
+    }
+
+    /// Starts all machines with different settings, and returns immediately.
+    pub(crate) async fn start_with(change: impl Fn(&mut Config, &mut ClusterConfig)) -> Self {
+        let network = MemoryNetwork::new(1);
+        let mut machines = Vec::new();
+        for number in SERVERS.into_iter().chain(CLIENTS) {
+            machines.push(Machine::start(&network, number, MemoryDisk::simulated(number.into()), &change).await);
+        }
+        Self { network, machines }
     }
 
     /// The node of a machine.

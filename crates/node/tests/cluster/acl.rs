@@ -1,0 +1,268 @@
+//! Tokens on the leader, on followers and on client agents: while they change, and while servers are gone.
+
+use std::sync::Arc;
+use std::time::Duration;
+
+use quorate_node::*;
+use quorate_state::{
+    AclEntry, AclId, AclOperation, Grants, Link, Node, Operation, Policy, Registration, Service, Token,
+};
+use tokio::time::sleep;
+
+use crate::world::*;
+
+const MANAGEMENT: &str = "the-management-token";
+const TTL: Duration = Duration::from_secs(10);
+const MOMENT: Duration = Duration::from_secs(1);
+const LONG: Duration = Duration::from_mins(5);
+
+async fn closed(down_policy: DownPolicy) -> World {
+    let initial_management = MANAGEMENT.into();
+    let acl = AclConfig {
+        default_policy: DefaultPolicy::Deny,
+        down_policy,
+        ttl: TTL,
+        initial_management,
+        ..AclConfig::default()
+    };
+    let world = World::start_with(|config, _| config.acl = Some(acl.clone())).await;
+    for client in CLIENTS {
+        until("it finds a server", async || ask(&world, client, &management(), keys()).await.is_ok()).await;
+    }
+    world
+}
+
+fn management() -> Caller {
+    Caller::with_token(MANAGEMENT)
+}
+
+fn everywhere() -> impl Iterator<Item = u8> {
+    SERVERS.into_iter().chain(CLIENTS)
+}
+
+async fn serve(world: &World, node: u8, caller: &Caller, body: Body) -> Result<Reply, Refusal> {
+    world.node(node).serve(Request::by(caller.clone(), body)).await.reply().await
+}
+
+async fn ask(world: &World, node: u8, caller: &Caller, ask: Ask) -> Result<Answered, Refusal> {
+    match serve(world, node, caller, Body::Ask(ask)).await? {
+        Reply::Answered(answered) => Ok(answered),
+        other => panic!("{other:?}"),
+    }
+}
+
+async fn change(world: &World, request: AclRequest) -> Option<AclEntry> {
+    match serve(world, CLIENTS[0], &management(), Body::Acl(request)).await {
+        Ok(Reply::Acl(entry)) => entry,
+        other => panic!("{other:?}"),
+    }
+}
+
+/// A token with one policy of its own.
+struct Holder {
+    caller: Caller,
+    token: Arc<Token>,
+    policy: Arc<Policy>,
+}
+
+impl Holder {
+    async fn new(world: &World, rules: &str) -> Self {
+        Self::expiring(world, rules, 0).await
+    }
+
+    async fn expiring(world: &World, rules: &str, ttl_ns: i64) -> Self {
+        let name = world.node(1).host().random.uuid().to_string();
+        let policy = AclEntry::Policy(Policy { name, rules: rules.into(), ..Policy::default() }.into());
+        let Some(AclEntry::Policy(policy)) = change(world, AclRequest::Write(policy)).await else { panic!("a policy") };
+        let token =
+            Token { grants: Grants { policies: vec![Link::to(policy.id)], ..Grants::default() }, ..Token::default() };
+        let Some(AclEntry::Token(token)) = change(world, AclRequest::CreateToken(token.into(), ttl_ns)).await else {
+            panic!("a token")
+        };
+        Self { caller: Caller::with_token(&token.secret.exposed), token, policy }
+    }
+
+    async fn set_rules(&self, world: &World, rules: &str) {
+        let policy = Policy { rules: rules.into(), ..Policy::clone(&self.policy) };
+        change(world, AclRequest::Write(AclEntry::Policy(policy.into()))).await;
+    }
+
+    async fn delete(&self, world: &World) {
+        change(world, AclRequest::Delete(AclId::Token(self.token.accessor))).await;
+    }
+
+    /// Whether an agent lets it use that agent's own routes.
+    async fn may_read_agent(&self, world: &World, node: u8) -> bool {
+        let rights = world.node(node).rights(&self.caller).await;
+        rights.is_ok_and(|rights| rights.allows(Resource::Agent, Access::Read, "any"))
+    }
+}
+
+const READS_AGENTS: &str = r#"agent_prefix "" { policy = "read" }"#;
+const READS_KEYS: &str = r#"key_prefix "" { policy = "read" }"#;
+
+fn keys() -> Ask {
+    now(Question::Keys("".into()), Consistency::Default)
+}
+
+fn health() -> Ask {
+    let (tags, meta, filter) = (Tags::default(), NodeMeta::default(), FilterText::default());
+    let question =
+        HealthQuestion { service: "web".into(), tags, only_passing: false, is_imported: false, meta, filter };
+    now(Question::Health(question.into()), Consistency::STALE)
+}
+
+#[tokio::test(start_paused = true)]
+async fn a_deleted_token_is_refused_on_every_node_within_its_ttl() {
+    for down_policy in DownPolicy::ALL {
+        let world = closed(down_policy).await;
+        let holder = Holder::new(&world, READS_AGENTS).await;
+        for node in everywhere() {
+            assert!(holder.may_read_agent(&world, node).await, "it works at once on {node}");
+        }
+        holder.delete(&world).await;
+        for node in everywhere() {
+            assert_eq!(ask(&world, node, &holder.caller, keys()).await.unwrap_err(), Refusal::unknown_token());
+        }
+        assert!(holder.may_read_agent(&world, CLIENTS[1]).await, "a client agent has a cache");
+        sleep(TTL).await;
+        if down_policy == DownPolicy::AsyncCache {
+            for node in CLIENTS {
+                assert!(holder.may_read_agent(&world, node).await, "this use only starts the refresh");
+            }
+            sleep(MOMENT).await;
+        }
+        for node in everywhere() {
+            assert!(!holder.may_read_agent(&world, node).await, "{down_policy:?} on {node}");
+        }
+    }
+}
+
+#[tokio::test(start_paused = true)]
+async fn the_down_policy_decides_while_no_server_answers() {
+    use DownPolicy::{Allow, AsyncCache, Deny, ExtendCache};
+    for (policy, expected) in
+        [(Allow, [true, true]), (Deny, [false; 2]), (ExtendCache, [true, false]), (AsyncCache, [true, false])]
+    {
+        let world = closed(policy).await;
+        let (known, unknown) = (Holder::new(&world, READS_AGENTS).await, Holder::new(&world, READS_AGENTS).await);
+        assert!(known.may_read_agent(&world, 5).await);
+        world.node(5).tokens().set(AgentToken::Recovery, "for-emergencies");
+        world.cut(5, &SERVERS);
+        sleep(TTL).await;
+        assert_eq!(
+            [known.may_read_agent(&world, 5).await, unknown.may_read_agent(&world, 5).await],
+            expected,
+            "{policy:?}"
+        );
+        let recovery = world.node(5).rights(&Caller::with_token("for-emergencies")).await.unwrap();
+        assert!(
+            recovery.allows(Resource::Agent, Access::Write, "n5")
+                && !recovery.allows(Resource::Agent, Access::Read, "n4")
+        );
+        assert!(!world.node(5).rights(&unknown.caller).await.unwrap().allows(Resource::Acl, Access::Read, ""));
+        world.mend();
+        until("servers decide again", async || unknown.may_read_agent(&world, 5).await).await;
+    }
+}
+
+#[tokio::test(start_paused = true)]
+async fn a_wait_ends_as_soon_as_its_token_loses_a_right() {
+    let world = closed(DownPolicy::ExtendCache).await;
+    world.write(world.leader(), "a", "1").await.unwrap();
+    for node in everywhere() {
+        let holder = Holder::new(&world, READS_KEYS).await;
+        let first = ask(&world, node, &holder.caller, keys()).await.unwrap().answer;
+        assert_eq!(first.answer.entries(), 1);
+        let wait = || timed(ask(&world, node, &holder.caller, newer(keys(), first.index, LONG)));
+        let ((answered, waited), ()) = tokio::join!(wait(), async {
+            sleep(MOMENT).await;
+            // Somebody else's rules end no wait.
+            Holder::new(&world, READS_AGENTS).await;
+            sleep(MOMENT).await;
+            holder.set_rules(&world, "").await;
+        });
+        let answer = answered.unwrap().answer;
+        assert!(answer.answer.entries() == 0 && answer.is_filtered, "{answer:?}");
+        assert!((2 * MOMENT..3 * MOMENT).contains(&waited), "{waited:?} on {node}");
+        let ((answered, waited), ()) = tokio::join!(wait(), async {
+            sleep(MOMENT).await;
+            holder.delete(&world).await;
+        });
+        assert_eq!((answered.unwrap_err(), waited < 2 * MOMENT), (Refusal::unknown_token(), true), "on {node}");
+    }
+}
+
+#[tokio::test(start_paused = true)]
+async fn a_change_that_is_hidden_from_a_token_ends_none_of_its_waits() {
+    let world = closed(DownPolicy::ExtendCache).await;
+    let holder = Holder::new(&world, r#"key "shown" { policy = "read" }"#).await;
+    let seen = ask(&world, 4, &holder.caller, keys()).await.unwrap().answer.index;
+    let ((answered, waited), ()) =
+        tokio::join!(timed(ask(&world, 4, &holder.caller, newer(keys(), seen, LONG))), async {
+            for key in ["hidden", "shown"] {
+                sleep(MOMENT).await;
+                world.write(world.leader(), key, "1").await.unwrap();
+            }
+        });
+    assert_eq!((answered.unwrap().answer.answer.entries(), waited >= 2 * MOMENT), (1, true));
+}
+
+#[tokio::test(start_paused = true)]
+async fn neither_kept_answers_nor_views_cross_tokens() {
+    let world = closed(DownPolicy::ExtendCache).await;
+    for name in ["one", "two"] {
+        let node = Node { name: name.into(), address: "10.1.0.1".into(), ..Node::default() };
+        let service = Some(Service { name: "web".into(), ..Service::default() });
+        world.propose(1, Operation::Register(Registration { node, service, ..Registration::default() }.into())).await;
+    }
+    let holder = Holder::new(&world, r#"service "web" { policy = "read" } node "one" { policy = "read" }"#).await;
+    let seen = async |node, caller: &Caller| {
+        let answer = ask(&world, node, caller, health()).await.unwrap().answer;
+        let Answer::Health(instances) = &answer.answer else { panic!("{answer:?}") };
+        (instances.len(), answer.is_filtered)
+    };
+    sleep(MOMENT).await;
+    for node in everywhere().chain(everywhere()) {
+        assert_eq!(seen(node, &management()).await, (2, false));
+        assert_eq!(seen(node, &holder.caller).await, (1, true));
+        assert_eq!(seen(node, &Caller::anonymous()).await, (0, false));
+    }
+    holder.set_rules(&world, "").await;
+    sleep(MOMENT).await;
+    for node in everywhere() {
+        assert_eq!(seen(node, &holder.caller).await, (0, true), "on {node}");
+    }
+    holder.delete(&world).await;
+    sleep(MOMENT).await;
+    for node in everywhere() {
+        assert_eq!(
+            ask(&world, node, &holder.caller, health()).await.unwrap_err(),
+            Refusal::unknown_token(),
+            "on {node}"
+        );
+    }
+}
+
+#[tokio::test(start_paused = true)]
+async fn an_expired_token_is_deleted_and_its_waits_end() {
+    let world = closed(DownPolicy::ExtendCache).await;
+    let holder = Holder::expiring(&world, READS_KEYS, 90_000_000_000).await;
+    let seen = ask(&world, 4, &holder.caller, keys()).await.unwrap().answer.index;
+    let (answered, waited) = timed(ask(&world, 4, &holder.caller, newer(keys(), seen, LONG))).await;
+    assert_eq!(answered.unwrap_err(), Refusal::unknown_token());
+    assert!((85..=91).contains(&waited.as_secs()), "{waited:?}");
+    let entry = now(Question::Acl(AclQuestion::Entry(AclId::Token(holder.token.accessor))), Consistency::Default);
+    assert_eq!(ask(&world, 4, &management(), entry).await.unwrap().answer.answer, Answer::Acl(Vec::new()));
+}
+
+#[tokio::test(start_paused = true)]
+async fn a_client_agent_has_no_rights_of_its_own() {
+    let world = closed(DownPolicy::Allow).await;
+    assert!(world.write(CLIENTS[0], "a", "1").await.is_err());
+    assert_eq!(ask(&world, CLIENTS[0], &management(), keys()).await.unwrap().answer.answer.entries(), 0);
+    // Not even a management token may skip the checks of the leader.
+    let operation = Operation::Acl(AclOperation::Create(AclEntry::Policy(Policy::default().into())));
+    let reply = serve(&world, CLIENTS[0], &management(), Body::Propose(Proposal { operation, term: None })).await;
+    assert!(matches!(reply, Err(Refusal::Denied(_))), "{reply:?}");
+}

@@ -1,0 +1,249 @@
+//! A closed agent: each route holds to the right that it states, secrets stay where they belong, and tokens outlast a
+//! restart.
+
+mod running;
+
+use std::io::Read as _;
+use std::os::unix::fs::PermissionsExt as _;
+use std::path::Path;
+
+use quorate_http::Needs;
+use quorate_node::{Access, Resource};
+use running::{Agent, RUNNING, Scratch, wait_until};
+use serde_json::{Value, json};
+
+const MANAGEMENT: &str = "5ec2e700-0000-4000-8000-00000000000a";
+/// The name of everything that a test creates: the node, a service, its check, a key, a session, an event and a query.
+const NAME: &str = "zebra";
+
+fn configuration(more: &str) -> String {
+    format!(
+        "-hcl=acl {{ enabled = true default_policy = \"deny\" {more} tokens {{ initial_management = \"{MANAGEMENT}\" }} }}"
+    )
+}
+
+/// The status and the body of an answer.
+fn ask(agent: &Agent, token: &str, method: &str, target: &str, body: &str) -> (u16, String) {
+    let joint = if target.contains('?') { '&' } else { '?' };
+    let mut answer = String::new();
+    agent.send(method, &format!("{target}{joint}token={token}"), body).read_to_string(&mut answer).unwrap();
+    (answer[9..12].parse().unwrap(), answer.split_once("\r\n\r\n").unwrap().1.to_owned())
+}
+
+/// The answer to a request of the operator, which must succeed.
+fn manage(agent: &Agent, method: &str, target: &str, body: Value) -> Value {
+    let (status, text) = ask(agent, MANAGEMENT, method, target, &body.to_string());
+    assert_eq!(status, 200, "{method} {target}: {text}");
+    serde_json::from_str(&text).unwrap_or_default()
+}
+
+/// The secret of a new token with these rules.
+fn token(agent: &Agent, name: &str, rules: &str) -> String {
+    manage(agent, "PUT", "/v1/acl/policy", json!({ "Name": name, "Rules": rules }));
+    let token = manage(agent, "PUT", "/v1/acl/token", json!({ "Policies": [{ "Name": name }] }));
+    token["SecretID"].as_str().unwrap().to_owned()
+}
+
+/// Rules that allow everything but this. Whoever may write ACLs sees all queries, so that is never allowed.
+fn all_but(missing: Resource, access: Access) -> String {
+    let rule = |resource: Resource| {
+        let level = match (resource == missing, access) {
+            (true, Access::Write) => "read",
+            (true, _) => "deny",
+            (false, _) if resource == Resource::Acl => "read",
+            (false, _) => "write",
+        };
+        match resource.has_names() {
+            true => format!("{}_prefix \"\" {{ policy = \"{level}\" }}\n", resource.word()),
+            false => format!("{} = \"{level}\"\n", resource.word()),
+        }
+    };
+    Resource::ALL.into_iter().filter(|resource| *resource != Resource::Intention).map(rule).collect()
+}
+
+/// One of everything, and the ids that the servers chose.
+struct Filled {
+    agent: Agent,
+    session: String,
+    query: String,
+}
+
+impl Filled {
+    fn start() -> Self {
+        let agent = Agent::start_in_memory(&[&format!("-node={NAME}"), &configuration("")]);
+        manage(&agent, "PUT", "/v1/agent/service/register", Self::service());
+        wait_until("the service is in the catalog", || {
+            manage(&agent, "GET", &format!("/v1/health/checks/{NAME}"), Value::Null)[0].is_object()
+        });
+        manage(&agent, "PUT", &format!("/v1/kv/{NAME}"), json!(NAME));
+        manage(&agent, "PUT", &format!("/v1/event/fire/{NAME}"), Value::Null);
+        manage(&agent, "PUT", "/v1/coordinate/update", Self::coordinate());
+        let id = |answer: Value| answer["ID"].as_str().unwrap().to_owned();
+        let session = id(manage(&agent, "PUT", "/v1/session/create", json!({})));
+        let query = id(manage(&agent, "POST", "/v1/query", Self::query()));
+        Self { agent, session, query }
+    }
+
+    fn service() -> Value {
+        json!({ "Name": NAME, "Check": { "CheckID": NAME, "TTL": "1h", "Status": "passing" } })
+    }
+
+    fn query() -> Value {
+        json!({ "Name": NAME, "Service": { "Service": NAME } })
+    }
+
+    fn coordinate() -> Value {
+        json!({ "Node": NAME, "Coord": { "Vec": [0, 0, 0, 0, 0, 0, 0, 0], "Error": 1, "Height": 0.001 } })
+    }
+
+    /// A request that is valid on a route, and is about what exists.
+    fn request(&self, pattern: &str) -> (String, Value) {
+        const ID: &str = "11111111-1111-4111-8111-111111111111";
+        let rest = match pattern {
+            "/v1/session/destroy/" | "/v1/session/info/" | "/v1/session/renew/" => &self.session,
+            "/v1/query/" => &self.query,
+            "/v1/health/state/" => "any",
+            "/v1/agent/maintenance" => "?enable=true",
+            "/v1/agent/service/maintenance/" => "zebra?enable=true",
+            "/v1/acl/token/" | "/v1/acl/policy/" | "/v1/acl/role/" | "/v1/acl/binding-rule/" => ID,
+            _ if pattern.ends_with('/') => NAME,
+            _ => "",
+        };
+        let body = match pattern {
+            "/v1/agent/service/register" => Self::service(),
+            "/v1/agent/check/register" => json!({ "Name": "more", "ServiceID": NAME, "TTL": "1h" }),
+            "/v1/agent/check/update/" => json!({ "Status": "passing" }),
+            "/v1/catalog/register" | "/v1/catalog/deregister" => json!({ "Node": NAME, "Address": "10.0.0.1" }),
+            "/v1/coordinate/update" => Self::coordinate(),
+            "/v1/operator/keyring" => json!({ "Key": "AAAAAAAAAAAAAAAAAAAAAA==" }),
+            "/v1/query" | "/v1/query/" => Self::query(),
+            "/v1/txn" => json!([{ "KV": { "Verb": "delete", "Key": NAME } }]),
+            _ => json!({}),
+        };
+        (pattern.replace('*', NAME) + rest, body)
+    }
+}
+
+#[test]
+fn each_route_holds_to_the_right_that_it_states() {
+    let filled = Filled::start();
+    let agent = &filled.agent;
+    let nobody = token(agent, "nothing", "");
+    for (number, (method, pattern, needs)) in quorate_http::routes().enumerate() {
+        let (target, body) = filled.request(pattern);
+        let send = |token: &str| ask(agent, token, method, &target, &body.to_string());
+        let without = |resource, access| send(&token(agent, &number.to_string(), &all_but(resource, access)));
+        match needs {
+            Needs::To(resource, access) | Needs::Own(resource, access) => {
+                let (status, text) = without(resource, access);
+                // A transaction reports its steps. The name of a query is not given away.
+                assert_eq!(status, if pattern == "/v1/txn" { 409 } else { 403 }, "{method} {target}: {text}");
+                let right = format!("lacks permission '{}:{}'", resource.word(), access.word());
+                let is_reading_query = (resource, access) == (Resource::Query, Access::Read);
+                assert!(text.contains(&right) || is_reading_query, "{method} {target}: {text}");
+            }
+            Needs::Sees(resource) => {
+                let (all, screened) = (send(MANAGEMENT), without(resource, Access::Read));
+                // The result of a query repeats the name that was asked for.
+                let shown =
+                    |(_, text): &(u16, String)| text.matches(NAME).count() > usize::from(pattern.ends_with("execute"));
+                assert!(shown(&all) && !shown(&screened), "{method} {target}: {all:?} {screened:?}");
+            }
+            Needs::Nothing if method == "GET" && pattern != "/v1/acl/token/self" => {
+                let (all, none) = (send(MANAGEMENT), send(&nobody));
+                assert_eq!(all, none, "{method} {target}");
+            }
+            Needs::Nothing => {}
+        }
+    }
+    assert_eq!(manage(agent, "GET", &format!("/v1/kv/{NAME}?raw"), Value::Null), NAME, "nothing was changed");
+}
+
+#[test]
+fn secrets_stay_out_of_logs_metrics_errors_and_the_lists_of_readers() {
+    let agent = Agent::start_in_memory(&["-log-level=TRACE", &configuration("")]);
+    let reader = token(&agent, "reader", &all_but(Resource::Acl, Access::Write));
+    let captured = json!({ "Name": "q", "Token": MANAGEMENT, "Service": { "Service": "web" } });
+    manage(&agent, "POST", "/v1/query", captured);
+    manage(&agent, "PUT", "/v1/agent/token/agent", json!({ "Token": MANAGEMENT }));
+    manage(&agent, "PUT", "/v1/agent/service/register", json!({ "Name": "web", "Check": { "TTL": "1h" } }));
+    let mut seen = String::new();
+    let routes =
+        ["acl/tokens", "query", "query/q/explain", "agent/self", "agent/metrics", "agent/services", "agent/checks"];
+    for route in routes {
+        let (status, text) = ask(&agent, &reader, "GET", &format!("/v1/{route}"), "");
+        assert_eq!(status, 200, "{route}: {text}");
+        seen += &text;
+    }
+    seen += &ask(&agent, &reader, "PUT", "/v1/acl/token", "{}").1;
+    seen += &ask(&agent, &format!("{reader}x"), "GET", "/v1/kv/a", "").1;
+    seen += &ask(&agent, MANAGEMENT, "PUT", "/v1/acl/token", &json!({ "SecretID": reader }).to_string()).1;
+    manage(&agent, "PUT", "/v1/agent/service/deregister/web", Value::Null);
+    seen += &agent.log_up_to("Deregistering service");
+    assert!(seen.contains("hidden") && !seen.contains(MANAGEMENT) && !seen.contains(&reader), "{seen}");
+}
+
+#[test]
+fn registrations_and_the_agent_keep_their_tokens_over_a_restart() {
+    let scratch = Scratch::new("acl-restart");
+    let directory = format!("-data-dir={}", scratch.path("data"));
+    let closed = configuration("enable_token_persistence = true");
+    let flags = ["-server", "-bootstrap", "-bind=127.0.0.1", "-node=n1", &directory, &closed];
+    let instances =
+        |agent: &Agent| manage(agent, "GET", "/v1/catalog/service/web", Value::Null).as_array().unwrap().len();
+
+    let agent = Agent::start_without_umask(&flags);
+    let (web, default) = (
+        token(&agent, "web", r#"service "web" { policy = "write" }"#),
+        token(&agent, "default", r#"key "a" { policy = "read" }"#),
+    );
+    assert_eq!(ask(&agent, &web, "PUT", "/v1/agent/service/register", r#"{"Name":"web"}"#).0, 200);
+    wait_until("the service's own token registers it", || instances(&agent) == 1);
+    assert_eq!(ask(&agent, "", "GET", "/v1/kv/a", "").0, 403);
+    manage(&agent, "PUT", "/v1/agent/token/default", json!({ "Token": default }));
+    assert!(agent.stop().success());
+    assert_eq!(open_to_others(scratch.path("data").as_ref()), Vec::<String>::new());
+
+    let agent = Agent::start_until(&[RUNNING], &flags);
+    assert_eq!(ask(&agent, "", "GET", "/v1/kv/a", "").0, 404, "the default token is back");
+    manage(&agent, "PUT", "/v1/catalog/deregister", json!({ "Node": "n1", "ServiceID": "web" }));
+    wait_until("anti-entropy restores the service with its token", || instances(&agent) == 1);
+    assert_eq!(ask(&agent, &web, "PUT", "/v1/agent/service/deregister/web", "").0, 200);
+    wait_until("its token also removes it", || instances(&agent) == 0);
+}
+
+/// The files in a directory that other users could read.
+fn open_to_others(directory: &Path) -> Vec<String> {
+    let paths = std::fs::read_dir(directory).unwrap().map(|entry| entry.unwrap().path());
+    let open = |path: std::path::PathBuf| match path.metadata().unwrap() {
+        metadata if metadata.is_dir() => open_to_others(&path),
+        metadata => Vec::from_iter((metadata.permissions().mode() & 0o077 != 0).then(|| path.display().to_string())),
+    };
+    paths.flat_map(open).collect()
+}
+
+#[test]
+fn a_token_can_neither_take_over_a_check_nor_rename_a_node() {
+    let filled = Filled::start();
+    let agent = &filled.agent;
+    let intruder = token(agent, "intruder", r#"service "own" { policy = "write" } node "own" { policy = "write" }"#);
+    let id = manage(agent, "GET", "/v1/catalog/nodes", Value::Null)[0]["ID"].clone();
+    let check = json!({ "CheckID": "serfHealth", "Name": "x", "ServiceID": "own" });
+    for (target, body) in [
+        (
+            "catalog/register",
+            json!({ "Node": NAME, "SkipNodeUpdate": true, "Service": { "Service": "own" }, "Check": check }),
+        ),
+        ("catalog/register", json!({ "Node": "own", "ID": id, "Address": "10.0.0.1" })),
+        ("agent/service/register", json!({ "Name": "own", "Check": { "CheckID": NAME, "TTL": "1h" } })),
+        ("agent/service/register", json!({ "Name": "own", "ID": NAME })),
+        ("txn", json!([{ "Service": { "Verb": "set", "Node": NAME, "Service": { "ID": NAME, "Service": "own" } } }])),
+        (
+            "txn",
+            json!([{ "Check": { "Verb": "delete", "Check": { "Node": NAME, "CheckID": NAME, "ServiceID": NAME, "ServiceName": "own" } } }]),
+        ),
+    ] {
+        let (_, text) = ask(agent, &intruder, "PUT", &format!("/v1/{target}"), &body.to_string());
+        assert!(text.contains("Permission denied"), "{target} {body}: {text}");
+    }
+}
