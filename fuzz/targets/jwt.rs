@@ -1,4 +1,4 @@
-//! What an auth method reads: a provider's key set, a public key in PEM, a JWT's claims and a bind name, each on a line.
+//! What an auth method reads: a key set, a public key in PEM, a JWT's claims and a bind name, each on a line.
 //!
 //! The claims are tried as a whole token, which must be refused, and with a valid signature, which no fuzzer can guess.
 
@@ -40,7 +40,8 @@ async fn run(keys: &str, pem: &str, claims: &str, bind_name: &str) {
         "ListClaimMappings": { "b": "b" },
     });
     let pem = format!("-----BEGIN PUBLIC KEY-----\n{pem}\n-----END PUBLIC KEY-----\n");
-    let others = [method(config.clone(), keys.to_owned()), method(json!({ "JWTValidationPubKeys": pem }), String::new())];
+    let others =
+        [method(config.clone(), keys.to_owned()), method(json!({ "JWTValidationPubKeys": pem }), String::new())];
     for other in others.iter().flatten() {
         let _ = (other.verify(claims).await, other.verify(&token).await);
     }

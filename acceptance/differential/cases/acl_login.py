@@ -124,7 +124,10 @@ def logging_in_and_out(both):
                     agent.post("/v1/acl/logout")
                 agent.get("/v1/kv/a")
         server.put("/v1/acl/auth-method/sso", method(MaxTokenTTL="1h", TokenLocality="global"))
-        login(server, issuer().token(sub="web"))
+        id = login(server, issuer().token(sub="web")).take("AccessorID")
+        # With its method, Consul deletes only the tokens of the current locality. Quorate deletes all.
+        server.delete(f"/v1/acl/token/{id}")
+        server.put("/v1/acl/auth-method/sso", method())
         server.delete("/v1/acl/auth-method/sso")
         server.get("/v1/acl/tokens")
 

@@ -28,6 +28,9 @@ impl Claims {
         let malformed = |problem: &str| format!("failed to unmarshal claims: {problem}");
         let all: Map<String, Value> =
             serde_json::from_slice(payload).map_err(|_| malformed("they are not a JSON object"))?;
+        if let Some(name) = ["iss", "sub"].iter().find(|name| all.get(**name).is_some_and(is_not_text)) {
+            return Err(malformed(&format!("{name} is not a string")));
+        }
         let time = |name: &str| match all.get(name) {
             None | Some(Value::Null) => Ok(0),
             Some(time) => time
@@ -170,6 +173,10 @@ fn as_text(value: &Value) -> Option<String> {
         Value::Number(number) => Some(number.to_string()),
         _ => None,
     }
+}
+
+fn is_not_text(value: &Value) -> bool {
+    !value.is_string() && !value.is_null()
 }
 
 fn go_type(value: &Value) -> &'static str {

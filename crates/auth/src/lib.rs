@@ -1,11 +1,11 @@
 //! Auth methods: verifies who is logging in, and decides what they are granted.
 //!
 //! A [`Method`] is built from the settings of an auth method of type `jwt`, `oidc` or `kubernetes`. It turns a third
-//! party's credential into an [`Identity`], and [`bind`] applies the method's binding rules to that. Settings, decisions
-//! and error texts are those of Consul 1.13.9; docs/compatibility/login.md lists the differences.
+//! party's credential into an [`Identity`], and [`bind`] applies the method's binding rules to that. Settings,
+//! decisions and error texts are those of Consul 1.13.9; docs/compatibility/login.md lists the differences.
 //!
-//! `token`, `key`, `claims`, `settings`, `identity`, `template` and `binding` are pure. The others talk to providers, but
-//! only through the seam [`Web`], and take time, randomness and threads from a [`Host`](quorate_base::Host).
+//! `token`, `key`, `claims`, `settings`, `identity`, `template` and `binding` are pure. The others talk to providers,
+//! but only through the seam [`Web`], and take time, randomness and threads from a [`Host`](quorate_base::Host).
 //!
 //! **Invariants**
 //! - The key decides which algorithms are possible, never the token alone. There are no symmetric keys, and nothing

@@ -63,7 +63,7 @@ impl Remote {
         answer.await.map_err(|_| format!("{url}: no answer within {CALL_TIMEOUT:?}"))?
     }
 
-    /// Reads a public document. Errors leave out the body: they reach anonymous callers, and the server may be internal.
+    /// Reads a public document. Errors leave out the body: anybody may see them, and the server may be internal.
     pub(crate) async fn document(&self, url: &str) -> Result<Bytes, String> {
         let mut url = url.to_owned();
         for _ in 0..=REDIRECTS_MAX {

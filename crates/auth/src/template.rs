@@ -19,6 +19,9 @@ pub fn interpolate<'v>(text: &str, value_of: impl Fn(&str) -> Option<&'v str>) -
             continue;
         };
         let column = text[..text.len() - inside.trim_start().len()].chars().count() + 1;
+        if inside.trim().is_empty() {
+            return Err(format!("parse error at 1:{column}: expected expression but found end of string"));
+        }
         let (name, after) = inside.split_once('}').map_or(("", ""), |(name, after)| (name.trim(), after));
         if name.is_empty() || !name.chars().all(|next| next.is_alphanumeric() || matches!(next, '.' | '_' | '-')) {
             return Err(format!("parse error at 1:{column}: expected the name of a variable and \"}}\""));

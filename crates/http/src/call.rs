@@ -19,7 +19,7 @@ use crate::reply::{self, Refused, Reply};
 use crate::shared::Shared;
 use crate::stream::Peer;
 
-pub(crate) use self::body::DECODE_FAILED;
+pub(crate) use self::body::{DECODE_FAILED, without_namespace};
 
 /// A request on its route.
 pub(crate) struct Call {

@@ -41,6 +41,7 @@ async fn the_token_of_a_discovered_issuer_must_name_it_and_expire() {
     for (claims, words) in [
         (json!({}), ""),
         (json!({ "iss": "https://evil.example" }), "different provider"),
+        (json!({ "sub": 7 }), "sub is not a string"),
         (json!({ "aud": "them" }), "any bound audience"),
         (json!({ "exp": NOW_S }), "expired"),
         (json!({ "exp": null, "iat": NOW_S }), "expired"),

@@ -14,7 +14,8 @@ def signature(key, algorithm, message):
         return key.sign(message)
     digest = getattr(hashes, "SHA" + algorithm[2:])()
     if algorithm[0] == "E":
-        return b"".join(number(n, key.key_size) for n in utils.decode_dss_signature(key.sign(message, ec.ECDSA(digest))))
+        pair = utils.decode_dss_signature(key.sign(message, ec.ECDSA(digest)))
+        return b"".join(number(n, key.key_size) for n in pair)
     pss = padding.PSS(padding.MGF1(digest), digest.digest_size)
     return key.sign(message, pss if algorithm[0] == "P" else padding.PKCS1v15(), digest)
 
@@ -52,4 +53,5 @@ KEYS = [
     ("P-521", ec.generate_private_key(ec.SECP521R1()), "ES512"),
     ("Ed25519", ed25519.Ed25519PrivateKey.generate(), "EdDSA"),
 ]
-pathlib.Path(__file__).with_suffix(".json").write_text(json.dumps({key[0]: entry(*key) for key in KEYS}, indent=1) + "\n")
+entries = {key[0]: entry(*key) for key in KEYS}
+pathlib.Path(__file__).with_suffix(".json").write_text(json.dumps(entries, indent=1) + "\n")

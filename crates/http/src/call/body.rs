@@ -77,6 +77,24 @@ impl Call {
         };
         self.server.decode(body, decode).await
     }
+
+    /// The same for a body that has a namespace in Consul Enterprise.
+    pub(crate) async fn take_without_namespace<T: DeserializeOwned + Send + 'static>(
+        &mut self,
+        failed: &'static str,
+    ) -> Result<T, Refused> {
+        let body = self.take_json_body().await?;
+        self.server.decode(body, move |body| without_namespace(body, failed)).await
+    }
+}
+
+/// Decodes a body. If it names a namespace, the error says why that field is unknown.
+pub(crate) fn without_namespace<T: DeserializeOwned>(body: &[u8], failed: &str) -> Result<T, Refused> {
+    go_json::from_slice(body).map_err(|error| {
+        let is_namespace = error.unknown_field() == Some("Namespace");
+        let edition = if is_namespace { " - Namespaces are a Consul Enterprise feature" } else { "" };
+        Refused::bad_request(format!("{failed}: {error}{edition}"))
+    })
 }
 
 /// How much more memory a body takes with its next piece. The buffer grows by doubling, and each step is charged when

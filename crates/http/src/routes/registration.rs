@@ -1,12 +1,11 @@
 //! Converts the bodies of registrations and transactions to what the state takes.
 
 use quorate_api as api;
-use quorate_api::go_json;
 use quorate_state as state;
 use quorate_state::{CheckStatus, Stamp};
 use serde::de::DeserializeOwned;
 
-use crate::call::Call;
+use crate::call::{Call, DECODE_FAILED, without_namespace};
 use crate::reply::Refused;
 
 /// The most checks in one registration: about a thousand times as many as a service has. Consul has no limit.
@@ -18,15 +17,7 @@ pub(super) async fn decode<T: DeserializeOwned + 'static, M: Send + 'static>(
     make: fn(T) -> Result<M, Refused>,
 ) -> Result<M, Refused> {
     let body = call.take_json_body().await?;
-    let decode = move |body: &[u8]| {
-        let decoded = go_json::from_slice(body).map_err(|error| {
-            let is_namespace = error.unknown_field() == Some("Namespace");
-            let edition = if is_namespace { " - Namespaces are a Consul Enterprise feature" } else { "" };
-            Refused::bad_request(format!("Request decode failed: {error}{edition}"))
-        });
-        make(decoded?)
-    };
-    call.server.decode(body, decode).await
+    call.server.decode(body, move |body| make(without_namespace(body, DECODE_FAILED)?)).await
 }
 
 /// Converts a registration.

@@ -35,8 +35,8 @@ const CRATES: &[(&str, &[&str])] = &[
     ("node", &["acl", "archive", "auth", "base", "consensus", "filter", "gossip", "peer", "state"]),
     ("agent", &["api", "base", "node", "state"]),
     ("dns", &["base", "node", "state"]),
-    ("http", &["agent", "api", "base", "filter", "node", "state"]),
-    ("quorate", &["agent", "api", "auth", "base", "dns", "gossip", "hcl", "http", "node", "peer", "state"]),
+    ("http", &["acl", "agent", "api", "base", "filter", "node", "state"]),
+    ("quorate", &["acl", "agent", "api", "auth", "base", "dns", "gossip", "hcl", "http", "node", "peer", "state"]),
     ("sim", &["base", "consensus", "gossip", "node", "peer", "state"]),
     ("bench", &[]),
 ];

@@ -68,6 +68,22 @@ fn a_server_answers_and_asks_kubernetes_as_consul_does() {
 }
 
 #[test]
+fn new_keys_count_immediately_and_metadata_is_limited() {
+    let ([old, new], server) = ([Provider::start(), Provider::start()], Agent::start_in_memory(&[&closed()]));
+    let agent = story(server.address(), &old);
+    let status = |issuer: &Provider, meta: &str| {
+        let login = json!({ "AuthMethod": "keys", "BearerToken": issuer.token(&json!({})), "Meta": { "a": meta } });
+        agent.ask("POST /v1/acl/login", "", &login).0
+    };
+    for (trusted, other) in [(&old, &new), (&new, &old)] {
+        let config = json!({ "JWTValidationPubKeys": [trusted.public_key()] });
+        agent.create("auth-method", json!({ "Name": "keys", "Type": "jwt", "Config": config }));
+        agent.create("binding-rule", rule("keys", "", "service", "web"));
+        assert_eq!([status(trusted, ""), status(other, ""), status(trusted, &"x".repeat(8 << 10))], [200, 500, 400]);
+    }
+}
+
+#[test]
 fn an_oidc_login_can_start_and_finish_at_any_agent() {
     let (provider, scratch, port) = (Provider::start(), Scratch::new("login"), free_port());
     let start = |name: &str, flags: &[&str]| {
@@ -83,7 +99,12 @@ fn an_oidc_login_can_start_and_finish_at_any_agent() {
     let [a, b, client] = agents.each_ref().map(|agent| story(agent.address(), &provider));
     create_oidc_method(&client);
     for (first, second) in [(&a, &b), (&b, &client), (&client, &a)] {
-        let started = json!({ "AuthMethod": "sso", "RedirectURI": "http://localhost:1/", "ClientNonce": "n", "Meta": { "a": "b" } });
+        let started = json!({
+            "AuthMethod": "sso",
+            "RedirectURI": "http://localhost:1/",
+            "ClientNonce": "n",
+            "Meta": { "a": "b" },
+        });
         let (_, answer) = first.ask("POST /v1/acl/oidc/auth-url", "", &started);
         let url = answer["AuthURL"].as_str().unwrap_or_else(|| panic!("{answer}"));
         let (state, code) = (parameter(url, "state"), parameter(url, "nonce"));

@@ -102,7 +102,8 @@ impl Provider {
             }
             // There is no browser: the test passes the nonce off as the code.
             "POST /token" => {
-                json!({ "id_token": self.token(&json!({ "aud": "us", "team": "web", "nonce": parameter(body, "code") })) })
+                let claims = json!({ "aud": "us", "team": "web", "nonce": parameter(body, "code") });
+                json!({ "id_token": self.token(&claims) })
             }
             _ => return ("404 Not Found", Value::Null),
         };

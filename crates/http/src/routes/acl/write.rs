@@ -92,7 +92,7 @@ fn take_id(call: &Call, in_body: &mut String, what: &str) -> Result<(), Refused>
 
 async fn token(mut call: Call) -> Result<Outcome, Refused> {
     call.refuse_namespace()?;
-    let mut sent: api::Token = call.take_decoded("Token decoding failed").await?;
+    let mut sent: api::Token = call.take_without_namespace("Token decoding failed").await?;
     if let Some(original) = call.rest_text().strip_suffix("/clone") {
         let accessor = id(original, "token").map_err(|refused| refused.text.into_owned());
         return write(&call, accessor.map(|accessor| AclRequest::CloneToken(accessor, sent.description))).await;
@@ -115,7 +115,7 @@ async fn token(mut call: Call) -> Result<Outcome, Refused> {
 
 async fn policy(mut call: Call) -> Result<Outcome, Refused> {
     call.refuse_namespace()?;
-    let mut sent: api::Policy = call.take_decoded("Policy decoding failed").await?;
+    let mut sent: api::Policy = call.take_without_namespace("Policy decoding failed").await?;
     if creates(&call) && !sent.id.is_empty() {
         return Err(Refused::bad_request("Cannot specify the ID when creating a new policy"));
     }
@@ -125,14 +125,14 @@ async fn policy(mut call: Call) -> Result<Outcome, Refused> {
 
 async fn role(mut call: Call) -> Result<Outcome, Refused> {
     call.refuse_namespace()?;
-    let mut sent: api::Role = call.take_decoded("Role decoding failed").await?;
+    let mut sent: api::Role = call.take_without_namespace("Role decoding failed").await?;
     take_id(&call, &mut sent.id, "Role ID")?;
     write(&call, acl::stored_role(sent).map(AclRequest::Write)).await
 }
 
 async fn auth_method(mut call: Call) -> Result<Outcome, Refused> {
     call.refuse_namespace()?;
-    let mut sent: api::AuthMethod = call.take_decoded("AuthMethod decoding failed").await?;
+    let mut sent: api::AuthMethod = call.take_without_namespace("AuthMethod decoding failed").await?;
     if !call.rest().is_empty() {
         take_id(&call, &mut sent.name, "AuthMethod Name")?;
     }
@@ -141,7 +141,7 @@ async fn auth_method(mut call: Call) -> Result<Outcome, Refused> {
 
 async fn binding_rule(mut call: Call) -> Result<Outcome, Refused> {
     call.refuse_namespace()?;
-    let mut sent: api::BindingRule = call.take_decoded("BindingRule decoding failed").await?;
+    let mut sent: api::BindingRule = call.take_without_namespace("BindingRule decoding failed").await?;
     take_id(&call, &mut sent.id, "BindingRule ID")?;
     write(&call, acl::stored_binding_rule(sent).map(AclRequest::Write)).await
 }
