@@ -267,7 +267,7 @@ pub struct Registration {
     /// The cluster it is imported from.
     #[serde(skip_serializing_if = "String::is_empty")]
     pub peer_name: String,
-    /// A token in the body. It is accepted where Consul accepts it, and ignored while there are no ACLs.
+    /// A token in the body. As in Consul, only the request's own token counts.
     #[serde(skip_serializing)]
     pub token: String,
     /// Accepted and ignored, as in Consul.

@@ -85,7 +85,7 @@ pub struct CoordinateUpdate {
     /// The coordinate.
     #[serde(rename = "Coord")]
     pub coordinate: Option<Coordinate>,
-    /// A token in the body. It is accepted where Consul accepts it, and ignored while there are no ACLs.
+    /// A token in the body. As in Consul, only the request's own token counts.
     #[serde(skip_serializing)]
     pub token: String,
 }

@@ -10,6 +10,11 @@ pub fn help(name: &'static str) -> &'static str {
 
 /// The metrics by name.
 static HELP: &[(&str, &str)] = &[
+    ("consul.acl.token.cache_hit", "Requests whose token had its rules compiled already."),
+    (
+        "consul.acl.token.cache_miss",
+        "Requests whose token had to be looked up and compiled, or asked about at a server.",
+    ),
     ("consul.agent.tls.cert.expiry", "Time until the HTTPS certificate expires in seconds; negative after that."),
     (
         "consul.api.http",
@@ -31,6 +36,7 @@ static HELP: &[(&str, &str)] = &[
     ("consul.dns.domain_query", "Time to answer a DNS question about the zone in ms."),
     ("consul.dns.ptr_query", "Time to answer a reverse DNS question in ms."),
     ("consul.dns.stale_queries", "DNS questions answered by a server that did not hear from the leader for 5 s."),
+    ("consul.fsm.acl", "Time to apply a change of tokens, policies, roles or auth methods to the state in ms."),
     ("consul.fsm.autopilot", "Time to apply a change of autopilot's configuration to the state in ms."),
     ("consul.fsm.coordinate.batch-update", "Time to apply a batch of network coordinates to the state in ms."),
     ("consul.fsm.deregister", "Time to apply a removal from the catalog to the state in ms."),
