@@ -14,6 +14,7 @@ import (
 var meshStories = []story{
 	{"mesh-switched-off", meshSwitchedOff},
 	{"options-of-newer-clients", optionsOfNewerClients},
+	{"usage", usage},
 }
 
 // refused checks the status of an error, and that its text has these words.
@@ -68,4 +69,14 @@ func optionsOfNewerClients(t *tester) {
 	exported, _, err := t.client.ExportedServices(nil)
 	t.must(err)
 	t.equal(len(exported), 0)
+}
+
+func usage(t *tester) {
+	before, meta, err := t.client.Operator().Usage(nil)
+	t.must(err)
+	t.registerWeb(t.name, api.HealthPassing)
+	after, _, err := t.client.Operator().Usage(&api.QueryOptions{Global: true, WaitIndex: meta.LastIndex})
+	t.must(err)
+	t.equal(after.Usage["dc1"].BillableServiceInstances, before.Usage["dc1"].BillableServiceInstances+1)
+	t.equal(len(after.Usage["dc1"].ConnectServiceInstances), 5)
 }

@@ -31,6 +31,7 @@ enum Bench {
     Stalls(server::stalls::Arguments),
     Hostile(server::hostile::Arguments),
     Load(server::single::Arguments),
+    Acl(server::acl::Arguments),
 }
 
 fn main() -> ExitCode {
@@ -55,6 +56,7 @@ fn run(command_line: CommandLine) -> Result<()> {
                 Bench::Stalls(arguments) => server::stalls::run(arguments).await,
                 Bench::Hostile(arguments) => server::hostile::run(arguments).await,
                 Bench::Load(arguments) => server::single::run(arguments).await,
+                Bench::Acl(arguments) => server::acl::run(arguments).await,
             }
         };
         // All of these ways out end the servers that the bench started.

@@ -124,6 +124,7 @@ for route in ("catalog/service", "catalog/node", "catalog/node-services", "healt
 READS += ["health/checks/seen", "health/checks/secret", "health/service/seen?passing", "catalog/service/seen?tag=v2"]
 READS += ["health/connect/seen", "catalog/connect/seen", "session/list", "session/node/seen", "session/node/secret"]
 READS += ["status/leader", "internal/ui/node/seen", "internal/ui/node/secret"]
+READS += ["internal/ui/gateway-services-nodes/seen", "internal/ui/gateway-intentions/secret"]
 
 
 @matrix
@@ -145,6 +146,7 @@ def reads(server, client):
             agent.get("/v1/internal/ui/nodes", select=only("Node", NAMES))
             agent.get("/v1/internal/ui/services", select=only("Name", NAMES), unordered=True)
             agent.get("/v1/internal/ui/catalog-overview", select=error_only)
+            agent.get("/v1/internal/federation-states", select=error_only)
             agent.get("/v1/coordinate/nodes", select=only("Node", NAMES))
             for about in ("seen", "secret"):
                 agent.get(f"/v1/coordinate/node/{about}")

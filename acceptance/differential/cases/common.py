@@ -81,17 +81,6 @@ WRONG_VERBS = [
 ]
 
 
-# Routes of Consul 1.13 that Quorate does not serve yet. Those that stream, leave the cluster or reload are left out.
-LATER_READS = ["internal/federation-states"]
-LATER_READS += [
-    "internal/ui/nodes",
-    "internal/ui/node/x",
-    "internal/ui/services",
-    "operator/keyring",
-]
-LATER_READS += ["operator/autopilot/health", "operator/autopilot/state"]
-
-
 @case
 def unknown_paths(both):
     for path in ["/v1", "/v1/", "/v1/nothing", "/v1/kvs/a", "/v2/kv/a", "/foo", "/foo/v1/bar", "/V1/kv/a"]:
@@ -337,9 +326,9 @@ def acl_routes_of_the_removed_system(both):
 
 
 @case
-def routes_that_come_later(both):
-    for route in LATER_READS:
-        both.get(f"/v1/{route}", select=lambda body: "not compared")
+def status_of_routes_about_servers(both):
+    for route in ["keyring", "autopilot/health", "autopilot/state"]:
+        both.get(f"/v1/operator/{route}", select=lambda body: "not compared")
 
 
 @case

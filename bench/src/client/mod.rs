@@ -48,6 +48,8 @@ pub(crate) struct Draft {
     /// Path and query.
     pub(crate) path: String,
     pub(crate) body: Vec<u8>,
+    /// The secret of an ACL token. It stays when the draft is emptied.
+    pub(crate) token: Option<&'static str>,
 }
 
 impl Draft {
@@ -137,6 +139,10 @@ impl Connection {
         self.outgoing.clear();
         for part in [draft.method.name(), " ", &draft.path, " HTTP/1.1\r\nHost: ", &self.host] {
             self.outgoing.extend_from_slice(part.as_bytes());
+        }
+        if let Some(token) = draft.token {
+            self.outgoing.extend_from_slice(b"\r\nX-Consul-Token: ");
+            self.outgoing.extend_from_slice(token.as_bytes());
         }
         if draft.method != Method::Get {
             std::io::Write::write_fmt(&mut self.outgoing, format_args!("\r\nContent-Length: {}", draft.body.len()))?;

@@ -6,29 +6,31 @@ use super::Bench;
 use super::keys::{KeySpace, Random};
 use super::load::{Workload, compare};
 use super::put::MANY_CLIENTS;
+use super::subject::Subject;
 use crate::client::{Answer, Draft, Method};
 
 /// Measures reads.
 pub(crate) async fn measure(bench: &mut Bench) -> Result<()> {
     for (name, query) in [("GET, 64 clients", ""), ("GET ?stale, 64 clients", "?stale")] {
-        compare(bench, name, MANY_CLIENTS, |subject, client| Get {
-            keys: subject.keys.clone(),
-            random: Random::of_client(client),
-            query,
-            number: 0,
-        })
-        .await?;
+        compare(bench, name, MANY_CLIENTS, |subject, client| Get::new(subject, client, query)).await?;
     }
     Ok(())
 }
 
 /// One client's reads.
-struct Get {
+pub(crate) struct Get {
     keys: KeySpace,
     random: Random,
     query: &'static str,
     /// The key that was last asked for.
     number: u32,
+}
+
+impl Get {
+    /// The reads of the client with this number. `query` is appended to each path.
+    pub(crate) fn new(subject: &Subject, client: u32, query: &'static str) -> Self {
+        Self { keys: subject.keys.clone(), random: Random::of_client(client), query, number: 0 }
+    }
 }
 
 impl Workload for Get {

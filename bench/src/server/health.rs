@@ -12,17 +12,19 @@ use super::subject::Subject;
 use crate::client::{Answer, Draft, Method};
 
 const SERVICE: &str = "quorate-bench-web";
+/// What the report calls this load.
+pub(crate) const NAME: &str = "health/service?passing of 10 instances, 64 clients";
 
 /// Measures the health query.
 pub(crate) async fn measure(bench: &mut Bench) -> Result<()> {
     for subject in &bench.subjects {
         register(subject).await?;
     }
-    let name = "health/service?passing of 10 instances, 64 clients";
-    compare(bench, name, MANY_CLIENTS, |_, _| PassingInstances { checked: Vec::new() }).await
+    compare(bench, NAME, MANY_CLIENTS, |_, _| PassingInstances::default()).await
 }
 
-async fn register(subject: &Subject) -> Result<()> {
+/// Registers the instances.
+pub(crate) async fn register(subject: &Subject) -> Result<()> {
     let mut draft = Draft::default();
     for instance in 0..INSTANCES {
         let (node, id) = (node_name(instance), format!("{SERVICE}-{instance}"));
@@ -52,7 +54,8 @@ async fn register(subject: &Subject) -> Result<()> {
 }
 
 /// One client's queries.
-struct PassingInstances {
+#[derive(Default)]
+pub(crate) struct PassingInstances {
     /// The last answer that was checked in full. The next one is usually the same.
     checked: Vec<u8>,
 }

@@ -193,7 +193,7 @@ impl Series {
         self.slices.iter().map(|slice| slice.requests as f64 / slice.elapsed.as_secs_f64()).collect()
     }
 
-    fn cpu_micros(&self) -> Vec<f64> {
+    pub(crate) fn cpu_micros(&self) -> Vec<f64> {
         self.slices.iter().map(|slice| micros_each(slice.server_cpu, slice.requests)).collect()
     }
 

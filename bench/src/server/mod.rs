@@ -8,6 +8,7 @@
 //!
 //! Every answer is checked against what was last written. A wrong one ends the run.
 
+pub(crate) mod acl;
 mod checks;
 mod dns;
 mod fill;

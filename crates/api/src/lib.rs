@@ -32,6 +32,8 @@ pub mod proxy;
 pub mod query;
 pub mod session;
 pub mod txn;
+pub mod ui;
+pub mod usage;
 
 mod time;
 mod wire;
@@ -59,3 +61,4 @@ pub use session::{ServiceCheck, Session, SessionCreate, SessionCreated};
 pub use txn::{
     TxnCheck, TxnError, TxnKv, TxnNode, TxnOperation, TxnOperations, TxnReadResponse, TxnResponse, TxnResult,
 };
+pub use usage::{ServiceUsage, Usage};

@@ -21,9 +21,24 @@ pub static CATALOG_NODE: Schema = Schema { fields: SERVICE };
 /// `health/node/:name`, `health/checks/:service` and `health/state/:state`: one check.
 pub static HEALTH_CHECKS: Schema = Schema { fields: CHECK };
 
-/// `health/service/:name`: one instance, with its node, service and checks.
+/// `health/service/:name` and `internal/ui/services`: one instance, with its node, service and checks.
 pub static HEALTH_SERVICE: Schema = Schema {
     fields: &[field("Node", Record(NODE)), field("Service", Record(SERVICE)), field("Checks", Records(CHECK))],
+};
+
+/// `internal/ui/nodes`: one node, with its services and checks.
+pub static UI_NODES: Schema = Schema {
+    fields: &[
+        field("ID", String),
+        field("Node", String),
+        field("Partition", String),
+        field("PeerName", String),
+        field("Address", String),
+        field("TaggedAddresses", Map(&String)),
+        field("Meta", Map(&String)),
+        field("Services", Records(SERVICE)),
+        field("Checks", Records(CHECK)),
+    ],
 };
 
 /// `agent/members`: one member. 1.13.9 ignores filters here; newer versions apply them.

@@ -44,12 +44,25 @@ pub(crate) async fn answer(call: Call, parse: fn(&Call) -> Result<Ask, Refused>,
         }
         consistency => consistency,
     };
-    let body = node::Body::Ask(node::Ask { question, consistency, wait, near: near(&call) });
-    let served = call.serve(body).await;
+    let ask = node::Ask { question, consistency, wait, near: near(&call) };
+    let served = match form.settles_for_stale() && consistency == Consistency::Default {
+        // Boxed, so that other requests don't pay for this future's size.
+        true => Box::pin(fresh_or_stale(&call, ask)).await,
+        false => call.serve(node::Body::Ask(ask)).await,
+    };
     let asker = Asker { pretty: call.pretty(), server: call.server, options, form, key, accepts_gzip };
     match served {
         Served::Now(reply) => Outcome::Ready(asker.reply(reply).await),
         Served::Later(waiting) => Outcome::Parked(Box::pin(wait_for(waiting, Box::new(asker)))),
+    }
+}
+
+/// Asks as usual, and again for a stale answer if there is no leader.
+async fn fresh_or_stale(call: &Call, ask: node::Ask) -> Served {
+    let stale = node::Ask { consistency: Consistency::STALE, ..ask.clone() };
+    match call.serve(node::Body::Ask(ask)).await {
+        Served::Now(Err(node::Refusal::NotRead(node::ReadError::NoLeader))) => call.serve(node::Body::Ask(stale)).await,
+        served => served,
     }
 }
 
@@ -119,7 +132,7 @@ impl Asker {
     /// The encoded answer, shared by everybody who gets the same one.
     async fn rendered(&self, answered: &Answered) -> Result<Arc<Rendered>, Refused> {
         let answer = &answered.answer;
-        if !answered.is_shared {
+        if !answered.is_shared || self.form.shows_freshness() {
             return self.render(answered).await;
         }
         let slot = self.server.answers.slot(answer, self.form, self.pretty);
@@ -159,6 +172,10 @@ impl Asker {
             self.server.node.in_turn_always(move || drop(rendered.compress(&server.large).clone())).await;
         }
         let mut reply = rendered.to_reply(self.accepts_gzip, &self.server.large);
+        if matches!(self.form, Form::Summary(_)) && reply.status() == hyper::StatusCode::NOT_FOUND {
+            // As in Consul. The headers would tell a hidden node from one that doesn't exist.
+            return reply;
+        }
         show_freshness(&mut reply, answered.answer.index, answered.freshness);
         reply::show_filtered(&mut reply, answered.answer.is_filtered);
         let extra_headers = self.form.extra_headers();

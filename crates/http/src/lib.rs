@@ -42,6 +42,7 @@ mod server;
 mod settings;
 mod shared;
 mod stream;
+mod summaries;
 pub mod tls;
 mod views;
 

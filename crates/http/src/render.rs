@@ -1,15 +1,19 @@
 //! From the node's answer to what a route shows of it.
 
+use std::collections::BTreeMap;
+
 use bytes::Bytes;
 use hyper::StatusCode;
 use quorate_api as api;
 use quorate_api::query::{Explained, Meta};
-use quorate_node::{Answer, Handle, NodeServices};
+use quorate_api::ui::{FederationStateAnswer, NoEntries};
+use quorate_node::{Answer, Handle, NodeServices, Summary};
 use quorate_state::ValueShown;
 
 use crate::acl::AclForm;
 use crate::encode;
 use crate::prepared;
+use crate::summaries;
 use crate::views;
 
 /// Clients look for the first four words, which are Consul's.
@@ -106,6 +110,31 @@ pub(crate) enum Form {
     Executed,
     /// Tokens, policies, roles, auth methods or binding rules.
     Acl(AclForm),
+    /// A summary of the catalog.
+    Summary(SummaryForm),
+}
+
+/// How a route shows a summary.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, Hash)]
+pub(crate) enum SummaryForm {
+    /// Nodes or services; an empty list for what only the mesh has.
+    List,
+    /// One node.
+    Node,
+    /// How healthy the catalog is.
+    Overview,
+    /// How much is registered.
+    Usage,
+    /// A service without upstreams and downstreams.
+    Topology,
+    /// This datacenter, as a list of one.
+    FederationStates,
+    /// This datacenter.
+    FederationState,
+    /// Any other datacenter.
+    NotFound,
+    /// Mesh gateways by datacenter, of which there are none.
+    EmptyMap,
 }
 
 /// Which extra headers a route sends.
@@ -128,9 +157,23 @@ impl Form {
             Self::GatewayServices | Self::Queries | Self::Query | Self::Explained => (true, true, false),
             Self::MeshList | Self::ConfigEntry => (false, false, false),
             Self::Health | Self::HealthInvalidPassing => (true, false, true),
-            Self::Sessions | Self::Coordinates | Self::NodeCoordinate | Self::Acl(_) => (false, true, false),
+            Self::Summary(SummaryForm::Usage) => (true, true, false),
+            Self::Summary(SummaryForm::Overview) => (false, false, false),
+            Self::Summary(_) | Self::Sessions | Self::Coordinates | Self::NodeCoordinate | Self::Acl(_) => {
+                (false, true, false)
+            }
         };
         ExtraHeaders { shows_consistency, shows_on_error, shows_cache }
+    }
+
+    /// Whether the body says how fresh the answer is. That differs between clients, so they can't share such a body.
+    pub(crate) fn shows_freshness(self) -> bool {
+        matches!(self, Self::Summary(SummaryForm::Usage | SummaryForm::FederationState))
+    }
+
+    /// Whether a stale answer will do while there is no leader, so that the web UI can show what is wrong.
+    pub(crate) fn settles_for_stale(self) -> bool {
+        matches!(self, Self::Summary(SummaryForm::List | SummaryForm::Node | SummaryForm::Topology))
     }
 
     /// Whether the answer says that the prepared query doesn't exist, which is an error.
@@ -151,6 +194,7 @@ impl Form {
                 Err((_, "")) => Encoded::not_found(),
                 Err((status, text)) => Encoded::text(status, text),
             },
+            (Self::Summary(form), _) => form.render(answer, datacenter, meta, pretty),
             (Self::HealthInvalidPassing, _) => Encoded::text(StatusCode::BAD_REQUEST, "Invalid value for ?passing"),
             (Self::NoInstances, _) => Encoded::json(encode::json(&[(); 0], pretty)),
             (Self::ConfigEntry, _) => Encoded::text(StatusCode::NOT_FOUND, NO_CONFIG_ENTRY),
@@ -213,9 +257,42 @@ impl Form {
                 | Answer::Execution(None)
                 | Answer::Autopilot(_)
                 | Answer::Change(_)
-                | Answer::Acl(_),
+                | Answer::Acl(_)
+                | Answer::Summary(_),
             ) => Encoded::not_found(),
         }
+    }
+}
+
+impl SummaryForm {
+    fn render(self, answer: &Answer, datacenter: &str, meta: Meta, pretty: bool) -> Encoded {
+        let federation_state = summaries::federation_state(datacenter, meta.index);
+        Encoded::json(match (self, answer) {
+            (Self::List, Answer::Summary(Summary::Nodes(nodes))) => {
+                encode::list(nodes.iter().filter_map(summaries::node), pretty)
+            }
+            (Self::List, Answer::Summary(Summary::Services(services))) => {
+                encode::list(services.iter().map(|service| summaries::service(service, datacenter)), pretty)
+            }
+            (Self::List, _) => encode::json(&NoEntries::default(), pretty),
+            (Self::Node, Answer::Summary(Summary::Nodes(nodes))) if !nodes.is_empty() => {
+                encode::json(&nodes.first().and_then(summaries::node), pretty)
+            }
+            (Self::Overview, Answer::Summary(Summary::Overview(all))) => {
+                encode::json(&summaries::overview(all), pretty)
+            }
+            (Self::Usage, Answer::Summary(Summary::Usage(usage))) => {
+                encode::json(&summaries::usage(usage, datacenter, meta), pretty)
+            }
+            (Self::Topology, _) => encode::json(&summaries::topology(), pretty),
+            (Self::FederationStates, _) => encode::json(&[federation_state], pretty),
+            (Self::FederationState, _) => {
+                let meta = Meta { consistency_level: "", ..meta };
+                encode::json(&FederationStateAnswer { state: federation_state, meta }, pretty)
+            }
+            (Self::EmptyMap, _) => encode::json(&BTreeMap::<&str, NoEntries>::new(), pretty),
+            (Self::NotFound | Self::Node | Self::Overview | Self::Usage, _) => return Encoded::not_found(),
+        })
     }
 }
 

@@ -26,7 +26,6 @@ mod keyring;
 mod kv;
 mod mesh;
 mod narrowing;
-mod not_yet;
 mod pool;
 mod query;
 mod raft;
@@ -34,6 +33,7 @@ mod registration;
 mod session;
 mod snapshot;
 mod status;
+mod summary;
 mod table;
 mod txn;
 

@@ -71,6 +71,35 @@ async fn an_answer_that_was_waited_for_is_sorted_only_for_who_asked() {
 }
 
 #[tokio::test]
+async fn a_summary_is_woken_only_by_what_it_shows() {
+    let running = start(settings()).await;
+    let register = |id: &str, status: &str| {
+        let check = format!(r#"{{"CheckID":"c","Status":"{status}"}}"#);
+        format!(r#"{{"Node":"a","Address":"10.0.0.2","Service":{{"ID":"{id}","Service":"web"}},"Check":{check}}}"#)
+    };
+    put(&running, "/v1/catalog/register", &register("w1", "passing")).await;
+    let mut of_health = Vec::new();
+    for route in ["nodes", "node/a", "services", "catalog-overview"] {
+        of_health.push(park(&running, &format!("/v1/internal/ui/{route}")).await);
+    }
+    let mut of_other = park(&running, "/v1/internal/ui/node/b").await;
+    let mut usage = park(&running, "/v1/operator/usage").await;
+    let mut stale_usage = park(&running, "/v1/operator/usage?stale").await;
+    put(&running, "/v1/catalog/register", &register("w1", "warning")).await;
+    for client in &mut of_health {
+        assert_eq!(client.answer(false).await.status, "200 OK");
+    }
+    assert!(usage.is_quiet(QUIET).await);
+    put(&running, "/v1/catalog/register", &register("w2", "warning")).await;
+    for (client, level) in [(&mut usage, "leader"), (&mut stale_usage, "stale")] {
+        let answer = client.answer(false).await;
+        assert!(answer.text().contains(r#""BillableServiceInstances":2"#), "{answer:?}");
+        assert!(answer.text().contains(&format!(r#""ConsistencyLevel":"{level}""#)), "{answer:?}");
+    }
+    assert!(of_other.is_quiet(QUIET).await);
+}
+
+#[tokio::test]
 async fn the_empty_answers_of_the_mesh_wait_and_no_registration_wakes_them() {
     let running = start(settings()).await;
     let mut parked = Vec::new();

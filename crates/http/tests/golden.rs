@@ -39,7 +39,8 @@ impl Names {
     }
 
     fn hide(&mut self, text: &str) -> String {
-        let index = Regex::new(r#"((?:Create|Modify)Index": ?|X-Consul-Index: |current modify index )(\d+)"#).unwrap();
+        let index =
+            Regex::new(r#"((?:Create|Modify)Index": ?|"Index":|X-Consul-Index: |current modify index )(\d+)"#).unwrap();
         let text = index.replace_all(text, |found: &Captures<'_>| match &found[2] {
             // These two stand for the lack of an index.
             "0" | "1" => found[0].to_owned(),
@@ -142,7 +143,9 @@ macro_rules! conversations {
     };
 }
 
-conversations!(common, kv, session, catalog, health, mesh, txn, event, agent, coordinate, autopilot, cluster, query);
+conversations!(
+    common, kv, session, catalog, health, mesh, txn, event, agent, coordinate, autopilot, cluster, query, summary
+);
 
 /// Terms that let the web pages of two origins use the API.
 fn terms_for_pages() -> Terms {

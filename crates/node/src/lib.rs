@@ -94,10 +94,11 @@ pub use members::{Member as PoolMember, Presence, Tags as PoolTags};
 pub use parked::WaitPlace;
 pub use peers::{Fault, Peers};
 pub use pool::{KeyRequest, PoolReply, PoolRequest, PoolStatistics};
-pub use prepared::{Execute, Templates};
+pub use prepared::{Execute, Templates, failing_template};
 pub use question::{
     AclQuestion, Answer, Execution, FilterText, HealthQuestion, Indexed, Instance, NodeEntries, NodeMeta, NodeServices,
-    Question, TAGS_MAX, Tags, TokenFilter, Wanted, bytes_of,
+    Overview, Question, ServiceSummary, Summary, SummaryQuestion, TAGS_MAX, Tags, Tally, TokenFilter, Usage, Wanted,
+    bytes_of,
 };
 pub use quorate_consensus::recovery;
 pub use quorate_gossip::KeyReport;

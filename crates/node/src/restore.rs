@@ -13,11 +13,15 @@ use crate::caller::Caller;
 use crate::codec::{self, FORMAT_NEWEST, Format};
 use crate::error::{Refusal, RestoreError};
 use crate::handle::Handle;
+use crate::prepared::failing_template;
 use crate::request::{Body, Proposal, Reply, Request};
 
 /// A restore takes a step at least this often while its client sends anything. That is well before the leader considers
 /// it abandoned.
 const STEP_INTERVAL_MAX: Duration = Duration::from_secs(20);
+
+/// How many failing templates a restore names. The others are only counted.
+const NAMED_TEMPLATES_MAX: usize = 20;
 
 /// A restore in progress. None of it is visible before [`Restore::finish`]. If it is dropped before that, it is
 /// abandoned.
@@ -46,6 +50,10 @@ pub struct Restored {
     pub index: Index,
     /// How many entries of each kind Quorate skipped because it can't store them yet.
     pub left_out: BTreeMap<&'static str, u64>,
+    /// How many templates of prepared queries were restored although they fail when they run.
+    pub failing_templates: u64,
+    /// The first of them, each with its name and the reason.
+    pub named_templates: Vec<String>,
 }
 
 /// Reads the archive and collects records for the next step.
@@ -81,6 +89,7 @@ impl Reading {
                 }
                 Next::Entry { bytes, left_out, .. } => {
                     self.step_bytes += bytes + (self.step.len() - records) * RECORD_BYTES;
+                    self.note_failing_templates(records);
                     if let Some(what) = left_out {
                         *self.restored.left_out.entry(what).or_default() += 1;
                     }
@@ -90,6 +99,16 @@ impl Reading {
             }
         }
         Ok(StopReason::Full)
+    }
+
+    /// Tries the templates among the step's records, from this one on.
+    fn note_failing_templates(&mut self, first: usize) {
+        for failure in self.step[first..].iter().filter_map(failing_template) {
+            self.restored.failing_templates += 1;
+            if self.restored.named_templates.len() < NAMED_TEMPLATES_MAX {
+                self.restored.named_templates.push(failure);
+            }
+        }
     }
 }
 
@@ -243,7 +262,7 @@ mod tests {
     use std::sync::Arc;
 
     use quorate_archive::{ArchiveWriter, Contents};
-    use quorate_state::{KeyEntry, Stamp, State};
+    use quorate_state::{KeyEntry, PreparedQuery, Stamp, State};
 
     use super::*;
 
@@ -263,6 +282,29 @@ mod tests {
         reading.archive.feed(&[archive.take(), archive.finish().expect("memory takes it")].concat());
         assert!(matches!(reading.read_on(STEP_BYTES), Ok(StopReason::Full)));
         assert!(reading.step.len() * RECORD_BYTES <= STEP_BYTES, "{} records", reading.step.len());
+    }
+
+    #[test]
+    fn templates_that_fail_are_counted_and_the_first_are_named() {
+        let template = |number: u128, service: &str| {
+            let mut query =
+                PreparedQuery { id: Uuid::from_u128(number), name: format!("q{number}"), ..Default::default() };
+            query.template.kind = "name_prefix_match".into();
+            query.selector.service = service.into();
+            Record::Query(query.into())
+        };
+        let mut records = vec![template(1, "${name.suffix}")];
+        records.extend((2..32).map(|number| template(number, "${1 + 1}")));
+        let mut contents = Contents::new("dc1", 1);
+        contents.count(&records, &State::new());
+        let mut archive = ArchiveWriter::begin(contents, 1, 0).expect("memory takes it");
+        archive.write(&records, &State::new()).expect("memory takes it");
+        let mut reading = Reading::default();
+        reading.archive.feed(&[archive.take(), archive.finish().expect("memory takes it")].concat());
+        reading.read_on(STEP_BYTES).expect("the archive is intact");
+        let Restored { failing_templates, named_templates, .. } = reading.restored;
+        assert_eq!((failing_templates, named_templates.len()), (30, NAMED_TEMPLATES_MAX));
+        assert!(named_templates[0].starts_with(r#""q2": Bad format '${1 + 1}'"#), "{named_templates:?}");
     }
 
     #[test]

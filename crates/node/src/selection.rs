@@ -175,12 +175,40 @@ impl Select for HealthFields<'_> {
         match name {
             "Node" => Place::Record(&self.node),
             "Service" => Place::Record(&self.service),
-            "Checks" => {
-                Place::List(Box::new(self.checks.iter().map(|check| Box::new(CheckFields(check)) as Box<dyn Select>)))
-            }
+            "Checks" => list(self.checks.iter().map(|it| check(it))),
             _ => Place::Nothing,
         }
     }
+}
+
+/// A node with everything on it.
+pub(crate) struct NodeEntriesFields<'a> {
+    node: NodeFields<'a>,
+    services: &'a [Arc<Service>],
+    checks: &'a [Arc<Check>],
+}
+
+/// A node with everything on it, as the web UI lists it. That list doesn't name the datacenter.
+pub(crate) fn node_entries<'a>(
+    of: &'a Node,
+    services: &'a [Arc<Service>],
+    checks: &'a [Arc<Check>],
+) -> NodeEntriesFields<'a> {
+    NodeEntriesFields { node: node(of, ""), services, checks }
+}
+
+impl Select for NodeEntriesFields<'_> {
+    fn field(&self, name: &'static str) -> Place<'_> {
+        match name {
+            "Services" => list(self.services.iter().map(|it| service(it))),
+            "Checks" => list(self.checks.iter().map(|it| check(it))),
+            of_node => self.node.field(of_node),
+        }
+    }
+}
+
+fn list<'a, T: Select + 'a>(records: impl Iterator<Item = T> + 'a) -> Place<'a> {
+    Place::List(Box::new(records.map(|record| Box::new(record) as Box<dyn Select>)))
 }
 
 struct WeightFields(Weights);

@@ -103,6 +103,7 @@ impl Filled {
             "/v1/session/destroy/" | "/v1/session/info/" | "/v1/session/renew/" => &self.session,
             "/v1/query/" => &self.query,
             "/v1/health/state/" => "any",
+            "/v1/internal/ui/service-topology/" => "zebra?kind=",
             "/v1/agent/maintenance" => "?enable=true",
             "/v1/agent/service/maintenance/" => "zebra?enable=true",
             "/v1/acl/token/" | "/v1/acl/policy/" | "/v1/acl/role/" | "/v1/acl/binding-rule/" => ID,

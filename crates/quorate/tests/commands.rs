@@ -83,6 +83,23 @@ fn what_a_snapshot_of_consul_loses_is_printed() {
 }
 
 #[test]
+fn usage_counts_instances_by_kind() {
+    let agent = Agent::start_in_memory(&[]);
+    for service in [r#""Service":"web""#, r#""Service":"gate","Kind":"mesh-gateway","Port":1"#] {
+        agent.ask("PUT", "/v1/catalog/register", &format!(r#"{{"Node":"a","Address":"a","Service":{{{service}}}}}"#));
+    }
+    let usage = |flags: &[&str]| agent.tell(&[&["operator", "usage", "instances"], flags].concat(), b"");
+    let (billable, in_mesh) = (usage(&["-billable"]), usage(&["-connect"]));
+    assert!(
+        billable.starts_with("Billable Service Instances Total: 1\ndc1 Billable Service Instances: 1\n"),
+        "{billable}"
+    );
+    assert!(in_mesh.starts_with("Connect Services\n") && in_mesh.contains("\nmesh-gateway         1\n"), "{in_mesh}");
+    assert!(usage(&[]).ends_with(&in_mesh) && !billable.contains("Connect"));
+    assert!(usage(&["-all-datacenters"]).contains("\ndc1         mesh-gateway         1\n"));
+}
+
+#[test]
 fn round_trip_times_are_estimated_from_coordinates() {
     let agent = Agent::start_in_memory(&["-node=here"]);
     for (node, segment, seconds) in [("here", "", 0.0), ("there", "", 0.0125), ("apart", "x", 1.0)] {

@@ -1,17 +1,13 @@
-//! What the documents promise: the README's transcript and tour, run with the built binary on free ports, and the list of
-//! routes that are not served yet.
+//! What the README promises: its transcript and its tour, run with the built binary on free ports.
 
 mod running;
 
-use std::collections::BTreeSet;
 use std::path::Path;
 use std::process::{Command, Output, Stdio};
 
 use running::{Agent, QUORATE, Scratch, free_port};
 
 const README: &str = include_str!("../../../README.md");
-const HTTP_API: &str = include_str!("../../../docs/compatibility/http-api.md");
-const ROUTES: &str = include_str!("../../http/src/routes/table.rs");
 
 /// The text between two others.
 fn between<'a>(text: &'a str, start: &str, end: &str) -> &'a str {
@@ -108,17 +104,4 @@ fn the_transcript_is_what_the_commands_print() {
         let output = run(&until_printed, &scratch);
         assert_eq!(String::from_utf8_lossy(&output.stdout).trim_end(), expected.trim_end(), "{command}");
     }
-}
-
-#[test]
-fn the_list_of_missing_routes_is_complete() {
-    let routes = ROUTES.split("\"/v1/").skip(1).filter_map(|entry| {
-        let (path, verbs) = entry.split_once('"')?;
-        verbs.split("\n];").next()?.contains("NOT_YET").then(|| format!("/v1/{path}"))
-    });
-    let listed = between(HTTP_API, "## Not served yet\n", "\nACLs:").split('`').filter(|text| text.starts_with("/v1/"));
-    // A name such as SERVICE stands for the rest of a path.
-    let listed = listed.map(|path| path.trim_end_matches(|letter: char| letter.is_ascii_uppercase()).to_owned());
-    let (routes, listed): (BTreeSet<_>, BTreeSet<_>) = (routes.collect(), listed.collect());
-    assert_eq!(routes, listed, "left: crates/http/src/routes/table.rs, right: docs/compatibility/http-api.md");
 }

@@ -14,11 +14,12 @@ use crate::{
     AgentSelf, AutopilotConfiguration, AutopilotState, CatalogService, CoordinateUpdate, DatacenterCoordinates,
     Deregistration, HealthCheck, HealthEntry, Keyring, KeyringRequest, KvPair, LeaderTransfer, Member, Node,
     NodeCoordinate, NodeServices, RaftConfiguration, Registration, Session, SessionCreate, SessionCreated,
-    TxnOperation, TxnResponse, UserEvent,
+    TxnOperation, TxnResponse, Usage, UserEvent,
 };
 
 const OCTETS: &str = "application/octet-stream";
 const KEYRING: &str = "/v1/operator/keyring";
+const USAGE: &str = "/v1/operator/usage";
 const AUTOPILOT: &str = "/v1/operator/autopilot/configuration";
 
 /// Keys and values.
@@ -274,6 +275,16 @@ impl Client {
     /// The members of the consensus group.
     pub async fn raft_configuration(&self, query: &Query) -> Result<RaftConfiguration<'static>, Error> {
         Ok(self.read_present(Target::new("/v1/operator/raft/configuration"), query).await?.value)
+    }
+
+    /// How many nodes, services and instances one datacenter has.
+    pub async fn usage(&self, query: &Query) -> Result<Usage, Error> {
+        Ok(self.read_present(Target::new(USAGE), query).await?.value)
+    }
+
+    /// The same for all datacenters.
+    pub async fn usage_everywhere(&self, query: &Query) -> Result<Usage, Error> {
+        Ok(self.read_present(Target::new(USAGE).parameter("global", ""), query).await?.value)
     }
 
     /// Removes a server from the consensus group, by its id or its address.

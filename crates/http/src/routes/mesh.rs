@@ -42,16 +42,19 @@ fn ask_gateway_services(call: &Call) -> Result<Ask, Refused> {
     Ok(ask)
 }
 
-/// A question whose answer is always an empty list, because nothing is ever imported.
 fn ask_for_nothing(call: &Call, options: Options, form: Form) -> Result<Ask, Refused> {
     call.refuse_namespace()?;
-    let question = HealthQuestion {
+    Ok(Ask { question: nothing(FilterText::default()), options, form })
+}
+
+/// A question whose answer is always an empty list, because nothing is ever imported. The filter is only validated.
+pub(super) fn nothing(filter: FilterText) -> Question {
+    Question::Health(Box::new(HealthQuestion {
         service: "".into(),
         tags: Tags::default(),
         only_passing: false,
         is_imported: true,
         meta: NodeMeta::default(),
-        filter: FilterText::default(),
-    };
-    Ok(Ask { question: Question::Health(Box::new(question)), options, form })
+        filter,
+    }))
 }

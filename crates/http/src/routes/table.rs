@@ -8,12 +8,12 @@ use quorate_node::Resource::{Acl, Agent, Event, Key, Keyring, Mesh, Node, Operat
 use super::Needs::{self, Nothing, Own, Sees, To};
 use super::acl::{login, own, read, write};
 use super::mesh::{self, NO_MESH, NO_PEERING};
-use super::not_yet::NOT_YET;
 use super::{
     Action, Verb, agent, agent_checks, agent_control, agent_health, agent_host, agent_metrics, agent_services,
 };
 use super::{
-    autopilot, catalog, coordinate, event, health, keyring, kv, pool, query, raft, session, snapshot, status, txn,
+    autopilot, catalog, coordinate, event, health, keyring, kv, pool, query, raft, session, snapshot, status, summary,
+    txn,
 };
 
 type Entry = (&'static str, &'static [Verb]);
@@ -36,7 +36,7 @@ const fn delete(needs: Needs, action: Action) -> Verb {
 
 /// All routes, in no order.
 pub(super) fn entries() -> impl Iterator<Item = Entry> {
-    [SERVED, ACL, AGENT, MESH, INTERNAL_NOT_YET, OTHERS_NOT_YET].into_iter().flatten().copied()
+    [SERVED, ACL, AGENT, MESH, INTERNAL].into_iter().flatten().copied()
 }
 
 /// Whether a route exists only while ACLs are enabled.
@@ -85,8 +85,9 @@ const SERVED: &[Entry] = &[
     ),
     ("/v1/operator/raft/configuration", &[get(Own(Operator, Read), raft::CONFIGURATION)]),
     ("/v1/operator/raft/peer", &[delete(Own(Operator, Write), raft::REMOVE)]),
-    // Newer than 1.13.
+    // These two are newer than 1.13.
     ("/v1/operator/raft/transfer-leader", &[post(Own(Operator, Write), raft::TRANSFER)]),
+    ("/v1/operator/usage", &[get(To(Operator, Read), summary::USAGE)]),
     ("/v1/query", &[get(Sees(Query), query::LIST), post(To(Query, Write), query::CREATE)]),
     (
         "/v1/query/",
@@ -179,8 +180,6 @@ const ACL: &[Entry] = &[
     ("/v1/acl/update", &[put(Nothing, own::LEGACY)]),
 ];
 
-const GET_NOT_YET: &[Verb] = &[get(Nothing, NOT_YET)];
-
 const AGENT: &[Entry] = &[
     ("/v1/agent/check/deregister/", &[put(To(Service, Write), agent_checks::DEREGISTER)]),
     ("/v1/agent/check/fail/", &[put(To(Service, Write), agent_checks::FAIL)]),
@@ -233,24 +232,20 @@ const MESH: &[Entry] = &[
     // Newer than 1.13.
     ("/v1/exported-services", &[get(Own(Mesh, Read), mesh::SHARED_SERVICES)]),
     ("/v1/imported-services", &[get(Own(Mesh, Read), mesh::SHARED_SERVICES)]),
+    ("/v1/internal/service-virtual-ip", &[put(Nothing, NO_MESH)]),
 ];
 
-const INTERNAL_NOT_YET: &[Entry] = &[
-    ("/v1/internal/federation-state/", GET_NOT_YET),
-    ("/v1/internal/federation-states", GET_NOT_YET),
-    ("/v1/internal/federation-states/mesh-gateways", GET_NOT_YET),
-    ("/v1/internal/ui/catalog-overview", GET_NOT_YET),
-    ("/v1/internal/ui/exported-services", GET_NOT_YET),
-    ("/v1/internal/ui/gateway-intentions/", GET_NOT_YET),
-    ("/v1/internal/ui/gateway-services-nodes/", GET_NOT_YET),
-    ("/v1/internal/ui/metrics-proxy/", GET_NOT_YET),
-    ("/v1/internal/ui/node/", GET_NOT_YET),
-    ("/v1/internal/ui/nodes", GET_NOT_YET),
-    ("/v1/internal/ui/service-topology/", GET_NOT_YET),
-    ("/v1/internal/ui/services", GET_NOT_YET),
-];
-
-const OTHERS_NOT_YET: &[Entry] = &[
-    // Newer than 1.13.
-    ("/v1/operator/usage", GET_NOT_YET),
+const INTERNAL: &[Entry] = &[
+    ("/v1/internal/federation-state/", &[get(To(Operator, Read), summary::FEDERATION_STATE)]),
+    ("/v1/internal/federation-states", &[get(To(Operator, Read), summary::FEDERATION_STATES)]),
+    ("/v1/internal/federation-states/mesh-gateways", &[get(Nothing, summary::MESH_GATEWAYS)]),
+    ("/v1/internal/ui/catalog-overview", &[get(To(Operator, Read), summary::OVERVIEW)]),
+    ("/v1/internal/ui/exported-services", &[get(Nothing, summary::EXPORTED_SERVICES)]),
+    ("/v1/internal/ui/gateway-intentions/", &[get(To(Service, Read), summary::OF_GATEWAY)]),
+    ("/v1/internal/ui/gateway-services-nodes/", &[get(To(Service, Read), summary::OF_GATEWAY)]),
+    ("/v1/internal/ui/metrics-proxy/", &[get(Nothing, summary::METRICS_PROXY)]),
+    ("/v1/internal/ui/node/", &[get(Sees(Node), summary::NODE)]),
+    ("/v1/internal/ui/nodes", &[get(Sees(Node), summary::NODES)]),
+    ("/v1/internal/ui/service-topology/", &[get(To(Service, Read), summary::TOPOLOGY)]),
+    ("/v1/internal/ui/services", &[get(Sees(Service), summary::SERVICES)]),
 ];

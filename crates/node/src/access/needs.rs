@@ -14,7 +14,7 @@ use crate::error::{ProposeError, ReadError, Refusal};
 use crate::freshness::Consistency;
 use crate::handle::Handle;
 use crate::pool::{KeyRequest, PoolRequest};
-use crate::question::{AclQuestion, Question};
+use crate::question::{AclQuestion, Question, SummaryQuestion};
 use crate::request::{AclRequest, Body};
 use crate::rights::Access::{List, Read, Write};
 use crate::rights::{Resource, Rights};
@@ -113,7 +113,11 @@ impl Handle {
                 rights.require(Resource::Key, List, prefix.as_bytes())
             }
             Question::NodeCoordinate { node, .. } => rights.require(Resource::Node, Read, &**node),
-            Question::Autopilot => rights.require(Resource::Operator, Read, ""),
+            Question::Autopilot
+            | Question::Summary(SummaryQuestion::Overview | SummaryQuestion::Usage | SummaryQuestion::Federation) => {
+                rights.require(Resource::Operator, Read, "")
+            }
+            Question::Summary(SummaryQuestion::Links(service)) => rights.require(Resource::Service, Read, &**service),
             Question::Query(id) => match self.published().query(*id).and_then(|query| query.acl_name()) {
                 Some(name) if !rights.allows(Resource::Acl, Write, "") => {
                     rights.require(Resource::Query, Read, name).map_err(|_| Refusal::denied_without_reason())

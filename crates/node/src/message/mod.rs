@@ -26,7 +26,7 @@ use crate::pool::PoolRequest;
 use crate::prepared::Execute;
 use crate::question::{
     AclQuestion, Answer, Execution, FilterText, HealthQuestion, Indexed, Instance, NodeEntries, NodeMeta, NodeServices,
-    Question, Tags, TokenFilter, Wanted,
+    Overview, Question, ServiceSummary, Summary, SummaryQuestion, Tags, Tally, TokenFilter, Usage, Wanted,
 };
 use crate::request::{
     AclRequest, Answered, Archive, Ask, AskEvents, Body, Govern, Login, LoginStep, Proposal, Reply, Request,
@@ -200,6 +200,7 @@ wire_enum!(Question {
     22 = Queries since 4,
     23 = Query(id) since 4,
     24 = Acl(question) since 5,
+    50 = Summary(question) since 5,
 });
 wire_enum!(AclQuestion {
     1 = Entry(id),
@@ -234,11 +235,36 @@ wire_enum!(Answer {
     15 = Queries(queries) since 4,
     16 = Execution(execution) since 4,
     17 = Acl(entries) since 5,
+    50 = Summary(summary) since 5,
 });
 wire_struct!(Execution { service, peer, dns_ttl, instances });
 wire_struct!(NodeServices { node, has_services, services });
 wire_struct!(Instance { node, service, checks });
 wire_struct!(NodeEntries { node, services, checks });
+wire_enum!(SummaryQuestion {
+    1 = Nodes(filter),
+    2 = Node(name),
+    3 = Services(filter),
+    4 = Overview,
+    5 = Usage,
+    6 = Links(service),
+    7 = Federation,
+});
+wire_enum!(Summary { 1 = Nodes(nodes), 2 = Services(services), 3 = Overview(overview), 4 = Usage(usage), 5 = Nothing });
+wire_struct!(ServiceSummary {
+    name,
+    kind,
+    tags,
+    nodes,
+    external_sources,
+    checks,
+    is_native,
+    proxies,
+    transparent_proxies,
+});
+wire_struct!(Overview { nodes, services, checks });
+wire_struct!(Usage { nodes, services, instances, typical_instances, native_instances, kinds });
+wire_struct!(Tally { passing, warning, critical });
 wire_enum!(Response { 1 = Done, 2 = Flag(flag), 3 = Session(id), 4 = Txn(outcome), 5 = Refused(refusal), 6 = Acl(entry) since 5 });
 wire_enum!(Refusal {
     1 = NoPath,

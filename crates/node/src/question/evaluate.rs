@@ -7,6 +7,7 @@ use quorate_filter::{self as schema, Filter, FilterError, OverBudget, Schema};
 use quorate_state::{Check, CheckStatus, Node, NodeCoordinate, PreparedQuery, Service, Session, State};
 
 use super::select::{Compiled, NodeMeta, Run, Tags};
+use super::summarize::Summarizer;
 use super::{
     Answer, HealthQuestion, Indexed, Instance, NodeEntries, NodeServices, Question, Wanted, bytes_of, node_named,
 };
@@ -54,6 +55,7 @@ impl Question {
                 Some((filter, &schema::HEALTH_CHECKS))
             }
             Self::Health(question) => Some((&question.filter, &schema::HEALTH_SERVICE)),
+            Self::Summary(question) => question.filter(),
             Self::Key(_)
             | Self::Keys(_)
             | Self::KeyNames { .. }
@@ -96,6 +98,7 @@ impl Question {
                 exceeds(limit, state.instances(service).map(|(_, service)| 1 + service.tags.len() / TAGS_PER_ENTRY))
             }
             Self::Health(question) => health_exceeds(limit, state, &question.service),
+            Self::Summary(question) => question.has_more_than(limit, state),
             Self::NodeServices { node, .. } => state
                 .node_by_name_or_id_prefix(node)
                 .is_some_and(|node| state.services_on(&node.name).nth(limit).is_some()),
@@ -205,6 +208,9 @@ impl Evaluator {
                 evaluation.checks(checks_in(state, *status).filter(|check| is_on_matching_node(state, check, meta)))?
             }
             Question::Health(question) => evaluation.health(question)?,
+            Question::Summary(question) => {
+                Answer::Summary(Summarizer { state, datacenter, screen, filter: self.filter.run() }.answer(question)?)
+            }
             Question::NodeEntries(node) => evaluation.node_entries(node),
             Question::Session(id) => evaluation.sessions(id.and_then(|id| state.session(id)).into_iter()),
             Question::NodeSessions(node) => evaluation.sessions(state.sessions_on(node_named(state, node))),

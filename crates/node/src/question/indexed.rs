@@ -107,6 +107,7 @@ impl Answer {
             Self::NodeServices(node) => node.hash(hasher),
             Self::Checks(checks) => checks.hash(hasher),
             Self::Health(instances) => instances.hash(hasher),
+            Self::Summary(summary) => summary.hash(hasher),
             Self::NodeEntries(entries) => entries.hash(hasher),
             Self::Sessions(sessions) => sessions.hash(hasher),
             // Like an entry, a coordinate gets a new index whenever it changes.

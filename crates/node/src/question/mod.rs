@@ -11,6 +11,8 @@ mod acl;
 mod evaluate;
 mod indexed;
 mod select;
+mod summarize;
+mod summary;
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::net::IpAddr;
@@ -27,6 +29,7 @@ pub(crate) use evaluate::{Evaluator, TooCostly, instances_where, is_health_long}
 pub use indexed::{Indexed, bytes_of};
 pub(crate) use indexed::{LONG_BYTES, is_long};
 pub use select::{FilterText, NodeMeta, TAGS_MAX, Tags};
+pub use summary::{Overview, ServiceSummary, Summary, SummaryQuestion, Tally, Usage};
 
 /// A question about the state.
 #[derive(Clone, Debug, PartialEq, Eq, Hash)]
@@ -102,6 +105,8 @@ pub enum Question {
     },
     /// The instances of a service, with the checks that affect them. Answered by [`Answer::Health`].
     Health(Box<HealthQuestion>),
+    /// A summary of the catalog. Answered by [`Answer::Summary`].
+    Summary(SummaryQuestion),
     /// Everything about a node, given by its name. Answered by [`Answer::NodeEntries`].
     NodeEntries(Box<str>),
     /// One session; `None` if the client's text can't be a session's id. Answered by [`Answer::Sessions`].
@@ -185,6 +190,8 @@ pub enum Answer {
     Checks(Vec<Arc<Check>>),
     /// Instances with the checks that affect them.
     Health(Vec<Instance>),
+    /// A summary of the catalog.
+    Summary(Summary),
     /// Everything about a node.
     NodeEntries(NodeEntries),
     /// Sessions, by id.
@@ -272,6 +279,7 @@ impl Question {
             // A check keeps its service's name when the instance is renamed, so it may be on any node.
             Self::ServiceChecks { service, .. } => vec![Topic::health(service), Topic::Nodes],
             Self::Health(question) => vec![Topic::health(&question.service)],
+            Self::Summary(question) => question.topics(),
             Self::ChecksIn { status, meta, .. } => {
                 let checks = match status {
                     Wanted::Any | Wanted::Unknown => Topic::Checks,
@@ -301,6 +309,7 @@ impl Question {
     /// each asked about by one client, and coordinates change all the time.
     pub(crate) fn is_kept(&self) -> bool {
         match self {
+            Self::Summary(question) => question.is_of_everything(),
             Self::Keys(_)
             | Self::KeyNames { .. }
             | Self::Nodes { .. }
@@ -359,6 +368,7 @@ impl Answer {
             Self::NodeServices(node) => node.as_ref().map_or(0, |node| 1 + node.services.len()),
             Self::Checks(checks) => checks.len(),
             Self::Health(instances) => in_instances(instances),
+            Self::Summary(summary) => summary.entries(),
             Self::NodeEntries(entries) => entries.services.len() + entries.checks.len(),
             Self::Sessions(sessions) => sessions.len(),
             Self::Coordinates(coordinates) => coordinates.len(),

@@ -27,6 +27,7 @@ mod session;
 mod snapshot;
 mod snapshot_inspect;
 mod tls;
+mod usage;
 mod validate;
 mod version;
 mod watch;
@@ -34,7 +35,7 @@ mod watch;
 pub(crate) use self::output::{Failure, print};
 use crate::flags::{
     CatalogCommand, Command, KvCommand, OperatorCommand, RaftCommand, ServicesCommand, SnapshotCommand, TlsCaCommand,
-    TlsCertCommand, TlsCommand,
+    TlsCertCommand, TlsCommand, UsageCommand,
 };
 
 /// Runs a command other than `agent`.
@@ -55,6 +56,7 @@ pub(crate) async fn run(command: Command) -> Result<(), Failure> {
         Command::Operator(OperatorCommand::Raft(RaftCommand::TransferLeader(flags))) => {
             operator::transfer_leader(flags).await
         }
+        Command::Operator(OperatorCommand::Usage(UsageCommand::Instances(flags))) => usage::instances(&flags).await,
         Command::Acl(command) => acl::run(*command).await,
         Command::Catalog(CatalogCommand::Datacenters(flags)) => catalog::datacenters(flags).await,
         Command::Catalog(CatalogCommand::Nodes(flags)) => catalog::nodes(flags).await,

@@ -8,6 +8,7 @@ use std::path::{Path, PathBuf};
 
 use quorate_api::client::SnapshotStream;
 use quorate_node::archive::{ArchiveError, ArchiveReader, Next};
+use quorate_node::failing_template;
 use quorate_state::Record;
 
 use super::connect::{client, query};
@@ -60,13 +61,15 @@ async fn write_chunks(mut snapshot: SnapshotStream, mut file: &File) -> Result<(
 }
 
 /// Replaces the state with that of a file. The whole file is checked before it is sent, so a damaged one never reaches
-/// a server. Entries that Quorate does not support yet are counted.
+/// a server. Entries that Quorate does not support yet are counted, and templates that it can't run are named.
 pub(super) async fn restore(flags: SnapshotFlags) -> Result<(), Failure> {
     let path = file_of(flags.arguments)?;
     let client = client(&flags.http, None).await?;
     let mut file = File::open(&path).map_err(|error| cannot_open(&path, &error))?;
     let mut left_out: BTreeMap<&str, u64> = BTreeMap::new();
-    let count = |next: &Next, _: &[Record]| {
+    let mut failing = Vec::new();
+    let count = |next: &Next, records: &[Record]| {
+        failing.extend(records.iter().filter_map(failing_template));
         if let Next::Entry { left_out: Some(what), .. } = next {
             *left_out.entry(what).or_default() += 1;
         }
@@ -78,7 +81,7 @@ pub(super) async fn restore(flags: SnapshotFlags) -> Result<(), Failure> {
     if !left_out.is_empty() {
         print(format!("Not restored, because Quorate does not support them yet: {}", listed(&left_out)))?;
     }
-    Ok(())
+    failing.iter().try_for_each(|failure| print(format!("Restored, but fails when it runs: prepared query {failure}")))
 }
 
 /// Kinds of entries with their counts, in one line.

@@ -19,6 +19,9 @@ pub(crate) enum OperatorCommand {
     /// Shows the Raft cluster.
     #[command(subcommand, after_help = "Example: quorate operator raft list-peers")]
     Raft(RaftCommand),
+    /// Shows how much is registered.
+    #[command(subcommand, after_help = "Example: quorate operator usage instances")]
+    Usage(UsageCommand),
 }
 
 /// What to do with autopilot.
@@ -53,6 +56,29 @@ pub(crate) enum RaftCommand {
     /// Hands leadership to a different server.
     #[command(after_help = "Example: quorate operator raft transfer-leader")]
     TransferLeader(TransferLeaderFlags),
+}
+
+/// What to count.
+#[derive(Debug, Subcommand)]
+pub(crate) enum UsageCommand {
+    /// Prints how many nodes, services and instances there are.
+    #[command(after_help = "Example: quorate operator usage instances -billable")]
+    Instances(UsageFlags),
+}
+
+#[derive(Debug, Args)]
+pub(crate) struct UsageFlags {
+    /// Count in all datacenters.
+    #[arg(long, value_parser = go_bool, value_name = "BOOL")]
+    pub(crate) all_datacenters: Option<bool>,
+    /// Leave out proxies and gateways. The name is Consul's; Quorate bills nobody.
+    #[arg(long, value_parser = go_bool, value_name = "BOOL")]
+    pub(crate) billable: Option<bool>,
+    /// Print only proxies, gateways and native instances of the mesh.
+    #[arg(long, value_parser = go_bool, value_name = "BOOL")]
+    pub(crate) connect: Option<bool>,
+    #[command(flatten)]
+    pub(crate) http: HttpFlags,
 }
 
 #[derive(Debug, Args)]

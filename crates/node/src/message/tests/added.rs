@@ -6,8 +6,9 @@ use quorate_state::{AclEntry, AclId, Format};
 
 use crate::codec::tests::added::{acl_entries, autopilot, coordinate, operations, query, token};
 use crate::{
-    AclQuestion, AclRequest, Answer, Answered, Ask, Body, Caller, Consistency, Execute, Execution, Freshness, Holder,
-    Indexed, Instance, Login, LoginStep, Proposal, Question, Reply, Request, TokenFilter,
+    AclQuestion, AclRequest, Answer, Answered, Ask, Body, Caller, Consistency, Execute, Execution, FilterText,
+    Freshness, Holder, Indexed, Instance, Login, LoginStep, NodeEntries, Overview, Proposal, Question, Reply, Request,
+    ServiceSummary, Summary, SummaryQuestion, Tally, TokenFilter, Usage,
 };
 
 /// The requests introduced in this format, by name.
@@ -15,7 +16,7 @@ pub(super) fn requests(since: Format) -> Vec<(String, Request)> {
     let mut bodies = match since {
         3 => bodies_of_format_3(),
         4 => bodies_of_format_4(),
-        _ => bodies_of_format_5(),
+        _ => [bodies_of_format_5(), summary_questions()].concat(),
     };
     let propose = |operation| Body::Propose(Proposal { operation, term: None });
     bodies
@@ -111,6 +112,45 @@ fn replies_of_format_5() -> Vec<(&'static str, Reply)> {
     ]
 }
 
+fn summary_questions() -> Vec<(String, Body)> {
+    let questions = [
+        ("nodes", SummaryQuestion::Nodes(FilterText::new(b"Node == a"))),
+        ("node", SummaryQuestion::Node("Node-1".into())),
+        ("services", SummaryQuestion::Services(FilterText::new(b"Service.ID == a"))),
+        ("overview", SummaryQuestion::Overview),
+        ("usage", SummaryQuestion::Usage),
+        ("links", SummaryQuestion::Links("web".into())),
+        ("federation", SummaryQuestion::Federation),
+    ];
+    questions.map(|(name, it)| (format!("ask-summary-{name}"), ask(Question::Summary(it), None))).into()
+}
+
+fn summaries() -> [(&'static str, Summary); 5] {
+    let tally = Tally { passing: 1, warning: 2, critical: 3 };
+    let service = ServiceSummary {
+        name: "web".into(),
+        kind: "mesh-gateway".into(),
+        tags: vec!["v1".into()],
+        nodes: vec!["Node-1".into()],
+        external_sources: vec!["nomad".into()],
+        checks: tally,
+        is_native: true,
+        proxies: 5,
+        transparent_proxies: 4,
+    };
+    let overview =
+        Overview { nodes: tally, services: [("web".into(), tally)].into(), checks: [("disk".into(), tally)].into() };
+    let kinds = [("connect-proxy".into(), 6)].into();
+    let usage = Usage { nodes: 1, services: 2, instances: 3, typical_instances: 4, native_instances: 5, kinds };
+    [
+        ("summary-nodes", Summary::Nodes(vec![NodeEntries::default()])),
+        ("summary-services", Summary::Services(vec![service])),
+        ("summary-overview", Summary::Overview(overview.into())),
+        ("summary-usage", Summary::Usage(usage.into())),
+        ("summary-nothing", Summary::Nothing),
+    ]
+}
+
 fn execution() -> Execution {
     let instances = vec![Instance { node: Arc::default(), service: Arc::default(), checks: vec![Arc::default()] }];
     Execution { service: "db".into(), peer: "west".into(), dns_ttl: "10s".into(), instances }
@@ -128,7 +168,8 @@ pub(super) fn replies(since: Format) -> Vec<(&'static str, Reply)> {
         })
     };
     if since == 5 {
-        return replies_of_format_5();
+        let summaries = summaries().map(|(name, summary)| (name, answered(Answer::Summary(summary))));
+        return replies_of_format_5().into_iter().chain(summaries).collect();
     }
     if since == 4 {
         return vec![

@@ -1,0 +1,147 @@
+//! What the web UI asks: `/v1/internal/ui` and `/v1/internal/federation-state`. Consul doesn't document these routes,
+//! so the answers of 1.13.9 were the reference.
+
+use serde::Serialize;
+
+use crate::catalog::{NodeService, TextMap};
+use crate::check::HealthCheck;
+use crate::query::Meta;
+use crate::wire::is_empty;
+
+/// A list that is always empty, because there is no mesh.
+pub type NoEntries = [(); 0];
+
+/// A node with everything on it: `GET /v1/internal/ui/node/NODE`, and an element of `GET /v1/internal/ui/nodes`.
+#[derive(Clone, Debug, PartialEq, Eq, Serialize)]
+#[serde(rename_all = "PascalCase")]
+pub struct NodeInfo<'a> {
+    /// Its UUID, or empty.
+    #[serde(rename = "ID")]
+    pub id: &'a str,
+    /// Its name.
+    pub node: &'a str,
+    /// Its address.
+    pub address: &'a str,
+    /// Its addresses by purpose; `null` if it has none.
+    pub tagged_addresses: Option<&'a TextMap>,
+    /// Its metadata; `null` if it has none.
+    pub meta: Option<&'a TextMap>,
+    /// Its services.
+    pub services: Vec<NodeService<'a>>,
+    /// Its checks and those of its services.
+    pub checks: Vec<HealthCheck<'a>>,
+}
+
+/// An element of `GET /v1/internal/ui/services`. Its lists are `null` if they are empty.
+#[derive(Clone, Debug, PartialEq, Eq, Serialize)]
+#[serde(rename_all = "PascalCase")]
+pub struct ServiceSummary<'a> {
+    /// The kind of service; left out for a typical one.
+    #[serde(skip_serializing_if = "is_empty")]
+    pub kind: &'a str,
+    /// Its name.
+    pub name: &'a str,
+    /// The datacenter of its instances; empty if it has only proxies.
+    pub datacenter: &'a str,
+    /// The tags of all instances.
+    pub tags: Option<&'a [String]>,
+    /// The node of each instance.
+    pub nodes: Option<&'a [String]>,
+    /// The tools that registered instances.
+    pub external_sources: Option<&'a [String]>,
+    /// The number of instances.
+    pub instance_count: usize,
+    /// The number of passing checks of its instances, its proxies and their nodes.
+    pub checks_passing: usize,
+    /// The number of those with warnings.
+    pub checks_warning: usize,
+    /// The number of critical ones.
+    pub checks_critical: usize,
+    /// What it does as a gateway.
+    pub gateway_config: GatewayConfig,
+    /// Whether it has proxies, and all of them are transparent.
+    pub transparent_proxy: bool,
+    /// Whether it speaks the mesh's protocol itself.
+    pub connect_native: bool,
+    /// Whether a proxy is registered for it.
+    pub connected_with_proxy: bool,
+    /// Whether a gateway leads to it.
+    pub connected_with_gateway: bool,
+}
+
+/// The configuration of a gateway, which is empty without a mesh.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize)]
+pub struct GatewayConfig {}
+
+/// `GET /v1/internal/ui/catalog-overview`. Its lists are `null` if they are empty.
+#[derive(Clone, Debug, PartialEq, Eq, Serialize)]
+#[serde(rename_all = "PascalCase")]
+pub struct CatalogOverview<'a> {
+    /// All nodes, in one element without a name.
+    pub nodes: Option<Vec<HealthSummary<'a>>>,
+    /// The instances of each service.
+    pub services: Option<Vec<HealthSummary<'a>>>,
+    /// The checks with each name.
+    pub checks: Option<Vec<HealthSummary<'a>>>,
+}
+
+/// How many things have each status.
+#[derive(Clone, Debug, PartialEq, Eq, Serialize)]
+#[serde(rename_all = "PascalCase")]
+pub struct HealthSummary<'a> {
+    /// Their name; left out if empty.
+    #[serde(skip_serializing_if = "is_empty")]
+    pub name: &'a str,
+    /// How many there are.
+    pub total: usize,
+    /// How many are passing.
+    pub passing: usize,
+    /// How many have warnings.
+    pub warning: usize,
+    /// How many are critical.
+    pub critical: usize,
+}
+
+/// `GET /v1/internal/ui/service-topology/SERVICE`.
+#[derive(Clone, Debug, Default, PartialEq, Eq, Serialize)]
+#[serde(rename_all = "PascalCase")]
+pub struct Topology {
+    /// What the service speaks.
+    pub protocol: &'static str,
+    /// Whether its proxies are transparent.
+    pub transparent_proxy: bool,
+    /// The services that it calls.
+    pub upstreams: NoEntries,
+    /// The services that call it.
+    pub downstreams: NoEntries,
+    /// Whether some were left out for lack of rights.
+    #[serde(rename = "FilteredByACLs")]
+    pub filtered_by_acls: bool,
+}
+
+/// A datacenter without mesh gateways: an element of `GET /v1/internal/federation-states`.
+#[derive(Clone, Debug, PartialEq, Eq, Serialize)]
+#[serde(rename_all = "PascalCase")]
+pub struct FederationState<'a> {
+    /// Its name.
+    pub datacenter: &'a str,
+    /// When its gateways last changed, in the format of RFC 3339.
+    pub updated_at: &'a str,
+    /// The index of that change in the primary datacenter.
+    pub primary_modify_index: u64,
+    /// The index of the entry's creation.
+    pub create_index: u64,
+    /// The index of its last change.
+    pub modify_index: u64,
+}
+
+/// `GET /v1/internal/federation-state/DC`.
+#[derive(Clone, Debug, Serialize)]
+#[serde(rename_all = "PascalCase")]
+pub struct FederationStateAnswer<'a> {
+    /// The datacenter.
+    pub state: FederationState<'a>,
+    /// How fresh this is.
+    #[serde(flatten)]
+    pub meta: Meta,
+}

@@ -1,0 +1,161 @@
+//! Questions that sum up the catalog, as a web UI and `operator/usage` ask them, and their answers.
+
+use std::collections::BTreeMap;
+use std::ops::AddAssign;
+
+use quorate_state::{CheckStatus, Topic};
+
+use super::NodeEntries;
+use super::select::FilterText;
+
+/// Asks for a summary.
+#[derive(Clone, Debug, PartialEq, Eq, Hash)]
+pub enum SummaryQuestion {
+    /// The nodes that pass a filter, with their services and checks. Answered by [`Summary::Nodes`].
+    Nodes(FilterText),
+    /// The same for one node, given by its name.
+    Node(Box<str>),
+    /// Each service, summed up over the instances that pass a filter. Answered by [`Summary::Services`].
+    Services(FilterText),
+    /// How healthy everything is. Answered by [`Summary::Overview`].
+    Overview,
+    /// How many nodes, services and instances there are. Answered by [`Summary::Usage`].
+    Usage,
+    /// What the mesh links to a service or gateway. Answered by [`Summary::Nothing`], but only to those who may read
+    /// that service.
+    Links(Box<str>),
+    /// The mesh gateways of each datacenter. Answered by [`Summary::Nothing`], but only to operators.
+    Federation,
+}
+
+/// The answer to a [`SummaryQuestion`].
+#[derive(Clone, Debug, PartialEq, Eq, Hash)]
+pub enum Summary {
+    /// Nodes with everything on them, by name.
+    Nodes(Vec<NodeEntries>),
+    /// Services, by name.
+    Services(Vec<ServiceSummary>),
+    /// How healthy everything is.
+    Overview(Box<Overview>),
+    /// How much is registered.
+    Usage(Box<Usage>),
+    /// There is no mesh.
+    Nothing,
+}
+
+/// The instances of a service, summed up. A service that has only proxies has no instances.
+#[derive(Clone, Debug, Default, PartialEq, Eq, Hash)]
+pub struct ServiceSummary {
+    /// Its name. `Web` and `web` are two services here.
+    pub name: String,
+    /// The kind of its last instance; empty for a typical service.
+    pub kind: String,
+    /// The tags of all instances, sorted, each once.
+    pub tags: Vec<String>,
+    /// The node of each instance, sorted.
+    pub nodes: Vec<String>,
+    /// The tools that registered instances, each once.
+    pub external_sources: Vec<String>,
+    /// The checks that affect its instances and proxies, each counted once.
+    pub checks: Tally,
+    /// Whether its last instance speaks the mesh's protocol itself.
+    pub is_native: bool,
+    /// How many proxies are registered for it.
+    pub proxies: usize,
+    /// How many of them are transparent.
+    pub transparent_proxies: usize,
+}
+
+/// How healthy the catalog is. A node or an instance is as healthy as the worst of its own checks.
+#[derive(Clone, Debug, Default, PartialEq, Eq, Hash)]
+pub struct Overview {
+    /// The nodes.
+    pub nodes: Tally,
+    /// The instances, by their service's name.
+    pub services: BTreeMap<String, Tally>,
+    /// The checks, by name.
+    pub checks: BTreeMap<String, Tally>,
+}
+
+/// How much is registered.
+#[derive(Clone, Debug, Default, PartialEq, Eq, Hash)]
+pub struct Usage {
+    /// The number of nodes.
+    pub nodes: usize,
+    /// The number of different service names.
+    pub services: usize,
+    /// The number of instances of any kind.
+    pub instances: usize,
+    /// The number of instances that are neither proxies, gateways nor servers.
+    pub typical_instances: usize,
+    /// The number of instances that speak the mesh's protocol themselves.
+    pub native_instances: usize,
+    /// The number of proxies and gateways, by kind.
+    pub kinds: BTreeMap<String, usize>,
+}
+
+/// How many things have each status.
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Hash)]
+pub struct Tally {
+    /// How many are passing.
+    pub passing: usize,
+    /// How many have warnings.
+    pub warning: usize,
+    /// How many are critical.
+    pub critical: usize,
+}
+
+impl Tally {
+    /// How many were counted.
+    pub fn total(self) -> usize {
+        self.passing + self.warning + self.critical
+    }
+
+    pub(super) fn count(&mut self, status: CheckStatus) {
+        match status {
+            CheckStatus::Passing => self.passing += 1,
+            CheckStatus::Warning => self.warning += 1,
+            CheckStatus::Critical => self.critical += 1,
+        }
+    }
+}
+
+impl AddAssign for Tally {
+    fn add_assign(&mut self, other: Self) {
+        self.passing += other.passing;
+        self.warning += other.warning;
+        self.critical += other.critical;
+    }
+}
+
+impl SummaryQuestion {
+    /// The topics that the answer depends on.
+    pub(super) fn topics(&self) -> Vec<Topic> {
+        match self {
+            Self::Nodes(_) | Self::Services(_) | Self::Overview => vec![Topic::Nodes, Topic::Instances, Topic::Checks],
+            Self::Node(name) => vec![Topic::node(name), Topic::node_checks(name)],
+            Self::Usage => vec![Topic::Nodes, Topic::Instances],
+            Self::Links(_) | Self::Federation => Vec::new(),
+        }
+    }
+
+    /// Whether the answer looks at the whole catalog, which makes it worth keeping.
+    pub(super) fn is_of_everything(&self) -> bool {
+        matches!(self, Self::Nodes(_) | Self::Services(_) | Self::Overview | Self::Usage)
+    }
+}
+
+impl Summary {
+    /// How many entries it has, as a measure of how much there is to send.
+    pub(super) fn entries(&self) -> usize {
+        match self {
+            Self::Nodes(nodes) => nodes.iter().map(|it| 1 + it.services.len() + it.checks.len()).sum(),
+            Self::Services(services) => {
+                services.iter().map(|it| 1 + it.tags.len() + it.nodes.len() + it.external_sources.len()).sum()
+            }
+            Self::Overview(overview) => 1 + overview.services.len() + overview.checks.len(),
+            Self::Usage(usage) => 1 + usage.kinds.len(),
+            Self::Nothing => 0,
+        }
+    }
+}
