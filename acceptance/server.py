@@ -209,8 +209,9 @@ class Server(Agent):
 class ClosedServer(Server):
     """A server of its own whose ACLs deny by default. It has no tokens until somebody bootstraps it."""
 
-    def __init__(self, directory: str):
-        super().__init__(directory, arguments=('-hcl=acl { enabled = true, default_policy = "deny" }',), place=None)
+    def __init__(self, directory: str, is_consul: bool = IS_CONSUL):
+        closed = '-hcl=acl { enabled = true, default_policy = "deny" }'
+        super().__init__(directory, is_consul=is_consul, arguments=(closed,), place=None)
 
     def wait_until_ready(self) -> None:
         """Waits until it leads and has made the built-in token."""

@@ -435,6 +435,7 @@ HELP += ["operator autopilot -h", "operator autopilot get-config -h", "operator 
 HELP += ["catalog -h", "catalog nodes -h", "services -h", "services register -h", "event -h", "lock -h", "watch -h"]
 HELP += ["maint -h", "monitor -h", "reload -h", "leave -h", "join -h", "force-leave -h", "validate -h", "members -h"]
 HELP += ["debug -h", "info -h", "keygen -h", "tls -h", "tls ca create -h", "tls cert create -h"]
+HELP += ["acl -h", "acl bootstrap -h", "acl token -h", "acl token update -h", "login -h", "logout -h"]
 
 AREAS = {
     "writes": WRITES,

@@ -1,0 +1,117 @@
+//! What `acl` and `login` do that Consul 1.13.9 can't be compared with. `acceptance/cli` has the rest.
+
+mod running;
+
+use std::io::{BufRead as _, BufReader, Read as _, Write as _};
+use std::net::TcpListener;
+use std::os::unix::fs::PermissionsExt as _;
+use std::process::{Command, Stdio};
+
+use running::requests::ask_at;
+use running::{Agent, QUORATE, Scratch, free_port, until};
+use serde_json::{Value, json};
+
+const SECRET: &str = "aaaaaaaa-1111-4111-8111-111111111111";
+
+/// An agent that allows nothing without a token, and whose management token is [`SECRET`].
+struct Closed(Agent);
+
+impl Closed {
+    fn start(node: &str) -> Self {
+        let acl = "-hcl=acl { enabled = true default_policy = \"deny\" }";
+        let agent = Agent::start_in_memory(&[acl, "-node", node]);
+        let printed = agent.tell(&["acl", "bootstrap", "-"], format!("{SECRET}\n").as_bytes());
+        assert!(printed.contains(SECRET), "{printed}");
+        Self(agent)
+    }
+
+    /// Runs `acl LINE` with the management token.
+    fn acl(&self, line: &str) -> String {
+        let arguments: Vec<_> = ["acl"].into_iter().chain(line.split(' ')).chain(["-token", SECRET]).collect();
+        self.0.tell(&arguments, b"")
+    }
+
+    fn json(&self, line: &str) -> Value {
+        serde_json::from_str(&self.acl(&format!("{line} -format=json"))).unwrap()
+    }
+}
+
+/// One field of each item of a list.
+fn each<'a>(list: &'a Value, field: &str) -> Vec<&'a str> {
+    list.as_array().into_iter().flatten().filter_map(|item| item[field].as_str()).collect()
+}
+
+#[test]
+fn appending_to_a_token_keeps_what_it_has() {
+    let agent = Closed::start("append");
+    agent.acl("policy create -name=a");
+    agent.acl("policy create -name=b");
+    agent.acl("token update -id=anonymous -policy-name=a -service-identity=web");
+    let token = agent.json("token update -accessor-id=anonymous -append-policy-name=b -append-node-identity=n:dc1");
+    assert_eq!(each(&token["Policies"], "Name"), ["a", "b"]);
+    assert_eq!(each(&token["ServiceIdentities"], "ServiceName"), ["web"]);
+    assert_eq!(each(&token["NodeIdentities"], "NodeName"), ["n"]);
+    // Without such a flag, an update means what it does in Consul 1.13.
+    let token = agent.json("token update -id=anonymous -policy-name=b");
+    assert_eq!((each(&token["Policies"], "Name"), &token["ServiceIdentities"]), (vec!["b"], &Value::Null));
+}
+
+#[test]
+fn templated_policies_are_shown_and_granted() {
+    let agent = Closed::start("templates");
+    assert!(agent.acl("templated-policy list").lines().any(|line| line == "builtin/dns"));
+    assert!(agent.acl("templated-policy read -name=builtin/node").contains("node \"{{.Name}}\""));
+    assert!(agent.acl("templated-policy preview -name=builtin/node -var=name:n7").contains("node \"n7\""));
+    agent.acl("token update -id=anonymous -templated-policy=builtin/service -var=name:web");
+    let token = agent.json("token update -id=anonymous -templated-policy=builtin/dns");
+    let mut names = each(&token["TemplatedPolicies"], "TemplateName");
+    names.sort_unstable();
+    assert_eq!(names, ["builtin/dns", "builtin/service"]);
+    assert!(agent.acl("token read -id=anonymous -expanded").contains("service \"web-sidecar-proxy\""));
+    agent.0.tell(&["services", "register", "-name=web"], b"");
+}
+
+#[test]
+fn an_import_takes_a_token_for_each_end() {
+    let (old, new) = (Closed::start("old"), Closed::start("new"));
+    old.0.tell(&["kv", "put", "-token", SECRET, "a", "1"], b"");
+    let (code, _, errors) = new.0.outcome(&["import", "-token", SECRET, old.0.address()]);
+    assert!(code == Some(1) && errors.contains("403"), "{errors}");
+    let summary = new.0.tell(&["import", "-token", SECRET, "-to-token", SECRET, old.0.address()], b"");
+    assert!(summary.contains("ACL tokens: 2") && summary.contains("only with `snapshot save`"), "{summary}");
+    assert_eq!(new.0.tell(&["kv", "get", "-token", SECRET, "a"], b""), "1\n");
+}
+
+/// Plays an agent for one request. Returns the request's path and body.
+fn answer(agent: &TcpListener, answer: &Value) -> (String, Value) {
+    let mut stream = BufReader::new(agent.accept().unwrap().0);
+    let head: Vec<String> = stream.by_ref().lines().map(Result::unwrap).take_while(|line| !line.is_empty()).collect();
+    let body = serde_json::Deserializer::from_reader(&mut stream).into_iter().next().unwrap().unwrap();
+    write!(stream.get_mut(), "HTTP/1.1 200 OK\r\nConnection: close\r\n\r\n{answer}").unwrap();
+    (head[0].split(' ').nth(1).unwrap().to_owned(), body)
+}
+
+#[test]
+fn a_login_with_a_browser_ends_with_a_secret_in_a_file() {
+    let (agent, scratch) = (TcpListener::bind("127.0.0.1:0").unwrap(), Scratch::new("oidc"));
+    let (callback, sink) = (format!("127.0.0.1:{}", free_port()), scratch.path("token"));
+    let mut command = Command::new(QUORATE);
+    command.args(["login", "-method=sso", "-type=oidc", "-meta=a=b", "-token-sink-file", &sink]);
+    command.args(["-oidc-callback-listen-addr", &callback, "-http-addr", &agent.local_addr().unwrap().to_string()]);
+    // With an empty path, no real browser opens.
+    let mut login = command.env("PATH", "").stderr(Stdio::piped()).spawn().unwrap();
+    let mut errors = BufReader::new(login.stderr.take().unwrap());
+
+    let (path, first) = answer(&agent, &json!({"AuthURL": "https://provider.test/auth?state=s%2F1&nonce=n"}));
+    assert_eq!((&*path, &first["Meta"]), ("/v1/acl/oidc/auth-url", &json!({"a": "b"})));
+    assert_eq!(first["RedirectURI"], format!("http://{callback}/oidc/callback"));
+    until(&mut errors, "https://provider.test/auth");
+    let browser = std::thread::spawn(move || ask_at(&callback, "GET", "/oidc/callback?code=c&state=s%2F1"));
+    let (path, second) = answer(&agent, &json!({"SecretID": SECRET}));
+    assert_eq!(path, "/v1/acl/oidc/callback");
+    assert_eq!(second, json!({"AuthMethod": "sso", "State": "s/1", "Code": "c", "ClientNonce": first["ClientNonce"]}));
+
+    assert!(browser.join().unwrap().contains("You are logged in") && login.wait().unwrap().success());
+    assert_eq!(std::fs::read_to_string(&sink).unwrap(), SECRET);
+    assert_eq!(std::fs::metadata(&sink).unwrap().permissions().mode() & 0o777, 0o600);
+}
