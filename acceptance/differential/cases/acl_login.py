@@ -123,11 +123,16 @@ def logging_in_and_out(both):
                 for _ in range(2):
                     agent.post("/v1/acl/logout")
                 agent.get("/v1/kv/a")
-        server.put("/v1/acl/auth-method/sso", method(MaxTokenTTL="1h", TokenLocality="global"))
-        id = login(server, issuer().token(sub="web")).take("AccessorID")
-        # With its method, Consul deletes only the tokens of the current locality. Quorate deletes all.
-        server.delete(f"/v1/acl/token/{id}")
-        server.put("/v1/acl/auth-method/sso", method())
+        server.delete("/v1/acl/auth-method/sso")
+        server.get("/v1/acl/tokens")
+
+
+@case
+def global_tokens_that_expire(both):
+    with at_the_server(both) as server:
+        server.put("/v1/acl/auth-method", method(MaxTokenTTL="1h", TokenLocality="global"))
+        server.put("/v1/acl/binding-rule", rule())
+        login(server, issuer().token(sub="web"))
         server.delete("/v1/acl/auth-method/sso")
         server.get("/v1/acl/tokens")
 
