@@ -8,14 +8,16 @@ use quorate_base::network::Stream;
 use tokio::io::{AsyncReadExt as _, AsyncWriteExt as _};
 use tokio::time::timeout;
 
+use crate::enrol::{self, Registrar};
 use crate::foreign;
 use crate::greet::{self, GreetError};
 use crate::identity::{Identity, Role};
 use crate::inbound::Peer;
 use crate::local::Local;
 use crate::quota::{Limits, Place, Quota};
+use crate::tls::Current;
 use crate::turns::Turns;
-use crate::wire::{Greeting, PROTOCOL, SECURED, VERSION_NEWEST, VERSION_OLDEST};
+use crate::wire::{ENROLMENT, Greeting, PROTOCOL, SECURED, VERSION_NEWEST, VERSION_OLDEST};
 
 /// How long a refused caller may take to read why.
 const DENIAL_TIMEOUT: Duration = Duration::from_secs(1);
@@ -27,6 +29,7 @@ pub(crate) struct Greeter {
     calls_max: u32,
     servers: Arc<Quota>,
     clients: Arc<Quota>,
+    registrar: Option<Arc<dyn Registrar>>,
 }
 
 /// A connection whose other side belongs here.
@@ -38,7 +41,7 @@ pub(crate) struct Accepted {
     pub(crate) place: Place,
 }
 
-/// Why a connection was refused, for the log.
+/// Why a connection carries no calls, for the log.
 #[derive(Debug, thiserror::Error)]
 pub(crate) enum NotAccepted {
     #[error("it is {0}")]
@@ -48,6 +51,9 @@ pub(crate) enum NotAccepted {
     /// Its certificate is not accepted, or it doesn't accept ours.
     #[error("TLS failed: {0}")]
     Tls(String),
+    /// Nothing is wrong: it asked for a certificate, and got one.
+    #[error("it was an enrolment")]
+    Enrolled,
     /// It ended, or sent nonsense. Port scanners do that.
     #[error(transparent)]
     Failed(GreetError),
@@ -69,10 +75,10 @@ impl From<std::io::Error> for NotAccepted {
 }
 
 impl Greeter {
-    pub(crate) fn new(local: Arc<Local>, limits: Limits) -> Self {
+    pub(crate) fn new(local: Arc<Local>, limits: Limits, registrar: Option<Arc<dyn Registrar>>) -> Self {
         let turns = Turns::new(local.host.clone());
         let [servers, clients] = [(); 2].map(|()| Arc::new(Quota::new(limits)));
-        Self { local, turns, calls_max: limits.calls_per_connection_max, servers, clients }
+        Self { local, turns, calls_max: limits.calls_per_connection_max, servers, clients, registrar }
     }
 
     /// Identifies the caller and checks that it may connect.
@@ -84,13 +90,17 @@ impl Greeter {
         let tls = self.local.tls.current();
         let mut doubt = None;
         let mut first = stream.read_u8().await?;
+        if first == ENROLMENT {
+            return self.enrol(&tls, stream, address).await;
+        }
         if first == SECURED {
             if !tls.is_offered() {
                 let text = "this server has no certificate and accepts only connections without TLS";
                 return deny(stream, text.to_owned()).await;
             }
             greet::write(&mut stream, &[], &Greeting::Secured).await?;
-            (stream, doubt) = self.turns.run(tls.accept(stream)).await?;
+            let issuers = self.registrar.as_ref().map(|registrar| registrar.issuers()).unwrap_or_default();
+            (stream, doubt) = self.turns.run(tls.accept(stream, issuers)).await?;
             first = stream.read_u8().await?;
         } else if first == PROTOCOL && tls.is_required {
             // Read first: unread bytes would reset the connection, and the caller would never see the reason.
@@ -121,6 +131,16 @@ impl Greeter {
         let welcome = Greeting::Welcome { version, calls_max: self.calls_max, identity: here };
         greet::write(&mut stream, &[], &welcome).await?;
         Ok(Accepted { stream, peer: Peer { identity, address }, quota: quota.clone(), place })
+    }
+
+    /// Answers a request for a certificate. That ends the connection, whatever the answer.
+    async fn enrol<T>(&self, tls: &Current, stream: Box<dyn Stream>, address: SocketAddr) -> Result<T, NotAccepted> {
+        let Some(registrar) = self.registrar.as_deref().filter(|_| tls.is_offered()) else {
+            let text = "this server issues no certificates; set auto_encrypt.allow_tls or auto_config.authorization";
+            return deny(stream, text.to_owned()).await;
+        };
+        let stream = self.turns.run(enrol::secure(tls, stream)).await?;
+        Err(enrol::answer(registrar, stream, address).await?.map_or(NotAccepted::Enrolled, NotAccepted::Denied))
     }
 }
 

@@ -5,8 +5,8 @@ use std::net::{SocketAddr, ToSocketAddrs as _};
 use std::sync::Arc;
 use std::time::Duration;
 
-use quorate_base::Account;
 use quorate_base::network::Stream;
+use quorate_base::{Account, Host};
 use tokio::io::AsyncWriteExt as _;
 use tokio::time::timeout;
 use uuid::Uuid;
@@ -51,8 +51,8 @@ impl Dialler {
     /// Connects to a node and makes sure that it is the right one. The connection must still be driven.
     pub(crate) async fn dial(&self, target: &Target) -> Result<(Box<dyn Stream>, Arc<Outbound>), DialError> {
         let failed = |problem| DialError { address: target.address.clone(), problem };
-        let addresses = self.resolve(&target.address).await.map_err(failed)?;
-        let (stream, address) = self.connect(&addresses).await.map_err(failed)?;
+        let addresses = resolve(&self.local.host, &target.address).await.map_err(failed)?;
+        let (stream, address) = connect(&self.local.host, &addresses).await.map_err(failed)?;
         let greeted = timeout(GREETING_TIMEOUT, self.greet(stream, target)).await;
         let late = |_| DialProblem::NotGreeted("it took too long to answer".to_owned());
         let (stream, calls_max) = greeted.map_err(late).and_then(|greeted| greeted).map_err(failed)?;
@@ -60,41 +60,12 @@ impl Dialler {
         Ok((stream, Outbound::new(calls_max as usize, budget)))
     }
 
-    async fn resolve(&self, address: &str) -> Result<Vec<SocketAddr>, DialProblem> {
-        if let Ok(address) = address.parse() {
-            return Ok(vec![address]);
-        }
-        let name = address.to_owned();
-        let resolved =
-            self.local.host.offload(move || name.to_socket_addrs().map(|found| found.take(ADDRESSES_MAX).collect()));
-        let late = || io::Error::from(io::ErrorKind::TimedOut);
-        let resolved = timeout(RESOLVE_TIMEOUT, resolved).await.ok().flatten().unwrap_or_else(|| Err(late()));
-        resolved.map_err(|error| DialProblem::Unresolved(error.to_string()))
-    }
-
-    /// Connects to the first address that answers.
-    async fn connect(&self, addresses: &[SocketAddr]) -> Result<(Box<dyn Stream>, SocketAddr), DialProblem> {
-        let mut problem = None;
-        for address in addresses {
-            let connected = timeout(CONNECT_TIMEOUT, self.local.host.network.connect(*address)).await;
-            match connected.unwrap_or_else(|_| Err(io::ErrorKind::TimedOut.into())) {
-                Ok(stream) => return Ok((stream, *address)),
-                // Report that nobody listens only if every address refuses.
-                Err(error) if error.kind() == io::ErrorKind::ConnectionRefused => {
-                    problem.get_or_insert(DialProblem::NobodyListens);
-                }
-                Err(error) => problem = Some(DialProblem::Unreachable(error.to_string())),
-            }
-        }
-        Err(problem.unwrap_or_else(|| DialProblem::Unresolved("the name has no address".to_owned())))
-    }
-
     /// Greets the other side. Returns how many calls it allows at a time.
     async fn greet(&self, stream: Box<dyn Stream>, target: &Target) -> Result<(Box<dyn Stream>, u32), DialProblem> {
         let mut stream = self.secure(stream).await?;
         let hello = Greeting::Hello { oldest: VERSION_OLDEST, newest: VERSION_NEWEST, identity: self.local.identity() };
         greet::write(&mut stream, &[PROTOCOL], &hello).await.map_err(GreetError::from)?;
-        match greet::read(&mut stream).await? {
+        match greet::read(&mut stream).await.inspect_err(|error| self.notice_refusal(error))? {
             Greeting::Welcome { version, calls_max, identity } => {
                 if !(VERSION_OLDEST..=VERSION_NEWEST).contains(&version) {
                     return Err(DialProblem::NotGreeted(format!("it chose version {version}, which is unknown here")));
@@ -108,17 +79,62 @@ impl Dialler {
     }
 
     /// Does the TLS handshake, if TLS is to be used.
-    async fn secure(&self, mut stream: Box<dyn Stream>) -> Result<Box<dyn Stream>, DialProblem> {
+    async fn secure(&self, stream: Box<dyn Stream>) -> Result<Box<dyn Stream>, DialProblem> {
         let tls = self.local.tls.current();
         if !tls.is_used() {
             return Ok(stream);
         }
-        stream.write_all(&[SECURED]).await.map_err(GreetError::from)?;
-        match greet::read(&mut stream).await? {
-            Greeting::Secured => Ok(tls.connect(stream).await.map_err(GreetError::from)?),
-            Greeting::Denial(text) => Err(DialProblem::Denied(text)),
-            _ => Err(unexpected()),
+        let stream = request_tls(stream, SECURED).await?;
+        let secured = tls.connect(stream, self.local.tls.issued()).await.map_err(GreetError::from);
+        Ok(secured.inspect_err(|error| self.notice_refusal(error))?)
+    }
+
+    /// A server that refuses our certificate sends an alert: in TLS 1.2 during the handshake, in 1.3 after it.
+    fn notice_refusal(&self, error: &GreetError) {
+        if let GreetError::Tls(rustls::Error::AlertReceived(_)) = error {
+            self.local.tls.note_refusal();
         }
+    }
+}
+
+pub(crate) async fn resolve(host: &Host, address: &str) -> Result<Vec<SocketAddr>, DialProblem> {
+    if let Ok(address) = address.parse() {
+        return Ok(vec![address]);
+    }
+    let name = address.to_owned();
+    let resolved = host.offload(move || name.to_socket_addrs().map(|found| found.take(ADDRESSES_MAX).collect()));
+    let late = || io::Error::from(io::ErrorKind::TimedOut);
+    let resolved = timeout(RESOLVE_TIMEOUT, resolved).await.ok().flatten().unwrap_or_else(|| Err(late()));
+    resolved.map_err(|error| DialProblem::Unresolved(error.to_string()))
+}
+
+/// Connects to the first address that answers.
+pub(crate) async fn connect(
+    host: &Host,
+    addresses: &[SocketAddr],
+) -> Result<(Box<dyn Stream>, SocketAddr), DialProblem> {
+    let mut problem = None;
+    for address in addresses {
+        let connected = timeout(CONNECT_TIMEOUT, host.network.connect(*address)).await;
+        match connected.unwrap_or_else(|_| Err(io::ErrorKind::TimedOut.into())) {
+            Ok(stream) => return Ok((stream, *address)),
+            // Report that nobody listens only if every address refuses.
+            Err(error) if error.kind() == io::ErrorKind::ConnectionRefused => {
+                problem.get_or_insert(DialProblem::NobodyListens);
+            }
+            Err(error) => problem = Some(DialProblem::Unreachable(error.to_string())),
+        }
+    }
+    Err(problem.unwrap_or_else(|| DialProblem::Unresolved("the name has no address".to_owned())))
+}
+
+/// Sends the first byte of a protocol that needs TLS, and waits until the server is ready for the handshake.
+pub(crate) async fn request_tls(mut stream: Box<dyn Stream>, protocol: u8) -> Result<Box<dyn Stream>, DialProblem> {
+    stream.write_all(&[protocol]).await.map_err(GreetError::from)?;
+    match greet::read(&mut stream).await? {
+        Greeting::Secured => Ok(stream),
+        Greeting::Denial(text) => Err(DialProblem::Denied(text)),
+        _ => Err(unexpected()),
     }
 }
 

@@ -1,11 +1,11 @@
 //! Names what connects to the server port by mistake, from the first byte.
 
-use crate::wire::{PROTOCOL, SECURED};
+use crate::wire::{ENROLMENT, PROTOCOL, SECURED};
 
 /// The kind of connection that begins with this byte; `None` if it is one of ours.
 pub(crate) fn name(first: u8) -> Option<&'static str> {
     Some(match first {
-        PROTOCOL | SECURED => return None,
+        PROTOCOL | SECURED | ENROLMENT => return None,
         // The kinds of connection between Consul's own nodes.
         0 => "a Consul agent (RPC); Consul and Quorate can't be members of one cluster",
         1 => "a Consul server (Raft); Consul and Quorate can't be members of one cluster",

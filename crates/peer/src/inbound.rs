@@ -14,6 +14,7 @@ use tokio::sync::{Notify, OwnedSemaphorePermit, oneshot};
 use tokio::time::{Instant, timeout_at};
 
 use crate::drive::End;
+use crate::enrol::Registrar;
 use crate::error::{CallError, Refusal};
 use crate::identity::Identity;
 use crate::local::Local;
@@ -59,6 +60,11 @@ pub trait Handler: Send + Sync + 'static {
         drop(stream);
         let text = format!("streams of kind {} are unknown here", request.kind);
         Box::pin(async { Err(Refusal::Refused(text)) })
+    }
+
+    /// What issues certificates to client agents, if this server does that. It is asked once, when listening begins.
+    fn registrar(&self) -> Option<Arc<dyn Registrar>> {
+        None
     }
 }
 

@@ -13,6 +13,8 @@
 //!                      └─ Inbound ─────────┘
 //! ```
 //!
+//! A client agent that has no certificate yet can [`enrol()`] instead, which is all that it can do.
+//!
 //! [`wire`] describes the bytes. `fixtures/v1` has those of version 1, which later releases must understand.
 //! docs/internals/peer.md says how they may change, and what callers can rely on.
 //!
@@ -25,6 +27,7 @@ mod accept;
 mod dial;
 mod drive;
 mod endpoint;
+mod enrol;
 mod error;
 mod foreign;
 mod greet;
@@ -47,6 +50,7 @@ pub mod wire;
 
 pub use dial::Target;
 pub use endpoint::Endpoint;
+pub use enrol::{Registrar, enrol};
 pub use error::{CallError, DialError, DialProblem, Outcome, Refusal};
 pub use identity::{Identity, Role};
 pub use inbound::{Handler, Peer, Request};

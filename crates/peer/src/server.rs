@@ -72,7 +72,7 @@ impl Server {
         let address = listener.local_address()?;
         let inner = Arc::new(Inner {
             links,
-            greeter: Greeter::new(local.clone(), limits),
+            greeter: Greeter::new(local.clone(), limits, handler.registrar()),
             greeting_timeout: limits.greeting_timeout,
             greetings: Arc::new(Semaphore::new(GREETINGS_MAX)),
             greeting_addresses: Arc::new(Clients::new(limits.connections_per_address_max)),
@@ -193,6 +193,7 @@ impl Inner {
         };
         match timeout(self.greeting_timeout, greeting).await {
             Ok(Ok(accepted)) => return Some(accepted),
+            Ok(Err(NotAccepted::Enrolled)) => {}
             Ok(Err(NotAccepted::Failed(error))) => {
                 tracing::debug!(%address, %error, "a connection failed before it was ready");
             }

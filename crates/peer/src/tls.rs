@@ -8,10 +8,13 @@
 //! `server.DATACENTER.DOMAIN`. Addresses play no role, because they change. A connection *to* a server is checked by
 //! the caller. A connection *from* a node that says it is a server is checked here, so that a client agent's
 //! certificate is not enough to take part in elections.
+//!
+//! Servers may also issue certificates to client agents ([`Registrar`](crate::Registrar)). The authorities behind those
+//! count only where a server checks a caller, and a caller that needs them is never accepted as a server.
 
-use std::fmt;
 use std::sync::{Arc, PoisonError, RwLock};
 use std::time::Duration;
+use std::{fmt, io};
 
 use quorate_base::network::Stream;
 use quorate_base::{Host, WallClock};
@@ -19,12 +22,14 @@ use rustls::client::danger::{HandshakeSignatureValid, ServerCertVerified, Server
 use rustls::client::{Resumption, verify_server_cert_signed_by_trust_anchor, verify_server_name};
 use rustls::crypto::{CryptoProvider, WebPkiSupportedAlgorithms, ring, verify_tls12_signature, verify_tls13_signature};
 use rustls::pki_types::{CertificateDer, PrivateKeyDer, ServerName, UnixTime};
+use rustls::server::danger::ClientCertVerifier;
 use rustls::server::{ParsedCertificate, WebPkiClientVerifier};
 use rustls::sign::{CertifiedKey, SingleCertAndKey};
 use rustls::time_provider::TimeProvider;
 use rustls::{
     ClientConfig, DigitallySignedStruct, RootCertStore, ServerConfig, SignatureScheme, SupportedProtocolVersion,
 };
+use tokio::sync::Notify;
 use tokio_rustls::{TlsAcceptor, TlsConnector};
 
 /// How TLS is used between nodes.
@@ -91,13 +96,17 @@ pub enum TlsError {
 /// How TLS is used between nodes, now.
 pub struct Tls {
     current: RwLock<Arc<Current>>,
+    /// The certificate that the servers have issued to this client agent. It outlasts changes of the settings.
+    issued: RwLock<Option<Arc<SingleCertAndKey>>>,
+    /// Notified when a server refuses this node's certificate.
+    refusals: Notify,
 }
 
 /// What new connections start with.
-#[derive(Clone)]
 pub(crate) struct Current {
+    parts: Parts,
     /// What callers who ask for TLS get.
-    incoming: Option<Arc<ServerConfig>>,
+    incoming: Option<Incoming>,
     /// Whether callers must ask for it.
     pub(crate) is_required: bool,
     /// Whether, and how, to use TLS to reach others.
@@ -105,17 +114,46 @@ pub(crate) struct Current {
     server_name: Option<ServerName<'static>>,
 }
 
+/// A server's side of TLS.
+struct Incoming {
+    certificate: Arc<SingleCertAndKey>,
+    /// Checks callers against the configured authorities; `None` if callers are not checked.
+    verifier: Option<Arc<dyn ClientCertVerifier>>,
+    /// Made of those two.
+    config: Arc<ServerConfig>,
+}
+
 impl Tls {
     /// Checks the settings. `host` says when certificates expire.
     pub fn new(host: &Host, settings: TlsSettings) -> Result<Self, TlsError> {
         let current = Current::new(&host.wall, settings)?;
-        Ok(Self { current: RwLock::new(Arc::new(current)) })
+        Ok(Self { current: RwLock::new(Arc::new(current)), issued: RwLock::default(), refusals: Notify::new() })
     }
 
     /// Uses the settings of `fresh` for new connections.
     pub fn replace(&self, fresh: &Self) {
         let fresh = fresh.current();
         *self.current.write().unwrap_or_else(PoisonError::into_inner) = fresh;
+    }
+
+    /// Presents a certificate that the servers have issued, on new connections and instead of a configured one.
+    pub fn present(&self, issued: &OwnCertificate) -> Result<(), TlsError> {
+        let issued = self.current().parts.resolver(issued)?;
+        *self.issued.write().unwrap_or_else(PoisonError::into_inner) = Some(issued);
+        Ok(())
+    }
+
+    /// Waits for the next time that a server refuses this node's certificate.
+    pub async fn refused(&self) {
+        self.refusals.notified().await;
+    }
+
+    pub(crate) fn note_refusal(&self) {
+        self.refusals.notify_waiters();
+    }
+
+    pub(crate) fn issued(&self) -> Option<Arc<SingleCertAndKey>> {
+        self.issued.read().unwrap_or_else(PoisonError::into_inner).clone()
     }
 
     pub(crate) fn current(&self) -> Arc<Current> {
@@ -156,7 +194,7 @@ impl Current {
         };
         let incoming = own.as_ref().map(|own| parts.incoming(own, verify_incoming)).transpose()?;
         let outgoing = is_outgoing.then(|| parts.outgoing(own, server_name.clone())).transpose()?;
-        Ok(Self { incoming, is_required: verify_incoming, outgoing, server_name })
+        Ok(Self { parts, incoming, is_required: verify_incoming, outgoing, server_name })
     }
 
     /// Whether callers can use TLS.
@@ -169,9 +207,21 @@ impl Current {
         self.outgoing.is_some()
     }
 
-    /// Does the TLS handshake on a stream that was opened here.
-    pub(crate) async fn connect(&self, stream: Box<dyn Stream>) -> std::io::Result<Box<dyn Stream>> {
-        let Some(config) = self.outgoing.clone() else { return Ok(stream) };
+    /// Whether nobody but a server can answer on a connection that is opened here.
+    pub(crate) fn verifies_servers(&self) -> bool {
+        self.server_name.is_some()
+    }
+
+    /// Does the TLS handshake on a stream that was opened here. An `issued` certificate replaces the configured one.
+    pub(crate) async fn connect(
+        &self,
+        stream: Box<dyn Stream>,
+        issued: Option<Arc<SingleCertAndKey>>,
+    ) -> io::Result<Box<dyn Stream>> {
+        let Some(mut config) = self.outgoing.clone() else { return Ok(stream) };
+        if let Some(issued) = issued {
+            Arc::make_mut(&mut config).client_auth_cert_resolver = issued;
+        }
         // Without a name to verify, none is sent. An address in its place isn't sent either.
         let unnamed = || ServerName::IpAddress(std::net::Ipv4Addr::UNSPECIFIED.into());
         let name = self.server_name.clone().unwrap_or_else(unnamed);
@@ -179,17 +229,38 @@ impl Current {
     }
 
     /// Does the TLS handshake on a stream that was accepted here. Also returns why the other side can't be a server, if
-    /// that was verified.
-    pub(crate) async fn accept(&self, stream: Box<dyn Stream>) -> std::io::Result<(Box<dyn Stream>, Option<String>)> {
-        let Some(config) = self.incoming.clone() else { return Ok((stream, None)) };
+    /// that was verified. The certificate of a client agent may be from one of `issuers`.
+    pub(crate) async fn accept(
+        &self,
+        stream: Box<dyn Stream>,
+        issuers: Vec<CertificateDer<'static>>,
+    ) -> io::Result<(Box<dyn Stream>, Option<String>)> {
+        let Some(incoming) = &self.incoming else { return Ok((stream, None)) };
+        let config = match incoming.verifier.is_some() && !issuers.is_empty() {
+            true => self.parts.trusting(incoming, issuers).map_err(io::Error::other)?,
+            false => incoming.config.clone(),
+        };
         let stream = TlsAcceptor::from(config).accept(stream).await?;
-        let certificate = stream.get_ref().1.peer_certificates().and_then(<[_]>::first);
-        let doubt = self.server_name.as_ref().filter(|_| self.is_required).and_then(|name| {
-            let certificate = certificate.and_then(|certificate| ParsedCertificate::try_from(certificate).ok());
-            let is_server = certificate.is_some_and(|certificate| verify_server_name(&certificate, name).is_ok());
-            (!is_server).then(|| format!("its certificate is not valid for {}, as a server's must be", name.to_str()))
-        });
+        let chain = stream.get_ref().1.peer_certificates().unwrap_or_default();
+        let doubt = incoming.verifier.as_deref().and_then(|verifier| self.check_server(verifier, chain).err());
         Ok((Box::new(stream), doubt))
+    }
+
+    /// Does the TLS handshake on a stream that was accepted here, without asking for a certificate.
+    pub(crate) async fn accept_anybody(&self, stream: Box<dyn Stream>) -> io::Result<Box<dyn Stream>> {
+        let incoming = self.incoming.as_ref().ok_or_else(|| io::Error::other(TlsError::NoCertificate))?;
+        let config = self.parts.server_config(incoming.certificate.clone(), None).map_err(io::Error::other)?;
+        Ok(Box::new(TlsAcceptor::from(config).accept(stream).await?))
+    }
+
+    /// Whether a caller's certificate may be a server's. `configured` knows only the configured authorities.
+    fn check_server(&self, configured: &dyn ClientCertVerifier, chain: &[CertificateDer<'_>]) -> Result<(), String> {
+        let (certificate, intermediates) = chain.split_first().ok_or("it has no certificate")?;
+        let verified = configured.verify_client_cert(certificate, intermediates, self.parts.clock.now());
+        verified.map_err(|_| "its certificate was issued to a client agent")?;
+        let Some(name) = &self.server_name else { return Ok(()) };
+        let named = ParsedCertificate::try_from(certificate).and_then(|parsed| verify_server_name(&parsed, name));
+        named.map_err(|_| format!("its certificate is not valid for {}, as a server's must be", name.to_str()))
     }
 }
 
@@ -217,16 +288,39 @@ impl Parts {
         Ok(Arc::new(CertifiedKey::new(own.chain.clone(), key).into()))
     }
 
-    fn incoming(&self, own: &OwnCertificate, verify: bool) -> Result<Arc<ServerConfig>, TlsError> {
+    fn incoming(&self, own: &OwnCertificate, verify: bool) -> Result<Incoming, TlsError> {
+        let certificate = self.resolver(own)?;
+        let verifier = verify.then(|| self.verifier(self.roots.clone())).transpose()?;
+        Ok(Incoming { config: self.server_config(certificate.clone(), verifier.clone())?, certificate, verifier })
+    }
+
+    /// A server's side that accepts callers from the configured authorities, and from these.
+    fn trusting(
+        &self,
+        incoming: &Incoming,
+        issuers: Vec<CertificateDer<'static>>,
+    ) -> Result<Arc<ServerConfig>, TlsError> {
+        let mut roots = RootCertStore::clone(&self.roots);
+        roots.add_parsable_certificates(issuers);
+        self.server_config(incoming.certificate.clone(), Some(self.verifier(Arc::new(roots))?))
+    }
+
+    fn verifier(&self, roots: Arc<RootCertStore>) -> Result<Arc<dyn ClientCertVerifier>, TlsError> {
+        WebPkiClientVerifier::builder_with_provider(roots, self.provider.clone()).build().map_err(unusable)
+    }
+
+    fn server_config(
+        &self,
+        certificate: Arc<SingleCertAndKey>,
+        verifier: Option<Arc<dyn ClientCertVerifier>>,
+    ) -> Result<Arc<ServerConfig>, TlsError> {
         let builder = ServerConfig::builder_with_details(self.provider.clone(), self.clock.clone());
         let builder = builder.with_protocol_versions(&self.versions).map_err(unusable)?;
-        let builder = if verify {
-            let verifier = WebPkiClientVerifier::builder_with_provider(self.roots.clone(), self.provider.clone());
-            builder.with_client_cert_verifier(verifier.build().map_err(unusable)?)
-        } else {
-            builder.with_no_client_auth()
+        let builder = match verifier {
+            Some(verifier) => builder.with_client_cert_verifier(verifier),
+            None => builder.with_no_client_auth(),
         };
-        let mut config = builder.with_cert_resolver(self.resolver(own)?);
+        let mut config = builder.with_cert_resolver(certificate);
         // Connections are long-lived, so nothing is gained by resuming old ones.
         config.send_tls13_tickets = 0;
         config.session_storage = Arc::new(rustls::server::NoServerSessionStorage {});
@@ -255,6 +349,12 @@ impl Parts {
 /// The host's wall clock, for the library.
 struct Clock(Arc<dyn WallClock>);
 
+impl Clock {
+    fn now(&self) -> UnixTime {
+        UnixTime::since_unix_epoch(Duration::from_millis(self.0.now_ms()))
+    }
+}
+
 impl fmt::Debug for Clock {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         f.write_str("Clock")
@@ -263,7 +363,7 @@ impl fmt::Debug for Clock {
 
 impl TimeProvider for Clock {
     fn current_time(&self) -> Option<UnixTime> {
-        Some(UnixTime::since_unix_epoch(Duration::from_millis(self.0.now_ms())))
+        Some(self.now())
     }
 }
 

@@ -2,9 +2,12 @@
 
 mod support;
 
+use std::net::SocketAddr;
 use std::sync::Arc;
 use std::time::Duration;
 
+use bytes::Bytes;
+use futures_util::future::BoxFuture;
 use quorate_base::Host;
 use quorate_base::metrics::Registry;
 use quorate_peer::*;
@@ -159,6 +162,84 @@ async fn a_process_that_is_gone_is_noticed_over_real_sockets() {
     assert_eq!(monitor.changed().await, Reach::Open);
     drop(server);
     while monitor.changed().await != Reach::Gone {}
+}
+
+/// A server that trusts an issuer, and answers each enrolment with its request.
+#[derive(Clone)]
+struct Issuing(CertificateDer<'static>, Answers);
+
+impl Handler for Issuing {
+    fn call(&self, request: Request) -> BoxFuture<'static, Result<Bytes, Refusal>> {
+        self.1.call(request)
+    }
+
+    fn registrar(&self) -> Option<Arc<dyn Registrar>> {
+        Some(Arc::new(self.clone()))
+    }
+}
+
+impl Registrar for Issuing {
+    fn issuers(&self) -> Vec<CertificateDer<'static>> {
+        vec![self.0.clone()]
+    }
+
+    fn enrol(&self, request: Bytes, _: SocketAddr) -> BoxFuture<'static, Result<Bytes, String>> {
+        Box::pin(async { if request.is_empty() { Err("no".to_owned()) } else { Ok(request) } })
+    }
+}
+
+fn serve_issuing(settings: TlsSettings, issuer: &Authority) -> (Server, Target) {
+    let handler = Arc::new(Issuing(issuer.certificate.clone(), Answers::default()));
+    let server = node(identity(2), tls(settings)).listen("127.0.0.1:0".parse().unwrap(), Limits::default(), handler);
+    let server = server.unwrap();
+    let to = target(2, server.address());
+    (server, to)
+}
+
+fn without_certificate(authority: &Authority) -> Arc<Tls> {
+    tls(TlsSettings { own: None, verify_incoming: false, ..authority.strict(SERVER_NAME) })
+}
+
+#[tokio::test]
+async fn without_a_certificate_a_node_can_enrol_and_do_nothing_else() {
+    let (ours, issuer, host) = (Authority::new("ours"), Authority::new("issuer"), Host::real());
+    let (_server, to) = serve_issuing(ours.strict(SERVER_NAME), &issuer);
+    let caller = without_certificate(&ours);
+    let problem = async |to: &Target, request| enrol(&host, &caller, &to.address, request).await.unwrap_err().problem;
+    assert_eq!(enrol(&host, &caller, &to.address, b"please").await.unwrap(), "please");
+    assert_eq!(problem(&to, b"").await, DialProblem::Denied("no".to_owned()));
+
+    let client = node(Identity { role: Role::Client, ..identity(1) }, caller.clone());
+    let ((), called) = tokio::join!(caller.refused(), client.call(&to, call(ECHO, "")));
+    assert!(called.unwrap_err().to_string().contains("received fatal alert: CertificateRequired"));
+
+    let (_server, to) = serve_with(tls(ours.strict(SERVER_NAME)));
+    assert!(problem(&to, b"please").await.to_string().contains("this server issues no certificates"));
+    // The request has a secret, which only a server may see.
+    let (_server, to) = serve_issuing(ours.strict("client.dc1.consul"), &issuer);
+    assert!(problem(&to, b"please").await.to_string().contains("certificate not valid for name"));
+}
+
+#[tokio::test]
+async fn an_issued_certificate_is_never_a_servers_whatever_its_name() {
+    let (ours, issuer) = (Authority::new("ours"), Authority::new("issuer"));
+    let issued = without_certificate(&ours);
+    issued.present(&issuer.sign(SERVER_NAME)).unwrap();
+    issued.replace(&without_certificate(&ours));
+    let try_call = async |to: &Target, role, tls: &Arc<Tls>| {
+        let called = node(Identity { role, ..identity(1) }, tls.clone()).call(to, call(ECHO, "")).await;
+        called.map(drop).map_err(|error| error.to_string())
+    };
+    for server_name in [Some(SERVER_NAME.to_owned()), None] {
+        let (_server, to) = serve_issuing(TlsSettings { server_name, ..ours.strict(SERVER_NAME) }, &issuer);
+        assert_eq!(try_call(&to, Role::Client, &issued).await, Ok(()));
+        assert_eq!(try_call(&to, Role::Server, &tls(ours.strict(SERVER_NAME))).await, Ok(()));
+        let error = try_call(&to, Role::Server, &issued).await.unwrap_err();
+        assert!(error.ends_with("not accepted as a server: its certificate was issued to a client agent"), "{error}");
+    }
+    let impostor = TlsSettings { own: Some(issuer.sign(SERVER_NAME)), ..ours.strict(SERVER_NAME) };
+    let (_server, to) = serve_issuing(impostor, &issuer);
+    assert!(try_call(&to, Role::Client, &issued).await.unwrap_err().ends_with("UnknownIssuer"));
 }
 
 #[test]

@@ -19,6 +19,8 @@ pub use greeting::{GREETING_BYTES_MAX, GREETING_HEAD_BYTES, Greeting, GreetingHe
 pub const PROTOCOL: u8 = b'Q';
 /// The first byte of a connection on which TLS begins next.
 pub const SECURED: u8 = b'T';
+/// The first byte of a connection on which a client agent asks for a certificate: see [`enrol`](crate::enrol()).
+pub const ENROLMENT: u8 = b'E';
 
 /// The oldest version of the protocol that this release speaks.
 pub const VERSION_OLDEST: u8 = 1;
