@@ -52,8 +52,8 @@ pub use kept::Kept;
 pub use kv::{Bytes64, KvPair};
 pub use local::{AgentCheck, AgentHealthCheck, AgentService, AgentServiceHealth, CheckUpdate};
 pub use operator::{
-    AutopilotConfiguration, AutopilotHealth, AutopilotServer, AutopilotState, Keyring, KeyringRequest, LeaderTransfer,
-    RaftConfiguration, RaftServer, ServerHealth,
+    AutopilotConfiguration, AutopilotHealth, AutopilotServer, AutopilotState, CaRoot, Keyring, KeyringRequest,
+    LeaderTransfer, RaftConfiguration, RaftServer, ServerHealth,
 };
 pub use port::{PortsError, ServicePort};
 pub use proxy::{ConnectProxy, ServiceConnect};

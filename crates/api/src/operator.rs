@@ -189,6 +189,18 @@ pub struct LeaderTransfer {
     pub success: bool,
 }
 
+/// An element of `GET /v1/operator/ca/roots` and `POST /v1/operator/ca/rotate`, which are Quorate's own.
+#[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
+#[serde(rename_all = "PascalCase", default)]
+pub struct CaRoot {
+    /// A root of the built-in certificate authority, in PEM.
+    pub root_cert: String,
+    /// Whether it signs new certificates.
+    pub active: bool,
+    /// When servers stop trusting it, in RFC 3339.
+    pub trusted_until: String,
+}
+
 /// The body of `POST`, `PUT` and `DELETE /v1/operator/keyring`.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(rename = "agent.keyringArgs", rename_all = "PascalCase", default)]

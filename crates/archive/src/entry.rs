@@ -74,7 +74,12 @@ pub(crate) fn write(out: &mut Vec<u8>, record: &Record, state: &State, datacente
         }
         Record::Acl(entry) => acl::write(out, entry),
         Record::AclBootstrap(index) => acl::write_bootstrap(out, *index),
-        Record::Header(_) | Record::LockDelay(..) | Record::Mark(..) | Record::Staging(..) | Record::Staged(_) => {}
+        Record::Header(_)
+        | Record::LockDelay(..)
+        | Record::Mark(..)
+        | Record::Staging(..)
+        | Record::Staged(_)
+        | Record::Authority(_) => {}
     }
 }
 

@@ -271,6 +271,11 @@ impl Gossip {
         }
     }
 
+    /// The key that this member encrypts with, if any.
+    pub fn primary_key(&self) -> Option<Key> {
+        self.shared.keys.current().primary().cloned()
+    }
+
     /// Whether gossip is encrypted.
     pub fn is_encrypted(&self) -> bool {
         !self.shared.keys.current().is_empty()

@@ -16,6 +16,7 @@ mod agent_host;
 mod agent_metrics;
 mod agent_services;
 mod agent_stats;
+mod authority;
 mod autopilot;
 mod catalog;
 mod coordinate;

@@ -31,6 +31,9 @@ pub struct TlsFiles {
     pub authority_file: Option<PathBuf>,
     /// A directory of such files.
     pub authority_directory: Option<PathBuf>,
+    /// More of them, if the certificate was issued by the servers: the roots of the built-in authority. So the agent can
+    /// be its own client.
+    pub issuer_file: Option<PathBuf>,
     /// Whether clients need a certificate from one of these authorities.
     pub verify_clients: bool,
     /// The oldest version that is accepted.
@@ -96,6 +99,7 @@ pub struct Tls {
 /// What new connections start with.
 #[derive(Clone, Debug)]
 struct Current {
+    files: Arc<TlsFiles>,
     config: Arc<ServerConfig>,
     /// When the server's certificate expires.
     expires_at: Option<i64>,
@@ -111,6 +115,13 @@ impl Tls {
     pub fn replace(&self, files: &TlsFiles) -> Result<(), TlsError> {
         let fresh = read(files)?;
         *self.current.write().unwrap_or_else(PoisonError::into_inner) = fresh;
+        Ok(())
+    }
+
+    /// Reads the same files again, for new connections.
+    pub fn reread(&self) -> Result<(), TlsError> {
+        let mut current = self.current.write().unwrap_or_else(PoisonError::into_inner);
+        *current = read(&current.files)?;
         Ok(())
     }
 
@@ -142,6 +153,7 @@ fn read(files: &TlsFiles) -> Result<Current, TlsError> {
             files.authority_file.as_deref(),
             files.authority_directory.as_deref(),
         )?);
+        roots.add_parsable_certificates(authorities(files.issuer_file.as_deref(), None)?);
         let culprit = files.authority_file.as_ref().or(files.authority_directory.as_ref());
         let verifier = WebPkiClientVerifier::builder_with_provider(Arc::new(roots), provider).build();
         let wrong = |error| TlsError::new(culprit.unwrap_or(&files.certificate_file), error);
@@ -151,7 +163,7 @@ fn read(files: &TlsFiles) -> Result<Current, TlsError> {
     };
     let mut config = builder.with_cert_resolver(Arc::new(SingleCertAndKey::from(certificate)));
     config.alpn_protocols = vec![b"h2".to_vec(), b"http/1.1".to_vec()];
-    Ok(Current { config: Arc::new(config), expires_at })
+    Ok(Current { files: Arc::new(files.clone()), config: Arc::new(config), expires_at })
 }
 
 fn expiry(certificate: &CertifiedKey) -> Option<i64> {

@@ -60,6 +60,7 @@ fn certificate() -> (CertificateDer<'static>, TlsFiles) {
         key_file: path("key"),
         authority_file: None,
         authority_directory: None,
+        issuer_file: None,
         verify_clients: false,
         version_min: TlsVersion::V1_2,
         cipher_suites: Vec::new(),

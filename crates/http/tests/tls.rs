@@ -35,6 +35,7 @@ impl Files {
             key_file: path("key"),
             authority_file: None,
             authority_directory: None,
+            issuer_file: None,
             verify_clients: false,
             version_min: TlsVersion::V1_2,
             cipher_suites: Vec::new(),

@@ -10,6 +10,7 @@ use quorate_consensus::NodeId;
 use quorate_gossip::Gossip;
 use quorate_state::{Autopilot, FORMAT_NEWEST, Format, Node, Registration};
 
+use crate::certificates::Issuing;
 use crate::client::RequestRate;
 use crate::peers::Peers;
 use crate::rights::{AclConfig, AgentTokens};
@@ -32,6 +33,8 @@ pub struct Config {
     pub peers: Option<Arc<dyn Peers>>,
     /// The gossip pool, which tracks which nodes are alive. Without it, the leader manages no nodes but its own.
     pub gossip: Option<Gossip>,
+    /// How this server issues certificates to client agents. Without it, it issues none and trusts none that were issued.
+    pub issuing: Option<Issuing>,
     /// What the leader registers about itself: its node, the service of the servers, and the check that it is alive.
     pub registration: Registration,
     /// How the leader manages the servers, until operators change it. The first leader of a new cluster writes it into
@@ -88,6 +91,7 @@ impl Config {
             datacenter: "dc1".to_owned(),
             peers: None,
             gossip: None,
+            issuing: None,
             registration: Registration { node, ..Registration::default() },
             autopilot: Autopilot::default(),
             format_newest: FORMAT_NEWEST,

@@ -13,6 +13,7 @@ use quorate_consensus::{Member, NodeId, Outcome, ProposeError, TransportError};
 use tokio::time::{Instant, timeout, timeout_at};
 
 use crate::caller::Caller;
+use crate::certificates::AuthorityRequest;
 use crate::error::{ReadError, Refusal};
 use crate::freshness::Consistency;
 use crate::handle::{Handle, LEADER_WAIT_FOR_OTHERS};
@@ -387,7 +388,7 @@ impl Handle {
         }
     }
 
-    fn read_request(&self, bytes: &[u8], from: Asker) -> Result<(Request, quorate_state::Format), Refusal> {
+    pub(crate) fn read_request(&self, bytes: &[u8], from: Asker) -> Result<(Request, quorate_state::Format), Refusal> {
         let read = message::decode_request(bytes);
         let (mut request, format) =
             read.map_err(|error| Refusal::Other(format!("a node sent a request that can't be read: {error}")))?;
@@ -414,7 +415,12 @@ pub enum Asker {
 /// Whether it matters if a request is carried out twice.
 fn is_write(body: &Body) -> bool {
     match body {
-        Body::Propose(_) | Body::Govern(_) | Body::Acl(_) | Body::Login(_) | Body::Logout => true,
+        Body::Propose(_)
+        | Body::Govern(_)
+        | Body::Authority(AuthorityRequest::Rotate)
+        | Body::Acl(_)
+        | Body::Login(_)
+        | Body::Logout => true,
         Body::Txn(txn) => txn.writes,
         _ => false,
     }

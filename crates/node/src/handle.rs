@@ -23,6 +23,7 @@ use crate::application::{Replicated, Shared};
 use crate::archive::{self, Origin};
 use crate::asked::Asked;
 use crate::caller::Caller;
+use crate::certificates::Issuing;
 use crate::client::{Client, Part, Sight};
 use crate::clocks::{LeaderClock, SessionClock};
 use crate::config::Config;
@@ -80,6 +81,7 @@ struct Inner {
     rights: rights::Cache,
     peers: Option<Arc<dyn Peers>>,
     gossip: Option<Gossip>,
+    issuing: Option<Issuing>,
     positions: Positions,
     shown: Shown,
     /// The network coordinates that nodes have reported to this server.
@@ -152,6 +154,7 @@ impl Handle {
             rights: rights::Cache::default(),
             peers: config.peers,
             gossip: config.gossip,
+            issuing: config.issuing,
             positions: Positions::default(),
             shown: Shown::default(),
             reports: Reports::default(),
@@ -385,6 +388,10 @@ impl Handle {
 
     pub(crate) fn gossip(&self) -> Option<&Gossip> {
         self.inner.gossip.as_ref()
+    }
+
+    pub(crate) fn issuing(&self) -> Option<&Issuing> {
+        self.inner.issuing.as_ref()
     }
 
     pub(crate) fn leader_wait(&self) -> Duration {

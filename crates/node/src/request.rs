@@ -12,11 +12,14 @@ use std::time::Duration;
 
 use bytes::Bytes;
 use quorate_consensus::NodeId;
-use quorate_state::{AclEntry, AclId, Index, NodeCoordinate, Operation, Response, Secret, Session, SessionId, Token};
+use quorate_state::{
+    AclEntry, AclId, Index, NodeCoordinate, Operation, Response, Root, Secret, Session, SessionId, Token,
+};
 use tokio::sync::mpsc;
 use uuid::Uuid;
 
 use crate::caller::Caller;
+use crate::certificates::{AuthorityRequest, Grant};
 use crate::events::{Event, EventList};
 use crate::freshness::{Consistency, Freshness};
 use crate::pool::{PoolReply, PoolRequest};
@@ -90,6 +93,8 @@ pub enum Body {
     Execute(Box<Execute>, Consistency),
     /// A request to the agent's own gossip pool. It is never forwarded. Answered by [`Reply::Pool`].
     Pool(PoolRequest),
+    /// A request to the built-in certificate authority.
+    Authority(AuthorityRequest),
     /// Changes the ACL system. Answered by [`Reply::Acl`].
     Acl(AclRequest),
     /// The rules of the caller's own token. Client agents ask servers. Answered by [`Reply::Holder`].
@@ -239,6 +244,10 @@ pub enum Reply {
     Servers(Vec<ServerHealth>),
     /// What the pool answered.
     Pool(PoolReply),
+    /// The trusted roots of the built-in certificate authority.
+    Roots(Vec<Root>),
+    /// A certificate for a client agent.
+    Grant(Box<Grant>),
     /// The ACL entry that was written; `None` after a delete.
     Acl(Option<AclEntry>),
     /// The rules of a token.

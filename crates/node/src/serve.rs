@@ -110,6 +110,7 @@ impl Handle {
             Body::Explain(name, consistency) => self.explain(&rights, name, *consistency).await?,
             Body::Execute(execute, consistency) => self.execute(caller, execute, *consistency).await?,
             Body::Pool(request) => Reply::Pool(self.ask_pool(&rights, request).await?),
+            Body::Authority(request) => Box::pin(self.ask_authority(request)).await?,
             Body::Acl(request) => Reply::Acl(self.change_acl(&rights, request.clone()).await?),
             Body::Login(login) => Box::pin(self.log_in(login)).await?,
             Body::Logout => self.log_out(caller).await?,

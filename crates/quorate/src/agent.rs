@@ -10,11 +10,13 @@
 //! - The agent reports that it is ready only when nothing can fail any more.
 
 mod banner;
+mod certificates;
 mod cluster;
 mod data_directory;
 mod events;
 mod files;
 mod identity;
+mod introducer;
 mod listening;
 mod local;
 mod measure;

@@ -4,8 +4,8 @@ use uuid::Uuid;
 
 use crate::record::Record;
 use crate::{
-    AclOperation, Autopilot, Check, Format, Index, Key, Node, NodeCoordinate, PreparedQuery, Service, Session,
-    SessionId, parse_id,
+    AclOperation, Authority, Autopilot, Check, Format, Index, Key, Node, NodeCoordinate, PreparedQuery, Service,
+    Session, SessionId, parse_id,
 };
 
 /// One entry of the log.
@@ -54,6 +54,9 @@ pub enum Operation {
     QueryUpdate(Box<PreparedQuery>),
     /// Delete a prepared query; an error if there is none.
     QueryDelete(Uuid),
+    /// Replace the built-in certificate authority, if this is its next revision. Exists since format 5. Answered with
+    /// [`crate::Response::Flag`]: whether it is.
+    SetAuthority(Box<Authority>),
     /// Change who may do what. Exists since format 5.
     Acl(AclOperation),
 }

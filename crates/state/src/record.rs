@@ -5,7 +5,8 @@ use std::sync::Arc;
 use uuid::Uuid;
 
 use crate::{
-    AclEntry, Autopilot, Check, Index, Key, KeyEntry, Node, NodeCoordinate, PreparedQuery, Service, Session, Topic,
+    AclEntry, Authority, Autopilot, Check, Index, Key, KeyEntry, Node, NodeCoordinate, PreparedQuery, Service, Session,
+    Topic,
 };
 
 /// One piece of the state. Records can be in any order, except that services, sessions and coordinates come after their
@@ -40,6 +41,8 @@ pub enum Record {
     Autopilot(Arc<Autopilot>),
     /// A prepared query. Exists since format 4.
     Query(Arc<PreparedQuery>),
+    /// The built-in certificate authority. Exists since format 5.
+    Authority(Arc<Authority>),
     /// A token, a policy, a role, an auth method or a binding rule. Exists since format 5, like the next.
     Acl(AclEntry),
     /// The index at which the ACL system was last bootstrapped.

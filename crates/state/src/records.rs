@@ -18,7 +18,19 @@ impl State {
 
     /// All records except those of an unfinished restore.
     fn own_records(&self) -> impl Iterator<Item = Record> + '_ {
-        let Self { header, keys, catalog, sessions, coordinates, autopilot, queries, acl, marks: _, staging: _ } = self;
+        let Self {
+            header,
+            keys,
+            catalog,
+            sessions,
+            coordinates,
+            autopilot,
+            queries,
+            acl,
+            authority,
+            marks: _,
+            staging: _,
+        } = self;
         std::iter::once(Record::Header(*header))
             .chain(catalog.nodes().cloned().map(Record::Node))
             .chain(catalog.services().cloned().map(Record::Service))
@@ -29,6 +41,7 @@ impl State {
             .chain(queries.iter().cloned().map(Record::Query))
             .chain(acl.iter().map(Record::Acl))
             .chain(acl.bootstrapped.map(Record::AclBootstrap))
+            .chain(authority.iter().cloned().map(Record::Authority))
             .chain(keys.entries().map(|(key, entry)| Record::Key(key.clone(), entry.clone())))
             .chain(keys.tombstones().map(|(key, index)| Record::Tombstone(key.clone(), *index)))
             .chain(keys.delays().map(|(key, until_ms)| Record::LockDelay(key.clone(), *until_ms)))
@@ -142,6 +155,7 @@ impl StateBuilder {
             Record::Acl(entry) if acl.is_taken(&entry) => {}
             Record::Acl(entry) => Arc::make_mut(acl).put(entry),
             Record::AclBootstrap(index) => Arc::make_mut(acl).bootstrapped = Some(index),
+            Record::Authority(saved) => self.state.authority = Some(saved),
             Record::LockDelay(key, until_ms) => keys.delay(key, until_ms),
             Record::Mark(topic, index) => self.marks.push((topic, index)),
             Record::Staging(id, steps) => {
@@ -216,7 +230,7 @@ fn carried_index(record: &Record) -> Index {
         Record::Header(header) => return header.index.max(header.floor).max(header.restored),
         Record::Tombstone(_, index) | Record::Mark(_, index) | Record::AclBootstrap(index) => return *index,
         Record::Coordinate(coordinate) => return coordinate.modified,
-        Record::LockDelay(..) | Record::Staging(..) | Record::Staged(_) => return 0,
+        Record::LockDelay(..) | Record::Staging(..) | Record::Staged(_) | Record::Authority(_) => return 0,
         Record::Key(_, entry) => entry.stamp,
         Record::Node(node) => node.stamp,
         Record::Service(service) => service.stamp,

@@ -12,7 +12,7 @@ use uuid::Uuid;
 use crate::apply::Staging;
 use crate::marks::Marks;
 use crate::tables::{Acl, Catalog, Coordinates, Keys, Queries, Sessions};
-use crate::{Autopilot, Format, Header, Index, Topic};
+use crate::{Authority, Autopilot, Format, Header, Index, Topic};
 
 /// The replicated data. Cloning it increments some twenty reference counts; all entries are shared.
 #[derive(Clone, Debug, Default)]
@@ -27,6 +27,8 @@ pub struct State {
     pub(crate) queries: Queries,
     /// Behind one pointer, because it has many tables and seldom changes.
     pub(crate) acl: Arc<Acl>,
+    /// `None` until a client agent has asked for a certificate.
+    pub(crate) authority: Option<Arc<Authority>>,
     pub(crate) marks: Marks,
     /// The unfinished restore, which nobody sees until it is complete.
     pub(crate) staging: Option<Arc<Staging>>,
@@ -45,6 +47,7 @@ impl PartialEq for State {
             && self.autopilot == other.autopilot
             && self.queries == other.queries
             && self.acl == other.acl
+            && self.authority == other.authority
             && self.staging == other.staging
             && self.marks.dead().eq(other.marks.dead())
             && own(self) == own(other)
@@ -75,6 +78,11 @@ impl State {
     /// The restore in progress, and how many of its steps have arrived.
     pub fn restore_under_way(&self) -> Option<(Uuid, u64)> {
         self.staging.as_deref().map(|staging| (staging.id, staging.steps))
+    }
+
+    /// The built-in certificate authority, if there is one yet.
+    pub fn authority(&self) -> Option<&Arc<Authority>> {
+        self.authority.as_ref()
     }
 
     /// The active format, in which commands and snapshots of this state are written.

@@ -11,7 +11,7 @@ use super::connection::{Content, decode, json, read_all, refused};
 use super::query::Target;
 use super::{Answer, Client, Delete, Error, KeyChange, PutCondition, Query, RaftMember, Write};
 use crate::{
-    AgentSelf, AutopilotConfiguration, AutopilotState, CatalogService, CoordinateUpdate, DatacenterCoordinates,
+    AgentSelf, AutopilotConfiguration, AutopilotState, CaRoot, CatalogService, CoordinateUpdate, DatacenterCoordinates,
     Deregistration, HealthCheck, HealthEntry, Keyring, KeyringRequest, KvPair, LeaderTransfer, Member, Node,
     NodeCoordinate, NodeServices, RaftConfiguration, Registration, Session, SessionCreate, SessionCreated,
     TxnOperation, TxnResponse, Usage, UserEvent,
@@ -300,6 +300,18 @@ impl Client {
     /// Hands leadership to this server, or, without an id, to the one that is best prepared.
     pub async fn raft_transfer_leader(&self, id: &str) -> Result<LeaderTransfer, Error> {
         let target = Target::new("/v1/operator/raft/transfer-leader").parameter_if(!id.is_empty(), "id", id);
+        let url = self.address().url(target.as_str());
+        decode(&url, &self.write(Method::POST, target, None).await?)
+    }
+
+    /// The trusted roots of the built-in certificate authority.
+    pub async fn ca_roots(&self) -> Result<Vec<CaRoot>, Error> {
+        Ok(self.read_present(Target::new("/v1/operator/ca/roots"), &Query::default()).await?.value)
+    }
+
+    /// Replaces the root that signs. Returns the roots that are trusted then.
+    pub async fn ca_rotate(&self) -> Result<Vec<CaRoot>, Error> {
+        let target = Target::new("/v1/operator/ca/rotate");
         let url = self.address().url(target.as_str());
         decode(&url, &self.write(Method::POST, target, None).await?)
     }

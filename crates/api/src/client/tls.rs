@@ -3,11 +3,12 @@
 use std::path::{Path, PathBuf};
 use std::sync::Arc;
 
+use rustls::client::ResolvesClientCert;
 use rustls::crypto::{CryptoProvider, ring};
 use rustls::pki_types::pem::PemObject as _;
 use rustls::pki_types::{CertificateDer, PrivateKeyDer};
-use rustls::sign::{CertifiedKey, SingleCertAndKey};
-use rustls::{CertificateError, ClientConfig, InconsistentKeys, RootCertStore};
+use rustls::sign::CertifiedKey;
+use rustls::{CertificateError, ClientConfig, InconsistentKeys, RootCertStore, SignatureScheme};
 use tokio_rustls::TlsConnector;
 
 use super::any_certificate::AnyCertificate;
@@ -53,8 +54,9 @@ impl Tls {
         };
         let config = match (&settings.certificate_file, &settings.key_file) {
             (Some(certificate), Some(key_file)) => {
-                let own = own_certificate(certificate, key_file, &provider)?;
-                builder.with_client_cert_resolver(Arc::new(SingleCertAndKey::from(own)))
+                let first = Arc::new(own_certificate(certificate, key_file, &provider)?);
+                let files = (certificate.clone(), key_file.clone());
+                builder.with_client_cert_resolver(Arc::new(OwnCertificate { files, provider, first }))
             }
             (None, None) => builder.with_no_client_auth(),
             _ => {
@@ -73,6 +75,29 @@ impl Tls {
 
     pub(super) fn connector(&self) -> TlsConnector {
         TlsConnector::from(self.config.clone())
+    }
+}
+
+/// The client's certificate. Its files are read for each connection, because a watch may run for longer than a
+/// certificate is valid.
+#[derive(Debug)]
+struct OwnCertificate {
+    files: (PathBuf, PathBuf),
+    provider: Arc<CryptoProvider>,
+    /// What the files had at first. It is used while they can't be read.
+    first: Arc<CertifiedKey>,
+}
+
+impl ResolvesClientCert for OwnCertificate {
+    fn resolve(&self, _: &[&[u8]], _: &[SignatureScheme]) -> Option<Arc<CertifiedKey>> {
+        // A pipe, such as the shell's `<(…)`, can be read only once.
+        let current = (self.files.0.is_file() && self.files.1.is_file())
+            .then(|| own_certificate(&self.files.0, &self.files.1, &self.provider));
+        Some(current.and_then(Result::ok).map_or_else(|| self.first.clone(), Arc::new))
+    }
+
+    fn has_certs(&self) -> bool {
+        true
     }
 }
 

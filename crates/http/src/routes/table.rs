@@ -12,8 +12,8 @@ use super::{
     Action, Verb, agent, agent_checks, agent_control, agent_health, agent_host, agent_metrics, agent_services,
 };
 use super::{
-    autopilot, catalog, coordinate, event, health, keyring, kv, pool, query, raft, session, snapshot, status, summary,
-    txn,
+    authority, autopilot, catalog, coordinate, event, health, keyring, kv, pool, query, raft, session, snapshot,
+    status, summary, txn,
 };
 
 type Entry = (&'static str, &'static [Verb]);
@@ -74,6 +74,9 @@ const SERVED: &[Entry] = &[
     ),
     ("/v1/operator/autopilot/health", &[get(To(Operator, Read), autopilot::HEALTH)]),
     ("/v1/operator/autopilot/state", &[get(To(Operator, Read), autopilot::STATE)]),
+    // Our own.
+    ("/v1/operator/ca/roots", &[get(Nothing, authority::ROOTS)]),
+    ("/v1/operator/ca/rotate", &[post(To(Operator, Write), authority::ROTATE)]),
     (
         "/v1/operator/keyring",
         &[

@@ -10,6 +10,7 @@ use quorate_state::{
 use uuid::Uuid;
 
 use crate::caller::Caller;
+use crate::certificates::AuthorityRequest;
 use crate::error::{ProposeError, ReadError, Refusal};
 use crate::freshness::Consistency;
 use crate::handle::Handle;
@@ -39,6 +40,9 @@ fn judge(body: &Body) -> Judge {
         Body::Acl(AclRequest::Bootstrap(_)) | Body::Login(_) | Body::Logout => Judge::Nobody,
         // The query's own token may stand in for the caller's.
         Body::Execute(..) => Judge::Nobody,
+        // Roots are public, and an intro token is checked while it is answered.
+        Body::Authority(AuthorityRequest::Roots | AuthorityRequest::Introduce(..)) => Judge::Nobody,
+        Body::Authority(AuthorityRequest::Rotate | AuthorityRequest::Sign(_)) => Judge::Leader,
         Body::Pool(_) | Body::Fire(_) | Body::Events(_) => Judge::Agent,
         Body::Ask(ask) => Judge::Server(ask.consistency),
         Body::Txn(txn) if !txn.writes => Judge::Server(txn.consistency),
@@ -92,7 +96,10 @@ impl Handle {
             Body::RenewSession(id) => check.session(*id),
             Body::Fire(event) => rights.require(Resource::Event, Write, &event.name),
             Body::Save(_) | Body::Acl(_) => rights.require(Resource::Acl, Write, ""),
-            Body::Govern(_) => rights.require(Resource::Operator, Write, ""),
+            Body::Authority(AuthorityRequest::Sign(applicant)) => check.node(&applicant.names.node),
+            Body::Govern(_) | Body::Authority(AuthorityRequest::Rotate) => {
+                rights.require(Resource::Operator, Write, "")
+            }
             Body::Servers => rights.require(Resource::Operator, Read, ""),
             Body::ReportCoordinate(report) => check.node(&report.node),
             Body::Pool(request) => check_pool(rights, request, self.name()),
@@ -100,6 +107,7 @@ impl Handle {
             Body::Txn(_) | Body::Events(_) | Body::Explain(..) | Body::Execute(..) => Ok(()),
             Body::Status(_) | Body::Counts | Body::Datacenters | Body::Position(_) | Body::Resolve => Ok(()),
             Body::Login(_) | Body::Logout => Ok(()),
+            Body::Authority(AuthorityRequest::Roots | AuthorityRequest::Introduce(..)) => Ok(()),
         }
     }
 
@@ -194,9 +202,11 @@ impl Needs<'_> {
             Operation::QueryDelete(id) => self.stored_query(*id),
             Operation::Restore(_) => self.rights.require(Resource::Acl, Write, ""),
             // Clients have requests of their own for transactions and ACLs, which are checked more closely.
-            Operation::Txn(_) | Operation::Acl(_) | Operation::Reap(_) | Operation::ActivateFormat(_) => {
-                Err(Refusal::denied("only servers may propose this"))
-            }
+            Operation::Txn(_)
+            | Operation::Acl(_)
+            | Operation::Reap(_)
+            | Operation::ActivateFormat(_)
+            | Operation::SetAuthority(_) => Err(Refusal::denied("only servers may propose this")),
         }
     }
 

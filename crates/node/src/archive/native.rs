@@ -92,7 +92,8 @@ fn kind_of(record: &Record) -> Option<Kind> {
         | Record::LockDelay(..)
         | Record::Mark(..)
         | Record::Staging(..)
-        | Record::Staged(_) => None,
+        | Record::Staged(_)
+        | Record::Authority(_) => None,
     }
 }
 

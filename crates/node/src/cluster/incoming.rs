@@ -6,11 +6,12 @@ use bytes::Bytes;
 use futures_util::FutureExt as _;
 use futures_util::future::BoxFuture;
 use quorate_consensus::wire;
-use quorate_peer::{CallStream, Handler, Peer, Refusal, Request, Role};
+use quorate_peer::{CallStream, Handler, Peer, Refusal, Registrar, Request, Role};
 use uuid::Uuid;
 
 use super::founding::Founding;
 use super::identity::ClusterId;
+use super::registrar::Issuer;
 use super::ways::{ARCHIVE, CONSENSUS, FOUND, REQUEST, with_length};
 use crate::forward::Asker;
 use crate::handle::Handle;
@@ -58,6 +59,11 @@ impl Handler for Incoming {
             Ok(())
         }
         .boxed()
+    }
+
+    fn registrar(&self) -> Option<Arc<dyn Registrar>> {
+        self.node.issuing()?;
+        Some(Arc::new(Issuer(self.node.clone())))
     }
 }
 

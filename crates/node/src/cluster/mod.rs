@@ -3,6 +3,7 @@
 //!
 //! - `joining`: finds the pool;
 //! - `ways`: calls to servers; `choice`: which one a client agent asks; `incoming`: calls from other nodes;
+//! - `registrar`: callers that have no certificate yet;
 //! - `elections`: notices that the leader is gone;
 //! - `identity`: the cluster that a server belongs to; `formation` and `founding`: how new servers form one.
 
@@ -13,6 +14,7 @@ mod founding;
 mod identity;
 mod incoming;
 mod joining;
+mod registrar;
 mod start;
 mod ways;
 

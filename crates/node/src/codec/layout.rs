@@ -25,6 +25,7 @@ wire_enum!(Operation {
     13 = QueryUpdate(query) since 4,
     14 = QueryDelete(id) since 4,
     15 = Acl(operation) since 5,
+    40 = SetAuthority(authority) since 5,
 });
 wire_enum!(AclOperation { 1 = Create(entry), 2 = Update(entry), 3 = Delete(id), 4 = Bootstrap(token, reset), 5 = Expire });
 wire_struct!(KeyOperation { key, verb });
@@ -160,6 +161,8 @@ wire_struct!(Policy { id, name, description, rules, datacenters, stamp });
 wire_struct!(Role { id, name, description, grants, stamp });
 wire_struct!(AuthMethod { name, kind, display_name, description, token_ttl_ns, token_locality, config, stamp });
 wire_struct!(BindingRule { id, description, auth_method, selector, bind_type, bind_name, bind_variables, stamp });
+wire_struct!(Authority { roots, key, revision });
+wire_struct!(Root { certificate, trusted_until_ms });
 wire_enum!(Topic {
     1 = Key(key),
     2 = KeysUnder(key),
@@ -237,6 +240,10 @@ impl Wire for Record {
                 out.need(3);
                 tagged(13, autopilot, out);
             }
+            Self::Authority(authority) => {
+                out.need(5);
+                tagged(40, authority, out);
+            }
             Self::Query(query) => {
                 out.need(4);
                 tagged(14, query, out);
@@ -272,6 +279,7 @@ impl Wire for Record {
             14 if from.knows(4) => Self::Query(Wire::take(from)?),
             15 if from.knows(5) => Self::Acl(Wire::take(from)?),
             16 if from.knows(5) => Self::AclBootstrap(Wire::take(from)?),
+            40 if from.knows(5) => Self::Authority(Wire::take(from)?),
             tag => return Err(Malformed::Tag(tag)),
         })
     }

@@ -15,6 +15,7 @@ use quorate_state::*;
 use tokio::sync::mpsc;
 
 use crate::caller::Caller;
+use crate::certificates::{Applicant, AuthorityRequest, CertificateNames, Grant};
 use crate::codec::wire::{
     Malformed, NeedsNewerFormat, Reader, Wire, Writer, put_bytes, wire_enum, wire_field, wire_struct,
 };
@@ -146,6 +147,7 @@ wire_enum!(Body {
     19 = Resolve since 5,
     30 = Login(login) since 5,
     31 = Logout since 5,
+    40 = Authority(request) since 5,
 });
 wire_struct!(Login { method, meta, step });
 wire_enum!(LoginStep {
@@ -163,6 +165,10 @@ wire_enum!(AclRequest {
 wire_struct!(Holder { accessor, expires_ms, rules });
 wire_struct!(Execute { name, near, agent, address, limit, only_mesh });
 wire_enum!(Govern { 1 = Remove(id), 2 = TransferLeadership(id) });
+wire_enum!(AuthorityRequest { 1 = Roots, 2 = Rotate, 3 = Sign(applicant), 4 = Introduce(applicant, intro_token) });
+wire_struct!(Applicant { names, public_key });
+wire_struct!(CertificateNames { node, dns_names, ip_addresses });
+wire_struct!(Grant { certificate, roots, configuration, token });
 wire_struct!(Proposal { operation, term });
 wire_struct!(Wait { seen, at_most });
 wire_struct!(AskEvents { name, wait });
@@ -466,6 +472,8 @@ impl Wire for Reply {
             Self::Acl(entry) => tagged(13, entry, out),
             Self::Holder(holder) => tagged(14, holder, out),
             Self::AuthUrl(url) => tagged(30, url, out),
+            Self::Roots(roots) => tagged(40, roots, out),
+            Self::Grant(grant) => tagged(41, grant, out),
             Self::Pool(_) => out.push(NEVER_SENT),
         }
     }
@@ -490,6 +498,8 @@ impl Wire for Reply {
             }
             11 => Self::Position(Wire::take(from)?),
             12 => Self::Servers(Wire::take(from)?),
+            40 => Self::Roots(Wire::take(from)?),
+            41 => Self::Grant(Wire::take(from)?),
             13 if from.knows(5) => Self::Acl(Wire::take(from)?),
             14 if from.knows(5) => Self::Holder(Wire::take(from)?),
             30 if from.knows(5) => Self::AuthUrl(Wire::take(from)?),

@@ -1,6 +1,7 @@
 //! Three servers and two client agents that find each other, talk and fail.
 
 mod acl;
+mod certificates;
 mod members;
 mod prepared;
 mod reads;

@@ -222,7 +222,7 @@ pub(crate) async fn timed<T>(work: impl Future<Output = T>) -> (T, Duration) {
     (work.await, started.elapsed())
 }
 
-fn ip(number: u8) -> IpAddr {
+pub(crate) fn ip(number: u8) -> IpAddr {
     [10, 0, 0, number].into()
 }
 
@@ -249,7 +249,7 @@ impl Machine {
     }
 }
 
-fn config(number: u8, metrics: Registry) -> Config {
+pub(crate) fn config(number: u8, metrics: Registry) -> Config {
     let (id, name) = (NodeId::from_u128(number.into()), format!("n{number}"));
     let consensus = ConsensusConfig { log_writer: LogWriter::Inline, ..ConsensusConfig::new(id, "/raft") };
     let node = Node { id: id.to_string(), name: name.clone(), address: ip(number).to_string(), ..Node::default() };
@@ -260,7 +260,7 @@ fn config(number: u8, metrics: Registry) -> Config {
     }
 }
 
-fn cluster(host: &Host, number: u8) -> ClusterConfig {
+pub(crate) fn cluster(host: &Host, number: u8) -> ClusterConfig {
     let first = format!("{}:8301", ip(SERVERS[0]));
     ClusterConfig {
         is_allowed: std::sync::Arc::new(|_| true),

@@ -7,8 +7,10 @@ use anyhow::Context as _;
 use quorate_base::Host;
 use quorate_base::disk::make_private;
 
+use crate::config::introduced;
+
 /// Everything that an agent keeps in its data directory.
-const OWN_NAMES: [&str; 6] = ["agent", "cluster-id", "formed", "gossip", "node-id", "raft"];
+const OWN_NAMES: [&str; 7] = ["agent", "cluster-id", "formed", "gossip", introduced::DIRECTORY, "node-id", "raft"];
 
 /// The log and the snapshots in the data directory.
 pub(super) fn raft_directory(directory: &Path) -> PathBuf {

@@ -9,7 +9,7 @@ use quorate_base::Host;
 use quorate_http::tls::Tls;
 
 use super::identity::Identity;
-use super::{cluster, files, listening};
+use super::{certificates, cluster, files, listening};
 use crate::config::settings::{HttpSettings, Mode, NodeTls};
 use crate::config::{ConfigError, Purpose, Settings};
 
@@ -19,6 +19,7 @@ pub(crate) fn check(settings: &Settings, purpose: Purpose) -> Result<Vec<String>
     let checked = [
         check_http(&settings.http),
         check_node_tls(&settings.peers.tls),
+        certificates::issuing(settings, &Host::real()).map(drop),
         check_sockets(&settings.http),
         listening::zone(settings, &settings.dns).map(drop),
         check_place("log file", settings.log.file.as_ref().map(|file| file.path.as_path())),
@@ -41,7 +42,8 @@ fn judge(problems: impl Iterator<Item = anyhow::Error>, purpose: Purpose) -> Res
 }
 
 fn check_http(http: &HttpSettings) -> anyhow::Result<()> {
-    if let Some(files) = &http.tls {
+    // A certificate from the servers may be yet to come.
+    if let Some(files) = http.tls.as_ref().filter(|files| files.issuer_file.is_none()) {
         Tls::new(files).map_err(|error| anyhow::anyhow!(http.tls_problem(&error)))?;
     }
     Ok(())

@@ -168,7 +168,7 @@ pub(super) struct Reloader {
 }
 
 /// Rereads all configuration sources that the agent was started with.
-fn read() -> Result<Configuration, String> {
+pub(super) fn read() -> Result<Configuration, String> {
     let Ok(Command::Agent(sources)) = flags::parse(std::env::args_os().skip(1)) else {
         return Err("the command line can't be read again".to_owned());
     };

@@ -1,5 +1,6 @@
 //! The agent's startup sequence: steps that can fail come first, externally visible ones last.
 //!
+//! 0. a client agent that gets its certificate from the servers waits for the first one;
 //! 1. the ports and sockets are taken: a second server on the same machine then touches no data;
 //! 2. the data directory and the node's id;
 //! 3. the server itself, which reads its log, and the agent with what files define;
@@ -14,10 +15,11 @@ use quorate_agent::Agent;
 use quorate_base::metrics::Registry;
 use quorate_base::{Host, MemoryDisk};
 use quorate_http::{Local, Server};
-use quorate_node::{Body, Cluster, Consistency, Handle, NodeId, Reply, Request, StatusFreshness};
+use quorate_node::{Body, Cluster, Config, Consistency, Handle, NodeId, Reply, Request, StatusFreshness};
 use tokio::sync::watch;
 use tracing::{info, warn};
 
+use super::certificates::Enrolled;
 use super::data_directory::raft_directory;
 use super::files::Temporary;
 use super::identity::Identity;
@@ -27,7 +29,8 @@ use super::terms::{http_settings, node_config, terms};
 use super::tokens::Tokens;
 use super::watches::Watches;
 use super::{
-    Askers, banner, cluster, data_directory, events, files, listening, local, measure, open_files, preflight, telemetry,
+    Askers, banner, certificates, cluster, data_directory, events, files, listening, local, measure, open_files,
+    preflight, reload, telemetry,
 };
 use crate::config::settings::Mode;
 use crate::config::{Configuration, Purpose, Settings};
@@ -57,10 +60,10 @@ pub(super) struct Running {
 
 /// Starts all parts of the agent. If it is dropped halfway, nothing was acknowledged yet.
 pub(super) async fn start(configuration: Configuration, program: local::Program) -> anyhow::Result<Running> {
+    let (configuration, node_tls, enrolled) = prepare(configuration).await?;
     let settings = &configuration.settings;
     let file_limit = open_files::raise_limit();
     let (host, directory) = storage(settings);
-    preflight::check(settings, Purpose::Start)?;
     let identity = Identity::find(&host, &directory, settings.node.id)?;
     let http_thread = settings.http_thread.then(|| Arc::new(SideThread::new("http")));
     let (listeners, tls, mut files) = {
@@ -78,9 +81,11 @@ pub(super) async fn start(configuration: Configuration, program: local::Program)
     log.print(&banner::of(settings, id));
     info!(version = version::QUORATE, node = settings.node.name, %id, data = banner::data(settings), "starting");
     let metrics = Registry::new(host.wall.now_ms());
-    let node_tls = cluster::tls(settings, &host)?;
     let tokens = Tokens::load(&settings.acl, &host, &directory)?;
     let (node, cluster) = start_node(settings, id, &directory, &host, &metrics, node_tls.clone(), &tokens).await?;
+    if let Some(enrolled) = enrolled {
+        enrolled.keep(&node, tls.clone());
+    }
     measure::register(&metrics, &node, tls.clone());
     log.lost.count_into(&metrics);
     let check_thread = Arc::new(SideThread::new("checks"));
@@ -149,6 +154,20 @@ impl Running {
     }
 }
 
+/// Checks the configuration, and sets up TLS between nodes. With `auto_config` the servers add to the configuration.
+async fn prepare(
+    configuration: Configuration,
+) -> anyhow::Result<(Configuration, Arc<quorate_peer::Tls>, Option<Enrolled>)> {
+    let settings = &configuration.settings;
+    preflight::check(settings, Purpose::Start)?;
+    let (host, directory) = storage(settings);
+    let tls = cluster::tls(settings, &host)?;
+    let enrolled = certificates::enrol(settings, &host, &directory, tls.clone()).await?;
+    let is_introduced = enrolled.as_ref().is_some_and(Enrolled::is_introduced);
+    let configuration = if is_introduced { reload::read().map_err(anyhow::Error::msg)? } else { configuration };
+    Ok((configuration, tls, enrolled))
+}
+
 /// The machine to run on, and where its data is, or will be.
 fn storage(settings: &Settings) -> (Host, PathBuf) {
     let mut host = Host::real();
@@ -173,6 +192,7 @@ async fn start_node(
 ) -> anyhow::Result<(Handle, Cluster)> {
     let has_log = data_directory::has_log(host, directory)?;
     let config = node_config(settings, id, raft_directory(directory), tokens.in_use.clone(), metrics.clone());
+    let config = Config { issuing: certificates::issuing(settings, host)?, ..config };
     let cluster = cluster::config(settings, id, host, directory, metrics, tls)?;
     let (node, cluster) = quorate_node::start_cluster(config, cluster, Vec::new(), host).await?;
     if has_log {

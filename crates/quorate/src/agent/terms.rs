@@ -65,6 +65,7 @@ pub(super) fn node_config(
         name: settings.node.name.clone(),
         datacenter: settings.datacenter.clone(),
         peers: None,
+        issuing: None,
         gossip: None,
         registration: registration::of_agent(settings, id),
         autopilot: autopilot(&settings.cluster.autopilot),

@@ -83,6 +83,8 @@ pub(crate) async fn run(command: Command) -> Result<(), Failure> {
         Command::Services(ServicesCommand::Register(flags)) => services::register(flags).await,
         Command::Services(ServicesCommand::Deregister(flags)) => services::deregister(flags).await,
         Command::Tls(TlsCommand::Ca(TlsCaCommand::Create(flags))) => tls::create_authority(flags),
+        Command::Tls(TlsCommand::Ca(TlsCaCommand::Roots(flags))) => tls::print_roots(&flags).await,
+        Command::Tls(TlsCommand::Ca(TlsCaCommand::Rotate(flags))) => tls::rotate(&flags).await,
         Command::Tls(TlsCommand::Cert(TlsCertCommand::Create(flags))) => tls::create_certificate(flags),
         Command::Validate(flags) => validate::validate(flags),
         Command::Watch(flags) => watch::watch(flags).await,

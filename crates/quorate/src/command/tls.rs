@@ -1,6 +1,8 @@
 //! `tls ca create` and `tls cert create`: files for TLS in the current directory, with Consul's names and messages.
 //!
 //! Nothing is overwritten. Keys are readable by their owner only, whatever the umask.
+//!
+//! `tls ca roots` and `tls ca rotate` are about a different authority: the one that is built into the servers.
 
 mod certificate;
 
@@ -11,8 +13,9 @@ use std::os::unix::fs::OpenOptionsExt as _;
 use std::path::Path;
 
 use self::certificate::{Authority, Created, Purpose, Subject};
+use super::connect::client;
 use super::output::{Failure, print};
-use crate::flags::{TlsCaCreateFlags, TlsCertCreateFlags};
+use crate::flags::{HttpFlags, TlsCaCreateFlags, TlsCertCreateFlags};
 
 /// What Consul puts into the names of files for -domain.
 const DOMAIN: &str = "#DOMAIN#";
@@ -42,6 +45,25 @@ pub(super) fn create_authority(flags: TlsCaCreateFlags) -> Result<(), Failure> {
     let uri = (!flags.cluster_id.is_empty()).then(|| format!("spiffe://{}.{domain}", flags.cluster_id).to_lowercase());
     let created = certificate::create_authority(&flags.common_name, days(flags.days)?, &permitted_domains, uri);
     save(&names, &created.map_err(Failure::of("Error creating the CA"))?)
+}
+
+/// Prints the roots of the built-in authority.
+pub(super) async fn print_roots(flags: &HttpFlags) -> Result<(), Failure> {
+    let failed = "Error getting the roots";
+    let roots = client(flags, None).await?.ca_roots().await.map_err(Failure::of(failed))?;
+    if roots.is_empty() {
+        return Err(Failure::of(failed)("there are none until the first client agent has asked for a certificate"));
+    }
+    print(roots.iter().map(|root| root.root_cert.trim_end()).collect::<Vec<_>>().join("\n"))
+}
+
+/// Replaces the root of the built-in authority.
+pub(super) async fn rotate(flags: &HttpFlags) -> Result<(), Failure> {
+    let roots = client(flags, None).await?.ca_rotate().await.map_err(Failure::of("Error rotating the root"))?;
+    print(match roots.get(1) {
+        Some(old) => format!("A new root signs from now on. The old one is trusted until {}.", old.trusted_until),
+        None => "A new root signs from now on.".to_owned(),
+    })
 }
 
 /// Creates a certificate that an authority signs.

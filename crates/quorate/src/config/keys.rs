@@ -46,7 +46,6 @@ pub(crate) enum Treatment {
 const ENTERPRISE: &str = "only Consul Enterprise has it";
 const GRPC: &str = "there is no gRPC interface yet";
 const MESH: &str = "the mesh and its certificate authority are not served yet";
-const NO_AUTO: &str = "certificates are not handed out yet";
 const NO_CACHE: &str = "the agent has no cache that could be stale";
 const NO_UI: &str = "there is no web interface yet";
 const OTHER_FAMILY: &str = "the node has one address: advertise_addr";

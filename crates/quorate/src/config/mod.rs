@@ -7,6 +7,7 @@
 //! - [`definitions`], [`watches`]: what those mean, all together;
 //! - [`template`]: addresses that depend on the machine;
 //! - [`merge`]: Consul's rules for values that are given more than once;
+//! - [`introduced`]: the part that a client agent gets from the servers;
 //! - [`settings`]: what all of it means, checked, with nothing started yet;
 //! - [`findings`]: mistakes and warnings, each a line that names a file with its line and key, or a flag.
 
@@ -16,6 +17,7 @@ pub(crate) mod definitions;
 mod entry;
 pub(crate) mod file;
 mod findings;
+pub(crate) mod introduced;
 pub(crate) mod keys;
 mod kind;
 mod layer;
@@ -110,7 +112,8 @@ pub(crate) fn read_for(
         findings.append(std::mem::take(&mut layer.findings));
     }
     let entries = |layers: Vec<layer::Layer>| layers.into_iter().map(|layer| layer.entries).collect();
-    let mut merged = merge::merge(entries(files), sources.entries, entries(fragments));
+    let own = merge::merge(entries(files), sources.entries, entries(fragments));
+    let mut merged = introduced::add_to(own, &mut findings);
     network::expand_templates(&mut merged, machine, &mut findings);
     let given = settings::Given { merged: &merged, is_dev: sources.is_dev, purpose, machine };
     let settings = settings::resolve(given, definitions, findings)?;

@@ -15,6 +15,7 @@ use super::{ConfigError, Finding, Findings, Purpose};
 
 mod acl;
 mod autopilot;
+mod certificates;
 mod cluster;
 mod coordinates;
 mod dns;
@@ -33,6 +34,7 @@ mod unserved;
 
 pub(crate) use self::acl::AclSettings;
 pub(crate) use self::autopilot::AutopilotSettings;
+pub(crate) use self::certificates::{CertificateSettings, IntroductionSettings};
 pub(crate) use self::cluster::ClusterSettings;
 pub(crate) use self::coordinates::CoordinateSettings;
 pub(crate) use self::dns::DnsSettings;
@@ -57,6 +59,8 @@ pub(crate) struct Settings {
     pub(crate) gossip: GossipSettings,
     /// How nodes talk to each other.
     pub(crate) peers: PeerSettings,
+    /// Its part in issuing certificates to client agents.
+    pub(crate) certificates: CertificateSettings,
     /// How often nodes report their network coordinates, and how servers store them.
     pub(crate) coordinates: CoordinateSettings,
     /// The datacenter; lower-case letters, digits, `-` and `_`.
@@ -186,6 +190,7 @@ pub(super) fn resolve(
     let http_thread = resolver.flag("performance.http_thread").unwrap_or(cluster.has_other_servers());
     let dns = resolver.dns();
     let peers = resolver.peers(server_name(&datacenter, &dns.zone.domain));
+    let certificates = resolver.certificates(&node.name, dns.zone.domain.trim_end_matches('.'), &cluster, &acl);
     let checks = resolver.checks(&addresses, &acl);
     let log = resolver.log();
     let process = resolver.process();
@@ -204,6 +209,7 @@ pub(super) fn resolve(
         acl,
         gossip,
         peers,
+        certificates,
         coordinates,
         datacenter,
         node,

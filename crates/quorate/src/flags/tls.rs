@@ -2,12 +2,12 @@
 
 use clap::{Args, Subcommand};
 
-use super::{go_bool, go_int};
+use super::{HttpFlags, go_bool, go_int};
 
 /// What to create.
 #[derive(Debug, Subcommand)]
 pub(crate) enum TlsCommand {
-    /// Creates certificate authorities.
+    /// Creates certificate authorities, and looks after the built-in one.
     #[command(subcommand, after_help = "Example: quorate tls ca create")]
     Ca(TlsCaCommand),
     /// Creates certificates for servers, clients and the command line.
@@ -21,6 +21,12 @@ pub(crate) enum TlsCaCommand {
     /// Creates a certificate authority: DOMAIN-agent-ca.pem and DOMAIN-agent-ca-key.pem, in the current directory.
     #[command(after_help = "Example: quorate tls ca create -days=3650")]
     Create(TlsCaCreateFlags),
+    /// Prints the roots of the built-in authority, which signs the certificates of client agents.
+    #[command(after_help = "Example: quorate tls ca roots > client-agents.pem")]
+    Roots(HttpFlags),
+    /// Replaces the root of the built-in authority. The old one stays trusted until all that it signed has expired.
+    #[command(after_help = "Example: quorate tls ca rotate")]
+    Rotate(HttpFlags),
 }
 
 /// What to do about a certificate.

@@ -18,12 +18,16 @@ use std::time::Duration;
 
 use nix::sys::signal::Signal;
 use nix::unistd::Pid;
+use tokio::time::Instant;
 
 /// The binary under test.
 pub(crate) const QUORATE: &str = env!("CARGO_BIN_EXE_quorate");
 
 /// How long to wait before a test fails.
 pub(crate) const PATIENCE: Duration = Duration::from_secs(30);
+
+/// How long to wait for a line while an agent keeps logging others.
+const LOG_PATIENCE: Duration = Duration::from_secs(60);
 
 /// What an agent logs when it has started completely.
 pub(crate) const RUNNING: &str = "agent: Consul agent running!";
@@ -74,10 +78,11 @@ impl Agent {
         let (sender, log) = std::sync::mpsc::channel();
         std::thread::spawn(move || lines.for_each(|line| drop(sender.send(line))));
         let agent = Self { process, address: format!("127.0.0.1:{port}"), log };
-        let mut missing = words.to_vec();
+        let (mut missing, started) = (words.to_vec(), Instant::now());
         while !missing.is_empty() {
             let line =
                 agent.log.recv_timeout(PATIENCE).unwrap_or_else(|_| panic!("the agent never logged {missing:?}"));
+            assert!(started.elapsed() < LOG_PATIENCE, "the agent never logged {missing:?}, but: {line}");
             missing.retain(|words| !line.contains(words));
         }
         agent
@@ -101,8 +106,9 @@ impl Agent {
 
     /// The next lines of its log, up to one with these words.
     pub(crate) fn log_up_to(&self, words: &str) -> String {
-        let mut said = String::new();
+        let (mut said, started) = (String::new(), Instant::now());
         while !said.contains(words) {
+            assert!(started.elapsed() < LOG_PATIENCE, "{words:?} is missing in: {said}");
             let line = self.log.recv_timeout(PATIENCE);
             said.push_str(&line.unwrap_or_else(|_| panic!("{words:?} is missing in: {said}")));
             said.push('\n');

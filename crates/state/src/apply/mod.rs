@@ -1,6 +1,7 @@
 //! How commands change the state, with one file per family.
 
 mod acl;
+mod authority;
 mod autopilot;
 mod checks;
 mod coordinates;
@@ -68,6 +69,7 @@ impl State {
             Operation::QueryCreate(query) => done(self.create_query(*query, effects)),
             Operation::QueryUpdate(query) => done(self.update_query(*query, effects)),
             Operation::QueryDelete(id) => done(self.delete_query(id, effects)),
+            Operation::SetAuthority(authority) => self.set_authority(*authority),
             Operation::Acl(operation) => self.apply_acl(operation, effects),
         }
     }

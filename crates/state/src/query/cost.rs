@@ -84,7 +84,10 @@ impl State {
             }
             Operation::Acl(AclOperation::Expire) => takes(SESSION_ENTRIES * EXPIRED_TOKENS_MAX, left),
             Operation::Acl(AclOperation::Bootstrap(..)) => takes(CATALOG_ENTRIES, left),
-            Operation::Restore(_) | Operation::ActivateFormat(_) | Operation::SetAutopilot(..) => takes(1, left),
+            Operation::Restore(_)
+            | Operation::ActivateFormat(_)
+            | Operation::SetAutopilot(..)
+            | Operation::SetAuthority(_) => takes(1, left),
         }
     }
 

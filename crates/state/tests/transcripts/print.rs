@@ -138,6 +138,7 @@ pub(crate) fn record(record: &Record) -> String {
         Record::Query(entry) => query(entry),
         Record::Acl(entry) => format!("{entry:?}\n"),
         Record::AclBootstrap(index) => format!("bootstrapped @{index}\n"),
+        Record::Authority(authority) => format!("authority revision {}\n", authority.revision),
         Record::Staged(inner) => format!("staged {}", self::record(inner)),
     }
 }

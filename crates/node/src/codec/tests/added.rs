@@ -5,9 +5,9 @@ use std::sync::Arc;
 
 use quorate_base::Coordinate;
 use quorate_state::{
-    AclEntry, AclOperation, AuthMethod, Autopilot, BindingRule, Failover, FailoverTarget, Format, Grants, Header, Link,
-    NodeCoordinate, NodeIdentity, Operation, Policy, PreparedQuery, QueryTemplate, Record, Role, Secret, Selector,
-    ServiceIdentity, SessionId, Stamp, TemplatedPolicy, Token, Topic,
+    AclEntry, AclOperation, AuthMethod, Authority, Autopilot, BindingRule, Failover, FailoverTarget, Format, Grants,
+    Header, Link, NodeCoordinate, NodeIdentity, Operation, Policy, PreparedQuery, QueryTemplate, Record, Role, Root,
+    Secret, Selector, ServiceIdentity, SessionId, Stamp, TemplatedPolicy, Token, Topic,
 };
 use uuid::Uuid;
 
@@ -124,6 +124,11 @@ pub(crate) fn acl_entries() -> [(&'static str, AclEntry); 5] {
     ]
 }
 
+pub(crate) fn authority() -> Authority {
+    let roots = vec![Root { certificate: "root".into(), trusted_until_ms: 300 }];
+    Authority { roots, key: "sesame".into(), revision: 2 }
+}
+
 fn acl_operations() -> Vec<(&'static str, Operation)> {
     let names = ["delete-token", "delete-policy", "delete-role", "delete-auth-method", "delete-binding-rule"];
     let deletes = names.into_iter().zip(acl_entries().map(|(_, entry)| AclOperation::Delete(entry.id())));
@@ -161,7 +166,7 @@ pub(crate) fn operations(since: Format) -> Vec<(&'static str, Operation)> {
             ("query-update", Operation::QueryUpdate(query().into())),
             ("query-delete", Operation::QueryDelete(query().id)),
         ],
-        5 => acl_operations(),
+        5 => [acl_operations(), vec![("set-authority", Operation::SetAuthority(authority().into()))]].concat(),
         _ => Vec::new(),
     }
 }
@@ -178,7 +183,7 @@ pub(crate) fn records(since: Format) -> Vec<(&'static str, Record)> {
             ("mark-autopilot", Record::Mark(Topic::Autopilot, 4)),
         ],
         4 => vec![("query", Record::Query(query().into())), ("mark-queries", Record::Mark(Topic::Queries, 4))],
-        5 => acl_records(),
+        5 => [acl_records(), vec![("authority", Record::Authority(authority().into()))]].concat(),
         _ => Vec::new(),
     }
 }

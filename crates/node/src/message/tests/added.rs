@@ -4,11 +4,12 @@ use std::sync::Arc;
 
 use quorate_state::{AclEntry, AclId, Format};
 
-use crate::codec::tests::added::{acl_entries, autopilot, coordinate, operations, query, token};
+use crate::codec::tests::added::{acl_entries, authority, autopilot, coordinate, operations, query, token};
 use crate::{
-    AclQuestion, AclRequest, Answer, Answered, Ask, Body, Caller, Consistency, Execute, Execution, FilterText,
-    Freshness, Holder, Indexed, Instance, Login, LoginStep, NodeEntries, Overview, Proposal, Question, Reply, Request,
-    ServiceSummary, Summary, SummaryQuestion, Tally, TokenFilter, Usage,
+    AclQuestion, AclRequest, Answer, Answered, Applicant, Ask, AuthorityRequest, Body, Caller, CertificateNames,
+    Consistency, Execute, Execution, FilterText, Freshness, Grant, Holder, Indexed, Instance, Login, LoginStep,
+    NodeEntries, Overview, Proposal, Question, Reply, Request, ServiceSummary, Summary, SummaryQuestion, Tally,
+    TokenFilter, Usage,
 };
 
 /// The requests introduced in this format, by name.
@@ -82,7 +83,13 @@ fn bodies_of_format_5() -> Vec<(String, Body)> {
     ];
     let questions = questions.map(|(name, question)| (format!("ask-{name}"), ask(Question::Acl(question), None)));
     let changes = changes.map(|(name, change)| (format!("acl-{name}"), Body::Acl(change)));
-    questions.into_iter().chain(changes).chain([("resolve".to_owned(), Body::Resolve)]).chain(logins()).collect()
+    questions
+        .into_iter()
+        .chain(changes)
+        .chain([("resolve".to_owned(), Body::Resolve)])
+        .chain(logins())
+        .chain(certificates())
+        .collect()
 }
 
 fn logins() -> [(String, Body); 4] {
@@ -98,7 +105,22 @@ fn logins() -> [(String, Body); 4] {
     ]
 }
 
+fn certificates() -> [(String, Body); 4] {
+    let (dns_names, ip_addresses) = (vec!["a.example".into()], vec![[10, 0, 0, 1].into()]);
+    let names = CertificateNames { node: "Node-1".into(), dns_names, ip_addresses };
+    let applicant = Applicant { names, public_key: [4, 1, 2].into() };
+    let requests = [
+        ("roots", AuthorityRequest::Roots),
+        ("rotate", AuthorityRequest::Rotate),
+        ("sign", AuthorityRequest::Sign(applicant.clone())),
+        ("introduce", AuthorityRequest::Introduce(applicant, "sesame".into())),
+    ];
+    requests.map(|(name, request)| (format!("authority-{name}"), Body::Authority(request)))
+}
+
 fn replies_of_format_5() -> Vec<(&'static str, Reply)> {
+    let (configuration, agent_token) = (Some("{}".into()), Some("sesame".into()));
+    let grant = Grant { certificate: "leaf".into(), roots: authority().roots, configuration, token: agent_token };
     let answer = Indexed::new(300, Answer::Acl(acl_entries().map(|(_, entry)| entry).into())).filtered(true);
     let holder = Holder { accessor: token().accessor, expires_ms: Some(300), rules: vec!["acl = \"read\"".into()] };
     vec![
@@ -109,6 +131,8 @@ fn replies_of_format_5() -> Vec<(&'static str, Reply)> {
         ("acl", Reply::Acl(Some(AclEntry::Token(token())))),
         ("holder", Reply::Holder(holder)),
         ("auth-url", Reply::AuthUrl("https://id.example/".into())),
+        ("roots", Reply::Roots(authority().roots)),
+        ("grant", Reply::Grant(grant.into())),
     ]
 }
 

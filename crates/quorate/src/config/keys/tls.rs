@@ -1,40 +1,41 @@
-//! TLS, for HTTPS and between nodes. There is no gRPC, so nothing is exposed by ignoring its TLS settings.
+//! TLS, for HTTPS and between nodes, and certificates from the servers. There is no gRPC, so nothing is exposed by
+//! ignoring its TLS settings.
 
 use super::Kind::{Bool, List, Text, TextMap};
 use super::Treatment::{MootIf, Refused, Renamed, Served, WarnedThat};
-use super::{GRPC, Key, NO_AUTO, key};
+use super::{GRPC, Key, key};
 
-const AUTO_CERT: &str = "certificates are not handed out yet; use cert_file and key_file";
-const AUTO_CONFIG: &str = "servers don't hand out certificates yet; use ca_file, cert_file and key_file";
+const AUTO_CERT: &str = "an agent uses a certificate from the servers wherever it has no cert_file";
+const REUSE: &str = "an intro token can be used until it expires, as in Consul";
 const BETWEEN_NODES: &str = "it is about connections between nodes; set it in tls.internal_rpc";
 
 pub(super) static KEYS: &[Key] = &[
-    key("auto_config.authorization.enabled", Bool, MootIf("false", NO_AUTO)),
-    key("auto_config.authorization.static.allow_reuse", Bool, WarnedThat(NO_AUTO)),
-    key("auto_config.authorization.static.bound_audiences", List, WarnedThat(NO_AUTO)),
-    key("auto_config.authorization.static.bound_issuer", Text, WarnedThat(NO_AUTO)),
-    key("auto_config.authorization.static.claim_assertions", List, WarnedThat(NO_AUTO)),
-    key("auto_config.authorization.static.claim_mappings", TextMap, WarnedThat(NO_AUTO)),
-    key("auto_config.authorization.static.clock_skew_leeway", Text, WarnedThat(NO_AUTO)),
-    key("auto_config.authorization.static.expiration_leeway", Text, WarnedThat(NO_AUTO)),
-    key("auto_config.authorization.static.jwks_ca_cert", Text, WarnedThat(NO_AUTO)),
-    key("auto_config.authorization.static.jwks_url", Text, WarnedThat(NO_AUTO)),
-    key("auto_config.authorization.static.jwt_supported_algs", List, WarnedThat(NO_AUTO)),
-    key("auto_config.authorization.static.jwt_validation_pub_keys", List, WarnedThat(NO_AUTO)),
-    key("auto_config.authorization.static.list_claim_mappings", TextMap, WarnedThat(NO_AUTO)),
-    key("auto_config.authorization.static.not_before_leeway", Text, WarnedThat(NO_AUTO)),
-    key("auto_config.authorization.static.oidc_discovery_ca_cert", Text, WarnedThat(NO_AUTO)),
-    key("auto_config.authorization.static.oidc_discovery_url", Text, WarnedThat(NO_AUTO)),
-    key("auto_config.dns_sans", List, WarnedThat(NO_AUTO)),
-    key("auto_config.enabled", Bool, Refused(AUTO_CONFIG)),
-    key("auto_config.intro_token", Text, WarnedThat(NO_AUTO)),
-    key("auto_config.intro_token_file", Text, WarnedThat(NO_AUTO)),
-    key("auto_config.ip_sans", List, WarnedThat(NO_AUTO)),
-    key("auto_config.server_addresses", List, WarnedThat(NO_AUTO)),
-    key("auto_encrypt.allow_tls", Bool, MootIf("false", NO_AUTO)),
-    key("auto_encrypt.dns_san", List, WarnedThat(NO_AUTO)),
-    key("auto_encrypt.ip_san", List, WarnedThat(NO_AUTO)),
-    key("auto_encrypt.tls", Bool, Refused(AUTO_CONFIG)),
+    key("auto_config.authorization.enabled", Bool, Served),
+    key("auto_config.authorization.static.allow_reuse", Bool, MootIf("true", REUSE)),
+    key("auto_config.authorization.static.bound_audiences", List, Served),
+    key("auto_config.authorization.static.bound_issuer", Text, Served),
+    key("auto_config.authorization.static.claim_assertions", List, Served),
+    key("auto_config.authorization.static.claim_mappings", TextMap, Served),
+    key("auto_config.authorization.static.clock_skew_leeway", Text, Served),
+    key("auto_config.authorization.static.expiration_leeway", Text, Served),
+    key("auto_config.authorization.static.jwks_ca_cert", Text, Served),
+    key("auto_config.authorization.static.jwks_url", Text, Served),
+    key("auto_config.authorization.static.jwt_supported_algs", List, Served),
+    key("auto_config.authorization.static.jwt_validation_pub_keys", List, Served),
+    key("auto_config.authorization.static.list_claim_mappings", TextMap, Served),
+    key("auto_config.authorization.static.not_before_leeway", Text, Served),
+    key("auto_config.authorization.static.oidc_discovery_ca_cert", Text, Served),
+    key("auto_config.authorization.static.oidc_discovery_url", Text, Served),
+    key("auto_config.dns_sans", List, Served),
+    key("auto_config.enabled", Bool, Served),
+    key("auto_config.intro_token", Text, Served),
+    key("auto_config.intro_token_file", Text, Served),
+    key("auto_config.ip_sans", List, Served),
+    key("auto_config.server_addresses", List, Served),
+    key("auto_encrypt.allow_tls", Bool, Served),
+    key("auto_encrypt.dns_san", List, Served),
+    key("auto_encrypt.ip_san", List, Served),
+    key("auto_encrypt.tls", Bool, Served),
     key("ca_file", Text, Renamed("tls.defaults.ca_file")),
     key("ca_path", Text, Renamed("tls.defaults.ca_path")),
     key("cert_file", Text, Renamed("tls.defaults.cert_file")),
@@ -56,7 +57,7 @@ pub(super) static KEYS: &[Key] = &[
     key("tls.grpc.key_file", Text, WarnedThat(GRPC)),
     key("tls.grpc.tls_cipher_suites", Text, WarnedThat(GRPC)),
     key("tls.grpc.tls_min_version", Text, WarnedThat(GRPC)),
-    key("tls.grpc.use_auto_cert", Bool, MootIf("false", AUTO_CERT)),
+    key("tls.grpc.use_auto_cert", Bool, MootIf("false", GRPC)),
     key("tls.grpc.verify_incoming", Bool, MootIf("false", GRPC)),
     key("tls.grpc.verify_outgoing", Bool, MootIf("false", GRPC)),
     key("tls.grpc.verify_server_hostname", Bool, Refused(BETWEEN_NODES)),

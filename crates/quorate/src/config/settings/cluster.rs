@@ -69,7 +69,7 @@ impl Resolver<'_> {
     }
 
     /// The members that a list names. Empty strings are ignored, as in Consul.
-    fn members_to_join(&self, path: &str) -> Vec<String> {
+    pub(super) fn members_to_join(&self, path: &str) -> Vec<String> {
         let members: Vec<String> = self.texts(path).into_iter().filter(|text| !text.trim().is_empty()).collect();
         if self.is_dev && !members.is_empty() {
             self.warn(path, "it has no effect: with -dev, the server is alone");

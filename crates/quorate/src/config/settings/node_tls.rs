@@ -68,12 +68,14 @@ impl Resolver<'_> {
     pub(super) fn node_tls(&self, server_name: String) -> NodeTls {
         let group = self.tls("tls.internal_rpc");
         group.check_authority(&["verify_incoming", "verify_outgoing", "verify_server_hostname"]);
-        let verify_name = group.flag("verify_server_hostname");
+        // An agent that enrols sends its token, which only a server may see.
+        let verify_name = group.flag("verify_server_hostname") || self.enrols();
         NodeTls {
             certificate: group.certificate(),
             authority_file: group.file("ca_file"),
             authority_directory: group.file("ca_path"),
-            verify_incoming: group.flag("verify_incoming"),
+            // A client agent does not listen, so it needs no certificate for that.
+            verify_incoming: group.flag("verify_incoming") && !self.enrols(),
             // A name is only verified where there is TLS.
             verify_outgoing: group.flag("verify_outgoing") || verify_name,
             server_name: verify_name.then_some(server_name),

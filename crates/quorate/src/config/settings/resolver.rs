@@ -103,6 +103,11 @@ impl<'a> Resolver<'a> {
         self.entry(path)?.value.as_bool()
     }
 
+    /// Whether a flag that is off by default is on.
+    pub(super) fn is_on(&self, path: &str) -> bool {
+        self.flag(path).unwrap_or(false)
+    }
+
     /// A number of at least the lower bound. One above the upper bound is replaced by that, with a warning.
     pub(super) fn number(&self, path: &str, default: i64, bounds: RangeInclusive<i64>) -> i64 {
         let Some(entry) = self.entry(path) else { return default };

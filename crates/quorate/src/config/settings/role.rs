@@ -18,6 +18,11 @@ impl Resolver<'_> {
         self.is_dev || self.flag("server").unwrap_or(false)
     }
 
+    /// Whether it is a client agent that gets its certificate from the servers.
+    pub(super) fn enrols(&self) -> bool {
+        !self.is_server() && (self.is_on("auto_encrypt.tls") || self.is_on("auto_config.enabled"))
+    }
+
     /// How many new servers form a cluster together.
     pub(super) fn servers_expected(&self) -> usize {
         let is_bootstrap = self.flag("bootstrap").unwrap_or(false);

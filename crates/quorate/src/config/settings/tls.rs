@@ -1,11 +1,12 @@
 //! What the configuration says about TLS on one interface: `tls.https` or `tls.internal_rpc`, falling back to
 //! `tls.defaults`.
 
-use std::path::PathBuf;
+use std::path::{Path, PathBuf};
 
 use quorate_http::tls::{CipherSuite, TlsError, TlsFiles, TlsVersion};
 
 use super::Resolver;
+use crate::config::introduced;
 
 const DEFAULTS: &str = "tls.defaults";
 
@@ -30,18 +31,27 @@ impl<'a> Resolver<'a> {
         TlsGroup { resolver: self, name }
     }
 
-    /// The certificates and rules of HTTPS; none without a certificate.
+    /// The certificates and rules of HTTPS; none without a certificate. One from the servers is used if none is
+    /// configured.
     pub(super) fn https_files(&self) -> Option<TlsFiles> {
         let group = self.tls("tls.https");
         // Checked even without a certificate, or the mistakes would only surface once one is added.
         let (version_min, cipher_suites) = (group.version(), group.cipher_suites());
         group.check_authority(&["verify_incoming"]);
-        let (certificate_file, key_file) = group.certificate()?;
+        let (certificate_file, key_file, issuer_file) = match group.certificate() {
+            Some((certificate, key)) => (certificate, key, None),
+            None if self.enrols() => {
+                let issued = introduced::files(Path::new(self.text("data_dir")?));
+                (issued.certificate(), issued.certificate(), Some(issued.roots()))
+            }
+            None => return None,
+        };
         Some(TlsFiles {
             certificate_file,
             key_file,
             authority_file: group.file("ca_file"),
             authority_directory: group.file("ca_path"),
+            issuer_file,
             verify_clients: group.flag("verify_incoming"),
             version_min,
             cipher_suites,
@@ -86,7 +96,7 @@ impl<'a> TlsGroup<'_, 'a> {
             (Some(certificate), Some(key)) => return Some((certificate, key)),
             (Some(_), None) => self.mistake("cert_file", "it needs its key: key_file"),
             (None, Some(_)) => self.mistake("key_file", "it needs its certificate: cert_file"),
-            (None, None) if self.flag("verify_incoming") => {
+            (None, None) if self.flag("verify_incoming") && !self.resolver.enrols() => {
                 self.mistake("verify_incoming", "it needs a certificate: cert_file and key_file");
             }
             (None, None) => {}

@@ -1,0 +1,30 @@
+//! The built-in certificate authority, for operators: `/v1/operator/ca/`. These routes are Quorate's own.
+
+use quorate_api::CaRoot;
+use quorate_node::{AuthorityRequest, Body, Reply};
+
+use super::{Action, HandlerFuture};
+use crate::call::Call;
+use crate::reply::{Outcome, Refused};
+use crate::stream::ClientAddress;
+use crate::{ask, date};
+
+pub(super) const ROOTS: Action = Action::Do(|call| Box::pin(roots(call, AuthorityRequest::Roots)) as HandlerFuture);
+pub(super) const ROTATE: Action = Action::Do(|call| {
+    tracing::info!(client = %ClientAddress(call.peer), "rotation of the certificate authority requested over HTTP");
+    Box::pin(roots(call, AuthorityRequest::Rotate))
+});
+
+/// Answers with the roots that are trusted after a request.
+async fn roots(call: Call, request: AuthorityRequest) -> Result<Outcome, Refused> {
+    let roots = match call.serve_now(Body::Authority(request)).await? {
+        Reply::Roots(roots) => roots,
+        other => return Err(ask::unexpected(&other)),
+    };
+    let roots = roots.into_iter().enumerate().map(|(position, root)| CaRoot {
+        root_cert: root.certificate,
+        active: position == 0,
+        trusted_until: date::json_text(root.trusted_until_ms),
+    });
+    Ok(Outcome::Ready(call.json(&roots.collect::<Vec<_>>())))
+}

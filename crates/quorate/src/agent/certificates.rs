@@ -1,0 +1,72 @@
+//! Wires up the certificates that servers issue to client agents.
+
+use std::path::Path;
+use std::sync::Arc;
+
+use anyhow::Context as _;
+use quorate_base::Host;
+use quorate_node::{AgentToken, Credential, Enrolment, Handle, Introducer, Issuing, Renewal};
+use quorate_peer::Tls;
+use tracing::error;
+
+use super::introducer::JwtIntroducer;
+use super::tokens::Tokens;
+use crate::config::{Settings, introduced};
+
+/// How this server issues certificates, if it does.
+pub(super) fn issuing(settings: &Settings, host: &Host) -> anyhow::Result<Option<Issuing>> {
+    let (accepts_tokens, introductions) = (settings.certificates.accepts_tokens, &settings.certificates.introductions);
+    let introducer = introductions.as_ref().map(|rules| JwtIntroducer::new(rules, host)).transpose()?;
+    let introducer = introducer.map(|introducer| Arc::new(introducer) as Arc<dyn Introducer>);
+    let usual = Issuing::new(settings.dns.zone.domain.trim_end_matches('.').to_owned());
+    Ok((accepts_tokens || introducer.is_some()).then_some(Issuing { accepts_tokens, introducer, ..usual }))
+}
+
+/// A client agent that has a certificate from the servers.
+pub(super) struct Enrolled {
+    enrolment: Enrolment,
+    due: Renewal,
+    takes_token: bool,
+}
+
+/// Has `tls` present a certificate from the servers, if the settings say so. The first time, this waits for one.
+pub(super) async fn enrol(
+    settings: &Settings,
+    host: &Host,
+    directory: &Path,
+    tls: Arc<Tls>,
+) -> anyhow::Result<Option<Enrolled>> {
+    let Some(wanted) = settings.certificates.enrolment.clone() else { return Ok(None) };
+    let enrolment = Enrolment {
+        host: host.clone(),
+        tls,
+        datacenter: settings.datacenter.clone(),
+        names: wanted.names,
+        servers: wanted.servers,
+        credential: wanted.credential,
+        files: introduced::files(directory),
+    };
+    let agent = Tokens::load(&settings.acl, host, directory)?.in_use.for_use(AgentToken::Agent);
+    let due = enrolment.begin(&agent).await.with_context(|| enrolment.files.0.display().to_string())?;
+    Ok(Some(Enrolled { enrolment, due, takes_token: wanted.takes_token }))
+}
+
+impl Enrolled {
+    /// Whether a part of the configuration came with the certificate.
+    pub(super) fn is_introduced(&self) -> bool {
+        self.enrolment.credential != Credential::AgentToken
+    }
+
+    /// Renews the certificate for as long as the agent runs. `https` may be serving it.
+    pub(super) fn keep(self, node: &Handle, https: Option<Arc<quorate_http::tls::Tls>>) {
+        let (Self { enrolment, due, takes_token }, renewed) = (self, node.clone());
+        node.host().spawn(enrolment.keep(node.clone(), due, move |grant| {
+            if let Some(token) = grant.token.as_ref().filter(|_| takes_token) {
+                renewed.tokens().set(AgentToken::Agent, &token.exposed);
+            }
+            if let Some(Err(error)) = https.as_ref().map(|https| https.reread()) {
+                error!(%error, "HTTPS is still served with the previous certificate");
+            }
+        }));
+    }
+}
