@@ -64,7 +64,7 @@ impl NodeCatalog {
             Ok(_) => Outcome::Applied,
             Err(Refusal::Denied(reason)) => Outcome::Denied(reason),
             // Only whoever may write the node can remove what isn't there. Either way, it is gone.
-            Err(Refusal::Other(reason)) if reason.starts_with("Unknown ") => Outcome::Applied,
+            Err(refusal) if refusal.is_nothing_to_remove() => Outcome::Applied,
             // It would be as large next time.
             Err(error @ Refusal::NotWritten(ProposeError::TooLarge { .. })) => Outcome::Refused(error.to_string()),
             Err(error) => Outcome::Failed(error.to_string()),

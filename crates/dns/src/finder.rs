@@ -107,7 +107,7 @@ impl<'s, 'r> Finder<'s, 'r> {
     /// Those instances that the agent's token may read.
     pub(crate) fn shown(&self, mut instances: Vec<Instance<'s>>) -> Vec<Instance<'s>> {
         if self.source.rights().is_some() {
-            instances.retain(|instance| self.shows_service(instance.service));
+            instances.retain(|instance| self.shows_node(&instance.node.name) && self.shows_service(instance.service));
         }
         instances
     }

@@ -5,10 +5,11 @@ mod body;
 use std::borrow::Cow;
 use std::sync::Arc;
 
+use futures_util::future::BoxFuture;
 use hyper::header::{AUTHORIZATION, HeaderName};
 use quorate_base::account::Charge;
 use quorate_node as node;
-use quorate_node::{AgentToken, Caller, Consistency, Rights, Served};
+use quorate_node::{Access, AgentToken, Caller, Consistency, Resource, Rights, Served};
 
 use crate::body::RequestBody;
 use crate::encode;
@@ -99,6 +100,15 @@ impl Call {
     /// The caller's rights, for what the agent answers itself.
     pub(crate) async fn rights(&self) -> Result<Rights, Refused> {
         Ok(self.server.node.rights(&self.caller()).await?)
+    }
+
+    /// Ends when the caller may no longer read this, with the refusal. Boxed, because long requests keep it.
+    pub(crate) fn right_to_read_lost(&self, resource: Resource, name: &str) -> BoxFuture<'static, Refused> {
+        let (node, caller, name) = (self.server.node.clone(), self.caller(), name.to_owned());
+        match node.acl() {
+            Some(_) => Box::pin(async move { node.right_lost(&caller, resource, Access::Read, &name).await.into() }),
+            None => Box::pin(std::future::pending()),
+        }
     }
 
     /// Asks this node on its own behalf, for parts of an answer that the caller has the right to as a whole.

@@ -37,9 +37,8 @@ impl RequestLog {
 const HIDDEN: &str = "<hidden>";
 
 /// What can follow `/v1/acl/` without a secret after it. Older versions of the API put tokens there, as in
-/// `/v1/acl/info/TOKEN`.
-const NAMED_BY_NO_SECRET: &[&str] =
-    &["auth-method", "binding-rule", "policy", "role", "rules", "templated-policy", "token"];
+/// `/v1/acl/info/TOKEN`, and people mistake a token's secret for its accessor.
+const NAMED_BY_NO_SECRET: &[&str] = &["auth-method", "binding-rule", "policy", "role", "rules", "templated-policy"];
 
 /// The path and query of a request, with its tokens replaced.
 fn without_tokens(uri: &Uri) -> String {
@@ -77,6 +76,7 @@ mod tests {
             ("/v1//acl/./destroy/secret", "/v1/acl/destroy/<hidden>"),
             ("/v1/kv/acl/info/key", "/v1/kv/acl/info/key"),
             ("/v1/acl/info%2Fsecret", "/v1/acl/info/<hidden>"),
+            ("/v1/acl/token/secret", "/v1/acl/token/<hidden>"),
             ("/v1/acl/list", "/v1/acl/list"),
             ("/v1/acl/policy/name/x", "/v1/acl/policy/name/x"),
         ] {

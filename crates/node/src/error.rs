@@ -66,6 +66,8 @@ pub enum Refusal {
     Other(String),
 }
 
+const UNKNOWN: &str = "Unknown ";
+
 impl Refusal {
     /// The error for a caller that lacks a right. Clients look for its beginning, which is Consul's.
     pub fn denied(reason: impl std::fmt::Display) -> Self {
@@ -80,6 +82,16 @@ impl Refusal {
     /// The error for a token that doesn't exist or has expired, in Consul's words.
     pub fn unknown_token() -> Self {
         Self::Denied("ACL not found".to_owned())
+    }
+
+    /// The error for removing a service or a check that doesn't exist, by a caller that may not write its node.
+    pub(crate) fn nothing_to_remove(kind: &str, id: &str) -> Self {
+        Self::Other(format!("{UNKNOWN}{kind} ID '{id}'"))
+    }
+
+    /// Whether it is that error.
+    pub fn is_nothing_to_remove(&self) -> bool {
+        matches!(self, Self::Other(reason) if reason.starts_with(UNKNOWN))
     }
 
     /// The error of a node that runs without gossip.

@@ -38,6 +38,7 @@ impl Handle {
             let is_over = tokio::select! {
                 changed = news.changed() => changed.is_err(),
                 woken = restores.changed() => woken == Woken::Replaced,
+                () = self.time_to_look_again() => false,
                 () = tokio::time::sleep_until(deadline) => true,
             };
             if is_over {

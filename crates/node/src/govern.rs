@@ -2,6 +2,7 @@
 
 use quorate_consensus::{ChangeError, MembershipChange, Role};
 
+use crate::caller::Caller;
 use crate::error::{ReadError, Refusal};
 use crate::handle::Handle;
 use crate::request::{Body, Govern, Request};
@@ -27,7 +28,7 @@ impl Handle {
             return Ok(());
         }
         self.hand_over().await;
-        self.serve(Request::local(Body::Govern(Govern::Remove(self.id())))).await.reply().await.map(drop)
+        self.serve(Request::by(Caller::itself(), Body::Govern(Govern::Remove(self.id())))).await.reply().await.map(drop)
     }
 
     /// Changes the membership or the leader, and waits until that has happened.

@@ -113,7 +113,7 @@ pub use request::{
 };
 pub use restore::{Restore, Restored};
 pub use rights::{
-    Access, AclConfig, AgentToken, AgentTokens, DefaultPolicy, DownPolicy, HIDDEN, Holder, Resource, Rights,
+    ACLS_TAG, Access, AclConfig, AgentToken, AgentTokens, DefaultPolicy, DownPolicy, HIDDEN, Holder, Resource, Rights,
     rules_of_identities,
 };
 #[cfg(feature = "sabotage")]

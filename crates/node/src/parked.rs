@@ -70,6 +70,8 @@ pub(crate) struct Content {
     replacements: u64,
     /// How often waiters were woken without news.
     nudges: u64,
+    /// Whether its driver is gone, so that nobody may join any more.
+    is_abandoned: bool,
 }
 
 /// The result of joining the waiters of a question.
@@ -146,6 +148,7 @@ impl Parked {
     /// Removes an entry whose answer is no longer known, and makes its waiters ask again.
     pub(crate) fn abandon(&self, entry: &Entry) {
         self.lock().remove(&entry.evaluated.asked);
+        entry.content().is_abandoned = true;
         entry.nudge();
     }
 }
@@ -160,6 +163,7 @@ impl Entry {
             answer: None,
             replacements: 0,
             nudges: 0,
+            is_abandoned: false,
         };
         Arc::new(Self {
             evaluated,
@@ -276,6 +280,9 @@ impl Waiter {
     ) -> Option<Joined> {
         let membership = Membership::of(entry);
         let content = membership.0.content();
+        if content.is_abandoned {
+            return Some(Joined::OldAndUnknown);
+        }
         if content.unchanged.may_have_differed_at(wait.seen) {
             // An answer found on an older state may lack something that the asker has already seen.
             let last = content.answer.as_ref().filter(|_| content.until == newest.index);

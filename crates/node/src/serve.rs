@@ -68,7 +68,10 @@ impl Handle {
     async fn serve_now(&self, caller: &Caller, body: &Body) -> Result<Reply, Refusal> {
         let rights = self.admit(caller, body).await?;
         Ok(match body {
-            Body::Propose(Proposal { operation, term }) => Reply::Written(self.commit(operation, *term).await?),
+            Body::Propose(Proposal { operation, term }) => match self.without_effect(operation).await? {
+                Some(response) => Reply::Written(response),
+                None => Reply::Written(self.commit(operation, *term).await?),
+            },
             Body::Txn(txn) => Reply::Txn(self.transact(&rights, txn).await?.screened(&rights)),
             Body::RenewSession(id) => {
                 self.lead_now().await?;

@@ -121,6 +121,7 @@ impl Handle {
         if let Some(client) = self.client() {
             let freshness = client.contact.freshness_within(consistency);
             let parts = Parts { known: client.views.known(), is_fresh: freshness.is_some(), added: Vec::new() };
+            let rights = rights.map(|rights| self.rights_of_views(rights));
             return Some(self.view_of(caller, rights, freshness.unwrap_or(Freshness::LEADER), Some(parts)));
         }
         let freshness = match consistency {

@@ -238,6 +238,8 @@ fn a_token_can_neither_take_over_a_check_nor_rename_a_node() {
         ("catalog/register", json!({ "Node": "own", "ID": id, "Address": "10.0.0.1" })),
         ("agent/service/register", json!({ "Name": "own", "Check": { "CheckID": NAME, "TTL": "1h" } })),
         ("agent/service/register", json!({ "Name": "own", "ID": NAME })),
+        ("agent/service/register", json!({ "Name": "own", "ID": NAME.to_uppercase() })),
+        ("agent/service/register", json!({ "Name": "own", "Check": { "CheckID": NAME.to_uppercase(), "TTL": "1h" } })),
         ("txn", json!([{ "Service": { "Verb": "set", "Node": NAME, "Service": { "ID": NAME, "Service": "own" } } }])),
         (
             "txn",

@@ -5,6 +5,7 @@
 
 use imbl::OrdMap;
 use quorate_node::{Access, Resource, proxy_destination};
+use quorate_state::fold;
 
 use super::Agent;
 use crate::definition::{CheckDefinition, ServiceDefinition};
@@ -63,11 +64,20 @@ impl Agent {
 
     /// An unknown id is left for the machine to report.
     pub(super) fn may_change_service(&self, machine: &Machine, id: &str) -> Decision {
-        machine.services().get(id).map_or(Ok(()), |entry| self.may_write(Resource::Service, &entry.service.name))
+        self.for_all_spellings(machine.services(), id, |entry| self.may_write(Resource::Service, &entry.service.name))
     }
 
     pub(super) fn may_change_check(&self, machine: &Machine, id: &str) -> Decision {
-        machine.checks().get(id).map_or(Ok(()), |entry| self.may_change_owner(machine, &entry.definition))
+        self.for_all_spellings(machine.checks(), id, |entry| self.may_change_owner(machine, &entry.definition))
+    }
+
+    /// Ids that differ only in case are one entry in the catalog, which the agent may remove with its own token.
+    fn for_all_spellings<T>(&self, entries: &OrdMap<Id, T>, id: &str, may: impl Fn(&T) -> Decision) -> Decision {
+        if self.rights.is_unlimited() {
+            return Ok(());
+        }
+        let id = fold(id);
+        entries.iter().filter(|(other, _)| fold(other) == id).try_for_each(|(_, entry)| may(entry))
     }
 
     fn may_change_owner(&self, machine: &Machine, check: &CheckDefinition) -> Decision {

@@ -2,6 +2,8 @@
 
 use std::collections::BTreeSet;
 
+use quorate_state::fold;
+
 use super::sync::Entry;
 use super::*;
 use crate::definition::Check;
@@ -23,7 +25,7 @@ pub struct Reason<'a> {
 impl Machine {
     /// Refuses ids of the server's own entries, and new entries beyond the limit.
     fn admit(&self, id: &str, is_new: bool, count: usize) -> Result<(), AgentError> {
-        if self.settings.protected.iter().any(|protected| protected == id) {
+        if self.settings.protected.iter().any(|protected| *fold(protected) == *fold(id)) {
             return Err(AgentError::Protected(id.to_owned()));
         }
         if is_new && count >= self.settings.entries_max {

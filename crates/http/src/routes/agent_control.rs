@@ -1,6 +1,7 @@
 //! What the surrounding program does on request: reload, leave, and follow the log.
 
 use hyper::StatusCode;
+use quorate_node::Resource;
 use tokio::sync::mpsc;
 use tracing::Level;
 
@@ -66,11 +67,13 @@ async fn monitor(call: Call) -> Result<Outcome, Refused> {
     let (sender, receiver) = mpsc::channel(LINES_WAITING);
     let server = call.server.clone();
     let mut draining = server.draining.subscribe();
+    let mut lost = call.right_to_read_lost(Resource::Agent, &server.settings.node_name);
     call.server.node.host().spawn(async move {
         loop {
             let line = tokio::select! {
                 line = lines.recv() => line,
                 () = sender.closed() => return,
+                _ = &mut lost => return,
                 () = stopping(&mut draining) => return,
             };
             let Some(line) = line else { return };

@@ -10,6 +10,7 @@ use bytes::Bytes;
 use hyper::StatusCode;
 use hyper::header::{ACCEPT, CONTENT_TYPE, HeaderValue};
 use quorate_base::metrics::{Aggregate, INTERVAL, MetricName, Reading, Readings, Value, help};
+use quorate_node::Resource;
 use serde::Serialize;
 
 use super::{Action, HandlerFuture};
@@ -26,6 +27,7 @@ pub(super) const STREAM: Action = Action::Do(|call| Box::pin(stream(call)) as Ha
 async fn stream(call: Call) -> Result<Outcome, Refused> {
     let (sender, receiver) = tokio::sync::mpsc::channel::<Bytes>(1);
     let server = call.server.clone();
+    let mut lost = call.right_to_read_lost(Resource::Agent, &server.settings.node_name);
     call.server.node.host().spawn(async move {
         let mut draining = server.draining.subscribe();
         loop {
@@ -38,6 +40,7 @@ async fn stream(call: Call) -> Result<Outcome, Refused> {
             tokio::select! {
                 () = tokio::time::sleep(INTERVAL) => {}
                 () = sender.closed() => return,
+                _ = &mut lost => return,
                 () = stopping(&mut draining) => return,
             }
             server.refresh_gauges().await;

@@ -174,8 +174,10 @@ async fn one(call: Call) -> Result<Outcome, Refused> {
     Ok(Outcome::Parked(Box::pin(async move {
         let _place = place;
         let mut draining = call.server.draining.subscribe();
+        let mut lost = call.right_to_read_lost(Resource::Service, service_of(&services, &id).map_or("", |it| &it.name));
         loop {
             let ended = tokio::select! {
+                _ = &mut lost => true,
                 changed = changes.changed() => changed.is_err(),
                 () = tokio::time::sleep_until(deadline) => true,
                 () = stopping(&mut draining) => true,

@@ -1,4 +1,4 @@
-//! Access control: finds the [`Rights`](crate::Rights) of a caller (`resolve`), decides whether they cover a request
+//! Access control: finds the [`Rights`](crate::Rights) of a caller (`resolve`, `lookup`), decides whether they cover a request
 //! (`needs`), and carries out changes to tokens, policies and roles (`write`) and logins (`login`) at the leader.
 //!
 //! **Invariants**
@@ -8,6 +8,7 @@
 //! - A question that waits also watches its caller's rights.
 
 mod login;
+mod lookup;
 mod needs;
 mod resolve;
 mod validate;

@@ -4,8 +4,8 @@
 //! checks, for services in transactions, and for a node that is renamed by its id. We don't.
 
 use quorate_state::{
-    CatalogVerb, Check, Deregistration, KeyOperation, KeyVerb, Node, Operation, PreparedQuery, Registration,
-    SERVER_SERVICE, Service, SessionId, State, TxnError, TxnOperation,
+    CatalogVerb, Changes, Check, Command, Deregistration, KeyOperation, KeyVerb, Node, Operation, PreparedQuery,
+    Registration, Response, SERVER_SERVICE, Service, SessionId, State, TxnError, TxnOperation,
 };
 use uuid::Uuid;
 
@@ -28,6 +28,8 @@ enum Judge {
     Nobody,
     /// This agent's.
     Agent,
+    /// That of a server, although this agent carries out the request: it acts on the whole cluster.
+    ServerFromAfar,
     /// That of a server whose state is this fresh.
     Server(Consistency),
     /// The leader's.
@@ -43,7 +45,8 @@ fn judge(body: &Body) -> Judge {
         // Roots are public, and an intro token is checked while it is answered.
         Body::Authority(AuthorityRequest::Roots | AuthorityRequest::Introduce(..)) => Judge::Nobody,
         Body::Authority(AuthorityRequest::Rotate | AuthorityRequest::Sign(_)) => Judge::Leader,
-        Body::Pool(_) | Body::Fire(_) | Body::Events(_) => Judge::Agent,
+        Body::Pool(PoolRequest::Keys { .. }) | Body::Fire(_) => Judge::ServerFromAfar,
+        Body::Pool(_) | Body::Events(_) => Judge::Agent,
         Body::Ask(ask) => Judge::Server(ask.consistency),
         Body::Txn(txn) if !txn.writes => Judge::Server(txn.consistency),
         Body::Save(consistency) | Body::Explain(_, consistency) => Judge::Server(*consistency),
@@ -57,19 +60,20 @@ fn judge(body: &Body) -> Judge {
 impl Handle {
     /// The caller's rights, if they cover a request. If a different node has to decide, the error names it.
     pub(crate) async fn admit(&self, caller: &Caller, body: &Body) -> Result<Rights, Refusal> {
-        if self.acl().is_none() || caller.is_itself() {
-            return Ok(Rights::all(caller.clone()));
-        }
         let rights = match judge(body) {
+            _ if caller.is_itself() => return Ok(Rights::all(caller.clone())),
+            // Whatever this agent's own configuration says about ACLs.
+            Judge::ServerFromAfar if !self.is_server() => self.rights_by_servers(caller).await?,
+            _ if self.acl().is_none() => return Ok(Rights::all(caller.clone())),
             Judge::Nobody => return Ok(Rights::all(caller.clone())),
-            Judge::Agent => self.rights(caller).await?,
+            Judge::Agent | Judge::ServerFromAfar => self.rights(caller).await?,
             Judge::Server(consistency) => {
                 self.ready(consistency).await?;
                 self.rights_in_state(caller).await?
             }
             Judge::Leader => {
                 let led = if let Body::Acl(_) = body { self.lead_for_acls().await } else { self.lead_now().await };
-                led.map_err(|error| not_led(error, body))?;
+                led.map_err(|error| if let Body::Propose(_) = body { not_written(error) } else { error.into() })?;
                 self.rights_in_state(caller).await?
             }
         };
@@ -85,6 +89,21 @@ impl Handle {
             self.acls_set_up().await;
         }
         led
+    }
+
+    /// The response to an operation that needs no right because it names something that doesn't exist. Without this,
+    /// anybody could write to the log.
+    pub(crate) async fn without_effect(&self, operation: &Operation) -> Result<Option<Response>, Refusal> {
+        if self.acl().is_none() || !names_nothing(operation, &self.published()) {
+            return Ok(None);
+        }
+        // A leader that was deposed may only not know about it.
+        self.ready(Consistency::Consistent).await.map_err(not_written)?;
+        let mut state = State::clone(&self.published());
+        Ok(names_nothing(operation, &state).then(|| {
+            let command = Command { now_ms: 0, operation: operation.clone() };
+            state.apply(state.index() + 1, command, &mut Changes::default())
+        }))
     }
 
     fn check_body(&self, rights: &Rights, body: &Body) -> Decision {
@@ -151,12 +170,25 @@ impl Handle {
     }
 }
 
-/// The error of a request that only the leader may decide. That of a write must say that nothing was written.
-fn not_led(error: ReadError, body: &Body) -> Refusal {
-    match (error, body) {
-        (ReadError::NotLeader { leader }, Body::Propose(_)) => ProposeError::NotLeader { leader: Some(leader) }.into(),
-        (ReadError::NoLeader, Body::Propose(_)) => ProposeError::NotLeader { leader: None }.into(),
-        (error, _) => error.into(),
+fn names_nothing(operation: &Operation, state: &State) -> bool {
+    match operation {
+        Operation::SessionDestroy(id) => state.session(*id).is_none(),
+        Operation::QueryDelete(id) => state.query(*id).is_none(),
+        Operation::QueryUpdate(query) => state.query(query.id).is_none(),
+        // One without a name needs a session instead.
+        Operation::QueryCreate(query) => {
+            query.acl_name().is_none() && query.session.is_none_or(|id| state.session(id).is_none())
+        }
+        _ => false,
+    }
+}
+
+/// The error of a write that only the leader may decide about. It must say that nothing was written.
+fn not_written(error: ReadError) -> Refusal {
+    match error {
+        ReadError::NotLeader { leader } => ProposeError::NotLeader { leader: Some(leader) }.into(),
+        ReadError::NoLeader => ProposeError::NotLeader { leader: None }.into(),
+        error => error.into(),
     }
 }
 
@@ -323,14 +355,14 @@ impl Needs<'_> {
     fn deregister(&self, Deregistration { node, service_id, check_id }: &Deregistration) -> Decision {
         let Err(refusal) = self.node(node) else { return Ok(()) };
         if !service_id.is_empty() {
-            let unknown = || Refusal::Other(format!("Unknown service ID '{service_id}'"));
+            let unknown = || Refusal::nothing_to_remove("service", service_id);
             self.rights.require(
                 Resource::Service,
                 Write,
                 &self.state.service_on(node, service_id).ok_or_else(unknown)?.name,
             )
         } else if !check_id.is_empty() {
-            let unknown = || Refusal::Other(format!("Unknown check ID '{check_id}'"));
+            let unknown = || Refusal::nothing_to_remove("check", check_id);
             let check = self.state.check(node, check_id).ok_or_else(unknown)?;
             self.owner_of(check, &check.service_name)
         } else {

@@ -1,4 +1,4 @@
-//! Finds the rights of a caller: a server in its own state, a client agent in its cache or by asking a server.
+//! Finds the rights of a caller. A server does so in its own state; a client agent [looks them up](super::lookup).
 
 use std::sync::Arc;
 use std::time::Duration;
@@ -8,16 +8,16 @@ use tokio::time::{Instant, sleep};
 
 use crate::caller::Caller;
 use crate::error::{ReadError, Refusal};
-use crate::forward::Forwarded;
 use crate::freshness::Consistency;
 use crate::handle::Handle;
 use crate::reads::freshness_within;
-use crate::request::{Body, Reply, Request};
-use crate::rights::{AclConfig, AgentToken, Bearer, DefaultPolicy, DownPolicy, Held, Holder, Rights, Source};
-use crate::served::unexpected_reply;
+use crate::rights::{
+    Access, AclConfig, AgentToken, Bearer, DefaultPolicy, DownPolicy, Held, Holder, Resource, Rights, Source,
+};
+use crate::watch::Watch;
 
 /// Rules of more bytes than this are compiled on another thread: these take about a millisecond.
-const SHORT_RULES_BYTES_MAX: usize = 32 << 10;
+pub(super) const SHORT_RULES_BYTES_MAX: usize = 32 << 10;
 
 /// Rights that are known without waiting, or the refusal of the token; `None` if finding out takes a wait.
 type Known = Option<Result<Rights, Refusal>>;
@@ -70,7 +70,7 @@ impl Handle {
             self.in_turn(move || {
                 let state = there.snapshot();
                 let token = state.token_by_secret(&caller.digest()).ok_or_else(Refusal::unknown_token)?;
-                let held = there.learn_from(&state, token, &Holder::of(token, &state, there.datacenter()));
+                let held = there.learn_from(&state, token, &there.holder_of(token, &state));
                 there.unless_expired(&caller, held)
             })
             .await?
@@ -81,6 +81,39 @@ impl Handle {
     /// Whether a server's state still gives a caller these rights.
     pub(crate) async fn has_same_rights(&self, rights: &Rights) -> bool {
         rights.is_unlimited() || self.rights_in_state(rights.caller()).await.is_ok_and(|now| now == *rights)
+    }
+
+    /// Waits until a caller no longer has a right, for requests that last. Returns the refusal.
+    pub async fn right_lost(&self, caller: &Caller, resource: Resource, access: Access, name: &str) -> Refusal {
+        loop {
+            let rights = match self.rights(caller).await {
+                Ok(rights) => rights,
+                Err(refusal) => return refusal,
+            };
+            // Watching comes first, so that a change after the second look is not missed.
+            let mut watch = self.watch_rights(&rights);
+            if let Err(refusal) = self.rights(caller).await.and_then(|now| now.require(resource, access, name)) {
+                return refusal;
+            }
+            tokio::select! {
+                Some(_) = async { Some(watch.as_mut()?.changed().await) } => {}
+                () = self.time_to_look_again() => {}
+            }
+        }
+    }
+
+    fn watch_rights(&self, rights: &Rights) -> Option<Watch> {
+        let topics: Vec<Topic> = rights.topics().filter(|_| self.is_server()).collect();
+        if topics.is_empty() { None } else { self.watch(&topics).ok() }
+    }
+
+    /// Waits until rights that were known a moment ago have to be looked up again; forever without ACLs.
+    pub(crate) async fn time_to_look_again(&self) {
+        const PAUSE_MIN: Duration = Duration::from_secs(1);
+        match self.acl() {
+            Some(config) => sleep((config.ttl / 4).max(PAUSE_MIN)).await,
+            None => std::future::pending().await,
+        }
     }
 
     /// A token that was created a moment ago may not have reached this server yet.
@@ -109,17 +142,33 @@ impl Handle {
 
     /// What a server says about a token, for a node that asks.
     pub(crate) async fn holder(&self, caller: &Caller) -> Result<Holder, Refusal> {
-        self.ready(Consistency::Default).await?;
+        // Without a leader, this server's state is the best there is, unless tokens must not outlive an outage.
+        let may_be_stale = self.acl().is_some_and(|config| config.down_policy != DownPolicy::Deny)
+            && self.server_to_ask().is_none()
+            && self.shown().has_caught_up()
+            && self.published().token_by_secret(&caller.digest()).is_some();
+        if !may_be_stale {
+            self.ready(Consistency::Default).await?;
+        }
         self.acl().ok_or(Refusal::AclsDisabled)?;
         if caller.token().is_some() {
             self.acls_set_up().await;
         }
         let state = self.published();
         match state.token_by_secret(&caller.digest()) {
-            Some(token) if !token.has_expired(self.now_ms()) => Ok(Holder::of(token, &state, self.datacenter())),
-            None if caller.token().is_none() => Ok(nobody()),
+            Some(token) if !token.has_expired(self.now_ms()) => Ok(self.holder_of(token, &state)),
+            None if caller.token().is_none() => Ok(self.nobody()),
             _ => Err(Refusal::unknown_token()),
         }
+    }
+
+    fn holder_of(&self, token: &Token, state: &State) -> Holder {
+        Holder::of(token, state, self.datacenter(), self.default_policy())
+    }
+
+    /// The anonymous token before the first leader has created it.
+    fn nobody(&self) -> Holder {
+        self.holder_of(&Token { accessor: ANONYMOUS_TOKEN, ..Token::default() }, &self.published())
     }
 
     /// `None` if the rules are too long to be compiled here.
@@ -135,12 +184,15 @@ impl Handle {
             });
         };
         let changed = state.last_change(&Topic::Rules);
-        let is_current = |source: &Source| matches!(source, Source::State { token: old, rules_changed } if Arc::ptr_eq(old, token) && *rules_changed == changed);
+        let is_current = |source: &Source| match source {
+            Source::State { token: old, rules_changed } => Arc::ptr_eq(old, token) && *rules_changed == changed,
+            Source::Server(_) => false,
+        };
         if let Some(held) = self.rights_cache().get(&secret, is_current) {
             self.metrics().tokens_hit.increment();
             return Some(Ok(held));
         }
-        let holder = Holder::of(token, &state, self.datacenter());
+        let holder = self.holder_of(token, &state);
         (holder.bytes() <= SHORT_RULES_BYTES_MAX).then(|| self.learn_from(&state, token, &holder))
     }
 
@@ -150,76 +202,7 @@ impl Handle {
         self.rights_cache().learn(token.secret.digest(), holder, source, self.default_policy())
     }
 
-    /// What a client agent knows about a token; `None` if it has to ask first.
-    fn held_in_cache(&self, caller: &Caller, config: &AclConfig) -> Option<Arc<Held>> {
-        let client = self.client()?;
-        let is_fresh = |source: &Source| matches!(source, Source::Server(asked) if asked.elapsed() < config.ttl);
-        if let Some(held) = self.rights_cache().get(&caller.digest(), is_fresh) {
-            self.metrics().tokens_hit.increment();
-            return Some(held);
-        }
-        // The agent is already looking for a server, and no request needs to wait for that again.
-        if client.contact.lost_since().is_some_and(|since| since.elapsed() > self.read_wait()) {
-            return self.while_down(caller, config).ok();
-        }
-        let old = self.rights_cache().get(&caller.digest(), |_| config.down_policy == DownPolicy::AsyncCache)?;
-        if let Some(refreshing) = client.refreshing.begin(caller) {
-            let (node, caller) = (self.clone(), caller.clone());
-            client.spawn(async move {
-                // Whatever the answer is, it is in the cache now.
-                let _ = node.ask_for_rights(&caller).await;
-                drop(refreshing);
-            });
-        }
-        Some(old)
-    }
-
-    async fn rights_from_servers(&self, caller: &Caller) -> Result<Rights, Refusal> {
-        match (self.ask_for_rights(caller).await, self.acl()) {
-            (Err(Refusal::NotRead(error)), Some(config)) => {
-                tracing::debug!(%error, down_policy = config.down_policy.word(), "no server confirms a token");
-                self.unless_expired(caller, self.while_down(caller, config))
-            }
-            (rights, _) => rights,
-        }
-    }
-
-    async fn ask_for_rights(&self, caller: &Caller) -> Result<Rights, Refusal> {
-        self.metrics().tokens_missed.increment();
-        let asked = Instant::now();
-        let holder =
-            match Forwarded::new(self.clone(), Request::by(caller.clone(), Body::Resolve), None).waiting().await {
-                Ok(Reply::Holder(holder)) => holder,
-                Ok(other) => return Err(unexpected_reply(&other)),
-                // As in Consul, so that ACLs can be switched on one agent at a time.
-                Err(Refusal::AclsDisabled) => return Ok(Rights::all(caller.clone())),
-                Err(refusal) => {
-                    if let Refusal::Denied(_) = refusal {
-                        self.rights_cache().forget(&caller.digest());
-                    }
-                    return Err(refusal);
-                }
-            };
-        let (there, secret) = (self.clone(), caller.digest());
-        let is_long = holder.bytes() > SHORT_RULES_BYTES_MAX;
-        let learn = move || there.rights_cache().learn(secret, &holder, Source::Server(asked), there.default_policy());
-        self.unless_expired(caller, self.here_or_in_turn(is_long, learn).await?)
-    }
-
-    fn while_down(&self, caller: &Caller, config: &AclConfig) -> Result<Arc<Held>, Refusal> {
-        match config.down_policy {
-            DownPolicy::Allow => self.without_rules(DefaultPolicy::Allow),
-            DownPolicy::Deny => self.without_rules(DefaultPolicy::Deny),
-            DownPolicy::ExtendCache | DownPolicy::AsyncCache => {
-                match self.rights_cache().get(&caller.digest(), |_| true) {
-                    Some(held) => Ok(held),
-                    None => self.without_rules(config.default_policy),
-                }
-            }
-        }
-    }
-
-    fn without_rules(&self, policy: DefaultPolicy) -> Result<Arc<Held>, Refusal> {
+    pub(super) fn without_rules(&self, policy: DefaultPolicy) -> Result<Arc<Held>, Refusal> {
         self.rights_cache().compile(Bearer::Unknown, &[], policy).map(Arc::new)
     }
 
@@ -232,7 +215,7 @@ impl Handle {
         self.rights_cache().compile(Bearer::Recovery(self.name().into()), &rules, DefaultPolicy::Deny).map(Arc::new)
     }
 
-    fn unless_expired(&self, caller: &Caller, held: Result<Arc<Held>, Refusal>) -> Result<Rights, Refusal> {
+    pub(super) fn unless_expired(&self, caller: &Caller, held: Result<Arc<Held>, Refusal>) -> Result<Rights, Refusal> {
         match held? {
             held if held.expires_ms.is_some_and(|expires_ms| expires_ms <= self.now_ms()) => {
                 Err(Refusal::unknown_token())
@@ -246,12 +229,7 @@ impl Handle {
         self.host().wall.now_ms().max(self.published().clock_ms())
     }
 
-    fn default_policy(&self) -> DefaultPolicy {
+    pub(super) fn default_policy(&self) -> DefaultPolicy {
         self.acl().map_or(DefaultPolicy::Allow, |config| config.default_policy)
     }
-}
-
-/// The anonymous token before the first leader has created it.
-fn nobody() -> Holder {
-    Holder { accessor: ANONYMOUS_TOKEN, expires_ms: None, rules: Vec::new() }
 }

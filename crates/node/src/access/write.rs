@@ -33,7 +33,7 @@ impl Handle {
                 self.write_acl(operation).await
             }
             AclRequest::Delete(AclId::Token(accessor))
-                if rights.accessor() == Some(accessor) && rights.learns_of_hidden() =>
+                if rights.accessor() == Some(accessor) && rights.caller().token().is_some() =>
             {
                 Err(Refusal::Other("Deletion of the request's authorization token is not permitted".to_owned()))
             }

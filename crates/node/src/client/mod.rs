@@ -3,9 +3,9 @@
 //! [`client_answers`](crate::client_answers) uses them.
 
 mod contact;
+mod lookups;
 mod marks;
 mod rate;
-mod refreshing;
 mod views;
 mod waits;
 
@@ -16,9 +16,9 @@ use tokio::sync::mpsc;
 
 use crate::error::Refusal;
 use contact::Contact;
+use lookups::Lookups;
 use marks::Marks;
 use rate::Throttle;
-use refreshing::Refreshing;
 use views::Views;
 use waits::Waits;
 
@@ -35,7 +35,7 @@ pub(crate) struct Client {
     pub(crate) marks: Marks,
     pub(crate) waits: Waits,
     pub(crate) views: Views,
-    pub(crate) refreshing: Refreshing,
+    pub(crate) lookups: Lookups,
     throttle: Option<Throttle>,
     /// Requests refused by the throttle.
     throttled: Counter,
@@ -60,7 +60,7 @@ impl Client {
             marks: Marks::default(),
             waits: Waits::default(),
             views: Views::default(),
-            refreshing: Refreshing::default(),
+            lookups: Lookups::default(),
             throttle,
             throttled: registry.counter("consul.client.rpc.exceeded"),
             tasks,

@@ -75,7 +75,6 @@ async fn keep_current(client: &Client, node: &Handle, sight: &Sight, mut part: A
                 .await
         };
         was_lost = answered.is_err();
-        let has_new_rights = answered.as_ref().is_ok_and(|answered| answered.has_new_rights);
         let news = match answered {
             Ok(answered) => build(node, sight, vec![answered.answer]).await,
             Err(refusal) => Err(refusal),
@@ -92,9 +91,8 @@ async fn keep_current(client: &Client, node: &Handle, sight: &Sight, mut part: A
             // Only this view's query was refused. The view would go stale unnoticed.
             Err(_) => return client.views.forget(sight, &node.shared().watches),
         };
-        if (news.index != part.index || has_new_rights)
-            && !client.views.replace(sight, news.clone(), &node.shared().watches)
-        {
+        // Even with the same index: the caller's rights may have changed.
+        if !client.views.replace(sight, news.clone(), &node.shared().watches) {
             return;
         }
         part = news;

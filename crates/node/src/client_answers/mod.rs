@@ -70,7 +70,7 @@ pub(crate) async fn ask(node: &Handle, request: &Request, ask: &Ask) -> Served {
 async fn view_of(node: &Handle, caller: &Caller, ask: &Ask) -> Option<(Asked, Freshness)> {
     let client = node.client().filter(|_| ask.near.is_none() && matches!(ask.question, Question::Health(_)))?;
     let freshness = client.contact.freshness_within(ask.consistency)?;
-    let asked = Asked { rights: node.rights(caller).await.ok()?, question: ask.question.clone() };
+    let asked = Asked { rights: node.rights_of_views(node.rights(caller).await.ok()?), question: ask.question.clone() };
     let sight = Sight::of(&asked)?;
     if client.views.get(&sight).is_none() {
         learn(node, &sight, ask.consistency).await.ok()?;

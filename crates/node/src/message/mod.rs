@@ -162,7 +162,7 @@ wire_enum!(AclRequest {
     4 = Write(entry),
     5 = Delete(id),
 });
-wire_struct!(Holder { accessor, expires_ms, rules });
+wire_struct!(Holder { accessor, expires_ms, rules, allows_by_default });
 wire_struct!(Execute { name, near, agent, address, limit, only_mesh });
 wire_enum!(Govern { 1 = Remove(id), 2 = TransferLeadership(id) });
 wire_enum!(AuthorityRequest { 1 = Roots, 2 = Rotate, 3 = Sign(applicant), 4 = Introduce(applicant, intro_token) });

@@ -241,7 +241,8 @@ impl Evaluator {
 }
 
 /// Evaluates one question on a state. The screen comes before the filter. Otherwise a caller could probe hidden entries
-/// with filters, and watch whether the answer reports that something was left out.
+/// with filters, and watch whether the answer reports that something was left out. Tags, node meta and
+/// status come first, as in Consul.
 struct Evaluation<'a> {
     state: &'a State,
     datacenter: &'a str,

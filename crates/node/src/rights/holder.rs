@@ -3,7 +3,7 @@
 use std::collections::BTreeSet;
 use std::sync::Arc;
 
-use quorate_acl::Template;
+use quorate_acl::{DefaultPolicy, Template};
 use quorate_state::{Grants, Policy, State, Token};
 use uuid::Uuid;
 
@@ -16,10 +16,12 @@ pub struct Holder {
     pub expires_ms: Option<u64>,
     /// The rules of its policies and identities, and of those of its roles.
     pub rules: Vec<Arc<str>>,
+    /// Whether the server allows what no rule is about.
+    pub allows_by_default: bool,
 }
 
 impl Holder {
-    pub(crate) fn of(token: &Token, state: &State, datacenter: &str) -> Self {
+    pub(crate) fn of(token: &Token, state: &State, datacenter: &str, default: DefaultPolicy) -> Self {
         let roles = token.grants.roles.iter().filter_map(|link| state.role(link.id));
         let grants: Vec<&Grants> = std::iter::once(&token.grants).chain(roles.map(|role| &role.grants)).collect();
         // Ordered by id, so that tokens with the same policies share their compiled rules.
@@ -30,7 +32,12 @@ impl Holder {
             policy.datacenters.is_empty() || policy.datacenters.iter().any(|it| it == datacenter)
         };
         let rules = policies.chain(identities).filter(holds_here).map(|policy| policy.rules.clone()).collect();
-        Self { accessor: token.accessor, expires_ms: token.expires_ms(), rules }
+        Self {
+            accessor: token.accessor,
+            expires_ms: token.expires_ms(),
+            rules,
+            allows_by_default: default == DefaultPolicy::Allow,
+        }
     }
 
     /// How many bytes of rules it has.

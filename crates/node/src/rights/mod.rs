@@ -28,6 +28,9 @@ pub use tokens::{AgentToken, AgentTokens};
 use crate::caller::Caller;
 use crate::error::Refusal;
 
+/// The gossip tag of a server that says whether it enforces ACLs: `1` or `0`.
+pub const ACLS_TAG: &str = "acls";
+
 /// A caller with its rights at one moment. Equal values get equal answers. Clones are cheap.
 #[derive(Clone, PartialEq, Eq, Hash)]
 pub struct Rights {

@@ -266,3 +266,74 @@ async fn a_client_agent_has_no_rights_of_its_own() {
     let reply = serve(&world, CLIENTS[0], &management(), Body::Propose(Proposal { operation, term: None })).await;
     assert!(matches!(reply, Err(Refusal::Denied(_))), "{reply:?}");
 }
+
+#[tokio::test(start_paused = true)]
+async fn a_client_agent_without_acls_is_no_way_around_the_servers() {
+    let acl = AclConfig {
+        default_policy: DefaultPolicy::Deny,
+        initial_management: MANAGEMENT.into(),
+        ..AclConfig::default()
+    };
+    let world = World::start_with(|config, others| {
+        if config.consensus.is_some() {
+            config.acl = Some(acl.clone());
+            others.tags.insert(ACLS_TAG.to_owned(), "1".to_owned());
+        }
+    })
+    .await;
+    until("it finds a server", async || ask(&world, 4, &management(), keys()).await.is_ok()).await;
+    let list = || Body::Pool(PoolRequest::Keys { request: KeyRequest::List, relay_factor: 0 });
+    assert!(matches!(serve(&world, 4, &Caller::anonymous(), list()).await, Err(Refusal::Denied(_))));
+    assert!(!matches!(serve(&world, 4, &management(), list()).await, Err(Refusal::Denied(_))));
+}
+
+#[tokio::test(start_paused = true)]
+async fn a_server_needs_no_token_to_leave() {
+    let world = closed(DownPolicy::Deny).await;
+    let [leader, follower, _] = world.roles();
+    let count = || world.node(leader).status().servers.len();
+    until("all are members", async || count() == 3).await;
+    world.leave(follower).await;
+    assert_eq!(count(), 2);
+}
+
+#[tokio::test(start_paused = true)]
+async fn nobody_writes_to_the_log_by_naming_what_does_not_exist() {
+    let world = closed(DownPolicy::Deny).await;
+    sleep(MOMENT).await;
+    let id = world.node(1).host().random.uuid();
+    let proposals = || world.proposals_at(world.leader());
+    let before = proposals();
+    for operation in [
+        Operation::SessionDestroy(id.try_into().unwrap()),
+        Operation::QueryDelete(id),
+        Operation::QueryCreate(Box::default()),
+    ] {
+        let reply = serve(&world, 4, &Caller::anonymous(), Body::Propose(Proposal { operation, term: None })).await;
+        assert!(matches!(reply, Ok(Reply::Written(_))), "{reply:?}");
+    }
+    assert_eq!(proposals(), before);
+}
+
+#[tokio::test(start_paused = true)]
+async fn a_server_without_a_leader_still_knows_its_tokens() {
+    let world = closed(DownPolicy::Allow).await;
+    let holder = Holder::new(&world, READS_KEYS).await;
+    sleep(MOMENT).await;
+    world.cut(1, &[2, 3]);
+    world.cut(2, &[3]);
+    sleep(TTL * 3).await;
+    assert!(!holder.may_read_agent(&world, 5).await, "down_policy doesn't apply");
+}
+
+#[tokio::test(start_paused = true)]
+async fn a_lasting_request_learns_that_its_right_is_gone() {
+    let world = closed(DownPolicy::ExtendCache).await;
+    for (node, limit) in [(1, MOMENT), (5, TTL * 2)] {
+        let holder = Holder::new(&world, READS_AGENTS).await;
+        let mut lost = Box::pin(world.node(node).right_lost(&holder.caller, Resource::Agent, Access::Read, "any"));
+        assert!(tokio::time::timeout(LONG, &mut lost).await.is_err());
+        holder.set_rules(&world, READS_KEYS).await;
+        assert!(tokio::time::timeout(limit, lost).await.is_ok(), "on {node}");
+    }
+}

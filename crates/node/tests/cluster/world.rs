@@ -37,8 +37,7 @@ struct Machine {
     node: Handle,
     metrics: Registry,
     life: Arc<Life>,
-    /// Keeps the node's port open.
-    _cluster: Cluster,
+    cluster: Cluster,
     disk: MemoryDisk,
 }
 
@@ -147,13 +146,28 @@ impl World {
 
     /// How many questions wait for a change at a server.
     pub(crate) fn waits_at(&self, server: u8) -> u64 {
+        self.metric(server, "consul.rpc.queries_blocking")
+    }
+
+    /// How many commands a server has proposed.
+    pub(crate) fn proposals_at(&self, server: u8) -> u64 {
+        self.metric(server, "consul.raft.apply")
+    }
+
+    fn metric(&self, server: u8, name: &str) -> u64 {
         self.node(server).refresh_metrics();
         let readings = self.machines[usize::from(server) - 1].metrics.read().readings;
-        let waits = readings.iter().find(|reading| reading.name.name == "consul.rpc.queries_blocking");
-        match waits.map(|reading| &reading.value) {
-            Some(Value::Gauge(waits)) => *waits as u64,
+        match readings.iter().find(|reading| reading.name.name == name).map(|reading| &reading.value) {
+            Some(Value::Gauge(value)) => *value as u64,
+            Some(Value::Counter { total, .. }) => *total as u64,
             other => panic!("{other:?}"),
         }
+    }
+
+    /// Lets a machine leave the cluster.
+    pub(crate) async fn leave(&self, number: u8) {
+        let machine = &self.machines[usize::from(number) - 1];
+        machine.cluster.leave(&machine.node, Duration::from_secs(10)).await;
     }
 
     /// Makes the network worse.
@@ -245,7 +259,7 @@ impl Machine {
         let (mut config, mut cluster) = (config(number, metrics.clone()), cluster(&host, number));
         change(&mut config, &mut cluster);
         let (node, cluster) = start_cluster(config, cluster, Vec::new(), &host).await.expect("it starts");
-        Self { node, metrics, life, _cluster: cluster, disk }
+        Self { node, metrics, life, cluster, disk }
     }
 }
 

@@ -110,8 +110,8 @@ fn own_tags(settings: &Settings) -> PoolTags {
     let timeout = settings.gossip.own_reconnect_timeout.map(|timeout| GoDuration::from_ms(timeout.as_millis() as u64));
     let timeout = timeout.map(|timeout| (RECONNECT_TIMEOUT_TAG.to_owned(), timeout.to_string()));
     let acls = if settings.acl.enforced.is_some() { "1" } else { "0" };
-    let tags =
-        [("acls", acls), ("ft_fs", "1"), ("ft_si", "1")].map(|(name, value)| (name.to_owned(), value.to_owned()));
+    let tags = [(quorate_node::ACLS_TAG, acls), ("ft_fs", "1"), ("ft_si", "1")]
+        .map(|(name, value)| (name.to_owned(), value.to_owned()));
     let is_server = settings.cluster.is_server;
     timeout.into_iter().chain(tags.into_iter().filter(|_| is_server)).collect()
 }

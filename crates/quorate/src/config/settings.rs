@@ -302,8 +302,9 @@ impl Resolver<'_> {
 
     fn checks(&self, addresses: &Addresses, acl: &AclSettings) -> CheckSettings {
         let enable_scripts = self.flag("enable_script_checks").unwrap_or(false);
-        if enable_scripts && acl.enforced.is_none() && addresses.http.iter().any(|address| !address.ip().is_loopback())
-        {
+        let is_closed =
+            acl.enforced.as_ref().is_some_and(|acl| acl.default_policy == quorate_node::DefaultPolicy::Deny);
+        if enable_scripts && !is_closed && addresses.http.iter().any(|address| !address.ip().is_loopback()) {
             let problem = "everybody who reaches the HTTP address can run commands on this machine; \
                            enable_local_script_checks allows scripts from configuration files only";
             self.warn("enable_script_checks", problem);

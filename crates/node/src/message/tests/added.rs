@@ -122,7 +122,12 @@ fn replies_of_format_5() -> Vec<(&'static str, Reply)> {
     let (configuration, agent_token) = (Some("{}".into()), Some("sesame".into()));
     let grant = Grant { certificate: "leaf".into(), roots: authority().roots, configuration, token: agent_token };
     let answer = Indexed::new(300, Answer::Acl(acl_entries().map(|(_, entry)| entry).into())).filtered(true);
-    let holder = Holder { accessor: token().accessor, expires_ms: Some(300), rules: vec!["acl = \"read\"".into()] };
+    let holder = Holder {
+        accessor: token().accessor,
+        expires_ms: Some(300),
+        rules: vec!["acl = \"read\"".into()],
+        allows_by_default: true,
+    };
     vec![
         (
             "answer-acl",

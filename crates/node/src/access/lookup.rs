@@ -1,0 +1,143 @@
+//! How a client agent finds the rights of a caller: in its cache, by asking a server, or by its `down_policy`.
+
+use std::sync::Arc;
+
+use quorate_state::ANONYMOUS_TOKEN;
+use tokio::time::Instant;
+
+use super::resolve::SHORT_RULES_BYTES_MAX;
+use crate::caller::Caller;
+use crate::client::Client;
+use crate::error::Refusal;
+use crate::forward::Forwarded;
+use crate::handle::Handle;
+use crate::request::{Body, Reply, Request};
+use crate::rights::{ACLS_TAG, AclConfig, Bearer, DefaultPolicy, DownPolicy, Held, Holder, Rights, Source};
+use crate::served::unexpected_reply;
+
+impl Handle {
+    /// What a client agent knows about a token; `None` if it has to ask first.
+    pub(super) fn held_in_cache(&self, caller: &Caller, config: &AclConfig) -> Option<Arc<Held>> {
+        let client = self.client()?;
+        let is_fresh = |source: &Source| matches!(source, Source::Server(asked) if asked.elapsed() < config.ttl);
+        if let Some(held) = self.rights_cache().get(&caller.digest(), is_fresh) {
+            self.metrics().tokens_hit.increment();
+            return Some(held);
+        }
+        // No request needs to wait for the same failure again. One lookup finds out when the outage is over.
+        if client.contact.lost_since().is_some() && client.lookups.are_failing() {
+            self.refresh(client, &Caller::anonymous());
+            return self.while_down(caller, config).ok();
+        }
+        let old = self.rights_cache().get(&caller.digest(), |_| config.down_policy == DownPolicy::AsyncCache)?;
+        self.refresh(client, caller);
+        Some(old)
+    }
+
+    fn refresh(&self, client: &Client, caller: &Caller) {
+        if let Ok(lookup) = client.lookups.begin(caller) {
+            let (node, caller) = (self.clone(), caller.clone());
+            client.spawn(async move {
+                // Whatever the answer is, it is in the cache now.
+                let _ = node.ask_for_rights(&caller).await;
+                drop(lookup);
+            });
+        }
+    }
+
+    pub(super) async fn rights_from_servers(&self, caller: &Caller) -> Result<Rights, Refusal> {
+        let _lookup = match self.client().map(|client| client.lookups.begin(caller)) {
+            Some(Err(under_way)) => {
+                under_way.ended().await;
+                match self.rights_now(caller) {
+                    Some(rights) => return rights,
+                    None => None,
+                }
+            }
+            lookup => lookup,
+        };
+        match (self.ask_for_rights(caller).await, self.acl()) {
+            (Err(Refusal::NotRead(error)), Some(config)) => {
+                tracing::debug!(%error, down_policy = config.down_policy.word(), "no server confirms a token");
+                self.unless_expired(caller, self.while_down(caller, config))
+            }
+            (rights, _) => rights,
+        }
+    }
+
+    /// The rights that the servers give a caller now, by their own default policy. No cache and no `down_policy` applies.
+    pub(super) async fn rights_by_servers(&self, caller: &Caller) -> Result<Rights, Refusal> {
+        let is_closed = self.acl().is_some()
+            || self.gossip().is_some_and(|gossip| gossip.members().iter().any(|it| it.has_tag(ACLS_TAG, "1")));
+        let holder = if is_closed { self.ask_for_holder(caller).await? } else { None };
+        let Some(holder) = holder else { return Ok(Rights::all(caller.clone())) };
+        let default = if holder.allows_by_default { DefaultPolicy::Allow } else { DefaultPolicy::Deny };
+        let (there, is_long) = (self.clone(), holder.bytes() > SHORT_RULES_BYTES_MAX);
+        let compile = move || there.rights_cache().compile(Bearer::Token(holder.accessor), &holder.rules, default);
+        Ok(Rights::new(caller.clone(), self.here_or_in_turn(is_long, compile).await??.into()))
+    }
+
+    /// Asks a server, and keeps the answer.
+    pub(super) async fn ask_for_rights(&self, caller: &Caller) -> Result<Rights, Refusal> {
+        let asked = Instant::now();
+        let (holder, default) = match self.ask_for_holder(caller).await? {
+            Some(holder) => (holder, self.default_policy()),
+            // As in Consul, so that ACLs can be switched on one agent at a time.
+            None => (everybody(), DefaultPolicy::Allow),
+        };
+        let (there, secret) = (self.clone(), caller.digest());
+        let is_long = holder.bytes() > SHORT_RULES_BYTES_MAX;
+        let learn = move || there.rights_cache().learn(secret, &holder, Source::Server(asked), default);
+        self.unless_expired(caller, self.here_or_in_turn(is_long, learn).await?)
+    }
+
+    /// `None` if the servers have ACLs switched off.
+    async fn ask_for_holder(&self, caller: &Caller) -> Result<Option<Holder>, Refusal> {
+        self.metrics().tokens_missed.increment();
+        let reply = Forwarded::new(self.clone(), Request::by(caller.clone(), Body::Resolve), None).waiting().await;
+        if let Some(client) = self.client() {
+            client.lookups.set_failing(matches!(reply, Err(Refusal::NotRead(_))));
+        }
+        match reply {
+            Ok(Reply::Holder(holder)) => Ok(Some(holder)),
+            Ok(other) => Err(unexpected_reply(&other)),
+            Err(Refusal::AclsDisabled) => Ok(None),
+            Err(refusal) => {
+                if let Refusal::Denied(_) = refusal {
+                    self.rights_cache().forget(&caller.digest());
+                }
+                Err(refusal)
+            }
+        }
+    }
+
+    fn while_down(&self, caller: &Caller, config: &AclConfig) -> Result<Arc<Held>, Refusal> {
+        match config.down_policy {
+            DownPolicy::Allow => self.without_rules(DefaultPolicy::Allow),
+            DownPolicy::Deny => self.without_rules(DefaultPolicy::Deny),
+            DownPolicy::ExtendCache | DownPolicy::AsyncCache => {
+                self.last_held(caller).map_or_else(|| self.without_rules(config.default_policy), Ok)
+            }
+        }
+    }
+
+    fn last_held(&self, caller: &Caller) -> Option<Arc<Held>> {
+        self.rights_cache().get(&caller.digest(), |_| true)
+    }
+
+    /// The rights under which a caller's views are kept. One that `down_policy` allows everything gets those that it had
+    /// before the outage, because there are no others.
+    pub(crate) fn rights_of_views(&self, rights: Rights) -> Rights {
+        let is_allowed =
+            rights.accessor().is_none() && self.acl().is_some_and(|config| config.down_policy == DownPolicy::Allow);
+        match is_allowed.then(|| self.last_held(rights.caller())).flatten() {
+            Some(held) if !rights.is_unlimited() => Rights::new(rights.caller().clone(), held),
+            _ => rights,
+        }
+    }
+}
+
+/// Any caller, while the servers have ACLs switched off.
+fn everybody() -> Holder {
+    Holder { accessor: ANONYMOUS_TOKEN, expires_ms: None, rules: Vec::new(), allows_by_default: true }
+}
