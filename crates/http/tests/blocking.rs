@@ -78,6 +78,7 @@ async fn a_summary_is_woken_only_by_what_it_shows() {
         format!(r#"{{"Node":"a","Address":"10.0.0.2","Service":{{"ID":"{id}","Service":"web"}},"Check":{check}}}"#)
     };
     put(&running, "/v1/catalog/register", &register("w1", "passing")).await;
+    put(&running, "/v1/catalog/register", r#"{"Node":"b","Address":"10.0.0.3"}"#).await;
     let mut of_health = Vec::new();
     for route in ["nodes", "node/a", "services", "catalog-overview"] {
         of_health.push(park(&running, &format!("/v1/internal/ui/{route}")).await);

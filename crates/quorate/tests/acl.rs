@@ -202,12 +202,13 @@ fn registrations_and_the_agent_keep_their_tokens_over_a_restart() {
     wait_until("the service's own token registers it", || instances(&agent) == 1);
     assert_eq!(ask(&agent, "", "GET", "/v1/kv/a", "").0, 403);
     manage(&agent, "PUT", "/v1/agent/token/default", json!({ "Token": default }));
+    // Without a token of its own, the agent doesn't see this happen.
+    manage(&agent, "PUT", "/v1/catalog/deregister", json!({ "Node": "n1", "ServiceID": "web" }));
     assert!(agent.stop().success());
     assert_eq!(open_to_others(scratch.path("data").as_ref()), Vec::<String>::new());
 
     let agent = Agent::start_until(&[RUNNING], &flags);
     assert_eq!(ask(&agent, "", "GET", "/v1/kv/a", "").0, 404, "the default token is back");
-    manage(&agent, "PUT", "/v1/catalog/deregister", json!({ "Node": "n1", "ServiceID": "web" }));
     wait_until("anti-entropy restores the service with its token", || instances(&agent) == 1);
     assert_eq!(ask(&agent, &web, "PUT", "/v1/agent/service/deregister/web", "").0, 200);
     wait_until("its token also removes it", || instances(&agent) == 0);

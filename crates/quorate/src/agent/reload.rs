@@ -329,6 +329,7 @@ mod tests {
             service { name = "a" } services = [{ name = "b" }]
             check { name = "a" ttl = "1m" } checks = [{ name = "b" ttl = "1m" }]
             watches = [{ type = "nodes" args = ["cat"] }]
+            acl { tokens { agent = "b" agent_recovery = "c" config_file_service_registration = "d" default = "e" dns = "f" } }
         "#;
         for key in RELOADED {
             let name = key.trim_end_matches('.').rsplit('.').next().unwrap();

@@ -66,7 +66,8 @@ fn an_activation_is_written_in_the_format_that_it_activates() {
     assert_eq!(decode_command(&bytes), Ok(activation(2)));
     // It doesn't lower the active format either.
     assert_eq!(encode_command(&activation(1), 2).expect("format 2 can express it")[0], 2);
-    assert_eq!(encode_command(&activation(5), 2), Err(NeedsNewerFormat { needed: 5, format: 4 }));
+    let needed = FORMAT_NEWEST + 1;
+    assert_eq!(encode_command(&activation(needed), 2), Err(NeedsNewerFormat { needed, format: FORMAT_NEWEST }));
     // Format 1 has no such command.
     assert_eq!(decode_command(&[1, 1, 9, 2]), Err(Malformed::Tag(9)));
 }
@@ -97,5 +98,5 @@ fn a_snapshot_begins_with_its_format() {
     assert_eq!(reader.read(&bytes), Ok(Some(header)));
     // Read as format 1, there is one byte too many.
     assert_eq!(SnapshotReader::default().read(&bytes), Err(Malformed::Trailing(1)));
-    assert_eq!(SnapshotReader::default().read(&[0, 5]), Err(Malformed::Newer { found: 5 }));
+    assert_eq!(SnapshotReader::default().read(&[0, 99]), Err(Malformed::Newer { found: 99 }));
 }
