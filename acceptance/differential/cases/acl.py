@@ -162,13 +162,14 @@ def a_token_from_creation_to_deletion(both):
 
 @case
 def expanded_tokens(both):
-    with at_the_server(both) as server:
+    with shared(both, "deny") as (server, client):
         role = {"Name": "team", "Policies": [{"ID": policy(server, READS_KEYS)}]}
         server.put("/v1/acl/role", role)
         grants = [{}, {"Roles": [{"Name": "team"}]}, {"ServiceIdentities": [{"ServiceName": "web"}]}]
         grants += [{"NodeIdentities": [{"NodeName": "host", "Datacenter": "dc1"}]}]
         for ids in [token(server, 'acl = "read"'), *(token(server, **more) for more in grants)]:
             server.get(f"/v1/acl/token/{ids.accessor}?expanded=true", unordered=True)
+        client.get(f"/v1/acl/token/{token(server).accessor}?expanded")
         server.get(f"/v1/acl/token/{NOBODY}?expanded")
         server.get("/v1/acl/token/self?expanded")
 

@@ -103,9 +103,11 @@ def what_only_the_mesh_could_fill(both):
 
 @case
 def federation(both):
-    both.get("/v1/internal/federation-states", shape=True, until=bool)
+    # Consul's leader rewrites the state now and then, so only the type of its ModifyIndex is compared.
+    typed = lambda state: state | {"ModifyIndex": type(state["ModifyIndex"]).__name__}  # noqa: E731
+    both.get("/v1/internal/federation-states", shape=True, until=bool, select=lambda states: typed(states[0]))
     both.get("/v1/internal/federation-states", select=lambda states: [state["Datacenter"] for state in states])
     for name in ["dc1", "DC1"]:
-        both.get(f"/v1/internal/federation-state/{name}", shape=True)
+        both.get(f"/v1/internal/federation-state/{name}", shape=True, select=lambda body: typed(body["State"]))
     for rest in ["federation-state/dc9", "federation-state/", "federation-states/mesh-gateways", "federation-states?dc=dc9"]:
         both.get(f"/v1/internal/{rest}")
