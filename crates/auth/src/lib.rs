@@ -35,6 +35,6 @@ pub use identity::Identity;
 pub use method::{Error, Method};
 pub use methods::Methods;
 pub use oidc::{Meta, Started};
-pub use template::interpolate;
+pub use template::{fill_in, interpolate};
 pub use token::JWT_BYTES_MAX;
 pub use web::{Fetching, NoWeb, SystemWeb, Web};

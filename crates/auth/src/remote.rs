@@ -47,6 +47,11 @@ impl Remote {
     /// Sends a request. Redirects are not followed, so a credential goes nowhere else.
     pub(crate) async fn call(&self, call: Call<'_>) -> Result<Response<Bytes>, String> {
         let url = call.url;
+        self.send(call).await.map_err(|error| error.replace(url, &without_credentials(url)))
+    }
+
+    async fn send(&self, call: Call<'_>) -> Result<Response<Bytes>, String> {
+        let url = call.url;
         let mut request = Request::get(url).header(ACCEPT, "application/json").header(USER_AGENT, "Quorate");
         if let Some(authorization) = call.authorization {
             request = request.header(AUTHORIZATION, authorization);
@@ -74,8 +79,25 @@ impl Remote {
             }
             let location = answer.headers().get(LOCATION).filter(|_| status.is_redirection());
             let next = location.and_then(|location| redirected(&url, location.to_str().ok()?));
-            url = next.ok_or_else(|| format!("{url}: {status}"))?;
+            url = next.ok_or_else(|| format!("{}: {status}", without_credentials(&url)))?;
         }
-        Err(format!("{url}: stopped after {REDIRECTS_MAX} redirects"))
+        Err(format!("{}: stopped after {REDIRECTS_MAX} redirects", without_credentials(&url)))
+    }
+}
+
+/// A URL without its user and its query, for errors that anybody may see.
+fn without_credentials(url: &str) -> String {
+    let url = url.split_once('?').map_or(url, |(before, _)| before);
+    let Some((scheme, rest)) = url.split_once("://") else { return url.to_owned() };
+    let host_at = rest.split('/').next().and_then(|authority| authority.rfind('@')).map_or(0, |at| at + 1);
+    format!("{scheme}://{}", &rest[host_at..])
+}
+
+#[cfg(test)]
+mod tests {
+    #[test]
+    fn errors_name_no_credentials() {
+        let shown = super::without_credentials("https://user:secret@example.com/keys/@a?key=secret");
+        assert_eq!(shown, "https://example.com/keys/@a");
     }
 }

@@ -7,6 +7,11 @@ const FILLED_BYTES_MAX: usize = 64 * 1024;
 ///
 /// Only ASCII is lowered. Otherwise a name with the Kelvin sign would turn into somebody else's name with a `k`.
 pub fn interpolate<'v>(text: &str, value_of: impl Fn(&str) -> Option<&'v str>) -> Result<String, String> {
+    fill_in(text, |name| value_of(name).map(str::to_ascii_lowercase))
+}
+
+/// The same with each value as it is.
+pub fn fill_in(text: &str, value_of: impl Fn(&str) -> Option<String>) -> Result<String, String> {
     if !text.contains("${") {
         return Ok(text.to_owned());
     }
@@ -30,7 +35,7 @@ pub fn interpolate<'v>(text: &str, value_of: impl Fn(&str) -> Option<&'v str>) -
         if filled.len() + value.len() > FILLED_BYTES_MAX {
             return Err(format!("more than {FILLED_BYTES_MAX} bytes would be filled in"));
         }
-        filled.push_str(&value.to_ascii_lowercase());
+        filled.push_str(&value);
         rest = after;
     }
     Ok(filled + rest)

@@ -10,6 +10,7 @@ use std::time::Duration;
 use bytes::Bytes;
 use futures_util::future::BoxFuture;
 use quorate_consensus::{Member, NodeId, Outcome, ProposeError, TransportError};
+use quorate_state::Operation;
 use tokio::time::{Instant, timeout, timeout_at};
 
 use crate::caller::Caller;
@@ -22,7 +23,7 @@ use crate::lost_leader::is_from_lost_server;
 use crate::message;
 use crate::peers::{Fault, Peers};
 use crate::question::LONG_BYTES;
-use crate::request::{Archive, Ask, Body, Reply, Request, Wait};
+use crate::request::{Archive, Ask, Body, Proposal, Reply, Request, Wait};
 use crate::served::{Waiting, unexpected_reply};
 
 /// A server that has not replied after this long is probed for liveness.
@@ -397,6 +398,12 @@ impl Handle {
             request.client = request.client.filter(|client| !client.is_loopback()).or(Some(address));
             if request.caller.is_itself() {
                 request.caller = Caller::anonymous();
+            }
+            // Even while ACLs are off: these would outlast switching them on.
+            if let Body::Propose(Proposal { operation: Operation::SetAuthority(..) | Operation::Acl(_), .. }) =
+                request.body
+            {
+                return Err(Refusal::denied("only servers may propose this"));
             }
         }
         Ok((request, format))

@@ -200,7 +200,7 @@ impl Inner {
             Ok(Err(reason)) => {
                 self.local.metrics.refused.increment();
                 self.warn(address.ip(), || {
-                    tracing::warn!(%address, "refused a connection to the server port: {reason}");
+                    tracing::warn!(%address, "refused a connection to the server port: {}", one_line(&reason));
                 });
             }
             Err(_) => tracing::debug!(%address, "a caller took too long to say who it is"),
@@ -244,4 +244,10 @@ impl Inner {
             write();
         }
     }
+}
+
+/// A text that may quote a stranger, made safe for the log.
+fn one_line(text: &impl ToString) -> String {
+    const CHARACTERS_MAX: usize = 500;
+    text.to_string().chars().take(CHARACTERS_MAX).map(|it| if it.is_control() { '?' } else { it }).collect()
 }

@@ -222,6 +222,8 @@ fn an_intro_token_brings_a_certificate_the_gossip_key_and_the_members() {
     wait_until("the client agent writes", || client.outcome(&["kv", "put", "a", "1"]).0 == Some(0));
     assert!(server.tell(&["keyring", "-list"], b"").contains("[2/2]"));
 
+    drop(site.start("CLIENT", AUTO_CONFIG, &[], &["Failed JWT claim assertion"]));
+
     // Neither a restart nor a renewal needs the intro token.
     drop(client);
     std::fs::remove_file(site.scratch.path("jwt")).unwrap();

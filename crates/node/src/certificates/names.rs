@@ -22,7 +22,7 @@ impl CertificateNames {
         if self.dns_names.len().max(self.ip_addresses.len()) > NAMES_MAX {
             return Err(format!("a certificate may have at most {NAMES_MAX} DNS names and {NAMES_MAX} addresses"));
         }
-        self.dns_names.iter().try_for_each(|name| check_dns_name(name, domain))?;
+        self.dns_names.iter().try_for_each(|name| check_dns_name(name, domain, &self.node))?;
         let is_a_servers = |address: &&IpAddr| !address.is_loopback() && servers.contains(&address.to_canonical());
         match self.ip_addresses.iter().find(is_a_servers) {
             Some(address) => Err(format!("{address} is the address of a server")),
@@ -41,7 +41,7 @@ impl CertificateNames {
     }
 }
 
-fn check_dns_name(name: &str, domain: &str) -> Result<(), String> {
+fn check_dns_name(name: &str, domain: &str, node: &str) -> Result<(), String> {
     if name.len() > NAME_BYTES_MAX {
         return Err(format!("a DNS name may have at most {NAME_BYTES_MAX} bytes"));
     }
@@ -54,8 +54,12 @@ fn check_dns_name(name: &str, domain: &str) -> Result<(), String> {
     let (folded, suffix) = (name.to_ascii_lowercase(), format!(".{}", domain.to_ascii_lowercase()));
     // Servers of any datacenter, each of them by its name, and the service that they register.
     let within = folded.strip_suffix(&suffix).map(|within| format!(".{within}."));
-    if within.is_some_and(|within| within.contains(".server.") || within.contains(".consul.service.")) {
+    if within.as_ref().is_some_and(|within| within.contains(".server.") || within.contains(".consul.service.")) {
         return Err(format!("{name:?} is a name of servers"));
+    }
+    let own = format!(".{}.node.", node.to_ascii_lowercase());
+    if within.is_some_and(|within| within.contains(".node.") && !within.starts_with(&own)) {
+        return Err(format!("{name:?} is the name of a different node"));
     }
     Ok(())
 }
@@ -72,7 +76,7 @@ mod tests {
 
     #[test]
     fn nothing_that_may_be_a_server_is_allowed() {
-        for name in ["client.dc1.consul", "server.example.com", "web-server.node.consul", "web.service.consul"] {
+        for name in ["client.dc1.consul", "server.example.com", "A.node.dc1.consul", "web.service.consul"] {
             assert_eq!(check(name, "127.0.0.1"), Ok(()), "{name}");
         }
         for name in [
@@ -80,6 +84,7 @@ mod tests {
             "SERVER.dc2.Consul",
             "s1.server.dc1.consul",
             "consul.service.dc1.consul",
+            "s1.node.consul",
             "server.dc1.consul.",
             "server.dc1.consul\0.example.com",
             "*.dc1.consul",

@@ -264,7 +264,7 @@ async fn a_client_agent_has_no_rights_of_its_own() {
     // Not even a management token may skip the checks of the leader.
     let operation = Operation::Acl(AclOperation::Create(AclEntry::Policy(Policy::default().into())));
     let reply = serve(&world, CLIENTS[0], &management(), Body::Propose(Proposal { operation, term: None })).await;
-    assert!(matches!(reply, Err(Refusal::Denied(_))), "{reply:?}");
+    assert_eq!(reply.unwrap_err().to_string(), "Permission denied: only servers may propose this");
 }
 
 #[tokio::test(start_paused = true)]
@@ -336,4 +336,12 @@ async fn a_lasting_request_learns_that_its_right_is_gone() {
         holder.set_rules(&world, READS_KEYS).await;
         assert!(tokio::time::timeout(limit, lost).await.is_ok(), "on {node}");
     }
+}
+
+#[tokio::test(start_paused = true)]
+async fn a_client_agent_cannot_replace_the_authority_while_acls_are_off() {
+    let world = World::start().await;
+    let proposal = Proposal { operation: Operation::SetAuthority(Box::default()), term: None };
+    let reply = serve(&world, CLIENTS[0], &Caller::anonymous(), Body::Propose(proposal)).await;
+    assert_eq!(reply.unwrap_err().to_string(), "Permission denied: only servers may propose this");
 }

@@ -2,7 +2,7 @@
 
 use std::sync::Arc;
 
-use quorate_auth::{Identity, Method, SystemWeb, Web, interpolate};
+use quorate_auth::{Identity, Method, SystemWeb, Web, fill_in};
 use quorate_base::Host;
 use quorate_node::{BoxFuture, Introducer, Newcomer};
 use quorate_state::Secret;
@@ -54,7 +54,8 @@ impl Introducer for JwtIntroducer {
 /// Whether a claim assertion holds for a node. There are no segments and no partitions.
 fn holds(assertion: &str, node: &str, identity: &Identity) -> Result<bool, String> {
     let variables = [("node", node), ("segment", ""), ("partition", "default")];
-    let value_of = |name: &str| variables.iter().find(|(known, _)| *known == name).map(|(_, value)| *value);
-    let selector = interpolate(assertion, value_of);
+    let value_of =
+        |name: &str| variables.iter().find(|(known, _)| *known == name).map(|(_, value)| (*value).to_owned());
+    let selector = fill_in(assertion, value_of);
     selector.and_then(|it| identity.matches(&it)).map_err(|problem| format!("claim assertion {assertion:?}: {problem}"))
 }
