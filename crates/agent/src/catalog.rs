@@ -63,7 +63,7 @@ impl NodeCatalog {
             Ok(Reply::Written(Response::Refused(refusal))) => Outcome::Refused(refusal.to_string()),
             Ok(_) => Outcome::Applied,
             Err(Refusal::Denied(reason)) => Outcome::Denied(reason),
-            // Only whoever may write the node can remove what isn't there. Either way, it is gone.
+            // Without the right to the node, removing a missing entry is an error. Either way, it is gone.
             Err(refusal) if refusal.is_nothing_to_remove() => Outcome::Applied,
             // It would be as large next time.
             Err(error @ Refusal::NotWritten(ProposeError::TooLarge { .. })) => Outcome::Refused(error.to_string()),

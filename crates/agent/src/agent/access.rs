@@ -1,7 +1,7 @@
 //! The rights that reading and changing the local state need.
 //!
-//! A service belongs to whoever may write its name, a check to whoever
-//! may write its service or, without one, this node. Replacing an entry also needs the right to the old one.
+//! Changing a service needs `write` on its name. A check needs it on its service or, without one, on this node. Replacing
+//! an entry also needs the right to the old one.
 
 use imbl::OrdMap;
 use quorate_node::{Access, Resource, proxy_destination};

@@ -10,9 +10,9 @@ use super::*;
 pub enum Writer {
     /// The agent's, about its own node.
     Agent,
-    /// Whoever registered an entry, from this source.
+    /// The client that registered an entry, from this source.
     Owner(Secret, Source),
-    /// Whoever had registered an entry that is gone. Their token may be gone, too; then the agent's counts.
+    /// The client that had registered an entry that is gone. Its token may be gone, too; then the agent's counts.
     FormerOwner(Secret),
 }
 

@@ -203,7 +203,7 @@ fn check_pool(rights: &Rights, request: &PoolRequest, agent: &str) -> Decision {
     }
 }
 
-/// The service that a sidecar proxy stands for. Whoever registers the proxy needs the right to that one, too.
+/// The service that a sidecar proxy stands for. Registering the proxy needs the right to that one, too.
 pub fn proxy_destination(service: &Service) -> Option<String> {
     let proxy = Some(&service.proxy).filter(|_| service.kind == "connect-proxy")?;
     let proxy: serde_json::Value = serde_json::from_str(proxy).ok()?;
