@@ -469,11 +469,11 @@ impl Wire for Reply {
             }
             Self::Position(index) => tagged(11, index, out),
             Self::Servers(servers) => tagged(12, servers, out),
-            Self::Acl(entry) => tagged(13, entry, out),
-            Self::Holder(holder) => tagged(14, holder, out),
-            Self::AuthUrl(url) => tagged(30, url, out),
-            Self::Roots(roots) => tagged(40, roots, out),
-            Self::Grant(grant) => tagged(41, grant, out),
+            Self::Acl(entry) => tagged_since(5, 13, entry, out),
+            Self::Holder(holder) => tagged_since(5, 14, holder, out),
+            Self::AuthUrl(url) => tagged_since(5, 30, url, out),
+            Self::Roots(roots) => tagged_since(5, 40, roots, out),
+            Self::Grant(grant) => tagged_since(5, 41, grant, out),
             Self::Pool(_) => out.push(NEVER_SENT),
         }
     }
@@ -498,11 +498,11 @@ impl Wire for Reply {
             }
             11 => Self::Position(Wire::take(from)?),
             12 => Self::Servers(Wire::take(from)?),
-            40 => Self::Roots(Wire::take(from)?),
-            41 => Self::Grant(Wire::take(from)?),
             13 if from.knows(5) => Self::Acl(Wire::take(from)?),
             14 if from.knows(5) => Self::Holder(Wire::take(from)?),
             30 if from.knows(5) => Self::AuthUrl(Wire::take(from)?),
+            40 if from.knows(5) => Self::Roots(Wire::take(from)?),
+            41 if from.knows(5) => Self::Grant(Wire::take(from)?),
             tag => return Err(Malformed::Tag(tag)),
         })
     }
@@ -524,6 +524,11 @@ impl Wire for PoolRequest {
 fn tagged(tag: u8, value: &impl Wire, out: &mut Writer<'_>) {
     out.push(tag);
     value.put(out);
+}
+
+fn tagged_since(format: Format, tag: u8, value: &impl Wire, out: &mut Writer<'_>) {
+    out.need(format);
+    tagged(tag, value, out);
 }
 
 impl Wire for Caller {

@@ -84,6 +84,13 @@ fn prepared_queries_are_not_sent_to_older_servers_and_their_tokens_are_not_print
 }
 
 #[test]
+fn an_older_server_can_read_whatever_it_is_sent_instead_of_a_newer_reply() {
+    for (name, reply) in added::replies(5) {
+        assert!(decode_reply(&encode_reply(&Ok(reply), 4)).is_ok(), "{name}");
+    }
+}
+
+#[test]
 fn no_request_about_acls_prints_a_secret() {
     for (name, request) in added::requests(5) {
         assert!(!format!("{request:?}").contains("sesame"), "{name}");
