@@ -43,9 +43,11 @@ impl Handle {
             _ if self.is_recovery_token(caller) => self.recovery_rules(),
             Some(consensus) if config.down_policy == DownPolicy::Deny => {
                 // A server can't know that a token was deleted while it was cut off. An election is no such case.
+                // After a restart it may hear from a leader long before its state has caught up.
+                let has_caught_up = self.shown().has_caught_up() || consensus.check_lease().is_ok();
                 match freshness_within(consensus, Some(config.ttl.max(self.leader_wait()))) {
-                    Some(_) => self.held_in_state(caller, config)?,
-                    None => self.without_rules(DefaultPolicy::Deny),
+                    Some(_) if has_caught_up => self.held_in_state(caller, config)?,
+                    _ => self.without_rules(DefaultPolicy::Deny),
                 }
             }
             Some(_) => self.held_in_state(caller, config)?,
