@@ -106,7 +106,7 @@ impl Handle {
         const MOMENT: Duration = Duration::from_millis(100);
         while let Some(node) = node.upgrade() {
             if node.for_others().ready(Consistency::Default).await.is_ok() {
-                return;
+                return node.shown().caught_up();
             }
             drop(node);
             tokio::time::sleep(MOMENT).await;

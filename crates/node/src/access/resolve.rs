@@ -36,36 +36,45 @@ impl Handle {
 
     /// The same, if that takes no waiting.
     pub(crate) fn rights_now(&self, caller: &Caller) -> Known {
+        if self.distrusts_its_state() && !caller.is_itself() && !self.is_recovery_token(caller) {
+            return Some(self.unless_expired(caller, self.without_rules(DefaultPolicy::Deny)));
+        }
+        self.rights_as_known(caller)
+    }
+
+    /// Whether `down_policy` denies everything here, because this server may have missed the deletion of a token.
+    fn distrusts_its_state(&self) -> bool {
+        let config = self.acl().filter(|config| config.down_policy == DownPolicy::Deny);
+        let (Some(config), Some(consensus)) = (config, self.consensus()) else { return false };
+        // After a restart it may hear from a leader long before its state has caught up.
+        let has_caught_up = self.shown().has_caught_up() || consensus.check_lease().is_ok();
+        // An election is no such case.
+        !has_caught_up || freshness_within(consensus, Some(config.ttl.max(self.leader_wait()))).is_none()
+    }
+
+    fn rights_as_known(&self, caller: &Caller) -> Known {
         let Some(config) = self.acl().filter(|_| !caller.is_itself()) else {
             return Some(Ok(Rights::all(caller.clone())));
         };
         let held = match self.consensus() {
             _ if self.is_recovery_token(caller) => self.recovery_rules(),
-            Some(consensus) if config.down_policy == DownPolicy::Deny => {
-                // A server can't know that a token was deleted while it was cut off. An election is no such case.
-                // After a restart it may hear from a leader long before its state has caught up.
-                let has_caught_up = self.shown().has_caught_up() || consensus.check_lease().is_ok();
-                match freshness_within(consensus, Some(config.ttl.max(self.leader_wait()))) {
-                    Some(_) if has_caught_up => self.held_in_state(caller, config)?,
-                    _ => self.without_rules(DefaultPolicy::Deny),
-                }
-            }
             Some(_) => self.held_in_state(caller, config)?,
             None => Ok(self.held_in_cache(caller, config)?),
         };
         Some(self.unless_expired(caller, held))
     }
 
-    /// The rights of a caller on a server whose state is known to be fresh enough.
+    /// The rights of a caller on a server whose state is known to be fresh enough. `down_policy` has no say: it would
+    /// screen everything out, and an empty answer says that there is nothing.
     pub(crate) async fn rights_in_state(&self, caller: &Caller) -> Result<Rights, Refusal> {
-        match self.rights_now(caller) {
+        match self.rights_as_known(caller) {
             Some(Err(Refusal::Denied(_))) if !self.are_acls_set_up() => {}
             Some(rights) => return rights,
             None => {}
         }
         Box::pin(async {
             self.acls_set_up().await;
-            if let Some(rights) = self.rights_now(caller) {
+            if let Some(rights) = self.rights_as_known(caller) {
                 return rights;
             }
             let (there, caller) = (self.clone(), caller.clone());
