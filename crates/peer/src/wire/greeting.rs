@@ -26,7 +26,7 @@ use crate::identity::{Identity, Role};
 pub const GREETING_HEAD_BYTES: usize = 3;
 /// The longest fields of a greeting. Anybody can make a server read that much.
 pub const GREETING_BYTES_MAX: usize = 4 << 10;
-/// The longest text in a greeting; the rest is cut off. Names of nodes and datacenters are much shorter.
+/// The longest text in a greeting. The writer cuts off the rest, and the reader refuses it. Names are much shorter.
 const TEXT_BYTES_MAX: usize = 1 << 10;
 
 const HELLO: u8 = 1;
@@ -173,6 +173,9 @@ impl<'a> Fields<'a> {
 
     fn text(&mut self) -> Result<&'a str, Malformed> {
         let length = usize::from(u16::from_le_bytes(self.take()?));
+        if length > TEXT_BYTES_MAX {
+            return Err(Malformed("a greeting with a text that is too long"));
+        }
         let (text, rest) = self.0.split_at_checked(length).ok_or(SHORT)?;
         self.0 = rest;
         std::str::from_utf8(text).map_err(|_| Malformed("a greeting that is not text"))
@@ -237,6 +240,15 @@ mod tests {
         let bytes = Greeting::Welcome { version: 1, calls_max: 1, identity }.bytes();
         assert!(read(&bytes).is_ok());
         assert_eq!(read(&[HELLO, 1, 16]), Err(Malformed("a greeting that is too long")));
+    }
+
+    #[test]
+    fn a_text_that_no_release_writes_is_refused() {
+        let mut bytes = vec![DENIAL];
+        put_length(2 + TEXT_BYTES_MAX + 1, &mut bytes);
+        put_length(TEXT_BYTES_MAX + 1, &mut bytes);
+        bytes.extend([b'x'; TEXT_BYTES_MAX + 1]);
+        assert_eq!(read(&bytes), Err(Malformed("a greeting with a text that is too long")));
     }
 
     #[test]
