@@ -114,6 +114,9 @@ impl Handle {
     /// The view for a caller, or `None` if confirming freshness would require waiting. If confirming the token would, the
     /// view knows no subject. Costs well under a microsecond.
     pub fn view_now(&self, caller: &Caller, consistency: Consistency) -> Option<View> {
+        if self.distrusts_its_state() {
+            return None;
+        }
         self.view_with(caller, self.rights_now(caller).and_then(Result::ok), consistency)
     }
 
@@ -134,7 +137,9 @@ impl Handle {
 
     /// The same, after waiting until the state is fresh enough and the token was looked up.
     pub async fn view(&self, caller: &Caller, consistency: Consistency) -> Result<View, Refusal> {
-        if let Some(view) = self.view_with(caller, self.rights(caller).await.ok(), consistency) {
+        // Denying everything would make an empty view, and that says that nothing exists. The leader has to confirm it.
+        let consistency = if self.distrusts_its_state() { Consistency::Default } else { consistency };
+        if let Some(view) = self.view_with(caller, self.last_known_rights(caller).await.ok(), consistency) {
             return Ok(view);
         }
         let deadline = self.patience(Instant::now());

@@ -25,6 +25,14 @@ type Known = Option<Result<Rights, Refusal>>;
 impl Handle {
     /// The rights of a caller, for what this agent decides itself. They may be as old as the TTL allows.
     pub async fn rights(&self, caller: &Caller) -> Result<Rights, Refusal> {
+        if self.distrusts_its_state() && !caller.is_itself() && !self.is_recovery_token(caller) {
+            return self.unless_expired(caller, self.without_rules(DefaultPolicy::Deny));
+        }
+        self.last_known_rights(caller).await
+    }
+
+    /// The same, even on a server that [distrusts its state](Self::distrusts_its_state).
+    pub(crate) async fn last_known_rights(&self, caller: &Caller) -> Result<Rights, Refusal> {
         match self.rights_now(caller) {
             Some(Ok(rights)) => Ok(rights),
             // Boxed, so that the usual case doesn't pay for the size of these.
@@ -34,16 +42,8 @@ impl Handle {
         }
     }
 
-    /// The same, if that takes no waiting.
-    pub(crate) fn rights_now(&self, caller: &Caller) -> Known {
-        if self.distrusts_its_state() && !caller.is_itself() && !self.is_recovery_token(caller) {
-            return Some(self.unless_expired(caller, self.without_rules(DefaultPolicy::Deny)));
-        }
-        self.rights_as_known(caller)
-    }
-
     /// Whether `down_policy` denies everything here, because this server may have missed the deletion of a token.
-    fn distrusts_its_state(&self) -> bool {
+    pub(crate) fn distrusts_its_state(&self) -> bool {
         let config = self.acl().filter(|config| config.down_policy == DownPolicy::Deny);
         let (Some(config), Some(consensus)) = (config, self.consensus()) else { return false };
         // After a restart it may hear from a leader long before its state has caught up.
@@ -52,7 +52,8 @@ impl Handle {
         !has_caught_up || freshness_within(consensus, Some(config.ttl.max(self.leader_wait()))).is_none()
     }
 
-    fn rights_as_known(&self, caller: &Caller) -> Known {
+    /// The [last known rights](Self::last_known_rights), if that takes no waiting.
+    pub(crate) fn rights_now(&self, caller: &Caller) -> Known {
         let Some(config) = self.acl().filter(|_| !caller.is_itself()) else {
             return Some(Ok(Rights::all(caller.clone())));
         };
@@ -67,14 +68,14 @@ impl Handle {
     /// The rights of a caller on a server whose state is known to be fresh enough. `down_policy` has no say: it would
     /// screen everything out, and an empty answer says that there is nothing.
     pub(crate) async fn rights_in_state(&self, caller: &Caller) -> Result<Rights, Refusal> {
-        match self.rights_as_known(caller) {
+        match self.rights_now(caller) {
             Some(Err(Refusal::Denied(_))) if !self.are_acls_set_up() => {}
             Some(rights) => return rights,
             None => {}
         }
         Box::pin(async {
             self.acls_set_up().await;
-            if let Some(rights) = self.rights_as_known(caller) {
+            if let Some(rights) = self.rights_now(caller) {
                 return rights;
             }
             let (there, caller) = (self.clone(), caller.clone());

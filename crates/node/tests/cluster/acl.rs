@@ -3,6 +3,7 @@
 use std::sync::Arc;
 use std::time::Duration;
 
+use quorate_base::memory_network::Weather;
 use quorate_node::*;
 use quorate_state::{
     AclEntry, AclId, AclOperation, Grants, Link, Node, Operation, Policy, Registration, Service, Token,
@@ -16,16 +17,13 @@ const TTL: Duration = Duration::from_secs(10);
 const MOMENT: Duration = Duration::from_secs(1);
 const LONG: Duration = Duration::from_mins(5);
 
+fn settings(down_policy: DownPolicy) -> Option<AclConfig> {
+    let (default_policy, initial_management) = (DefaultPolicy::Deny, MANAGEMENT.into());
+    Some(AclConfig { default_policy, down_policy, ttl: TTL, initial_management, ..AclConfig::default() })
+}
+
 async fn closed(down_policy: DownPolicy) -> World {
-    let initial_management = MANAGEMENT.into();
-    let acl = AclConfig {
-        default_policy: DefaultPolicy::Deny,
-        down_policy,
-        ttl: TTL,
-        initial_management,
-        ..AclConfig::default()
-    };
-    let world = World::start_with(|config, _| config.acl = Some(acl.clone())).await;
+    let world = World::start_with(|config, _| config.acl = settings(down_policy)).await;
     for client in CLIENTS {
         until("it finds a server", async || ask(&world, client, &management(), keys()).await.is_ok()).await;
     }
@@ -324,6 +322,47 @@ async fn a_server_without_a_leader_still_knows_its_tokens() {
     world.cut(2, &[3]);
     sleep(TTL * 3).await;
     assert!(!holder.may_read_agent(&world, 5).await, "down_policy doesn't apply");
+}
+
+#[tokio::test(start_paused = true)]
+async fn with_down_policy_deny_a_restarted_server_accepts_no_token_that_was_deleted_meanwhile() {
+    let mut world = closed(DownPolicy::Deny).await;
+    let (kept, deleted) = (Holder::new(&world, READS_AGENTS).await, Holder::new(&world, READS_AGENTS).await);
+    let [leader, follower, _] = world.roles();
+    sleep(MOMENT).await;
+    world.kill(follower);
+    // More than one message holds, so that it hears from the leader before it learns of the deletion.
+    for number in 0..100 {
+        world.write(leader, &number.to_string(), &"x".repeat(100 << 10)).await.unwrap();
+    }
+    deleted.delete(&world).await;
+    world.set_weather(Weather { slow_per_mille: 1000, slow_ms: 50, ..Weather::FAIR });
+    world.restart(follower, |config, _| config.acl = settings(DownPolicy::Deny)).await;
+    let deadline = tokio::time::Instant::now() + LONG;
+    while !kept.may_read_agent(&world, follower).await {
+        assert!(tokio::time::Instant::now() < deadline, "it catches up");
+        sleep(Duration::from_millis(5)).await;
+    }
+    assert!(!deleted.may_read_agent(&world, follower).await);
+}
+
+#[tokio::test(start_paused = true)]
+async fn a_server_that_distrusts_its_state_never_says_that_nothing_exists() {
+    let world = closed(DownPolicy::Deny).await;
+    let holder = Holder::new(&world, READS_KEYS).await;
+    let [leader, follower, _] = world.roles();
+    world.write(leader, "a", "1").await.unwrap();
+    sleep(MOMENT).await;
+    world.cut(follower, &SERVERS);
+    sleep(TTL * 2).await;
+    let (node, stale) = (world.node(follower), now(Question::Keys("".into()), Consistency::STALE));
+    assert!(!node.rights(&holder.caller).await.unwrap().allows(Resource::Key, Access::Read, "a"));
+    assert_eq!(ask(&world, follower, &holder.caller, stale).await.unwrap().answer.answer.entries(), 1);
+    // DNS answers from a view.
+    assert!(node.view_now(&holder.caller, Consistency::STALE).is_none());
+    assert!(node.view(&holder.caller, Consistency::STALE).await.is_err());
+    world.mend();
+    until("it has a view again", async || node.view_now(&holder.caller, Consistency::STALE).is_some()).await;
 }
 
 #[tokio::test(start_paused = true)]
