@@ -27,6 +27,8 @@ const BOOTSTRAP_INDEX: &str = "acl-token-bootstrap";
 
 /// The description of tokens from before Consul 1.4 that were never upgraded.
 const LEGACY_TOKENS: &str = "legacy ACL tokens";
+/// The same for the anonymous token. A cluster always has one, so leaving it out would change what everybody may do.
+pub(crate) const LEGACY_ANONYMOUS: &str = "an anonymous token with legacy rules";
 /// The description of entries without a valid id or time.
 const UNREADABLE: &str = "ACL entries that can't be read";
 
@@ -161,7 +163,11 @@ fn read_token(entry: &Value<'_>) -> Result<Token, &'static str> {
     // Such a token has rights that come from its type or its own rules, not from links.
     let is_manager_by_type =
         text(entry, "Type") == "management" && !grants.policies.contains(&Link::to(MANAGEMENT_POLICY));
-    if is_manager_by_type || !text(entry, "Rules").is_empty() || text(entry, "AccessorID").is_empty() {
+    let has_rights_of_its_own = is_manager_by_type || !text(entry, "Rules").is_empty();
+    if has_rights_of_its_own && text(entry, "SecretID") == "anonymous" {
+        return Err(LEGACY_ANONYMOUS);
+    }
+    if has_rights_of_its_own || text(entry, "AccessorID").is_empty() {
         return Err(LEGACY_TOKENS);
     }
     let time = |name| time::read(field(entry, name).bytes()).map_err(|time::NoTime| UNREADABLE);

@@ -25,6 +25,12 @@ pub enum ArchiveError {
     /// It was written by a newer release, in a format that this one does not know.
     #[error("the snapshot is from a newer release: {0}")]
     Newer(String),
+    /// Restoring it would change the rights of requests without a token.
+    #[error(
+        "the snapshot's anonymous token has legacy rules; in Consul, turn them into a policy \
+         (acl policy create -from-token, then acl token update -upgrade-legacy), and save a new snapshot"
+    )]
+    LegacyAnonymous,
 }
 
 impl From<Broken> for ArchiveError {
@@ -136,6 +142,9 @@ impl ArchiveReader {
             Some(what) => Some(what),
             None => self.entries.read(kind, &Value::read(&rest[..length])?, records),
         };
+        if left_out == Some(crate::acl::LEGACY_ANONYMOUS) {
+            return Err(ArchiveError::LegacyAnonymous);
+        }
         let bytes = 1 + length;
         self.advance(bytes);
         Ok(Some(Next::Entry { kind, bytes, left_out }))

@@ -353,14 +353,18 @@ fn the_acls_of_a_real_consul_are_restored() {
 
 #[test]
 fn a_token_is_left_out_rather_than_given_other_rights() {
-    let outcome = |changes: &[(&str, &str)]| {
+    let read = |changes: &[(&str, &str)]| {
         let mut fields = BTreeMap::from([("AccessorID", "aaaaaaaa-0000-4000-8000-000000000001"), ("SecretID", "s")]);
         fields.extend(changes.iter().copied());
         let mut state = b"\x80\x11".to_vec();
         put_map(&mut state, fields.len());
         fields.iter().flat_map(|(name, value)| [name, value]).for_each(|text| put_text(&mut state, text.as_bytes()));
-        let (records, left_out) =
-            read_all(&pack(&[("meta.json", b"{}"), ("state.bin", &state)]), 100).expect("it is whole");
+        read_all(&pack(&[("meta.json", b"{}"), ("state.bin", &state)]), 100)
+    };
+    let anonymous = read(&[("SecretID", "anonymous"), ("Rules", "key \"\" { policy = \"deny\" }")]);
+    assert!(matches!(anonymous, Err(ArchiveError::LegacyAnonymous)), "it would come back without its rules");
+    let outcome = |changes: &[(&str, &str)]| {
+        let (records, left_out) = read(changes).expect("it is whole");
         assert_eq!(records.len() + left_out.len(), 2, "the header, and the token or its description");
         left_out.first().copied()
     };

@@ -99,7 +99,7 @@ pub use members::{Member as PoolMember, Presence, Tags as PoolTags};
 pub use parked::WaitPlace;
 pub use peers::{Fault, Peers};
 pub use pool::{KeyRequest, PoolReply, PoolRequest, PoolStatistics};
-pub use prepared::{Execute, Templates, failing_template};
+pub use prepared::{Execute, Templates};
 pub use question::{
     AclQuestion, Answer, Execution, FilterText, HealthQuestion, Indexed, Instance, NodeEntries, NodeMeta, NodeServices,
     Overview, Question, ServiceSummary, Summary, SummaryQuestion, TAGS_MAX, Tags, Tally, TokenFilter, Usage, Wanted,
@@ -111,7 +111,7 @@ pub use request::{
     AclRequest, Answered, Archive, Ask, AskEvents, Body, Govern, Login, LoginStep, Proposal, Reply, Request,
     StatusFreshness, Wait,
 };
-pub use restore::{Restore, Restored};
+pub use restore::{Restore, Restored, unusable};
 pub use rights::{
     ACLS_TAG, Access, AclConfig, AgentToken, AgentTokens, DefaultPolicy, DownPolicy, HIDDEN, Holder, Resource, Rights,
     rules_of_identities,

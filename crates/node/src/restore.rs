@@ -4,7 +4,7 @@ use std::collections::BTreeMap;
 use std::net::IpAddr;
 use std::time::Duration;
 
-use quorate_state::{Index, Operation, Record, Response, RestoreStep};
+use quorate_state::{AclEntry, Index, Operation, Record, Response, RestoreStep};
 use tokio::time::Instant;
 use uuid::Uuid;
 
@@ -13,15 +13,15 @@ use crate::caller::Caller;
 use crate::codec::{self, FORMAT_NEWEST, Format};
 use crate::error::{Refusal, RestoreError};
 use crate::handle::Handle;
-use crate::prepared::failing_template;
+use crate::prepared::Templates;
 use crate::request::{Body, Proposal, Reply, Request};
 
 /// A restore takes a step at least this often while its client sends anything. That is well before the leader considers
 /// it abandoned.
 const STEP_INTERVAL_MAX: Duration = Duration::from_secs(20);
 
-/// How many failing templates a restore names. The others are only counted.
-const NAMED_TEMPLATES_MAX: usize = 20;
+/// How many unusable entries a restore names. The others are only counted.
+const NAMED_UNUSABLE_MAX: usize = 20;
 
 /// A restore in progress. None of it is visible before [`Restore::finish`]. If it is dropped before that, it is
 /// abandoned.
@@ -50,10 +50,26 @@ pub struct Restored {
     pub index: Index,
     /// How many entries of each kind Quorate skipped because it can't store them yet.
     pub left_out: BTreeMap<&'static str, u64>,
-    /// How many templates of prepared queries were restored although they fail when they run.
-    pub failing_templates: u64,
+    /// How many entries were restored although they are [`unusable`].
+    pub unusable_count: u64,
     /// The first of them, each with its name and the reason.
-    pub named_templates: Vec<String>,
+    pub first_unusable: Vec<String>,
+}
+
+/// If a record has a template that can't be filled in or rules that can't be read: what it is, and the reason. Only a
+/// snapshot of Consul can bring such a record. This may take long.
+pub fn unusable(record: &Record) -> Option<String> {
+    match record {
+        Record::Query(query) if query.is_template() => {
+            let reason = Templates::default().fill_in(query, &query.name).err()?;
+            Some(format!("prepared query {:?} fails when it runs: {reason}", query.name))
+        }
+        Record::Acl(AclEntry::Policy(policy)) => {
+            let reason = quorate_acl::parse(&policy.rules).err()?;
+            Some(format!("policy {:?} can't be read, so its tokens are refused everything: {reason}", policy.name))
+        }
+        _ => None,
+    }
 }
 
 /// Reads the archive and collects records for the next step.
@@ -89,7 +105,7 @@ impl Reading {
                 }
                 Next::Entry { bytes, left_out, .. } => {
                     self.step_bytes += bytes + (self.step.len() - records) * RECORD_BYTES;
-                    self.note_failing_templates(records);
+                    self.note_unusable(records);
                     if let Some(what) = left_out {
                         *self.restored.left_out.entry(what).or_default() += 1;
                     }
@@ -101,12 +117,12 @@ impl Reading {
         Ok(StopReason::Full)
     }
 
-    /// Tries the templates among the step's records, from this one on.
-    fn note_failing_templates(&mut self, first: usize) {
-        for failure in self.step[first..].iter().filter_map(failing_template) {
-            self.restored.failing_templates += 1;
-            if self.restored.named_templates.len() < NAMED_TEMPLATES_MAX {
-                self.restored.named_templates.push(failure);
+    /// Tries the templates and policies among the step's records, from this one on.
+    fn note_unusable(&mut self, first: usize) {
+        for failure in self.step[first..].iter().filter_map(unusable) {
+            self.restored.unusable_count += 1;
+            if self.restored.first_unusable.len() < NAMED_UNUSABLE_MAX {
+                self.restored.first_unusable.push(failure);
             }
         }
     }
@@ -285,7 +301,7 @@ mod tests {
     }
 
     #[test]
-    fn templates_that_fail_are_counted_and_the_first_are_named() {
+    fn unusable_entries_are_counted_and_the_first_are_named() {
         let template = |number: u128, service: &str| {
             let mut query =
                 PreparedQuery { id: Uuid::from_u128(number), name: format!("q{number}"), ..Default::default() };
@@ -294,7 +310,10 @@ mod tests {
             Record::Query(query.into())
         };
         let mut records = vec![template(1, "${name.suffix}")];
-        records.extend((2..32).map(|number| template(number, "${1 + 1}")));
+        let rules = r#"key "" { policy = "write" sentinel { code = "" } }"#.into();
+        let policy = quorate_state::Policy { id: Uuid::from_u128(9), name: "p".into(), rules, ..Default::default() };
+        records.push(Record::Acl(AclEntry::Policy(policy.into())));
+        records.extend((3..32).map(|number| template(number, "${1 + 1}")));
         let mut contents = Contents::new("dc1", 1);
         contents.count(&records, &State::new());
         let mut archive = ArchiveWriter::begin(contents, 1, 0).expect("memory takes it");
@@ -302,9 +321,10 @@ mod tests {
         let mut reading = Reading::default();
         reading.archive.feed(&[archive.take(), archive.finish().expect("memory takes it")].concat());
         reading.read_on(STEP_BYTES).expect("the archive is intact");
-        let Restored { failing_templates, named_templates, .. } = reading.restored;
-        assert_eq!((failing_templates, named_templates.len()), (30, NAMED_TEMPLATES_MAX));
-        assert!(named_templates[0].starts_with(r#""q2": Bad format '${1 + 1}'"#), "{named_templates:?}");
+        let Restored { unusable_count, first_unusable, .. } = reading.restored;
+        assert_eq!((unusable_count, first_unusable.len()), (30, NAMED_UNUSABLE_MAX));
+        assert!(first_unusable[0].starts_with(r#"policy "p" can't be read"#), "{first_unusable:?}");
+        assert!(first_unusable[1].contains(r#""q3" fails when it runs: Bad format"#), "{first_unusable:?}");
     }
 
     #[test]

@@ -57,6 +57,17 @@ fn appending_to_a_token_keeps_what_it_has() {
 }
 
 #[test]
+fn only_a_file_takes_templated_policies_from_a_token_and_it_takes_nothing_else() {
+    let agent = Closed::start("keep-templates");
+    agent.acl("token update -id=anonymous -service-identity=web -templated-policy=builtin/dns");
+    let token = agent.json("token update -id=anonymous -description=new -merge-service-identities");
+    assert_eq!(each(&token["TemplatedPolicies"], "TemplateName"), ["builtin/dns"]);
+    let token = agent.json("token update -id=anonymous -replace-templated-policy-file=/dev/null");
+    assert_eq!(token["TemplatedPolicies"], Value::Null);
+    assert_eq!(each(&token["ServiceIdentities"], "ServiceName"), ["web"]);
+}
+
+#[test]
 fn templated_policies_are_shown_and_granted() {
     let agent = Closed::start("templates");
     assert!(agent.acl("templated-policy list").lines().any(|line| line == "builtin/dns"));

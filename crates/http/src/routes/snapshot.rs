@@ -68,19 +68,15 @@ async fn restore(mut call: Call) -> Result<Outcome, Refused> {
         restore.feed(&piece).await?;
         pace.extend(arrived.elapsed());
     }
-    let Restored { index, left_out, failing_templates, named_templates } = restore.finish().await?;
+    let Restored { index, left_out, unusable_count, first_unusable } = restore.finish().await?;
     let client = ClientAddress(call.peer);
     tracing::info!(index, %client, "snapshot restored");
     for (what, count) in left_out {
         tracing::warn!(what, count, "left out of the restored snapshot, since Quorate has no place for it yet");
     }
-    if failing_templates > 0 {
-        let first = named_templates.join("; ");
-        tracing::warn!(
-            count = failing_templates,
-            first,
-            "restored templates of prepared queries that fail when they run"
-        );
+    if unusable_count > 0 {
+        let first = first_unusable.join("; ");
+        tracing::warn!(count = unusable_count, first, "restored entries that can't be used");
     }
     Ok(Outcome::Ready(reply::empty(StatusCode::OK)))
 }

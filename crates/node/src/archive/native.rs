@@ -7,7 +7,7 @@
 use quorate_archive::{ArchiveError, Kind, Meta, Next};
 use quorate_base::framing::head::FileKind;
 use quorate_base::framing::stream::{Part, StreamKind, StreamReader, Unreadable};
-use quorate_state::{FORMAT_FIRST, Header, Record};
+use quorate_state::{AclEntry, FORMAT_FIRST, Header, Record};
 
 use crate::codec::{self, FORMAT_NEWEST, Format};
 
@@ -63,9 +63,7 @@ impl NativeReader {
                         Record::Header(header) => Record::Header(Header { format: FORMAT_FIRST, ..header }),
                         record => record,
                     });
-                    if let Some(kind) = kind {
-                        return Ok(Next::Entry { kind, bytes, left_out: None });
-                    }
+                    return Ok(Next::Entry { kind, bytes, left_out: None });
                 }
                 // More bytes after this are an error.
                 Some(Part::End(_)) => {}
@@ -77,23 +75,28 @@ impl NativeReader {
 }
 
 /// The kind of entry that holds such a record in Consul's format.
-fn kind_of(record: &Record) -> Option<Kind> {
+fn kind_of(record: &Record) -> Kind {
     match record {
-        Record::Node(_) | Record::Service(_) | Record::Check(_) => Some(Kind::REGISTRATION),
-        Record::Key(..) => Some(Kind::KEY),
-        Record::Tombstone(..) => Some(Kind::TOMBSTONE),
-        Record::Session(_) => Some(Kind::SESSION),
-        Record::Coordinate(_) => Some(Kind::COORDINATES),
-        Record::Autopilot(_) => Some(Kind::AUTOPILOT),
-        Record::Query(_) => Some(Kind::QUERY),
+        Record::Node(_) | Record::Service(_) | Record::Check(_) => Kind::REGISTRATION,
+        Record::Key(..) => Kind::KEY,
+        Record::Tombstone(..) => Kind::TOMBSTONE,
+        Record::Session(_) => Kind::SESSION,
+        Record::Coordinate(_) => Kind::COORDINATES,
+        Record::Autopilot(_) => Kind::AUTOPILOT,
+        Record::Query(_) => Kind::QUERY,
+        Record::Acl(AclEntry::Token(_)) => Kind::TOKEN,
+        Record::Acl(AclEntry::Policy(_)) => Kind::POLICY,
+        Record::Acl(AclEntry::Role(_)) => Kind::ROLE,
+        Record::Acl(AclEntry::AuthMethod(_)) => Kind::AUTH_METHOD,
+        Record::Acl(AclEntry::BindingRule(_)) => Kind::BINDING_RULE,
+        // Bookkeeping. It counts too, or an archive could bring any amount of it.
         Record::Header(_)
-        | Record::Acl(_)
         | Record::AclBootstrap(_)
         | Record::LockDelay(..)
         | Record::Mark(..)
         | Record::Staging(..)
         | Record::Staged(_)
-        | Record::Authority(_) => None,
+        | Record::Authority(_) => Kind::INDEX,
     }
 }
 

@@ -5,7 +5,7 @@ use std::sync::Arc;
 use bytes::Bytes;
 use quorate_archive::{ArchiveWriter, Contents};
 use quorate_base::Host;
-use quorate_state::{Record, State};
+use quorate_state::{AclEntry, Record, State};
 use tokio::sync::mpsc;
 
 use super::{RECORD_BYTES, RESTORE_BYTES_MAX};
@@ -65,9 +65,12 @@ fn next_batch(records: &mut impl Iterator<Item = Record>) -> Option<Vec<Record>>
     while bytes < BATCH_BYTES {
         let Some(record) = records.next() else { break };
         bytes += RECORD_BYTES;
-        if let Record::Key(_, entry) = &record {
-            bytes += entry.value.len();
-        }
+        bytes += match &record {
+            Record::Key(_, entry) => entry.value.len(),
+            Record::Acl(AclEntry::Policy(policy)) => policy.rules.len(),
+            Record::Acl(AclEntry::AuthMethod(method)) => method.config.exposed.len(),
+            _ => 0,
+        };
         batch.push(record);
     }
     (!batch.is_empty()).then_some(batch)

@@ -8,4 +8,4 @@ mod interpolate;
 mod templates;
 
 pub use execute::Execute;
-pub use templates::{Templates, failing_template};
+pub use templates::Templates;

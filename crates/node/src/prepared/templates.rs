@@ -4,8 +4,7 @@ use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
 
 use quorate_filter::Pattern;
 use quorate_state::{
-    FailoverTarget, PreparedQuery, QUERY_BYTES_MAX, QUERY_NAME_BYTES_MAX, Record, Selector, State, parse_id,
-    validate_query,
+    FailoverTarget, PreparedQuery, QUERY_BYTES_MAX, QUERY_NAME_BYTES_MAX, Selector, State, parse_id, validate_query,
 };
 
 use super::interpolate::Scope;
@@ -96,14 +95,6 @@ impl Templates {
         // It is only a cache, so a panic elsewhere does no harm.
         self.0.lock().unwrap_or_else(PoisonError::into_inner)
     }
-}
-
-/// If a record has a template that can't be filled in: its name and the reason. Only a snapshot of Consul can bring such
-/// a template. This may take long.
-pub fn failing_template(record: &Record) -> Option<String> {
-    let Record::Query(query) = record else { return None };
-    let reason = query.is_template().then(|| Templates::default().fill_in(query, &query.name))?.err()?;
-    Some(format!("{:?}: {reason}", query.name))
 }
 
 /// The query or template for an id or a name.

@@ -8,7 +8,7 @@ use std::path::{Path, PathBuf};
 
 use quorate_api::client::SnapshotStream;
 use quorate_node::archive::{ArchiveError, ArchiveReader, Next};
-use quorate_node::failing_template;
+use quorate_node::unusable;
 use quorate_state::Record;
 
 use super::connect::{client, query};
@@ -61,7 +61,7 @@ async fn write_chunks(mut snapshot: SnapshotStream, mut file: &File) -> Result<(
 }
 
 /// Replaces the state with that of a file. The whole file is checked before it is sent, so a damaged one never reaches
-/// a server. Entries that Quorate does not support yet are counted, and templates that it can't run are named.
+/// a server. Entries that Quorate does not support yet are counted, and those that it can't use are named.
 pub(super) async fn restore(flags: SnapshotFlags) -> Result<(), Failure> {
     let path = file_of(flags.arguments)?;
     let client = client(&flags.http, None).await?;
@@ -69,7 +69,7 @@ pub(super) async fn restore(flags: SnapshotFlags) -> Result<(), Failure> {
     let mut left_out: BTreeMap<&str, u64> = BTreeMap::new();
     let mut failing = Vec::new();
     let count = |next: &Next, records: &[Record]| {
-        failing.extend(records.iter().filter_map(failing_template));
+        failing.extend(records.iter().filter_map(unusable));
         if let Next::Entry { left_out: Some(what), .. } = next {
             *left_out.entry(what).or_default() += 1;
         }
@@ -81,7 +81,7 @@ pub(super) async fn restore(flags: SnapshotFlags) -> Result<(), Failure> {
     if !left_out.is_empty() {
         print(format!("Not restored, because Quorate does not support them yet: {}", listed(&left_out)))?;
     }
-    failing.iter().try_for_each(|failure| print(format!("Restored, but fails when it runs: prepared query {failure}")))
+    failing.iter().try_for_each(|failure| print(format!("Restored, but {failure}")))
 }
 
 /// Kinds of entries with their counts, in one line.

@@ -95,7 +95,10 @@ async fn regrant(token: &mut Token, flags: &TokenUpdateFlags, routes: &Routes) -
     let given = Grants::of(&flags.grants, routes).await?;
     let roles = grants::links(routes, &ROLE, &flags.roles.role_name, &flags.roles.role_id).await?;
     let (appended, appended_roles) = appended(&flags.append, routes).await?;
-    let is_newer = !appended.is_empty() || !appended_roles.is_empty() || !given.templates.is_empty();
+    // A file counts even if it has no templates.
+    let replaces_templates = !flags.grants.templated_policy_file.is_empty();
+    let has_file = replaces_templates || !flags.append.append_templated_policy_file.is_empty();
+    let is_newer = has_file || !appended.is_empty() || !appended_roles.is_empty() || !given.templates.is_empty();
     let kept = |merge: Option<bool>| match merge {
         Some(true) => Kept::Always,
         _ if is_newer => Kept::UnlessGiven,
@@ -106,7 +109,7 @@ async fn regrant(token: &mut Token, flags: &TokenUpdateFlags, routes: &Routes) -
     kept(flags.merge_service_identities).apply(&mut token.service_identities, given.services, appended.services);
     kept(flags.merge_node_identities).apply(&mut token.node_identities, given.nodes, appended.nodes);
     // `-templated-policy` adds one; only a file replaces them.
-    let templates = if flags.grants.templated_policy_file.is_empty() && is_newer { Kept::Always } else { kept(None) };
+    let templates = if replaces_templates { Kept::Never } else { Kept::Always };
     templates.apply(&mut token.templated_policies, given.templates, appended.templates);
     Ok(())
 }
