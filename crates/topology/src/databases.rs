@@ -1,0 +1,145 @@
+//! The seam to database servers: what can be asked of them and done to them.
+
+use std::pin::Pin;
+
+use serde::{Deserialize, Serialize};
+
+use crate::{Gtids, Instance, InstanceKey, Position};
+
+/// The future of a call. Dropping it abandons the call; a statement that was sent may still take effect.
+pub type Call<'a, T> = Pin<Box<dyn Future<Output = T> + Send + 'a>>;
+
+/// All database servers, real or simulated. Each call ends within a time-out of the implementation, and never waits for
+/// a call to a different server. A probe never waits for an action.
+pub trait Databases: Send + Sync + 'static {
+    /// Reads the state of a server.
+    fn probe<'a>(&'a self, key: &'a InstanceKey, heartbeat: Heartbeat) -> Call<'a, Result<Instance, ProbeError>>;
+
+    /// Changes a server. Returns lines for the audit, if it has done or found anything that the action doesn't imply.
+    fn act<'a>(&'a self, key: &'a InstanceKey, action: &'a Action) -> Call<'a, Result<Vec<String>, ActionError>>;
+
+    /// Closes the connections to a server that is no longer probed.
+    fn forget(&self, key: &InstanceKey);
+}
+
+/// Whether a probe also writes.
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Hash, Serialize, Deserialize)]
+pub enum Heartbeat {
+    /// It only reads.
+    #[default]
+    Skip,
+    /// It starts a write, if the server is writable and the last one has ended. It does not wait for the write.
+    Write,
+}
+
+/// Why a probe failed.
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize, thiserror::Error)]
+#[error("{message}")]
+pub struct ProbeError {
+    /// What that says about the server.
+    pub symptom: Symptom,
+    /// The details, for people.
+    pub message: String,
+}
+
+/// What a failed probe says about a server.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize)]
+pub enum Symptom {
+    /// A new connection was refused, reset, or found no route.
+    Gone,
+    /// No answer came in time.
+    Silent,
+    /// It answers simple statements, but others don't return.
+    Hung,
+    /// The same, and it says that its disk is full.
+    DiskFull,
+    /// It lives, but has no connection left.
+    TooManyConnections,
+    /// It lives, but refuses our account or a statement, or its answer can't be read.
+    Refusing,
+    /// The observer itself can't try: it can't resolve the name, or has no socket left.
+    Untried,
+}
+
+/// A change to a server. All but [`Action::SkipTransaction`], [`Action::Kill`] and [`Action::RotateBinlog`] may be
+/// repeated without harm. The first text of a variant names a channel.
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub enum Action {
+    /// Starts the applier, and keeps the relay log. MariaDB would discard it if both threads are stopped.
+    StartApplier(String),
+    /// Stops the receiver.
+    StopReceiver(String),
+    /// Stops and starts a receiver that is connected, to see whether its source still accepts it. Does nothing unless
+    /// the applier runs, since the relay log could be lost.
+    Reconnect(String),
+    /// Starts both threads.
+    Start(String),
+    /// Stops both threads.
+    Stop(String),
+    /// Names the sessions whose locks the applier waits for.
+    NameBlockers(String),
+    /// Names and kills them.
+    KillBlockers(String),
+    /// Stops a channel and points it at a source, which discards its relay log. It stays stopped. A channel that exists
+    /// keeps its account and options; a new one gets the configured account.
+    Follow {
+        /// The channel.
+        channel: String,
+        /// The source.
+        source: InstanceKey,
+        /// Where to continue.
+        from: Resume,
+    },
+    /// Stops and removes a channel, if it exists.
+    Reset(String),
+    /// Stops a channel and puts `//` in front of its source's host, so that it can't be started by mistake.
+    Detach(String),
+    /// Undoes that. The channel stays stopped.
+    Reattach(String),
+    /// Sets a channel's delay in seconds.
+    Delay(String, u64),
+    /// Skips the transaction at which the applier has stopped.
+    SkipTransaction(String),
+    /// Sets `read_only`, and `super_read_only` if there is one. Kills sessions that keep that from taking effect for
+    /// longer than the grace time.
+    SetReadOnly {
+        /// The grace time; `None` kills nothing.
+        grace_ms: Option<u64>,
+    },
+    /// Clears both.
+    SetWritable,
+    /// Kills all sessions but those of replication, of the server itself, and of our own account. Waits until they are gone.
+    KillClients,
+    /// Kills the statement of one session.
+    Kill(u64),
+    /// Fails unless the configured replication account can log in to this server and may replicate from it.
+    VerifyReplicationAccount,
+    /// Turns on or off that commits wait for replicas.
+    SetSemiSyncSource(bool),
+    /// Turns on or off that it acknowledges what it receives. Reconnects receivers, so that this takes effect.
+    SetSemiSyncReplica(bool),
+    /// Commits an empty transaction for each of these (MySQL).
+    InjectEmpty(Gtids),
+    /// Deletes all binary logs, and forgets these transactions. Replication must be stopped.
+    ForgetTransactions(Gtids),
+    /// Names the binary logs that have any of these transactions (MySQL).
+    Locate(Gtids),
+    /// Starts a new binary log.
+    RotateBinlog,
+    /// Deletes the binary logs before this one.
+    PurgeBinlogs(String),
+}
+
+/// Where a replica continues with a new source.
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub enum Resume {
+    /// After the transactions that it has committed, including those that it wrote as a primary.
+    Gtids,
+    /// At this place in the source's binary log.
+    At(Position),
+}
+
+/// Why an action failed. Parts of it may have taken effect.
+#[derive(Clone, Debug, PartialEq, Eq, thiserror::Error)]
+#[error("{0}")]
+pub struct ActionError(pub String);

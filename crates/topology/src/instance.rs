@@ -1,0 +1,371 @@
+//! What a probe finds out about a database server.
+//!
+//! Observers send these to the leader. Missing fields have their default, so that releases can be mixed.
+
+use std::cmp::Ordering;
+use std::fmt;
+
+use serde::{Deserialize, Serialize};
+
+use crate::{Gtids, InstanceKey};
+
+/// A database server at one moment.
+#[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
+#[serde(default)]
+pub struct Instance {
+    /// Equal for two names of one server, and different for any other.
+    pub identity: String,
+    /// What it calls itself, if the settings say that this counts.
+    pub own_name: Option<InstanceKey>,
+    /// `server_id`.
+    pub server_id: u32,
+    /// `server_uuid`; empty for MariaDB.
+    pub uuid: String,
+    /// The program and its release.
+    pub version: Version,
+    /// Seconds since it started.
+    pub uptime_s: u64,
+    /// `read_only`.
+    pub is_read_only: bool,
+    /// `super_read_only`; `None` if it has no such setting.
+    pub is_super_read_only: Option<bool>,
+    /// `None` if it writes no binary log.
+    pub binlog: Option<Binlog>,
+    /// Whether it can serve and follow by GTID: MariaDB always, MySQL with `gtid_mode = ON`.
+    pub has_gtids: bool,
+    /// MySQL's `gtid_mode`; empty for MariaDB.
+    pub gtid_mode: String,
+    /// What it has committed. For MariaDB: `gtid_binlog_state` with `gtid_slave_pos`.
+    pub executed: Gtids,
+    /// MySQL's `gtid_purged`.
+    pub purged: Gtids,
+    /// Its sources, with the default channel first. Those of group replication are left out.
+    pub channels: Vec<Channel>,
+    /// The replicas that are connected to it, as far as they can be named.
+    pub replicas: Vec<InstanceKey>,
+    /// Semi-synchronous replication.
+    pub semi_sync: SemiSync,
+    /// Its replication group.
+    pub group: Option<Group>,
+    /// What the operator's own queries say about it.
+    pub labels: Labels,
+    /// What became of this observer's heartbeat writes.
+    pub writes: Writes,
+}
+
+/// The family of a server.
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
+pub enum Flavor {
+    /// Oracle's and Percona's.
+    #[default]
+    Mysql,
+    /// MariaDB.
+    Mariadb,
+}
+
+/// A server's release.
+#[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
+pub struct Version {
+    /// The family.
+    pub flavor: Flavor,
+    /// Major, minor and patch number.
+    pub number: (u16, u16, u16),
+    /// `version`, as the server gives it.
+    pub text: String,
+    /// `version_comment`.
+    pub comment: String,
+}
+
+impl Version {
+    /// Reads `version`. Numbers that can't be read are 0.
+    pub fn parse(text: &str, comment: &str) -> Self {
+        let mut numbers = text.split(|it: char| !it.is_ascii_digit()).map(|number| number.parse().unwrap_or(0));
+        let mut next = || numbers.next().unwrap_or(0);
+        let flavor = if text.contains("MariaDB") { Flavor::Mariadb } else { Flavor::Mysql };
+        Self { flavor, number: (next(), next(), next()), text: text.to_owned(), comment: comment.to_owned() }
+    }
+
+    /// The series, such as 8.0 or 10.11. A server can't replicate from a newer one.
+    pub fn series(&self) -> (u16, u16) {
+        (self.number.0, self.number.1)
+    }
+}
+
+/// A server's binary log.
+#[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
+pub struct Binlog {
+    /// Its end.
+    pub position: Position,
+    /// `binlog_format`.
+    pub format: BinlogFormat,
+    /// `binlog_row_image`.
+    pub row_image: String,
+    /// Whether it also has what was replicated (`log_replica_updates`).
+    pub has_replicated: bool,
+}
+
+/// How changes are logged. A server that logs can only replicate from one with the same or an earlier format.
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize)]
+pub enum BinlogFormat {
+    /// As statements.
+    Statement,
+    /// As statements, where that is safe.
+    Mixed,
+    /// As rows.
+    #[default]
+    Row,
+}
+
+/// A place in a sequence of log files.
+#[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
+pub struct Position {
+    /// The file's name; empty if it is unknown.
+    pub file: String,
+    /// Bytes from the file's start.
+    pub offset: u64,
+}
+
+impl Ord for Position {
+    fn cmp(&self, other: &Self) -> Ordering {
+        // The number after `bin.999999` has one more digit.
+        (self.file.len(), &self.file, self.offset).cmp(&(other.file.len(), &other.file, other.offset))
+    }
+}
+
+impl PartialOrd for Position {
+    fn partial_cmp(&self, other: &Self) -> Option<Ordering> {
+        Some(self.cmp(other))
+    }
+}
+
+impl fmt::Display for Position {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        write!(f, "{}:{}", self.file, self.offset)
+    }
+}
+
+/// Replication from one source.
+#[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
+#[serde(default)]
+pub struct Channel {
+    /// Empty for the default channel.
+    pub name: String,
+    /// The source as it is configured; `None` if that is no valid name, or if the channel is detached.
+    pub source: Option<InstanceKey>,
+    /// The source that it had before it was detached, which puts `//` in front of the host.
+    pub detached_from: Option<InstanceKey>,
+    /// Whether it has a user to connect as.
+    pub has_account: bool,
+    /// Whether it connects with TLS.
+    pub uses_tls: bool,
+    /// Whether it asks its source for transactions by GTID.
+    pub uses_gtids: bool,
+    /// The thread that fetches events into the relay log (the IO thread).
+    pub receiver: Thread,
+    /// The thread that applies them (the SQL thread).
+    pub applier: Thread,
+    /// The receiver's last error.
+    pub receiver_error: Option<ThreadError>,
+    /// The applier's last error.
+    pub applier_error: Option<ThreadError>,
+    /// Whether the applier, with all its workers, has nothing left to do.
+    pub is_applier_idle: bool,
+    /// The whole transactions that have arrived. For MariaDB: `Gtid_IO_Pos` with `gtid_slave_pos`.
+    pub received: Gtids,
+    /// How far it has fetched its source's binary log.
+    pub received_position: Position,
+    /// How far it has applied its source's binary log.
+    pub applied_position: Position,
+    /// The same place in its relay log.
+    pub relay_position: Position,
+    /// Seconds behind its source; `None` if that is unknown.
+    pub lag_s: Option<u64>,
+    /// The configured delay in seconds.
+    pub delay_s: u64,
+    /// Whether it leaves out databases, tables or domains.
+    pub has_filters: bool,
+    /// How often an idle source sends a heartbeat; 0 if it doesn't, or if that is unknown.
+    pub heartbeat_period_ms: u64,
+    /// How many heartbeats have arrived.
+    pub heartbeats: u64,
+}
+
+/// The state of a replication thread.
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
+pub enum Thread {
+    /// It does not run.
+    #[default]
+    Stopped,
+    /// A receiver runs, but has no stream from its source.
+    Connecting,
+    /// It works.
+    Running,
+}
+
+/// Why a replication thread failed.
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+pub struct ThreadError {
+    /// The server's number for it. Unlike the text, this is the same in all releases.
+    pub code: u32,
+    /// The server's text.
+    pub text: String,
+}
+
+/// The settings and the state of semi-synchronous replication.
+#[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
+#[serde(default)]
+pub struct SemiSync {
+    /// Whether the server has it at all.
+    pub is_available: bool,
+    /// Whether commits are to wait for replicas.
+    pub is_source_enabled: bool,
+    /// Whether they do; not after a time-out.
+    pub is_source_active: bool,
+    /// How long a commit waits at most.
+    pub timeout_ms: u64,
+    /// For how many replicas a commit waits. Always 1 for MariaDB.
+    pub wait_count: u32,
+    /// How many replicas that acknowledge are connected.
+    pub clients: u32,
+    /// Whether it is to acknowledge what it receives.
+    pub is_replica_enabled: bool,
+    /// Whether it does.
+    pub is_replica_active: bool,
+}
+
+/// A server's place in a replication group.
+#[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
+pub struct Group {
+    /// The group's name.
+    pub name: String,
+    /// Whether only one member takes writes.
+    pub is_single_primary: bool,
+    /// `ONLINE`, `RECOVERING` and so on.
+    pub state: String,
+    /// Whether this member is a primary.
+    pub is_primary: bool,
+    /// The primary of a group that has only one.
+    pub primary: Option<InstanceKey>,
+    /// The other members.
+    pub members: Vec<InstanceKey>,
+}
+
+/// How much an operator wants a server to be promoted. Better ones come first.
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize)]
+pub enum PromotionRule {
+    /// Before others.
+    Prefer,
+    /// No preference.
+    #[default]
+    Neutral,
+    /// After others.
+    PreferNot,
+    /// Never.
+    MustNot,
+}
+
+impl PromotionRule {
+    /// The name by which operators know it.
+    pub fn name(self) -> &'static str {
+        match self {
+            Self::Prefer => "prefer",
+            Self::Neutral => "neutral",
+            Self::PreferNot => "prefer_not",
+            Self::MustNot => "must_not",
+        }
+    }
+
+    /// The rule with this name.
+    pub fn named(name: &str) -> Option<Self> {
+        [Self::Prefer, Self::Neutral, Self::PreferNot, Self::MustNot].into_iter().find(|rule| rule.name() == name)
+    }
+}
+
+/// The results of the operator's own queries and patterns. A text is empty if there is none.
+#[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
+#[serde(default)]
+pub struct Labels {
+    /// Its datacenter.
+    pub datacenter: String,
+    /// Its region.
+    pub region: String,
+    /// Its physical environment, such as a rack or a zone.
+    pub environment: String,
+    /// A name for people.
+    pub alias: String,
+    /// The alias of its cluster.
+    pub cluster_alias: String,
+    /// The domain of its cluster.
+    pub cluster_domain: String,
+    /// Its promotion rule.
+    pub rule: Option<PromotionRule>,
+    /// How much it is wanted as a semi-synchronous replica; 0 for never.
+    pub semi_sync_priority: Option<u32>,
+    /// Its lag in seconds, which counts instead of the server's own figure.
+    pub lag_s: Option<u64>,
+}
+
+/// What became of an observer's heartbeat writes.
+#[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
+pub enum Writes {
+    /// It made none.
+    #[default]
+    Untested,
+    /// The last one was committed.
+    Committed,
+    /// One has been waiting for longer than a probe may take, for no reason that the server gives.
+    Stalled,
+    /// One waits for a lock, such as a backup's, or for a semi-synchronous replica.
+    Blocked,
+    /// The disk is full.
+    DiskFull,
+    /// The server refuses them with this message, mostly for want of a privilege.
+    Refused(String),
+}
+
+impl Instance {
+    /// The channel that gives it its place in a topology: the first.
+    pub fn channel(&self) -> Option<&Channel> {
+        self.channels.first()
+    }
+
+    /// The channel with this name.
+    pub fn channel_named(&self, name: &str) -> Option<&Channel> {
+        self.channels.iter().find(|channel| channel.name == name)
+    }
+
+    /// Seconds behind its source; `None` if that is unknown.
+    pub fn lag_s(&self) -> Option<u64> {
+        self.labels.lag_s.or_else(|| self.channel()?.lag_s)
+    }
+
+    /// Whether both threads of its first channel work.
+    pub fn is_replicating(&self) -> bool {
+        self.channel().is_some_and(|it| it.receiver == Thread::Running && it.applier == Thread::Running)
+    }
+
+    /// Whether its binary log has what it has replicated, so that it can pass that on.
+    pub fn relays(&self) -> bool {
+        self.binlog.as_ref().is_some_and(|binlog| binlog.has_replicated)
+    }
+
+    /// The transactions that were first committed here.
+    pub fn own_transactions(&self) -> Gtids {
+        self.executed.written_on(&self.uuid, self.server_id)
+    }
+
+    /// Why it can't replicate from `source`, if there is a reason.
+    pub fn obstacle_to_following(&self, source: &Self) -> Option<&'static str> {
+        let Some(theirs) = &source.binlog else { return Some("the source writes no binary log") };
+        let own = self.binlog.as_ref().filter(|binlog| binlog.has_replicated);
+        let obstacles = [
+            (self.server_id == source.server_id, "both have the same server_id"),
+            (!self.uuid.is_empty() && self.uuid == source.uuid, "both have the same server_uuid"),
+            (!source.channels.is_empty() && !theirs.has_replicated, "the source does not log what it replicates"),
+            (self.version.flavor != source.version.flavor, "one is MySQL and the other MariaDB"),
+            (self.version.series() < source.version.series(), "the source is of a newer release"),
+            (own.is_some_and(|own| own.format < theirs.format), "it can't log the source's binlog_format"),
+        ];
+        obstacles.into_iter().find_map(|(applies, obstacle)| applies.then_some(obstacle))
+    }
+}

@@ -1,0 +1,150 @@
+//! What the operator has decided about detection and recovery.
+
+use regex::Regex;
+
+/// The rules for detection and recovery. They should be the same on all servers.
+#[derive(Clone, Debug)]
+pub struct Policy {
+    /// How often each observer probes each of its database servers. Detection takes half of this on average. Default 1 s.
+    pub probe_interval_ms: u64,
+    /// How long a probe may take as a whole. A server that is slower than this for most observers counts as down, if its
+    /// replicas agree. Default 2 s.
+    pub probe_timeout_ms: u64,
+    /// How many observers probe a database server that is not suspected. At least 2, which is the default.
+    pub observers: usize,
+    /// How long a primary may commit nothing, with heartbeat writes waiting, before it counts as hung. Default 10 s.
+    pub stall_ms: u64,
+    /// The lag up to which a replica counts as healthy and is published. Default 10 s.
+    pub lag_max_s: u64,
+    /// How long a server that never answers stays known. Default 240 hours.
+    pub forget_after_ms: u64,
+    /// Servers that are never discovered. Matched against `host:port`, like the next two.
+    pub ignored: Vec<Regex>,
+    /// Servers whose failure starts no recovery.
+    pub never_recovered: Vec<Regex>,
+    /// Servers that are never promoted.
+    pub never_promoted: Vec<Regex>,
+    /// Aliases for clusters whose primary's `host:port` matches. The first match counts.
+    pub aliases: Vec<(Regex, String)>,
+    /// The clusters whose primary is replaced without being asked. Default: none.
+    pub recover_primaries: Vec<ClusterFilter>,
+    /// The clusters in which the replicas of a dead replica are moved without being asked. Default: none.
+    pub recover_intermediates: Vec<ClusterFilter>,
+    /// Whether a primary that is found read-only is made writable. Default: no.
+    pub recovers_read_only: bool,
+    /// Whether a primary that waits for semi-synchronous replicas gets more of them. Default: no.
+    pub recovers_semi_sync: bool,
+    /// Whether a primary also loses the semi-synchronous replicas that it does not wait for. Default: no.
+    pub enforces_semi_sync_count: bool,
+    /// How long after a recovery its cluster gets no other, unless somebody acknowledges it. Default 1 hour.
+    pub block_ms: u64,
+    /// What an automatic promotion may lose of what replicas have received. Default: nothing.
+    pub loss_max: Loss,
+    /// How far from the old primary the new one may be. Default: anywhere.
+    pub reach: Reach,
+    /// How long a candidate may make no progress with its relay log before the next one is tried. Default 30 s.
+    pub drain_patience_ms: u64,
+    /// Whether sessions that block a candidate's applier are killed. Otherwise they are only named. Default: yes.
+    pub kills_blockers: bool,
+    /// How long running writes may take to end in a graceful takeover. Default 2 s.
+    pub grace_ms: u64,
+    /// The largest lag of a candidate for a graceful takeover, which is about how long nobody can write. Default 20 s.
+    pub takeover_lag_max_s: u64,
+    /// Whether an old primary that returns becomes a replica, if the new one has all its transactions. Default: yes.
+    pub rejoins: bool,
+    /// Whether replicas that can't follow the new primary are detached from the old one. Default: yes.
+    pub detaches_lost: bool,
+    /// How long a registered promotion rule or pool lasts. Default 1 hour.
+    pub registration_ttl_ms: u64,
+}
+
+impl Default for Policy {
+    fn default() -> Self {
+        const HOUR_MS: u64 = 3_600_000;
+        Self {
+            probe_interval_ms: 1_000,
+            probe_timeout_ms: 2_000,
+            observers: 2,
+            stall_ms: 10_000,
+            lag_max_s: 10,
+            forget_after_ms: 240 * HOUR_MS,
+            ignored: Vec::new(),
+            never_recovered: Vec::new(),
+            never_promoted: Vec::new(),
+            aliases: Vec::new(),
+            recover_primaries: Vec::new(),
+            recover_intermediates: Vec::new(),
+            recovers_read_only: false,
+            recovers_semi_sync: false,
+            enforces_semi_sync_count: false,
+            block_ms: HOUR_MS,
+            loss_max: Loss::Nothing,
+            reach: Reach::Anywhere,
+            drain_patience_ms: 30_000,
+            kills_blockers: true,
+            grace_ms: 2_000,
+            takeover_lag_max_s: 20,
+            rejoins: true,
+            detaches_lost: true,
+            registration_ttl_ms: HOUR_MS,
+        }
+    }
+}
+
+/// How much of what replicas have received a promotion may lose, if it can't be saved.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub enum Loss {
+    /// Nothing: there is no new primary until it can be saved, or somebody forces a failover.
+    Nothing,
+    /// This many transactions. Needs GTIDs.
+    Transactions(u64),
+    /// What arrived in this many seconds after the candidate's last transaction.
+    Seconds(u64),
+}
+
+/// How far from the old primary the new one may be.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub enum Reach {
+    /// In its datacenter.
+    Datacenter,
+    /// In its region.
+    Region,
+    /// Anywhere.
+    Anywhere,
+}
+
+/// Selects clusters, in orchestrator's notation: `*`, `alias=NAME`, `alias~=PATTERN`, or a name, an alias or a pattern
+/// for the name.
+#[derive(Clone, Debug)]
+pub struct ClusterFilter {
+    text: String,
+    pattern: Option<Regex>,
+}
+
+impl ClusterFilter {
+    /// Reads a filter.
+    pub fn parse(text: &str) -> Result<Self, regex::Error> {
+        let is_literal = text == "*" || text.starts_with("alias=");
+        let pattern = (!is_literal).then(|| Regex::new(text.strip_prefix("alias~=").unwrap_or(text))).transpose()?;
+        Ok(Self { text: text.to_owned(), pattern })
+    }
+
+    /// The filter as it was written.
+    pub fn text(&self) -> &str {
+        &self.text
+    }
+
+    /// Whether it selects the cluster with this name and alias.
+    pub fn matches(&self, name: &str, alias: &str) -> bool {
+        match &self.pattern {
+            None => self.text.strip_prefix("alias=").is_none_or(|wanted| wanted == alias),
+            Some(pattern) if self.text.starts_with("alias~=") => pattern.is_match(alias),
+            Some(pattern) => self.text == name || self.text == alias || pattern.is_match(name),
+        }
+    }
+}
+
+/// Whether any of the patterns matches a server's name.
+pub(crate) fn is_listed(patterns: &[Regex], key: &crate::InstanceKey) -> bool {
+    !patterns.is_empty() && patterns.iter().any(|pattern| pattern.is_match(&key.to_string()))
+}
