@@ -21,7 +21,7 @@ use uuid::Uuid;
 
 use crate::json::{put, text_map, to_json};
 use crate::kind::Kind;
-use crate::{acl, prepared};
+use crate::{acl, documents, prepared};
 
 /// The fields of [`CheckDefinition`] that are nanoseconds in an archive, and text in JSON.
 const DURATIONS: [&str; 3] = ["Interval", "Timeout", "DeregisterCriticalServiceAfter"];
@@ -74,7 +74,9 @@ pub(crate) fn write(out: &mut Vec<u8>, record: &Record, state: &State, datacente
         }
         Record::Acl(entry) => acl::write(out, entry),
         Record::AclBootstrap(index) => acl::write_bootstrap(out, *index),
+        Record::Document(key, content) => documents::write(out, key, content, state.documents_changed()),
         Record::Header(_)
+        | Record::DocumentsChanged(_)
         | Record::LockDelay(..)
         | Record::Mark(..)
         | Record::Staging(..)
@@ -258,10 +260,10 @@ impl EntryReader {
             return Some(foreign);
         }
         match kind {
-            Kind::KEY => {
+            Kind::KEY => records.push(documents::read(entry).unwrap_or_else(|| {
                 let (key, entry) = read_key(entry);
-                records.push(Record::Key(key, Arc::new(entry)));
-            }
+                Record::Key(key, Arc::new(entry))
+            })),
             Kind::TOMBSTONE => {
                 let (key, entry) = read_key(entry);
                 records.push(Record::Tombstone(key, entry.stamp.modified));

@@ -19,6 +19,7 @@
 
 mod acl;
 mod container;
+mod documents;
 mod entry;
 mod extras;
 mod gunzip;

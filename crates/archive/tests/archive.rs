@@ -108,6 +108,10 @@ fn records() -> Vec<Record> {
         Record::Session(Arc::new(of_session)),
         Record::Key("lock".into(), key(b"held", Some(session))),
         Record::Key(Key::from(&b"\xff\x00any"[..]), key(&[0xc1; 300], None)),
+        Record::Document("clusters/main".into(), b"\x00\xff any bytes"[..].into()),
+        Record::Document("empty".into(), [].into()),
+        // A client's key stays one, whatever its name.
+        Record::Key("quorate/documents/clusters/main".into(), key(b"QuorateDocument", None)),
         Record::Tombstone("deleted".into(), 7),
         Record::Coordinate(Arc::new(coordinate())),
         Record::Autopilot(Arc::new(autopilot)),

@@ -427,6 +427,7 @@ fn is_write(body: &Body) -> bool {
         | Body::Authority(AuthorityRequest::Rotate)
         | Body::Acl(_)
         | Body::Login(_)
+        | Body::Control(_)
         | Body::Logout => true,
         Body::Txn(txn) => txn.writes,
         _ => false,

@@ -27,6 +27,7 @@ use crate::certificates::Issuing;
 use crate::client::{Client, Part, Sight};
 use crate::clocks::{LeaderClock, SessionClock};
 use crate::config::Config;
+use crate::controller::Controller;
 use crate::coordinates::Reports;
 use crate::events::Events;
 use crate::kept::AnswerCache;
@@ -82,6 +83,7 @@ struct Inner {
     peers: Option<Arc<dyn Peers>>,
     gossip: Option<Gossip>,
     issuing: Option<Issuing>,
+    controller: Mutex<Option<Weak<dyn Controller>>>,
     positions: Positions,
     shown: Shown,
     /// The network coordinates that nodes have reported to this server.
@@ -155,6 +157,7 @@ impl Handle {
             peers: config.peers,
             gossip: config.gossip,
             issuing: config.issuing,
+            controller: Mutex::default(),
             positions: Positions::default(),
             shown: Shown::default(),
             reports: Reports::default(),
@@ -316,6 +319,16 @@ impl Handle {
         });
     }
 
+    /// Sets what answers [`ask_controller`](Self::ask_controller) while this server leads. The reference is weak,
+    /// because a controller holds its node.
+    pub fn set_controller(&self, controller: Weak<dyn Controller>) {
+        *self.inner.controller.lock().unwrap_or_else(PoisonError::into_inner) = Some(controller);
+    }
+
+    pub(crate) fn controller(&self) -> Option<Arc<dyn Controller>> {
+        self.inner.controller.lock().unwrap_or_else(PoisonError::into_inner).as_ref()?.upgrade()
+    }
+
     /// The machine that the node runs on.
     pub fn host(&self) -> &Host {
         &self.inner.host
@@ -416,7 +429,8 @@ impl Handle {
         self.inner.started
     }
 
-    pub(crate) fn id(&self) -> NodeId {
+    /// The node's id.
+    pub fn id(&self) -> NodeId {
         self.inner.id
     }
 
@@ -425,7 +439,8 @@ impl Handle {
         &self.inner.autopilot
     }
 
-    pub(crate) fn name(&self) -> &str {
+    /// The node's name.
+    pub fn name(&self) -> &str {
         &self.inner.name
     }
 

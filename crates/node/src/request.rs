@@ -103,6 +103,8 @@ pub enum Body {
     Login(Box<Login>),
     /// Deletes the caller's token, if it came from a login. Answered by [`Reply::Done`].
     Logout,
+    /// A message from a server to the leader's [`Controller`](crate::Controller). Answered by [`Reply::Control`].
+    Control(Bytes),
 }
 
 /// A step of logging in.
@@ -254,6 +256,8 @@ pub enum Reply {
     Holder(Holder),
     /// Where to log in with a browser.
     AuthUrl(Secret),
+    /// What the controller answered.
+    Control(Bytes),
 }
 
 /// The answer to a question.

@@ -117,6 +117,7 @@ impl Handle {
             Body::Acl(request) => Reply::Acl(self.change_acl(&rights, request.clone()).await?),
             Body::Login(login) => Box::pin(self.log_in(login)).await?,
             Body::Logout => self.log_out(caller).await?,
+            Body::Control(message) => Reply::Control(self.control(message.clone()).await?),
             Body::Resolve => Reply::Holder(self.holder(caller).await?),
             Body::Ask(_) | Body::Events(_) => return Err(Refusal::stopping()),
         })

@@ -1,5 +1,7 @@
 //! Everything that can be asked of the state. The log consists of commands.
 
+use std::sync::Arc;
+
 use uuid::Uuid;
 
 use crate::record::Record;
@@ -59,6 +61,21 @@ pub enum Operation {
     SetAuthority(Box<Authority>),
     /// Change who may do what. Exists since format 5.
     Acl(AclOperation),
+    /// Change documents. Exists since format 6. Answered with [`crate::Response::Flag`]: whether they were still as the
+    /// proposer knew them.
+    Documents(Box<DocumentChange>),
+}
+
+/// A change of the documents, in which the failover controller keeps its data. The state doesn't look into them.
+#[derive(Clone, Debug, Default, PartialEq)]
+pub struct DocumentChange {
+    /// [`State::documents_changed`](crate::State::documents_changed) as the proposer knows it. If that is out of date,
+    /// nothing changes.
+    pub since: Index,
+    /// The new content of each document; `None` deletes it.
+    pub documents: Vec<(Key, Option<Arc<[u8]>>)>,
+    /// What is carried out together with that, as in a transaction. If a step fails, the whole change is refused.
+    pub steps: Vec<TxnOperation>,
 }
 
 /// The most coordinates in one command, so that applying it stays short. Consul has the same limit.

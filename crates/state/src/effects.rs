@@ -13,6 +13,7 @@ pub(crate) struct Effects {
     touched: Vec<Topic>,
     /// The nodes with a change that affects all services on them. Those services need no marks of their own.
     nodes: Vec<(NodeChange, Name)>,
+    wrote_document: bool,
     replaced: bool,
 }
 
@@ -27,7 +28,7 @@ struct Savepoint {
 impl Effects {
     /// No effects yet.
     pub(crate) fn new(index: Index) -> Self {
-        Self { index, keys: Vec::new(), touched: Vec::new(), nodes: Vec::new(), replaced: false }
+        Self { index, keys: Vec::new(), touched: Vec::new(), nodes: Vec::new(), wrote_document: false, replaced: false }
     }
 
     /// Records that a key was written or deleted.
@@ -45,6 +46,11 @@ impl Effects {
         self.nodes.push((change, fold(node).into()));
     }
 
+    /// Records that a document was written or deleted. This can't be rolled back.
+    pub(crate) fn document(&mut self) {
+        self.wrote_document = true;
+    }
+
     /// Records that the whole state was replaced.
     pub(crate) fn everything(&mut self) {
         self.replaced = true;
@@ -52,7 +58,7 @@ impl Effects {
 
     /// Whether anything was written.
     fn wrote(&self) -> bool {
-        !(self.keys.is_empty() && self.touched.is_empty() && self.nodes.is_empty())
+        self.wrote_document || !(self.keys.is_empty() && self.touched.is_empty() && self.nodes.is_empty())
     }
 
     fn savepoint(&self) -> Savepoint {
@@ -88,7 +94,7 @@ impl State {
         if !effects.wrote() {
             return;
         }
-        let Effects { index, keys, mut touched, nodes, replaced: _ } = effects;
+        let Effects { index, keys, mut touched, nodes, wrote_document: _, replaced: _ } = effects;
         self.header.index = index;
         touched.sort_unstable();
         touched.dedup();

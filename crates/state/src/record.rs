@@ -47,6 +47,10 @@ pub enum Record {
     Acl(AclEntry),
     /// The index at which the ACL system was last bootstrapped.
     AclBootstrap(Index),
+    /// A document of the failover controller. Exists since format 6, like the next.
+    Document(Key, Arc<[u8]>),
+    /// The index at which a document was last written or deleted.
+    DocumentsChanged(Index),
 }
 
 /// The number of an encoding of commands and records, on disk and between servers. Higher ones can express more.
@@ -56,7 +60,7 @@ pub type Format = u8;
 pub const FORMAT_FIRST: Format = 1;
 
 /// The newest format that this Quorate can read and write.
-pub const FORMAT_NEWEST: Format = 5;
+pub const FORMAT_NEWEST: Format = 6;
 
 /// The state's header.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]

@@ -28,6 +28,7 @@ impl State {
             queries,
             acl,
             authority,
+            documents,
             marks: _,
             staging: _,
         } = self;
@@ -42,6 +43,8 @@ impl State {
             .chain(acl.iter().map(Record::Acl))
             .chain(acl.bootstrapped.map(Record::AclBootstrap))
             .chain(authority.iter().cloned().map(Record::Authority))
+            .chain(documents.contents.iter().map(|(key, content)| Record::Document(key.clone(), content.clone())))
+            .chain(documents.changed.map(Record::DocumentsChanged))
             .chain(keys.entries().map(|(key, entry)| Record::Key(key.clone(), entry.clone())))
             .chain(keys.tombstones().map(|(key, index)| Record::Tombstone(key.clone(), *index)))
             .chain(keys.delays().map(|(key, until_ms)| Record::LockDelay(key.clone(), *until_ms)))
@@ -156,6 +159,8 @@ impl StateBuilder {
             Record::Acl(entry) => Arc::make_mut(acl).put(entry),
             Record::AclBootstrap(index) => Arc::make_mut(acl).bootstrapped = Some(index),
             Record::Authority(saved) => self.state.authority = Some(saved),
+            Record::Document(key, content) => drop(self.state.documents.contents.insert(key, content)),
+            Record::DocumentsChanged(index) => self.state.documents.changed = Some(index),
             Record::LockDelay(key, until_ms) => keys.delay(key, until_ms),
             Record::Mark(topic, index) => self.marks.push((topic, index)),
             Record::Staging(id, steps) => {
@@ -228,9 +233,16 @@ impl StateBuilder {
 fn carried_index(record: &Record) -> Index {
     let stamp = match record {
         Record::Header(header) => return header.index.max(header.floor).max(header.restored),
-        Record::Tombstone(_, index) | Record::Mark(_, index) | Record::AclBootstrap(index) => return *index,
+        Record::Tombstone(_, index)
+        | Record::Mark(_, index)
+        | Record::AclBootstrap(index)
+        | Record::DocumentsChanged(index) => return *index,
         Record::Coordinate(coordinate) => return coordinate.modified,
-        Record::LockDelay(..) | Record::Staging(..) | Record::Staged(_) | Record::Authority(_) => return 0,
+        Record::LockDelay(..)
+        | Record::Staging(..)
+        | Record::Staged(_)
+        | Record::Authority(_)
+        | Record::Document(..) => return 0,
         Record::Key(_, entry) => entry.stamp,
         Record::Node(node) => node.stamp,
         Record::Service(service) => service.stamp,

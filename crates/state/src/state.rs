@@ -1,6 +1,6 @@
 //! The state: its tables and its header.
 //!
-//! There are six families of tables, which keep their own indices ([`crate::tables`]), and the marks, which record
+//! There are seven families of tables, which keep their own indices ([`crate::tables`]), and the marks, which record
 //! when each topic last changed. Nothing here is ever locked: readers hold a clone, and the single writer publishes a
 //! new clone after each batch.
 
@@ -11,8 +11,8 @@ use uuid::Uuid;
 
 use crate::apply::Staging;
 use crate::marks::Marks;
-use crate::tables::{Acl, Catalog, Coordinates, Keys, Queries, Sessions};
-use crate::{Authority, Autopilot, Format, Header, Index, Topic};
+use crate::tables::{Acl, Catalog, Coordinates, Documents, Keys, Queries, Sessions};
+use crate::{Authority, Autopilot, Format, Header, Index, Key, Topic};
 
 /// The replicated data. Cloning it increments some twenty reference counts; all entries are shared.
 #[derive(Clone, Debug, Default)]
@@ -29,6 +29,7 @@ pub struct State {
     pub(crate) acl: Arc<Acl>,
     /// `None` until a client agent has asked for a certificate.
     pub(crate) authority: Option<Arc<Authority>>,
+    pub(crate) documents: Documents,
     pub(crate) marks: Marks,
     /// The unfinished restore, which nobody sees until it is complete.
     pub(crate) staging: Option<Arc<Staging>>,
@@ -48,6 +49,7 @@ impl PartialEq for State {
             && self.queries == other.queries
             && self.acl == other.acl
             && self.authority == other.authority
+            && self.documents == other.documents
             && self.staging == other.staging
             && self.marks.dead().eq(other.marks.dead())
             && own(self) == own(other)
@@ -83,6 +85,16 @@ impl State {
     /// The built-in certificate authority, if there is one yet.
     pub fn authority(&self) -> Option<&Arc<Authority>> {
         self.authority.as_ref()
+    }
+
+    /// The documents of the failover controller, in the order of their keys. No question of a client reads them.
+    pub fn documents(&self) -> impl Iterator<Item = (&Key, &Arc<[u8]>)> + use<'_> {
+        self.documents.contents.iter()
+    }
+
+    /// The index of the last change to a document, or of the last restore; 0 if there was neither.
+    pub fn documents_changed(&self) -> Index {
+        self.documents.changed.unwrap_or(self.header.restored)
     }
 
     /// The active format, in which commands and snapshots of this state are written.

@@ -16,7 +16,7 @@ use crate::freshness::Consistency;
 use crate::handle::Handle;
 use crate::pool::{KeyRequest, PoolRequest};
 use crate::question::{AclQuestion, Question, SummaryQuestion};
-use crate::request::{AclRequest, Body};
+use crate::request::{AclRequest, Body, Proposal};
 use crate::rights::Access::{List, Read, Write};
 use crate::rights::{Resource, Rights};
 
@@ -40,6 +40,8 @@ fn judge(body: &Body) -> Judge {
     match body {
         Body::Status(_) | Body::Counts | Body::Datacenters | Body::Position(_) | Body::Resolve => Judge::Nobody,
         Body::Acl(AclRequest::Bootstrap(_)) | Body::Login(_) | Body::Logout => Judge::Nobody,
+        // No token is enough: see `is_for_servers`.
+        Body::Control(_) => Judge::Nobody,
         // The query's own token may stand in for the caller's.
         Body::Execute(..) => Judge::Nobody,
         // Roots are public, and an intro token is checked while it is answered.
@@ -57,9 +59,17 @@ fn judge(body: &Body) -> Judge {
     }
 }
 
+/// Whether only a server itself may ask this, even while ACLs are off.
+fn is_for_servers(body: &Body) -> bool {
+    matches!(body, Body::Control(_) | Body::Propose(Proposal { operation: Operation::Documents(_), .. }))
+}
+
 impl Handle {
     /// The caller's rights, if they cover a request. If a different node has to decide, the error names it.
     pub(crate) async fn admit(&self, caller: &Caller, body: &Body) -> Result<Rights, Refusal> {
+        if is_for_servers(body) && !(caller.is_itself() && self.is_server()) {
+            return Err(Refusal::denied("only servers may ask this"));
+        }
         let rights = match judge(body) {
             _ if caller.is_itself() => return Ok(Rights::all(caller.clone())),
             // Whatever this agent's own configuration says about ACLs.
@@ -125,7 +135,7 @@ impl Handle {
             // These are checked step by step, or screened, while they are answered.
             Body::Txn(_) | Body::Events(_) | Body::Explain(..) | Body::Execute(..) => Ok(()),
             Body::Status(_) | Body::Counts | Body::Datacenters | Body::Position(_) | Body::Resolve => Ok(()),
-            Body::Login(_) | Body::Logout => Ok(()),
+            Body::Login(_) | Body::Logout | Body::Control(_) => Ok(()),
             Body::Authority(AuthorityRequest::Roots | AuthorityRequest::Introduce(..)) => Ok(()),
         }
     }
@@ -238,6 +248,7 @@ impl Needs<'_> {
             | Operation::Acl(_)
             | Operation::Reap(_)
             | Operation::ActivateFormat(_)
+            | Operation::Documents(_)
             | Operation::SetAuthority(_) => Err(Refusal::denied("only servers may propose this")),
         }
     }

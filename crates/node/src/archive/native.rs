@@ -78,7 +78,7 @@ impl NativeReader {
 fn kind_of(record: &Record) -> Kind {
     match record {
         Record::Node(_) | Record::Service(_) | Record::Check(_) => Kind::REGISTRATION,
-        Record::Key(..) => Kind::KEY,
+        Record::Key(..) | Record::Document(..) => Kind::KEY,
         Record::Tombstone(..) => Kind::TOMBSTONE,
         Record::Session(_) => Kind::SESSION,
         Record::Coordinate(_) => Kind::COORDINATES,
@@ -92,6 +92,7 @@ fn kind_of(record: &Record) -> Kind {
         // Bookkeeping. It counts too, or an archive could bring any amount of it.
         Record::Header(_)
         | Record::AclBootstrap(_)
+        | Record::DocumentsChanged(_)
         | Record::LockDelay(..)
         | Record::Mark(..)
         | Record::Staging(..)

@@ -67,6 +67,7 @@ fn next_batch(records: &mut impl Iterator<Item = Record>) -> Option<Vec<Record>>
         bytes += RECORD_BYTES;
         bytes += match &record {
             Record::Key(_, entry) => entry.value.len(),
+            Record::Document(_, content) => content.len(),
             Record::Acl(AclEntry::Policy(policy)) => policy.rules.len(),
             Record::Acl(AclEntry::AuthMethod(method)) => method.config.exposed.len(),
             _ => 0,

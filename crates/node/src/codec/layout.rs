@@ -25,9 +25,11 @@ wire_enum!(Operation {
     13 = QueryUpdate(query) since 4,
     14 = QueryDelete(id) since 4,
     15 = Acl(operation) since 5,
+    16 = Documents(change) since 6,
     40 = SetAuthority(authority) since 5,
 });
 wire_enum!(AclOperation { 1 = Create(entry), 2 = Update(entry), 3 = Delete(id), 4 = Bootstrap(token, reset), 5 = Expire });
+wire_struct!(DocumentChange { since, documents, steps });
 wire_struct!(KeyOperation { key, verb });
 wire_enum!(KeyVerb {
     1 = Set(value),
@@ -256,6 +258,15 @@ impl Wire for Record {
                 out.need(5);
                 tagged(16, index, out);
             }
+            Self::Document(key, content) => {
+                out.need(6);
+                tagged(17, key, out);
+                content.put(out);
+            }
+            Self::DocumentsChanged(index) => {
+                out.need(6);
+                tagged(18, index, out);
+            }
         }
     }
 
@@ -279,6 +290,8 @@ impl Wire for Record {
             14 if from.knows(4) => Self::Query(Wire::take(from)?),
             15 if from.knows(5) => Self::Acl(Wire::take(from)?),
             16 if from.knows(5) => Self::AclBootstrap(Wire::take(from)?),
+            17 if from.knows(6) => Self::Document(Wire::take(from)?, Wire::take(from)?),
+            18 if from.knows(6) => Self::DocumentsChanged(Wire::take(from)?),
             40 if from.knows(5) => Self::Authority(Wire::take(from)?),
             tag => return Err(Malformed::Tag(tag)),
         })

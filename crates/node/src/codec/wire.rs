@@ -270,6 +270,16 @@ pub(crate) fn put_bytes(bytes: &[u8], out: &mut Writer<'_>) {
     out.extend_from_slice(bytes);
 }
 
+impl Wire for bytes::Bytes {
+    fn put(&self, out: &mut Writer<'_>) {
+        put_bytes(self, out);
+    }
+
+    fn take(from: &mut Reader<'_>) -> Result<Self, Malformed> {
+        from.counted_bytes().map(Self::copy_from_slice)
+    }
+}
+
 impl Wire for String {
     fn put(&self, out: &mut Writer<'_>) {
         put_bytes(self.as_bytes(), out);

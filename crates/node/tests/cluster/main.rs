@@ -2,6 +2,7 @@
 
 mod acl;
 mod certificates;
+mod controller;
 mod members;
 mod prepared;
 mod reads;

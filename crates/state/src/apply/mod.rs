@@ -5,6 +5,7 @@ mod authority;
 mod autopilot;
 mod checks;
 mod coordinates;
+mod documents;
 mod format;
 mod keys;
 mod nodes;
@@ -71,6 +72,7 @@ impl State {
             Operation::QueryDelete(id) => done(self.delete_query(id, effects)),
             Operation::SetAuthority(authority) => self.set_authority(*authority),
             Operation::Acl(operation) => self.apply_acl(operation, effects),
+            Operation::Documents(change) => self.change_documents(*change, effects),
         }
     }
 

@@ -58,7 +58,11 @@ impl State {
             match record {
                 // After the restore every answer has at least the restore's index, which is larger than all of these.
                 // And a restore that was in progress when the archive was made is not part of the state.
-                Record::Tombstone(..) | Record::Mark(..) | Record::Staging(..) | Record::Staged(_) => {}
+                Record::Tombstone(..)
+                | Record::Mark(..)
+                | Record::DocumentsChanged(_)
+                | Record::Staging(..)
+                | Record::Staged(_) => {}
                 record => builder.push(record),
             }
         }

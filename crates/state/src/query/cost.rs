@@ -29,17 +29,10 @@ impl State {
     fn operation_exceeds(&self, operation: &Operation, left: &mut usize) -> bool {
         match operation {
             Operation::Key(operation) => self.key_operation_exceeds(operation, left),
-            Operation::Txn(operations) => operations.iter().any(|operation| match operation {
-                TxnOperation::Key(operation) => self.key_operation_exceeds(operation, left),
-                TxnOperation::Node(_, node) => takes(CATALOG_ENTRIES, left) || self.node_exceeds(&node.name, left),
-                TxnOperation::Service(_, service) => {
-                    takes(CATALOG_ENTRIES + service.tags.len(), left)
-                        || exceeds(self.catalog.checks_of(&service.node, &service.id), left)
-                }
-                TxnOperation::Check(_, check) => {
-                    takes(CATALOG_ENTRIES, left) || self.check_exceeds(&check.node, &check.id, left)
-                }
-            }),
+            Operation::Txn(steps) => self.steps_exceed(steps, left),
+            Operation::Documents(change) => {
+                takes(change.documents.len(), left) || self.steps_exceed(&change.steps, left)
+            }
             Operation::SessionCreate(session) => takes(SESSION_ENTRIES + session.all_checks().count(), left),
             Operation::SessionDestroy(id) => self.session_exceeds(*id, left),
             Operation::Register(registration) => {
@@ -89,6 +82,20 @@ impl State {
             | Operation::SetAutopilot(..)
             | Operation::SetAuthority(_) => takes(1, left),
         }
+    }
+
+    fn steps_exceed(&self, steps: &[TxnOperation], left: &mut usize) -> bool {
+        steps.iter().any(|step| match step {
+            TxnOperation::Key(operation) => self.key_operation_exceeds(operation, left),
+            TxnOperation::Node(_, node) => takes(CATALOG_ENTRIES, left) || self.node_exceeds(&node.name, left),
+            TxnOperation::Service(_, service) => {
+                takes(CATALOG_ENTRIES + service.tags.len(), left)
+                    || exceeds(self.catalog.checks_of(&service.node, &service.id), left)
+            }
+            TxnOperation::Check(_, check) => {
+                takes(CATALOG_ENTRIES, left) || self.check_exceeds(&check.node, &check.id, left)
+            }
+        })
     }
 
     fn key_operation_exceeds(&self, operation: &KeyOperation, left: &mut usize) -> bool {

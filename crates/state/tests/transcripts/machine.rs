@@ -3,8 +3,8 @@
 use std::collections::BTreeMap;
 
 use quorate_state::{
-    CatalogVerb, Changes, CheckStatus, Command, Deregistration, KeyOperation, KeyVerb, Operation, Record, Registration,
-    RestoreStep, State, Topic, TxnOperation,
+    CatalogVerb, Changes, CheckStatus, Command, Deregistration, DocumentChange, KeyOperation, KeyVerb, Operation,
+    Record, Registration, RestoreStep, State, Topic, TxnOperation,
 };
 use uuid::Uuid;
 
@@ -55,6 +55,7 @@ impl Machine {
             "query-create" => Some(Operation::QueryCreate(arguments.query().into())),
             "query-update" => Some(Operation::QueryUpdate(arguments.query().into())),
             "query-delete" => Some(Operation::QueryDelete(arguments.query().id)),
+            "change-documents" => Some(document_change(arguments.number("since"), more)),
             "reap" => Some(Operation::Reap(arguments.number("up_to"))),
             "restore" => Some(Operation::Restore(self.restore_step(&mut arguments))),
             "get-alone" => Some(Operation::Key(KeyOperation { key: arguments.key(), verb: KeyVerb::Get })),
@@ -100,6 +101,12 @@ impl Machine {
             "read-txn" => {
                 let operations: Vec<TxnOperation> = more.iter().map(|line| txn_operation(line)).collect();
                 vec![print::txn(&state.read_txn(&operations))]
+            }
+            "documents" => {
+                let documents =
+                    state.documents().map(|(name, content)| Record::Document(name.clone(), content.clone()));
+                let changed = Record::DocumentsChanged(state.documents_changed());
+                documents.chain([changed]).map(|record| print::record(&record)).collect()
             }
             "records" => state.records().map(|record| print::record(&record)).collect(),
             "last-change" => {
@@ -238,6 +245,20 @@ fn key_verb(verb: &str, arguments: &mut Arguments<'_>) -> Option<(quorate_state:
         _ => KeyVerb::DeleteTree,
     };
     Some((key, verb))
+}
+
+/// Each line is `write NAME CONTENT`, `erase NAME` or a step of a transaction.
+fn document_change(since: u64, lines: &[&str]) -> Operation {
+    let mut change = DocumentChange { since, ..DocumentChange::default() };
+    for line in lines {
+        let mut arguments = Arguments::new(line);
+        match &*arguments.word() {
+            "write" => change.documents.push((arguments.key(), Some(arguments.word().as_bytes().into()))),
+            "erase" => change.documents.push((arguments.key(), None)),
+            _ => change.steps.push(txn_operation(line)),
+        }
+    }
+    Operation::Documents(change.into())
 }
 
 fn txn_operation(line: &str) -> TxnOperation {

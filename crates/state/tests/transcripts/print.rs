@@ -139,6 +139,8 @@ pub(crate) fn record(record: &Record) -> String {
         Record::Acl(entry) => format!("{entry:?}\n"),
         Record::AclBootstrap(index) => format!("bootstrapped @{index}\n"),
         Record::Authority(authority) => format!("authority revision {}\n", authority.revision),
+        Record::Document(name, content) => format!("document {} = {}\n", show(name.as_bytes()), show(content)),
+        Record::DocumentsChanged(index) => format!("documents changed @{index}\n"),
         Record::Staged(inner) => format!("staged {}", self::record(inner)),
     }
 }

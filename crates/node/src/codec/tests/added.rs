@@ -5,9 +5,10 @@ use std::sync::Arc;
 
 use quorate_base::Coordinate;
 use quorate_state::{
-    AclEntry, AclOperation, AuthMethod, Authority, Autopilot, BindingRule, Failover, FailoverTarget, Format, Grants,
-    Header, Link, NodeCoordinate, NodeIdentity, Operation, Policy, PreparedQuery, QueryTemplate, Record, Role, Root,
-    Secret, Selector, ServiceIdentity, SessionId, Stamp, TemplatedPolicy, Token, Topic,
+    AclEntry, AclOperation, AuthMethod, Authority, Autopilot, BindingRule, DocumentChange, Failover, FailoverTarget,
+    Format, Grants, Header, KeyOperation, KeyVerb, Link, NodeCoordinate, NodeIdentity, Operation, Policy,
+    PreparedQuery, QueryTemplate, Record, Role, Root, Secret, Selector, ServiceIdentity, SessionId, Stamp,
+    TemplatedPolicy, Token, Topic, TxnOperation,
 };
 use uuid::Uuid;
 
@@ -152,6 +153,14 @@ fn acl_records() -> Vec<(&'static str, Record)> {
     acl_entries().map(|(name, entry)| (name, Record::Acl(entry))).into_iter().chain(others).collect()
 }
 
+fn document_change() -> DocumentChange {
+    DocumentChange {
+        since: 300,
+        documents: vec![("written".into(), Some(b"\x00\xff"[..].into())), ("deleted".into(), None)],
+        steps: vec![TxnOperation::Key(KeyOperation { key: "published".into(), verb: KeyVerb::Delete })],
+    }
+}
+
 /// The operations introduced in this format, by name.
 pub(crate) fn operations(since: Format) -> Vec<(&'static str, Operation)> {
     match since {
@@ -167,6 +176,7 @@ pub(crate) fn operations(since: Format) -> Vec<(&'static str, Operation)> {
             ("query-delete", Operation::QueryDelete(query().id)),
         ],
         5 => [acl_operations(), vec![("set-authority", Operation::SetAuthority(authority().into()))]].concat(),
+        6 => vec![("documents", Operation::Documents(document_change().into()))],
         _ => Vec::new(),
     }
 }
@@ -184,6 +194,10 @@ pub(crate) fn records(since: Format) -> Vec<(&'static str, Record)> {
         ],
         4 => vec![("query", Record::Query(query().into())), ("mark-queries", Record::Mark(Topic::Queries, 4))],
         5 => [acl_records(), vec![("authority", Record::Authority(authority().into()))]].concat(),
+        6 => vec![
+            ("document", Record::Document("written".into(), b"\x00\xff"[..].into())),
+            ("documents-changed", Record::DocumentsChanged(300)),
+        ],
         _ => Vec::new(),
     }
 }

@@ -17,7 +17,8 @@ pub(super) fn requests(since: Format) -> Vec<(String, Request)> {
     let mut bodies = match since {
         3 => bodies_of_format_3(),
         4 => bodies_of_format_4(),
-        _ => [bodies_of_format_5(), summary_questions()].concat(),
+        5 => [bodies_of_format_5(), summary_questions()].concat(),
+        _ => vec![("control".to_owned(), Body::Control(b"\x00\xff asked"[..].into()))],
     };
     let propose = |operation| Body::Propose(Proposal { operation, term: None });
     bodies
@@ -196,6 +197,9 @@ pub(super) fn replies(since: Format) -> Vec<(&'static str, Reply)> {
             has_new_rights: false,
         })
     };
+    if since == 6 {
+        return vec![("control", Reply::Control(b"\x00\xff answered"[..].into()))];
+    }
     if since == 5 {
         let summaries = summaries().map(|(name, summary)| (name, answered(Answer::Summary(summary))));
         return replies_of_format_5().into_iter().chain(summaries).collect();
