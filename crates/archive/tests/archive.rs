@@ -108,10 +108,6 @@ fn records() -> Vec<Record> {
         Record::Session(Arc::new(of_session)),
         Record::Key("lock".into(), key(b"held", Some(session))),
         Record::Key(Key::from(&b"\xff\x00any"[..]), key(&[0xc1; 300], None)),
-        Record::Document("clusters/main".into(), b"\x00\xff any bytes"[..].into()),
-        Record::Document("empty".into(), [].into()),
-        // A client's key stays one, whatever its name.
-        Record::Key("quorate/documents/clusters/main".into(), key(b"QuorateDocument", None)),
         Record::Tombstone("deleted".into(), 7),
         Record::Coordinate(Arc::new(coordinate())),
         Record::Autopilot(Arc::new(autopilot)),
@@ -454,4 +450,17 @@ fn anything_but_an_archive_is_refused() {
     ] {
         assert_eq!(read(bytes, 7).map_err(|error| error.to_string()), Err(text(expected)));
     }
+}
+
+#[test]
+fn documents_read_back_and_no_key_poses_as_one() {
+    let value = b"QuorateDocument"[..].into();
+    let entry = KeyEntry { value, flags: 1, session: None, lock_index: 0, stamp: STAMP };
+    let records = vec![
+        Record::Header(Header { index: 900, ..Header::default() }),
+        Record::Document("clusters/main".into(), b"\x00\xff any bytes"[..].into()),
+        Record::Document("empty".into(), [].into()),
+        Record::Key("quorate/documents/clusters/main".into(), Arc::new(entry)),
+    ];
+    assert_eq!(read(&archive(&records), 7), Ok(records));
 }

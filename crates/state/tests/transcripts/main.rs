@@ -18,6 +18,7 @@ quorate_transcript::transcripts!(
     autopilot,
     catalog,
     coordinates,
+    documents,
     health,
     indices,
     keys,
