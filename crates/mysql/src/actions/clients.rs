@@ -1,0 +1,136 @@
+//! Stopping the clients of a server: all of them, those that write, or those that block an applier.
+
+use std::collections::BTreeSet;
+use std::time::Duration;
+
+use tokio::time::{Instant, sleep};
+
+use super::{Actor, Outcome, POLL};
+use crate::Settings;
+use crate::connection::{Connection, Failure};
+use crate::dialect::{SESSIONS, VARIABLES};
+use crate::locks::{self, Locks};
+use crate::sessions::sessions;
+
+/// InnoDB renews what it shows about locks only when nobody has asked for 100 ms.
+const LOCK_TABLES_RENEWAL: Duration = Duration::from_millis(110);
+/// If `read_only` still waits this long after the writers were killed, an idle session holds a table lock. The process
+/// list does not say which, so all are killed.
+const IDLE_HOLDER_PATIENCE: Duration = Duration::from_millis(500);
+
+impl Actor<'_> {
+    pub(super) async fn set_read_only(&mut self, grace: Option<Duration>) -> Outcome {
+        let variables = self.connection.query(VARIABLES).await?.transposed();
+        // `super_read_only` sets both.
+        let name = if variables.first().has("super_read_only") { "super_read_only" } else { "read_only" };
+        if variables.first().is_on(name) {
+            return Ok(());
+        }
+        let statement = format!("SET GLOBAL {name} = ON");
+        let Some(grace) = grace else { return self.connection.run(&statement).await };
+        let Self { settings, connector, key, connection, notes, .. } = self;
+        let killing = async {
+            sleep(grace).await;
+            kill_writers(&mut connector.connect(key).await?, settings, notes).await
+        };
+        tokio::select! {
+            biased;
+            result = connection.run(&statement) => result,
+            result = killing => result,
+        }
+    }
+
+    pub(super) async fn kill_clients(&mut self) -> Outcome {
+        let list = self.connection.query(SESSIONS).await?;
+        let (mut ids, mut refusal) = (BTreeSet::new(), None);
+        for session in sessions(&list).filter(|session| session.is_client(self.settings)) {
+            match kill(&mut self.connection, session.id()).await {
+                Ok(()) => ids.extend([session.id()]),
+                // One that may not be killed must not save the others.
+                Err(failure) if failure.code.is_some() => {
+                    refusal = Some(format!("{}: {}", session.name(), failure.message))
+                }
+                Err(failure) => return Err(failure),
+            }
+        }
+        self.notes.extend((!ids.is_empty()).then(|| format!("sessions killed: {}", ids.len())));
+        loop {
+            // One that waits for a replica may stay. Its client is cut off, and its transaction is in the binary log.
+            let list = self.connection.query(SESSIONS).await?;
+            if !sessions(&list).any(|session| ids.contains(&session.id()) && !session.waits_for_replica()) {
+                return refusal.map_or(Ok(()), |refusal| Err(format!("can't kill {refusal}").into()));
+            }
+            sleep(POLL).await;
+        }
+    }
+
+    /// Returns the clients that certainly block the applier.
+    pub(super) async fn name_blockers(&mut self, name: &str) -> Outcome<Vec<u64>> {
+        let (answers, _) = self.channel(name).await?;
+        let locks = self.locks().await?;
+        let mut blockers = locks.blockers();
+        if answers.channels()?.len() > 1 {
+            // The process list does not say which channel a thread belongs to.
+            blockers.possible.append(&mut blockers.certain);
+        }
+        let mut clients = Vec::new();
+        for session in sessions(&locks.sessions) {
+            if blockers.certain.contains(&session.id()) {
+                self.notes.push(format!("{} blocks the applier", session.name()));
+                clients.extend(session.is_client(self.settings).then(|| session.id()));
+            } else if blockers.possible.contains(&session.id()) {
+                self.notes.push(format!("{} may block the applier", session.name()));
+            }
+        }
+        let waiting = sessions(&locks.sessions).find(|session| session.is_internal() && session.waits_for_lock());
+        if let Some(applier) = waiting.filter(|_| self.notes.is_empty()) {
+            let state = crate::rows::shortened(applier.state());
+            self.notes
+                .push(format!("the applier is in the state {state:?}; the server does not show who has the lock"));
+        }
+        Ok(clients)
+    }
+
+    async fn locks(&mut self) -> Outcome<Locks> {
+        sleep(LOCK_TABLES_RENEWAL).await;
+        let connection = &mut self.connection;
+        let mut locks = Locks { sessions: connection.query(SESSIONS).await?, ..Locks::default() };
+        locks.row_waits = connection.query(&locks::row_waits(self.dialect)).await?;
+        if sessions(&locks.sessions).any(|session| session.is_internal() && session.waits_for_lock()) {
+            locks.metadata = connection.query_if_allowed(locks::METADATA_LOCKS).await?;
+            locks.global = connection.query_if_allowed(locks::GLOBAL_LOCKS).await?;
+        }
+        Ok(locks)
+    }
+
+    pub(super) async fn kill_blockers(&mut self, name: &str) -> Outcome {
+        for id in self.name_blockers(name).await? {
+            kill(&mut self.connection, id).await?;
+            self.notes.push(format!("killed session {id}"));
+        }
+        Ok(())
+    }
+}
+
+/// Kills the sessions that may keep `read_only` from taking effect. Only a failure ends this.
+async fn kill_writers(connection: &mut Connection, settings: &Settings, notes: &mut Vec<String>) -> Outcome {
+    let (since, mut killed) = (Instant::now(), BTreeSet::new());
+    loop {
+        let list = connection.query(SESSIONS).await?;
+        for session in sessions(&list).filter(|it| it.is_client(settings) || it.is_heartbeat()) {
+            if (session.may_be_writing() || since.elapsed() > IDLE_HOLDER_PATIENCE) && killed.insert(session.id()) {
+                notes.push(format!("killed {}", session.name()));
+                kill(connection, session.id()).await?;
+            }
+        }
+        sleep(POLL).await;
+    }
+}
+
+async fn kill(connection: &mut Connection, id: u64) -> Outcome {
+    const NO_SUCH_SESSION: u16 = 1094;
+    match connection.run(&format!("KILL CONNECTION {id}")).await {
+        Err(Failure { code: Some(NO_SUCH_SESSION), .. }) => Ok(()),
+        result => result,
+    }
+}

@@ -1,0 +1,143 @@
+//! Changes to a server. Each has a new connection, and looks at the server's state before it does anything.
+
+mod binlogs;
+mod channels;
+mod clients;
+
+use std::time::Duration;
+
+use quorate_topology::{Action, ActionError, Channel, InstanceKey};
+
+use crate::connection::{Connection, Connector, Failure};
+use crate::dialect::{self, Dialect, Threads, literal};
+use crate::{Answers, Settings, probe};
+
+/// How often an action looks whether what it waits for has happened.
+const POLL: Duration = Duration::from_millis(20);
+/// The most lines for the audit from one action.
+const NOTES_MAX: usize = 100;
+
+/// An action under way.
+struct Actor<'a> {
+    settings: &'a Settings,
+    connector: &'a Connector,
+    key: &'a InstanceKey,
+    connection: Connection,
+    dialect: Dialect,
+    notes: Vec<String>,
+}
+
+type Outcome<T = ()> = Result<T, Failure>;
+
+/// Performs an action within its time-out.
+pub(crate) async fn perform(
+    settings: &Settings,
+    connector: &Connector,
+    key: &InstanceKey,
+    action: &Action,
+) -> Result<Vec<String>, ActionError> {
+    let grace_ms = if let Action::SetReadOnly { grace_ms: Some(grace_ms) } = action { *grace_ms } else { 0 };
+    let timeout = settings.action_timeout.saturating_add(Duration::from_millis(grace_ms));
+    let work = async {
+        // Whoever waits for this wants to know soon that the server is silent.
+        let connecting = tokio::time::timeout(settings.probe_timeout, connector.connect(key)).await;
+        let connection = connecting.map_err(|_| format!("no answer within {:?}", settings.probe_timeout))??;
+        let mut actor =
+            Actor { settings, connector, key, dialect: connection.dialect(), connection, notes: Vec::new() };
+        let result = actor.perform(action).await;
+        actor.connection.close().await;
+        result.map(|()| bounded(actor.notes))
+    };
+    match tokio::time::timeout(timeout, work).await {
+        Ok(result) => result.map_err(|failure| ActionError(without_password(failure, settings))),
+        Err(_) => Err(ActionError(format!("not done within {timeout:?}; it may still take effect"))),
+    }
+}
+
+fn bounded(mut notes: Vec<String>) -> Vec<String> {
+    if notes.len() > NOTES_MAX {
+        let more = notes.split_off(NOTES_MAX - 1).len();
+        notes.push(format!("and {more} more"));
+    }
+    notes
+}
+
+/// Two errors quote parts of the statement, which may have the password of a new channel.
+fn without_password(failure: Failure, settings: &Settings) -> String {
+    match failure.code.filter(|_| settings.replication_account.is_some()) {
+        Some(1064) => "error 1064: the server does not understand the statement".to_owned(),
+        Some(1470) => "error 1470: the host, the user or the password is too long for a channel".to_owned(),
+        _ => failure.message,
+    }
+}
+
+impl Actor<'_> {
+    async fn perform(&mut self, action: &Action) -> Outcome {
+        match action {
+            Action::StartApplier(channel) => self.start_applier(channel).await,
+            Action::StopReceiver(channel) => self.stop(channel, Threads::Receiver).await,
+            Action::Reconnect(channel) => self.reconnect(channel).await,
+            Action::Start(channel) => self.start(channel).await,
+            Action::Stop(channel) => self.stop(channel, Threads::Both).await,
+            Action::NameBlockers(channel) => self.name_blockers(channel).await.map(drop),
+            Action::KillBlockers(channel) => self.kill_blockers(channel).await,
+            Action::Follow { channel, source, from } => self.follow(channel, source, from).await,
+            Action::Reset(channel) => self.reset(channel).await,
+            Action::Detach(channel) => self.detach(channel).await,
+            Action::Reattach(channel) => self.reattach(channel).await,
+            Action::Delay(channel, seconds) => self.delay(channel, *seconds).await,
+            Action::SkipTransaction(channel) => self.skip_transaction(channel).await,
+            Action::SetReadOnly { grace_ms } => self.set_read_only(grace_ms.map(Duration::from_millis)).await,
+            // This clears `super_read_only`, too.
+            Action::SetWritable => self.connection.run("SET GLOBAL read_only = OFF").await,
+            Action::KillClients => self.kill_clients().await,
+            Action::Kill(id) => self.connection.run(&format!("KILL QUERY {id}")).await,
+            Action::VerifyReplicationAccount => self.verify_replication_account().await,
+            Action::SetSemiSyncSource(is_on) => self.set_semi_sync(["source", "master"], *is_on).await,
+            Action::SetSemiSyncReplica(is_on) => self.set_semi_sync_replica(*is_on).await,
+            Action::InjectEmpty(gtids) => self.inject_empty(gtids).await,
+            Action::ForgetTransactions(gtids) => self.forget_transactions(gtids).await,
+            Action::Locate(gtids) => self.locate(gtids).await,
+            Action::RotateBinlog => self.connection.run("FLUSH LOCAL BINARY LOGS").await,
+            Action::PurgeBinlogs(file) => self.connection.run(&format!("PURGE BINARY LOGS TO {}", literal(file))).await,
+        }
+    }
+
+    async fn answers(&mut self) -> Outcome<Answers> {
+        probe::ask(&mut self.connection).await
+    }
+
+    /// The server's state, with a channel that must exist.
+    async fn channel(&mut self, name: &str) -> Outcome<(Answers, Channel)> {
+        let answers = self.answers().await?;
+        let channel = answers.channels()?.into_iter().find(|channel| channel.name == name);
+        let missing =
+            || if name.is_empty() { "it is no replica".to_owned() } else { format!("it has no channel {name:?}") };
+        Ok((answers, channel.ok_or_else(missing)?))
+    }
+
+    /// Switches one side of semi-synchronous replication. In MySQL its name depends on which plugin is loaded.
+    async fn set_semi_sync(&mut self, words: [&str; 2], is_on: bool) -> Outcome {
+        let variables = self.connection.query(dialect::VARIABLES).await?;
+        let names = words.map(|word| format!("rpl_semi_sync_{word}_enabled"));
+        match names.iter().find(|name| variables.iter().any(|variable| variable.at(0) == *name)) {
+            Some(name) => self.connection.run(&format!("SET GLOBAL {name} = {}", u8::from(is_on))).await,
+            None if is_on => Err(format!("the plugin for a semi-synchronous {} is not loaded", words[0]).into()),
+            None => Ok(()),
+        }
+    }
+
+    async fn verify_replication_account(&mut self) -> Outcome {
+        let account = self.settings.replication_account.as_ref();
+        let account = account.ok_or_else(|| "no replication account is configured".to_owned())?;
+        let mut connection = self.connector.connect_as(account, self.key).await?;
+        let grants = connection.query("SHOW GRANTS").await?;
+        connection.close().await;
+        let mut global = grants.iter().filter_map(|grant| Some(grant.at(0).split_once(" ON *.* TO ")?.0));
+        let sufficient = ["REPLICATION SLAVE", "REPLICATION REPLICA", "ALL PRIVILEGES"];
+        if global.any(|list| list.trim_start_matches("GRANT ").split(", ").any(|it| sufficient.contains(&it))) {
+            return Ok(());
+        }
+        Err(format!("the account {:?} lacks the privilege REPLICATION SLAVE", account.user).into())
+    }
+}

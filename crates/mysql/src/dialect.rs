@@ -1,0 +1,242 @@
+//! The statements of each release. Pure.
+//!
+//! Every text that goes into a statement passes [`literal`] or [`identifier`].
+
+use quorate_topology::{Channel, Flavor, InstanceKey, Position, Resume, Version};
+
+use crate::{Account, TlsMode};
+
+/// Starts the statements of probes, so that they can be recognised in the process list.
+pub(crate) const PROBE_MARK: &str = "/* quorate probe */";
+/// The same for heartbeat writes.
+pub(crate) const HEARTBEAT_MARK: &str = "/* quorate heartbeat */";
+/// The first statements of a connection. [`literal`] relies on the character set and on the empty `sql_mode`.
+pub(crate) const GREETING: &str = "SET NAMES utf8mb4, sql_mode = '', autocommit = 1; \
+    SELECT @@version AS version, @@version_comment AS comment, CONNECTION_ID() AS id";
+/// Unlike the table in `information_schema`, this needs no temporary file, so it works on a full disk.
+pub(crate) const SESSIONS: &str = "SHOW PROCESSLIST";
+pub(crate) const VARIABLES: &str = "SHOW GLOBAL VARIABLES WHERE Variable_name LIKE 'rpl_semi_sync%' OR Variable_name IN \
+    ('hostname', 'port', 'report_host', 'report_port', 'server_id', 'server_uuid', 'read_only', 'super_read_only', \
+    'log_bin', 'binlog_format', 'binlog_row_image', 'log_slave_updates', 'log_replica_updates', 'gtid_mode', \
+    'slave_parallel_workers', 'replica_parallel_workers', 'group_replication_group_name', \
+    'group_replication_single_primary_mode')";
+pub(crate) const STATUS: &str = "SHOW GLOBAL STATUS WHERE Variable_name LIKE 'Rpl_semi_sync%status' OR Variable_name \
+    LIKE 'Rpl_semi_sync%clients' OR Variable_name IN ('Uptime', 'group_replication_primary_member')";
+/// MySQL's heartbeats, which MariaDB shows with the channel.
+pub(crate) const HEARTBEATS: &str = "SELECT CHANNEL_NAME, HEARTBEAT_INTERVAL, COUNT_RECEIVED_HEARTBEATS \
+    FROM performance_schema.replication_connection_configuration \
+    JOIN performance_schema.replication_connection_status USING (CHANNEL_NAME)";
+pub(crate) const MEMBERS: &str = "SELECT * FROM performance_schema.replication_group_members";
+
+/// How often the source of a new channel shows that it lives. As often as probes come by default.
+const HEARTBEAT_PERIOD_MS: u64 = 1_000;
+/// How often a new channel of MySQL tries to connect, once a second: for a day. MySQL 8.4 would give up after ten times.
+const CONNECT_ATTEMPTS: u32 = 86_400;
+
+/// The threads of a channel that a statement is for.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub(crate) enum Threads {
+    Both,
+    Receiver,
+    Applier,
+}
+
+/// An option of a channel, without its prefix `MASTER_` or `SOURCE_`, and its value in SQL.
+pub(crate) type ChannelOption = (&'static str, String);
+
+/// The words of one release.
+#[derive(Clone, Copy, Debug)]
+pub(crate) struct Dialect {
+    flavor: Flavor,
+    number: (u16, u16, u16),
+}
+
+impl Dialect {
+    pub(crate) fn of(version: &Version) -> Self {
+        Self { flavor: version.flavor, number: version.number }
+    }
+
+    pub(crate) fn is_mariadb(self) -> bool {
+        self.flavor == Flavor::Mariadb
+    }
+
+    pub(crate) fn is_mysql_since(self, number: (u16, u16, u16)) -> bool {
+        !self.is_mariadb() && self.number >= number
+    }
+
+    /// The new words came between 8.0.22 and 8.0.26. The old ones work until 8.4.
+    fn word(self, old: &'static str, new: &'static str) -> &'static str {
+        if self.is_mysql_since((8, 0, 26)) { new } else { old }
+    }
+
+    pub(crate) fn channels(self) -> &'static str {
+        if self.is_mariadb() { "SHOW ALL SLAVES STATUS" } else { self.word("SHOW SLAVE STATUS", "SHOW REPLICA STATUS") }
+    }
+
+    /// `SHOW VARIABLES` would cut long sets.
+    pub(crate) fn gtids(self) -> &'static str {
+        if self.is_mariadb() {
+            "SELECT @@global.gtid_binlog_state AS executed, @@global.gtid_slave_pos AS applied"
+        } else {
+            "SELECT @@global.gtid_executed AS executed, @@global.gtid_purged AS purged"
+        }
+    }
+
+    pub(crate) fn binlog(self) -> &'static str {
+        if self.is_mysql_since((8, 2, 0)) { "SHOW BINARY LOG STATUS" } else { "SHOW MASTER STATUS" }
+    }
+
+    pub(crate) fn replicas(self) -> &'static str {
+        self.word("SHOW SLAVE HOSTS", "SHOW REPLICAS")
+    }
+
+    pub(crate) fn reset_binlogs(self) -> &'static str {
+        if self.is_mysql_since((8, 2, 0)) { "RESET BINARY LOGS AND GTIDS" } else { "RESET MASTER" }
+    }
+
+    /// Limits how long the queries of this session may run; 0 for no limit.
+    pub(crate) fn limit_queries(self, limit_ms: u64) -> String {
+        if self.is_mariadb() {
+            format!("SET SESSION max_statement_time = {}", seconds(limit_ms))
+        } else {
+            format!("SET SESSION max_execution_time = {limit_ms}")
+        }
+    }
+
+    pub(crate) fn start(self, channel: &str, threads: Threads) -> String {
+        self.on_channel(&format!("START {}", self.word("SLAVE", "REPLICA")), channel, threads.words())
+    }
+
+    pub(crate) fn stop(self, channel: &str, threads: Threads) -> String {
+        self.on_channel(&format!("STOP {}", self.word("SLAVE", "REPLICA")), channel, threads.words())
+    }
+
+    pub(crate) fn remove(self, channel: &str) -> String {
+        self.on_channel(&format!("RESET {}", self.word("SLAVE", "REPLICA")), channel, " ALL")
+    }
+
+    /// Lets a channel skip its next transaction. MySQL can't do this with GTIDs.
+    pub(crate) fn skip(self, channel: &str) -> String {
+        let skip = format!("SET GLOBAL {} = 1", self.word("sql_slave_skip_counter", "sql_replica_skip_counter"));
+        if self.is_mariadb() { format!("SET default_master_connection = {}; {skip}", literal(channel)) } else { skip }
+    }
+
+    pub(crate) fn change(self, channel: &str, options: &[ChannelOption]) -> String {
+        let source = self.word("MASTER", "SOURCE");
+        let options = options.iter().map(|(name, value)| match *name {
+            "PUBLIC_KEY" => format!("GET_{source}_{name} = {value}"),
+            "RELAY_LOG_FILE" | "RELAY_LOG_POS" => format!("{name} = {value}"),
+            _ => format!("{source}_{name} = {value}"),
+        });
+        let options = format!(" TO {}", options.collect::<Vec<_>>().join(", "));
+        self.on_channel(self.word("CHANGE MASTER", "CHANGE REPLICATION SOURCE"), channel, &options)
+    }
+
+    /// The options that say where a channel continues.
+    pub(crate) fn resume(self, from: &Resume) -> Vec<ChannelOption> {
+        let (switch, on, off) =
+            if self.is_mariadb() { ("USE_GTID", "slave_pos", "no") } else { ("AUTO_POSITION", "1", "0") };
+        match from {
+            Resume::Gtids => vec![(switch, on.to_owned())],
+            Resume::At(Position { file, offset }) => {
+                vec![(switch, off.to_owned()), ("LOG_FILE", literal(file)), ("LOG_POS", offset.to_string())]
+            }
+        }
+    }
+
+    /// The options that a new channel needs, apart from its source.
+    pub(crate) fn new_channel(self, account: &Account, tls: TlsMode) -> Vec<ChannelOption> {
+        let mut options = vec![("USER", literal(&account.user)), ("PASSWORD", literal(&account.password))];
+        options.push(("CONNECT_RETRY", "1".to_owned()));
+        if !self.is_mariadb() {
+            options.push(("RETRY_COUNT", CONNECT_ATTEMPTS.to_string()));
+        }
+        if matches!(tls, TlsMode::Required | TlsMode::Verified) {
+            options.push(("SSL", "1".to_owned()));
+        }
+        options
+    }
+
+    /// The options for a different host. `old` is the channel, if it exists.
+    pub(crate) fn host(self, host: &str, port: u16, old: Option<&Channel>) -> Vec<ChannelOption> {
+        // MySQL forgets the period when the host changes.
+        let period_ms = old.map(|old| old.heartbeat_period_ms).filter(|ms| *ms > 0).unwrap_or(HEARTBEAT_PERIOD_MS);
+        let mut options =
+            vec![("HOST", literal(host)), ("PORT", port.to_string()), ("HEARTBEAT_PERIOD", seconds(period_ms))];
+        // A source that has not seen the account since it started wants the password encrypted. So a channel without TLS
+        // that has worked so far may need the key of its new source.
+        if self.is_mysql_since((8, 0, 4)) && !old.is_some_and(|old| old.uses_tls) {
+            options.push(("PUBLIC_KEY", "1".to_owned()));
+        }
+        options
+    }
+
+    /// The same for a source by its key.
+    pub(crate) fn source(self, source: &InstanceKey, old: Option<&Channel>) -> Vec<ChannelOption> {
+        self.host(source.host(), source.port(), old)
+    }
+
+    fn on_channel(self, verb: &str, channel: &str, rest: &str) -> String {
+        let channel = literal(channel);
+        if self.is_mariadb() {
+            format!("{verb} {channel}{rest}")
+        } else {
+            format!("{verb}{rest} FOR CHANNEL {channel}")
+        }
+    }
+}
+
+impl Threads {
+    fn words(self) -> &'static str {
+        match self {
+            Self::Both => "",
+            Self::Receiver => " IO_THREAD",
+            Self::Applier => " SQL_THREAD",
+        }
+    }
+}
+
+/// A text in quotes.
+pub(crate) fn literal(text: &str) -> String {
+    format!("'{}'", text.replace('\\', "\\\\").replace('\'', "''").replace('\0', "\\0"))
+}
+
+/// The name of a database or a table in quotes.
+pub(crate) fn identifier(name: &str) -> String {
+    format!("`{}`", name.replace('`', "``"))
+}
+
+fn seconds(ms: u64) -> String {
+    format!("{}.{:03}", ms / 1_000, ms % 1_000)
+}
+
+#[cfg(test)]
+mod tests {
+    use std::fmt::Write;
+
+    use super::*;
+
+    #[test]
+    fn each_release_gets_its_own_words() {
+        let account = Account { user: "repl".to_owned(), password: r"it's a \".to_owned() };
+        let at = Resume::At(Position { file: "bin.000002".to_owned(), offset: 4 });
+        let mut text = String::new();
+        for version in ["10.11.6-MariaDB", "5.7.24", "8.0.21", "8.0.36", "8.4.2"] {
+            let dialect = Dialect::of(&Version::parse(version, ""));
+            let source = dialect.source(&"db2:3307".parse().unwrap(), None);
+            let new = [source, dialect.new_channel(&account, TlsMode::Required), dialect.resume(&Resume::Gtids)];
+            let statements = [
+                [dialect.channels(), dialect.binlog(), dialect.replicas(), dialect.reset_binlogs()].join("; "),
+                dialect.start("", Threads::Applier),
+                dialect.stop("a'b", Threads::Receiver),
+                dialect.remove("east"),
+                dialect.skip("east"),
+                dialect.change("", &new.concat()),
+                dialect.change("east", &dialect.resume(&at)),
+            ];
+            writeln!(text, "# {version}\n{}\n", statements.join("\n")).unwrap();
+        }
+        let folder = quorate_transcript::folder(env!("CARGO_MANIFEST_DIR"));
+        quorate_transcript::settle(&folder.join("statements.txt"), &text);
+    }
+}

@@ -1,0 +1,197 @@
+//! One probe: reading a server, and judging it if that fails.
+//!
+//! The first attempt uses the kept connection, and takes one round trip for most servers. If it fails, or is not back
+//! after half of the time, a second attempt runs on a new connection. That one looks at the process list first, which a
+//! server can show when it can do little else. So a broken connection is not taken for a broken server, and a server
+//! whose statements hang is told from one that is silent.
+
+use std::pin::pin;
+use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
+use std::time::Duration;
+
+use quorate_topology::{Channel, Instance, InstanceKey, Labels, ProbeError, Symptom, Writes};
+use tokio::time::{Instant, sleep, timeout_at};
+
+use crate::connection::{Connection, Connector, Failure, resolve};
+use crate::dialect::{self, PROBE_MARK};
+use crate::heartbeat::{Beats, Writer};
+use crate::reading::{Answers, has_caught_up};
+use crate::rows::Rows;
+use crate::sessions::{Session, delay_of_write, sessions};
+use crate::{Settings, labels};
+
+/// How long a thread that has been given work may take to wake up and show it.
+const WAKING: Duration = Duration::from_millis(50);
+
+/// What is kept about a server between probes. A probe takes the connection out, so probes don't wait for each other.
+#[derive(Default)]
+pub(crate) struct Kept {
+    connection: Option<Connection>,
+    /// Whether the last probe has left a statement behind that did not return.
+    was_hung: bool,
+    labels: Labels,
+    beats: Beats,
+}
+
+/// What a probe works with.
+pub(crate) struct Probe<'a> {
+    pub(crate) settings: &'a Settings,
+    pub(crate) connector: &'a Connector,
+    /// `None` if the probe only reads.
+    pub(crate) writer: Option<&'a Arc<Writer>>,
+    pub(crate) key: &'a InstanceKey,
+    pub(crate) kept: &'a Mutex<Kept>,
+}
+
+/// The result of an attempt.
+struct Reading {
+    connection: Connection,
+    answers: Answers,
+    instance: Instance,
+}
+
+/// What the attempts have learnt so far: the verdict if the time runs out now.
+struct Verdict(Mutex<Symptom>);
+
+impl Verdict {
+    fn set(&self, symptom: Symptom) {
+        *self.0.lock().unwrap_or_else(PoisonError::into_inner) = symptom;
+    }
+
+    fn failure(&self, timeout: Duration) -> Failure {
+        let symptom = *self.0.lock().unwrap_or_else(PoisonError::into_inner);
+        let what = match symptom {
+            Symptom::Untried => "the name was not resolved",
+            Symptom::Hung => "the server accepts connections, but has not shown its state",
+            Symptom::DiskFull => "the server waits for disk space, and has not shown its state",
+            _ => "the server has not answered",
+        };
+        Failure::new(symptom, format!("{what} within {timeout:?}"))
+    }
+}
+
+impl Probe<'_> {
+    pub(crate) async fn run(&self) -> Result<Instance, ProbeError> {
+        let timeout = self.settings.probe_timeout;
+        let deadline = Instant::now() + timeout;
+        let verdict = Verdict(Mutex::new(Symptom::Untried));
+        let result = timeout_at(deadline, self.attempts(&verdict)).await;
+        let result = result.unwrap_or_else(|_| Err(verdict.failure(timeout)));
+        self.kept().was_hung = result.as_ref().is_err_and(|it| matches!(it.symptom, Symptom::Hung | Symptom::DiskFull));
+        let Reading { connection, answers, mut instance } = result?;
+
+        instance.writes = self.write(&answers, &instance);
+        instance.labels = self.kept().labels.clone();
+        let connection = labels::read(&self.settings.labels, self.key, connection, &mut instance, deadline).await;
+        let mut kept = self.kept();
+        (kept.connection, kept.labels) = (connection, instance.labels.clone());
+        Ok(instance)
+    }
+
+    fn kept(&self) -> MutexGuard<'_, Kept> {
+        self.kept.lock().unwrap_or_else(PoisonError::into_inner)
+    }
+
+    async fn attempts(&self, verdict: &Verdict) -> Result<Reading, Failure> {
+        let (connection, was_hung) = {
+            let mut kept = self.kept();
+            (kept.connection.take(), kept.was_hung)
+        };
+        let Some(connection) = connection else { return self.attempt_anew(verdict, was_hung).await };
+        let mut first = pin!(self.read(connection));
+        match tokio::time::timeout(self.settings.probe_timeout / 2, &mut first).await {
+            Ok(Ok(reading)) => Ok(reading),
+            // A new connection also gets the privileges that were granted in the meantime.
+            Ok(Err(_)) => self.attempt_anew(verdict, false).await,
+            Err(_) => tokio::select! {
+                Ok(reading) = first => Ok(reading),
+                second = self.attempt_anew(verdict, false) => second,
+            },
+        }
+    }
+
+    async fn attempt_anew(&self, verdict: &Verdict, was_hung: bool) -> Result<Reading, Failure> {
+        let addresses = resolve(self.key).await?;
+        verdict.set(Symptom::Silent);
+        let mut connection = self.connector.log_in(&self.settings.account, self.key, addresses).await?;
+        verdict.set(Symptom::Hung);
+        let list = connection.query(dialect::SESSIONS).await?;
+        if sessions(&list).any(Session::waits_for_disk) {
+            verdict.set(Symptom::DiskFull);
+        }
+        // Each probe would leave one more thread behind, until the server has no connection left.
+        if was_hung && sessions(&list).any(|session| session.is_probe() && session.age_s() > 0) {
+            return Err(verdict.failure(self.settings.probe_timeout));
+        }
+        self.read(connection).await
+    }
+
+    async fn read(&self, mut connection: Connection) -> Result<Reading, Failure> {
+        let (mut answers, mut instance) = self.read_once(&mut connection).await?;
+        // An applier that looks idle before the end of its relay log has half a transaction left, or is about to wake up.
+        if instance.channels.iter().any(|it| it.is_applier_idle && !has_caught_up(it, &instance.executed)) {
+            let before = instance;
+            sleep(WAKING).await;
+            (answers, instance) = self.read_once(&mut connection).await?;
+            for channel in &mut instance.channels {
+                let is_same = |old: &Channel| old.is_applier_idle && old.received_position == channel.received_position;
+                let has_stayed = before.channel_named(&channel.name).is_some_and(is_same);
+                channel.is_applier_idle &= has_stayed || has_caught_up(channel, &instance.executed);
+            }
+        }
+        Ok(Reading { connection, answers, instance })
+    }
+
+    async fn read_once(&self, connection: &mut Connection) -> Result<(Answers, Instance), Failure> {
+        let Settings { naming, replica_search, probe_timeout, .. } = *self.settings;
+        let is_write_late = self.kept().beats.late_session(probe_timeout).is_some();
+        let mut answers = ask(connection).await?;
+        if is_write_late || answers.needs_sessions(replica_search) {
+            answers.sessions = connection.query(dialect::SESSIONS).await?;
+        }
+        if answers.has_group() {
+            answers.members = connection.query(dialect::MEMBERS).await?;
+        }
+        let instance = answers.instance(naming, replica_search)?;
+        Ok((answers, instance))
+    }
+
+    /// Says what became of the last heartbeat write, and starts the next.
+    fn write(&self, answers: &Answers, instance: &Instance) -> Writes {
+        let beats = &mut self.kept().beats;
+        let Some(writer) = self.writer.filter(|_| !instance.is_read_only && answers.is_at_top()) else {
+            // A probe that only reads may come between two that write.
+            if instance.is_read_only {
+                *beats = Beats::default();
+            }
+            return Writes::Untested;
+        };
+        let has_list = answers.sessions.iter().next().is_some();
+        if let Some(id) = beats.late_session(self.settings.probe_timeout).filter(|_| has_list) {
+            match delay_of_write(&answers.sessions, id) {
+                Some(delay) => return delay,
+                // It is the connection that hangs.
+                None => *beats = Beats::default(),
+            }
+        }
+        writer.beat(beats, self.key, instance.binlog.as_ref().map(|binlog| binlog.format))
+    }
+}
+
+/// Asks for what every probe needs.
+pub(crate) async fn ask(connection: &mut Connection) -> Result<Answers, Failure> {
+    let words = connection.dialect();
+    // The order matters. What is executed must include what the channels have applied, and all that was written before
+    // the server became read-only.
+    let statements =
+        [dialect::VARIABLES, dialect::STATUS, words.channels(), words.gtids(), words.binlog(), words.replicas()];
+    let answers = connection.query_all(&statements.map(|it| format!("{PROBE_MARK} {it}")).join("; ")).await?;
+    let [variables, status, channels, gtids, binlog, replicas] =
+        <[Rows; 6]>::try_from(answers).map_err(|_| "the server has not answered each statement".to_owned())?;
+    let (version, variables, status) = (connection.version.clone(), variables.transposed(), status.transposed());
+    let mut answers = Answers { version, variables, status, channels, gtids, binlog, replicas, ..Answers::default() };
+    if answers.has_mysql_channels() {
+        answers.heartbeats = connection.query_if_allowed(dialect::HEARTBEATS).await?;
+    }
+    Ok(answers)
+}

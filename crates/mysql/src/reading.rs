@@ -1,0 +1,303 @@
+//! From the answers of a server to an [`Instance`]. Pure.
+
+use std::collections::BTreeSet;
+
+use quorate_topology::{
+    Binlog, BinlogFormat, Channel, Flavor, Group, Gtids, Instance, InstanceKey, Position, SemiSync, Thread,
+    ThreadError, Version,
+};
+
+use crate::rows::{Row, Rows};
+use crate::sessions::sessions;
+use crate::{Naming, ReplicaSearch};
+
+/// The most channels of one server, as in MySQL.
+const CHANNELS_MAX: usize = 256;
+/// The most replicas or group members that are named for one server.
+const NEIGHBOURS_MAX: usize = 1_024;
+/// The columns that show a channel's filters.
+const FILTERS: [&str; 9] = [
+    "replicate_do_db",
+    "replicate_ignore_db",
+    "replicate_do_table",
+    "replicate_ignore_table",
+    "replicate_wild_do_table",
+    "replicate_wild_ignore_table",
+    "replicate_do_domain_ids",
+    "replicate_ignore_domain_ids",
+    "replicate_rewrite_db",
+];
+
+/// What a server has answered to the statements of one probe.
+#[derive(Clone, Debug, Default)]
+pub struct Answers {
+    pub(crate) version: Version,
+    /// As one row, like the next.
+    pub(crate) variables: Rows,
+    pub(crate) status: Rows,
+    pub(crate) channels: Rows,
+    pub(crate) gtids: Rows,
+    pub(crate) binlog: Rows,
+    pub(crate) replicas: Rows,
+    /// This and the next two are only asked for when they matter.
+    pub(crate) sessions: Rows,
+    pub(crate) heartbeats: Rows,
+    pub(crate) members: Rows,
+}
+
+impl Answers {
+    /// Reads recorded answers, for tests and the fuzzer. Each is a line `## NAME`, then what `mysql --batch` prints.
+    pub fn from_recording(text: &str) -> Self {
+        let answer = |name: &str| {
+            let found = text.split("## ").find_map(|part| part.strip_prefix(name)?.strip_prefix('\n'));
+            Rows::from_batch(found.unwrap_or_default())
+        };
+        let version = answer("version");
+        Self {
+            version: Version::parse(&version.first().text("version"), &version.first().text("comment")),
+            variables: answer("variables").transposed(),
+            status: answer("status").transposed(),
+            channels: answer("channels"),
+            gtids: answer("gtids"),
+            binlog: answer("binlog"),
+            replicas: answer("replicas"),
+            sessions: answer("sessions"),
+            heartbeats: answer("heartbeats"),
+            members: answer("members"),
+        }
+    }
+
+    /// The server that has given them, without labels and writes. Fails with a sentence if they can't be read.
+    pub fn instance(&self, naming: Naming, search: ReplicaSearch) -> Result<Instance, String> {
+        let variables = self.variables.first();
+        let server_id = variables.number("server_id").ok_or("the server has not given its server_id")?;
+        let uuid = variables.text("server_uuid");
+        Ok(Instance {
+            // The copy of a data directory has the same UUID, and containers may have the same host name.
+            identity: format!("{}:{}/{server_id}/{uuid}", variables.text("hostname"), variables.text("port")),
+            own_name: self.own_name(naming),
+            server_id,
+            version: self.version.clone(),
+            uptime_s: self.status.first().number("uptime").unwrap_or(0),
+            is_read_only: variables.is_on("read_only"),
+            is_super_read_only: variables.has("super_read_only").then(|| variables.is_on("super_read_only")),
+            binlog: variables.is_on("log_bin").then(|| self.binlog()),
+            has_gtids: self.is_mariadb() || variables.is_on("gtid_mode"),
+            gtid_mode: variables.text("gtid_mode"),
+            executed: self.executed()?,
+            purged: gtids(self.gtids.first(), "purged")?,
+            channels: self.channels()?,
+            replicas: self.replicas(search),
+            semi_sync: self.semi_sync(),
+            group: self.group(&uuid),
+            uuid,
+            ..Instance::default()
+        })
+    }
+
+    /// Whether the process list is needed, to name replicas or to see workers.
+    pub(crate) fn needs_sessions(&self, search: ReplicaSearch) -> bool {
+        let has_workers = self.workers() > 0 && self.channel_rows().any(has_read_all);
+        has_workers
+            || self.replicas.iter().any(|row| search == ReplicaSearch::ProcessList || row.get("host").is_empty())
+    }
+
+    pub(crate) fn has_mysql_channels(&self) -> bool {
+        !self.is_mariadb() && self.channel_rows().next().is_some()
+    }
+
+    pub(crate) fn has_group(&self) -> bool {
+        !self.variables.first().get("group_replication_group_name").is_empty()
+    }
+
+    /// Whether it has no source, or only ones that also replicate from it.
+    pub(crate) fn is_at_top(&self) -> bool {
+        let is_replica = |id: &str| self.replicas.iter().any(|replica| replica.get("server_id") == id);
+        self.channel_rows().all(|row| is_replica(row.get("source_server_id")))
+    }
+
+    pub(crate) fn executed(&self) -> Result<Gtids, String> {
+        Ok(gtids(self.gtids.first(), "executed")?.union(&gtids(self.gtids.first(), "applied")?))
+    }
+
+    pub(crate) fn channels(&self) -> Result<Vec<Channel>, String> {
+        let executed = self.executed()?;
+        let mut channels =
+            self.channel_rows().map(|row| self.channel(row, &executed)).collect::<Result<Vec<_>, _>>()?;
+        channels.sort_by(|one, other| one.name.cmp(&other.name));
+        Ok(channels)
+    }
+
+    fn is_mariadb(&self) -> bool {
+        self.version.flavor == Flavor::Mariadb
+    }
+
+    fn own_name(&self, naming: Naming) -> Option<InstanceKey> {
+        let variables = self.variables.first();
+        match naming {
+            Naming::None => None,
+            Naming::ReportHost => {
+                key(variables, "report_host", "report_port").or(key(variables, "report_host", "port"))
+            }
+            Naming::Hostname => key(variables, "hostname", "port"),
+        }
+    }
+
+    fn binlog(&self) -> Binlog {
+        let variables = self.variables.first();
+        Binlog {
+            position: position(self.binlog.first(), "file", "position"),
+            format: match variables.get("binlog_format") {
+                "STATEMENT" => BinlogFormat::Statement,
+                "MIXED" => BinlogFormat::Mixed,
+                _ => BinlogFormat::Row,
+            },
+            row_image: variables.text("binlog_row_image"),
+            has_replicated: variables.is_on("log_replica_updates"),
+        }
+    }
+
+    fn channel_rows(&self) -> impl Iterator<Item = Row<'_>> {
+        let is_plain = |row: &Row| !row.get("channel_name").starts_with("group_replication_");
+        self.channels.iter().filter(is_plain).take(CHANNELS_MAX)
+    }
+
+    fn channel(&self, row: Row, executed: &Gtids) -> Result<Channel, String> {
+        let either = |mariadb, mysql| if self.is_mariadb() { mariadb } else { mysql };
+        let name = row.text(either("connection_name", "channel_name"));
+        let heartbeats = self.heartbeats.iter().find(|it| it.get("channel_name") == name).unwrap_or(row);
+        let period_s = heartbeats.number::<f64>(either("replica_heartbeat_period", "heartbeat_interval"));
+        let detached = |host| InstanceKey::new(host, row.number("source_port")?).ok();
+        let received = gtids(row, either("gtid_io_pos", "retrieved_gtid_set"))?;
+        let mut channel = Channel {
+            source: key(row, "source_host", "source_port"),
+            detached_from: row.get("source_host").strip_prefix("//").and_then(detached),
+            has_account: !row.get("source_user").is_empty(),
+            uses_tls: row.is_on("source_ssl_allowed"),
+            uses_gtids: row.is_on("auto_position") || !matches!(row.get("using_gtid"), "" | "No"),
+            receiver: thread(row.get("replica_io_running")),
+            applier: thread(row.get("replica_sql_running")),
+            receiver_error: error(row, "last_io_errno", "last_io_error"),
+            applier_error: error(row, "last_sql_errno", "last_sql_error"),
+            is_applier_idle: false,
+            received: received.union(&gtids(row, "gtid_replica_pos")?),
+            received_position: position(row, "source_log_file", "read_source_log_pos"),
+            applied_position: position(row, "relay_source_log_file", "exec_source_log_pos"),
+            relay_position: position(row, "relay_log_file", "relay_log_pos"),
+            lag_s: row.number("seconds_behind_source"),
+            delay_s: row.number("sql_delay").unwrap_or(0),
+            has_filters: FILTERS.iter().any(|filter| !row.get(filter).is_empty()),
+            heartbeat_period_ms: (period_s.unwrap_or(0.0) * 1_000.0).round() as u64,
+            heartbeats: heartbeats
+                .number(either("replica_received_heartbeats", "count_received_heartbeats"))
+                .unwrap_or(0),
+            name,
+        };
+        channel.is_applier_idle = self.is_idle(row, &channel, executed);
+        Ok(channel)
+    }
+
+    /// Positions alone don't tell. Half a transaction at the end of the relay log keeps them apart for ever, and MariaDB
+    /// makes them equal when a channel is changed.
+    fn is_idle(&self, row: Row, channel: &Channel, executed: &Gtids) -> bool {
+        let has_caught_up = has_caught_up(channel, executed);
+        if channel.applier == Thread::Stopped {
+            return has_caught_up;
+        }
+        // MariaDB has one pool for all channels. MySQL's position only passes what all workers have done.
+        let running = self.channel_rows().filter(|row| row.is_on("replica_sql_running")).count();
+        let workers = if self.is_mariadb() { self.workers() } else { self.workers().saturating_mul(running) };
+        let are_workers_idle = sessions(&self.sessions).filter(|session| session.is_idle_worker()).count() >= workers;
+        let has_settled = are_workers_idle && (has_caught_up || channel.receiver != Thread::Running);
+        has_read_all(row) && (has_settled || has_caught_up && !self.is_mariadb())
+    }
+
+    fn workers(&self) -> usize {
+        self.variables.first().number("replica_parallel_workers").unwrap_or(0)
+    }
+
+    fn replicas(&self, search: ReplicaSearch) -> Vec<InstanceKey> {
+        let is_named = |row: &Row| search == ReplicaSearch::Reported && !row.get("host").is_empty();
+        let (named, unnamed): (Vec<Row>, Vec<Row>) = self.replicas.iter().take(NEIGHBOURS_MAX).partition(is_named);
+        let mut replicas: BTreeSet<InstanceKey> = named.iter().filter_map(|row| key(*row, "host", "port")).collect();
+        if !unnamed.is_empty() {
+            let port = self.variables.first().number("port").unwrap_or(0);
+            let senders = sessions(&self.sessions).filter(|session| session.is_sender()).take(NEIGHBOURS_MAX);
+            let hosts = senders.map(|it| it.host()).filter(|host| named.iter().all(|row| row.get("host") != *host));
+            replicas.extend(hosts.filter_map(|host| InstanceKey::new(host, port).ok()));
+        }
+        replicas.into_iter().collect()
+    }
+
+    fn semi_sync(&self) -> SemiSync {
+        let (variables, status) = (self.variables.first(), self.status.first());
+        let has_source = variables.has("rpl_semi_sync_source_enabled");
+        SemiSync {
+            is_available: has_source || variables.has("rpl_semi_sync_replica_enabled"),
+            is_source_enabled: variables.is_on("rpl_semi_sync_source_enabled"),
+            is_source_active: status.is_on("rpl_semi_sync_source_status"),
+            timeout_ms: variables.number("rpl_semi_sync_source_timeout").unwrap_or(0),
+            wait_count: variables.number("rpl_semi_sync_source_wait_for_replica_count").unwrap_or(has_source.into()),
+            clients: status.number("rpl_semi_sync_source_clients").unwrap_or(0),
+            is_replica_enabled: variables.is_on("rpl_semi_sync_replica_enabled"),
+            is_replica_active: status.is_on("rpl_semi_sync_replica_status"),
+        }
+    }
+
+    fn group(&self, uuid: &str) -> Option<Group> {
+        let variables = self.variables.first();
+        let own = self.members.iter().find(|member| member.get("member_id") == uuid).unwrap_or_default();
+        let is_single_primary = variables.is_on("group_replication_single_primary_mode");
+        // 5.7 has no roles, but a status variable.
+        let named_primary = self.status.first().get("group_replication_primary_member");
+        let is_primary = |member: &Row| match member.get("member_role") {
+            "" if is_single_primary => !named_primary.is_empty() && member.get("member_id") == named_primary,
+            "" => member.get("member_state") == "ONLINE",
+            role => role == "PRIMARY",
+        };
+        let name = |member| key(member, "member_host", "member_port");
+        let others = self.members.iter().filter(|member| member.get("member_id") != uuid);
+        self.has_group().then(|| Group {
+            name: variables.text("group_replication_group_name"),
+            is_single_primary,
+            state: if own.has("member_state") { own.text("member_state") } else { "OFFLINE".to_owned() },
+            is_primary: is_primary(&own),
+            primary: self.members.iter().find(is_primary).filter(|_| is_single_primary).and_then(name),
+            members: others.filter_map(name).take(NEIGHBOURS_MAX).collect(),
+        })
+    }
+}
+
+/// Whether positions and GTIDs both say that all that has arrived is applied.
+pub(crate) fn has_caught_up(channel: &Channel, executed: &Gtids) -> bool {
+    let has_nothing = channel.received_position.file.is_empty();
+    (has_nothing || channel.applied_position >= channel.received_position) && channel.received.beyond(executed) == 0
+}
+
+fn has_read_all(channel: Row) -> bool {
+    channel.get("replica_sql_running_state").contains("has read all relay log")
+}
+
+fn gtids(row: Row, name: &str) -> Result<Gtids, String> {
+    Gtids::parse(row.get(name)).map_err(|error| format!("the server's answer can't be read: {error}"))
+}
+
+fn key(row: Row, host: &str, port: &str) -> Option<InstanceKey> {
+    InstanceKey::new(row.get(host), row.number(port)?).ok()
+}
+
+fn position(row: Row, file: &str, offset: &str) -> Position {
+    Position { file: row.text(file), offset: row.number(offset).unwrap_or(0) }
+}
+
+fn thread(state: &str) -> Thread {
+    match state {
+        "Yes" => Thread::Running,
+        "No" | "" => Thread::Stopped,
+        _ => Thread::Connecting,
+    }
+}
+
+fn error(row: Row, code: &str, text: &str) -> Option<ThreadError> {
+    row.number(code).filter(|code| *code != 0).map(|code| ThreadError { code, text: row.text(text) })
+}

@@ -1,0 +1,155 @@
+//! What the process list says. Pure.
+
+use quorate_topology::Writes;
+
+use crate::Settings;
+use crate::dialect::{HEARTBEAT_MARK, PROBE_MARK};
+use crate::rows::{Row, Rows};
+
+/// A thread of the server.
+#[derive(Clone, Copy, Debug)]
+pub(crate) struct Session<'a>(Row<'a>);
+
+/// The sessions in a process list.
+pub(crate) fn sessions(list: &Rows) -> impl Iterator<Item = Session<'_>> {
+    list.iter().map(Session)
+}
+
+impl<'a> Session<'a> {
+    pub(crate) fn id(self) -> u64 {
+        self.0.number("id").unwrap_or(0)
+    }
+
+    pub(crate) fn state(self) -> &'a str {
+        self.0.get("state")
+    }
+
+    /// How long it has been doing what it does.
+    pub(crate) fn age_s(self) -> u64 {
+        self.0.number("time").unwrap_or(0)
+    }
+
+    /// The host that it comes from, without the port.
+    pub(crate) fn host(self) -> &'a str {
+        let host = self.0.get("host");
+        host.rsplit_once(':').map_or(host, |(host, _)| host)
+    }
+
+    /// For the audit. Its statement is left out, since that may have secrets.
+    pub(crate) fn name(self) -> String {
+        format!("session {} of {}@{}", self.id(), self.0.text("user"), self.0.text("host"))
+    }
+
+    /// Whether it sends the binary log to a replica.
+    pub(crate) fn is_sender(self) -> bool {
+        self.0.get("command").starts_with("Binlog Dump")
+    }
+
+    /// Whether it is a thread of a channel, or a different one that the server has started.
+    pub(crate) fn is_internal(self) -> bool {
+        self.0.get("user") == "system user" || self.0.get("command") == "Daemon"
+    }
+
+    /// Whether it belongs to an application or a person.
+    pub(crate) fn is_client(self, settings: &Settings) -> bool {
+        let user = self.0.get("user");
+        let is_ours = settings.replication_account.iter().chain([&settings.account]).any(|it| it.user == user);
+        // One that is still logging in may be ours.
+        let is_nobody = matches!(user, "unauthenticated user" | "event_scheduler" | "mysql.session");
+        !(is_ours || is_nobody || self.is_internal() || self.is_sender())
+    }
+
+    pub(crate) fn is_heartbeat(self) -> bool {
+        self.0.get("info").starts_with(HEARTBEAT_MARK)
+    }
+
+    pub(crate) fn is_probe(self) -> bool {
+        self.0.get("info").starts_with(PROBE_MARK)
+    }
+
+    pub(crate) fn is_sleeping(self) -> bool {
+        self.0.get("command") == "Sleep"
+    }
+
+    /// Whether it is in the middle of a statement that may change something.
+    pub(crate) fn may_be_writing(self) -> bool {
+        let verb = self.0.get("info").split_whitespace().next().unwrap_or_default();
+        let is_reading = ["SELECT", "SHOW"].iter().any(|reading| verb.eq_ignore_ascii_case(reading));
+        !(self.is_sleeping() || is_reading || self.waits_for_global_lock())
+    }
+
+    pub(crate) fn is_idle_worker(self) -> bool {
+        self.is_internal() && self.is_in(&["waiting for work from sql thread", "waiting for an event from coordinator"])
+    }
+
+    /// Whether `FLUSH TABLES WITH READ LOCK`, a backup or a change of `read_only` holds it up.
+    pub(crate) fn waits_for_global_lock(self) -> bool {
+        self.is_in(&["global read lock", "backup lock", "commit lock"])
+    }
+
+    /// Whether it waits for a lock other than one on a row, which the process list does not show.
+    pub(crate) fn waits_for_lock(self) -> bool {
+        self.waits_for_global_lock() || self.is_in(&["metadata lock", "table level lock", "table flush"])
+    }
+
+    pub(crate) fn waits_for_replica(self) -> bool {
+        self.is_in(&["waiting for semi-sync ack"])
+    }
+
+    pub(crate) fn waits_for_disk(self) -> bool {
+        self.is_in(&["disk space", "free space"])
+    }
+
+    fn is_in(self, states: &[&str]) -> bool {
+        let state = self.state().to_ascii_lowercase();
+        states.iter().any(|part| state.contains(part))
+    }
+}
+
+/// Why the write of session `id` has not ended. `None` if the server knows nothing of it.
+pub(crate) fn delay_of_write(list: &Rows, id: u64) -> Option<Writes> {
+    let writer = sessions(list).find(|session| session.id() == id && !session.is_sleeping())?;
+    // Commits go in groups, and only the first of a group shows what all of them wait for.
+    Some(if sessions(list).any(Session::waits_for_disk) {
+        Writes::DiskFull
+    } else if writer.waits_for_lock() || sessions(list).any(Session::waits_for_replica) {
+        Writes::Blocked
+    } else {
+        Writes::Stalled
+    })
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+    use crate::Account;
+
+    fn list(rows: &str) -> Rows {
+        Rows::from_batch(&format!("Id\tUser\tCommand\tState\n{}", rows.replace('|', "\t")))
+    }
+
+    #[test]
+    fn a_late_write_is_explained_by_the_process_list() {
+        let cases = [
+            ("7|q|Query|Commit", Some(Writes::Stalled)),
+            ("7|q|Query|Commit\n8|app|Query|Waiting for table metadata lock", Some(Writes::Stalled)),
+            ("7|q|Query|Waiting for backup lock", Some(Writes::Blocked)),
+            ("7|q|Query|Commit\n8|app|Query|Waiting for semi-sync ACK from slave", Some(Writes::Blocked)),
+            ("7|q|Query|query end\n8|app|Query|Waiting for disk space", Some(Writes::DiskFull)),
+            ("7|q|Sleep|", None),
+            ("8|app|Query|Commit", None),
+        ];
+        for (rows, expected) in cases {
+            assert_eq!(delay_of_write(&list(rows), 7), expected, "{rows}");
+        }
+    }
+
+    #[test]
+    fn replication_the_server_and_we_are_no_clients() {
+        let settings = Settings { account: Account { user: "q".to_owned(), ..Account::default() }, ..<_>::default() };
+        let list =
+            list("1|system user|Slave_IO\n2|r|Binlog Dump GTID\n3|q|Query\n4|event_scheduler|Daemon\n5|app|Sleep");
+        let clients: Vec<u64> = sessions(&list).filter(|it| it.is_client(&settings)).map(Session::id).collect();
+        assert_eq!(clients, [5]);
+    }
+}
