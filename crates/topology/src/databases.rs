@@ -131,7 +131,7 @@ pub enum Action {
 }
 
 /// Where a replica continues with a new source.
-#[derive(Clone, Debug, PartialEq, Eq)]
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub enum Resume {
     /// After the transactions that it has committed, including those that it wrote as a primary.
     Gtids,
@@ -143,3 +143,12 @@ pub enum Resume {
 #[derive(Clone, Debug, PartialEq, Eq, thiserror::Error)]
 #[error("{0}")]
 pub struct ActionError(pub String);
+
+/// Actions on one server, in order. The first that fails ends them. A probe follows in any case.
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub struct Task {
+    /// The server.
+    pub key: InstanceKey,
+    /// The actions; none for only a probe.
+    pub actions: Vec<Action>,
+}

@@ -329,6 +329,12 @@ impl Instance {
         self.channels.first()
     }
 
+    /// The server above it in a topology: the primary of its group, or else the source of its first channel.
+    pub fn upstream(&self) -> Option<&InstanceKey> {
+        let group = self.group.as_ref().filter(|group| !group.is_primary);
+        group.and_then(|group| group.primary.as_ref()).or_else(|| self.channel()?.source.as_ref())
+    }
+
     /// The channel with this name.
     pub fn channel_named(&self, name: &str) -> Option<&Channel> {
         self.channels.iter().find(|channel| channel.name == name)

@@ -1,14 +1,50 @@
 //! MySQL and MariaDB replication topologies: what they are, what is wrong with them, and how to mend that.
+//!
+//! Everything here is pure: no task, socket, file, clock or randomness. Time is an argument, in milliseconds since the
+//! Unix epoch by the leader's clock.
+//!
+//! ```text
+//! probes ─▶ Observations ─┐
+//!                         ├─▶ Picture ─▶ analyse ─▶ Finding ─▶ Recovery ─▶ Work ─▶ Databases, hooks
+//!           Registry ─────┘      └─────▶ upkeep ────────────────────────▶ Task ─▶ Databases
+//! ```
+//!
+//! The [`Registry`] is replicated, and has every [`Recovery`]. [`Observations`] live only on the leader, and are collected
+//! anew by the next one.
+//!
+//! **Invariants**
+//! - A server counts as dead only if a majority of observers can't reach it and none of its replicas hears it.
+//! - No relay log is discarded unless the new primary has committed everything in it, or the policy allows the loss.
+//! - Whatever a recovery asks for may be done twice, so the next leader can repeat the last step.
 
+mod analysis;
+mod assignment;
 mod databases;
 mod gtid;
 mod instance;
 mod key;
-#[allow(dead_code, reason = "the analysis follows")]
+mod machine;
+mod observations;
+mod picture;
 mod policy;
+mod reaction;
+mod recovery;
+mod registry;
+mod upkeep;
 
+pub use analysis::{Code, Counts, Finding, Remedy, Role, Warning, analyse};
+pub use assignment::{Target, assign};
 pub use databases::*;
 pub use gtid::{Gtids, InvalidGtid};
 pub use instance::*;
 pub use key::{DEFAULT_PORT, InstanceKey, InvalidKey};
+pub use machine::{Event, TaskResult, Work};
+pub use observations::{Observations, ObserverId, Probed, Sighting, Verdict};
+pub use picture::{Hearing, Picture};
 pub use policy::{ClusterFilter, Loss, Policy, Reach};
+pub use reaction::{Hindrance, Request, hindrance, react, requested};
+pub use recovery::{Acknowledgement, Fate, HookKind, Kind, Member, Recovery};
+pub use registry::{
+    AuditEntry, Cluster, ClusterId, DocumentError, Hold, LOST_IN_RECOVERY, Place, Refused, Registry, Server, Standing,
+};
+pub use upkeep::{Chore, upkeep};

@@ -1,0 +1,174 @@
+//! Gets everything that any replica has received into one candidate, before anything is discarded.
+//!
+//! Each round probes all members and decides anew. If the best candidate has not received the most, it first applies
+//! its own relay log, and then fetches the rest from a *donor* that has. A member that stops answering no longer counts.
+
+use super::Round;
+use super::choice::Replica;
+use crate::recovery::{Fate, Kind, Member, Recovery, Step};
+use crate::{Channel, Gtids, Instance, InstanceKey, Loss, Thread};
+
+/// How long an applier may stand still before we look for what blocks it.
+const BLOCKED_MS: u64 = 300;
+
+/// What a round has found.
+enum Next {
+    /// These members have to apply more.
+    Wait(Vec<InstanceKey>),
+    Borrow {
+        candidate: InstanceKey,
+        donor: InstanceKey,
+    },
+    /// The candidate has all that can be had. The lines say what is lost.
+    Ready(InstanceKey, Vec<String>),
+}
+
+impl Member {
+    /// Adds what a probe shows to have been received. Returns whether it has applied anything since the last one.
+    pub(crate) fn learn(&mut self, instance: &Instance, channel: &Channel) -> bool {
+        // With several sources, its transactions can't be compared with those of others.
+        if (channel.uses_gtids || self.received.is_some()) && instance.channels.len() == 1 {
+            let received = instance.executed.without(&self.errant).union(&channel.received);
+            self.received = Some(received.union(&self.received.take().unwrap_or_default()));
+        }
+        if self.donor.is_none() {
+            self.position = channel.received_position.clone().max(self.position.clone());
+        }
+        let progress = instance.executed.beyond(&Gtids::default()).wrapping_add(channel.applied_position.offset);
+        std::mem::replace(&mut self.progress, progress) != progress
+    }
+}
+
+impl Recovery {
+    pub(super) fn drain(&mut self, round: &Round) -> Result<Step, String> {
+        self.check_still_failed(round)?;
+        let moving = self.learn(round);
+        let waited_ms = round.now_ms.saturating_sub(self.waiting_since_ms);
+        let is_overdue = waited_ms > round.policy.drain_patience_ms;
+        if let Some((key, _)) = self.live().find(|(key, _)| round.seen(key).is_none()) {
+            // Others reach it, and it may be the one that has received the most.
+            if is_overdue {
+                return Err(format!("{key} answers other observers, but not the leader"));
+            }
+            return Ok(self.step.clone());
+        }
+        let awaited = match self.next(round)? {
+            Next::Borrow { candidate, donor } => return Ok(Step::Borrow { candidate, donor }),
+            Next::Ready(candidate, losses) => {
+                losses.iter().for_each(|loss| self.say(round.now_ms, loss));
+                self.appoint(&candidate, round);
+                return Ok(Step::Fence);
+            }
+            Next::Wait(awaited) => awaited,
+        };
+        if awaited.iter().any(|key| moving.contains(key)) {
+            self.waiting_since_ms = round.now_ms;
+            return Ok(Step::Drain(Vec::new()));
+        }
+        for key in &awaited {
+            let channel = round.seen(key).and_then(|it| it.channel_named(&self.members[key].channel));
+            let stopped = channel.filter(|channel| channel.applier == Thread::Stopped);
+            let error = stopped.map(|it| it.applier_error.as_ref().map_or("no error", |error| &error.text));
+            let overdue = is_overdue.then(|| format!("it has applied nothing for {} s", waited_ms / 1_000));
+            if let Some(defect) = error.map(|error| format!("its applier has stopped: {error}")).or(overdue) {
+                self.give_up_on(key, defect, round);
+            }
+        }
+        Ok(Step::Drain(if waited_ms >= BLOCKED_MS { awaited } else { Vec::new() }))
+    }
+
+    /// Takes in a round's probes. Returns the members that have applied something.
+    pub(super) fn learn(&mut self, round: &Round) -> Vec<InstanceKey> {
+        let mut moving = Vec::new();
+        for key in self.live().map(|(key, _)| key.clone()).collect::<Vec<_>>() {
+            let member = self.member(&key);
+            match round.seen(&key) {
+                Some(instance) => {
+                    let channel = instance.channel_named(&member.channel);
+                    moving.extend(channel.is_some_and(|channel| member.learn(instance, channel)).then_some(key));
+                }
+                None if round.picture.current(&key).is_some() => {}
+                None => {
+                    member.fate = Fate::Stray;
+                    self.say(round.now_ms, format!("{key} does not answer, and is left out"));
+                }
+            }
+        }
+        moving
+    }
+
+    pub(super) fn give_up_on(&mut self, key: &InstanceKey, defect: String, round: &Round) {
+        self.say(round.now_ms, format!("{key} is given up: {defect}"));
+        self.member(key).defect = Some(defect);
+        self.waiting_since_ms = round.now_ms;
+    }
+
+    fn next(&self, round: &Round) -> Result<Next, String> {
+        let replicas = self.replicas(round);
+        let candidate = self.choose(&replicas, round)?;
+        let ahead: Vec<&Replica> = replicas.iter().filter(|it| it.is_ahead_of(&candidate)).collect();
+        let donors = ahead.iter().filter(|it| it.obstacle_to_lending(&candidate).is_none());
+        if let Some(donor) =
+            donors.max_by_key(|it| (candidate.member.donor.as_ref() == Some(it.key), it.beyond(&candidate)))
+        {
+            let undrained = [&candidate, donor].into_iter().filter(|it| !it.is_drained());
+            let awaited: Vec<InstanceKey> = undrained.map(|it| it.key.clone()).collect();
+            let (is_lending, candidate) = (candidate.member.donor.as_ref() == Some(donor.key), candidate.key.clone());
+            return Ok(match awaited.is_empty() {
+                false => Next::Wait(awaited),
+                true if is_lending => Next::Wait(vec![candidate]),
+                true => Next::Borrow { candidate, donor: donor.key.clone() },
+            });
+        }
+        let losses = ahead.iter().map(|it| self.accept_loss(it, &candidate, round)).collect::<Result<_, _>>()?;
+        // Without GTIDs, a replica can only follow from exactly the candidate's position.
+        let is_peer = |it: &&Replica| {
+            it.member.position == candidate.member.position && !(it.instance.has_gtids && candidate.instance.has_gtids)
+        };
+        let peers = replicas.iter().filter(is_peer).filter(|it| it.member.defect.is_none() && it.key != candidate.key);
+        let awaited: Vec<_> =
+            peers.chain([&candidate]).filter(|it| !it.is_drained()).map(|it| it.key.clone()).collect();
+        Ok(if awaited.is_empty() { Next::Ready(candidate.key.clone(), losses) } else { Next::Wait(awaited) })
+    }
+
+    /// A line about what `ahead` has and the candidate can't get; an error if the policy does not allow losing it.
+    fn accept_loss(&self, ahead: &Replica, candidate: &Replica, round: &Round) -> Result<String, String> {
+        let count = ahead.beyond(candidate);
+        let later_ms = ahead.member.received_ms.zip(candidate.member.received_ms).map(|(a, b)| a.saturating_sub(b));
+        let is_allowed = match round.policy.loss_max {
+            _ if self.kind == Kind::Forced => true,
+            Loss::Nothing => false,
+            Loss::Transactions(limit) => count.is_some_and(|count| count <= limit),
+            Loss::Seconds(limit) => later_ms.is_some_and(|later_ms| later_ms <= limit.saturating_mul(1_000)),
+        };
+        let what = format!(
+            "{} has received {} transactions that {} can't get ({})",
+            ahead.key,
+            count.map_or("some".to_owned(), |count| count.to_string()),
+            candidate.key,
+            ahead.obstacle_to_lending(candidate).unwrap_or_default(),
+        );
+        if is_allowed {
+            Ok(format!("{what}; they are lost"))
+        } else {
+            Err(format!("{what}; force-master-failover accepts the loss"))
+        }
+    }
+
+    pub(super) fn borrowed(
+        &mut self,
+        candidate: &InstanceKey,
+        donor: InstanceKey,
+        round: &Round,
+    ) -> Result<Step, String> {
+        if round.succeeded(candidate).is_some() {
+            self.say(round.now_ms, format!("{candidate} fetches what it lacks from {donor}"));
+            // It is only promoted once it has all that the donor has, or the donor is gone.
+            self.member(candidate).position = self.members[&donor].position.clone();
+        } else {
+            self.give_up_on(candidate, format!("it can't follow {donor}"), round);
+        }
+        self.member(candidate).donor = Some(donor);
+        Ok(Step::Drain(Vec::new()))
+    }
+}

@@ -1,0 +1,257 @@
+//! The steps of a recovery. [`Recovery::work`] says what to do, and [`Recovery::advance`] takes the outcome. The
+//! record is committed in between, and all work may be done twice, so a new leader just asks for the work again.
+//!
+//! ```text
+//! failover  hooks ─▶ (stop writes, if forced) ─▶ survey ─▶ drain ⇄ borrow ─▶ fence ─▶ hooks ─▶ promote ─▶ repoint ─▶ hooks
+//!                                                           ▲─────────── the candidate died ──────┘
+//! takeover  hooks ─▶ prepare ─▶ verify ─▶ hooks ─▶ stop writes ─▶ catch up ──────────────────▶ promote ─▶ repoint ─▶ hooks
+//! rehome    hooks ───────────────────────────────────────────────────────────────────────────────────────▶ repoint ─▶ hooks
+//! ```
+//!
+//! Any step before the promotion can fail, which leads to a roll-back and the hooks for failure.
+
+mod choice;
+mod drain;
+mod promote;
+mod takeover;
+
+use std::collections::BTreeMap;
+use std::sync::Arc;
+
+use crate::observations::Verdict;
+use crate::recovery::{Fate, HookKind, Kind, Member, Recovery, Step};
+use crate::{Action, Instance, InstanceKey, Picture, Policy, Task};
+
+/// What a recovery needs done.
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub enum Work {
+    /// Run the hook of this kind with this number, counted from 0.
+    Hook(HookKind, usize),
+    /// Carry out these at the same time.
+    Tasks(Vec<Task>),
+    /// Nothing; it has ended.
+    Done,
+}
+
+/// The outcome of [`Work`].
+#[derive(Clone, Debug)]
+pub enum Event {
+    /// There is no hook with that number.
+    NoHook,
+    /// The hook has ended, with this output, or has failed for this reason.
+    Hook(Result<String, String>),
+    /// All tasks have ended.
+    Tasks(BTreeMap<InstanceKey, TaskResult>),
+}
+
+/// The outcome of a [`Task`].
+#[derive(Clone, Debug, Default)]
+pub struct TaskResult {
+    /// What the actions have reported.
+    pub notes: Vec<String>,
+    /// Why an action failed.
+    pub error: Option<String>,
+    /// What the probe afterwards found; `None` if it failed.
+    pub seen: Option<Arc<Instance>>,
+}
+
+/// All that a step decides on, besides the record.
+struct Round<'a> {
+    results: &'a BTreeMap<InstanceKey, TaskResult>,
+    picture: &'a Picture,
+    policy: &'a Policy,
+    now_ms: u64,
+}
+
+impl Round<'_> {
+    fn seen(&self, key: &InstanceKey) -> Option<&Instance> {
+        self.results.get(key)?.seen.as_deref()
+    }
+
+    /// What a server has answered, if all actions on it have succeeded.
+    fn succeeded(&self, key: &InstanceKey) -> Option<&Instance> {
+        self.seen(key).filter(|_| self.results[key].error.is_none())
+    }
+}
+
+impl Recovery {
+    /// What to do now.
+    pub fn work(&self, picture: &Picture, policy: &Policy) -> Work {
+        Work::Tasks(match &self.step {
+            Step::Done => return Work::Done,
+            Step::Hook(kind, number) => return Work::Hook(*kind, *number),
+            Step::Prepare | Step::CatchUp => {
+                self.tasks(|_, _| Vec::new()).into_iter().chain([task(&self.failed, Vec::new())]).collect()
+            }
+            Step::Verify => {
+                self.successor.iter().map(|key| task(key, vec![Action::VerifyReplicationAccount])).collect()
+            }
+            Step::StopWrites => vec![task(&self.failed, fence(policy.grace_ms))],
+            Step::Survey => self.tasks(|_, member| {
+                // In this order: MariaDB discards the relay log when a thread starts while both are stopped.
+                vec![Action::StartApplier(member.channel.clone()), Action::StopReceiver(member.channel.clone())]
+            }),
+            Step::Drain(blocked) => self.tasks(|key, member| {
+                let unblock = if policy.kills_blockers { Action::KillBlockers } else { Action::NameBlockers };
+                blocked.contains(key).then(|| unblock(member.channel.clone())).into_iter().collect()
+            }),
+            Step::Borrow { candidate, donor } => {
+                vec![task(candidate, follow_by_gtids(&self.members[candidate].channel, donor, picture))]
+            }
+            Step::Fence => self.fence_tasks(picture),
+            Step::Promote => self.promote_tasks(picture),
+            Step::Repoint => self.repoint_tasks(picture, policy),
+            Step::Restart => self.restart_tasks(),
+            Step::RollBack => self.roll_back_tasks(picture),
+        })
+    }
+
+    /// Whether the last round only waited, so that the next should come after a pause.
+    pub fn is_waiting(&self) -> bool {
+        matches!(self.step, Step::Drain(_) | Step::CatchUp)
+    }
+
+    /// Takes the outcome of the [work](Self::work).
+    pub fn advance(&mut self, event: &Event, picture: &Picture, policy: &Policy) {
+        let no_results = BTreeMap::new();
+        let results = if let Event::Tasks(results) = event { results } else { &no_results };
+        let round = Round { results, picture, policy, now_ms: picture.now_ms };
+        for (key, result) in results {
+            for line in result.notes.iter().chain(&result.error) {
+                self.say(round.now_ms, format!("{key}: {line}"));
+            }
+        }
+        let next = match self.step.clone() {
+            Step::Done => return,
+            Step::Hook(kind, number) => self.after_hook(kind, number, event, &round),
+            Step::Prepare => self.prepare(&round),
+            Step::Verify => self.verified(&round),
+            Step::StopWrites => self.writes_stopped(&round),
+            Step::CatchUp => self.catch_up(&round),
+            Step::Survey | Step::Drain(_) => self.drain(&round),
+            Step::Borrow { candidate, donor } => self.borrowed(&candidate, donor, &round),
+            Step::Fence => self.fenced(&round),
+            Step::Promote => self.promoted(&round),
+            Step::Repoint | Step::Restart => Ok(self.repointed(&round)),
+            Step::RollBack => Ok(self.hooks(HookKind::PostFailure, &round)),
+        };
+        let next = next.unwrap_or_else(|reason| self.fail(reason, &round));
+        if std::mem::discriminant(&next) != std::mem::discriminant(&self.step) {
+            self.waiting_since_ms = round.now_ms;
+        }
+        if next == Step::Done {
+            self.ended_ms = Some(round.now_ms);
+        }
+        self.step = next;
+    }
+
+    /// The first step.
+    pub(crate) fn start(&mut self, picture: &Picture, policy: &Policy) {
+        let round = Round { results: &BTreeMap::new(), picture, policy, now_ms: picture.now_ms };
+        self.step = match self.kind {
+            Kind::Takeover => self.hooks(HookKind::PreTakeover, &round),
+            _ if self.is_detection => self.hooks(HookKind::Detection, &round),
+            _ => self.hooks(HookKind::PreFailover, &round),
+        };
+    }
+
+    fn after_hook(&mut self, kind: HookKind, number: usize, event: &Event, round: &Round) -> Result<Step, String> {
+        let Event::Hook(outcome) = event else { return self.after_hooks(kind, round) };
+        let name = format!("hook {} {}", kind.name(), number + 1);
+        match outcome {
+            Ok(output) => self.say(round.now_ms, format!("{name} succeeded: {output}").trim_end_matches(": ")),
+            Err(reason) if kind <= HookKind::Fence => return Err(format!("{name} failed: {reason}")),
+            Err(reason) => self.say(round.now_ms, format!("{name} failed: {reason}")),
+        }
+        Ok(Step::Hook(kind, number + 1))
+    }
+
+    /// The first hook of a kind, or what comes after them if this recovery runs none.
+    fn hooks(&mut self, kind: HookKind, round: &Round) -> Step {
+        if self.runs_hooks || kind == HookKind::Fence {
+            return Step::Hook(kind, 0);
+        }
+        self.after_hooks(kind, round).unwrap_or_else(|reason| self.fail(reason, round))
+    }
+
+    fn after_hooks(&mut self, kind: HookKind, round: &Round) -> Result<Step, String> {
+        Ok(match (kind, self.kind) {
+            (_, Kind::Detection) => Step::Done,
+            (HookKind::Detection, _) => self.hooks(HookKind::PreFailover, round),
+            (HookKind::PreTakeover, _) => Step::Prepare,
+            (HookKind::PreFailover, Kind::Rehome) => Step::Repoint,
+            (HookKind::PreFailover, Kind::Failover) => self.check_still_failed(round).map(|()| Step::Survey)?,
+            (HookKind::PreFailover, _) => match round.picture.current(&self.failed) {
+                Some(primary) => {
+                    self.has_stopped_writes = !primary.is_read_only;
+                    Step::StopWrites
+                }
+                None if self.kind == Kind::Forced => Step::Survey,
+                None => return Err(format!("{} does not answer", self.failed)),
+            },
+            (HookKind::Fence, _) => Step::Promote,
+            (HookKind::PostPrimary | HookKind::PostIntermediate, _) => self.hooks(HookKind::PostFailover, round),
+            (HookKind::PostFailover, Kind::Takeover) => self.hooks(HookKind::PostTakeover, round),
+            _ => Step::Done,
+        })
+    }
+
+    /// Until it is fenced, a primary that comes back stays the primary: it may have taken writes.
+    fn check_still_failed(&self, round: &Round) -> Result<(), String> {
+        let is_back = self.kind == Kind::Failover
+            && self.fenced.is_empty()
+            && round.picture.verdict(&self.failed) == Verdict::Fine;
+        if is_back { Err(format!("{} works again", self.failed)) } else { Ok(()) }
+    }
+
+    fn fail(&mut self, reason: String, round: &Round) -> Step {
+        self.say(round.now_ms, format!("failed: {reason}"));
+        (self.failure, self.successor, self.successor_position) = (Some(reason), None, None);
+        // The old primary is still the primary.
+        self.fenced.retain(|key| *key != self.failed);
+        match self.kind {
+            Kind::Detection => Step::Done,
+            Kind::Rehome => self.hooks(HookKind::PostFailure, round),
+            Kind::Failover | Kind::Forced | Kind::Takeover => Step::RollBack,
+        }
+    }
+
+    /// The members that answer.
+    fn live(&self) -> impl Iterator<Item = (&InstanceKey, &Member)> {
+        self.members.iter().filter(|(_, member)| member.fate != Fate::Stray)
+    }
+
+    /// A task for each member that answers.
+    fn tasks(&self, actions: impl Fn(&InstanceKey, &Member) -> Vec<Action>) -> Vec<Task> {
+        self.live().map(|(key, member)| task(key, actions(key, member))).collect()
+    }
+
+    fn member(&mut self, key: &InstanceKey) -> &mut Member {
+        self.members.entry(key.clone()).or_default()
+    }
+}
+
+fn task(key: &InstanceKey, actions: Vec<Action>) -> Task {
+    Task { key: key.clone(), actions }
+}
+
+/// Stops all writes to a server. Sessions with the privilege to ignore `read_only` end too.
+pub(crate) fn fence(grace_ms: u64) -> Vec<Action> {
+    vec![Action::SetReadOnly { grace_ms: Some(grace_ms) }, Action::KillClients]
+}
+
+/// Points a channel at a source, and starts it.
+pub(crate) fn follow_by_gtids(channel: &str, source: &InstanceKey, picture: &Picture) -> Vec<Action> {
+    let source = picture.registry.address_of(source);
+    vec![
+        Action::Follow { channel: channel.to_owned(), source, from: crate::Resume::Gtids },
+        Action::Start(channel.to_owned()),
+    ]
+}
+
+/// What turns a former primary into a replica as far as semi-synchronous replication goes. Otherwise its applier would
+/// wait for replicas that it no longer has.
+pub(crate) fn demote_semi_sync(old: &Instance) -> Vec<Action> {
+    let actions = [Action::SetSemiSyncReplica(true), Action::SetSemiSyncSource(false)];
+    if old.semi_sync.is_source_enabled { actions.into() } else { Vec::new() }
+}

@@ -1,0 +1,92 @@
+//! The steps that only a working primary needs: choosing a successor in peace, stopping writes, and waiting for the last.
+
+use super::Round;
+use crate::recovery::{Fate, HookKind, Kind, Recovery, Step};
+use crate::{Instance, Resume};
+
+impl Recovery {
+    pub(super) fn prepare(&mut self, round: &Round) -> Result<Step, String> {
+        let primary = self.primary(round)?;
+        self.learn(round);
+        let is_close = |instance: &Instance| {
+            instance.is_replicating() && instance.lag_s().is_some_and(|lag_s| lag_s <= round.policy.takeover_lag_max_s)
+        };
+        for member in self.members.values_mut() {
+            // All of them will have everything, so only rule and place count.
+            (member.received, member.position) = Default::default();
+        }
+        for key in self.members.keys().cloned().collect::<Vec<_>>() {
+            let Some(instance) = round.seen(&key) else { continue };
+            let obstacle =
+                primary.obstacle_to_following(instance).map(|it| format!("{} could not follow it: {it}", self.failed));
+            let lags = (!is_close(instance)).then(|| "it lags or does not replicate".to_owned());
+            self.member(&key).defect = lags.or(obstacle);
+        }
+        let successor = self.choose(&self.replicas(round), round)?.key.clone();
+        self.members.values_mut().for_each(|member| member.defect = None);
+        self.say(round.now_ms, format!("{successor} is to take over"));
+        self.successor = Some(successor);
+        // A co-primary has its account already.
+        Ok(if primary.channels.is_empty() { Step::Verify } else { self.hooks(HookKind::PreFailover, round) })
+    }
+
+    pub(super) fn verified(&mut self, round: &Round) -> Result<Step, String> {
+        match self.successor.as_ref().and_then(|successor| round.succeeded(successor)) {
+            Some(_) => Ok(self.hooks(HookKind::PreFailover, round)),
+            None => Err(format!("{} would not be able to replicate from its successor", self.failed)),
+        }
+    }
+
+    pub(super) fn writes_stopped(&mut self, round: &Round) -> Result<Step, String> {
+        let has_stopped = round.succeeded(&self.failed).is_some_and(|primary| primary.is_read_only);
+        if has_stopped {
+            self.say(round.now_ms, format!("{} is read-only", self.failed));
+        }
+        match self.kind {
+            Kind::Takeover if has_stopped => Ok(Step::CatchUp),
+            Kind::Takeover => Err(format!("{} could not be made read-only", self.failed)),
+            _ => Ok(Step::Survey),
+        }
+    }
+
+    pub(super) fn catch_up(&mut self, round: &Round) -> Result<Step, String> {
+        let primary = self.primary(round)?;
+        if !primary.is_read_only {
+            return Err(format!("somebody has made {} writable again", self.failed));
+        }
+        self.learn(round);
+        let Some(successor) = self.successor.clone() else { return Err("no successor was chosen".to_owned()) };
+        let candidate = round.seen(&successor).ok_or_else(|| format!("{successor} does not answer"))?;
+        let end = primary.binlog.as_ref().map(|binlog| &binlog.position);
+        let has_all = |key, instance: &Instance| {
+            let channel = instance.channel_named(&self.members[key].channel);
+            let by_position = channel.is_some_and(|channel| Some(&channel.applied_position) == end);
+            if instance.has_gtids && primary.has_gtids {
+                primary.executed.beyond(&instance.executed) == 0
+            } else {
+                by_position
+            }
+        };
+        // Without GTIDs, the others can only follow from exactly the same position.
+        let is_awaited = |it: &Instance| !(it.has_gtids && candidate.has_gtids) && it.is_replicating();
+        let replicas = self.replicas(round);
+        let mut awaited = replicas.iter().filter(|it| *it.key == successor || is_awaited(it.instance));
+        if let Some(behind) = awaited.find(|it| !has_all(it.key, it.instance)) {
+            let limit_ms = round.policy.takeover_lag_max_s.saturating_mul(1_000);
+            let is_late = round.now_ms.saturating_sub(self.waiting_since_ms) > limit_ms;
+            return if is_late { Err(format!("{} has not caught up in time", behind.key)) } else { Ok(Step::CatchUp) };
+        }
+        self.appoint(&successor, round);
+        let by_position =
+            self.successor_position.clone().map(Resume::At).filter(|_| !(primary.has_gtids && candidate.has_gtids));
+        let is_from_successor = round.picture.channel(&self.failed, &successor);
+        let (failed, channel) = (self.failed.clone(), is_from_successor.map(|it| it.name.clone()).unwrap_or_default());
+        let old = self.member(&failed);
+        (old.channel, old.fate) = (channel, Fate::Moves(by_position.unwrap_or(Resume::Gtids)));
+        Ok(Step::Promote)
+    }
+
+    fn primary<'a>(&self, round: &'a Round) -> Result<&'a Instance, String> {
+        round.seen(&self.failed).ok_or_else(|| format!("{} does not answer", self.failed))
+    }
+}

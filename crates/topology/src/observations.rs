@@ -1,0 +1,237 @@
+//! Collects what observers report, and weighs it: each observer's last probe of a server is its vote.
+//!
+//! A server is down if a strict majority of the fresh observers say so, and those are a majority of Quorate's voters. An
+//! observer that has not voted counts against.
+
+use std::collections::BTreeMap;
+use std::sync::Arc;
+
+use serde::{Deserialize, Serialize};
+
+use crate::{Channel, Instance, InstanceKey, ProbeError, Symptom, Thread, Writes};
+
+/// An observer that has not reported for this long has no vote. They report ten times a second.
+const FRESH_MS: u64 = 2_000;
+
+/// A server of Quorate, by its node id.
+pub type ObserverId = u128;
+
+/// The result of one probe. Times are ages, because the clocks of observers differ.
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+pub struct Probed {
+    /// The server.
+    pub key: InstanceKey,
+    /// How long ago the probe began. What it found is no older.
+    pub age_ms: u64,
+    /// How long after its beginning it counts as a vote. By then the next is due.
+    pub valid_ms: u64,
+    /// What it found.
+    pub result: Result<Arc<Instance>, ProbeError>,
+}
+
+/// What observers agree on about a server.
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
+pub enum Verdict {
+    /// Nobody has probed it lately.
+    #[default]
+    Unknown,
+    /// Nobody has trouble with it.
+    Fine,
+    /// Somebody has had trouble with it since this time, but no majority finds it down.
+    Suspected(Symptom, u64),
+    /// A majority has found it down since this time.
+    Down(Symptom, u64),
+}
+
+/// All that is known about a server.
+#[derive(Clone, Debug, Default, PartialEq, Eq)]
+pub struct Sighting {
+    /// Its last answer, however old.
+    pub instance: Option<Arc<Instance>>,
+    /// When the probe with that answer began; 0 for never.
+    pub seen_ms: u64,
+    /// When the last probe began; 0 for never.
+    pub checked_ms: u64,
+    /// Whether it answers at least one observer.
+    pub is_up: bool,
+    /// What observers agree on.
+    pub verdict: Verdict,
+    /// The last failure among the current votes.
+    pub error: Option<Arc<ProbeError>>,
+    /// Since when its binary log has not grown.
+    pub(crate) binlog_still_since_ms: u64,
+    /// One for each of its channels.
+    pub(crate) streams: Arc<[Stream]>,
+}
+
+/// What has lately arrived on a channel.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub(crate) struct Stream {
+    /// Since when neither an event nor a heartbeat has arrived.
+    pub(crate) silent_since_ms: u64,
+    /// When an event was last seen to arrive.
+    pub(crate) moved_ms: Option<u64>,
+    /// Since when its receiver has been in the present state.
+    pub(crate) state_since_ms: u64,
+}
+
+impl Sighting {
+    /// Its last answer, if it still answers.
+    pub fn current(&self) -> Option<&Instance> {
+        self.instance.as_deref().filter(|_| self.is_up)
+    }
+
+    fn see(&mut self, new: &Arc<Instance>, at_ms: u64) {
+        let old = self.instance.replace(new.clone());
+        let stream_of = |channel: &Channel| {
+            let channels = old.iter().flat_map(|old| &old.channels).zip(self.streams.iter());
+            let mut same = channels.filter(|(it, _)| it.name == channel.name && it.source == channel.source);
+            match same.next() {
+                Some((before, stream)) => stream.continued(before, channel, at_ms),
+                None => Stream { silent_since_ms: at_ms, moved_ms: None, state_since_ms: at_ms },
+            }
+        };
+        self.streams = new.channels.iter().map(stream_of).collect();
+        if old.is_none_or(|old| old.binlog != new.binlog) {
+            self.binlog_still_since_ms = at_ms;
+        }
+        self.seen_ms = at_ms;
+    }
+}
+
+impl Stream {
+    fn continued(self, before: &Channel, now: &Channel, at_ms: u64) -> Self {
+        let has_moved = before.received_position != now.received_position;
+        let has_changed = before.receiver != now.receiver;
+        let has_connected = has_changed && now.receiver == Thread::Running;
+        let has_heard = has_moved || has_connected || before.heartbeats != now.heartbeats;
+        Self {
+            silent_since_ms: if has_heard { at_ms } else { self.silent_since_ms },
+            moved_ms: if has_moved { Some(at_ms) } else { self.moved_ms },
+            state_since_ms: if has_changed { at_ms } else { self.state_since_ms },
+        }
+    }
+}
+
+#[derive(Debug)]
+struct Vote {
+    at_ms: u64,
+    until_ms: u64,
+    error: Option<Arc<ProbeError>>,
+    /// The trouble, and since when this observer has had it.
+    trouble: Option<(Symptom, u64)>,
+}
+
+#[derive(Debug, Default)]
+struct Entry {
+    sighting: Sighting,
+    votes: BTreeMap<ObserverId, Vote>,
+}
+
+/// The reports that a leader has received.
+#[derive(Debug, Default)]
+pub struct Observations {
+    /// When each observer last reported.
+    observers: BTreeMap<ObserverId, u64>,
+    entries: BTreeMap<InstanceKey, Entry>,
+}
+
+impl Observations {
+    /// Takes an observer's report, which may be empty. Returns whether a vote has changed.
+    pub fn report(&mut self, observer: ObserverId, probes: Vec<Probed>, now_ms: u64) -> bool {
+        self.observers.insert(observer, now_ms);
+        let mut has_news = false;
+        for Probed { key, age_ms, valid_ms, result } in probes {
+            let (entry, at_ms) = (self.entries.entry(key).or_default(), now_ms.saturating_sub(age_ms));
+            entry.sighting.checked_ms = entry.sighting.checked_ms.max(at_ms);
+            if let Some(instance) = result.as_ref().ok().filter(|_| at_ms >= entry.sighting.seen_ms) {
+                entry.sighting.see(instance, at_ms);
+            }
+            let before = entry.votes.get(&observer).filter(|vote| vote.until_ms >= at_ms);
+            if before.is_some_and(|vote| vote.at_ms > at_ms) {
+                continue;
+            }
+            let old = before.and_then(|vote| vote.trouble);
+            let since_ms = |new| old.filter(|(old, _)| kind(*old) == kind(new)).map_or(at_ms, |(_, since_ms)| since_ms);
+            let trouble = symptom_of(&result).map(|symptom| (symptom, since_ms(symptom)));
+            has_news |= trouble != old || before.is_none();
+            let error = result.err().map(Arc::new);
+            entry.votes.insert(observer, Vote { at_ms, until_ms: at_ms.saturating_add(valid_ms), error, trouble });
+        }
+        has_news
+    }
+
+    /// The observers that have reported lately.
+    pub fn fresh_observers(&self, now_ms: u64) -> Vec<ObserverId> {
+        let fresh = self.observers.iter().filter(|(_, at_ms)| now_ms.saturating_sub(**at_ms) < FRESH_MS);
+        fresh.map(|(observer, _)| *observer).collect()
+    }
+
+    /// Drops what is known about servers that are no longer wanted, and about observers that are gone.
+    pub fn retain(&mut self, is_wanted: impl Fn(&InstanceKey) -> bool, now_ms: u64) {
+        let fresh = self.fresh_observers(now_ms);
+        self.observers.retain(|observer, _| fresh.contains(observer));
+        self.entries.retain(|key, entry| {
+            entry.votes.retain(|_, vote| vote.until_ms >= now_ms);
+            is_wanted(key)
+        });
+    }
+
+    /// Counts the votes. `voters` is the number of voters in Quorate's cluster.
+    pub fn sightings(&self, voters: usize, now_ms: u64) -> BTreeMap<InstanceKey, Sighting> {
+        let fresh = self.fresh_observers(now_ms);
+        let needed = if fresh.len() > voters / 2 { fresh.len() / 2 + 1 } else { usize::MAX };
+        let sighting = |entry: &Entry| {
+            let counts = |(observer, vote): &(&ObserverId, &Vote)| vote.until_ms >= now_ms && fresh.contains(observer);
+            let votes = || entry.votes.iter().filter(counts).map(|(_, vote)| vote);
+            let troubles = votes().filter_map(|vote| vote.trouble).collect();
+            Sighting {
+                is_up: votes().any(|vote| vote.error.is_none()),
+                verdict: if votes().next().is_some() { verdict(troubles, needed) } else { Verdict::Unknown },
+                error: votes()
+                    .filter(|it| it.error.is_some())
+                    .max_by_key(|it| it.at_ms)
+                    .and_then(|it| it.error.clone()),
+                ..entry.sighting.clone()
+            }
+        };
+        self.entries.iter().map(|(key, entry)| (key.clone(), sighting(entry))).collect()
+    }
+}
+
+/// Symptoms that observers must agree on.
+#[derive(Clone, Copy, PartialEq, Eq)]
+enum Trouble {
+    Unreachable,
+    Stalled,
+    /// It says nothing against the server.
+    Harmless,
+}
+
+fn kind(symptom: Symptom) -> Trouble {
+    match symptom {
+        Symptom::Gone | Symptom::Silent => Trouble::Unreachable,
+        Symptom::Hung | Symptom::DiskFull => Trouble::Stalled,
+        Symptom::TooManyConnections | Symptom::Refusing | Symptom::Untried => Trouble::Harmless,
+    }
+}
+
+fn symptom_of(result: &Result<Arc<Instance>, ProbeError>) -> Option<Symptom> {
+    match result.as_ref().map(|instance| &instance.writes) {
+        Ok(Writes::Stalled) => Some(Symptom::Hung),
+        Ok(Writes::DiskFull) => Some(Symptom::DiskFull),
+        Ok(_) => None,
+        Err(error) => Some(error.symptom),
+    }
+}
+
+fn verdict(mut troubles: Vec<(Symptom, u64)>, needed: usize) -> Verdict {
+    troubles.sort_by_key(|(_, since_ms)| *since_ms);
+    for wanted in [Trouble::Unreachable, Trouble::Stalled] {
+        // The vote that completed the majority.
+        if let Some((symptom, since_ms)) = troubles.iter().filter(|(it, _)| kind(*it) == wanted).nth(needed - 1) {
+            return Verdict::Down(*symptom, *since_ms);
+        }
+    }
+    troubles.last().map_or(Verdict::Fine, |(symptom, since_ms)| Verdict::Suspected(*symptom, *since_ms))
+}

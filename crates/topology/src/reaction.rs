@@ -1,0 +1,266 @@
+//! Decides whether a recovery begins, and sets it up.
+
+use crate::analysis::{Finding, Remedy, analyse};
+use crate::recovery::{Fate, Kind, Member, Recovery, Step};
+use crate::registry::{Cluster, Refused};
+use crate::{Instance, InstanceKey, Picture, Policy, Resume, Thread};
+
+/// The pause after a recovery has failed. It doubles with each further failure.
+const RETRY_MS: u64 = 2_000;
+/// The longest such pause. Each try runs the hooks again.
+const RETRY_MS_MAX: u64 = 64_000;
+
+/// Why a failure is not recovered automatically.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, thiserror::Error)]
+pub enum Hindrance {
+    /// The recovery with this id is changing the cluster.
+    #[error("recovery {0} is under way")]
+    Busy(u64),
+    /// An operator has turned recoveries off.
+    #[error("automatic recoveries are disabled")]
+    Disabled,
+    /// The policy does not select the cluster.
+    #[error("the configuration does not select this cluster for automatic recovery")]
+    NotSelected,
+    /// The server is in downtime.
+    #[error("the server is in downtime")]
+    Downtime,
+    /// The recovery with this id was recent, and has not been acknowledged.
+    #[error("recovery {0} was recent; acknowledge it to allow another")]
+    Blocked(u64),
+    /// The recovery with this id has just failed.
+    #[error("recovery {0} has failed, and will be tried again shortly")]
+    Failed(u64),
+}
+
+/// An operator's wish for a recovery. No [`Hindrance`] applies, except that one is under way.
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub struct Request {
+    /// [`Kind::Failover`] does what the analysis calls for, if anything. The others replace a primary.
+    pub kind: Kind,
+    /// The failed server, or any server of the cluster.
+    pub key: InstanceKey,
+    /// The only server that may be promoted.
+    pub candidate: Option<InstanceKey>,
+    /// Whether hooks run.
+    pub runs_hooks: bool,
+    /// The user.
+    pub who: String,
+}
+
+/// Why a finding that calls for a recovery gets none.
+pub fn hindrance(finding: &Finding, picture: &Picture, policy: &Policy) -> Option<Hindrance> {
+    let (registry, cluster) = (&picture.registry, picture.registry.cluster(finding.cluster)?);
+    let (kind, filters) = match finding.remedy? {
+        Remedy::Promote => (Kind::Failover, &policy.recover_primaries),
+        Remedy::Rehome => (Kind::Rehome, &policy.recover_intermediates),
+    };
+    let since_end_ms = |it: &Recovery| picture.now_ms.saturating_sub(it.ended_ms.unwrap_or(picture.now_ms));
+    let earlier = || registry.recoveries().rev().filter(|it| it.cluster == cluster.id && it.kind == kind);
+    let blocks =
+        |it: &&Recovery| it.is_successful() && it.acknowledgement.is_none() && since_end_ms(it) < policy.block_ms;
+    let failures: Vec<_> =
+        earlier().take_while(|it| it.failure.is_some() && since_end_ms(it) < 10 * RETRY_MS_MAX).collect();
+    let pause_ms = (RETRY_MS << failures.len().saturating_sub(1).min(16)).min(RETRY_MS_MAX);
+    if let Some(active) = registry.active_recovery(cluster.id) {
+        Some(Hindrance::Busy(active.id))
+    } else if registry.are_recoveries_disabled() {
+        Some(Hindrance::Disabled)
+    } else if !filters.iter().any(|filter| filter.matches(&cluster.primary.to_string(), &cluster.alias)) {
+        Some(Hindrance::NotSelected)
+    } else if registry.server(&finding.key)?.downtime.is_some() {
+        Some(Hindrance::Downtime)
+    } else if let Some(recent) = earlier().find(blocks) {
+        Some(Hindrance::Blocked(recent.id))
+    } else {
+        failures.first().filter(|last| since_end_ms(last) < pause_ms).map(|last| Hindrance::Failed(last.id))
+    }
+}
+
+/// The recovery that a finding starts. If it is hindered: one that only announces the failure, once.
+pub fn react(finding: &Finding, picture: &Picture, policy: &Policy) -> Option<Recovery> {
+    let (remedy, cluster) = (finding.remedy?, picture.registry.cluster(finding.cluster)?);
+    let seen_ms = picture.sightings.get(&finding.key)?.seen_ms;
+    // A server that has answered meanwhile has failed anew, unless it fails while answering.
+    let since_ms = if picture.current(&finding.key).is_some() { 0 } else { seen_ms };
+    let since_ms = since_ms.max(picture.now_ms.saturating_sub(policy.block_ms));
+    // A hook for detection that has failed must be asked again.
+    let has_announced = |it: &Recovery| it.is_detection && (it.kind == Kind::Detection || !it.is_vetoed());
+    let is_new = !picture
+        .registry
+        .recoveries()
+        .any(|it| it.failed == finding.key && it.started_ms >= since_ms && has_announced(it));
+    let kind = match hindrance(finding, picture, policy) {
+        None if remedy == Remedy::Promote => Kind::Failover,
+        None => Kind::Rehome,
+        Some(Hindrance::Busy(_) | Hindrance::Failed(_) | Hindrance::Downtime) => return None,
+        Some(_) => is_new.then_some(Kind::Detection)?,
+    };
+    let mut recovery = Recovery { is_detection: is_new, ..of_finding(kind, finding, cluster, picture) };
+    if kind == Kind::Rehome {
+        plan_rehoming(&mut recovery, picture);
+    }
+    recovery.start(picture, policy);
+    Some(recovery)
+}
+
+/// The recovery that an operator asks for.
+pub fn requested(request: &Request, picture: &Picture, policy: &Policy) -> Result<Recovery, Refused> {
+    let key = picture.registry.canonical(&request.key);
+    let cluster = picture.registry.cluster_of(key).ok_or_else(|| Refused::unknown(key))?;
+    let mut recovery = match request.kind {
+        Kind::Forced | Kind::Takeover => {
+            if picture.instance(&cluster.primary).is_some_and(|primary| primary.group.is_some()) {
+                return Err(Refused(
+                    "a replication group chooses its own primary; use group_replication_set_as_primary()".into(),
+                ));
+            }
+            new(request.kind, &cluster.primary, cluster, picture)
+        }
+        Kind::Failover | Kind::Rehome | Kind::Detection => {
+            let finding = analyse(picture, policy).into_iter().find(|it| it.key == *key && it.remedy.is_some());
+            let finding =
+                finding.ok_or_else(|| Refused(format!("Recovery not attempted: {key} is not found to have failed")))?;
+            let kind = if finding.remedy == Some(Remedy::Promote) { Kind::Failover } else { Kind::Rehome };
+            of_finding(kind, &finding, cluster, picture)
+        }
+    };
+    recovery.designated = request.candidate.as_ref().map(|key| picture.registry.canonical(key).clone());
+    match &recovery.designated {
+        _ if recovery.kind == Kind::Rehome => plan_rehoming(&mut recovery, picture),
+        Some(key) if !recovery.members.contains_key(key) => {
+            return Err(Refused(format!("{key} is not a replica of {}; relocate it first", recovery.failed)));
+        }
+        _ if recovery.members.is_empty() => return Err(Refused(format!("{} has no replicas", recovery.failed))),
+        _ => {}
+    }
+    (recovery.requested_by, recovery.runs_hooks) = (Some(request.who.clone()), request.runs_hooks);
+    recovery.start(picture, policy);
+    Ok(recovery)
+}
+
+impl Recovery {
+    fn is_vetoed(&self) -> bool {
+        self.failure.as_ref().is_some_and(|reason| reason.starts_with("hook detection"))
+    }
+}
+
+fn of_finding(kind: Kind, finding: &Finding, cluster: &Cluster, picture: &Picture) -> Recovery {
+    let mut recovery = new(kind, &finding.key, cluster, picture);
+    if let Some(code) = finding.code {
+        (recovery.cause, recovery.description) = (code.name().to_owned(), code.description().to_owned());
+        recovery.say(picture.now_ms, format!("{}: {}", finding.key, code.description()));
+    }
+    recovery
+}
+
+fn new(kind: Kind, failed: &InstanceKey, cluster: &Cluster, picture: &Picture) -> Recovery {
+    let replicas = picture.replicas(failed).iter().filter(|key| picture.is_member(key) && **key != cluster.primary);
+    let mut members: Vec<_> = replicas.map(|key| (key.clone(), member(key, failed, picture))).collect();
+    // What a dead replica had received may have reached its own replicas, and no other.
+    let mut next = if kind == Kind::Failover || kind == Kind::Forced { 0 } else { usize::MAX };
+    while let Some((source, is_dead)) = members.get(next).map(|(key, it)| (key.clone(), it.fate == Fate::Stray)) {
+        let is_new = |key: &&InstanceKey| is_dead && *key != failed && members.iter().all(|(known, _)| known != *key);
+        let orphans = picture.replicas(&source).iter().filter(is_new).filter(|key| picture.is_member(key));
+        let orphans: Vec<_> = orphans.map(|key| (key.clone(), member(key, &source, picture))).collect();
+        // Their positions are in a different binary log.
+        members.extend(orphans.into_iter().filter(|(_, orphan)| orphan.received.is_some()));
+        next += 1;
+    }
+    let acknowledges = |key: &InstanceKey| picture.instance(key).is_some_and(|it| it.semi_sync.is_replica_active);
+    Recovery {
+        id: 0,
+        kind,
+        cluster: cluster.id,
+        cluster_name: cluster.primary.clone(),
+        alias: cluster.alias.clone(),
+        domain: cluster.domain.clone(),
+        failed: failed.clone(),
+        place: picture.registry.server(failed).map(|server| server.place.clone()).unwrap_or_default(),
+        // What orchestrator's hooks get for a takeover, too.
+        cause: "DeadMaster".to_owned(),
+        description: "An operator has asked for a new primary".to_owned(),
+        requested_by: None,
+        designated: None,
+        runs_hooks: true,
+        is_detection: false,
+        epoch: 0,
+        owner: String::new(),
+        was_semi_sync: match picture.instance(failed) {
+            Some(primary) => primary.semi_sync.is_source_enabled,
+            None => members.iter().any(|(key, _)| acknowledges(key)),
+        },
+        members: members.into_iter().collect(),
+        successor: None,
+        successor_position: None,
+        is_promoted: false,
+        fenced: Vec::new(),
+        failure: None,
+        log: Vec::new(),
+        started_ms: picture.now_ms,
+        ended_ms: None,
+        acknowledgement: None,
+        step: Step::Done,
+        waiting_since_ms: picture.now_ms,
+        has_stopped_writes: false,
+    }
+}
+
+fn member(key: &InstanceKey, source: &InstanceKey, picture: &Picture) -> Member {
+    let mut member = Member {
+        fate: if picture.current(key).is_some() { Fate::Undecided } else { Fate::Stray },
+        rule: picture.rule(key),
+        is_co_primary: picture.co_primary(source) == Some(key),
+        errant: picture.errant(key),
+        ..Member::default()
+    };
+    if let Some((instance, (channel, stream))) = picture.instance(key).zip(picture.stream(key, source)) {
+        member.channel.clone_from(&channel.name);
+        (member.was_receiving, member.received_ms) = (channel.receiver != Thread::Stopped, stream.moved_ms);
+        member.learn(instance, channel);
+    }
+    member
+}
+
+/// Finds the new source for the replicas of a failed replica: a sibling of it in its datacenter, or else the nearest
+/// server above it. That has everything, so no relay log needs to be applied first.
+fn plan_rehoming(recovery: &mut Recovery, picture: &Picture) {
+    let failed = recovery.failed.clone();
+    let is_usable = |key: &InstanceKey| *key != failed && picture.is_member(key) && picture.current(key).is_some();
+    let group = picture.instance(&failed).and_then(|instance| instance.group.as_ref());
+    let peers = group.iter().flat_map(|group| &group.members).map(|name| picture.registry.canonical(name));
+    let is_online = |key: &&InstanceKey| {
+        picture.current(key).and_then(|it| it.group.as_ref()).is_some_and(|it| it.state == "ONLINE")
+    };
+    let above = peers.filter(is_online).chain(picture.ancestors(&failed)).find(|key| is_usable(key));
+    let is_near = |key: &InstanceKey| {
+        picture.registry.server(key).is_some_and(|it| it.place.datacenter == recovery.place.datacenter)
+    };
+    let has_all = |sibling: &Instance| {
+        let mut received = recovery.members.values().filter(|it| it.fate != Fate::Stray).map(|it| it.received.as_ref());
+        let is_plain = sibling.channels.iter().all(|channel| channel.delay_s == 0 && !channel.has_filters);
+        is_plain
+            && sibling.is_replicating()
+            && sibling.relays()
+            && received.all(|it| it.is_some_and(|it| it.beyond(&sibling.executed) == 0))
+    };
+    let siblings = above.filter(|above| !is_near(above)).map_or(&[][..], |above| picture.replicas(above));
+    let sibling =
+        siblings.iter().find(|key| is_usable(key) && is_near(key) && picture.current(key).is_some_and(has_all));
+    recovery.successor = recovery.designated.as_ref().or(sibling).or(above).filter(|key| is_usable(key)).cloned();
+    let successor =
+        recovery.successor.as_ref().filter(|key| !picture.ancestors(key).contains(&&failed) || picture.is_primary(key));
+    let source = successor.and_then(|key| picture.current(key));
+    let mut lines = Vec::new();
+    for (key, member) in &mut recovery.members {
+        let Some(instance) = picture.current(key) else { continue };
+        let obstacle = match source {
+            None => Some("no server can take the failed one's place"),
+            Some(source) if !(source.has_gtids && instance.has_gtids) => Some("that needs GTIDs"),
+            Some(source) => instance.obstacle_to_following(source),
+        };
+        member.fate = if obstacle.is_none() { Fate::Moves(Resume::Gtids) } else { Fate::Stray };
+        lines.extend(obstacle.map(|obstacle| format!("{key} can't be moved: {obstacle}")));
+    }
+    lines.iter().for_each(|line| recovery.say(picture.now_ms, line));
+}

@@ -1,0 +1,279 @@
+//! The record of a recovery: everything that the next leader needs to go on with it. [`machine`](crate::machine) has
+//! the steps.
+
+use std::collections::BTreeMap;
+
+use serde::{Deserialize, Serialize};
+
+use crate::{Gtids, InstanceKey, Position, PromotionRule, Resume};
+
+/// The most lines in the log of a recovery. Beyond that, those in the middle are dropped.
+const LOG_LINES_MAX: usize = 100;
+/// The longest line.
+const LINE_BYTES_MAX: usize = 600;
+
+/// Names a cluster for as long as it exists.
+pub type ClusterId = u64;
+
+/// Where a server is. A text is empty if that is unknown.
+#[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
+pub struct Place {
+    /// Its datacenter.
+    pub datacenter: String,
+    /// Its region.
+    pub region: String,
+    /// Its physical environment.
+    pub environment: String,
+}
+
+/// A failover, a takeover, or the moving of replicas whose source has died.
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+pub struct Recovery {
+    /// Unique, and larger for a later one.
+    pub id: u64,
+    /// What it does.
+    pub kind: Kind,
+    /// The cluster that it changes.
+    pub cluster: ClusterId,
+    /// That cluster's name when it began.
+    pub cluster_name: InstanceKey,
+    /// That cluster's alias when it began.
+    pub alias: String,
+    /// That cluster's domain when it began.
+    pub domain: String,
+    /// The server that is replaced.
+    pub failed: InstanceKey,
+    /// Where that is.
+    pub place: Place,
+    /// The name of the finding.
+    pub cause: String,
+    /// The finding, for people.
+    pub description: String,
+    /// Who asked for it; `None` if it began by itself.
+    pub requested_by: Option<String>,
+    /// The only server that may be promoted.
+    pub designated: Option<InstanceKey>,
+    /// Whether it runs hooks. Those that fence run in any case.
+    pub runs_hooks: bool,
+    /// Whether it is the first in a while about this failure, and so runs the hooks for detection.
+    pub is_detection: bool,
+    /// The term of the leader that carries it out.
+    pub epoch: u64,
+    /// The name of that leader.
+    pub owner: String,
+    /// The replicas of the failed server. In a takeover, at its end, also the old primary.
+    pub members: BTreeMap<InstanceKey, Member>,
+    /// The new source, once it is chosen.
+    pub successor: Option<InstanceKey>,
+    /// The end of the successor's binary log before it took writes.
+    pub successor_position: Option<Position>,
+    /// Whether the successor has become the primary.
+    pub is_promoted: bool,
+    /// The servers that must be read-only from now on.
+    pub fenced: Vec<InstanceKey>,
+    /// Why it has failed, or is being rolled back.
+    pub failure: Option<String>,
+    /// What has happened, and when.
+    pub log: Vec<(u64, String)>,
+    /// When it began.
+    pub started_ms: u64,
+    /// When it ended.
+    pub ended_ms: Option<u64>,
+    /// Once it has one, it blocks no other recovery.
+    pub acknowledgement: Option<Acknowledgement>,
+    pub(crate) step: Step,
+    /// Since when the step has made no progress.
+    pub(crate) waiting_since_ms: u64,
+    /// Whether the old primary's commits waited for replicas.
+    pub(crate) was_semi_sync: bool,
+    /// Whether this recovery has made the old primary read-only, and must undo that if it fails.
+    pub(crate) has_stopped_writes: bool,
+}
+
+/// What a recovery does.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
+pub enum Kind {
+    /// It only runs the hooks for detection, since the failure may not be recovered.
+    Detection,
+    /// It replaces a primary that has failed.
+    Failover,
+    /// It replaces a primary whatever its state, and accepts the loss of what can't be saved.
+    Forced,
+    /// It replaces a working primary, and loses nothing.
+    Takeover,
+    /// It gives the replicas of a failed replica a different source.
+    Rehome,
+}
+
+/// Somebody has seen a recovery.
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+pub struct Acknowledgement {
+    /// Who.
+    pub who: String,
+    /// What they said.
+    pub comment: String,
+    /// When.
+    pub at_ms: u64,
+}
+
+/// A replica of the failed server.
+#[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
+pub struct Member {
+    /// Its channel from the failed server.
+    pub channel: String,
+    /// What becomes of it.
+    pub fate: Fate,
+    pub(crate) rule: PromotionRule,
+    pub(crate) is_co_primary: bool,
+    /// Whether its receiver ran at the start.
+    pub(crate) was_receiving: bool,
+    pub(crate) errant: Gtids,
+    /// All that it was ever seen to have received; `None` unless GTIDs tell that.
+    pub(crate) received: Option<Gtids>,
+    /// The same as a place in the failed server's binary log.
+    pub(crate) position: Position,
+    /// When the last of that arrived, if it was seen.
+    pub(crate) received_ms: Option<u64>,
+    /// A number that changes when it applies something.
+    pub(crate) progress: u64,
+    /// Why it can neither be promoted nor pass on what it has.
+    pub(crate) defect: Option<String>,
+    /// The member from which it fetches what it lacks.
+    pub(crate) donor: Option<InstanceKey>,
+}
+
+/// What becomes of a member.
+#[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
+pub enum Fate {
+    /// That is open.
+    #[default]
+    Undecided,
+    /// It is the successor.
+    Promoted,
+    /// It is to follow the successor.
+    Moves(Resume),
+    /// It follows the successor.
+    Moved,
+    /// It did not answer, or could not be moved. It may rejoin later.
+    Stray,
+    /// It can't follow the successor.
+    Lost,
+}
+
+/// When hooks run.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize)]
+pub enum HookKind {
+    /// A failure is confirmed. A hook that fails prevents the recovery, like those of the next three kinds.
+    Detection,
+    /// Before a graceful takeover.
+    PreTakeover,
+    /// Before anything is changed.
+    PreFailover,
+    /// Before a successor takes writes, to cut off a primary that may still be running. Not in a graceful takeover.
+    Fence,
+    /// After a promotion.
+    PostPrimary,
+    /// After the replicas of a failed replica were moved.
+    PostIntermediate,
+    /// After any recovery that has succeeded.
+    PostFailover,
+    /// After one that has failed.
+    PostFailure,
+    /// After a graceful takeover.
+    PostTakeover,
+    /// After a replica has changed places with its source. That is no recovery.
+    PostTakePrimary,
+}
+
+impl HookKind {
+    /// The name in the configuration and in logs.
+    pub fn name(self) -> &'static str {
+        match self {
+            Self::Detection => "detection",
+            Self::PreTakeover => "pre_takeover",
+            Self::PreFailover => "pre_failover",
+            Self::Fence => "fence",
+            Self::PostPrimary => "post_primary",
+            Self::PostIntermediate => "post_intermediate",
+            Self::PostFailover => "post_failover",
+            Self::PostFailure => "post_failure",
+            Self::PostTakeover => "post_takeover",
+            Self::PostTakePrimary => "post_take_primary",
+        }
+    }
+}
+
+/// What a recovery does next. [`machine`](crate::machine) draws their order.
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+pub(crate) enum Step {
+    /// Runs the hook of this kind with this number.
+    Hook(HookKind, usize),
+    /// Chooses the successor for a takeover.
+    Prepare,
+    /// Makes sure that the old primary will be able to follow it.
+    Verify,
+    /// Makes a primary that still works read-only.
+    StopWrites,
+    /// Waits until the successor of a takeover has everything.
+    CatchUp,
+    /// Starts all appliers and stops all receivers.
+    Survey,
+    /// Waits until the best candidate has everything, and deals with what blocks these members.
+    Drain(Vec<InstanceKey>),
+    /// Points a candidate at a member that has received more.
+    Borrow {
+        candidate: InstanceKey,
+        donor: InstanceKey,
+    },
+    /// Makes those fenced servers read-only that answer.
+    Fence,
+    /// Makes the successor writable.
+    Promote,
+    /// Points the members at it.
+    Repoint,
+    /// Starts those that were pointed at a position. Doing that again after they have started would repeat transactions.
+    Restart,
+    /// Puts things back as they were.
+    RollBack,
+    Done,
+}
+
+impl Recovery {
+    /// Whether it has ended with a new source for the replicas.
+    pub fn is_successful(&self) -> bool {
+        self.ended_ms.is_some() && self.failure.is_none() && self.successor.is_some()
+    }
+
+    /// The members that were left behind.
+    pub fn lost(&self) -> impl Iterator<Item = &InstanceKey> {
+        self.members.iter().filter(|(_, member)| matches!(member.fate, Fate::Stray | Fate::Lost)).map(|(key, _)| key)
+    }
+
+    /// Adds a line to its log, unless that is among the last few already.
+    pub(crate) fn say(&mut self, now_ms: u64, line: impl AsRef<str>) {
+        const RECENT: usize = 8;
+        let line = line.as_ref().trim_end().replace(char::is_control, " ");
+        let line = &line[..line.floor_char_boundary(LINE_BYTES_MAX)];
+        if self.log.iter().rev().take(RECENT).all(|(_, said)| said != line) {
+            if self.log.len() >= LOG_LINES_MAX {
+                self.log.remove(LOG_LINES_MAX / 2);
+            }
+            self.log.push((now_ms, line.to_owned()));
+        }
+    }
+
+    /// Makes a leader its owner.
+    pub fn take_over(&mut self, epoch: u64, owner: &str, now_ms: u64) {
+        if self.epoch != 0 && self.epoch != epoch {
+            self.say(now_ms, format!("{owner} resumes what {} began", self.owner));
+        }
+        // The election is not the fault of any candidate.
+        (self.epoch, self.owner, self.waiting_since_ms) = (epoch, owner.to_owned(), now_ms);
+    }
+
+    /// Ends it without another action.
+    pub(crate) fn abandon(&mut self, reason: &str, now_ms: u64) {
+        self.say(now_ms, format!("abandoned: {reason}"));
+        (self.failure, self.step, self.ended_ms) = (Some(reason.to_owned()), Step::Done, Some(now_ms));
+    }
+}

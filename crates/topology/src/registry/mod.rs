@@ -1,0 +1,266 @@
+//! What all servers of Quorate agree on: the database servers, their clusters, what operators have said about them, the
+//! recoveries and the audit.
+//!
+//! Only the leader changes it: it edits a copy, and commits the [documents](Registry::changes_since) that differ.
+
+mod annotations;
+mod discovery;
+mod documents;
+mod recoveries;
+
+use std::collections::BTreeMap;
+use std::sync::Arc;
+
+use serde::{Deserialize, Serialize};
+
+pub use documents::DocumentError;
+
+use crate::recovery::Recovery;
+use crate::{InstanceKey, Labels, PromotionRule};
+
+pub use crate::recovery::{ClusterId, Place};
+
+/// The most database servers. The leader needs some 10 kB for each.
+const SERVERS_MAX: usize = 20_000;
+/// How many entries the audit keeps.
+const AUDIT_ENTRIES_MAX: usize = 2_000;
+/// The longest message in the audit.
+const AUDIT_BYTES_MAX: usize = 1_000;
+
+/// The reason of the downtime of servers that a recovery has left behind.
+pub const LOST_IN_RECOVERY: &str = "lost-in-recovery";
+
+/// The replicated data. A copy shares all entries.
+#[derive(Clone, Debug, Default, PartialEq)]
+pub struct Registry {
+    header: Header,
+    servers: BTreeMap<InstanceKey, Arc<Server>>,
+    clusters: BTreeMap<ClusterId, Arc<Cluster>>,
+    recoveries: BTreeMap<u64, Arc<Recovery>>,
+    audit: BTreeMap<u64, Arc<AuditEntry>>,
+}
+
+#[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
+#[serde(default)]
+struct Header {
+    /// The last id of a cluster, a recovery or a hold.
+    last_id: u64,
+    are_recoveries_disabled: bool,
+    /// The index of the last restore that this data was adjusted to.
+    restored: u64,
+}
+
+/// A database server.
+#[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
+#[serde(default)]
+pub struct Server {
+    /// `None` until it, or one of its replicas, has answered.
+    pub cluster: Option<ClusterId>,
+    /// Its source when it last answered.
+    pub source: Option<InstanceKey>,
+    /// Set if this is only another name of that server.
+    pub same_as: Option<InstanceKey>,
+    /// Its `server_id` when it last answered.
+    pub server_id: u32,
+    /// Where it was when it last answered.
+    pub place: Place,
+    /// Whether a recovery has left it out.
+    pub standing: Standing,
+    /// Since when it has not answered; `None` while it does.
+    pub silent_since_ms: Option<u64>,
+    /// The promotion rule that was registered for it, and when that ends.
+    pub rule: Option<(PromotionRule, u64)>,
+    /// While this lasts, its failure starts no recovery.
+    pub downtime: Option<Hold>,
+    /// While this lasts, it is not analysed.
+    pub maintenance: Option<Hold>,
+    /// Its tags, with their values.
+    pub tags: BTreeMap<String, String>,
+    /// Its pools, with the time at which it leaves each.
+    pub pools: BTreeMap<String, u64>,
+    /// Its attributes, with their values.
+    pub attributes: BTreeMap<String, String>,
+    /// The name under which replicas are to follow it, if that is not its own.
+    pub unresolve: Option<InstanceKey>,
+}
+
+/// Whether a server takes part in its cluster.
+#[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
+pub enum Standing {
+    /// It does.
+    #[default]
+    Member,
+    /// It was a primary, or may have become one, and was replaced. It is kept read-only.
+    Deposed,
+    /// It could not be moved when the source of this channel was replaced.
+    Stray(String),
+}
+
+/// A downtime or a maintenance.
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+pub struct Hold {
+    /// Unique among all holds.
+    pub id: u64,
+    /// Who is responsible.
+    pub owner: String,
+    /// Why.
+    pub reason: String,
+    /// When it began.
+    pub since_ms: u64,
+    /// When it ends.
+    pub until_ms: u64,
+}
+
+/// A primary with everything that replicates from it.
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+pub struct Cluster {
+    /// Stays the same when the primary changes.
+    pub id: ClusterId,
+    /// The server that takes writes. Its name is also the cluster's name.
+    pub primary: InstanceKey,
+    /// Whether that server was ever seen writable. Only then is it published.
+    pub is_confirmed: bool,
+    /// Unique. Without any other, the name of its first primary; so it too outlasts a failover.
+    pub alias: String,
+    /// Whether an operator has set the alias. Queries and patterns don't change it then.
+    pub is_alias_fixed: bool,
+    /// Its domain; empty for none.
+    pub domain: String,
+}
+
+/// Who did what, and when.
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+pub struct AuditEntry {
+    /// When.
+    pub at_ms: u64,
+    /// The user; empty for Quorate itself.
+    pub who: String,
+    /// The name of the operation.
+    pub operation: String,
+    /// The server that it was about.
+    pub key: Option<InstanceKey>,
+    /// The details.
+    pub message: String,
+}
+
+/// Why something that an operator asked for was not done. Nothing has changed.
+#[derive(Clone, Debug, PartialEq, Eq, thiserror::Error)]
+#[error("{0}")]
+pub struct Refused(pub String);
+
+impl Refused {
+    pub(crate) fn unknown(key: &InstanceKey) -> Self {
+        Self(format!("{key} is not known; discover it first"))
+    }
+}
+
+impl Place {
+    fn of(labels: &Labels) -> Self {
+        let Labels { datacenter, region, environment, .. } = labels;
+        Self { datacenter: datacenter.clone(), region: region.clone(), environment: environment.clone() }
+    }
+}
+
+impl Registry {
+    /// All names that are probed, including second names of a server.
+    pub fn names(&self) -> impl Iterator<Item = (&InstanceKey, &Server)> {
+        self.servers.iter().map(|(key, server)| (key, &**server))
+    }
+
+    /// All servers, each under one name.
+    pub fn servers(&self) -> impl Iterator<Item = (&InstanceKey, &Server)> {
+        self.names().filter(|(_, server)| server.same_as.is_none())
+    }
+
+    /// The entry for a name. [`Self::canonical`] finds the one that counts.
+    pub fn server(&self, key: &InstanceKey) -> Option<&Server> {
+        self.servers.get(key).map(|server| &**server)
+    }
+
+    /// The name under which a server is known.
+    pub fn canonical<'a>(&'a self, name: &'a InstanceKey) -> &'a InstanceKey {
+        match self.server(name) {
+            Some(server) => server.same_as.as_ref().unwrap_or(name),
+            None => self.servers().find(|(_, it)| it.unresolve.as_ref() == Some(name)).map_or(name, |(key, _)| key),
+        }
+    }
+
+    /// The name under which replicas are to follow a server.
+    pub fn address_of(&self, key: &InstanceKey) -> InstanceKey {
+        self.server(key).and_then(|server| server.unresolve.as_ref()).unwrap_or(key).clone()
+    }
+
+    /// All clusters.
+    pub fn clusters(&self) -> impl Iterator<Item = &Cluster> {
+        self.clusters.values().map(|cluster| &**cluster)
+    }
+
+    /// The cluster with this id.
+    pub fn cluster(&self, id: ClusterId) -> Option<&Cluster> {
+        self.clusters.get(&id).map(|cluster| &**cluster)
+    }
+
+    /// The cluster of a server.
+    pub fn cluster_of(&self, key: &InstanceKey) -> Option<&Cluster> {
+        self.cluster(self.server(self.canonical(key))?.cluster?)
+    }
+
+    /// The cluster with this alias, or with a server of this name.
+    pub fn cluster_named(&self, hint: &str) -> Option<&Cluster> {
+        self.clusters().find(|cluster| cluster.alias == hint).or_else(|| self.cluster_of(&hint.parse().ok()?))
+    }
+
+    /// The servers of a cluster, whatever their standing.
+    pub fn servers_of(&self, cluster: ClusterId) -> impl Iterator<Item = (&InstanceKey, &Server)> {
+        self.servers().filter(move |(_, server)| server.cluster == Some(cluster))
+    }
+
+    /// The audit with the numbers of its entries, oldest first.
+    pub fn audit(&self) -> impl DoubleEndedIterator<Item = (u64, &AuditEntry)> {
+        self.audit.iter().map(|(number, entry)| (*number, &**entry))
+    }
+
+    /// Adds to the audit, and drops its oldest entry if it is full.
+    pub fn note(&mut self, mut entry: AuditEntry) {
+        for text in [&mut entry.who, &mut entry.operation, &mut entry.message] {
+            text.truncate(text.floor_char_boundary(AUDIT_BYTES_MAX));
+        }
+        let number = self.audit.last_key_value().map_or(1, |(last, _)| last + 1);
+        self.audit.insert(number, Arc::new(entry));
+        if self.audit.len() > AUDIT_ENTRIES_MAX {
+            self.audit.pop_first();
+        }
+    }
+
+    fn next_id(&mut self) -> u64 {
+        self.header.last_id += 1;
+        self.header.last_id
+    }
+
+    /// Changes a server's entry. It stays shared unless it really changes.
+    fn edit<T>(&mut self, key: &InstanceKey, change: impl FnOnce(&mut Server) -> T) -> Result<T, Refused> {
+        Ok(edit(self.servers.get_mut(key).ok_or_else(|| Refused::unknown(key))?, change))
+    }
+
+    /// The same for a server that may have been forgotten.
+    fn edit_if_known(&mut self, key: &InstanceKey, change: impl FnOnce(&mut Server)) {
+        if let Some(server) = self.servers.get_mut(key) {
+            edit(server, change);
+        }
+    }
+
+    fn edit_cluster(&mut self, id: ClusterId, change: impl FnOnce(&mut Cluster)) {
+        if let Some(cluster) = self.clusters.get_mut(&id) {
+            edit(cluster, change);
+        }
+    }
+}
+
+fn edit<E: Clone + PartialEq, T>(entry: &mut Arc<E>, change: impl FnOnce(&mut E) -> T) -> T {
+    let mut copy = E::clone(entry);
+    let result = change(&mut copy);
+    if copy != **entry {
+        *entry = Arc::new(copy);
+    }
+    result
+}

@@ -1,0 +1,155 @@
+//! Keeps recoveries, and draws their consequences for servers and clusters.
+
+use std::sync::Arc;
+
+use super::annotations::check_text;
+use super::{ClusterId, Hold, LOST_IN_RECOVERY, Refused, Registry, Standing, edit};
+use crate::InstanceKey;
+use crate::recovery::{Acknowledgement, Fate, Kind, Recovery};
+
+/// How many recoveries are kept. One that still blocks its cluster is dropped last.
+const RECOVERIES_MAX: usize = 500;
+/// The downtime of a server that was left behind. It ends earlier when the server rejoins.
+const LOST_DOWNTIME_MS: u64 = 365 * 24 * 3_600_000;
+
+impl Registry {
+    /// The recoveries, oldest first.
+    pub fn recoveries(&self) -> impl DoubleEndedIterator<Item = &Recovery> {
+        self.recoveries.values().map(|recovery| &**recovery)
+    }
+
+    /// The recovery with this id.
+    pub fn recovery(&self, id: u64) -> Option<&Recovery> {
+        self.recoveries.get(&id).map(|recovery| &**recovery)
+    }
+
+    /// The recovery that is changing a cluster. There is at most one.
+    pub fn active_recovery(&self, cluster: ClusterId) -> Option<&Recovery> {
+        self.active_recoveries().find(|recovery| recovery.cluster == cluster)
+    }
+
+    /// The recoveries that are changing their clusters.
+    pub fn active_recoveries(&self) -> impl Iterator<Item = &Recovery> {
+        self.recoveries().filter(|recovery| recovery.ended_ms.is_none() && recovery.kind != Kind::Detection)
+    }
+
+    /// Refuses if a recovery is changing the cluster.
+    pub fn check_idle(&self, cluster: ClusterId) -> Result<(), Refused> {
+        let busy = |it: &Recovery| Refused(format!("recovery {} of {} is under way", it.id, it.failed));
+        self.active_recovery(cluster).map(busy).map_or(Ok(()), Err)
+    }
+
+    /// Whether automatic recoveries are turned off for all clusters.
+    pub fn are_recoveries_disabled(&self) -> bool {
+        self.header.are_recoveries_disabled
+    }
+
+    /// Turns automatic recoveries off or on. Those that have begun go on.
+    pub fn set_recoveries_disabled(&mut self, are_disabled: bool) {
+        self.header.are_recoveries_disabled = are_disabled;
+    }
+
+    /// Adds a recovery and returns its id.
+    pub fn begin(&mut self, mut recovery: Recovery) -> Result<u64, Refused> {
+        if recovery.kind != Kind::Detection {
+            self.check_idle(recovery.cluster)?;
+        }
+        if self.recoveries.len() >= RECOVERIES_MAX {
+            let ended = self.recoveries().filter(|it| it.ended_ms.is_some());
+            let oldest = ended.min_by_key(|it| it.is_successful() && it.acknowledgement.is_none()).map(|it| it.id);
+            let oldest = oldest.ok_or_else(|| Refused(format!("{RECOVERIES_MAX} recoveries are under way")))?;
+            self.recoveries.remove(&oldest);
+        }
+        let id = self.next_id();
+        recovery.id = id;
+        self.recoveries.insert(id, Arc::new(recovery));
+        Ok(id)
+    }
+
+    /// Stores the progress of a recovery. Refuses if it has ended meanwhile, or has a later owner.
+    pub fn record(&mut self, recovery: &Recovery, now_ms: u64) -> Result<(), Refused> {
+        let old = self.recoveries.get(&recovery.id).filter(|old| old.ended_ms.is_none() && old.epoch <= recovery.epoch);
+        let old = old.cloned().ok_or_else(|| Refused(format!("recovery {} is no longer ours", recovery.id)))?;
+        if let Some(successor) = recovery.successor.as_ref().filter(|_| recovery.is_promoted && !old.is_promoted) {
+            self.promote(recovery, successor);
+        }
+        if recovery.ended_ms.is_some() {
+            self.settle(recovery, now_ms);
+        }
+        let stored = Recovery { acknowledgement: old.acknowledgement.clone(), ..recovery.clone() };
+        if stored != *old {
+            self.recoveries.insert(recovery.id, Arc::new(stored));
+        }
+        Ok(())
+    }
+
+    fn promote(&mut self, recovery: &Recovery, successor: &InstanceKey) {
+        self.edit_cluster(recovery.cluster, |it| (it.primary, it.is_confirmed) = (successor.clone(), true));
+        self.edit_if_known(successor, |it| (it.source, it.downtime, it.standing) = (None, None, Standing::Member));
+        for key in &recovery.fenced {
+            self.edit_if_known(key, |server| server.standing = Standing::Deposed);
+        }
+    }
+
+    /// Notes where each server has ended up.
+    fn settle(&mut self, recovery: &Recovery, now_ms: u64) {
+        for key in &recovery.fenced {
+            self.edit_if_known(key, |server| server.standing = Standing::Deposed);
+            self.leave_behind(key, now_ms);
+        }
+        for (key, member) in &recovery.members {
+            match member.fate {
+                Fate::Undecided | Fate::Promoted | Fate::Moves(_) => {}
+                Fate::Moved => self.readmit(key),
+                Fate::Stray | Fate::Lost if recovery.fenced.contains(key) || recovery.failure.is_some() => {}
+                Fate::Stray | Fate::Lost => {
+                    self.edit_if_known(key, |server| server.standing = Standing::Stray(member.channel.clone()));
+                    self.leave_behind(key, now_ms);
+                }
+            }
+        }
+    }
+
+    fn leave_behind(&mut self, key: &InstanceKey, now_ms: u64) {
+        let (owner, reason) = ("quorate".to_owned(), LOST_IN_RECOVERY.to_owned());
+        let hold = Hold { id: self.next_id(), owner, reason, since_ms: now_ms, until_ms: now_ms + LOST_DOWNTIME_MS };
+        self.edit_if_known(key, |server| server.downtime = server.downtime.take().or(Some(hold)));
+    }
+
+    /// Makes a server a member of its cluster again.
+    pub(super) fn readmit(&mut self, key: &InstanceKey) {
+        self.edit_if_known(key, |server| {
+            server.standing = Standing::Member;
+            server.downtime.take_if(|hold| hold.reason == LOST_IN_RECOVERY);
+        });
+    }
+
+    /// Acknowledges the selected recoveries, so that they no longer block others. Returns how many had not been.
+    pub fn acknowledge(
+        &mut self,
+        is_selected: impl Fn(&Recovery) -> bool,
+        acknowledgement: &Acknowledgement,
+    ) -> Result<usize, Refused> {
+        [&*acknowledgement.who, &acknowledgement.comment].into_iter().try_for_each(check_text)?;
+        let selected = self.recoveries.values_mut().filter(|it| it.acknowledgement.is_none() && is_selected(it));
+        Ok(selected.map(|recovery| edit(recovery, |it| it.acknowledgement = Some(acknowledgement.clone()))).count())
+    }
+
+    /// Adjusts the data to the last restore of a snapshot, once. A snapshot knows nothing of later failovers: a server
+    /// that was deposed then may be the primary now.
+    pub fn adjust_to_restore(&mut self, restored: u64, now_ms: u64) {
+        if self.header.restored == restored {
+            return;
+        }
+        self.header.restored = restored;
+        for recovery in self.recoveries.values_mut().filter(|recovery| recovery.ended_ms.is_none()) {
+            edit(recovery, |recovery| recovery.abandon("a snapshot was restored", now_ms));
+        }
+        for key in self.servers.keys().cloned().collect::<Vec<_>>() {
+            self.readmit(&key);
+        }
+        for cluster in self.clusters.values_mut() {
+            edit(cluster, |cluster| cluster.is_confirmed = false);
+        }
+    }
+}
