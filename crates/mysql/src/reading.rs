@@ -193,6 +193,11 @@ impl Answers {
                 .unwrap_or(0),
             name,
         };
+        // A change that keeps the relay log makes MariaDB show the end of that as applied, until its next commit.
+        let is_mistaken = self.is_mariadb() && !channel.uses_gtids && channel.received.beyond(executed) > 0;
+        if is_mistaken && channel.applied_position == channel.received_position {
+            channel.applied_position = Position::default();
+        }
         channel.is_applier_idle = self.is_idle(row, &channel, executed);
         Ok(channel)
     }

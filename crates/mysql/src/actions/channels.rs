@@ -177,10 +177,22 @@ impl Actor<'_> {
         self.stop(name, Threads::Both).await?;
         let (_, channel) = self.channel(name).await?;
         let mut options = self.dialect.host(host, port, Some(&channel));
-        if !channel.uses_gtids && !channel.applied_position.file.is_empty() {
-            options.extend(self.dialect.resume(&Resume::At(channel.applied_position)));
-        }
+        options.extend(self.continuation(&channel));
         self.connection.run(&self.dialect.change(name, &options)).await
+    }
+
+    /// The options that make a stopped channel go on where it is, although a change discards its relay log.
+    fn continuation(&self, channel: &Channel) -> Vec<ChannelOption> {
+        if channel.uses_gtids || channel.received_position.file.is_empty() {
+            Vec::new()
+        } else if !channel.applied_position.file.is_empty() {
+            self.dialect.resume(&Resume::At(channel.applied_position.clone()))
+        } else if self.dialect.is_mariadb() {
+            // It has only just left GTIDs, and has no position yet.
+            self.dialect.resume(&Resume::Gtids)
+        } else {
+            Vec::new()
+        }
     }
 
     pub(super) async fn delay(&mut self, name: &str, seconds: u64) -> Outcome {
@@ -188,7 +200,11 @@ impl Actor<'_> {
         if channel.delay_s == seconds {
             return Ok(());
         }
-        let mut statements = vec![self.dialect.change(name, &[("DELAY", seconds.to_string())])];
+        let mut options = vec![("DELAY", seconds.to_string())];
+        if channel.applied_position.file.is_empty() {
+            options.extend(self.continuation(&channel));
+        }
+        let mut statements = vec![self.dialect.change(name, &options)];
         // MySQL lets the receiver run, and then keeps the relay log. Otherwise it is discarded and fetched again.
         let keeps_relay_log = !self.dialect.is_mariadb() && channel.receiver != Thread::Stopped;
         if !keeps_relay_log && channel.receiver != Thread::Running && channel.received.beyond(&answers.executed()?) > 0
