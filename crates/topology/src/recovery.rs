@@ -244,6 +244,16 @@ impl Recovery {
         self.ended_ms.is_some() && self.failure.is_none() && self.successor.is_some()
     }
 
+    /// A name that no recovery of any other installation is likely to have.
+    pub fn uid(&self) -> String {
+        format!("{}:{}", self.started_ms, self.id)
+    }
+
+    /// Whether the failed server and another one replicated from each other.
+    pub fn is_of_co_primary(&self) -> bool {
+        self.cause.starts_with("DeadCoMaster") || self.members.values().any(|member| member.is_co_primary)
+    }
+
     /// The members that were left behind.
     pub fn lost(&self) -> impl Iterator<Item = &InstanceKey> {
         self.members.iter().filter(|(_, member)| matches!(member.fate, Fate::Stray | Fate::Lost)).map(|(key, _)| key)

@@ -82,7 +82,10 @@ impl Registry {
     pub fn begin_maintenance(&mut self, key: &InstanceKey, maintenance: Hold) -> Result<(), Refused> {
         self.edit(key, |server| match &server.maintenance {
             Some(Hold { owner, reason, .. }) => Err(Refused(format!("{key} is in maintenance by {owner}: {reason}"))),
-            None => Ok(server.maintenance = Some(maintenance)),
+            None => {
+                server.maintenance = Some(maintenance);
+                Ok(())
+            }
         })?
     }
 

@@ -1,0 +1,69 @@
+//! Carries out what [upkeep](quorate_topology::upkeep) asks for. Each chore has a task, so none waits for another.
+
+use quorate_topology::{AuditEntry, Chore, Picture, Task};
+use tracing::{info, warn};
+
+use super::{Controller, Reservation};
+use crate::error::Error;
+
+/// The pause after a chore has failed, if its own is shorter. The cause is mostly a missing privilege.
+const FAILURE_PAUSE_MS: u64 = 1_000;
+
+impl Controller {
+    pub(super) fn start_chores(&self, chores: Vec<(Chore, Task)>, picture: &Picture) {
+        for (chore, task) in chores {
+            let id = (task.key.clone(), chore);
+            if self.memory().chores.get(&id).is_some_and(|not_before_ms| *not_before_ms > picture.now_ms) {
+                continue;
+            }
+            let reservation = match picture.registry.cluster_of(&task.key) {
+                // These change no topology, and can't wait.
+                _ if matches!(chore, Chore::Fence | Chore::Reconnect) => None,
+                Some(cluster) if let Ok(reservation) = self.reserve(cluster.id) => Some(reservation),
+                _ => continue,
+            };
+            self.memory().chores.insert(id.clone(), u64::MAX);
+            let this = self.clone();
+            self.spawn(async move {
+                let pause_ms = if this.do_chore(chore, &task, reservation).await { 0 } else { FAILURE_PAUSE_MS };
+                this.memory().chores.insert(id, this.now_ms() + pause_ms.max(chore.pause_ms()));
+                this.0.news.notify_one();
+            });
+        }
+    }
+
+    /// Returns whether it has succeeded.
+    async fn do_chore(&self, chore: Chore, Task { key, actions }: &Task, reservation: Option<Reservation>) -> bool {
+        self.metrics().chores.increment();
+        let acted = async {
+            let mut notes = vec!["done".to_owned()];
+            for action in actions {
+                notes.extend(match &reservation {
+                    Some(reservation) => reservation.act(key, action).await?,
+                    None => self.act(key, action).await?,
+                });
+            }
+            Ok::<_, Error>(notes.join("; "))
+        };
+        let outcome = acted.await;
+        drop(self.probe(key).await);
+        drop(reservation);
+        match outcome {
+            Ok(message) => {
+                info!(server = %key, chore = chore.name(), "{message}");
+                let (who, operation, key) = (String::new(), chore.name().to_owned(), Some(key.clone()));
+                let noted = self.change(|registry, at_ms| {
+                    registry.note(AuditEntry { at_ms, who, operation, key, message });
+                    Ok(())
+                });
+                // The log has it, too.
+                drop(noted.await);
+                true
+            }
+            Err(error) => {
+                warn!(server = %key, chore = chore.name(), %error, "it failed, and will be tried again");
+                false
+            }
+        }
+    }
+}

@@ -1,0 +1,232 @@
+//! The controller: what the leader does about database servers, for one term.
+
+mod chores;
+mod recover;
+mod store;
+mod watch;
+
+use std::collections::{BTreeMap, BTreeSet, VecDeque};
+use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
+
+use quorate_base::Host;
+use quorate_node::Handle;
+use quorate_topology::{
+    Action, ClusterId, Code, Databases, Heartbeat, Instance, InstanceKey, Observations, ObserverId, Picture, Policy,
+    Probed, Refused, Registry, Target,
+};
+use tokio::sync::{Notify, oneshot};
+use tokio::time::Instant;
+
+use self::store::Stored;
+use crate::error::Error;
+use crate::messages::{Orders, Report};
+use crate::metrics::Metrics;
+use crate::settings::Settings;
+
+/// What outlasts a term.
+pub(crate) struct Context {
+    pub(crate) node: Handle,
+    pub(crate) host: Host,
+    pub(crate) settings: Settings,
+    pub(crate) databases: Arc<dyn Databases>,
+    pub(crate) metrics: Arc<Metrics>,
+}
+
+/// The leader's controller. It is of no use after its term. Clones are cheap.
+#[derive(Clone)]
+pub struct Controller(Arc<Inner>);
+
+struct Inner {
+    context: Arc<Context>,
+    term: u64,
+    /// Closes when the term ends.
+    ended: tokio::sync::watch::Receiver<()>,
+    /// A moment, and the time at it. A wall clock that is stepped later changes no deadline.
+    clock: (Instant, u64),
+    /// Held while the registry is changed.
+    stored: tokio::sync::Mutex<Stored>,
+    memory: Mutex<Memory>,
+    /// Something has happened that should be looked at now.
+    news: Notify,
+}
+
+/// What is lost with the term.
+#[derive(Default)]
+struct Memory {
+    /// The last that was committed.
+    registry: Arc<Registry>,
+    observations: Observations,
+    /// The targets of each observer, with their digest.
+    orders: BTreeMap<ObserverId, (u64, Vec<Target>)>,
+    reserved: BTreeSet<ClusterId>,
+    /// The servers whose recovery is about to begin.
+    reacting: BTreeSet<InstanceKey>,
+    /// The recoveries that have a task.
+    running: BTreeSet<u64>,
+    /// The time before which a chore is not tried again.
+    chores: BTreeMap<(InstanceKey, quorate_topology::Chore), u64>,
+    findings: BTreeMap<InstanceKey, Code>,
+    changelog: VecDeque<(u64, InstanceKey, Option<Code>)>,
+}
+
+impl Controller {
+    /// The settings.
+    pub fn settings(&self) -> &Settings {
+        &self.0.context.settings
+    }
+
+    /// The node.
+    pub fn node(&self) -> &Handle {
+        &self.0.context.node
+    }
+
+    /// The time in milliseconds since the Unix epoch.
+    pub fn now_ms(&self) -> u64 {
+        let (moment, then_ms) = self.0.clock;
+        then_ms + moment.elapsed().as_millis() as u64
+    }
+
+    /// The topologies as they are now. Takes about a microsecond per database server.
+    pub fn picture(&self) -> Arc<Picture> {
+        let voters = self.node().status().servers.iter().filter(|server| server.voter).count();
+        let (memory, now_ms) = (self.memory(), self.now_ms());
+        Arc::new(Picture::new(memory.registry.clone(), memory.observations.sightings(voters, now_ms), now_ms))
+    }
+
+    /// The observers that have reported lately.
+    pub fn observers(&self) -> Vec<ObserverId> {
+        self.memory().observations.fresh_observers(self.now_ms())
+    }
+
+    /// The latest changes of findings in this term, oldest first, with their times.
+    pub fn changelog(&self) -> Vec<(u64, InstanceKey, Option<Code>)> {
+        self.memory().changelog.iter().cloned().collect()
+    }
+
+    /// Adds a server if it answers, and returns the name under which it is known.
+    pub async fn discover(&self, key: &InstanceKey) -> Result<InstanceKey, Error> {
+        let instance = self.look(key).await;
+        let instance = instance.result.map_err(|error| database(key, error))?;
+        for name in [key].into_iter().chain(&instance.own_name) {
+            self.change(|registry, now_ms| registry.add(name, now_ms)).await?;
+            // Its own name may well be one that can't be reached from here.
+            drop(self.probe(name).await);
+        }
+        self.follow().await?;
+        Ok(self.registry().canonical(key).clone())
+    }
+
+    /// Probes a server now. The picture has the result afterwards.
+    pub async fn probe(&self, key: &InstanceKey) -> Result<Arc<Instance>, Error> {
+        let probed = self.look(key).await;
+        let result = probed.result.clone();
+        if self.memory().observations.report(self.node().id().as_u128(), vec![probed], self.now_ms()) {
+            self.0.news.notify_one();
+        }
+        result.map_err(|error| database(key, error))
+    }
+
+    async fn look(&self, key: &InstanceKey) -> Probed {
+        let began = Instant::now();
+        let result = self.0.context.databases.probe(key, Heartbeat::Skip).await.map(Arc::new);
+        let age_ms = began.elapsed().as_millis() as u64;
+        let valid_ms = age_ms + 2 * self.policy().probe_interval_ms + self.policy().probe_timeout_ms;
+        Probed { key: key.clone(), age_ms, valid_ms, result }
+    }
+
+    /// Carries out an action, if this server still leads. Returns lines for the audit.
+    pub async fn act(&self, key: &InstanceKey, action: &Action) -> Result<Vec<String>, Error> {
+        // The lease may lapse for a moment while leadership stays.
+        while !(self.node().leads() && self.node().status().term == self.0.term) {
+            if self.0.ended.has_changed().is_err() {
+                return Err(Error::deposed());
+            }
+            self.confirm_leadership().await?;
+        }
+        self.0.context.databases.act(key, action).await.map_err(|error| database(key, error))
+    }
+
+    /// Keeps refactorings, takeovers and chores away from a cluster. Refused if one of them, or a recovery, is under way.
+    pub fn reserve(&self, cluster: ClusterId) -> Result<Reservation, Error> {
+        let mut memory = self.memory();
+        memory.registry.check_idle(cluster)?;
+        if !memory.reserved.insert(cluster) {
+            return Err(Refused("the cluster is being changed by another operation; try again".to_owned()).into());
+        }
+        let last_recovery = last_recovery(&memory.registry, cluster);
+        Ok(Reservation { controller: self.clone(), cluster, last_recovery })
+    }
+
+    pub(crate) fn take_report(&self, Report { observer, digest, probes }: Report) -> Orders {
+        let mut memory = self.memory();
+        let has_news = memory.observations.report(observer, probes, self.now_ms());
+        let orders = memory.orders.get(&observer);
+        if has_news || orders.is_none() {
+            self.0.news.notify_one();
+        }
+        Orders { term: self.0.term, targets: orders.filter(|(current, _)| *current != digest).cloned() }
+    }
+
+    /// Starts a task that ends with the term at the latest. The sender is closed then.
+    pub(crate) fn spawn(&self, task: impl Future<Output = ()> + Send + 'static) -> oneshot::Sender<()> {
+        let (mut ended, (sender, running)) = (self.0.ended.clone(), oneshot::channel());
+        self.0.context.host.spawn(async move {
+            let _running = running;
+            tokio::select! {
+                biased;
+                _ = ended.changed() => {}
+                () = task => {}
+            }
+        });
+        sender
+    }
+
+    fn policy(&self) -> &Policy {
+        &self.settings().policy
+    }
+
+    fn metrics(&self) -> &Metrics {
+        &self.0.context.metrics
+    }
+
+    fn registry(&self) -> Arc<Registry> {
+        self.memory().registry.clone()
+    }
+
+    fn memory(&self) -> MutexGuard<'_, Memory> {
+        // No invariant spans a panic here.
+        self.0.memory.lock().unwrap_or_else(PoisonError::into_inner)
+    }
+}
+
+/// The sole right to change a cluster, until it is dropped. A recovery does not wait for it.
+pub struct Reservation {
+    controller: Controller,
+    cluster: ClusterId,
+    last_recovery: Option<u64>,
+}
+
+impl Reservation {
+    /// Carries out an action, unless a recovery of the cluster has begun since the reservation.
+    pub async fn act(&self, key: &InstanceKey, action: &Action) -> Result<Vec<String>, Error> {
+        if last_recovery(&self.controller.registry(), self.cluster) != self.last_recovery {
+            return Err(Refused("a recovery of the cluster has begun meanwhile".to_owned()).into());
+        }
+        self.controller.act(key, action).await
+    }
+}
+
+impl Drop for Reservation {
+    fn drop(&mut self) {
+        self.controller.memory().reserved.remove(&self.cluster);
+    }
+}
+
+fn last_recovery(registry: &Registry, cluster: ClusterId) -> Option<u64> {
+    let mut changing = registry.recoveries().filter(|it| it.kind != quorate_topology::Kind::Detection);
+    changing.rfind(|recovery| recovery.cluster == cluster).map(|recovery| recovery.id)
+}
+
+fn database(key: &InstanceKey, error: impl std::fmt::Display) -> Error {
+    Error::Database { key: key.clone(), message: error.to_string() }
+}

@@ -1,0 +1,238 @@
+//! Carries out recoveries: commit the record, do its work, advance it, and again.
+
+use std::time::Duration;
+
+use futures_util::future::join_all;
+use quorate_topology::{
+    AuditEntry, Event, Finding, HookKind, InstanceKey, Kind, Picture, Recovery, Registry, Request, Task, TaskResult,
+    Work, analyse, hindrance, react, requested,
+};
+use tokio::time::{Instant, sleep};
+use tracing::{info, warn};
+
+use super::Controller;
+use crate::error::Error;
+use crate::hooks::{self, Facts};
+use crate::settings::Hook;
+
+/// The pause between the probes of a step that waits, and between looks at a recovery that somebody waits for.
+const POLL_PAUSE: Duration = Duration::from_millis(25);
+/// The pause after a commit has failed.
+const COMMIT_PAUSE: Duration = Duration::from_millis(100);
+
+impl Controller {
+    /// Runs the recovery or takeover that an operator asks for, and returns its record when it has ended.
+    pub async fn recover(&self, request: Request) -> Result<Recovery, Error> {
+        let cluster = self.registry().cluster_of(&request.key).map(|cluster| cluster.id);
+        // Only a graceful takeover can wait for a refactoring to end.
+        let _reservation = cluster.filter(|_| request.kind == Kind::Takeover).map(|id| self.reserve(id)).transpose()?;
+        let id = self
+            .change(|registry, _| {
+                let recovery = requested(&request, &self.picture_of(registry), self.policy())?;
+                self.begin(registry, recovery)
+            })
+            .await?;
+        self.0.news.notify_one();
+        loop {
+            match self.registry().recovery(id).ok_or_else(Error::deposed)? {
+                recovery if recovery.ended_ms.is_some() => return Ok(recovery.clone()),
+                _ => {}
+            }
+            sleep(POLL_PAUSE).await;
+        }
+    }
+
+    /// Runs the hooks for a replica that has changed places with its source. Their outcomes are only logged.
+    pub async fn announce_take_primary(&self, old: &InstanceKey, new: &InstanceKey) {
+        for hook in self.hooks(HookKind::PostTakePrimary) {
+            if let Err(reason) = self.run_hook(hook, Facts::of_servers(old, Some(new))).await {
+                warn!(reason, "a hook post_take_primary has failed");
+            }
+        }
+    }
+
+    /// Begins the recovery that a finding calls for, if it still does when the registry is ours to change.
+    pub(super) fn react_to(&self, finding: &Finding, picture: &Picture) {
+        if react(finding, picture, self.policy()).is_none() || !self.memory().reacting.insert(finding.key.clone()) {
+            return;
+        }
+        let (this, key) = (self.clone(), finding.key.clone());
+        self.spawn(async move {
+            let begun = this.change(|registry, _| {
+                let (picture, policy) = (this.picture_of(registry), this.policy());
+                let findings = analyse(&picture, policy);
+                let Some(finding) = findings.iter().find(|finding| finding.key == key) else { return Ok(()) };
+                let Some(recovery) = react(finding, &picture, policy) else { return Ok(()) };
+                if let Some(reason) = hindrance(finding, &picture, policy) {
+                    warn!(server = %key, %reason, "the failure is not recovered");
+                }
+                this.begin(registry, recovery).map(drop)
+            });
+            if let Err(error) = begun.await {
+                warn!(server = %key, %error, "a recovery could not begin");
+                sleep(COMMIT_PAUSE).await;
+            }
+            this.memory().reacting.remove(&key);
+            this.0.news.notify_one();
+        });
+    }
+
+    fn picture_of(&self, registry: &Registry) -> Picture {
+        let picture = self.picture();
+        Picture::new(registry.clone().into(), picture.sightings.clone(), picture.now_ms)
+    }
+
+    fn begin(&self, registry: &mut Registry, mut recovery: Recovery) -> Result<u64, quorate_topology::Refused> {
+        recovery.take_over(self.0.term, self.node().name(), self.now_ms());
+        let entry = audit_entry(&recovery, self.now_ms(), format!("{} has begun", recovery.cause));
+        let id = registry.begin(recovery)?;
+        registry.note(entry);
+        Ok(id)
+    }
+
+    /// Gives each recovery that has not ended a task: those that have just begun, and those of the last leader.
+    pub(super) fn resume_recoveries(&self, picture: &Picture) {
+        for recovery in picture.registry.recoveries().filter(|recovery| recovery.ended_ms.is_none()) {
+            if self.memory().running.insert(recovery.id) {
+                let (this, id) = (self.clone(), recovery.id);
+                self.spawn(async move {
+                    if let Err(error) = this.drive(id).await {
+                        warn!(recovery = id, %error, "the recovery was interrupted");
+                        sleep(COMMIT_PAUSE).await;
+                    }
+                    this.memory().running.remove(&id);
+                    this.0.news.notify_one();
+                });
+            }
+        }
+    }
+
+    /// After an error it starts again from the last committed step, as the next leader would.
+    async fn drive(&self, id: u64) -> Result<(), Error> {
+        let Some(mut recovery) = self.registry().recovery(id).filter(|it| it.ended_ms.is_none()).cloned() else {
+            return Ok(());
+        };
+        if recovery.epoch != self.0.term {
+            self.await_picture(&recovery).await;
+        }
+        recovery.take_over(self.0.term, self.node().name(), self.now_ms());
+        loop {
+            let began = Instant::now();
+            let event = match recovery.work(&self.picture(), self.policy()) {
+                Work::Done => return self.finish(&recovery).await,
+                Work::Hook(kind, number) => self.hook_step(&recovery, kind, number).await?,
+                Work::Tasks(tasks) if tasks.is_empty() => Event::Tasks([].into()),
+                Work::Tasks(tasks) => {
+                    self.record(&recovery).await?;
+                    let results = join_all(tasks.iter().map(|task| self.perform(task))).await;
+                    let results: Vec<_> = results.into_iter().collect::<Result<_, _>>()?;
+                    Event::Tasks(tasks.into_iter().map(|task| task.key).zip(results).collect())
+                }
+            };
+            self.metrics().step_time.record_duration(began.elapsed());
+            let (last_line, was_waiting) = (recovery.log.last().cloned(), recovery.is_waiting());
+            recovery.advance(&event, &self.picture(), self.policy());
+            let first_new =
+                recovery.log.iter().rposition(|line| Some(line) == last_line.as_ref()).map_or(0, |at| at + 1);
+            for (_, line) in &recovery.log[first_new..] {
+                info!(recovery = id, cluster = recovery.alias, "{line}");
+            }
+            if was_waiting && recovery.is_waiting() {
+                sleep(POLL_PAUSE).await;
+            }
+        }
+    }
+
+    /// Gives observers a moment to tell a new leader about the servers of a recovery. They have the results at hand.
+    async fn await_picture(&self, recovery: &Recovery) {
+        let deadline = Instant::now() + Duration::from_millis(self.policy().probe_timeout_ms) + 4 * COMMIT_PAUSE;
+        let is_known = |picture: &Picture| {
+            recovery.members.keys().chain([&recovery.failed]).all(|it| picture.sightings.contains_key(it))
+        };
+        while !is_known(&self.picture()) && Instant::now() < deadline {
+            sleep(POLL_PAUSE).await;
+        }
+    }
+
+    async fn record(&self, recovery: &Recovery) -> Result<(), Error> {
+        self.change(|registry, now_ms| registry.record(recovery, now_ms)).await
+    }
+
+    async fn finish(&self, recovery: &Recovery) -> Result<(), Error> {
+        let outcome = match (&recovery.failure, &recovery.successor) {
+            (Some(reason), _) => format!("{} has failed: {reason}", recovery.cause),
+            (None, Some(successor)) => format!("{successor} has taken the place of {}", recovery.failed),
+            (None, None) => format!("{} was announced", recovery.cause),
+        };
+        self.change(|registry, now_ms| {
+            registry.record(recovery, now_ms)?;
+            registry.note(audit_entry(recovery, now_ms, outcome.clone()));
+            Ok(())
+        })
+        .await?;
+        if recovery.failure.is_some() {
+            self.metrics().failed_recoveries.increment();
+            warn!(recovery = recovery.id, cluster = recovery.alias, "{outcome}");
+        } else if recovery.is_successful() {
+            self.metrics().recoveries.increment();
+            self.metrics().recovery_time.record(self.now_ms().saturating_sub(recovery.started_ms) as f64);
+            info!(recovery = recovery.id, cluster = recovery.alias, "{outcome}");
+        }
+        Ok(())
+    }
+
+    /// Carries out a task and probes its server. It is an error only if this server may no longer lead.
+    async fn perform(&self, Task { key, actions }: &Task) -> Result<TaskResult, Error> {
+        let mut result = TaskResult::default();
+        for action in actions {
+            match self.act(key, action).await {
+                Ok(notes) => result.notes.extend(notes),
+                Err(Error::Database { message, .. }) => {
+                    result.error = Some(message);
+                    break;
+                }
+                Err(error) => return Err(error),
+            }
+        }
+        result.seen = self.probe(key).await.ok();
+        Ok(result)
+    }
+
+    async fn hook_step(&self, recovery: &Recovery, kind: HookKind, number: usize) -> Result<Event, Error> {
+        let Some(hook) = self.hooks(kind).get(number) else { return Ok(Event::NoHook) };
+        self.record(recovery).await?;
+        let facts = Facts::of(recovery, kind, number, &self.picture(), self.policy());
+        Ok(Event::Hook(self.run_hook(hook, facts).await))
+    }
+
+    fn hooks(&self, kind: HookKind) -> &[Hook] {
+        self.settings().hooks.get(&kind).map_or(&[], Vec::as_slice)
+    }
+
+    async fn run_hook(&self, hook: &Hook, facts: Facts) -> Result<String, String> {
+        let (this, own) = (self.clone(), hook.clone());
+        let run =
+            async move { hooks::run(&own, &facts).await.inspect_err(|_| this.metrics().failed_hooks.increment()) };
+        if !hook.is_background {
+            return run.await;
+        }
+        // It counts as done, so nobody would run it again: it goes on after this term.
+        self.0.context.host.spawn(async move {
+            if let Err(reason) = run.await {
+                warn!(reason, "a hook has failed in the background");
+            }
+        });
+        Ok("started in the background".to_owned())
+    }
+}
+
+fn audit_entry(recovery: &Recovery, at_ms: u64, message: String) -> AuditEntry {
+    let operation = match recovery.kind {
+        Kind::Detection => "detect",
+        Kind::Failover | Kind::Rehome => "recover",
+        Kind::Forced => "force-failover",
+        Kind::Takeover => "graceful-takeover",
+    };
+    let (who, key) = (recovery.requested_by.clone().unwrap_or_default(), Some(recovery.failed.clone()));
+    AuditEntry { at_ms, who, operation: operation.to_owned(), key, message }
+}

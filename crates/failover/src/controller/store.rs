@@ -1,0 +1,120 @@
+//! Keeps the registry in the replicated state.
+//!
+//! Each change names the version of the documents that it is based on. So one whose outcome was unknown, or a restore,
+//! is noticed by the next, which reads the registry again.
+
+use std::sync::Arc;
+
+use quorate_node::{Body, Caller, Consistency, Handle, Proposal, Reply, Request, View};
+use quorate_state::{DocumentChange, Index, Operation, Response, State, TxnOperation};
+use quorate_topology::{ClusterId, Refused, Registry};
+use tokio::sync::{Notify, watch};
+use tokio::time::Instant;
+use tracing::warn;
+
+use super::{Context, Controller, Inner, Memory};
+use crate::error::Error;
+use crate::publish;
+
+/// Which version of the documents the registry in memory is; `None` if it has to be read again.
+pub(super) struct Stored(Option<Index>);
+
+impl Controller {
+    /// The controller of a term, once the leader's state has all that was committed before.
+    pub(crate) async fn load(context: Arc<Context>, term: u64, ended: watch::Receiver<()>) -> Result<Self, Error> {
+        let state = view(&context.node, Consistency::Consistent).await?;
+        let clock = (Instant::now(), context.host.wall.now_ms().max(state.clock_ms()));
+        let stored = Stored(Some(state.documents_changed())).into();
+        let memory = Memory { registry: Arc::new(read(&state)?), ..Memory::default() }.into();
+        Ok(Self(Arc::new(Inner { context, term, ended, clock, stored, memory, news: Notify::new() })))
+    }
+
+    /// Edits a copy of the registry and commits it, together with what is to be published. `edit` gets the time.
+    pub async fn change<T>(&self, edit: impl FnOnce(&mut Registry, u64) -> Result<T, Refused>) -> Result<T, Error> {
+        self.change_and_write(edit, Vec::new()).await
+    }
+
+    /// Writes the keys of one cluster, or of all, and returns them.
+    pub async fn publish(&self, only: Option<ClusterId>) -> Result<Vec<(String, String)>, Error> {
+        let mut written = Vec::new();
+        let ids: Vec<_> =
+            self.registry().clusters().map(|it| it.id).filter(|id| only.is_none_or(|only| only == *id)).collect();
+        for id in ids {
+            let Some(cluster) = self.registry().cluster(id).filter(|it| it.is_confirmed).cloned() else { continue };
+            let keys = publish::keys(&cluster, self.settings()).await;
+            let is_same = |registry: &mut Registry, _| match registry.cluster(id) {
+                Some(now) if *now == cluster => Ok(()),
+                _ => Err(Refused(format!("the cluster {} has just changed; try again", cluster.alias))),
+            };
+            self.change_and_write(is_same, keys.iter().cloned().map(publish::set).collect()).await?;
+            written.extend(keys);
+        }
+        Ok(written)
+    }
+
+    async fn change_and_write<T>(
+        &self,
+        edit: impl FnOnce(&mut Registry, u64) -> Result<T, Refused>,
+        mut steps: Vec<TxnOperation>,
+    ) -> Result<T, Error> {
+        let mut stored = self.0.stored.lock().await;
+        let state = view(self.node(), Consistency::Default).await?;
+        let since = state.documents_changed();
+        if stored.0 != Some(since) {
+            (self.memory().registry, stored.0) = (Arc::new(read(&state)?), Some(since));
+        }
+        let old = self.registry();
+        let mut new = Registry::clone(&old);
+        new.adjust_to_restore(state.restored(), self.now_ms());
+        let result = edit(&mut new, self.now_ms())?;
+        let documents = new.changes_since(&old).into_iter();
+        let documents: Vec<_> =
+            documents.map(|(name, content)| (name.as_str().into(), content.map(Arc::from))).collect();
+        steps.extend(publish::key_steps(&old, &new, &state, self.settings()).await);
+        let key_steps = steps.len();
+        steps.extend(publish::catalog_steps(&new, &self.picture(), &state, self.settings()));
+        if documents.is_empty() && steps.is_empty() {
+            return Ok(result);
+        }
+        // If this is dropped or fails from here on, nobody knows whether the change is committed.
+        stored.0 = None;
+        self.commit(DocumentChange { since, documents, steps }, key_steps).await?;
+        self.memory().registry = Arc::new(new);
+        let after = self.node().view_now(&Caller::itself(), Consistency::STALE);
+        stored.0 = after.filter(|after| after.restored() == state.restored()).map(|after| after.documents_changed());
+        Ok(result)
+    }
+
+    /// Commits a change. If the catalog refuses its steps, which follow those for keys, they are left out: a failover must
+    /// not depend on them.
+    async fn commit(&self, mut change: DocumentChange, key_steps: usize) -> Result<(), Error> {
+        loop {
+            let proposal = Proposal { operation: Operation::Documents(change.clone().into()), term: Some(self.0.term) };
+            let served = self.node().serve(Request::by(Caller::itself(), Body::Propose(proposal))).await;
+            match served.reply().await.map_err(Error::cluster)? {
+                Reply::Written(Response::Flag(true)) => return Ok(()),
+                Reply::Written(Response::Refused(refusal)) if change.steps.len() > key_steps => {
+                    warn!(%refusal, "the catalog refuses the names of database servers");
+                    change.steps.truncate(key_steps);
+                }
+                Reply::Written(Response::Refused(refusal)) => return Err(Error::cluster(refusal)),
+                _ => return Err(Error::cluster("the data was changed meanwhile; try again")),
+            }
+        }
+    }
+
+    /// Waits until a majority has confirmed that this server leads.
+    pub(super) async fn confirm_leadership(&self) -> Result<(), Error> {
+        view(self.node(), Consistency::Consistent).await?;
+        if self.node().status().term == self.0.term { Ok(()) } else { Err(Error::deposed()) }
+    }
+}
+
+async fn view(node: &Handle, consistency: Consistency) -> Result<View, Error> {
+    node.view(&Caller::itself(), consistency).await.map_err(Error::cluster)
+}
+
+fn read(state: &State) -> Result<Registry, Error> {
+    let documents = state.documents().map(|(name, content)| (name.as_bytes(), &**content));
+    Registry::from_documents(documents).map_err(Error::cluster)
+}

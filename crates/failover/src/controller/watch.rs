@@ -1,0 +1,119 @@
+//! The controller's two loops. One looks at the picture and starts what it calls for, and never waits for anything. The
+//! other keeps the registry in step with the picture.
+
+use std::collections::BTreeMap;
+use std::hash::{BuildHasher as _, BuildHasherDefault, DefaultHasher};
+use std::time::Duration;
+
+use quorate_topology::{Finding, Hindrance, Picture, Verdict, analyse, assign, hindrance, upkeep};
+use tokio::time::{Instant, sleep, timeout};
+use tracing::{debug, info, warn};
+
+use super::Controller;
+use crate::error::Error;
+
+/// The pause between looks while all is well. A vote that changes ends it.
+const CALM_PAUSE: Duration = Duration::from_millis(500);
+/// The pause while a server with replicas is down, and what they say may change at any moment.
+const ALERT_PAUSE: Duration = Duration::from_millis(50);
+/// The shortest pause, as a multiple of the time that the last look took. So looking takes a tenth of a core at most.
+const REST_FACTOR: u32 = 9;
+/// The pause between updates of the registry.
+const FOLLOW_PAUSE: Duration = Duration::from_millis(500);
+/// How many changes of findings are kept.
+const CHANGELOG_MAX: usize = 1_000;
+
+impl Controller {
+    /// Does the leader's work until dropped.
+    pub(crate) async fn run(&self) {
+        tokio::join!(self.keep_looking(), self.keep_following());
+    }
+
+    async fn keep_looking(&self) {
+        loop {
+            let began = Instant::now();
+            let pause = self.look_at(&self.picture());
+            sleep(began.elapsed() * REST_FACTOR).await;
+            let _ = timeout(pause, self.0.news.notified()).await;
+        }
+    }
+
+    /// Returns how soon to look again.
+    fn look_at(&self, picture: &Picture) -> Duration {
+        let findings = analyse(picture, self.policy());
+        self.give_orders(picture);
+        self.note_findings(&findings, picture);
+        self.resume_recoveries(picture);
+        findings.iter().filter(|it| it.remedy.is_some()).for_each(|finding| self.react_to(finding, picture));
+        self.start_chores(upkeep(picture, &findings, self.policy()), picture);
+        let is_troubled = |it: &Finding| it.counts.connected > 0 && picture.verdict(&it.key) != Verdict::Fine;
+        if findings.iter().any(is_troubled) { ALERT_PAUSE } else { CALM_PAUSE }
+    }
+
+    fn give_orders(&self, picture: &Picture) {
+        let observers = self.observers();
+        self.metrics().observers.set(observers.len() as f64);
+        self.metrics().servers.set(picture.registry.servers().count() as f64);
+        let digest = |targets: &[_]| BuildHasherDefault::<DefaultHasher>::default().hash_one(targets);
+        let orders = assign(picture, &observers, self.policy()).into_iter();
+        self.memory().orders = orders.map(|(observer, targets)| (observer, (digest(&targets), targets))).collect();
+    }
+
+    fn note_findings(&self, findings: &[Finding], picture: &Picture) {
+        let new: BTreeMap<_, _> = findings.iter().filter_map(|it| Some((it.key.clone(), it.code?))).collect();
+        let is_hindered =
+            |it: &&Finding| !matches!(hindrance(it, picture, self.policy()), None | Some(Hindrance::Busy(_)));
+        self.metrics().findings.set(new.len() as f64);
+        self.metrics().hindered.set(findings.iter().filter(is_hindered).count() as f64);
+        let mut memory = self.memory();
+        let old = std::mem::replace(&mut memory.findings, new.clone());
+        let ended = old.keys().filter(|key| !new.contains_key(key));
+        for key in new.keys().filter(|key| old.get(key) != new.get(key)).chain(ended) {
+            let error = picture.sightings.get(key).and_then(|it| it.error.as_ref()).map(|it| it.message.as_str());
+            match new.get(key) {
+                Some(code) => warn!(server = %key, finding = code.name(), error, "{}", code.description()),
+                None => info!(server = %key, "the database server has no problem any more"),
+            }
+            if memory.changelog.len() == CHANGELOG_MAX {
+                memory.changelog.pop_front();
+            }
+            memory.changelog.push_back((picture.now_ms, key.clone(), new.get(key).copied()));
+        }
+    }
+
+    async fn keep_following(&self) {
+        let mut seeds = &self.settings().seeds[..];
+        loop {
+            let add_seeds =
+                self.change(|registry, now_ms| seeds.iter().try_for_each(|seed| registry.add(seed, now_ms)));
+            if !seeds.is_empty() && add_seeds.await.is_ok() {
+                seeds = &[];
+                self.0.news.notify_one();
+            }
+            if let Err(error) = self.follow().await {
+                debug!(%error, "the registry of database servers was not updated");
+            }
+            sleep(FOLLOW_PAUSE).await;
+        }
+    }
+
+    /// Updates the registry with what has been seen, and what is published with it.
+    pub(super) async fn follow(&self) -> Result<(), Error> {
+        let before = self.registry().names().count();
+        self.change(|registry, now_ms| {
+            // Taken here, so that it is no older than the last step of any recovery.
+            registry.follow(&self.picture().sightings, self.policy(), now_ms);
+            registry.expire(now_ms, self.policy().forget_after_ms);
+            Ok(())
+        })
+        .await?;
+        let (registry, now_ms) = (self.registry(), self.now_ms());
+        let mut memory = self.memory();
+        memory.observations.retain(|key| registry.server(key).is_some(), now_ms);
+        memory.chores.retain(|_, not_before_ms| *not_before_ms > now_ms);
+        if registry.names().count() != before {
+            self.0.news.notify_one();
+        }
+        Ok(())
+    }
+}

@@ -1,0 +1,26 @@
+//! Keeps MySQL and MariaDB topologies writable. The decisions are those of [`quorate_topology`]; this crate carries them
+//! out.
+//!
+//! Every server of Quorate runs an *observer*, which probes its share of the database servers and reports to the leader,
+//! outside the log. The leader runs the [`Controller`] for as long as its term lasts. It weighs the reports, keeps the
+//! registry in the replicated state, runs recoveries and hooks, and publishes primaries as keys and DNS names.
+//!
+//! **Invariants**
+//! - Each step of a recovery is committed, in the leader's own term, before it is carried out.
+//! - No action is sent to a database server unless this server holds the leader's lease at that moment.
+//! - A new primary is published by the same log entry that records its promotion.
+
+mod controller;
+mod error;
+mod hooks;
+mod messages;
+mod metrics;
+mod observer;
+mod publish;
+mod service;
+mod settings;
+
+pub use controller::{Controller, Reservation};
+pub use error::Error;
+pub use service::{Desk, Failover};
+pub use settings::{Hook, HookCommand, Settings};

@@ -1,0 +1,39 @@
+//! The metrics of failover. docs/operating/failover.md says what to alert on.
+
+use quorate_base::metrics::{Counter, Gauge, Registry, Sample};
+
+pub(crate) struct Metrics {
+    pub(crate) probes: Counter,
+    pub(crate) failed_probes: Counter,
+    pub(crate) probe_time: Sample,
+    pub(crate) servers: Gauge,
+    pub(crate) observers: Gauge,
+    pub(crate) findings: Gauge,
+    pub(crate) hindered: Gauge,
+    pub(crate) recoveries: Counter,
+    pub(crate) failed_recoveries: Counter,
+    pub(crate) recovery_time: Sample,
+    pub(crate) step_time: Sample,
+    pub(crate) failed_hooks: Counter,
+    pub(crate) chores: Counter,
+}
+
+impl Metrics {
+    pub(crate) fn new(registry: &Registry) -> Self {
+        Self {
+            probes: registry.counter("quorate.failover.probes"),
+            failed_probes: registry.counter("quorate.failover.probes_failed"),
+            probe_time: registry.sample("quorate.failover.probe"),
+            servers: registry.gauge("quorate.failover.servers"),
+            observers: registry.gauge("quorate.failover.observers"),
+            findings: registry.gauge("quorate.failover.findings"),
+            hindered: registry.gauge("quorate.failover.unrecovered"),
+            recoveries: registry.counter("quorate.failover.recoveries"),
+            failed_recoveries: registry.counter("quorate.failover.recoveries_failed"),
+            recovery_time: registry.sample("quorate.failover.recovery"),
+            step_time: registry.sample("quorate.failover.step"),
+            failed_hooks: registry.counter("quorate.failover.hooks_failed"),
+            chores: registry.counter("quorate.failover.chores"),
+        }
+    }
+}
