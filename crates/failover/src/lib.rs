@@ -17,10 +17,12 @@ mod messages;
 mod metrics;
 mod observer;
 mod publish;
+mod refactor;
 mod service;
 mod settings;
 
 pub use controller::{Controller, Reservation};
 pub use error::Error;
+pub use refactor::{Refactored, Refactoring};
 pub use service::{Desk, Failover};
 pub use settings::{Hook, HookCommand, Settings};

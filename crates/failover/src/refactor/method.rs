@@ -1,0 +1,138 @@
+//! Whether a replica can follow a server, and how it finds its place there. Pure.
+
+use std::cmp::Reverse;
+
+use quorate_topology::{Channel, Flavor, Instance, InstanceKey, Picture, PromotionRule, Thread};
+
+/// The methods that an operator allows.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub(super) enum Means {
+    Any,
+    /// Only [`Method::Gtids`].
+    Gtids,
+    /// Any, but the new source must be a sibling.
+    Sibling,
+}
+
+/// How a replica finds its place in the binary log of its new source.
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub(super) enum Method {
+    /// It names the transactions that it has.
+    Gtids,
+    /// The source stays the same, and so does the position.
+    SameSource,
+    /// Both stop at one position of their common source. The end of the sibling's binary log is then the place.
+    Sibling,
+    /// Its present source, this server, stops. The replica catches up, and goes on where that one has stopped.
+    Grandparent(InstanceKey),
+}
+
+/// The best way to move `key` below `below`, or why there is none.
+pub(super) fn choose(
+    picture: &Picture,
+    key: &InstanceKey,
+    below: &InstanceKey,
+    means: Means,
+) -> Result<Method, String> {
+    let answer = |key| picture.instance(key).ok_or_else(|| format!("{key} has not answered"));
+    let (replica, source) = (answer(key)?, answer(below)?);
+    let parent = source_of(picture, key);
+    let is_same = parent == Some(below);
+    let is_sibling = parent.is_some() && parent == source_of(picture, below);
+    let obstacles = [
+        (key == below, "they are the same server"),
+        (!is_same && picture.ancestors(below).contains(&key), "that would make a cycle"),
+        (!is_same && picture.sources(key).contains(&below), "a different channel already does"),
+        (!is_same && !picture.is_member(below), "a recovery has left the source out"),
+        (!is_same && !replica.is_read_only && picture.is_primary(key), "it is a primary; use a graceful takeover"),
+        (replica.channels.is_empty() && !replica.is_read_only, "it is writable and no replica"),
+        (replica.group.as_ref().is_some_and(|group| !group.is_primary), "it is a secondary of a replication group"),
+        (means == Means::Sibling && !is_sibling, "they are not siblings; use relocate"),
+    ];
+    let obstacle = obstacles.into_iter().find_map(|(applies, obstacle)| applies.then_some(obstacle));
+    let obstacle = obstacle.or_else(|| if is_same { None } else { obstacle_between(replica, source) });
+    let refusal = |reason: &str| Err(format!("{key} can't replicate from {below}: {reason}"));
+    if let Some(obstacle) = obstacle {
+        return refusal(obstacle);
+    }
+    let grandparent = parent.filter(|parent| source_of(picture, parent) == Some(below));
+    match grandparent {
+        _ if goes_by_gtids(replica, source) => Ok(Method::Gtids),
+        _ if means == Means::Gtids => refusal("they don't both use GTIDs; see enable-gtid"),
+        _ if is_same => Ok(Method::SameSource),
+        _ if is_sibling => Ok(Method::Sibling),
+        Some(parent) => Ok(Method::Grandparent(parent.clone())),
+        None => refusal("without GTIDs it can only move one step at a time: below a sibling, or up"),
+    }
+}
+
+/// Why `replica` must not get `source` as a new source, wherever the two are.
+pub(super) fn obstacle_between(replica: &Instance, source: &Instance) -> Option<&'static str> {
+    let filters = |instance: &Instance| instance.channel().is_some_and(|channel| channel.has_filters);
+    let would_miss = (filters(source) && !filters(replica)).then_some("the source filters what it replicates");
+    replica.obstacle_to_following(source).or(would_miss)
+}
+
+/// Whether `replica` can follow `source` by GTID. A MariaDB replica that goes by position may have no GTID position, or
+/// an old one, and would then apply transactions twice.
+pub(super) fn goes_by_gtids(replica: &Instance, source: &Instance) -> bool {
+    let knows_its_place = replica.version.flavor == Flavor::Mysql || replica.channel().is_none_or(|it| it.uses_gtids);
+    replica.has_gtids && source.has_gtids && knows_its_place
+}
+
+/// The source of a server's first channel, as last seen.
+pub(super) fn source_of<'a>(picture: &'a Picture, key: &InstanceKey) -> Option<&'a InstanceKey> {
+    let source = match picture.instance(key) {
+        Some(instance) => instance.channel()?.source.as_ref(),
+        None => picture.registry.server(key)?.source.as_ref(),
+    };
+    source.map(|source| picture.registry.canonical(source))
+}
+
+/// The replica of `source` below which the others are best placed.
+pub(super) fn best_of_replicas<'a>(picture: &'a Picture, source: &InstanceKey) -> Option<&'a InstanceKey> {
+    let replicas = picture.replicas(source).iter().filter(|key| source_of(picture, key) == Some(source));
+    let replicas: Vec<_> = replicas.filter_map(|key| Some((key, picture.current(key)?))).collect();
+    let is_fed = picture.current(source).is_some();
+    let ranked = replicas.iter().filter_map(|(key, instance)| {
+        let (channel, rule) = (instance.channel()?, picture.rule(key));
+        let is_fit = instance.relays() && channel.delay_s == 0 && rule != PromotionRule::MustNot;
+        let followers = replicas.iter().filter(|(_, other)| obstacle_between(other, instance).is_none()).count();
+        // While the source lives, whoever replicates will get everything. Otherwise nobody will get any more.
+        let progress = if is_fed { Err(instance.is_replicating()) } else { Ok(&channel.received_position) };
+        let rank = (progress, followers, Reverse(rule), Reverse(*key));
+        (is_fit && picture.is_member(key)).then_some((rank, *key))
+    });
+    ranked.max().map(|(_, key)| key)
+}
+
+/// Whether a server has applied the whole relay log of a channel whose receiver is stopped.
+pub(super) fn is_drained(instance: &Instance, channel: &Channel) -> bool {
+    // The relay log may end with a part of a transaction, which only GTIDs leave out.
+    let has_all_gtids = channel.uses_gtids && channel.received.beyond(&instance.executed) == 0;
+    has_all_gtids || channel.applied_position >= channel.received_position
+}
+
+/// The threads of a channel that are meant to run. One that an error has stopped is.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub(super) enum Threads {
+    Both,
+    Applier,
+    Receiver,
+    Neither,
+}
+
+impl Threads {
+    pub(super) fn of(channel: &Channel) -> Self {
+        let receives = channel.receiver != Thread::Stopped;
+        let applies = channel.applier != Thread::Stopped;
+        match (receives, applies) {
+            (true, true) => Self::Both,
+            (true, false) if channel.applier_error.is_some() => Self::Both,
+            (false, true) if channel.receiver_error.is_some() => Self::Both,
+            (true, false) => Self::Receiver,
+            (false, true) => Self::Applier,
+            (false, false) => Self::Neither,
+        }
+    }
+}
