@@ -3,7 +3,7 @@
 use clap::Command;
 
 use super::output::{Failure, print};
-use crate::flags::{CompletionFlags, names, tree};
+use crate::flags::{CompletionFlags, FAILOVER_COMMANDS, names, tree};
 
 /// zsh can run completions for bash, but only after its own completion system is loaded. Startup files usually load it.
 const ZSH_COMPLETION: &str = "(( ${+functions[compdef]} )) || { autoload -U compinit && compinit -i }\n\
@@ -34,6 +34,9 @@ fn collect(command: &Command, words: &str, rows: &mut Vec<Row>) {
     if next.is_empty() {
         let shown = command.get_arguments().filter(|flag| !flag.is_hide_set());
         next = shown.flat_map(names).map(|name| format!("-{name}")).collect();
+    }
+    if words == "failover" {
+        next.extend(FAILOVER_COMMANDS.iter().map(|command| command.name.to_owned()));
     }
     next.sort();
     rows.push(Row { words: words.to_owned(), next });

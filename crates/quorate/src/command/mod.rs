@@ -9,6 +9,7 @@ mod connect;
 mod debug;
 mod event;
 mod exec;
+mod failover;
 mod import;
 mod key_transactions;
 mod keygen;
@@ -65,6 +66,7 @@ pub(crate) async fn run(command: Command) -> Result<(), Failure> {
         Command::Debug(flags) => debug::debug(flags).await,
         Command::Event(flags) => event::event(flags).await,
         Command::Exec(flags) => exec::exec(flags).await,
+        Command::Failover(flags) => failover::run(&flags).await,
         Command::ForceLeave(flags) => agent_control::force_leave(flags).await,
         Command::Import(flags) => import::import(flags).await,
         Command::Info(flags) => members::info(flags).await,

@@ -57,6 +57,10 @@ pub(super) fn rewrite(
         }
         match flag(&argument)? {
             Some(flag) => rewriter.flag(flag, &mut arguments)?,
+            // Its command is a flag, as in orchestrator-client, so more flags may follow it.
+            None if rewriter.words == ["failover"] => {
+                rewriter.flag(Flag { name: "command".to_owned(), value: Some(argument) }, &mut arguments)?;
+            }
             None => {
                 // The first argument ends the flags, as `--` does. Commands that take no arguments ignore them.
                 if rewriter.command.get_positionals().next().is_none() {

@@ -8,6 +8,7 @@ mod acl;
 mod agent;
 mod commands;
 mod debug;
+mod failover;
 mod go_style;
 mod login;
 mod operator;
@@ -24,6 +25,7 @@ pub(crate) use self::acl::*;
 pub(crate) use self::agent::flags_of;
 pub(crate) use self::commands::*;
 pub(crate) use self::debug::DebugFlags;
+pub(crate) use self::failover::*;
 pub(crate) use self::go_style::{Misuse, names};
 pub(crate) use self::login::*;
 pub(crate) use self::operator::*;
@@ -75,6 +77,10 @@ pub(crate) enum Command {
     #[command(after_help = "Examples: quorate exec -service=web uptime\n          quorate exec - <script.sh")]
     #[command(override_usage = "quorate exec [OPTIONS] -|COMMAND...")]
     Exec(ExecFlags),
+    /// Shows and changes MySQL and MariaDB topologies, with the commands of orchestrator-client.
+    #[command(after_help = failover_help())]
+    #[command(override_usage = "quorate failover COMMAND [OPTIONS]")]
+    Failover(Box<FailoverFlags>),
     /// Marks a failed member as left.
     #[command(after_help = "Example: quorate force-leave node7")]
     #[command(override_usage = "quorate force-leave [OPTIONS] NAME")]

@@ -1,0 +1,118 @@
+//! Puts the values of flags into a command's route.
+
+use super::given;
+use crate::flags::{FailoverCommand, FailoverFlags};
+
+/// The path and the query of the request, or which flag is missing.
+pub(super) fn fill(command: &FailoverCommand, flags: &FailoverFlags) -> Result<String, String> {
+    // Ignoring one of these would do something else than what was asked for.
+    for name in ["pattern", "force"] {
+        if value(name, flags).is_some() && !command.route.contains(&format!("[{name}]")) {
+            return Err(format!("{} does not take -{name}", command.name));
+        }
+    }
+    let (path, query) = command.route.split_once('?').unwrap_or((command.route, ""));
+    let (mut parts, mut parameters) = (Vec::new(), Vec::new());
+    for part in path.split('/') {
+        parts.extend(substitute(part, flags)?);
+    }
+    for (name, part) in query.split('&').filter_map(|parameter| parameter.split_once('=')) {
+        parameters.extend(substitute(part, flags)?.map(|value| format!("{name}={value}")));
+    }
+    let separator = if parameters.is_empty() { "" } else { "?" };
+    Ok(format!("{}{separator}{}", parts.join("/"), parameters.join("&")))
+}
+
+/// A part of a route; `None` if it is left out.
+fn substitute(part: &str, flags: &FailoverFlags) -> Result<Option<String>, String> {
+    let name = part.trim_matches(['{', '}', '[', ']']);
+    let flag = match name {
+        "i" => "instance",
+        "d" => "destination",
+        "cluster" => "instance or -alias",
+        name => name,
+    };
+    match part.chars().next() {
+        Some('{') => value(name, flags).map(Some).ok_or_else(|| format!("-{flag} must be provided")),
+        Some('[') => Ok(value(name, flags)),
+        _ => Ok(Some(part.to_owned())),
+    }
+}
+
+/// What a placeholder stands for, escaped.
+fn value(name: &str, flags: &FailoverFlags) -> Option<String> {
+    let typed = |flag: &Option<String>| flag.clone().filter(|value| !value.is_empty());
+    let instance = || given(flags.instance.as_ref(), "ORCHESTRATOR_INSTANCE");
+    let text = match name {
+        "i" => return instance().map(|name| host_and_port(&name, flags.default_port)),
+        "d" => return typed(&flags.destination).map(|name| host_and_port(&name, flags.default_port)),
+        "path" => return typed(&flags.path).map(|path| path.trim_start_matches('/').to_owned()),
+        "instance" => instance(),
+        "cluster" => typed(&flags.alias).or_else(instance),
+        "alias" => typed(&flags.alias),
+        "owner" => given(flags.owner.as_ref(), "USER").or_else(user_name),
+        "reason" => typed(&flags.reason),
+        "duration" => typed(&Some(flags.duration.clone())),
+        "promotion-rule" => typed(&flags.promotion_rule),
+        "tag" => typed(&flags.tag),
+        "pool" => typed(&flags.pool),
+        "hostname" => typed(&flags.hostname),
+        "query" => typed(&flags.query),
+        "binlog" => typed(&flags.binlog),
+        "seconds" => typed(&flags.seconds),
+        "pattern" => typed(&flags.pattern),
+        "force" => flags.force.filter(|is_forced| *is_forced).map(|_| "true".to_owned()),
+        _ => None,
+    };
+    text.map(|text| escaped(&text))
+}
+
+/// The name of this process's user, since cron and containers may not set `USER`.
+fn user_name() -> Option<String> {
+    let id = rustix::process::geteuid().as_raw().to_string();
+    let users = std::fs::read_to_string("/etc/passwd").ok()?;
+    let entry = users.lines().find(|entry| entry.split(':').nth(2) == Some(&id))?;
+    entry.split(':').next().map(str::to_owned)
+}
+
+/// `host/port` for `host`, `host:port` or `[address]:port`.
+fn host_and_port(name: &str, default_port: u16) -> String {
+    let (host, port) = match name.rsplit_once(':') {
+        Some((host, port)) if host.ends_with(']') || !host.contains(':') => (host, escaped(port)),
+        _ => (name, default_port.to_string()),
+    };
+    format!("{}/{port}", escaped(host.trim_matches(['[', ']'])))
+}
+
+fn escaped(text: &str) -> String {
+    let is_plain = |byte: u8| byte.is_ascii_alphanumeric() || b"-._~:".contains(&byte);
+    text.bytes()
+        .map(|byte| if is_plain(byte) { char::from(byte).to_string() } else { format!("%{byte:02X}") })
+        .collect()
+}
+
+#[cfg(test)]
+mod tests {
+    use std::ffi::OsString;
+
+    use super::*;
+    use crate::flags::{Command, FAILOVER_COMMANDS, parse};
+
+    #[test]
+    fn every_placeholder_in_the_table_has_a_flag() {
+        let all = "failover -i a -d b -a c -o d -r e -R f -t g -l h -H i -q j -n k -S l -P m -pattern n -force";
+        let Ok(Command::Failover(flags)) = parse(all.split(' ').map(OsString::from)) else { panic!() };
+        for command in FAILOVER_COMMANDS {
+            for part in command.route.split(['/', '?', '&', '=']) {
+                assert!(matches!(substitute(part, &flags), Ok(Some(_))), "{part} of {}", command.name);
+            }
+        }
+    }
+
+    #[test]
+    fn a_server_is_named_with_or_without_a_port() {
+        for (name, path) in [("a", "a/7"), ("a:1", "a/1"), ("[::1]:2", "::1/2"), ("::1", "::1/7"), ("a/b", "a%2Fb/7")] {
+            assert_eq!(host_and_port(name, 7), path);
+        }
+    }
+}

@@ -1,0 +1,207 @@
+//! The commands of `failover`: for each its route, and what is printed of the answer.
+
+use self::Form::*;
+use self::Verb::*;
+
+/// A command of `failover`.
+#[derive(Debug)]
+pub(crate) struct FailoverCommand {
+    pub(crate) name: &'static str,
+    pub(crate) verb: Verb,
+    /// The path after `/api/`. `{flag}` stands for the value of a flag, and `[flag]` for one that may be missing. `i` and
+    /// `d` are the instance and the destination as `host/port`; `cluster` is the alias, or else the instance.
+    pub(crate) route: &'static str,
+    pub(crate) form: Form,
+    pub(crate) summary: &'static str,
+}
+
+/// How a request is sent.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub(crate) enum Verb {
+    /// It reads, and is repeated if no answer comes.
+    Get,
+    /// It changes something, and is never repeated.
+    Post,
+    /// As `Get`, but fails unless the server itself leads.
+    GetOfLeader,
+    /// As `Post`, with the same condition.
+    PostToLeader,
+}
+
+/// What is printed of an answer, or of its `Details` if it is an envelope. Each item of a list gets a line.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub(crate) enum Form {
+    Nothing,
+    /// The URL of the API. No request is sent.
+    Endpoint,
+    /// The whole body, also of an error.
+    Raw,
+    /// JSON, in one line.
+    Json,
+    /// Texts without quotes.
+    Text,
+    /// `host:port` of servers or of keys.
+    Keys,
+    /// The same for servers with both threads running.
+    Replicating,
+    /// The same for servers with both threads stopped.
+    Stopped,
+    /// The same for servers with a thread that is down, and an error.
+    Broken,
+    /// The same if the message is `true`.
+    IfTrue,
+    /// `replica<source`.
+    Moved,
+    /// The server that a recovery has promoted.
+    Successor,
+    /// One field.
+    Field(&'static str),
+    /// Two fields, with a character between them.
+    Pairs(&'static str, char, &'static str),
+    /// The most frequent value of a field.
+    Commonest(&'static str),
+    /// `host:port (cluster name): finding`.
+    Analysis,
+}
+
+const fn row(
+    name: &'static str,
+    verb: Verb,
+    route: &'static str,
+    form: Form,
+    summary: &'static str,
+) -> FailoverCommand {
+    FailoverCommand { name, verb, route, form, summary }
+}
+
+/// All commands, in the order of the help.
+#[rustfmt::skip]
+pub(crate) const FAILOVER_COMMANDS: &[FailoverCommand] = &[
+    // The API itself.
+    row("which-api", Get, "", Endpoint, "Prints the API in use"),
+    row("api", Get, "{path}", Raw, "Reads any route"),
+    row("api-post", Post, "{path}", Raw, "Posts to any route"),
+    // Discovery.
+    row("discover", Post, "discover/{i}", Keys, "Adds a server, and probes it"),
+    row("async-discover", Post, "async-discover/{i}", Nothing, "Adds a server without waiting for it"),
+    row("forget", Post, "forget/{i}", Nothing, "Forgets a server"),
+    row("forget-cluster", Post, "forget-cluster/{cluster}", Nothing, "Forgets a cluster"),
+    // Information.
+    row("topology", Get, "topology/{cluster}", Text, "Draws a cluster"),
+    row("topology-tabulated", Get, "topology-tabulated/{cluster}", Text, "Draws it in columns"),
+    row("topology-tags", Get, "topology-tags/{cluster}", Text, "Draws it with tags"),
+    row("snapshot-topologies", Post, "snapshot-topologies", Text, "Asks for a record of all topologies"),
+    row("clusters", Get, "clusters-info", Field("ClusterName"), "Lists clusters"),
+    row("clusters-alias", Get, "clusters-info", Pairs("ClusterName", ',', "ClusterAlias"), "Lists them with aliases"),
+    row("search", Get, "search?s={instance}", Keys, "Finds servers by a part of their name"),
+    row("instance", Get, "instance/{i}", Keys, "Prints a server's canonical name"),
+    row("which-instance", Get, "instance/{i}", Keys, "The same"),
+    row("which-master", Get, "instance/{i}", Field("MasterKey"), "Prints its source"),
+    row("which-replicas", Get, "instance-replicas/{i}", Keys, "Lists its replicas"),
+    row("which-broken-replicas", Get, "instance-replicas/{i}", Broken, "Lists those that an error has stopped"),
+    row("which-cluster", Get, "cluster-info/{cluster}", Field("ClusterName"), "Prints a cluster's name"),
+    row("which-cluster-alias", Get, "cluster-info/{cluster}", Field("ClusterAlias"), "Prints its alias"),
+    row("which-cluster-master", Get, "master/{cluster}", Keys, "Prints its primary"),
+    row("which-cluster-instances", Get, "cluster/{cluster}", Keys, "Lists its servers"),
+    row("which-cluster-osc-replicas", Get, "cluster-osc-replicas/{cluster}", Keys,
+        "Lists replicas to watch in a schema change"),
+    row("which-cluster-osc-running-replicas", Get, "cluster-osc-replicas/{cluster}", Replicating, "Only running ones"),
+    row("all-clusters-masters", Get, "masters", Keys, "Lists the writable primaries"),
+    row("all-instances", Get, "all-instances", Keys, "Lists all servers"),
+    row("downtimed", Get, "downtimed/[cluster]", Keys, "Lists servers in downtime"),
+    row("dominant-dc", Get, "masters", Commonest("DataCenter"), "Prints the datacenter with most primaries"),
+    row("is-replicating", Get, "instance/{i}", Replicating, "Prints a server if both threads run"),
+    row("is-replication-stopped", Get, "instance/{i}", Stopped, "Prints it if both are stopped"),
+    row("can-replicate-from", Get, "can-replicate-from/{i}/{d}", IfTrue, "Prints the destination if it can"),
+    row("can-replicate-from-gtid", Get, "can-replicate-from-gtid/{i}/{d}", IfTrue, "The same, by GTID"),
+    // Moving replicas.
+    row("relocate", Post, "relocate/{i}/{d}", Moved, "Moves a replica by the best method"),
+    row("relocate-replicas", Post, "relocate-replicas/{i}/{d}?pattern=[pattern]", Keys, "Moves a server's replicas"),
+    row("move-up", Post, "move-up/{i}", Moved, "Moves a replica one level up"),
+    row("move-up-replicas", Post, "move-up-replicas/{i}?pattern=[pattern]", Keys, "Moves a server's replicas up"),
+    row("move-below", Post, "move-below/{i}/{d}", Moved, "Moves a replica below a sibling"),
+    row("move-equivalent", Post, "move-equivalent/{i}/{d}", Moved, "Use relocate instead"),
+    row("move-gtid", Post, "move-below-gtid/{i}/{d}", Moved, "Moves a replica by GTID"),
+    row("move-replicas-gtid", Post, "move-replicas-gtid/{i}/{d}?pattern=[pattern]", Keys, "Moves replicas by GTID"),
+    row("repoint", Post, "repoint/{i}/{d}", Moved, "Points a replica at its source again"),
+    row("repoint-replicas", Post, "repoint-replicas/{i}", Keys, "The same for a server's replicas"),
+    row("regroup-replicas", Post, "regroup-replicas/{i}", Keys, "Puts a server's replicas below the best one"),
+    row("regroup-replicas-gtid", Post, "regroup-replicas-gtid/{i}", Keys, "The same, by GTID"),
+    row("take-master", Post, "take-master/{i}", Moved, "Swaps a replica and its intermediate source"),
+    row("take-siblings", Post, "take-siblings/{i}", Moved, "Moves a replica's siblings below it"),
+    row("make-co-master", Post, "make-co-master/{i}", Moved, "Lets a primary replicate from its replica"),
+    row("match", Post, "match/{i}/{d}", Moved, "Needs Pseudo-GTID; use relocate"),
+    row("match-up", Post, "match-up/{i}", Moved, "Needs Pseudo-GTID; use move-up"),
+    row("match-up-replicas", Post, "match-up-replicas/{i}", Keys, "Needs Pseudo-GTID; use move-up-replicas"),
+    row("last-pseudo-gtid", Get, "last-pseudo-gtid/{i}", Text, "Needs Pseudo-GTID"),
+    // One server.
+    row("start-replica", Post, "start-replica/{i}", Keys, "Starts replication"),
+    row("stop-replica", Post, "stop-replica/{i}", Keys, "Stops replication"),
+    row("stop-replica-nice", Post, "stop-replica-nice/{i}", Keys, "Stops it once the relay log is applied"),
+    row("restart-replica", Post, "restart-replica/{i}", Keys, "Stops and starts it"),
+    row("restart-replica-statements", Get, "restart-replica-statements/{i}?q={query}", Json, "Prints SQL for that"),
+    row("reset-replica", Post, "reset-replica/{i}", Keys, "Removes a replica's channel"),
+    row("detach-replica", Post, "detach-replica/{i}", Keys, "Stops replication so that it can't be started"),
+    row("reattach-replica", Post, "reattach-replica/{i}", Keys, "Undoes that"),
+    row("detach-replica-master-host", Post, "detach-replica-master-host/{i}", Keys, "Same as detach-replica"),
+    row("reattach-replica-master-host", Post, "reattach-replica-master-host/{i}", Keys, "Same as reattach-replica"),
+    row("skip-query", Post, "skip-query/{i}", Keys, "Skips the transaction that has failed"),
+    row("delay-replication", Post, "delay-replication/{i}/{seconds}", Json, "Sets a replica's delay"),
+    row("enable-gtid", Post, "enable-gtid/{i}", Keys, "Replicates by GTID"),
+    row("disable-gtid", Post, "disable-gtid/{i}", Keys, "Replicates by file and position"),
+    row("which-gtid-errant", Get, "instance/{i}", Field("GtidErrant"), "Prints errant transactions"),
+    row("locate-gtid-errant", Get, "locate-gtid-errant/{i}", Text, "Lists the binary logs that have them"),
+    row("gtid-errant-inject-empty", Post, "gtid-errant-inject-empty/{i}", Keys, "Commits empty ones on the primary"),
+    row("gtid-errant-reset-master", Post, "gtid-errant-reset-master/{i}", Keys, "Forgets them, and all binary logs"),
+    row("enable-semi-sync-master", Post, "enable-semi-sync-master/{i}", Keys, "Lets commits wait for replicas"),
+    row("disable-semi-sync-master", Post, "disable-semi-sync-master/{i}", Keys, "Ends that"),
+    row("enable-semi-sync-replica", Post, "enable-semi-sync-replica/{i}", Keys, "Lets a replica acknowledge"),
+    row("disable-semi-sync-replica", Post, "disable-semi-sync-replica/{i}", Keys, "Ends that"),
+    row("set-read-only", Post, "set-read-only/{i}", Keys, "Makes a server read-only"),
+    row("set-writeable", Post, "set-writeable/{i}", Keys, "Makes it writable"),
+    row("flush-binary-logs", Post, "flush-binary-logs/{i}", Keys, "Starts a new binary log"),
+    row("purge-binary-logs", Post, "purge-binary-logs/{i}/{binlog}?force=[force]", Keys, "Deletes older binary logs"),
+    // What operators say about servers.
+    row("tags", Get, "tags/{i}", Text, "Lists a server's tags"),
+    row("tag-value", Get, "tag-value/{i}?tag={tag}", Text, "Prints the value of one"),
+    row("tag", Post, "tag/{i}?tag={tag}", Keys, "Sets one"),
+    row("untag", Post, "untag/{i}?tag={tag}", Keys, "Removes one"),
+    row("untag-all", Post, "untag-all?tag={tag}", Keys, "Removes one from all servers"),
+    row("tagged", Get, "tagged?tag={tag}", Keys, "Lists the servers that have one"),
+    row("submit-pool-instances", Post, "submit-pool-instances/{pool}?instances={instance}", Text,
+        "Sets a pool's servers"),
+    row("which-heuristic-cluster-pool-instances", Get, "heuristic-cluster-pool-instances/{cluster}/[pool]", Keys,
+        "Lists a cluster's servers in pools"),
+    row("begin-downtime", Post, "begin-downtime/{i}/{owner}/{reason}/{duration}", Keys, "Suspends a server's recovery"),
+    row("end-downtime", Post, "end-downtime/{i}", Keys, "Ends that"),
+    row("begin-maintenance", Post, "begin-maintenance/{i}/{owner}/{reason}", Keys, "Suspends its analysis"),
+    row("end-maintenance", Post, "end-maintenance/{i}", Keys, "Ends that"),
+    row("register-candidate", Post, "register-candidate/{i}/{promotion-rule}", Keys, "Sets its promotion rule"),
+    row("register-hostname-unresolve", Post, "register-hostname-unresolve/{i}/{hostname}", Keys,
+        "Sets the name that its replicas use"),
+    row("deregister-hostname-unresolve", Post, "deregister-hostname-unresolve/{i}", Keys, "Removes that name"),
+    // Recovery.
+    row("replication-analysis", Get, "replication-analysis", Analysis, "Lists what is wrong"),
+    row("recover", Post, "recover/{i}/[d]", Keys, "Recovers from a server's failure"),
+    row("recover-lite", Post, "recover-lite/{i}/[d]", Keys, "The same without hooks"),
+    row("graceful-master-takeover", Post, "graceful-master-takeover/{cluster}/[d]", Successor,
+        "Replaces a live primary"),
+    row("graceful-master-takeover-auto", Post, "graceful-master-takeover-auto/{cluster}/[d]", Successor,
+        "The same, with the best replica by default"),
+    row("force-master-failover", Post, "force-master-failover/{cluster}", Successor, "Treats a primary as dead"),
+    row("force-master-takeover", Post, "force-master-takeover/{cluster}/{d}", Successor,
+        "The same, with this successor"),
+    row("ack-cluster-recoveries", Post, "ack-recovery/cluster/{cluster}?comment={reason}", Text,
+        "Allows the next recovery"),
+    row("ack-all-recoveries", Post, "ack-all-recoveries?comment={reason}", Text, "The same for all clusters"),
+    row("disable-global-recoveries", Post, "disable-global-recoveries", Text, "Turns automatic recovery off"),
+    row("enable-global-recoveries", Post, "enable-global-recoveries", Text, "Turns it on"),
+    row("check-global-recoveries", Get, "check-global-recoveries", Text, "Prints whether it is on"),
+    row("submit-masters-to-kv-stores", Post, "submit-masters-to-kv-stores/[alias]", Pairs("Key", ':', "Value"),
+        "Publishes the primaries again"),
+    // Quorate's own cluster.
+    row("raft-leader", GetOfLeader, "raft-leader", Text, "Prints the leader's address"),
+    row("raft-leader-hostname", GetOfLeader, "status", Field("Hostname"), "Prints its name"),
+    row("raft-health", Get, "raft-health", Text, "Prints whether the server is healthy"),
+    row("raft-elect-leader", PostToLeader, "raft-yield-hint/{hostname}", Text, "Hands leadership to a server"),
+];
