@@ -1,0 +1,38 @@
+//! orchestrator's HTTP API, for Quorate's failover.
+//!
+//! ```text
+//!             any server                 │              the leader
+//! server ─▶ admission ─┬─▶ Failover::call ─▶ desk ─┬─▶ reads ─▶ wire    pure, from a picture
+//!                      └─▶ local         │         └─▶ changes          through the controller
+//! ```
+//!
+//! Start reading at `routes/table.rs`. docs/compatibility/orchestrator.md lists the differences from the original.
+//!
+//! **Invariants**
+//! - A route can't change anything unless its kind in the table makes it a mutation.
+//! - Every mutation is checked against the user's clusters, and is in the audit with the user's name.
+//! - Passwords and tokens never leave the server that received them.
+//! - Every answer is JSON, because orchestrator's client repeats a request until it gets that.
+
+// The futures of the node, which ours contain, are nested too deeply for the default limit.
+#![recursion_limit = "256"]
+
+mod admission;
+mod answer;
+mod arguments;
+mod changes;
+mod desk;
+mod local;
+mod reads;
+mod routes;
+mod server;
+mod settings;
+mod tags;
+mod wire;
+
+#[cfg(test)]
+mod tests;
+
+pub use desk::{desk, rehearse};
+pub use server::serve;
+pub use settings::{Access, Credential, Proxy, Secret, Settings, User};
