@@ -7,6 +7,7 @@
 pub mod clients;
 pub mod cluster;
 pub mod directory;
+pub mod failover;
 pub mod faults;
 pub mod history;
 pub mod host;

@@ -8,7 +8,8 @@ use std::process::{Command, ExitCode, Stdio};
 use std::sync::{Mutex, PoisonError};
 use std::time::Duration;
 
-use clap::Parser;
+use clap::{Parser, ValueEnum as _};
+use quorate_sim::failover;
 use quorate_sim::run::{Plan, Summary, Violation, run};
 use quorate_sim::sabotage::Sabotage;
 use tokio::time::Instant;
@@ -40,6 +41,10 @@ struct Arguments {
     /// Breaks the cluster in this way, to prove that the checkers notice.
     #[arg(long)]
     sabotage: Option<Sabotage>,
+    /// Simulates the failover of database servers instead, intact or broken in this way.
+    #[arg(long, num_args = 0..=1, require_equals = true, default_missing_value = "intact")]
+    #[arg(conflicts_with_all = ["sabotage", "only"])]
+    failover: Option<failover::Variant>,
     /// Checks only this property.
     #[arg(long)]
     only: Option<String>,
@@ -61,10 +66,10 @@ impl Arguments {
             format!("--servers={}", self.servers),
             format!("--seconds={}", self.seconds),
         ];
-        if let Some(sabotage) = self.sabotage {
-            let name = clap::ValueEnum::to_possible_value(&sabotage).map(|value| value.get_name().to_owned());
-            words.push(format!("--sabotage={}", name.unwrap_or_default()));
-        }
+        let sabotage = self.sabotage.and_then(|sabotage| sabotage.to_possible_value());
+        words.extend(sabotage.map(|value| format!("--sabotage={}", value.get_name())));
+        let failover = self.failover.and_then(|variant| variant.to_possible_value());
+        words.extend(failover.map(|value| format!("--failover={}", value.get_name())));
         words.extend(self.only.iter().map(|only| format!("--only={only}")));
         words
     }
@@ -78,7 +83,7 @@ fn run_children(arguments: &Arguments) -> ExitCode {
     };
     let seeds = Mutex::new(arguments.seed..arguments.seed + arguments.runs);
     let next = || seeds.lock().unwrap_or_else(PoisonError::into_inner).next();
-    // The longest write gap of each run that passed, in milliseconds.
+    // The longest write gap of each run that passed, in milliseconds, if it has measured one.
     let gaps = Mutex::new(Vec::new());
     let run_some = || {
         while let Some(seed) = next() {
@@ -87,7 +92,7 @@ fn run_children(arguments: &Arguments) -> ExitCode {
             let text = String::from_utf8_lossy(&output.stdout);
             print!("{text}");
             if output.status.success() {
-                gaps.lock().unwrap_or_else(PoisonError::into_inner).extend(gap_ms(&text));
+                gaps.lock().unwrap_or_else(PoisonError::into_inner).push(gap_ms(&text));
             }
         }
     };
@@ -96,10 +101,11 @@ fn run_children(arguments: &Arguments) -> ExitCode {
             scope.spawn(run_some);
         }
     });
-    let mut gaps = gaps.into_inner().unwrap_or_else(PoisonError::into_inner);
+    let passed = gaps.into_inner().unwrap_or_else(PoisonError::into_inner);
+    let failed = arguments.runs - passed.len() as u64;
+    println!("{} passed, {failed} failed", passed.len());
+    let mut gaps: Vec<u64> = passed.into_iter().flatten().collect();
     gaps.sort_unstable();
-    let failed = arguments.runs - gaps.len() as u64;
-    println!("{} passed, {failed} failed", gaps.len());
     if let Some(longest) = gaps.last() {
         let below = |percent: usize| gaps[(gaps.len() - 1) * percent / 100];
         println!(
@@ -140,15 +146,11 @@ fn run_here(arguments: &Arguments) -> ExitCode {
         format!("replay: cargo run -p quorate-sim --release -- {}", arguments.replay(arguments.seed).join(" "));
     end_with_panics(arguments.seed, replay.clone());
     end_if_stuck(arguments, replay.clone());
+    let variant = arguments.failover;
     // A new thread draws its hash seeds after the process was seeded.
-    match std::thread::spawn(move || simulate(plan)).join() {
-        Ok(Ok(Summary { steps, writes, calls, holds, trace, longest_gap })) => {
-            println!(
-                "seed {}: {steps} steps, {writes} writes kept, {calls} calls linearizable, {holds} locks held, \
-                 trace {trace:016x}, at most {}{GAP}",
-                arguments.seed,
-                longest_gap.as_millis()
-            );
+    match std::thread::spawn(move || simulate(plan, variant)).join() {
+        Ok(Ok(summary)) => {
+            println!("seed {}: {summary}", arguments.seed);
             ExitCode::SUCCESS
         }
         Ok(Err(violation)) => {
@@ -192,10 +194,18 @@ impl FormatTime for SimulatedTime {
     }
 }
 
-fn simulate(plan: Plan) -> Result<Summary, Violation> {
+/// Runs one seed, and returns a line about it.
+fn simulate(plan: Plan, failover: Option<failover::Variant>) -> Result<String, Violation> {
     let runtime = tokio::runtime::Builder::new_current_thread().enable_time().start_paused(true).build();
-    match runtime {
-        Ok(runtime) => runtime.block_on(run(plan)),
-        Err(error) => Err(Violation { property: "runtime".into(), what: error.to_string() }),
+    let runtime = runtime.map_err(|error| Violation { property: "runtime".into(), what: error.to_string() })?;
+    if let Some(variant) = failover {
+        let promotions = runtime.block_on(failover::run(plan.seed, plan.servers, variant))?;
+        return Ok(format!("{promotions} promotions kept all properties"));
     }
+    let Summary { steps, writes, calls, holds, trace, longest_gap } = runtime.block_on(run(plan))?;
+    Ok(format!(
+        "{steps} steps, {writes} writes kept, {calls} calls linearizable, {holds} locks held, trace {trace:016x}, \
+         at most {}{GAP}",
+        longest_gap.as_millis()
+    ))
 }

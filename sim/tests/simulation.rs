@@ -32,6 +32,24 @@ fn five_servers_keep_all_properties() {
 }
 
 #[test]
+fn failover_keeps_all_properties() {
+    let output = simulate(&["--failover", "--seed=1", "--runs=4"]);
+    assert!(output.status.success(), "{}", text(&output));
+}
+
+#[test]
+fn each_broken_failover_is_noticed() {
+    for (variant, property) in [("blind-to-relay-logs", "received"), ("credulous", "needless"), ("unfenced", "writers")]
+    {
+        let is_noticed = |seed: u64| {
+            let output = simulate(&[&format!("--failover={variant}"), &format!("--seed={seed}")]);
+            text(&output).contains(&format!("{property} violated"))
+        };
+        assert!((1..=60).any(is_noticed), "{property} did not notice {variant}");
+    }
+}
+
+#[test]
 fn the_same_seed_gives_the_same_run() {
     let run = || text(&simulate(&["--seed=77", "--servers=3", "--seconds=10"]));
     let first = run();

@@ -188,8 +188,11 @@ impl Registry {
         let has_split = server.standing == Standing::Member
             && answering.get(top).is_some_and(|instance| !instance.is_read_only && instance.channels.is_empty())
             && self.cluster_of(top).is_some_and(|cluster| answering.contains_key(&cluster.primary));
+        let is_writable = |key: &&InstanceKey| answering.get(key).is_some_and(|instance| !instance.is_read_only);
         let id = match line.iter().rev().find_map(led).or(server.cluster.filter(|_| !has_split)) {
             Some(id) => id,
+            // The top of a ring is arbitrary.
+            None if server.source.is_some() => self.found_cluster(line.iter().rfind(is_writable).unwrap_or(top)),
             None => self.found_cluster(top),
         };
         for key in &line {

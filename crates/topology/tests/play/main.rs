@@ -1,0 +1,257 @@
+//! Transcripts of discovery, analysis, upkeep and recovery. Three observers probe all servers after each command.
+//!
+//! ```text
+//! new                  starts afresh, with the servers on the indented lines: NAME WORD... (see servers.rs)
+//! set                  changes servers in the same way
+//! policy WORD...       changes the policy, which at first recovers everything
+//! wait SECONDS
+//! clusters | analyse | upkeep
+//! recover [KIND [CANDIDATE]]   runs what the findings call for, or `forced` or `takeover`, to its end
+//! ```
+//!
+//! A recovery goes through the documents after each step, as if each had a new leader.
+
+mod servers;
+
+use std::collections::BTreeMap;
+use std::fmt::Write as _;
+use std::path::Path;
+
+use quorate_topology::*;
+
+use self::servers::{Described, OBSERVERS, key};
+
+quorate_transcript::transcripts!(play: analysis, discovery, evidence, promotion, takeover, upkeep_after);
+
+#[derive(Default)]
+struct World {
+    servers: BTreeMap<InstanceKey, Described>,
+    registry: Registry,
+    observations: Observations,
+    policy: Policy,
+    /// The kind of hook that there is one of, and that fails.
+    failing_hook: String,
+    now_ms: u64,
+}
+
+fn play(path: &Path) {
+    let mut world = World::default();
+    quorate_transcript::play(path, |command, lines| {
+        let words: Vec<&str> = command.split_whitespace().collect();
+        let output = world.run(&words, lines);
+        output.map(|text| if text.is_empty() { "nothing\n".to_owned() } else { text.replace(":3306", "") })
+    });
+}
+
+impl World {
+    fn run(&mut self, words: &[&str], lines: &[&str]) -> Option<String> {
+        match words {
+            ["new"] => {
+                let every = vec![ClusterFilter::parse("*").unwrap()];
+                let policy =
+                    Policy { recover_primaries: every.clone(), recover_intermediates: every, ..Policy::default() };
+                *self = Self { policy, now_ms: 1_000_000, ..Self::default() };
+                self.describe(lines);
+            }
+            ["set"] => self.describe(lines),
+            ["policy", words @ ..] => words.iter().for_each(|word| self.set_policy(word)),
+            ["wait", seconds] => (0..seconds.parse::<u32>().unwrap() * 4).for_each(|_| self.observe()),
+            ["acknowledge"] => {
+                let acknowledgement = Acknowledgement { who: "me".into(), comment: "seen".into(), at_ms: self.now_ms };
+                self.registry.acknowledge(|_| true, &acknowledgement).unwrap();
+            }
+            ["restore"] => self.registry.adjust_to_restore(self.now_ms, self.now_ms),
+            ["clusters"] => return Some(self.clusters()),
+            ["analyse"] => return Some(self.analyse()),
+            ["upkeep"] => return Some(self.upkeep()),
+            ["recover", words @ ..] => {
+                return Some(self.recover(words).unwrap_or_else(|refused| format!("{refused}\n")));
+            }
+            _ => panic!("{words:?}"),
+        }
+        None
+    }
+
+    fn describe(&mut self, lines: &[&str]) {
+        for mut words in lines.iter().map(|line| line.split_whitespace()) {
+            let name = words.next().unwrap();
+            let server = self.servers.entry(key(name)).or_insert_with(|| Described::new(name));
+            words.for_each(|word| server.set(word));
+            self.registry.add(&key(name), self.now_ms).unwrap();
+        }
+        (0..3).for_each(|_| self.observe());
+    }
+
+    fn set_policy(&mut self, word: &str) {
+        match word.split_once('=').unwrap_or((word, "")) {
+            ("manual", _) => self.policy.recover_primaries.clear(),
+            ("loses", count) => self.policy.loss_max = Loss::Transactions(count.parse().unwrap()),
+            ("same-datacenter", _) => self.policy.reach = Reach::Datacenter,
+            ("spares-blockers", _) => (self.policy.kills_blockers, self.policy.drain_patience_ms) = (false, 1_000),
+            ("repairs", _) => (self.policy.recovers_read_only, self.policy.enforces_semi_sync_count) = (true, true),
+            ("failing-hook", kind) => self.failing_hook = kind.to_owned(),
+            _ => panic!("{word}"),
+        }
+    }
+
+    fn observe(&mut self) {
+        self.now_ms += 250;
+        for observer in OBSERVERS {
+            let probe = |(key, server): (&InstanceKey, &Described)| Probed {
+                key: key.clone(),
+                age_ms: 0,
+                valid_ms: 5_000,
+                result: server.probe(observer).map(Into::into),
+            };
+            self.observations.report(observer, self.servers.iter().map(probe).collect(), self.now_ms);
+        }
+        self.registry.follow(&self.picture().sightings, &self.policy, self.now_ms);
+    }
+
+    fn picture(&self) -> Picture {
+        Picture::new(
+            self.registry.clone().into(),
+            self.observations.sightings(OBSERVERS.len(), self.now_ms),
+            self.now_ms,
+        )
+    }
+
+    fn clusters(&self) -> String {
+        let mut text = String::new();
+        for cluster in self.registry.clusters() {
+            let unconfirmed = if cluster.is_confirmed { "" } else { " (unconfirmed)" };
+            write!(text, "{} {}: primary {}{unconfirmed}", cluster.id, cluster.alias, cluster.primary).unwrap();
+            for (key, server) in self.registry.servers_of(cluster.id).filter(|(key, _)| **key != cluster.primary) {
+                let standing = Some(&server.standing).filter(|it| **it != Standing::Member);
+                write!(text, ", {key}{}", standing.map(|it| format!(" {it:?}")).unwrap_or_default()).unwrap();
+            }
+            text += "\n";
+        }
+        text
+    }
+
+    fn analyse(&self) -> String {
+        let line = |finding: Finding| {
+            let names = finding.code.map(Code::name).into_iter().chain(finding.warnings.iter().map(|it| it.name()));
+            let remedy = finding.remedy.map(|remedy| format!(" -> {remedy:?}")).unwrap_or_default();
+            format!("{}: {}{remedy}\n", finding.key, names.collect::<Vec<_>>().join(", "))
+        };
+        analyse(&self.picture(), &self.policy).into_iter().map(line).collect()
+    }
+
+    fn upkeep(&mut self) -> String {
+        let (picture, mut text) = (self.picture(), String::new());
+        for (chore, task) in upkeep(&picture, &analyse(&picture, &self.policy), &self.policy) {
+            write!(text, "{} ", chore.name()).unwrap();
+            self.perform(&task, &mut text);
+        }
+        self.describe(&[]);
+        text
+    }
+
+    fn perform(&mut self, Task { key, actions }: &Task, text: &mut String) -> TaskResult {
+        let all = self.servers.clone();
+        let server = self.servers.get_mut(key).unwrap();
+        let error = actions.iter().try_for_each(|action| server.act(action, &all)).err();
+        if !actions.is_empty() {
+            let shown = actions.iter().map(|action| match action {
+                Action::Follow { source, from: Resume::Gtids, .. } => format!("Follow({source})"),
+                Action::Follow { source, from: Resume::At(at), .. } => format!("Follow({source} at {at})"),
+                Action::SetReadOnly { .. } => "SetReadOnly".to_owned(),
+                action => format!("{action:?}").replace("(\"\")", ""),
+            });
+            writeln!(text, "{key}: {}", shown.collect::<Vec<_>>().join(", ")).unwrap();
+        }
+        TaskResult { notes: Vec::new(), error, seen: server.probe(OBSERVERS[0]).ok().map(Into::into) }
+    }
+
+    fn recover(&mut self, words: &[&str]) -> Result<String, Refused> {
+        let (picture, mut text) = (self.picture(), String::new());
+        let recovery = if let [kind, candidate @ ..] = words {
+            let (kind, candidate) = (if *kind == "forced" { Kind::Forced } else { Kind::Takeover }, candidate.first());
+            let request = Request {
+                kind,
+                key: key("a"),
+                candidate: candidate.map(|it| key(it)),
+                runs_hooks: true,
+                who: "me".into(),
+            };
+            requested(&request, &picture, &self.policy)?
+        } else {
+            let finding = analyse(&picture, &self.policy).into_iter().find(|finding| finding.remedy.is_some());
+            let finding = finding.ok_or_else(|| Refused("no finding calls for it".to_owned()))?;
+            text.extend(hindrance(&finding, &picture, &self.policy).map(|reason| format!("hindered: {reason}\n")));
+            let Some(recovery) = react(&finding, &picture, &self.policy) else { return Ok(text) };
+            recovery
+        };
+        let id = self.registry.begin(recovery)?;
+        while self.step(id, &mut text) {}
+        Ok(text)
+    }
+
+    /// Returns whether there was something to do.
+    fn step(&mut self, id: u64, text: &mut String) -> bool {
+        let documents = self.registry.changes_since(&Registry::default());
+        let documents = documents.iter().map(|(name, content)| (name.as_bytes(), content.as_deref().unwrap()));
+        let mut recovery = Registry::from_documents(documents).unwrap().recovery(id).unwrap().clone();
+        let event = match recovery.work(&self.picture(), &self.policy) {
+            Work::Done => return false,
+            Work::Hook(kind, 0) if kind.name() == self.failing_hook => Event::Hook(Err("exit status: 1".to_owned())),
+            Work::Hook(kind, _) => {
+                writeln!(text, "hooks {}", kind.name()).unwrap();
+                Event::NoHook
+            }
+            Work::Tasks(tasks) => {
+                Event::Tasks(tasks.iter().map(|it| (it.key.clone(), self.perform(it, text))).collect())
+            }
+        };
+        self.observe();
+        let said = recovery.log.len();
+        recovery.advance(&event, &self.picture(), &self.policy);
+        text.extend(recovery.log[said..].iter().map(|(_, line)| format!("> {line}\n")));
+        self.registry.record(&recovery, self.now_ms).unwrap();
+        true
+    }
+}
+
+#[test]
+fn each_code_and_each_warning_is_in_the_transcript_of_the_analysis() {
+    let text =
+        std::fs::read_to_string(quorate_transcript::folder(env!("CARGO_MANIFEST_DIR")).join("analysis.txt")).unwrap();
+    let words: Vec<&str> = text.split([' ', ',', '\n']).collect();
+    let names = Code::ALL.iter().map(|it| it.name()).chain(Warning::ALL.iter().map(|it| it.name()));
+    assert_eq!(names.filter(|name| !words.contains(name)).collect::<Vec<_>>(), [""; 0]);
+}
+
+/// People's clusters hold such documents. Fields may be added if they have defaults.
+#[test]
+fn documents_of_version_1_are_read() {
+    let path = quorate_transcript::fixtures(env!("CARGO_MANIFEST_DIR"), 1).join("documents.txt");
+    if !path.exists() {
+        quorate_transcript::frozen(&path, &documents_after_a_failover());
+    }
+    let text = std::fs::read(path).unwrap();
+    let lines: Vec<&[u8]> = text.split(|byte| *byte == b'\n').collect();
+    let registry = Registry::from_documents(lines.chunks(2).map(|pair| (pair[0], pair[1]))).unwrap();
+    let recovery = registry.recoveries().next().unwrap();
+    assert!(recovery.is_successful() && recovery.acknowledgement.is_some());
+    assert_eq!(recovery.lost().collect::<Vec<_>>(), [&key("d")]);
+    assert_eq!(registry.cluster_named("main").unwrap().primary, key("b"));
+    assert_eq!(registry.server(&key("a")).unwrap().standing, Standing::Deposed);
+    assert_eq!(registry.server(&key("b")).unwrap().tags["role"], "backup");
+    assert_eq!(registry.audit().next().unwrap().1.who, "me");
+}
+
+fn documents_after_a_failover() -> Vec<u8> {
+    let mut world = World::default();
+    world.run(&["new"], &["a alias=main", "b from=a", "c from=a no-gtids", "d from=a"]);
+    world.run(&["set"], &["a gone", "b lost", "c lost", "d gone"]);
+    world.run(&["recover"], &[]);
+    world.run(&["acknowledge"], &[]);
+    world.registry.set_tag(&key("b"), "role", Some("backup")).unwrap();
+    let (who, operation) = ("me".to_owned(), "tag".to_owned());
+    world.registry.note(AuditEntry { at_ms: 1, who, operation, key: Some(key("b")), message: "role".to_owned() });
+    let documents = world.registry.changes_since(&Registry::default()).into_iter();
+    let lines = documents.flat_map(|(name, content)| [name.into_bytes(), content.unwrap()]);
+    lines.collect::<Vec<_>>().join(&b'\n')
+}

@@ -1,0 +1,180 @@
+//! Database servers as a transcript describes them, and what actions do to them. Nothing happens by itself: appliers only
+//! apply what they have when they are started or unblocked.
+
+use std::collections::BTreeMap;
+
+use quorate_topology::*;
+
+/// A server and how it answers.
+#[derive(Clone, Default)]
+pub(crate) struct Described {
+    pub(crate) instance: Instance,
+    /// What each observer gets instead of an answer.
+    pub(crate) symptoms: BTreeMap<ObserverId, Symptom>,
+    /// The number of the last transaction that it has received, and of the last that it has applied.
+    received: u64,
+    applied: u64,
+    is_blocked: bool,
+    /// Transactions of its own.
+    errant: u64,
+    /// The action that fails, and the one at which it dies.
+    fails: String,
+    dies: String,
+}
+
+pub(crate) const OBSERVERS: [ObserverId; 3] = [1, 2, 3];
+
+pub(crate) fn key(name: &str) -> InstanceKey {
+    name.parse().unwrap()
+}
+
+impl Described {
+    pub(crate) fn new(name: &str) -> Self {
+        let instance = Instance {
+            identity: name.to_owned(),
+            server_id: name.bytes().last().unwrap().into(),
+            version: Version::parse("10.11.0-MariaDB", ""),
+            binlog: Some(Binlog { has_replicated: true, ..Binlog::default() }),
+            has_gtids: true,
+            ..Instance::default()
+        };
+        Self { instance, received: 100, applied: 100, ..Self::default() }
+    }
+
+    /// Applies a word such as `read-only` or `received=7`.
+    pub(crate) fn set(&mut self, word: &str) {
+        let (name, value) = word.split_once('=').unwrap_or((word, ""));
+        let number = || value.parse::<u64>().unwrap();
+        let it = &mut self.instance;
+        match name {
+            "from" => (it.is_read_only, it.channels) = (true, value.split(',').enumerate().map(channel).collect()),
+            "alone" => it.channels.clear(),
+            "up" => self.symptoms.clear(),
+            "gone" => self.fail(Symptom::Gone, value),
+            "silent" => self.fail(Symptom::Silent, value),
+            "refusing" => self.fail(Symptom::Refusing, value),
+            "crowded" => self.fail(Symptom::TooManyConnections, value),
+            "stalled" => it.writes = Writes::Stalled,
+            "full" => it.writes = Writes::DiskFull,
+            "read-only" | "writable" => it.is_read_only = name == "read-only",
+            "received" => self.received = number(),
+            "applied" => self.applied = number(),
+            "has" => (self.received, self.applied) = (number(), number()),
+            "errant" => self.errant = number(),
+            "blocked" => self.is_blocked = true,
+            "fails" => self.fails = value.to_owned(),
+            "dies" => self.dies = value.to_owned(),
+            "rule" => it.labels.rule = PromotionRule::named(value),
+            "dc" => it.labels.datacenter = value.to_owned(),
+            "alias" => it.labels.cluster_alias = value.to_owned(),
+            "same-as" => it.identity = value.to_owned(),
+            "version" => it.version = Version::parse(value, ""),
+            "no-gtids" => (it.has_gtids, it.gtid_mode) = (false, "OFF".to_owned()),
+            "no-relaying" => it.binlog.as_mut().unwrap().has_replicated = false,
+            "format" => {
+                let formats = [BinlogFormat::Statement, BinlogFormat::Mixed, BinlogFormat::Row];
+                it.binlog.as_mut().unwrap().format = formats.into_iter().find(|it| format!("{it:?}") == value).unwrap();
+            }
+            "group" => {
+                let members = value.split(',').map(key).collect::<Vec<_>>();
+                let (primary, is_primary) = (members.first().cloned(), members[0] == key(&it.identity));
+                it.group = Some(Group { state: "ONLINE".into(), primary, is_primary, members, ..Group::default() });
+            }
+            "semi-sync" => {
+                let sync = &mut it.semi_sync;
+                (sync.is_source_enabled, sync.is_source_active, sync.wait_count) = (true, value != "timed-out", 1);
+                sync.clients = value.parse().unwrap_or(0);
+            }
+            "acknowledges" => {
+                let sync = &mut it.semi_sync;
+                (sync.is_available, sync.is_replica_enabled, sync.is_replica_active) =
+                    (true, value != "no", value != "no");
+            }
+            _ => set_channel(&mut it.channels[0], name, value),
+        }
+    }
+
+    fn fail(&mut self, symptom: Symptom, observers: &str) {
+        let listed = OBSERVERS.into_iter().filter(|it| observers.is_empty() || observers.contains(&it.to_string()));
+        self.symptoms.extend(listed.map(|observer| (observer, symptom)));
+    }
+
+    pub(crate) fn probe(&self, observer: ObserverId) -> Result<Instance, ProbeError> {
+        if let Some(symptom) = self.symptoms.get(&observer) {
+            return Err(ProbeError { symptom: *symptom, message: format!("{symptom:?}") });
+        }
+        let mut instance = self.instance.clone();
+        let gtids = |text: String| Gtids::parse(if self.instance.has_gtids { &text } else { "" }).unwrap();
+        let position = |offset| Position { file: "bin.1".to_owned(), offset };
+        let own = if self.errant > 0 { format!(",1-{}-{}", instance.server_id, self.errant) } else { String::new() };
+        instance.executed = gtids(format!("0-{}-{}{own}", b'a', self.applied));
+        instance.binlog.iter_mut().for_each(|binlog| binlog.position = position(self.applied));
+        for channel in &mut instance.channels {
+            (channel.uses_gtids, channel.received) =
+                (instance.has_gtids, gtids(format!("0-{}-{}", b'a', self.received)));
+            (channel.received_position, channel.applied_position) = (position(self.received), position(self.applied));
+            channel.is_applier_idle = channel.applier == Thread::Running && self.applied == self.received;
+        }
+        Ok(instance)
+    }
+
+    /// Carries out an action. `all` says what the other servers have.
+    pub(crate) fn act(&mut self, action: &Action, all: &BTreeMap<InstanceKey, Self>) -> Result<(), String> {
+        let is = |name: &str| !name.is_empty() && format!("{action:?}").starts_with(name);
+        if is(&self.dies) {
+            self.fail(Symptom::Gone, "");
+        }
+        if is(&self.fails) || self.symptoms.contains_key(&OBSERVERS[0]) {
+            return Err("it failed".to_owned());
+        }
+        let it = &mut self.instance;
+        match action {
+            Action::SetReadOnly { .. } | Action::SetWritable => it.is_read_only = *action != Action::SetWritable,
+            Action::Reset(_) => it.channels.clear(),
+            Action::Follow { source, .. } => {
+                (it.channels, self.received) = (vec![channel((0, source.host()))], self.applied)
+            }
+            Action::StopReceiver(_) => {
+                (it.channels[0].receiver, it.channels[0].receiver_error) = (Thread::Stopped, None)
+            }
+            Action::KillBlockers(_) => self.is_blocked = false,
+            Action::Reconnect(_) => it.channels[0].receiver = Thread::Connecting,
+            Action::StartApplier(_) if it.channels[0].applier_error.is_none() => {
+                it.channels[0].applier = Thread::Running
+            }
+            Action::Start(_) => {
+                let source =
+                    it.channels[0].source.as_ref().map(|source| &all[source]).filter(|it| it.symptoms.is_empty());
+                self.received = source.map_or(self.received, |source| source.applied.max(self.received));
+                set_channel(&mut it.channels[0], if source.is_some() { "running" } else { "lost" }, "");
+            }
+            _ => {}
+        }
+        if !self.is_blocked && it.channel().is_some_and(|it| it.applier == Thread::Running && it.delay_s == 0) {
+            self.applied = self.received;
+        }
+        Ok(())
+    }
+}
+
+fn channel((number, source): (usize, &str)) -> Channel {
+    let (name, source) = ("x".repeat(number), Some(key(source)));
+    Channel { name, source, receiver: Thread::Running, applier: Thread::Running, lag_s: Some(0), ..Channel::default() }
+}
+
+fn set_channel(channel: &mut Channel, name: &str, value: &str) {
+    let error = |code| Some(ThreadError { code, text: format!("error {code}") });
+    match name {
+        "running" => (channel.receiver, channel.receiver_error) = (Thread::Running, None),
+        "lost" => (channel.receiver, channel.receiver_error) = (Thread::Connecting, error(2003)),
+        "denied" => (channel.receiver, channel.receiver_error) = (Thread::Connecting, error(1045)),
+        "stopped" => (channel.receiver, channel.receiver_error) = (Thread::Stopped, None),
+        "not-applying" => channel.applier = Thread::Stopped,
+        "broken" => (channel.applier, channel.applier_error) = (Thread::Stopped, error(1062)),
+        "filtered" => channel.has_filters = true,
+        "delay" => channel.delay_s = value.parse().unwrap(),
+        "lag" => channel.lag_s = value.parse().ok(),
+        "heartbeat" => channel.heartbeat_period_ms = value.parse().unwrap(),
+        _ => panic!("{name} is not a word of transcripts"),
+    }
+}

@@ -1,0 +1,278 @@
+//! Failover, with the real controller on real nodes and models of database servers.
+//!
+//! A run has a few episodes. Each does something to the primary, and around that moment to replicas, to the network and to
+//! Quorate's own servers. The properties:
+//!
+//! - `received`: a new primary has all that any replica has received, except a replica that has failed itself.
+//! - `needless`: a primary that works is not replaced.
+//! - `takeover`: in a graceful takeover, the old primary is read-only and has handed over everything.
+//! - `progress`: once only the primary is still broken, a different one is published.
+//! - `writers`: once all is mended, all recoveries end, only the published server is writable, and each server that has
+//!   nothing of its own has caught up with it.
+
+mod model;
+mod world;
+
+use std::sync::Arc;
+use std::time::Duration;
+
+use bytes::Bytes;
+use quorate_base::metrics::Registry;
+use quorate_failover::{Controller, Desk, Failover, Settings};
+use quorate_node::{BoxFuture, Caller, Consistency};
+use quorate_state::FORMAT_NEWEST;
+use quorate_topology::{ClusterFilter, Kind, Policy, Request, Thread};
+use tokio::time::{Instant, sleep};
+
+use self::model::{Databases, End, Link, Power, TICK_MS, key_of, number_of};
+pub use self::world::Variant;
+use self::world::{Access, Shared};
+use crate::cluster::Cluster;
+use crate::run::Violation;
+
+const DATABASES: usize = 4;
+const EPISODES: usize = 3;
+/// How long anything may take. A replica whose applier is stopped notices a frozen source only after a minute.
+const PATIENCE: Duration = Duration::from_secs(180);
+
+/// Runs one seed, on a runtime with one thread and a paused clock. Returns the number of promotions.
+pub async fn run(seed: u64, servers: usize, variant: Variant) -> Result<u64, Violation> {
+    let mut cluster = Cluster::new(seed, servers, 0);
+    cluster.machines.truncate(servers);
+    cluster.machines.iter_mut().for_each(|machine| machine.format_newest = FORMAT_NEWEST);
+    let world = Shared::new(Databases::new(seed, DATABASES), variant);
+    let (failovers, random) = (vec![None; servers], fastrand::Rng::with_seed(!seed));
+    let mut run = Run { cluster, world, failovers, random, written_to: Vec::new() };
+    run.mend_quorate().await?;
+    run.converge().await?;
+    for _ in 0..EPISODES {
+        run.episode().await?;
+    }
+    Ok(run.world.lock().promotions)
+}
+
+struct Run {
+    cluster: Cluster,
+    world: Shared,
+    failovers: Vec<Option<Failover>>,
+    random: fastrand::Rng,
+    /// The servers that clients write to: each that was published in this episode, since some clients never look again.
+    written_to: Vec<usize>,
+}
+
+/// Calls a graceful takeover, whatever is asked.
+struct TakeoverDesk;
+
+impl Desk for TakeoverDesk {
+    fn answer(&self, controller: Controller, _: Bytes) -> BoxFuture<'static, Bytes> {
+        let request =
+            Request { kind: Kind::Takeover, key: key_of(0), candidate: None, runs_hooks: true, who: "sim".into() };
+        Box::pin(async move { controller.recover(request).await.map(|_| Bytes::new()).unwrap_or_default() })
+    }
+}
+
+impl Run {
+    async fn episode(&mut self) -> Result<(), Violation> {
+        for _ in 0..self.random.usize(..4) {
+            self.hinder_replica();
+        }
+        self.pass(1_500).await?;
+        let primary = self.world.lock().primary;
+        let is_dead = self.strike(primary);
+        for _ in 0..self.random.usize(..4) {
+            // Mostly while a recovery is under way.
+            let pause_ms = [200, 1_000, 5_000].map(|limit| self.random.u64(..limit))[self.random.usize(..3)];
+            self.pass(pause_ms).await?;
+            self.interfere(primary).await;
+        }
+        self.pass(8_000).await?;
+        self.mend_quorate().await?;
+        self.mend_databases(Some(primary).filter(|_| is_dead));
+        let is_replaced = |run: &Self| {
+            run.published().is_some_and(|it| it != primary && run.world.lock().databases.all[it].is_writable)
+        };
+        self.until("progress", |run| !is_dead || is_replaced(run)).await?;
+        self.mend_databases(None);
+        self.converge().await
+    }
+
+    /// Makes a replica slow, or stops its applier.
+    fn hinder_replica(&mut self) {
+        let mut world = self.world.lock();
+        let Some(link) = &mut world.databases.all[self.random.usize(..DATABASES)].link else { return };
+        match self.random.u8(..4) {
+            0 => link.is_applying = false,
+            1 => link.is_blocked = true,
+            _ => link.slowness = self.random.u8(80..98),
+        }
+    }
+
+    /// Does something to the primary. Returns whether it has to be replaced.
+    fn strike(&mut self, primary: usize) -> bool {
+        let mut world = self.world.lock();
+        let observers = (0..self.failovers.len()).map(End::Observer);
+        let cut = |end| (End::Database(primary), end);
+        let choice = self.random.u8(..8);
+        match choice {
+            0..=1 => world.databases.all[primary].power = Power::Off,
+            2 => world.databases.all[primary].power = Power::Frozen,
+            3 => world.databases.cuts.extend(observers.chain((0..DATABASES).map(End::Database)).map(cut)),
+            4 => world.databases.cuts.extend(observers.map(cut)),
+            5 => world.databases.all[primary].refuses_account = true,
+            _ => {
+                world.is_taking_over = true;
+                let asked = self.random.usize(..self.failovers.len());
+                let (failover, life) = (self.failovers[asked].clone(), self.cluster.machines[asked].life());
+                if let Some((failover, life)) = failover.zip(life) {
+                    life.host.spawn(async move { drop(failover.call(Bytes::new()).await) });
+                }
+            }
+        }
+        world.troubled.extend((choice <= 3).then_some(primary));
+        choice <= 3
+    }
+
+    async fn interfere(&mut self, primary: usize) {
+        let leader = self.cluster.machines.iter().position(|it| it.node().is_some_and(|node| node.leads()));
+        let (server, observer) = (self.random.usize(..DATABASES), self.random.usize(..self.failovers.len()));
+        match (self.random.u8(..6), leader) {
+            (0..=1, Some(leader)) => self.cluster.kill(leader).await,
+            (2, Some(leader)) => {
+                let time = Duration::from_millis(self.random.u64(500..6_000));
+                self.cluster.machines[leader].life().into_iter().for_each(|life| life.freeze(time));
+            }
+            (3, _) => {
+                let mut world = self.world.lock();
+                world.databases.cuts.insert((End::Observer(observer), End::Database(server)));
+                // That may be the only observer that is left.
+                world.troubled.extend((server != primary).then_some(server));
+            }
+            _ if server != primary => {
+                let mut world = self.world.lock();
+                world.databases.all[server].power = if self.random.bool() { Power::Off } else { Power::Frozen };
+                world.troubled.insert(server);
+            }
+            _ => {}
+        }
+    }
+
+    async fn mend_quorate(&mut self) -> Result<(), Violation> {
+        for observer in self.cluster.down() {
+            self.cluster.start(observer).await.map_err(|what| Violation { property: "start".to_owned(), what })?;
+            let machine = &self.cluster.machines[observer];
+            let Some((node, life)) = machine.node().zip(machine.life()) else { continue };
+            let every = vec![ClusterFilter::parse("*").expect("it is a filter")];
+            let policy = Policy {
+                recover_primaries: every.clone(),
+                recover_intermediates: every,
+                block_ms: 0,
+                ..Policy::default()
+            };
+            let settings = Settings { policy, seeds: vec![key_of(1)], ..Settings::default() };
+            let (access, desk) = (Arc::new(Access { world: self.world.clone(), observer }), Arc::new(TakeoverDesk));
+            let failover =
+                Failover::start(node.clone(), life.host.clone(), settings, access, desk, &Registry::default());
+            self.failovers[observer] = Some(failover);
+        }
+        Ok(())
+    }
+
+    /// Ends the faults of all database servers but one.
+    fn mend_databases(&mut self, except: Option<usize>) {
+        let databases = &mut self.world.lock().databases;
+        databases.cuts.retain(|(end, _)| Some(*end) == except.map(End::Database));
+        for (_, server) in databases.all.iter_mut().enumerate().filter(|(number, _)| Some(*number) != except) {
+            (server.power, server.refuses_account) = (Power::On, false);
+            if let Some(link) = server.link.as_mut().filter(|link| except.is_none() && link.receiver != Thread::Stopped)
+            {
+                (link.is_applying, link.is_blocked, link.slowness) = (true, false, 0);
+            }
+        }
+    }
+
+    /// Waits until all is in order. Servers with transactions of their own are then rebuilt, as an operator would.
+    async fn converge(&mut self) -> Result<(), Violation> {
+        self.until("writers", |run| run.is_in_order(false)).await?;
+        {
+            let mut world = self.world.lock();
+            let (number, primary) = (world.primary, world.databases.all[world.primary].clone());
+            for server in world.databases.all.iter_mut().filter(|it| !it.is_writable && is_out(it, &primary)) {
+                server.received.clear();
+                (server.log, server.committed) = (primary.log.clone(), primary.committed.clone());
+                server.link = Some(Link::to(number));
+            }
+        }
+        self.until("writers", |run| run.is_in_order(true)).await?;
+        self.pass(2_000).await?;
+        let mut world = self.world.lock();
+        (world.troubled, world.is_taking_over, self.written_to) = ([].into(), false, Vec::new());
+        Ok(())
+    }
+
+    fn is_in_order(&self, is_rebuilt: bool) -> bool {
+        let controllers =
+            self.failovers.iter().zip(&self.cluster.machines).filter(|(_, it)| it.node().is_some_and(|it| it.leads()));
+        let Some(picture) = controllers.filter_map(|(it, _)| it.as_ref()?.controller()).next().map(|it| it.picture())
+        else {
+            return false;
+        };
+        let published = self.published();
+        let world = self.world.lock();
+        let primary = &world.databases.all[world.primary];
+        let is_right = |(number, server): (usize, &model::Database)| {
+            let is_following = server.link.as_ref().is_some_and(|link| link.receiver == Thread::Running)
+                && server.log.len() + 3 >= primary.log.len()
+                && picture.is_member(&key_of(number));
+            server.is_writable == (number == world.primary)
+                && (server.is_writable || is_following || (!is_rebuilt && is_out(server, primary)))
+        };
+        published == Some(world.primary)
+            && picture.registry.recoveries().all(|recovery| recovery.ended_ms.is_some())
+            && world.databases.all.iter().enumerate().all(is_right)
+    }
+
+    /// The primary according to the server with the newest state.
+    fn published(&self) -> Option<usize> {
+        let views =
+            self.cluster.machines.iter().filter_map(|it| it.node()?.view_now(&Caller::itself(), Consistency::STALE));
+        let view = views.max_by_key(|view| view.index())?;
+        number_of(&std::str::from_utf8(&view.key(b"mysql/master/main")?.value).ok()?.parse().ok()?)
+    }
+
+    async fn until(&mut self, property: &str, is_so: impl Fn(&Self) -> bool) -> Result<(), Violation> {
+        let deadline = Instant::now() + PATIENCE;
+        while !is_so(self) {
+            if Instant::now() > deadline {
+                let published = self.published();
+                let servers = self.world.lock().databases.all.iter().map(|it| format!("\n  {it}")).collect::<String>();
+                return Err(Violation {
+                    property: property.to_owned(),
+                    what: format!("{published:?} is published{servers}"),
+                });
+            }
+            self.pass(200).await?;
+        }
+        Ok(())
+    }
+
+    /// Lets clients write and replicas replicate.
+    async fn pass(&mut self, time_ms: u64) -> Result<(), Violation> {
+        for _ in 0..time_ms / TICK_MS {
+            sleep(Duration::from_millis(TICK_MS)).await;
+            let published = self.published().filter(|published| !self.written_to.contains(published));
+            self.written_to.extend(published);
+            let mut world = self.world.lock();
+            if self.random.u8(..5) == 0 {
+                self.written_to.iter().for_each(|server| world.databases.write(*server));
+            }
+            world.databases.tick();
+            world.violation.take().map_or(Ok(()), Err)?;
+        }
+        Ok(())
+    }
+}
+
+/// Whether a server can't rejoin by itself: it has something that the primary lacks, or was detached for that reason.
+fn is_out(server: &model::Database, primary: &model::Database) -> bool {
+    server.link.as_ref().is_some_and(|link| link.is_detached) || !server.committed.is_subset(&primary.committed)
+}

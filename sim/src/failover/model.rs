@@ -1,0 +1,284 @@
+//! Database servers as models: binary logs, relay logs, the two threads of replication, and what can go wrong with them.
+
+use std::collections::{BTreeSet, VecDeque};
+
+use quorate_topology::{
+    Action, Binlog, Channel, Gtids, Instance, InstanceKey, Labels, Position, PromotionRule, Thread, ThreadError,
+    Version,
+};
+
+/// The time that one [`Databases::tick`] stands for.
+pub(super) const TICK_MS: u64 = 20;
+/// How long a receiver waits for a silent source, as by default in both families.
+const NET_TIMEOUT_MS: u64 = 60_000;
+
+/// The server on which a transaction was first committed, and its number.
+pub(super) type Transaction = (usize, u64);
+
+/// Something that has a place in the network.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
+pub(super) enum End {
+    Database(usize),
+    Observer(usize),
+}
+
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
+pub(super) enum Power {
+    #[default]
+    On,
+    Frozen,
+    Off,
+}
+
+#[derive(Clone, Debug, Default)]
+pub(super) struct Database {
+    pub(super) power: Power,
+    pub(super) is_writable: bool,
+    pub(super) refuses_account: bool,
+    pub(super) rule: PromotionRule,
+    pub(super) log: Vec<Transaction>,
+    /// The same as a set.
+    pub(super) committed: BTreeSet<Transaction>,
+    /// All that has ever reached its relay log.
+    pub(super) received: BTreeSet<Transaction>,
+    pub(super) link: Option<Link>,
+    /// The number of the last transaction that was written on it.
+    last_number: u64,
+}
+
+/// Replication from a source.
+#[derive(Clone, Debug, Default)]
+pub(super) struct Link {
+    pub(super) source: usize,
+    pub(super) receiver: Thread,
+    pub(super) is_applying: bool,
+    /// A client's lock keeps the applier waiting.
+    pub(super) is_blocked: bool,
+    /// In how many of a hundred ticks nothing arrives.
+    pub(super) slowness: u8,
+    pub(super) is_detached: bool,
+    was_refused: bool,
+    relay: VecDeque<Transaction>,
+    /// How much of the source's log it has fetched.
+    fetched: usize,
+    silent_ms: u64,
+    heartbeats: u64,
+}
+
+/// All database servers.
+#[derive(Debug)]
+pub(super) struct Databases {
+    pub(super) all: Vec<Database>,
+    pub(super) cuts: BTreeSet<(End, End)>,
+    pub(super) random: fastrand::Rng,
+    is_mariadb: bool,
+    heartbeat_period_ms: u64,
+}
+
+pub(super) fn key_of(number: usize) -> InstanceKey {
+    InstanceKey::new(&format!("10.1.0.{}", number + 1), 3306).expect("it is an address")
+}
+
+pub(super) fn number_of(key: &InstanceKey) -> Option<usize> {
+    key.host().strip_prefix("10.1.0.")?.parse::<usize>().ok()?.checked_sub(1)
+}
+
+impl Link {
+    pub(super) fn to(source: usize) -> Self {
+        Self { source, receiver: Thread::Connecting, is_applying: true, ..Self::default() }
+    }
+}
+
+impl Database {
+    fn commit(&mut self, transaction: Transaction) {
+        if self.committed.insert(transaction) {
+            self.log.push(transaction);
+        }
+    }
+}
+
+impl Databases {
+    /// A primary and its replicas.
+    pub(super) fn new(seed: u64, count: usize) -> Self {
+        let mut random = fastrand::Rng::with_seed(seed);
+        let mut all = vec![Database { link: Some(Link::to(0)), ..Database::default() }; count];
+        all[0] = Database { is_writable: true, ..Database::default() };
+        all[count - 1].rule = [PromotionRule::MustNot, PromotionRule::Prefer][random.usize(..2)];
+        let heartbeat_period_ms = [2_000, 30_000][random.usize(..2)];
+        Self { all, cuts: BTreeSet::new(), is_mariadb: random.bool(), heartbeat_period_ms, random }
+    }
+
+    pub(super) fn reaches(&self, one: End, other: End) -> bool {
+        !self.cuts.contains(&(one, other)) && !self.cuts.contains(&(other, one))
+    }
+
+    /// Commits a transaction on a server, if it takes one.
+    pub(super) fn write(&mut self, number: usize) {
+        let (is_mariadb, server) = (self.is_mariadb, &mut self.all[number]);
+        if server.power == Power::On && server.is_writable {
+            let counted = server.log.iter().filter(|(origin, _)| is_mariadb || *origin == number);
+            // A server that was rebuilt must not use a number again.
+            server.last_number = counted.map(|(_, number)| *number).fold(server.last_number, u64::max) + 1;
+            server.commit((number, server.last_number));
+        }
+    }
+
+    /// Lets all threads of replication work for a moment.
+    pub(super) fn tick(&mut self) {
+        for number in 0..self.all.len() {
+            let Some(mut link) = self.all[number].link.clone().filter(|_| self.all[number].power == Power::On) else {
+                continue;
+            };
+            self.receive(number, &mut link);
+            let server = &mut self.all[number];
+            if link.is_applying && !link.is_blocked {
+                link.relay.drain(..link.relay.len().min(2)).for_each(|transaction| server.commit(transaction));
+            }
+            server.link = Some(link);
+        }
+    }
+
+    fn receive(&mut self, number: usize, link: &mut Link) {
+        let is_reached = self.reaches(End::Database(number), End::Database(link.source));
+        link.silent_ms += TICK_MS;
+        match self.all[link.source].power {
+            _ if link.receiver == Thread::Stopped => {}
+            Power::Off if is_reached => (link.receiver, link.was_refused) = (Thread::Connecting, true),
+            Power::On if is_reached => {
+                (link.receiver, link.was_refused) = (Thread::Running, false);
+                if self.random.u8(..100) >= link.slowness {
+                    self.fetch(number, link);
+                }
+                if link.silent_ms >= self.heartbeat_period_ms {
+                    (link.heartbeats, link.silent_ms) = (link.heartbeats + 1, 0);
+                }
+            }
+            _ if link.silent_ms > NET_TIMEOUT_MS => link.receiver = Thread::Connecting,
+            _ => {}
+        }
+    }
+
+    /// Fetches the next transaction that the replica lacks.
+    fn fetch(&mut self, number: usize, link: &mut Link) {
+        while let Some(&transaction) = self.all[link.source].log.get(link.fetched) {
+            link.fetched += 1;
+            if !self.all[number].committed.contains(&transaction) && !link.relay.contains(&transaction) {
+                self.all[number].received.insert(transaction);
+                link.relay.push_back(transaction);
+                link.silent_ms = 0;
+                break;
+            }
+        }
+    }
+
+    /// Carries out an action on a server that answers.
+    pub(super) fn act(&mut self, number: usize, action: &Action) -> Result<(), String> {
+        let (is_mariadb, server) = (self.is_mariadb, &mut self.all[number]);
+        match (action, &mut server.link) {
+            (Action::SetReadOnly { .. }, _) => server.is_writable = false,
+            (Action::SetWritable, _) => server.is_writable = true,
+            (Action::KillClients | Action::VerifyReplicationAccount, _) => {}
+            (Action::Follow { .. } | Action::Reset(_), Some(link)) if link.is_blocked && link.is_applying => {
+                return Err("the applier does not stop".to_owned());
+            }
+            (Action::Reset(_), _) => server.link = None,
+            (Action::Follow { source, .. }, _) => {
+                server.link = Some(Link { source: number_of(source).ok_or("no such host")?, ..Link::default() });
+            }
+            (Action::StartApplier(_), Some(link)) => link.is_applying = true,
+            (Action::StopReceiver(_), Some(link)) => (link.receiver, link.was_refused) = (Thread::Stopped, false),
+            (Action::Reconnect(_), Some(link)) if link.is_applying => link.receiver = Thread::Connecting,
+            (Action::KillBlockers(_), Some(link)) => link.is_blocked = false,
+            (Action::Start(_), Some(link)) => {
+                if is_mariadb && link.receiver == Thread::Stopped && !link.is_applying {
+                    (link.relay, link.fetched) = (VecDeque::new(), 0);
+                }
+                link.is_applying = true;
+                if link.receiver == Thread::Stopped {
+                    link.receiver = Thread::Connecting;
+                }
+            }
+            (Action::Detach(_), Some(link)) => {
+                *link = Link { source: link.source, is_detached: true, ..Link::default() }
+            }
+            (Action::Reconnect(_) | Action::NameBlockers(_), Some(_)) => {}
+            (action, _) => return Err(format!("{action:?} makes no sense here")),
+        }
+        Ok(())
+    }
+
+    /// What a probe finds on a server that answers.
+    pub(super) fn describe(&self, number: usize) -> Instance {
+        let server = &self.all[number];
+        let is_connected = |it: &Link| it.source == number && it.receiver == Thread::Running;
+        let replicas = self.all.iter().enumerate().filter(|(_, it)| it.link.as_ref().is_some_and(is_connected));
+        Instance {
+            identity: number.to_string(),
+            server_id: number as u32 + 1,
+            uuid: if self.is_mariadb { String::new() } else { uuid(number) },
+            version: Version::parse(if self.is_mariadb { "10.11.0-MariaDB" } else { "8.4.0" }, ""),
+            is_read_only: !server.is_writable,
+            binlog: Some(Binlog { position: position(server.log.len()), has_replicated: true, ..Binlog::default() }),
+            has_gtids: true,
+            executed: self.gtids(&server.log),
+            channels: server.link.iter().map(|link| self.channel(link)).collect(),
+            replicas: replicas.map(|(number, _)| key_of(number)).collect(),
+            labels: Labels { rule: Some(server.rule), cluster_alias: "main".to_owned(), ..Labels::default() },
+            ..Instance::default()
+        }
+    }
+
+    fn channel(&self, link: &Link) -> Channel {
+        let source = Some(key_of(link.source));
+        Channel {
+            source: source.clone().filter(|_| !link.is_detached),
+            detached_from: source.filter(|_| link.is_detached),
+            uses_gtids: true,
+            receiver: link.receiver,
+            applier: if link.is_applying { Thread::Running } else { Thread::Stopped },
+            receiver_error: link.was_refused.then(|| ThreadError { code: 2003, text: "refused".to_owned() }),
+            is_applier_idle: link.is_applying && link.relay.is_empty(),
+            received: self.gtids(&link.relay),
+            received_position: position(link.fetched),
+            applied_position: position(link.fetched.saturating_sub(link.relay.len())),
+            lag_s: (link.is_applying && link.receiver == Thread::Running).then_some(link.relay.len() as u64 / 10),
+            heartbeat_period_ms: self.heartbeat_period_ms,
+            heartbeats: link.heartbeats,
+            ..Channel::default()
+        }
+    }
+
+    fn gtids<'a>(&self, transactions: impl IntoIterator<Item = &'a Transaction>) -> Gtids {
+        // The first and the last number of each run.
+        let mut runs: Vec<(usize, u64, u64)> = Vec::new();
+        for &(origin, number) in transactions {
+            match runs.last_mut() {
+                Some((same, _, last)) if *same == origin && *last + 1 == number => *last = number,
+                _ => runs.push((origin, number, number)),
+            }
+        }
+        let text = |(origin, first, last): (usize, u64, u64)| match self.is_mariadb {
+            true => format!("0-{}-{last},", origin + 1),
+            false => format!("{}:{first}-{last},", uuid(origin)),
+        };
+        Gtids::parse(&runs.into_iter().map(text).collect::<String>()).expect("they are GTIDs")
+    }
+}
+
+fn uuid(number: usize) -> String {
+    uuid::Uuid::from_u128(number as u128 + 1).to_string()
+}
+
+fn position(count: usize) -> Position {
+    Position { file: "bin.000001".to_owned(), offset: count as u64 }
+}
+
+impl std::fmt::Display for Database {
+    fn fmt(&self, f: &mut std::fmt::Formatter<'_>) -> std::fmt::Result {
+        let Self { power, is_writable, rule, log, link, .. } = self;
+        write!(f, "{power:?}, writable: {is_writable}, {rule:?}, {} transactions up to {:?}", log.len(), log.last())?;
+        link.iter().try_for_each(|Link { source, receiver, is_applying, relay, .. }| {
+            write!(f, ", from {source}: {receiver:?}, applying: {is_applying}, {} in its relay log", relay.len())
+        })
+    }
+}

@@ -1,0 +1,168 @@
+//! The way from each observer to the models, and the properties that are checked whenever a server is made writable.
+
+use std::collections::BTreeSet;
+use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
+use std::time::Duration;
+
+use quorate_topology::{
+    Action, ActionError, Call, Gtids, Heartbeat, Instance, InstanceKey, ProbeError, Symptom, Thread, ThreadError,
+};
+use tokio::time::{sleep, timeout};
+
+use super::model::{Databases, End, Power, TICK_MS, Transaction, number_of};
+use crate::run::Violation;
+
+const PROBE_TIMEOUT: Duration = Duration::from_secs(2);
+const ACTION_TIMEOUT: Duration = Duration::from_secs(10);
+
+/// How failover is broken, to prove that the properties notice. These are the faults of orchestrator.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, clap::ValueEnum)]
+pub enum Variant {
+    /// Not at all.
+    Intact,
+    /// Relay logs look empty. `received` notices.
+    BlindToRelayLogs,
+    /// A refused account looks like a dead server, and a stopped applier like a lost source. `needless` notices.
+    Credulous,
+    /// Nothing is ever made read-only. `writers` notices.
+    Unfenced,
+}
+
+/// The models, and what the properties need to know of their past.
+pub(super) struct World {
+    pub(super) databases: Databases,
+    /// The server that was last made writable.
+    pub(super) primary: usize,
+    /// The servers that have failed or been cut off in this episode. What only they have received may be lost.
+    pub(super) troubled: BTreeSet<usize>,
+    pub(super) is_taking_over: bool,
+    /// What earlier promotions have lost.
+    written_off: BTreeSet<Transaction>,
+    pub(super) promotions: u64,
+    pub(super) violation: Option<Violation>,
+    variant: Variant,
+}
+
+#[derive(Clone)]
+pub(super) struct Shared(Arc<Mutex<World>>);
+
+impl Shared {
+    pub(super) fn new(databases: Databases, variant: Variant) -> Self {
+        let (troubled, written_off) = Default::default();
+        let world = World {
+            databases,
+            primary: 0,
+            troubled,
+            is_taking_over: false,
+            written_off,
+            promotions: 0,
+            violation: None,
+            variant,
+        };
+        Self(Arc::new(Mutex::new(world)))
+    }
+
+    pub(super) fn lock(&self) -> MutexGuard<'_, World> {
+        self.0.lock().unwrap_or_else(PoisonError::into_inner)
+    }
+}
+
+impl World {
+    fn act(&mut self, number: usize, action: &Action) -> Result<(), String> {
+        match action {
+            Action::SetReadOnly { .. } if self.variant == Variant::Unfenced => return Ok(()),
+            Action::SetWritable if number != self.primary => self.promote(number),
+            _ => {}
+        }
+        self.databases.act(number, action)
+    }
+
+    fn promote(&mut self, number: usize) {
+        let (all, old) = (&self.databases.all, self.primary);
+        let is_missing = |it: &&Transaction| !all[number].committed.contains(it) && !self.written_off.contains(it);
+        let answering = (0..all.len()).filter(|it| !self.troubled.contains(it));
+        let lost = answering.filter_map(|it| Some((it, all[it].received.iter().find(is_missing)?))).next();
+        let violation = match lost {
+            Some((owner, lost)) => {
+                Some(("received", format!("server {owner} has received {lost:?}, and {number} is promoted")))
+            }
+            None if self.troubled.contains(&old) => None,
+            None if !self.is_taking_over => Some(("needless", format!("server {old} works, and {number} is promoted"))),
+            None if all[old].is_writable || all[old].log.iter().any(|it| is_missing(&it)) => {
+                Some(("takeover", format!("server {number} takes over before {old} has handed over everything")))
+            }
+            None => None,
+        };
+        let missing: Vec<_> =
+            all.iter().flat_map(|it| it.log.iter().chain(&it.received)).filter(is_missing).copied().collect();
+        self.written_off.extend(missing);
+        let violation = violation.map(|(property, what)| Violation { property: property.to_owned(), what });
+        self.violation = self.violation.take().or(violation);
+        (self.primary, self.promotions) = (number, self.promotions + 1);
+    }
+
+    fn describe(&self, number: usize) -> Instance {
+        let mut instance = self.databases.describe(number);
+        for channel in &mut instance.channels {
+            if self.variant == Variant::BlindToRelayLogs {
+                (channel.received, channel.is_applier_idle) = (Gtids::default(), true);
+            } else if self.variant == Variant::Credulous && channel.applier == Thread::Stopped {
+                let error = ThreadError { code: 2003, text: String::new() };
+                (channel.receiver, channel.receiver_error) = (Thread::Connecting, Some(error));
+            }
+        }
+        instance
+    }
+}
+
+/// The models as one observer reaches them.
+pub(super) struct Access {
+    pub(super) world: Shared,
+    pub(super) observer: usize,
+}
+
+impl Access {
+    /// Waits until a server answers, for ever if need be.
+    async fn reach(&self, key: &InstanceKey) -> Result<usize, Symptom> {
+        let number = number_of(key).ok_or(Symptom::Untried)?;
+        loop {
+            let delay_ms = self.world.lock().databases.random.u64(1..TICK_MS);
+            sleep(Duration::from_millis(delay_ms)).await;
+            let world = self.world.lock();
+            let server = &world.databases.all[number];
+            match server.power {
+                _ if !world.databases.reaches(End::Observer(self.observer), End::Database(number)) => {}
+                Power::Frozen => {}
+                Power::Off => return Err(Symptom::Gone),
+                Power::On if !server.refuses_account => return Ok(number),
+                Power::On if world.variant == Variant::Credulous => return Err(Symptom::Gone),
+                Power::On => return Err(Symptom::Refusing),
+            }
+        }
+    }
+}
+
+impl quorate_topology::Databases for Access {
+    fn probe<'a>(&'a self, key: &'a InstanceKey, _: Heartbeat) -> Call<'a, Result<Instance, ProbeError>> {
+        Box::pin(async move {
+            let reached = timeout(PROBE_TIMEOUT, self.reach(key)).await.unwrap_or(Err(Symptom::Silent));
+            let number = reached.map_err(|symptom| ProbeError { symptom, message: format!("{symptom:?}") })?;
+            Ok(self.world.lock().describe(number))
+        })
+    }
+
+    fn act<'a>(&'a self, key: &'a InstanceKey, action: &'a Action) -> Call<'a, Result<Vec<String>, ActionError>> {
+        Box::pin(async move {
+            let reach = async || {
+                let reached = timeout(ACTION_TIMEOUT, self.reach(key)).await.unwrap_or(Err(Symptom::Silent));
+                reached.map_err(|symptom| ActionError(format!("{symptom:?}")))
+            };
+            let number = reach().await?;
+            self.world.lock().act(number, action).map_err(ActionError)?;
+            // The answer may be lost.
+            reach().await.map(|_| Vec::new())
+        })
+    }
+
+    fn forget(&self, _: &InstanceKey) {}
+}
