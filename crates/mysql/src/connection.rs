@@ -1,23 +1,23 @@
 //! Connections to servers, and what their failures mean. Nothing here has a time-out: the callers do.
 
 use std::io;
-use std::net::IpAddr;
+use std::net::SocketAddr;
 
-use mysql_async::prelude::Queryable;
-use mysql_async::{ClientIdentity, Conn, DriverError, Error, IoError, OptsBuilder, SslOpts, Value};
+use quorate_base::Host;
+use quorate_base::network::Stream;
 use quorate_topology::{InstanceKey, ProbeError, Symptom, Version};
 use rustix::io::Errno;
-use rustls::pki_types::pem::PemObject;
-use rustls::pki_types::{CertificateDer, PrivateKeyDer};
+use rustls::pki_types::ServerName;
+use tokio::io::{AsyncReadExt, AsyncWriteExt, BufReader};
+use tokio_rustls::TlsConnector;
 
 use crate::dialect::{Dialect, GREETING};
-use crate::rows::{Rows, shortened};
-use crate::{Account, InvalidSettings, Settings, Tls, TlsMode};
+use crate::rows::Rows;
+use crate::wire::{ANSWER_BYTES_MAX, Greeting, Login, Reader, Step};
+use crate::{Account, InvalidSettings, Settings, TlsMode, tls};
 
-/// The largest answer to one request, and so the largest packet. The process list of 50,000 sessions fits.
-const ANSWER_BYTES_MAX: usize = 16 << 20;
-/// What a value counts as beyond its text, so that empty ones are bounded too.
-const VALUE_OVERHEAD_BYTES: usize = size_of::<String>();
+/// The most packets of a server in one login. The longest has four.
+const LOGIN_STEPS_MAX: usize = 8;
 
 /// Why a connection or a statement failed.
 #[derive(Clone, Debug)]
@@ -31,6 +31,10 @@ pub(crate) struct Failure {
 impl Failure {
     pub(crate) fn new(symptom: Symptom, message: impl Into<String>) -> Self {
         Self { symptom, code: None, message: message.into() }
+    }
+
+    pub(crate) fn of_server(code: u16, message: &str) -> Self {
+        Self { symptom: symptom_of_code(code), code: Some(code), message: format!("error {code}: {message}") }
     }
 }
 
@@ -47,18 +51,11 @@ impl From<Failure> for ProbeError {
     }
 }
 
-impl From<Error> for Failure {
-    fn from(error: Error) -> Self {
-        match error {
-            Error::Server(error) => Self {
-                symptom: symptom_of_code(error.code),
-                code: Some(error.code),
-                message: format!("error {}: {}", error.code, shortened(&error.message)),
-            },
-            Error::Io(IoError::Io(error)) => Self::new(symptom_of_io(&error), shortened(&error.to_string())),
-            Error::Driver(DriverError::ConnectionClosed) => Self::new(Symptom::Gone, "the connection was closed"),
-            Error::Driver(DriverError::NoClientSslFlagFromServer) => "the server does not offer TLS".to_owned().into(),
-            other => shortened(&other.to_string()).into(),
+impl From<io::Error> for Failure {
+    fn from(error: io::Error) -> Self {
+        match error.kind() {
+            io::ErrorKind::UnexpectedEof => Self::new(Symptom::Gone, "the connection was closed"),
+            _ => Self::new(symptom_of_io(&error), error.to_string()),
         }
     }
 }
@@ -82,9 +79,6 @@ fn symptom_of_io(error: &io::Error) -> Symptom {
         (Some(errno), _) if OWN.contains(&errno) => Symptom::Untried,
         (_, io::ErrorKind::TimedOut) => Symptom::Silent,
         (Some(_), _) => Symptom::Gone,
-        (None, io::ErrorKind::UnexpectedEof | io::ErrorKind::ConnectionAborted | io::ErrorKind::BrokenPipe) => {
-            Symptom::Gone
-        }
         // Something has answered, with a certificate or a packet that won't do.
         (None, _) => Symptom::Refusing,
     }
@@ -94,14 +88,15 @@ fn symptom_of_io(error: &io::Error) -> Symptom {
 pub(crate) struct Connector {
     account: Account,
     mode: TlsMode,
-    tls: Option<SslOpts>,
+    tls: Option<TlsConnector>,
+    host: Host,
 }
 
 impl Connector {
-    pub(crate) fn new(settings: &Settings) -> Result<Self, InvalidSettings> {
+    pub(crate) fn new(settings: &Settings, host: Host) -> Result<Self, InvalidSettings> {
         let mode = settings.tls.mode;
-        let tls = (mode != TlsMode::Off).then(|| tls_options(&settings.tls)).transpose().map_err(InvalidSettings)?;
-        Ok(Self { account: settings.account.clone(), mode, tls })
+        let tls = (mode != TlsMode::Off).then(|| tls::connector(&settings.tls)).transpose().map_err(InvalidSettings)?;
+        Ok(Self { account: settings.account.clone(), mode, tls, host })
     }
 
     /// Resolves the name, connects, and logs in with our own account.
@@ -110,118 +105,146 @@ impl Connector {
     }
 
     pub(crate) async fn connect_as(&self, account: &Account, key: &InstanceKey) -> Result<Connection, Failure> {
-        self.log_in(account, key, resolve(key).await?).await
+        self.log_in(account, key, &resolve(key).await?).await
     }
 
     pub(crate) async fn log_in(
         &self,
         account: &Account,
         key: &InstanceKey,
-        addresses: Vec<IpAddr>,
+        addresses: &[SocketAddr],
     ) -> Result<Connection, Failure> {
-        // The last two keep the driver from asking the server for them.
-        let plain = OptsBuilder::default()
-            .ip_or_hostname(key.host())
-            .tcp_port(key.port())
-            .resolved_ips(Some(addresses))
-            .user(Some(&account.user))
-            .pass(Some(&account.password))
-            .prefer_socket(false)
-            .stmt_cache_size(0)
-            .max_allowed_packet(Some(ANSWER_BYTES_MAX))
-            .wait_timeout(Some(0));
-        let inner = match Conn::new(plain.clone().ssl_opts(self.tls.clone())).await {
-            Err(error) if self.mode == TlsMode::Preferred && is_about_tls(&error) => Conn::new(plain).await?,
-            result => result?,
-        };
-        let mut connection = Connection { inner, id: 0, version: Version::default() };
-        let greeting = connection.query(GREETING).await?;
-        connection.id = greeting.first().number("id").unwrap_or(0);
-        connection.version = Version::parse(&greeting.first().text("version"), &greeting.first().text("comment"));
-        Ok(connection)
+        let (mut link, mut login) = self.open(account, key, addresses).await?;
+        link.send(&login.request()).await?;
+        for _ in 0..LOGIN_STEPS_MAX {
+            match login.step(&link.receive().await?)? {
+                Step::Done => return Connection::new(link).await,
+                Step::Wait => {}
+                Step::Send(packet) => link.send(&packet).await?,
+            }
+        }
+        Err("the server does not end the login".to_owned().into())
+    }
+
+    /// Connects, reads the greeting, and starts TLS.
+    async fn open<'a>(
+        &self,
+        account: &'a Account,
+        key: &InstanceKey,
+        addresses: &[SocketAddr],
+    ) -> Result<(Link, Login<'a>), Failure> {
+        let (mut tls, mut seed) = (self.tls.as_ref(), [0; _]);
+        self.host.random.fill(&mut seed);
+        loop {
+            let mut link = Link { stream: BufReader::new(self.reach(addresses).await?), sequence: 0 };
+            let greeting = Greeting::read(&link.receive().await?)?;
+            let mut login = Login::new(&greeting, account, seed);
+            let connector = match tls.take() {
+                Some(connector) if greeting.offers_tls => connector,
+                Some(_) if self.mode != TlsMode::Preferred => return Err("it does not offer TLS".to_owned().into()),
+                _ => return Ok((link, login)),
+            };
+            link.send(&login.start_tls()).await?;
+            match link.encrypted(connector, key).await {
+                // Old servers have only versions or ciphers that we don't.
+                Err(_) if self.mode == TlsMode::Preferred => {}
+                result => return Ok((result?, login)),
+            }
+        }
+    }
+
+    /// Connects to the first address that accepts.
+    async fn reach(&self, addresses: &[SocketAddr]) -> Result<Box<dyn Stream>, Failure> {
+        let mut failure = Failure::new(Symptom::Untried, "the name has no address");
+        for address in addresses {
+            match self.host.network.connect(*address).await {
+                Ok(stream) => return Ok(stream),
+                // A refusal over IPv4 says more than our own lack of IPv6.
+                Err(error) if failure.symptom == Symptom::Untried => failure = error.into(),
+                Err(_) => {}
+            }
+        }
+        Err(failure)
     }
 }
 
 /// The addresses that a name has now.
-pub(crate) async fn resolve(key: &InstanceKey) -> Result<Vec<IpAddr>, Failure> {
+pub(crate) async fn resolve(key: &InstanceKey) -> Result<Vec<SocketAddr>, Failure> {
     match tokio::net::lookup_host((key.host(), key.port())).await {
-        Ok(addresses) => Ok(addresses.map(|address| address.ip()).collect()),
+        Ok(addresses) => Ok(addresses.collect()),
         Err(error) => Err(Failure::new(Symptom::Untried, format!("can't resolve {}: {error}", key.host()))),
     }
 }
 
-/// Old servers offer only versions or ciphers that we don't have, and some of them just hang up.
-fn is_about_tls(error: &Error) -> bool {
-    match error {
-        Error::Driver(DriverError::NoClientSslFlagFromServer) | Error::Io(IoError::Tls(_)) => true,
-        Error::Io(IoError::Io(error)) => {
-            use io::ErrorKind::{ConnectionReset, InvalidData, UnexpectedEof};
-            matches!(error.kind(), InvalidData | UnexpectedEof | ConnectionReset)
-        }
-        _ => false,
-    }
+/// A stream of packets. Each begins with three bytes of length, and its number within the exchange.
+struct Link {
+    stream: BufReader<Box<dyn Stream>>,
+    sequence: u8,
 }
 
-fn tls_options(tls: &Tls) -> Result<SslOpts, String> {
-    let mut options = SslOpts::default().with_danger_accept_invalid_certs(tls.mode != TlsMode::Verified);
-    if tls.mode == TlsMode::Verified {
-        let mut authorities = match &tls.authorities_pem {
-            Some(pem) => CertificateDer::pem_slice_iter(pem).flatten().collect(),
-            None => rustls_native_certs::load_native_certs().certs,
-        };
-        // The driver would fail every connection for a single one that it can't use.
-        authorities.retain(|authority| rustls::RootCertStore::empty().add(authority.clone()).is_ok());
-        if authorities.is_empty() {
-            return Err("there is no authority to verify the certificates of database servers with".to_owned());
-        }
-        let authorities = authorities.iter().map(|authority| authority.to_vec().into()).collect();
-        options = options.with_disable_built_in_roots(true).with_root_certs(authorities);
+impl Link {
+    async fn encrypted(self, connector: &TlsConnector, key: &InstanceKey) -> Result<Self, Failure> {
+        let name = ServerName::try_from(key.host().to_owned());
+        let name = name.map_err(|_| Failure::new(Symptom::Untried, "no certificate can have this name"))?;
+        // It has greeted us, so it lives, even if it hangs up now.
+        let stream =
+            connector.connect(name, self.stream.into_inner()).await.map_err(|error| format!("TLS: {error}"))?;
+        Ok(Self { stream: BufReader::new(Box::new(stream)), sequence: self.sequence })
     }
-    let Some(client) = &tls.client else { return Ok(options) };
-    let chain = CertificateDer::pem_slice_iter(&client.chain_pem).flatten().collect();
-    let key = PrivateKeyDer::from_pem_slice(&client.key_pem)
-        .map_err(|_| "the key for database servers is not a private key in PEM")?;
-    rustls::sign::CertifiedKey::from_der(chain, key, &rustls::crypto::ring::default_provider())
-        .map_err(|error| format!("the certificate for database servers can't be used with its key: {error}"))?;
-    let identity = ClientIdentity::new(client.chain_pem.clone().into(), client.key_pem.clone().into());
-    Ok(options.with_client_identity(Some(identity)))
+
+    async fn send(&mut self, packet: &[u8]) -> Result<(), Failure> {
+        if packet.len() >= ANSWER_BYTES_MAX {
+            return Err(format!("the statement has more than {ANSWER_BYTES_MAX} bytes").into());
+        }
+        let head = packet.len() as u32 | u32::from(self.sequence) << 24;
+        self.sequence = self.sequence.wrapping_add(1);
+        self.stream.write_all(&[&head.to_le_bytes(), packet].concat()).await?;
+        Ok(self.stream.flush().await?)
+    }
+
+    async fn receive(&mut self) -> Result<Vec<u8>, Failure> {
+        let head = self.stream.read_u32_le().await?;
+        self.sequence = ((head >> 24) as u8).wrapping_add(1);
+        let mut packet = vec![0; (head & 0xff_ffff) as usize];
+        self.stream.read_exact(&mut packet).await?;
+        Ok(packet)
+    }
+
+    /// Starts an exchange.
+    async fn command(&mut self, command: u8, text: &str) -> Result<(), Failure> {
+        self.sequence = 0;
+        self.send(&[&[command], text.as_bytes()].concat()).await
+    }
 }
 
 /// A session on a server. It must be dropped if a call was abandoned, or has failed without a code.
 pub(crate) struct Connection {
-    inner: Conn,
+    link: Link,
     /// Its id in the process list.
     pub(crate) id: u64,
     pub(crate) version: Version,
 }
 
 impl Connection {
+    async fn new(link: Link) -> Result<Self, Failure> {
+        let mut connection = Self { link, id: 0, version: Version::default() };
+        let answer = connection.query(GREETING).await?;
+        connection.id = answer.first().number("id").unwrap_or(0);
+        connection.version = Version::parse(&answer.first().text("version"), &answer.first().text("comment"));
+        Ok(connection)
+    }
+
     pub(crate) fn dialect(&self) -> Dialect {
         Dialect::of(&self.version)
     }
 
     /// Sends statements in one round trip. The server stops at the first that fails. Returns the answers that have columns.
     pub(crate) async fn query_all(&mut self, statements: &str) -> Result<Vec<Rows>, Failure> {
-        let mut result = self.inner.query_iter(statements).await?;
-        let (mut answers, mut bytes) = (Vec::new(), 0);
+        const QUERY: u8 = 3;
+        self.link.command(QUERY, statements).await?;
+        let mut reader = Reader::default();
         loop {
-            let columns = result.columns().unwrap_or_default();
-            let mut rows = Rows::new(columns.iter().map(|column| column.name_str()));
-            while let Some(row) = result.next().await? {
-                let values: Vec<String> = row.unwrap_raw().into_iter().map(text).collect();
-                bytes += values.iter().map(|value| value.len() + VALUE_OVERHEAD_BYTES).sum::<usize>();
-                if bytes > ANSWER_BYTES_MAX {
-                    return Err(format!("the server's answer has more than {ANSWER_BYTES_MAX} bytes").into());
-                }
-                rows.push(values);
-            }
-            if !columns.is_empty() {
-                bytes += columns.len() * VALUE_OVERHEAD_BYTES;
-                answers.push(rows);
-            }
-            if result.is_empty() || bytes > ANSWER_BYTES_MAX {
-                // The driver holds back the error of a later statement until it is asked for more.
-                result.drop_result().await?;
+            if let Some(answers) = reader.feed(&self.link.receive().await?)? {
                 return Ok(answers);
             }
         }
@@ -246,15 +269,9 @@ impl Connection {
     }
 
     /// Says goodbye, without which the server logs a warning. Waits for no answer.
-    pub(crate) async fn close(self) {
-        let _ = self.inner.disconnect().await;
-    }
-}
-
-fn text(value: Option<Value>) -> String {
-    match value {
-        Some(Value::Bytes(bytes)) => String::from_utf8_lossy(&bytes).into_owned(),
-        _ => String::new(),
+    pub(crate) async fn close(mut self) {
+        const QUIT: u8 = 1;
+        let _ = self.link.command(QUIT, "").await;
     }
 }
 

@@ -1,6 +1,6 @@
 //! Probes and changes real MySQL (5.7 to 8.4) and MariaDB (10.5 and later) servers.
 //!
-//! [`Mysql`] is the real side of the seam [`Databases`]. What is said to a server (`dialect`) and what its answers mean
+//! [`Mysql`] is the real side of the seam [`Databases`]. What is said to a server (`dialect`, `wire`) and what its answers mean
 //! (`reading`, `sessions`, `locks`) is pure. `probe`, `heartbeat`, `labels` and `actions` hold the conversations.
 //!
 //! An observer keeps one connection to each server for probes, and a second one to a primary for heartbeat writes.
@@ -35,6 +35,8 @@ mod reading;
 mod rows;
 mod sessions;
 mod settings;
+mod tls;
+mod wire;
 
 use std::collections::HashMap;
 use std::sync::{Arc, Mutex, PoisonError};
@@ -47,6 +49,7 @@ use crate::heartbeat::Writer;
 use crate::probe::{Kept, Probe};
 pub use crate::reading::Answers;
 pub use crate::settings::*;
+pub use crate::wire::read_packets;
 
 /// The real database servers.
 pub struct Mysql {
@@ -58,12 +61,12 @@ pub struct Mysql {
 }
 
 impl Mysql {
-    /// Checks the settings. Connects to nothing yet. Heartbeat writes run as tasks of `host`.
+    /// Checks the settings. Connects to nothing yet. Connections, and the tasks for heartbeat writes, are those of `host`.
     pub fn new(settings: Settings, host: Host) -> Result<Self, InvalidSettings> {
         if settings.probe_timeout.is_zero() || settings.action_timeout.is_zero() {
             return Err(InvalidSettings("the time-outs of probes and actions must be longer than 0".to_owned()));
         }
-        let connector = Arc::new(Connector::new(&settings)?);
+        let connector = Arc::new(Connector::new(&settings, host.clone())?);
         let writer = settings.heartbeat_table.as_deref().map(|table| Writer::new(table, connector.clone(), host));
         Ok(Self { writer: writer.transpose()?.map(Arc::new), connector, settings, servers: Mutex::default() })
     }

@@ -113,7 +113,7 @@ impl Probe<'_> {
     async fn attempt_anew(&self, verdict: &Verdict, was_hung: bool) -> Result<Reading, Failure> {
         let addresses = resolve(self.key).await?;
         verdict.set(Symptom::Silent);
-        let mut connection = self.connector.log_in(&self.settings.account, self.key, addresses).await?;
+        let mut connection = self.connector.log_in(&self.settings.account, self.key, &addresses).await?;
         verdict.set(Symptom::Hung);
         let list = connection.query(dialect::SESSIONS).await?;
         if sessions(&list).any(Session::waits_for_disk) {

@@ -43,6 +43,7 @@ async fn a_closed_port_is_gone() {
 async fn a_server_that_sends_an_error_lives() {
     assert_eq!(symptom_after(b"\xff\x10\x04Too many connections", LONG).await, Symptom::TooManyConnections);
     assert_eq!(symptom_after(b"\xff\x69\x04Host is blocked", LONG).await, Symptom::Refusing);
+    assert_eq!(symptom_after(b"nonsense", LONG).await, Symptom::Refusing);
 }
 
 #[tokio::test]
