@@ -116,6 +116,7 @@ fn mistakes_are_found_before_anything_is_sent() {
         ("relocat", "unknown command \"relocat\"; did you mean \"relocate\"?"),
         ("relocate -i a", "-destination must be provided"),
         ("forget a", "unexpected argument \"a\""),
+        ("force-master-failover -a s -d b", "force-master-failover does not take -destination"),
         ("take-siblings -i a -pattern b", "take-siblings does not take -pattern"),
     ] {
         let (code, _, errors) = run(&stub.url, line, &[]);

@@ -1,7 +1,7 @@
 //! Puts the values of flags into a command's route.
 
 use super::given;
-use crate::flags::{FailoverCommand, FailoverFlags};
+use crate::flags::{FailoverCommand, FailoverFlags, Verb};
 
 /// The path and the query of the request, or which flag is missing.
 pub(super) fn fill(command: &FailoverCommand, flags: &FailoverFlags) -> Result<String, String> {
@@ -10,6 +10,10 @@ pub(super) fn fill(command: &FailoverCommand, flags: &FailoverFlags) -> Result<S
         if value(name, flags).is_some() && !command.route.contains(&format!("[{name}]")) {
             return Err(format!("{} does not take -{name}", command.name));
         }
+    }
+    let takes_destination = command.route.contains("{d}") || command.route.contains("[d]");
+    if command.verb == Verb::Post && value("d", flags).is_some() && !takes_destination {
+        return Err(format!("{} does not take -destination", command.name));
     }
     let (path, query) = command.route.split_once('?').unwrap_or((command.route, ""));
     let (mut parts, mut parameters) = (Vec::new(), Vec::new());
