@@ -238,7 +238,8 @@ impl Connection {
         Dialect::of(&self.version)
     }
 
-    /// Sends statements in one round trip. The server stops at the first that fails. Returns the answers that have columns.
+    /// Sends statements in one round trip. The server stops at the first that fails. Returns the answers that have
+    /// columns.
     pub(crate) async fn query_all(&mut self, statements: &str) -> Result<Vec<Rows>, Failure> {
         const QUERY: u8 = 3;
         self.link.command(QUERY, statements).await?;

@@ -15,10 +15,10 @@ pub(crate) const GREETING: &str = "SET NAMES utf8mb4, sql_mode = '', autocommit 
     SELECT @@version AS version, @@version_comment AS comment, CONNECTION_ID() AS id";
 /// Unlike the table in `information_schema`, this needs no temporary file, so it works on a full disk.
 pub(crate) const SESSIONS: &str = "SHOW PROCESSLIST";
-pub(crate) const VARIABLES: &str = "SHOW GLOBAL VARIABLES WHERE Variable_name LIKE 'rpl_semi_sync%' OR Variable_name IN \
-    ('hostname', 'port', 'report_host', 'report_port', 'server_id', 'server_uuid', 'read_only', 'super_read_only', \
-    'log_bin', 'binlog_format', 'binlog_row_image', 'log_slave_updates', 'log_replica_updates', 'gtid_mode', \
-    'slave_parallel_workers', 'replica_parallel_workers', 'group_replication_group_name', \
+pub(crate) const VARIABLES: &str = "SHOW GLOBAL VARIABLES WHERE Variable_name LIKE 'rpl_semi_sync%' \
+    OR Variable_name IN ('hostname', 'port', 'report_host', 'report_port', 'server_id', 'server_uuid', 'read_only', \
+    'super_read_only', 'log_bin', 'binlog_format', 'binlog_row_image', 'log_slave_updates', 'log_replica_updates', \
+    'gtid_mode', 'slave_parallel_workers', 'replica_parallel_workers', 'group_replication_group_name', \
     'group_replication_single_primary_mode')";
 pub(crate) const STATUS: &str = "SHOW GLOBAL STATUS WHERE Variable_name LIKE 'Rpl_semi_sync%status' OR Variable_name \
     LIKE 'Rpl_semi_sync%clients' OR Variable_name IN ('Uptime', 'group_replication_primary_member')";
@@ -30,7 +30,8 @@ pub(crate) const MEMBERS: &str = "SELECT * FROM performance_schema.replication_g
 
 /// How often the source of a new channel shows that it lives. As often as probes come by default.
 const HEARTBEAT_PERIOD_MS: u64 = 1_000;
-/// How often a new channel of MySQL tries to connect, once a second: for a day. MySQL 8.4 would give up after ten times.
+/// How often a new channel of MySQL tries to connect, once a second: for a day. MySQL 8.4 would give up after ten
+/// times.
 const CONNECT_ATTEMPTS: u32 = 86_400;
 
 /// The threads of a channel that a statement is for.
@@ -163,8 +164,8 @@ impl Dialect {
         let period_ms = old.map(|old| old.heartbeat_period_ms).filter(|ms| *ms > 0).unwrap_or(HEARTBEAT_PERIOD_MS);
         let mut options =
             vec![("HOST", literal(host)), ("PORT", port.to_string()), ("HEARTBEAT_PERIOD", seconds(period_ms))];
-        // A source that has not seen the account since it started wants the password encrypted. So a channel without TLS
-        // that has worked so far may need the key of its new source.
+        // A source that has not seen the account since it started wants the password encrypted. So a channel without
+        // TLS that has worked so far may need the key of its new source.
         if self.is_mysql_since((8, 0, 4)) && !old.is_some_and(|old| old.uses_tls) {
             options.push(("PUBLIC_KEY", "1".to_owned()));
         }

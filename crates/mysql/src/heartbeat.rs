@@ -1,11 +1,12 @@
 //! Heartbeat writes, which find a primary that answers but can't commit.
 //!
-//! They go through the binary log like any write, so one on the wrong server would be an errant transaction. Our account
-//! may be allowed to write on a read-only server, so the statement itself checks `read_only`. It does that under the
-//! lock that a change of `read_only` waits for. In row format, a statement that changes no row is not logged.
+//! They go through the binary log like any write, so one on the wrong server would be an errant transaction. Our
+//! account may be allowed to write on a read-only server, so the statement itself checks `read_only`. It does that
+//! under the lock that a change of `read_only` waits for. In row format, a statement that changes no row is not logged.
 //!
 //! Statements that create the table have no such condition. The server chooses between them and doing nothing, an
-//! instant before it runs them, and they don't queue behind a change of `read_only`. MySQL has `super_read_only` instead.
+//! instant before it runs them, and they don't queue behind a change of `read_only`. MySQL has `super_read_only`
+//! instead.
 
 use std::sync::Arc;
 use std::sync::atomic::{AtomicU64, Ordering};

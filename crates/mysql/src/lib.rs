@@ -1,7 +1,8 @@
 //! Probes and changes real MySQL (5.7 to 8.4) and MariaDB (10.5 and later) servers.
 //!
-//! [`Mysql`] is the real side of the seam [`Databases`]. What is said to a server (`dialect`, `wire`) and what its answers mean
-//! (`reading`, `sessions`, `locks`) is pure. `probe`, `heartbeat`, `labels` and `actions` hold the conversations.
+//! [`Mysql`] is the real side of the seam [`Databases`]. What is said to a server (`dialect`, `wire`) and what its
+//! answers mean (`reading`, `sessions`, `locks`) is pure. `probe`, `heartbeat`, `labels` and `actions` hold the
+//! conversations.
 //!
 //! An observer keeps one connection to each server for probes, and a second one to a primary for heartbeat writes.
 //! Each action has a connection of its own, so nothing waits for it.
@@ -61,7 +62,8 @@ pub struct Mysql {
 }
 
 impl Mysql {
-    /// Checks the settings. Connects to nothing yet. Connections, and the tasks for heartbeat writes, are those of `host`.
+    /// Checks the settings. Connects to nothing yet. Connections, and the tasks for heartbeat writes, are those of
+    /// `host`.
     pub fn new(settings: Settings, host: Host) -> Result<Self, InvalidSettings> {
         if settings.probe_timeout.is_zero() || settings.action_timeout.is_zero() {
             return Err(InvalidSettings("the time-outs of probes and actions must be longer than 0".to_owned()));

@@ -28,8 +28,8 @@ pub(crate) fn row_waits(dialect: Dialect) -> String {
         ("information_schema.INNODB_LOCK_WAITS", "trx_id")
     };
     format!(
-        "SELECT DISTINCT r.trx_mysql_thread_id AS waiter, b.trx_mysql_thread_id AS session, b.trx_id AS id FROM {waits} w \
-         JOIN information_schema.INNODB_TRX r ON r.trx_id = w.requesting_{id} \
+        "SELECT DISTINCT r.trx_mysql_thread_id AS waiter, b.trx_mysql_thread_id AS session, b.trx_id AS id \
+         FROM {waits} w JOIN information_schema.INNODB_TRX r ON r.trx_id = w.requesting_{id} \
          JOIN information_schema.INNODB_TRX b ON b.trx_id = w.blocking_{id} WHERE b.trx_rows_locked > 0"
     )
 }

@@ -128,7 +128,8 @@ impl Probe<'_> {
 
     async fn read(&self, mut connection: Connection) -> Result<Reading, Failure> {
         let (mut answers, mut instance) = self.read_once(&mut connection).await?;
-        // An applier that looks idle before the end of its relay log has half a transaction left, or is about to wake up.
+        // An applier that looks idle before the end of its relay log has half a transaction left, or is about to wake
+        // up.
         if instance.channels.iter().any(|it| it.is_applier_idle && !has_caught_up(it, &instance.executed)) {
             let before = instance;
             sleep(WAKING).await;

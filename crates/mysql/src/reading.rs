@@ -202,8 +202,8 @@ impl Answers {
         Ok(channel)
     }
 
-    /// Positions alone don't tell. Half a transaction at the end of the relay log keeps them apart for ever, and MariaDB
-    /// makes them equal when a channel is changed.
+    /// Positions alone don't tell. Half a transaction at the end of the relay log keeps them apart for ever, and
+    /// MariaDB makes them equal when a channel is changed.
     fn is_idle(&self, row: Row, channel: &Channel, executed: &Gtids) -> bool {
         let has_caught_up = has_caught_up(channel, executed);
         if channel.applier == Thread::Stopped {

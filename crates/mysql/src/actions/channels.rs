@@ -1,8 +1,8 @@
 //! Starting, stopping and changing channels, without losing what is only in their relay logs.
 //!
-//! MariaDB with GTIDs discards the relay log when a thread starts while both are stopped, and expects to fetch it again.
-//! If the source is dead, those transactions are lost. A channel that goes by file and position keeps its relay log, and
-//! still records the GTIDs that it applies.
+//! MariaDB with GTIDs discards the relay log when a thread starts while both are stopped, and expects to fetch it
+//! again. If the source is dead, those transactions are lost. A channel that goes by file and position keeps its relay
+//! log, and still records the GTIDs that it applies.
 
 use quorate_topology::{Channel, Flavor, Gtids, InstanceKey, Resume, Thread};
 use tokio::time::{Instant, sleep};
@@ -78,8 +78,8 @@ impl Actor<'_> {
 
     /// Stops threads and runs more statements. They go out together, so that the server finishes them without us.
     async fn stop_and(&mut self, answers: &Answers, name: &str, threads: Threads, more: &[String]) -> Outcome {
-        // A semi-synchronous receiver of MariaDB says goodbye on a new connection. A frozen source lets it wait for this
-        // many seconds: 5 by default, and 1 at least.
+        // A semi-synchronous receiver of MariaDB says goodbye on a new connection. A frozen source lets it wait for
+        // this many seconds: 5 by default, and 1 at least.
         const GOODBYE: &str = "rpl_semi_sync_slave_kill_conn_timeout";
         let mut statements = vec![self.dialect.stop(name, threads)];
         let goodbye_s = answers.variables.first().number::<u64>("rpl_semi_sync_replica_kill_conn_timeout");

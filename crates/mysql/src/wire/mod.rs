@@ -1,7 +1,7 @@
 //! The little of the client protocol that we need: logging in, and statements with answers in text. Pure.
 //!
-//! Whoever can attach a replica decides which hosts the observers connect to. So nothing that a server sends may panic or
-//! take unbounded memory, which the drivers on crates.io don't promise.
+//! Whoever can attach a replica decides which hosts the observers connect to. So nothing that a server sends may panic
+//! or take unbounded memory, which the drivers on crates.io don't promise.
 
 mod answer;
 mod login;

@@ -1,0 +1,77 @@
+"""An application that writes to every database server that lets it, and records each row that was acknowledged."""
+
+import itertools
+import threading
+import time
+from typing import NamedTuple
+
+import pymysql
+from databases import Database, wait
+
+# The pause between two writes to one server, and so the resolution of all measured times.
+PAUSE_SECONDS = 0.02
+
+
+class Row(NamedTuple):
+    """An acknowledged write."""
+
+    id: int
+    database: Database
+    sent: float
+    acknowledged: float
+
+
+class Writers:
+    """A thread for each server, with an account that must obey `read_only`."""
+
+    def __init__(self, databases: list[Database]):
+        self.rows: list[Row] = []
+        self._ids = itertools.count(1)
+        self._threads: dict[Database, tuple[threading.Thread, threading.Event]] = {}
+        self.start(*databases)
+
+    def start(self, *databases: Database) -> None:
+        """Starts writing to these."""
+        for database in databases:
+            stop = threading.Event()
+            thread = threading.Thread(target=self._run, args=(database, stop), daemon=True)
+            self._threads[database] = thread, stop
+            thread.start()
+
+    def stop(self, *databases: Database) -> None:
+        """Stops writing to these, or to all, and waits for the last answers."""
+        for database in databases or list(self._threads):
+            thread, stop = self._threads.pop(database)
+            stop.set()
+            thread.join()
+
+    def write(self, database: Database, count: int) -> None:
+        """Writes this many rows, each in its own transaction."""
+        with database.connect("app") as session:
+            for _ in range(count):
+                self._insert(database, session)
+
+    def first_row(self, since: float, but: Database | None = None) -> Row:
+        """Waits for a write that was sent after `since` to be acknowledged, by any server but one."""
+        rows = lambda: (row for row in self.rows if row.sent > since and row.database is not but)  # noqa: E731
+        return wait(lambda: next(rows(), None), "a write is acknowledged")
+
+    def primaries(self) -> list[Database]:
+        """The servers that have acknowledged writes, in turn. Two that are writable at once alternate."""
+        rows = sorted(self.rows, key=lambda row: row.sent)
+        return [database for database, _ in itertools.groupby(row.database for row in rows)]
+
+    def _insert(self, database: Database, session: pymysql.Connection) -> None:
+        id, sent = next(self._ids), time.monotonic()
+        session.query(f"INSERT INTO test.t (id) VALUES ({id})")
+        self.rows.append(Row(id, database, sent, time.monotonic()))
+
+    def _run(self, database: Database, stop: threading.Event) -> None:
+        session = None
+        while not stop.wait(PAUSE_SECONDS):
+            try:
+                session = session if session and session.open else database.connect("app")
+                self._insert(database, session)
+            except pymysql.Error as error:
+                is_read_only = error.args[0] == 1290
+                session = session if is_read_only else None
