@@ -39,8 +39,12 @@ fn failover_keeps_all_properties() {
 
 #[test]
 fn each_broken_failover_is_noticed() {
-    for (variant, property) in [("blind-to-relay-logs", "received"), ("credulous", "needless"), ("unfenced", "writers")]
-    {
+    for (variant, property) in [
+        ("blind-to-relay-logs", "received"),
+        ("credulous", "needless"),
+        ("unfenced", "writers"),
+        ("toothless", "lease"),
+    ] {
         let is_noticed = |seed: u64| {
             let output = simulate(&[&format!("--failover={variant}"), &format!("--seed={seed}")]);
             text(&output).contains(&format!("{property} violated"))

@@ -13,6 +13,7 @@
 mod controller;
 mod error;
 mod hooks;
+mod lease;
 mod messages;
 mod metrics;
 mod observer;
@@ -23,6 +24,7 @@ mod settings;
 
 pub use controller::{Controller, Reservation};
 pub use error::Error;
+pub use lease::Lease;
 pub use refactor::{Refactored, Refactoring};
 pub use service::{Desk, Failover};
 pub use settings::{Hook, HookCommand, Settings};

@@ -227,6 +227,8 @@ pub(crate) enum Step {
     },
     /// Makes those fenced servers read-only that answer.
     Fence,
+    /// Waits until none of them has a lease.
+    RevokeLeases,
     /// Makes the successor writable.
     Promote,
     /// Points the members at it.

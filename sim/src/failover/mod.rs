@@ -6,6 +6,8 @@
 //! - `received`: a new primary has all that any replica has received, except a replica that has failed itself.
 //! - `needless`: a primary that works is not replaced.
 //! - `takeover`: in a graceful takeover, the old primary is read-only and has handed over everything.
+//! - `lease`: in every second run each database has a client agent with a lease. Then no primary that runs is writable
+//!   when another is promoted.
 //! - `progress`: once only the primary is still broken, a different one is published.
 //! - `writers`: once all is mended, all recoveries end, only the published server is writable, and each server that has
 //!   nothing of its own has caught up with it.
@@ -18,7 +20,7 @@ use std::time::Duration;
 
 use bytes::Bytes;
 use quorate_base::metrics::Registry;
-use quorate_failover::{Controller, Desk, Failover, Settings};
+use quorate_failover::{Controller, Desk, Failover, Lease, Settings};
 use quorate_node::{BoxFuture, Caller, Consistency};
 use quorate_state::FORMAT_NEWEST;
 use quorate_topology::{ClusterFilter, Kind, Policy, Request, Thread};
@@ -32,15 +34,18 @@ use crate::run::Violation;
 
 const DATABASES: usize = 4;
 const EPISODES: usize = 3;
+const LEASE_TTL: Duration = Duration::from_secs(5);
 /// How long anything may take. A replica whose applier is stopped notices a frozen source only after a minute.
 const PATIENCE: Duration = Duration::from_secs(180);
 
 /// Runs one seed, on a runtime with one thread and a paused clock. Returns the number of promotions.
 pub async fn run(seed: u64, servers: usize, variant: Variant) -> Result<u64, Violation> {
-    let mut cluster = Cluster::new(seed, servers, 0);
-    cluster.machines.truncate(servers);
+    let has_leases = seed.is_multiple_of(2);
+    let mut cluster = Cluster::new(seed, servers, if has_leases { DATABASES } else { 0 });
+    let spare = servers..cluster.servers().count();
+    cluster.machines.drain(spare);
     cluster.machines.iter_mut().for_each(|machine| machine.format_newest = FORMAT_NEWEST);
-    let world = Shared::new(Databases::new(seed, DATABASES), variant);
+    let world = Shared::new(Databases::new(seed, DATABASES), has_leases, variant);
     let (failovers, random) = (vec![None; servers], fastrand::Rng::with_seed(!seed));
     let mut run = Run { cluster, world, failovers, random, written_to: Vec::new() };
     run.mend_quorate().await?;
@@ -128,6 +133,9 @@ impl Run {
                 }
             }
         }
+        if let Some(agent) = self.cluster.machines.get(self.failovers.len() + primary).filter(|_| choice == 3) {
+            self.cluster.servers().for_each(|server| self.cluster.network.cut(agent.address, server.address));
+        }
         world.troubled.extend((choice <= 3).then_some(primary));
         choice <= 3
     }
@@ -161,15 +169,22 @@ impl Run {
             self.cluster.start(observer).await.map_err(|what| Violation { property: "start".to_owned(), what })?;
             let machine = &self.cluster.machines[observer];
             let Some((node, life)) = machine.node().zip(machine.life()) else { continue };
+            if let Some(number) = observer.checked_sub(self.failovers.len()) {
+                let access = Arc::new(Access { world: self.world.clone(), from: End::Database(number) });
+                life.host.spawn(Lease { database: key_of(number), ttl: LEASE_TTL }.hold(node.clone(), access));
+                continue;
+            }
             let every = vec![ClusterFilter::parse("*").expect("it is a filter")];
             let policy = Policy {
                 recover_primaries: every.clone(),
                 recover_intermediates: every,
+                recovers_read_only: self.world.lock().has_leases,
                 block_ms: 0,
                 ..Policy::default()
             };
             let settings = Settings { policy, seeds: vec![key_of(1)], ..Settings::default() };
-            let (access, desk) = (Arc::new(Access { world: self.world.clone(), observer }), Arc::new(TakeoverDesk));
+            let (access, desk) =
+                (Arc::new(Access { world: self.world.clone(), from: End::Observer(observer) }), Arc::new(TakeoverDesk));
             let failover =
                 Failover::start(node.clone(), life.host.clone(), settings, access, desk, &Registry::default());
             self.failovers[observer] = Some(failover);
@@ -179,6 +194,9 @@ impl Run {
 
     /// Ends the faults of all database servers but one.
     fn mend_databases(&mut self, except: Option<usize>) {
+        if except.is_none() {
+            self.cluster.network.mend();
+        }
         let databases = &mut self.world.lock().databases;
         databases.cuts.retain(|(end, _)| Some(*end) == except.map(End::Database));
         for (_, server) in databases.all.iter_mut().enumerate().filter(|(number, _)| Some(*number) != except) {

@@ -109,7 +109,7 @@ impl Databases {
     }
 
     pub(super) fn reaches(&self, one: End, other: End) -> bool {
-        !self.cuts.contains(&(one, other)) && !self.cuts.contains(&(other, one))
+        one == other || !(self.cuts.contains(&(one, other)) || self.cuts.contains(&(other, one)))
     }
 
     /// Commits a transaction on a server, if it takes one.

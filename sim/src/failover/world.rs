@@ -15,7 +15,7 @@ use crate::run::Violation;
 const PROBE_TIMEOUT: Duration = Duration::from_secs(2);
 const ACTION_TIMEOUT: Duration = Duration::from_secs(10);
 
-/// How failover is broken, to prove that the properties notice. These are the faults of orchestrator.
+/// How failover is broken, to prove that the properties notice. The first three are faults of orchestrator.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, clap::ValueEnum)]
 pub enum Variant {
     /// Not at all.
@@ -26,6 +26,8 @@ pub enum Variant {
     Credulous,
     /// Nothing is ever made read-only. `writers` notices.
     Unfenced,
+    /// The agents that hold leases can't make their databases read-only. `lease` notices.
+    Toothless,
 }
 
 /// The models, and what the properties need to know of their past.
@@ -36,6 +38,8 @@ pub(super) struct World {
     /// The servers that have failed or been cut off in this episode. What only they have received may be lost.
     pub(super) troubled: BTreeSet<usize>,
     pub(super) is_taking_over: bool,
+    /// Whether each database has an agent that holds its lease.
+    pub(super) has_leases: bool,
     /// What earlier promotions have lost.
     written_off: BTreeSet<Transaction>,
     pub(super) promotions: u64,
@@ -47,13 +51,14 @@ pub(super) struct World {
 pub(super) struct Shared(Arc<Mutex<World>>);
 
 impl Shared {
-    pub(super) fn new(databases: Databases, variant: Variant) -> Self {
+    pub(super) fn new(databases: Databases, has_leases: bool, variant: Variant) -> Self {
         let (troubled, written_off) = Default::default();
         let world = World {
             databases,
             primary: 0,
             troubled,
             is_taking_over: false,
+            has_leases,
             written_off,
             promotions: 0,
             violation: None,
@@ -86,6 +91,9 @@ impl World {
             Some((owner, lost)) => {
                 Some(("received", format!("server {owner} has received {lost:?}, and {number} is promoted")))
             }
+            None if self.has_leases && all[old].is_writable && all[old].power == Power::On => {
+                Some(("lease", format!("server {old} takes writes, and {number} is promoted")))
+            }
             None if self.troubled.contains(&old) => None,
             None if !self.is_taking_over => Some(("needless", format!("server {old} works, and {number} is promoted"))),
             None if all[old].is_writable || all[old].log.iter().any(|it| is_missing(&it)) => {
@@ -115,10 +123,10 @@ impl World {
     }
 }
 
-/// The models as one observer reaches them.
+/// The models as an observer reaches them, or the agent beside one.
 pub(super) struct Access {
     pub(super) world: Shared,
-    pub(super) observer: usize,
+    pub(super) from: End,
 }
 
 impl Access {
@@ -131,7 +139,7 @@ impl Access {
             let world = self.world.lock();
             let server = &world.databases.all[number];
             match server.power {
-                _ if !world.databases.reaches(End::Observer(self.observer), End::Database(number)) => {}
+                _ if !world.databases.reaches(self.from, End::Database(number)) => {}
                 Power::Frozen => {}
                 Power::Off => return Err(Symptom::Gone),
                 Power::On if !server.refuses_account => return Ok(number),
@@ -158,6 +166,9 @@ impl quorate_topology::Databases for Access {
                 reached.map_err(|symptom| ActionError(format!("{symptom:?}")))
             };
             let number = reach().await?;
+            if self.world.lock().variant == Variant::Toothless && self.from == End::Database(number) {
+                return Ok(Vec::new());
+            }
             self.world.lock().act(number, action).map_err(ActionError)?;
             // The answer may be lost.
             reach().await.map(|_| Vec::new())

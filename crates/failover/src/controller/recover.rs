@@ -2,7 +2,7 @@
 
 use std::time::Duration;
 
-use futures_util::future::join_all;
+use futures_util::future::try_join_all;
 use quorate_topology::{
     AuditEntry, Event, Finding, HookKind, InstanceKey, Kind, Picture, Recovery, Registry, Request, Task, TaskResult,
     Work, analyse, hindrance, react, requested,
@@ -13,6 +13,7 @@ use tracing::{info, warn};
 use super::Controller;
 use crate::error::Error;
 use crate::hooks::{self, Facts};
+use crate::lease;
 use crate::settings::Hook;
 
 /// The pause between the probes of a step that waits, and between looks at a recovery that somebody waits for.
@@ -121,11 +122,16 @@ impl Controller {
             let event = match recovery.work(&self.picture(), self.policy()) {
                 Work::Done => return self.finish(&recovery).await,
                 Work::Hook(kind, number) => self.hook_step(&recovery, kind, number).await?,
+                Work::RevokeLeases(keys) => {
+                    self.record(&recovery).await?;
+                    let lines =
+                        try_join_all(keys.iter().map(|key| lease::revoke(self.node(), self.0.term, key))).await?;
+                    Event::LeasesEnded(lines.into_iter().flatten().collect())
+                }
                 Work::Tasks(tasks) if tasks.is_empty() => Event::Tasks([].into()),
                 Work::Tasks(tasks) => {
                     self.record(&recovery).await?;
-                    let results = join_all(tasks.iter().map(|task| self.perform(task))).await;
-                    let results: Vec<_> = results.into_iter().collect::<Result<_, _>>()?;
+                    let results = try_join_all(tasks.iter().map(|task| self.perform(task))).await?;
                     Event::Tasks(tasks.into_iter().map(|task| task.key).zip(results).collect())
                 }
             };

@@ -8,7 +8,8 @@
 //! rehome    hooks ───────────────────────────────────────────────────────────────────────────────────────▶ repoint ─▶ hooks
 //! ```
 //!
-//! Any step before the promotion can fail, which leads to a roll-back and the hooks for failure.
+//! The leases of the fenced servers are revoked after the hooks that fence. Any step before the promotion can fail,
+//! which leads to a roll-back and the hooks for failure.
 
 mod choice;
 mod drain;
@@ -29,6 +30,8 @@ pub enum Work {
     Hook(HookKind, usize),
     /// Carry out these at the same time.
     Tasks(Vec<Task>),
+    /// Revoke the leases of those of these servers that have one, and wait until they take no writes.
+    RevokeLeases(Vec<InstanceKey>),
     /// Nothing; it has ended.
     Done,
 }
@@ -40,6 +43,8 @@ pub enum Event {
     NoHook,
     /// The hook has ended, with this output, or has failed for this reason.
     Hook(Result<String, String>),
+    /// The leases have ended, in the ways that these lines say.
+    LeasesEnded(Vec<String>),
     /// All tasks have ended.
     Tasks(BTreeMap<InstanceKey, TaskResult>),
 }
@@ -80,6 +85,7 @@ impl Recovery {
         Work::Tasks(match &self.step {
             Step::Done => return Work::Done,
             Step::Hook(kind, number) => return Work::Hook(*kind, *number),
+            Step::RevokeLeases => return Work::RevokeLeases(self.fenced.clone()),
             Step::Prepare | Step::CatchUp => {
                 self.tasks(|_, _| Vec::new()).into_iter().chain([task(&self.failed, Vec::new())]).collect()
             }
@@ -131,6 +137,12 @@ impl Recovery {
             Step::Survey | Step::Drain(_) => self.drain(&round),
             Step::Borrow { candidate, donor } => self.borrowed(&candidate, donor, &round),
             Step::Fence => self.fenced(&round),
+            Step::RevokeLeases => {
+                if let Event::LeasesEnded(lines) = event {
+                    lines.iter().for_each(|line| self.say(round.now_ms, line));
+                }
+                Ok(Step::Promote)
+            }
             Step::Promote => self.promoted(&round),
             Step::Repoint | Step::Restart => Ok(self.repointed(&round)),
             Step::RollBack => Ok(self.hooks(HookKind::PostFailure, &round)),
@@ -189,7 +201,7 @@ impl Recovery {
                 None if self.kind == Kind::Forced => Step::Survey,
                 None => return Err(format!("{} does not answer", self.failed)),
             },
-            (HookKind::Fence, _) => Step::Promote,
+            (HookKind::Fence, _) => Step::RevokeLeases,
             (HookKind::PostPrimary | HookKind::PostIntermediate, _) => self.hooks(HookKind::PostFailover, round),
             (HookKind::PostFailover, Kind::Takeover) => self.hooks(HookKind::PostTakeover, round),
             _ => Step::Done,

@@ -201,6 +201,7 @@ impl World {
                 writeln!(text, "hooks {}", kind.name()).unwrap();
                 Event::NoHook
             }
+            Work::RevokeLeases(_) => Event::LeasesEnded(Vec::new()),
             Work::Tasks(tasks) => {
                 Event::Tasks(tasks.iter().map(|it| (it.key.clone(), self.perform(it, text))).collect())
             }

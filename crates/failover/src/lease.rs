@@ -1,0 +1,201 @@
+//! Leases: a primary that is cut off stops taking writes before the other side promotes.
+//!
+//! The agent beside a database holds the key `quorate/leases/HOST:PORT` with a session; the value is the time to live in
+//! milliseconds. If it can't renew the session for that long, it keeps the database read-only. It never makes it writable.
+//!
+//! Before a promotion the controller ends the session, and waits until that time has passed. An agent that is not cut off
+//! notices sooner. It locks the key again only after the database is read-only or gone, which ends the wait.
+
+use std::sync::Arc;
+use std::time::Duration;
+
+use quorate_node::{Answer, Ask, Body, Caller, Consistency, Handle, Proposal, Question, Reply, Request};
+use quorate_state::{
+    KeyOperation, KeyValue, KeyVerb, Operation, Response, Session, SessionBehavior, SessionId, SessionReference, Stamp,
+};
+use quorate_topology::{Action, Databases, Heartbeat, InstanceKey, Symptom};
+use tokio::sync::watch;
+use tokio::time::{Instant, sleep, sleep_until, timeout};
+use tracing::{debug, info, warn};
+
+use crate::error::Error;
+
+/// How much longer than the time to live the controller waits: for the agent's statements, and for clocks that drift.
+const MARGIN: Duration = Duration::from_secs(2);
+/// The pause between looks at a database that has no lease, and at a lease that was revoked.
+const PAUSE: Duration = Duration::from_millis(100);
+/// The pause between renewals, as a part of the time to live.
+const RENEWALS: u32 = 10;
+
+/// The lease of the database beside this agent.
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub struct Lease {
+    /// The database, under the name by which the controller knows it.
+    pub database: InstanceKey,
+    /// How long it stays writable without a renewal. It must outlast an election of Quorate's leader and a restart of
+    /// this agent. The failover of a primary that is cut off takes this much longer.
+    pub ttl: Duration,
+}
+
+/// What the key of a lease says.
+struct Entry {
+    holder: Option<SessionId>,
+    ttl: Duration,
+}
+
+impl Lease {
+    /// The longest time to live. So whoever can write the key can't delay a failover for longer.
+    pub const TTL_MAX: Duration = Duration::from_secs(60);
+
+    /// Holds the lease, and keeps the database read-only while it can't. Runs until dropped.
+    pub async fn hold(self, node: Handle, databases: Arc<dyn Databases>) {
+        // An agent that restarts has this long to take over its session.
+        let (valid_until, watching) = watch::channel(Instant::now() + self.ttl);
+        let renewing = async {
+            let mut is_failing = false;
+            loop {
+                let began = Instant::now();
+                let renewed = timeout(self.ttl / 2, self.renew(&node, &*databases)).await;
+                let renewed = renewed.unwrap_or_else(|_| Err(Error::cluster("no answer in time")));
+                match &renewed {
+                    Ok(()) => valid_until.send_modify(|until| *until = began + self.ttl),
+                    Err(error) if !is_failing => warn!(%error, "the lease of the database was not renewed"),
+                    Err(_) => {}
+                }
+                is_failing = renewed.is_err();
+                sleep(self.ttl / RENEWALS).await;
+            }
+        };
+        tokio::join!(renewing, self.enforce(watching, &*databases));
+    }
+
+    async fn enforce(&self, valid_until: watch::Receiver<Instant>, databases: &dyn Databases) {
+        let deadline = || *valid_until.borrow();
+        loop {
+            sleep_until(deadline()).await;
+            if deadline() > Instant::now() {
+                continue;
+            }
+            warn!(database = %self.database, "the lease has run out; the database is kept read-only until it is renewed");
+            while deadline() <= Instant::now() {
+                if let Err(error) = self.stop_writes(databases).await {
+                    debug!(%error, "the database could not be made read-only");
+                }
+                sleep(PAUSE).await;
+            }
+            info!(database = %self.database, "the lease is held again");
+        }
+    }
+
+    /// Succeeds if the database is read-only afterwards, or does not run.
+    async fn stop_writes(&self, databases: &dyn Databases) -> Result<(), Error> {
+        let key = &self.database;
+        match databases.probe(key, Heartbeat::Skip).await {
+            // The readers of a replica are left alone.
+            Ok(instance) if instance.is_read_only => return Ok(()),
+            Err(error) if error.symptom == Symptom::Gone => return Ok(()),
+            _ => {}
+        }
+        for action in [Action::SetReadOnly { grace_ms: Some(0) }, Action::KillClients] {
+            databases.act(key, &action).await.map_err(|it| Error::Database { key: key.clone(), message: it.0 })?;
+        }
+        warn!(database = %key, "made the database read-only, because it has no lease");
+        Ok(())
+    }
+
+    async fn renew(&self, node: &Handle, databases: &dyn Databases) -> Result<(), Error> {
+        let caller = node.agent_caller();
+        let session = match read(node, &caller, &self.database).await? {
+            Some(Entry { holder: Some(session), ttl }) => {
+                let Reply::Session(Some(_)) = serve(node, &caller, Body::RenewSession(session)).await? else {
+                    return Err(Error::cluster("its session has ended"));
+                };
+                if ttl == self.ttl {
+                    return Ok(());
+                }
+                session
+            }
+            // It was revoked, or has run out.
+            Some(Entry { holder: None, .. }) => {
+                self.stop_writes(databases).await?;
+                self.create_session(node, &caller).await?
+            }
+            None => self.create_session(node, &caller).await?,
+        };
+        let value = KeyValue { value: self.ttl.as_millis().to_string().into_bytes().into(), flags: 0 };
+        let verb = KeyVerb::Lock(value, SessionReference(session.to_string()));
+        let lock = Operation::Key(KeyOperation { key: key_name(&self.database).as_str().into(), verb });
+        match propose(node, &caller, lock, None).await? {
+            Response::Flag(true) => Ok(()),
+            _ => Err(Error::cluster("its key could not be locked")),
+        }
+    }
+
+    async fn create_session(&self, node: &Handle, caller: &Caller) -> Result<SessionId, Error> {
+        let session = Session {
+            id: SessionId::new(node.host().random.uuid()).expect("a random UUID is not nil"),
+            name: format!("lease of {}", self.database),
+            node: node.name().to_owned(),
+            lock_delay_ns: 0,
+            behavior: SessionBehavior::Release,
+            ttl: format!("{}ms", self.ttl.as_millis()),
+            ttl_ms: self.ttl.as_millis() as u64,
+            node_checks: None,
+            checks: Vec::new(),
+            service_checks: None,
+            stamp: Stamp::default(),
+        };
+        match propose(node, caller, Operation::SessionCreate(session), None).await? {
+            Response::Session(id) => Ok(id),
+            other => Err(Error::cluster(format_args!("it got no session: {other:?}"))),
+        }
+    }
+}
+
+/// Revokes a database's lease in the leader's term, and waits until it takes no more writes. Returns a line for the
+/// recovery's log; `None` if it has no lease.
+pub(crate) async fn revoke(node: &Handle, term: u64, database: &InstanceKey) -> Result<Option<String>, Error> {
+    let caller = Caller::itself();
+    let (mut revoked, mut since) = (None, Instant::now());
+    while let Some(Entry { holder, ttl }) = read(node, &caller, database).await? {
+        match holder {
+            Some(_) if revoked.is_some_and(|revoked| holder != Some(revoked)) => {
+                return Ok(Some(format!("the agent of {database} confirms that it takes no writes")));
+            }
+            Some(session) => {
+                propose(node, &caller, Operation::SessionDestroy(session), Some(term)).await?;
+                (revoked, since) = (holder, Instant::now());
+            }
+            None if since.elapsed() >= ttl + MARGIN => return Ok(Some(format!("the lease of {database} has run out"))),
+            None => {}
+        }
+        sleep(PAUSE).await;
+    }
+    Ok(None)
+}
+
+fn key_name(database: &InstanceKey) -> String {
+    format!("quorate/leases/{database}")
+}
+
+async fn read(node: &Handle, caller: &Caller, database: &InstanceKey) -> Result<Option<Entry>, Error> {
+    let question = Question::Key(key_name(database).as_str().into());
+    let ask = Ask { question, consistency: Consistency::Default, wait: None, near: None };
+    let Reply::Answered(answered) = serve(node, caller, Body::Ask(ask)).await? else {
+        return Err(Error::cluster("its key could not be read"));
+    };
+    let Answer::Key(Some(entry)) = &answered.answer.answer else { return Ok(None) };
+    let ttl = std::str::from_utf8(&entry.value).ok().and_then(|text| text.parse().ok()).map(Duration::from_millis);
+    Ok(Some(Entry { holder: entry.session, ttl: ttl.unwrap_or(Lease::TTL_MAX).min(Lease::TTL_MAX) }))
+}
+
+async fn propose(node: &Handle, caller: &Caller, operation: Operation, term: Option<u64>) -> Result<Response, Error> {
+    match serve(node, caller, Body::Propose(Proposal { operation, term })).await? {
+        Reply::Written(response) => Ok(response),
+        _ => Err(Error::cluster("a write got the answer to something else")),
+    }
+}
+
+async fn serve(node: &Handle, caller: &Caller, body: Body) -> Result<Reply, Error> {
+    node.serve(Request::by(caller.clone(), body)).await.reply().await.map_err(Error::cluster)
+}
