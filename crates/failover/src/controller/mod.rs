@@ -6,7 +6,9 @@ mod store;
 mod watch;
 
 use std::collections::{BTreeMap, BTreeSet, VecDeque};
+use std::future::poll_fn;
 use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
+use std::task::Poll;
 
 use quorate_base::Host;
 use quorate_node::Handle;
@@ -136,14 +138,20 @@ impl Controller {
 
     /// Carries out an action, if this server still leads. Returns lines for the audit.
     pub async fn act(&self, key: &InstanceKey, action: &Action) -> Result<Vec<String>, Error> {
-        // The lease may lapse for a moment while leadership stays.
-        while !(self.node().leads() && self.node().status().term == self.0.term) {
-            if self.0.ended.has_changed().is_err() {
-                return Err(Error::deposed());
+        let mut acting = self.0.context.databases.act(key, action);
+        loop {
+            // An action has several statements, and this process may be paused between any two. So the lease is checked
+            // each time that the action is about to go on.
+            let outcome = poll_fn(|context| match self.node().leads() && self.node().status().term == self.0.term {
+                true => acting.as_mut().poll(context).map(Some),
+                false => Poll::Ready(None),
+            });
+            match outcome.await {
+                Some(outcome) => return outcome.map_err(|error| database(key, error)),
+                // The lease may lapse for a moment while leadership stays.
+                None => self.confirm_leadership().await?,
             }
-            self.confirm_leadership().await?;
         }
-        self.0.context.databases.act(key, action).await.map_err(|error| database(key, error))
     }
 
     /// Keeps refactorings, takeovers and chores away from a cluster. Refused if one of them, or a recovery, is under way.

@@ -106,7 +106,8 @@ impl Controller {
     /// Waits until a majority has confirmed that this server leads.
     pub(super) async fn confirm_leadership(&self) -> Result<(), Error> {
         view(self.node(), Consistency::Consistent).await?;
-        if self.node().status().term == self.0.term { Ok(()) } else { Err(Error::deposed()) }
+        let status = self.node().status();
+        if status.leads() && status.term == self.0.term { Ok(()) } else { Err(Error::deposed()) }
     }
 }
 

@@ -8,7 +8,7 @@ use std::sync::Arc;
 use super::{Cluster, ClusterId, Place, Registry, Standing};
 use crate::observations::{Sighting, Verdict};
 use crate::policy::is_listed;
-use crate::{Instance, InstanceKey, Policy};
+use crate::{Instance, InstanceKey, Policy, Thread};
 
 type Sightings = BTreeMap<InstanceKey, Sighting>;
 
@@ -92,7 +92,8 @@ impl Registry {
     fn describe(&mut self, key: &InstanceKey, instance: &Instance, answering: &Answering) {
         let canonical = |name: Option<&InstanceKey>| name.map(|name| self.canonical(name).clone());
         let is_followed = |name: &str| {
-            let source = canonical(instance.channel_named(name).and_then(|channel| channel.source.as_ref()));
+            let channel = instance.channel_named(name).filter(|channel| channel.receiver != Thread::Stopped);
+            let source = canonical(channel.and_then(|channel| channel.source.as_ref()));
             let is_member = |source| self.server(source).is_some_and(|it| it.standing == Standing::Member);
             source.as_ref().is_some_and(|source| answering.contains_key(source) && is_member(source))
         };
