@@ -74,6 +74,7 @@ fn replicas(source: &InstanceKey, picture: &Picture) -> Value {
         |it: &Instance, flavor| it.version.flavor == flavor && it.channel().is_some_and(|it| it.uses_gtids);
     let all_use_gtids = |flavor| !answering.is_empty() && answering.iter().all(|it| uses_gtids(it, flavor));
     let downtimed = names.iter().filter(|name| Known::of(name, picture).server.downtime.is_some()).count();
+    let releases: BTreeSet<_> = logging().map(|replica| replica.version.series()).collect();
     let modes = || answering.iter().map(|replica| replica.gtid_mode.as_str());
     json!({
         "Replicas": keys(names),
@@ -89,7 +90,7 @@ fn replicas(source: &InstanceKey, picture: &Picture) -> Value {
         "CountStatementBasedLoggingReplicas": logging_as(BinlogFormat::Statement),
         "CountMixedBasedLoggingReplicas": logging_as(BinlogFormat::Mixed),
         "CountRowBasedLoggingReplicas": logging_as(BinlogFormat::Row),
-        "CountDistinctMajorVersionsLoggingReplicas": logging().map(|it| it.version.series()).collect::<BTreeSet<_>>().len(),
+        "CountDistinctMajorVersionsLoggingReplicas": releases.len(),
         "MinReplicaGTIDMode": modes().min().unwrap_or_default(),
         "MaxReplicaGTIDMode": modes().max().unwrap_or_default(),
         "MaxReplicaGTIDErrant": names.iter().map(|name| picture.errant(name).to_string()).max().unwrap_or_default(),
