@@ -11,7 +11,7 @@ use std::path::PathBuf;
 use std::sync::{Arc, PoisonError, RwLock};
 
 use rustls::crypto::{CryptoProvider, ring};
-use rustls::server::{ServerConfig, WebPkiClientVerifier};
+use rustls::server::{ClientHello, ResolvesServerCert, ServerConfig, WebPkiClientVerifier};
 use rustls::sign::{CertifiedKey, SingleCertAndKey};
 use rustls::{RootCertStore, SupportedProtocolVersion};
 use tokio::net::TcpStream;
@@ -130,6 +130,13 @@ impl Tls {
         self.current().expires_at
     }
 
+    /// The rules as they are now, for a different server. Its certificate follows when the files are read again.
+    pub fn server_config(self: &Arc<Self>) -> Arc<ServerConfig> {
+        let mut config = Arc::unwrap_or_clone(self.current().config);
+        config.cert_resolver = self.clone();
+        Arc::new(config)
+    }
+
     fn current(&self) -> Current {
         self.current.read().unwrap_or_else(PoisonError::into_inner).clone()
     }
@@ -137,6 +144,12 @@ impl Tls {
     pub(crate) async fn accept(&self, stream: TcpStream) -> std::io::Result<TlsStream<TcpStream>> {
         let config = self.current().config;
         TlsAcceptor::from(config).accept(stream).await
+    }
+}
+
+impl ResolvesServerCert for Tls {
+    fn resolve(&self, hello: ClientHello<'_>) -> Option<Arc<CertifiedKey>> {
+        self.current().config.cert_resolver.resolve(hello)
     }
 }
 

@@ -1,7 +1,7 @@
 //! The agent: runs a server with its settings until a signal or a disk failure stops it.
 //!
 //! One runtime thread runs consensus, the apply task and, unless `performance.http_thread` says otherwise, HTTP. The
-//! log and checks have a thread each, DNS has several, and long encodings go to the runtime's blocking threads. On one
+//! log, checks and failover have a thread each, DNS has several, and long encodings go to the runtime's blocking threads. On one
 //! or two processors that costs two thirds of what a thread pool does.
 //!
 //! **Invariants**
@@ -14,6 +14,7 @@ mod certificates;
 mod cluster;
 mod data_directory;
 mod events;
+mod failover;
 mod files;
 mod identity;
 mod introducer;

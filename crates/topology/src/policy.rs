@@ -18,7 +18,7 @@ pub struct Policy {
     pub lag_max_s: u64,
     /// How long a server that never answers stays known. Default 240 hours.
     pub forget_after_ms: u64,
-    /// Servers that are never discovered. Matched against `host:port`, like the next two.
+    /// Servers that are never discovered. Matched against the host and against `host:port`, like the next two.
     pub ignored: Vec<Regex>,
     /// Servers whose failure starts no recovery.
     pub never_recovered: Vec<Regex>,
@@ -144,7 +144,8 @@ impl ClusterFilter {
     }
 }
 
-/// Whether any of the patterns matches a server's name.
+/// Whether any of the patterns matches a server's host, or its `host:port`.
 pub(crate) fn is_listed(patterns: &[Regex], key: &crate::InstanceKey) -> bool {
-    !patterns.is_empty() && patterns.iter().any(|pattern| pattern.is_match(&key.to_string()))
+    !patterns.is_empty()
+        && patterns.iter().any(|pattern| pattern.is_match(key.host()) || pattern.is_match(&key.to_string()))
 }

@@ -24,7 +24,8 @@ pub(super) type Listening = (Vec<Listener>, Option<Arc<Tls>>, Vec<Temporary>);
 /// (`net.core.somaxconn`).
 const BACKLOG: i32 = 4_096;
 
-fn bind(address: SocketAddr) -> std::io::Result<TcpListener> {
+/// Opens an address in the runtime in which this is called.
+pub(super) fn bind(address: SocketAddr) -> std::io::Result<TcpListener> {
     let listener = std::net::TcpListener::bind(address)?;
     listener.set_nonblocking(true)?;
     // The socket is already listening, but a burst of a few hundred clients would fill its backlog, so extend it.

@@ -150,6 +150,8 @@ pub(super) struct Parts {
     pub(super) tls: Option<Arc<Tls>>,
     /// TLS for connections between nodes.
     pub(super) node_tls: Arc<quorate_peer::Tls>,
+    /// TLS for the API of failover, if enabled.
+    pub(super) failover_tls: Option<Arc<Tls>>,
     /// DNS, if that is served.
     pub(super) dns: Option<quorate_dns::Server>,
     pub(super) telemetry: watch::Sender<TelemetrySettings>,
@@ -283,6 +285,13 @@ impl Reloader {
             apart(move || tls.replace(&files)).await?.map_err(|error| fresh.http.tls_problem(&error))?;
         }
         self.parts.node_tls.replace(&between_nodes);
+        // The others have changed by now, so this can't fail the reload any more.
+        let files = fresh.failover.as_ref().and_then(|failover| failover.api.tls.clone());
+        if let (Some(tls), Some(files)) = (self.parts.failover_tls.clone(), files)
+            && let Err(error) = apart(move || tls.replace(&files)).await?
+        {
+            warn!(%error, "the failover API keeps its certificate");
+        }
         Ok(())
     }
 
@@ -337,7 +346,7 @@ mod tests {
         }
         let (mut now, fresh) = (read(STARTED), read(FRESH));
         Changeable { https: true, sizes: true }.adopt(&mut now, fresh.clone());
-        assert_eq!(now, fresh);
+        assert_eq!(format!("{now:#?}"), format!("{fresh:#?}"));
     }
 
     #[test]

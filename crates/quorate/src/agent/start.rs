@@ -29,8 +29,8 @@ use super::terms::{http_settings, node_config, terms};
 use super::tokens::Tokens;
 use super::watches::Watches;
 use super::{
-    Askers, banner, certificates, cluster, data_directory, events, files, listening, local, measure, open_files,
-    preflight, reload, telemetry,
+    Askers, banner, certificates, cluster, data_directory, events, failover, files, listening, local, measure,
+    open_files, preflight, reload, telemetry,
 };
 use crate::config::settings::Mode;
 use crate::config::{Configuration, Purpose, Settings};
@@ -54,6 +54,7 @@ pub(super) struct Running {
     agent: Agent,
     check_thread: Arc<SideThread>,
     http_thread: Option<Arc<SideThread>>,
+    failover: Option<failover::Running>,
     /// Its socket files and PID file, which are removed on drop.
     _files: Vec<Temporary>,
 }
@@ -71,6 +72,7 @@ pub(super) async fn start(configuration: Configuration, program: local::Program)
         listening::listen(settings)?
     };
     let dns_listeners = listening::listen_dns(settings)?;
+    let failover = settings.failover.as_ref().map(|own| failover::Prepared::new(own, &host)).transpose()?;
     files.extend(settings.process.pid_file.as_deref().map(files::write_pid).transpose()?);
 
     if let Mode::Disk(directory) = &settings.mode {
@@ -100,6 +102,8 @@ pub(super) async fn start(configuration: Configuration, program: local::Program)
     };
     serve_http(&http_host, &server, listeners);
     let dns = listening::serve_dns(settings, &node, &host, &metrics, dns_listeners)?;
+    let failover_tls = failover.as_ref().and_then(|prepared| prepared.tls.clone());
+    let failover = failover.map(|prepared| prepared.start(&node, &metrics));
     let (telemetry, telemetry_settings) = watch::channel(settings.process.telemetry.clone());
     host.spawn(telemetry::send(telemetry_settings, hostname(), metrics));
     let mut watches = Watches::new(&host, agent.guard());
@@ -116,12 +120,13 @@ pub(super) async fn start(configuration: Configuration, program: local::Program)
         watches,
         tls,
         node_tls,
+        failover_tls,
         dns,
         telemetry,
         tokens,
     };
     let reloader = Reloader::new(configuration, parts);
-    Ok(Running { node, reloader, cluster, server, agent, check_thread, http_thread, _files: files })
+    Ok(Running { node, reloader, cluster, server, agent, check_thread, http_thread, failover, _files: files })
 }
 
 impl Running {
@@ -129,6 +134,9 @@ impl Running {
     /// leaves the cluster permanently.
     pub(super) async fn end_in_order(&mut self, leaving: Option<Askers>) {
         self.node.hand_over().await;
+        if let Some(failover) = &self.failover {
+            failover.stop();
+        }
         self.reloader.stop_watches().await;
         let asking = leaving.as_ref().map_or(0, Vec::len);
         let open = self.server.drain(asking).await;

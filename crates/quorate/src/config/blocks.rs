@@ -161,3 +161,25 @@ pub(crate) static AUDIT_SINK: &[Field] = &[
 
 pub(crate) static MANAGED_SERVICE_PROVIDER: &[Field] = &[field("accessor_id", Text), field("secret_id", Text)];
 pub(crate) static ADDED_HEADER: &[Field] = &[field("name", Text), field("value", Text)];
+
+/// `failover.aliases = [{ }]`.
+pub(crate) static ALIAS: &[Field] = &[field("alias", Text), field("pattern", Text)];
+
+/// `failover.hooks.KIND = [{ }]`.
+pub(crate) static HOOK: &[Field] = &[
+    field("args", List),
+    field("background", Bool),
+    field("retries", Int),
+    field("shell", Bool),
+    field("timeout", Duration),
+];
+
+/// `failover.api.users = [{ }]`.
+pub(crate) static API_USER: &[Field] = &[
+    field("access", Text),
+    field("clusters", List),
+    field("name", Text),
+    field("password", Text),
+    field("proxy", Bool),
+    field("token", Text),
+];

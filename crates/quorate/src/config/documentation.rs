@@ -24,6 +24,7 @@ const REMARKS: &[(&str, &str)] = &[
     ("consul.coordinate.", "Consul ignores it"),
     ("dns_config.use_cache", "DNS always answers from memory, and the answers are kept current"),
     ("encrypt", "until the data directory has keys; then those count"),
+    ("failover.", "on servers; see [failover](#failover)"),
     ("limits.rpc_max_burst", "on client agents"),
     ("limits.rpc_rate", "on client agents"),
     (
@@ -52,7 +53,7 @@ fn kind(kind: Kind) -> &'static str {
 
 fn fate(key: &Key) -> String {
     let fate = treatment(key);
-    if OWN.contains(&key.path) {
+    if OWN.contains(&key.path) || key.path.starts_with("failover.") {
         format!("{fate}; Quorate's own")
     } else if keys::other_releases::has(key.path) {
         format!("{fate}; not in Consul 1.13")

@@ -43,10 +43,10 @@ impl Entry {
         self.parts.get(part).unwrap_or(&self.origin)
     }
 
-    /// Its old name, if it was given by that.
+    /// Its old name, if it was given by that. The names in orchestrator's file don't count as old.
     pub(crate) fn old_name(&self) -> Option<&'static str> {
         match &self.origin {
-            Origin::File(_, _, name) if *name != self.key.path => Some(name),
+            Origin::File(_, _, name) if *name != self.key.path && !self.key.path.starts_with("failover.") => Some(name),
             _ => None,
         }
     }
@@ -58,5 +58,17 @@ impl std::fmt::Display for Origin {
             Self::File(path, line, name) => write!(f, "{}:{line}: {name:?}", path.display()),
             Self::Flag(name) => write!(f, "-{name}"),
         }
+    }
+}
+
+/// Whether a value asks for something: false, zero, empty and negative numbers, which mean off, do not.
+pub(super) fn asks(value: &Value) -> bool {
+    match value {
+        Value::Null => false,
+        Value::Bool(is_on) => *is_on,
+        Value::Number(number) => number.as_f64().is_some_and(|number| number > 0.0),
+        Value::String(text) => !text.is_empty(),
+        Value::Array(list) => !list.is_empty(),
+        Value::Object(map) => map.values().any(asks),
     }
 }

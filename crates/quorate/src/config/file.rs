@@ -82,6 +82,16 @@ fn read_file(path: &Path, format: Format, findings: &mut Findings) -> Option<Lay
     layer.map_err(|mistake| findings.add_unreadable(mistake)).ok()
 }
 
+/// The values of a JSON file that is not in our own terms.
+pub(super) fn read_json(path: &Path) -> Result<quorate_hcl::Object, Finding> {
+    let bytes = std::fs::read(path).map_err(|error| unreadable(path, &error))?;
+    quorate_hcl::parse_json(text(path, &bytes)?).map_err(|error| malformed(path, &error))
+}
+
+fn malformed(path: &Path, error: &quorate_hcl::Error) -> Finding {
+    Finding::of_file(path, error.line, format!("{}:{error}", path.display()))
+}
+
 /// The text of a file, which is UTF-8. Windows editors prepend a byte order mark.
 fn text<'a>(path: &Path, bytes: &'a [u8]) -> Result<&'a str, Finding> {
     let text = std::str::from_utf8(bytes).map_err(|error| {
@@ -99,6 +109,5 @@ pub(super) fn parse(path: &Path, format: Format, text: &str) -> Result<Layer, Fi
         Format::Json => quorate_hcl::parse_json(text),
         Format::Hcl | Format::ByName => quorate_hcl::parse_hcl(text),
     };
-    let wrong = |error: quorate_hcl::Error| Finding::of_file(path, error.line, format!("{}:{error}", path.display()));
-    Ok(layer::of(path, values.map_err(wrong)?))
+    Ok(layer::of(path, values.map_err(|error| malformed(path, &error))?))
 }

@@ -6,6 +6,7 @@
 
 mod access;
 mod cluster;
+mod failover;
 mod mesh;
 pub(crate) mod other_releases;
 mod process;
@@ -61,6 +62,7 @@ pub(crate) fn all() -> impl Iterator<Item = &'static Key> + Clone {
         KEYS,
         access::KEYS,
         cluster::KEYS,
+        failover::KEYS,
         mesh::KEYS,
         other_releases::KEYS,
         process::KEYS,

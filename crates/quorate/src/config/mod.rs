@@ -8,6 +8,7 @@
 //! - [`template`]: addresses that depend on the machine;
 //! - [`merge`]: Consul's rules for values that are given more than once;
 //! - [`introduced`]: the part that a client agent gets from the servers;
+//! - [`orchestrator`]: the part that comes from a configuration file of orchestrator;
 //! - [`settings`]: what all of it means, checked, with nothing started yet;
 //! - [`findings`]: mistakes and warnings, each a line that names a file with its line and key, or a flag.
 
@@ -23,6 +24,7 @@ mod kind;
 mod layer;
 pub(crate) mod merge;
 pub(crate) mod network;
+mod orchestrator;
 pub(crate) mod settings;
 mod shape;
 mod sources;
@@ -114,6 +116,7 @@ pub(crate) fn read_for(
     let entries = |layers: Vec<layer::Layer>| layers.into_iter().map(|layer| layer.entries).collect();
     let own = merge::merge(entries(files), sources.entries, entries(fragments));
     let mut merged = introduced::add_to(own, &mut findings);
+    orchestrator::add_to(&mut merged, &mut findings);
     network::expand_templates(&mut merged, machine, &mut findings);
     let given = settings::Given { merged: &merged, is_dev: sources.is_dev, purpose, machine };
     let settings = settings::resolve(given, definitions, findings)?;

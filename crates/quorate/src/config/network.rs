@@ -61,6 +61,7 @@ const TEMPLATES: &[&str] = &[
     "advertise_addr_wan_ipv6",
     "bind_addr",
     "client_addr",
+    "failover.api.address",
     "recursors",
     "retry_join",
     "retry_join_wan",

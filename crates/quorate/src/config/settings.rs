@@ -19,6 +19,7 @@ mod certificates;
 mod cluster;
 mod coordinates;
 mod dns;
+mod failover;
 mod gossip;
 mod http;
 mod limits;
@@ -38,6 +39,7 @@ pub(crate) use self::certificates::{CertificateSettings, IntroductionSettings};
 pub(crate) use self::cluster::ClusterSettings;
 pub(crate) use self::coordinates::CoordinateSettings;
 pub(crate) use self::dns::DnsSettings;
+pub(crate) use self::failover::{ApiSettings, FailoverSettings};
 pub(crate) use self::gossip::GossipSettings;
 pub(crate) use self::http::{HttpSettings, SocketAccess};
 pub(crate) use self::limits::Limits;
@@ -47,7 +49,7 @@ pub(crate) use self::process::{LogFileSettings, LogSettings, ProcessSettings, Sy
 use self::resolver::Resolver;
 
 /// What an agent goes by.
-#[derive(Clone, Debug, PartialEq)]
+#[derive(Clone, Debug)]
 pub(crate) struct Settings {
     /// Where the data is.
     pub(crate) mode: Mode,
@@ -89,6 +91,8 @@ pub(crate) struct Settings {
     pub(crate) http: HttpSettings,
     /// How the process behaves on its machine.
     pub(crate) process: ProcessSettings,
+    /// The failover of database servers, if this server takes part in it.
+    pub(crate) failover: Option<FailoverSettings>,
     /// Services, checks and watches.
     pub(crate) definitions: Definitions,
     /// What the operator should know, one line each.
@@ -196,8 +200,9 @@ pub(super) fn resolve(
     let process = resolver.process();
     let gossip = resolver.gossip();
     let coordinates = resolver.coordinates();
+    let failover = resolver.failover(http.tls.as_ref());
     let is_clean = resolver.is_clean();
-    resolver.check_listeners(&addresses, &http, &dns);
+    resolver.check_listeners(&addresses, &http, &dns, failover.as_ref());
     resolver.check_definitions(&definitions, &checks, purpose);
     if !is_clean {
         return Err(resolver.take_findings().into_error());
@@ -223,6 +228,7 @@ pub(super) fn resolve(
         log,
         http,
         process,
+        failover,
         definitions,
         warnings: resolver.take_findings().into_warnings()?,
     })

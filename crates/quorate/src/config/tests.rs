@@ -1,4 +1,4 @@
-//! The transcript `testdata/configurations.txt`: flags and files, and what they mean or why they are refused.
+//! The transcript `testdata/configurations.txt`, and `failover.txt` beside it: flags and files, and what they mean or why they are refused.
 //!
 //! A case is `##` and its name, then `$` and the flags of an agent, then files, each a line `> NAME` and its content.
 //! After `---` comes the outcome: the warnings and the settings that differ from those of the same agent without files
@@ -75,7 +75,7 @@ fn outcome(case: &Case) -> String {
     for (name, content) in &case.files {
         let path = directory.join(name);
         std::fs::create_dir_all(path.parent().unwrap()).unwrap();
-        std::fs::write(path, content).unwrap();
+        std::fs::write(path, content.replace("DIR/", &format!("{}/", directory.display()))).unwrap();
     }
     let settings =
         flags(&case.flags, &directory).and_then(|flags| load(flags, &machine()).map_err(|error| error.to_string()));
@@ -90,7 +90,8 @@ fn outcome(case: &Case) -> String {
 /// The lines of the settings that differ from those of a default agent of the same kind.
 fn difference(settings: &Settings) -> String {
     let line = if settings.mode == super::settings::Mode::Dev { "-dev" } else { "-server -bootstrap -data-dir=/data" };
-    let plain = load(flags(line, &PathBuf::new()).unwrap(), &machine()).unwrap();
+    let failover = if settings.failover.is_some() { r#"-hcl=failover{database{user="u"}}"# } else { "" };
+    let plain = load(flags(&format!("{line} {failover}"), &PathBuf::new()).unwrap(), &machine()).unwrap();
     let (plain, printed) = (format!("{plain:#?}"), format!("{settings:#?}"));
     let plain: HashSet<(String, &str)> = placed(&plain).collect();
     let lines = placed(&printed).filter(|line| !plain.contains(line));
@@ -110,7 +111,16 @@ fn placed(printed: &str) -> impl Iterator<Item = (String, &str)> {
 
 #[test]
 fn configurations_mean_what_the_transcript_says() {
-    let path = Path::new(env!("CARGO_MANIFEST_DIR")).join("src/config/testdata/configurations.txt");
+    play("configurations.txt");
+}
+
+#[test]
+fn failover_blocks_mean_what_the_transcript_says() {
+    play("failover.txt");
+}
+
+fn play(transcript: &str) {
+    let path = Path::new(env!("CARGO_MANIFEST_DIR")).join("src/config/testdata").join(transcript);
     let expected = std::fs::read_to_string(&path).unwrap();
     let mut written = String::new();
     for case in cases(&expected) {

@@ -2,7 +2,7 @@
 
 use std::net::SocketAddr;
 
-use super::{Addresses, DnsSettings, HttpSettings, Resolver};
+use super::{Addresses, DnsSettings, FailoverSettings, HttpSettings, Resolver};
 use crate::config::Entry;
 
 /// The key of a port, the keys of the addresses that it is opened on, and where that is.
@@ -10,14 +10,25 @@ type Listener<'a> = (&'static str, [&'static str; 2], &'a [SocketAddr]);
 
 impl Resolver<'_> {
     /// Refuses two listeners on one address and port, including when one of them binds the wildcard address.
-    pub(super) fn check_listeners(&self, addresses: &Addresses, http: &HttpSettings, dns: &DnsSettings) {
+    pub(super) fn check_listeners(
+        &self,
+        addresses: &Addresses,
+        http: &HttpSettings,
+        dns: &DnsSettings,
+        failover: Option<&FailoverSettings>,
+    ) {
         let nodes: &[SocketAddr] = if self.is_server() { &[addresses.nodes] } else { &[] };
-        let listeners: [Listener<'_>; 5] = [
+        let listeners: [Listener<'_>; 6] = [
             ("ports.serf_lan", ["serf_lan", "bind_addr"], &[addresses.gossip]),
             ("ports.server", ["server", "bind_addr"], nodes),
             ("ports.dns", ["addresses.dns", "client_addr"], &dns.addresses),
             ("ports.http", ["addresses.http", "client_addr"], &addresses.http),
             ("ports.https", ["addresses.https", "client_addr"], &http.https),
+            (
+                "failover.api.port",
+                ["failover.api.address", "client_addr"],
+                failover.map_or(&[], |it| &it.api.addresses),
+            ),
         ];
         // Without those whose place can't be read.
         let is_placed =

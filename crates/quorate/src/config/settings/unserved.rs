@@ -4,6 +4,7 @@ use quorate_base::duration::GoDuration;
 use serde_json::Value;
 
 use super::Resolver;
+use crate::config::entry::asks;
 use crate::config::{Finding, Kind, Treatment};
 
 impl Resolver<'_> {
@@ -40,18 +41,6 @@ impl Resolver<'_> {
             };
             self.add_warning(Finding::of(entry, problem));
         }
-    }
-}
-
-/// Whether a value asks for something: false, zero, empty and negative numbers, which mean off, do not.
-fn asks(value: &Value) -> bool {
-    match value {
-        Value::Null => false,
-        Value::Bool(is_on) => *is_on,
-        Value::Number(number) => number.as_f64().is_some_and(|number| number > 0.0),
-        Value::String(text) => !text.is_empty(),
-        Value::Array(list) => !list.is_empty(),
-        Value::Object(map) => map.values().any(asks),
     }
 }
 

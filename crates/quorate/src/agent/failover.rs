@@ -1,0 +1,84 @@
+//! Starts the failover of database servers, and orchestrator's API for it.
+//!
+//! All of it runs on a thread of its own, so that a thousand probes delay no heartbeat of consensus.
+
+use std::sync::Arc;
+
+use anyhow::Context as _;
+use quorate_base::Host;
+use quorate_base::metrics::Registry;
+use quorate_failover::Failover;
+use quorate_http::tls::Tls;
+use quorate_mysql::Mysql;
+use quorate_node::Handle;
+use tokio::net::TcpListener;
+use tracing::info;
+
+use super::listening::bind;
+use super::side_thread::SideThread;
+use crate::config::settings::{ApiSettings, FailoverSettings};
+
+/// Failover that has its ports, and has not contacted anybody yet.
+pub(super) struct Prepared<'a> {
+    settings: &'a FailoverSettings,
+    thread: Arc<SideThread>,
+    /// The machine, with tasks on that thread.
+    host: Host,
+    databases: Mysql,
+    listeners: Vec<TcpListener>,
+    /// The certificates of the API.
+    pub(super) tls: Option<Arc<Tls>>,
+}
+
+/// Failover at work.
+pub(super) struct Running(Arc<SideThread>);
+
+/// Fails if failover would not start with these settings, other than for a port that is taken.
+pub(super) fn check(settings: &FailoverSettings) -> anyhow::Result<()> {
+    databases(settings, Host::real())?;
+    certificates(&settings.api).map(drop)
+}
+
+fn databases(settings: &FailoverSettings, host: Host) -> anyhow::Result<Mysql> {
+    Mysql::new(settings.database.clone(), host).context("failover.database")
+}
+
+fn certificates(api: &ApiSettings) -> anyhow::Result<Option<Arc<Tls>>> {
+    let tls = api.tls.as_ref().map(Tls::new).transpose();
+    Ok(tls.map_err(|error| anyhow::anyhow!("failover.api: {error}"))?.map(Arc::new))
+}
+
+impl<'a> Prepared<'a> {
+    /// Does everything that can fail.
+    pub(super) fn new(settings: &'a FailoverSettings, host: &Host) -> anyhow::Result<Self> {
+        let thread = Arc::new(SideThread::new("failover"));
+        let host = Host { tasks: thread.clone(), ..host.clone() };
+        let listeners = {
+            let _within = thread.runtime().enter();
+            let bound = |address: &_| bind(*address).with_context(|| format!("failover API address {address}"));
+            settings.api.addresses.iter().map(bound).collect::<anyhow::Result<_>>()?
+        };
+        let (databases, tls) = (databases(settings, host.clone())?, certificates(&settings.api)?);
+        Ok(Self { settings, thread, host, databases, listeners, tls })
+    }
+
+    /// Starts watching database servers, and serves the API.
+    pub(super) fn start(self, node: &Handle, metrics: &Registry) -> Running {
+        let Self { settings, thread, host, databases, listeners, tls } = self;
+        let (control, desk) = (settings.control.clone(), quorate_failover_http::desk());
+        let failover = Failover::start(node.clone(), host.clone(), control, Arc::new(databases), desk, metrics);
+        for (listener, address) in listeners.into_iter().zip(&settings.api.addresses) {
+            info!(%address, "serving the failover API");
+            let (tls, rules) = (tls.as_ref().map(Tls::server_config), settings.api.rules.clone());
+            host.spawn(quorate_failover_http::serve(listener, tls, failover.clone(), rules));
+        }
+        Running(thread)
+    }
+}
+
+impl Running {
+    /// Ends probes, hooks and the API. The next leader resumes a recovery that is under way.
+    pub(super) fn stop(&self) {
+        self.0.stop();
+    }
+}

@@ -1,0 +1,72 @@
+//! The `failover` block: which database servers are watched, what is done when one fails, and who may interfere.
+//!
+//! The files of credentials and of certificates for database servers are read here, so that `validate` finds what is
+//! wrong with them.
+
+mod api;
+mod block;
+mod database;
+mod hooks;
+mod policy;
+
+use quorate_http::tls::TlsFiles;
+
+pub(crate) use self::api::ApiSettings;
+use self::block::Block;
+use super::Resolver;
+
+/// The longest label of a DNS name.
+const LABEL_BYTES_MAX: usize = 63;
+
+/// Everything about failover. `Debug` shows no password.
+#[derive(Clone, Debug)]
+pub(crate) struct FailoverSettings {
+    /// What observers and the controller go by.
+    pub(crate) control: quorate_failover::Settings,
+    /// How database servers are reached.
+    pub(crate) database: quorate_mysql::Settings,
+    /// orchestrator's API.
+    pub(crate) api: ApiSettings,
+}
+
+impl Resolver<'_> {
+    /// `None` without any key of the block. `https` has the agent's own certificates.
+    pub(super) fn failover(&self, https: Option<&TlsFiles>) -> Option<FailoverSettings> {
+        let own = || self.merged.values().filter(|entry| entry.key.path.starts_with("failover."));
+        let first = self.entry("failover.orchestrator_config").or_else(|| own().next())?;
+        if !self.is_server() && self.is_read("server") {
+            self.mistake(first.key.path, "only servers run failover; remove the block, or add -server");
+            return None;
+        }
+        let block = Block(self);
+        let control = block.control();
+        let database = block.database(control.policy.probe_timeout_ms);
+        Some(FailoverSettings { control, database, api: block.api(https) })
+    }
+}
+
+impl Block<'_, '_> {
+    fn control(self) -> quorate_failover::Settings {
+        let default = quorate_failover::Settings::default();
+        let service = self.text("service").and_then(|name| self.parsed("service", name, service_name));
+        quorate_failover::Settings {
+            policy: self.policy(),
+            seeds: self.each("seeds", str::parse),
+            hooks: self.hooks(),
+            key_prefix: self
+                .text("key_prefix")
+                .map_or(default.key_prefix, |prefix| prefix.trim_matches('/').to_owned()),
+            service: service.unwrap_or(default.service),
+        }
+    }
+}
+
+fn service_name(name: &str) -> Result<String, &'static str> {
+    if name.len() > LABEL_BYTES_MAX || !name.bytes().all(|byte| byte.is_ascii_alphanumeric() || byte == b'-') {
+        return Err("it becomes a label in DNS: at most 63 letters, digits and dashes");
+    }
+    if name.eq_ignore_ascii_case(quorate_state::SERVER_SERVICE) {
+        return Err("that is the service of the servers themselves");
+    }
+    Ok(name.to_owned())
+}

@@ -1,0 +1,86 @@
+//! When a database server counts as failed, and what is done then.
+
+use quorate_base::duration::GoDuration;
+use quorate_topology::{ClusterFilter, Loss, Policy, Reach};
+use regex::Regex;
+
+use super::super::resolver::hours;
+use super::Block;
+
+/// Anything shorter would keep the database servers busy, or take every hiccup for a failure.
+const PROBE_TIME_MIN: GoDuration = GoDuration(GoDuration::SECOND.0 / 20);
+/// The longest that anything is remembered: ten years.
+const MEMORY_MAX: GoDuration = hours(24 * 3_650);
+/// More than any cluster has servers.
+const OBSERVERS_MAX: i64 = 64;
+
+impl Block<'_, '_> {
+    pub(super) fn policy(self) -> Policy {
+        let default = Policy::default();
+        let timing = |key, default| self.milliseconds(key, default, PROBE_TIME_MIN..=hours(1));
+        let span = |key, default| self.milliseconds(key, default, GoDuration(0)..=MEMORY_MAX);
+        let seconds = |key, default: u64| span(key, default * 1_000).div_ceil(1_000);
+        Policy {
+            probe_interval_ms: timing("probe_interval", default.probe_interval_ms),
+            probe_timeout_ms: timing("probe_timeout", default.probe_timeout_ms),
+            observers: self.number("observers", default.observers as i64, 2..=OBSERVERS_MAX) as usize,
+            stall_ms: timing("stall_timeout", default.stall_ms),
+            lag_max_s: seconds("lag_max", default.lag_max_s),
+            forget_after_ms: self.milliseconds(
+                "forget_after",
+                default.forget_after_ms,
+                GoDuration::SECOND..=MEMORY_MAX,
+            ),
+            ignored: self.each("ignore", Regex::new),
+            never_recovered: self.each("never_recover", Regex::new),
+            never_promoted: self.each("never_promote", Regex::new),
+            aliases: self.aliases(),
+            recover_primaries: self.each("recover_primaries", ClusterFilter::parse),
+            recover_intermediates: self.each("recover_intermediates", ClusterFilter::parse),
+            recovers_read_only: self.flag("recover_read_only", default.recovers_read_only),
+            recovers_semi_sync: self.flag("recover_semi_sync", default.recovers_semi_sync),
+            enforces_semi_sync_count: self.flag("enforce_semi_sync_count", default.enforces_semi_sync_count),
+            block_ms: span("block_period", default.block_ms),
+            loss_max: self.loss_max(),
+            reach: self.choice("reach", REACHES).unwrap_or(default.reach),
+            drain_patience_ms: timing("drain_patience", default.drain_patience_ms),
+            kills_blockers: self.flag("kill_blockers", default.kills_blockers),
+            grace_ms: self.milliseconds("takeover_grace", default.grace_ms, GoDuration(0)..=hours(1)),
+            takeover_lag_max_s: seconds("takeover_lag_max", default.takeover_lag_max_s),
+            rejoins: self.flag("rejoin", default.rejoins),
+            detaches_lost: self.flag("detach_lost", default.detaches_lost),
+            registration_ttl_ms: span("registration_ttl", default.registration_ttl_ms),
+        }
+    }
+
+    fn aliases(self) -> Vec<(Regex, String)> {
+        let alias = |block: &serde_json::Value| match (block["pattern"].as_str(), block["alias"].as_str()) {
+            (Some(pattern), Some(alias)) if !alias.is_empty() => {
+                Some((self.parsed("aliases", pattern, Regex::new)?, alias.to_owned()))
+            }
+            _ => {
+                self.mistake("aliases", "each needs a pattern and an alias");
+                None
+            }
+        };
+        self.blocks("aliases").filter_map(alias).collect()
+    }
+
+    fn loss_max(self) -> Loss {
+        let transactions = self.number("loss_max_transactions", 0, 0..=i64::MAX) as u64;
+        // Rounded down, so that no more is lost than was allowed.
+        let seconds = self.milliseconds("loss_max_time", 0, GoDuration(0)..=MEMORY_MAX) / 1_000;
+        match (transactions, seconds) {
+            (0, 0) => Loss::Nothing,
+            (transactions, 0) => Loss::Transactions(transactions),
+            (0, seconds) => Loss::Seconds(seconds),
+            _ => {
+                self.mistake("loss_max_time", "set either this or loss_max_transactions");
+                Loss::Nothing
+            }
+        }
+    }
+}
+
+const REACHES: &[(&str, Reach)] =
+    &[("anywhere", Reach::Anywhere), ("region", Reach::Region), ("datacenter", Reach::Datacenter)];
