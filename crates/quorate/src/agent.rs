@@ -1,8 +1,8 @@
 //! The agent: runs a server with its settings until a signal or a disk failure stops it.
 //!
 //! One runtime thread runs consensus, the apply task and, unless `performance.http_thread` says otherwise, HTTP. The
-//! log, checks and failover have a thread each, DNS has several, and long encodings go to the runtime's blocking threads. On one
-//! or two processors that costs two thirds of what a thread pool does.
+//! log, checks, failover and a database's lease have a thread each, DNS has several, and long encodings go to the
+//! runtime's blocking threads. On one or two processors that costs two thirds of what a thread pool does.
 //!
 //! **Invariants**
 //! - Signals are handled before anything is started, and earlier ones are held back until then, so none of them kills
@@ -18,6 +18,7 @@ mod failover;
 mod files;
 mod identity;
 mod introducer;
+mod lease;
 mod listening;
 mod local;
 mod measure;

@@ -33,3 +33,12 @@ fn failover_starts_from_a_file_of_orchestrator_keeps_its_password_and_needs_a_re
     assert!(!log.contains(PASSWORD), "{log}");
     assert!(agent.stop().success());
 }
+
+#[test]
+fn an_agent_holds_the_lease_of_its_database() {
+    let block = r#"-hcl=failover { lease { database = "127.0.0.1:1", ttl = "3s" } database { user = "watcher" } }"#;
+    let agent = Agent::start_in_memory(&[block]);
+    let key = || agent.ask("GET", "/v1/kv/quorate/leases/127.0.0.1:1", "");
+    wait_until("the lease is held", || key().contains("\"Session\""));
+    assert!(agent.stop().success());
+}

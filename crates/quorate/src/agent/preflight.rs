@@ -9,7 +9,7 @@ use quorate_base::Host;
 use quorate_http::tls::Tls;
 
 use super::identity::Identity;
-use super::{certificates, cluster, failover, files, listening};
+use super::{certificates, cluster, failover, files, lease, listening};
 use crate::config::settings::{HttpSettings, Mode, NodeTls};
 use crate::config::{ConfigError, Purpose, Settings};
 
@@ -25,6 +25,7 @@ pub(crate) fn check(settings: &Settings, purpose: Purpose) -> Result<Vec<String>
         check_place("log file", settings.log.file.as_ref().map(|file| file.path.as_path())),
         check_place("pid file", settings.process.pid_file.as_deref()),
         settings.failover.as_ref().map_or(Ok(()), failover::check),
+        settings.lease.as_ref().map_or(Ok(()), |own| lease::Prepared::new(own, &Host::real()).map(drop)),
         check_data(settings),
     ];
     judge(checked.into_iter().filter_map(Result::err), purpose)

@@ -29,7 +29,7 @@ use super::terms::{http_settings, node_config, terms};
 use super::tokens::Tokens;
 use super::watches::Watches;
 use super::{
-    Askers, banner, certificates, cluster, data_directory, events, failover, files, listening, local, measure,
+    Askers, banner, certificates, cluster, data_directory, events, failover, files, lease, listening, local, measure,
     open_files, preflight, reload, telemetry,
 };
 use crate::config::settings::Mode;
@@ -55,6 +55,7 @@ pub(super) struct Running {
     check_thread: Arc<SideThread>,
     http_thread: Option<Arc<SideThread>>,
     failover: Option<failover::Running>,
+    lease_thread: Option<Arc<SideThread>>,
     /// Its socket files and PID file, which are removed on drop.
     _files: Vec<Temporary>,
 }
@@ -73,6 +74,7 @@ pub(super) async fn start(configuration: Configuration, program: local::Program)
     };
     let dns_listeners = listening::listen_dns(settings)?;
     let failover = settings.failover.as_ref().map(|own| failover::Prepared::new(own, &host)).transpose()?;
+    let lease = settings.lease.as_ref().map(|own| lease::Prepared::new(own, &host)).transpose()?;
     files.extend(settings.process.pid_file.as_deref().map(files::write_pid).transpose()?);
 
     if let Mode::Disk(directory) = &settings.mode {
@@ -104,6 +106,7 @@ pub(super) async fn start(configuration: Configuration, program: local::Program)
     let dns = listening::serve_dns(settings, &node, &host, &metrics, dns_listeners)?;
     let failover_tls = failover.as_ref().and_then(|prepared| prepared.tls.clone());
     let failover = failover.map(|prepared| prepared.start(&node, &metrics));
+    let lease_thread = lease.map(|prepared| prepared.start(&node));
     let (telemetry, telemetry_settings) = watch::channel(settings.process.telemetry.clone());
     host.spawn(telemetry::send(telemetry_settings, hostname(), metrics));
     let mut watches = Watches::new(&host, agent.guard());
@@ -126,7 +129,18 @@ pub(super) async fn start(configuration: Configuration, program: local::Program)
         tokens,
     };
     let reloader = Reloader::new(configuration, parts);
-    Ok(Running { node, reloader, cluster, server, agent, check_thread, http_thread, failover, _files: files })
+    Ok(Running {
+        node,
+        reloader,
+        cluster,
+        server,
+        agent,
+        check_thread,
+        http_thread,
+        failover,
+        lease_thread,
+        _files: files,
+    })
 }
 
 impl Running {
@@ -152,6 +166,9 @@ impl Running {
             self.cluster.leave(&self.node, LEAVE_TIMEOUT).await;
             drop(askers);
             self.server.drain(0).await;
+        }
+        if let Some(thread) = &self.lease_thread {
+            thread.stop();
         }
         self.cluster.stop(drain).await;
         self.node.shutdown().await;

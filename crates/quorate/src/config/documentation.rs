@@ -24,7 +24,7 @@ const REMARKS: &[(&str, &str)] = &[
     ("consul.coordinate.", "Consul ignores it"),
     ("dns_config.use_cache", "DNS always answers from memory, and the answers are kept current"),
     ("encrypt", "until the data directory has keys; then those count"),
-    ("failover.", "on servers; see [failover](#failover)"),
+    ("failover.", "see [failover](#failover)"),
     ("limits.rpc_max_burst", "on client agents"),
     ("limits.rpc_rate", "on client agents"),
     (

@@ -39,7 +39,7 @@ pub(crate) use self::certificates::{CertificateSettings, IntroductionSettings};
 pub(crate) use self::cluster::ClusterSettings;
 pub(crate) use self::coordinates::CoordinateSettings;
 pub(crate) use self::dns::DnsSettings;
-pub(crate) use self::failover::{ApiSettings, FailoverSettings};
+pub(crate) use self::failover::{ApiSettings, FailoverSettings, LeaseSettings};
 pub(crate) use self::gossip::GossipSettings;
 pub(crate) use self::http::{HttpSettings, SocketAccess};
 pub(crate) use self::limits::Limits;
@@ -93,6 +93,8 @@ pub(crate) struct Settings {
     pub(crate) process: ProcessSettings,
     /// The failover of database servers, if this server takes part in it.
     pub(crate) failover: Option<FailoverSettings>,
+    /// The lease of the database beside this agent.
+    pub(crate) lease: Option<LeaseSettings>,
     /// Services, checks and watches.
     pub(crate) definitions: Definitions,
     /// What the operator should know, one line each.
@@ -200,7 +202,7 @@ pub(super) fn resolve(
     let process = resolver.process();
     let gossip = resolver.gossip();
     let coordinates = resolver.coordinates();
-    let failover = resolver.failover(http.tls.as_ref());
+    let (failover, lease) = resolver.failover(http.tls.as_ref());
     let is_clean = resolver.is_clean();
     resolver.check_listeners(&addresses, &http, &dns, failover.as_ref());
     resolver.check_definitions(&definitions, &checks, purpose);
@@ -229,6 +231,7 @@ pub(super) fn resolve(
         http,
         process,
         failover,
+        lease,
         definitions,
         warnings: resolver.take_findings().into_warnings()?,
     })

@@ -1,4 +1,5 @@
-//! The transcript `testdata/configurations.txt`, and `failover.txt` beside it: flags and files, and what they mean or why they are refused.
+//! The transcripts `configurations.txt` and `failover.txt` in `testdata`: flags and files, and what they mean or why
+//! they are refused.
 //!
 //! A case is `##` and its name, then `$` and the flags of an agent, then files, each a line `> NAME` and its content.
 //! After `---` comes the outcome: the warnings and the settings that differ from those of the same agent without files

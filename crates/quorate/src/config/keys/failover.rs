@@ -36,6 +36,9 @@ pub(super) static KEYS: &[Key] = &[
     key("failover.rejoin", Bool, Served),
     key("failover.takeover_grace", Duration, Served),
     key("failover.takeover_lag_max", Duration, Served),
+    // The database beside this agent.
+    key("failover.lease.database", Text, Served),
+    key("failover.lease.ttl", Duration, Served),
     // Publishing.
     key("failover.key_prefix", Text, Served),
     key("failover.service", Text, Served),

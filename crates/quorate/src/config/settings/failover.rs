@@ -7,12 +7,15 @@ mod api;
 mod block;
 mod database;
 mod hooks;
+mod lease;
 mod policy;
 
 use quorate_http::tls::TlsFiles;
+use quorate_topology::Policy;
 
 pub(crate) use self::api::ApiSettings;
 use self::block::Block;
+pub(crate) use self::lease::LeaseSettings;
 use super::Resolver;
 
 /// The longest label of a DNS name.
@@ -30,18 +33,29 @@ pub(crate) struct FailoverSettings {
 }
 
 impl Resolver<'_> {
-    /// `None` without any key of the block. `https` has the agent's own certificates.
-    pub(super) fn failover(&self, https: Option<&TlsFiles>) -> Option<FailoverSettings> {
-        let own = || self.merged.values().filter(|entry| entry.key.path.starts_with("failover."));
-        let first = self.entry("failover.orchestrator_config").or_else(|| own().next())?;
-        if !self.is_server() && self.is_read("server") {
-            self.mistake(first.key.path, "only servers run failover; remove the block, or add -server");
-            return None;
-        }
+    /// What this agent does of failover: nothing without any key of the block. `https` has its own certificates.
+    pub(super) fn failover(&self, https: Option<&TlsFiles>) -> (Option<FailoverSettings>, Option<LeaseSettings>) {
+        let own = || self.merged.values().map(|entry| entry.key.path).filter(|path| path.starts_with("failover."));
         let block = Block(self);
-        let control = block.control();
-        let database = block.database(control.policy.probe_timeout_ms);
-        Some(FailoverSettings { control, database, api: block.api(https) })
+        if own().next().is_none() {
+            return (None, None);
+        }
+        if self.is_server() || !self.is_read("server") {
+            let control = block.control();
+            let database = block.database(control.policy.probe_timeout_ms);
+            let lease = block.lease(&database);
+            return (Some(FailoverSettings { control, database, api: block.api(https) }), lease);
+        }
+        // The keys of orchestrator's file are not the mistake, but the key that names it.
+        let file = self.entry("failover.orchestrator_config").map(|entry| entry.key.path);
+        if let Some(path) = file.or_else(|| own().find(|path| !lease::is_for_clients(path))) {
+            self.mistake(
+                path,
+                "only servers run failover; a client agent has only a lease and the way to its database",
+            );
+            return (None, None);
+        }
+        (None, block.lease(&block.database(Policy::default().probe_timeout_ms)))
     }
 }
 
