@@ -5,7 +5,7 @@ use std::collections::BTreeMap;
 use serde::{Deserialize, Serialize};
 
 use crate::observations::{ObserverId, Verdict};
-use crate::{Heartbeat, InstanceKey, Picture, Policy, Standing};
+use crate::{Heartbeat, InstanceKey, Picture, Policy, Recovery, Standing};
 
 /// How often a server is probed while trouble with it, or with its source, is new.
 const URGENT_INTERVAL_MS: u64 = 200;
@@ -71,10 +71,13 @@ fn backoff_ms(picture: &Picture, key: &InstanceKey) -> u64 {
     }
 }
 
-/// A write to any other server would be an errant transaction.
+/// A write to any other server would be an errant transaction. A primary that hangs gets them until it is fenced, since
+/// only they show whether it still does.
 fn takes_heartbeats(picture: &Picture, key: &InstanceKey) -> bool {
     let cluster = picture.registry.cluster_of(key).filter(|cluster| cluster.primary == *key && cluster.is_confirmed);
-    cluster.is_some_and(|cluster| picture.registry.active_recovery(cluster.id).is_none())
+    let allows =
+        |recovery: &Recovery| recovery.is_of_stall && recovery.failed == *key && !recovery.fenced.contains(key);
+    cluster.is_some_and(|cluster| picture.registry.active_recovery(cluster.id).is_none_or(allows))
 }
 
 /// FNV-1a, with the finish of SplitMix64 so that similar names are spread evenly.

@@ -4,7 +4,7 @@ use std::collections::BTreeMap;
 use std::sync::Arc;
 
 use crate::observations::{Sighting, Stream, Verdict};
-use crate::registry::{Registry, Standing};
+use crate::registry::{ClusterId, Registry, Standing};
 use crate::{Channel, Flavor, Gtids, Instance, InstanceKey, PromotionRule, Thread};
 
 /// How long a receiver must have been connecting, without an error, before that says something about its source.
@@ -112,6 +112,17 @@ impl Picture {
     /// Whether it is known, and no recovery has left it out.
     pub fn is_member(&self, key: &InstanceKey) -> bool {
         self.registry.server(key).is_some_and(|server| server.standing == Standing::Member)
+    }
+
+    /// The servers of a cluster, other than `primary`, that are writable and have no source: somebody has promoted them by
+    /// hand. A deposed one does not count, since it is about to be made read-only.
+    pub(crate) fn rivals(&self, cluster: ClusterId, primary: &InstanceKey) -> impl Iterator<Item = &InstanceKey> {
+        let is_on_its_own = |it: &Instance| !it.is_read_only && it.upstream().is_none() && it.group.is_none();
+        let others = self
+            .registry
+            .servers_of(cluster)
+            .filter(move |(key, it)| *key != primary && it.standing != Standing::Deposed);
+        others.map(|(key, _)| key).filter(move |key| self.current(key).is_some_and(is_on_its_own))
     }
 
     /// Its promotion rule: the registered one, or else that of the operator's query.

@@ -1,8 +1,10 @@
 //! Decides whether a recovery begins, and sets it up.
 
-use crate::analysis::{Finding, Remedy, analyse};
+use std::collections::BTreeMap;
+
+use crate::analysis::{Code, Finding, Remedy, analyse};
 use crate::recovery::{Fate, Kind, Member, Recovery, Step};
-use crate::registry::{Cluster, Refused};
+use crate::registry::{Cluster, Refused, Standing};
 use crate::{Instance, InstanceKey, Picture, Policy, Resume, Thread};
 
 /// The pause after a recovery has failed. It doubles with each further failure.
@@ -11,7 +13,7 @@ const RETRY_MS: u64 = 2_000;
 const RETRY_MS_MAX: u64 = 64_000;
 
 /// Why a failure is not recovered automatically.
-#[derive(Clone, Copy, Debug, PartialEq, Eq, thiserror::Error)]
+#[derive(Clone, Debug, PartialEq, Eq, thiserror::Error)]
 pub enum Hindrance {
     /// The recovery with this id is changing the cluster.
     #[error("recovery {0} is under way")]
@@ -25,6 +27,9 @@ pub enum Hindrance {
     /// The server is in downtime.
     #[error("the server is in downtime")]
     Downtime,
+    /// Somebody has promoted this server by hand. Another promotion would make two primaries.
+    #[error("{0} is writable and has no source; point the replicas at it, or make it read-only")]
+    Rival(InstanceKey),
     /// The recovery with this id was recent, and has not been acknowledged.
     #[error("recovery {0} was recent; acknowledge it to allow another")]
     Blocked(u64),
@@ -33,7 +38,7 @@ pub enum Hindrance {
     Failed(u64),
 }
 
-/// An operator's wish for a recovery. No [`Hindrance`] applies, except that one is under way.
+/// An operator's wish for a recovery. No [`Hindrance`] applies, except `Busy` and `Rival`.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct Request {
     /// [`Kind::Failover`] does what the analysis calls for, if anything. The others replace a primary.
@@ -70,6 +75,8 @@ pub fn hindrance(finding: &Finding, picture: &Picture, policy: &Policy) -> Optio
         Some(Hindrance::NotSelected)
     } else if registry.server(&finding.key)?.downtime.is_some() {
         Some(Hindrance::Downtime)
+    } else if let Some(rival) = picture.rivals(cluster.id, &finding.key).next().filter(|_| kind == Kind::Failover) {
+        Some(Hindrance::Rival(rival.clone()))
     } else if let Some(recent) = earlier().find(blocks) {
         Some(Hindrance::Blocked(recent.id))
     } else {
@@ -125,6 +132,9 @@ pub fn requested(request: &Request, picture: &Picture, policy: &Policy) -> Resul
             of_finding(kind, &finding, cluster, picture)
         }
     };
+    if let Some(rival) = picture.rivals(cluster.id, &recovery.failed).next().filter(|_| recovery.kind != Kind::Rehome) {
+        return Err(Refused(Hindrance::Rival(rival.clone()).to_string()));
+    }
     recovery.designated = request.candidate.as_ref().map(|key| picture.registry.canonical(key).clone());
     match &recovery.designated {
         _ if recovery.kind == Kind::Rehome => plan_rehoming(&mut recovery, picture),
@@ -149,6 +159,7 @@ fn of_finding(kind: Kind, finding: &Finding, cluster: &Cluster, picture: &Pictur
     let mut recovery = new(kind, &finding.key, cluster, picture);
     if let Some(code) = finding.code {
         (recovery.cause, recovery.description) = (code.name().to_owned(), code.description().to_owned());
+        recovery.is_of_stall = matches!(code, Code::HungPrimary | Code::FullPrimary);
         recovery.say(picture.now_ms, format!("{}: {}", finding.key, code.description()));
     }
     recovery
@@ -156,16 +167,13 @@ fn of_finding(kind: Kind, finding: &Finding, cluster: &Cluster, picture: &Pictur
 
 fn new(kind: Kind, failed: &InstanceKey, cluster: &Cluster, picture: &Picture) -> Recovery {
     let replicas = picture.replicas(failed).iter().filter(|key| picture.is_member(key) && **key != cluster.primary);
-    let mut members: Vec<_> = replicas.map(|key| (key.clone(), member(key, failed, picture))).collect();
-    // What a dead replica had received may have reached its own replicas, and no other.
-    let mut next = if kind == Kind::Failover || kind == Kind::Forced { 0 } else { usize::MAX };
-    while let Some((source, is_dead)) = members.get(next).map(|(key, it)| (key.clone(), it.fate == Fate::Stray)) {
-        let is_new = |key: &&InstanceKey| is_dead && *key != failed && members.iter().all(|(known, _)| known != *key);
-        let orphans = picture.replicas(&source).iter().filter(is_new).filter(|key| picture.is_member(key));
-        let orphans: Vec<_> = orphans.map(|key| (key.clone(), member(key, &source, picture))).collect();
-        // Their positions are in a different binary log.
-        members.extend(orphans.into_iter().filter(|(_, orphan)| orphan.received.is_some()));
-        next += 1;
+    let mut members: BTreeMap<_, _> = replicas.map(|key| (key.clone(), member(key, failed, picture))).collect();
+    let mut fenced = Vec::new();
+    if matches!(kind, Kind::Failover | Kind::Forced) {
+        add_orphans(&mut members, failed, picture);
+        let tried = failed_candidates(cluster, picture);
+        fenced.extend(tried.keys().cloned());
+        members.extend(tried);
     }
     let acknowledges = |key: &InstanceKey| picture.instance(key).is_some_and(|it| it.semi_sync.is_replica_active);
     Recovery {
@@ -188,13 +196,13 @@ fn new(kind: Kind, failed: &InstanceKey, cluster: &Cluster, picture: &Picture) -
         owner: String::new(),
         was_semi_sync: match picture.instance(failed) {
             Some(primary) => primary.semi_sync.is_source_enabled,
-            None => members.iter().any(|(key, _)| acknowledges(key)),
+            None => members.keys().any(acknowledges),
         },
-        members: members.into_iter().collect(),
+        members,
         successor: None,
         successor_position: None,
         is_promoted: false,
-        fenced: Vec::new(),
+        fenced,
         failure: None,
         log: Vec::new(),
         started_ms: picture.now_ms,
@@ -203,7 +211,45 @@ fn new(kind: Kind, failed: &InstanceKey, cluster: &Cluster, picture: &Picture) -
         step: Step::Done,
         waiting_since_ms: picture.now_ms,
         has_stopped_writes: false,
+        is_of_stall: false,
     }
+}
+
+/// What a dead replica had received may have reached its own replicas, and no other.
+fn add_orphans(members: &mut BTreeMap<InstanceKey, Member>, failed: &InstanceKey, picture: &Picture) {
+    let mut dead: Vec<_> =
+        members.iter().filter(|(_, it)| it.fate == Fate::Stray).map(|(key, _)| key.clone()).collect();
+    while let Some(source) = dead.pop() {
+        for key in picture.replicas(&source).iter().filter(|key| *key != failed && picture.is_member(key)) {
+            let orphan = member(key, &source, picture);
+            // Without GTIDs it can't be compared: its positions are in a different binary log.
+            if orphan.received.is_some() && !members.contains_key(key) {
+                dead.extend((orphan.fate == Fate::Stray).then(|| key.clone()));
+                members.insert(key.clone(), orphan);
+            }
+        }
+    }
+}
+
+/// The candidates that earlier tries could not make writable. They have left the primary, but may have the most.
+fn failed_candidates(cluster: &Cluster, picture: &Picture) -> BTreeMap<InstanceKey, Member> {
+    let earlier = picture.registry.recoveries().rev().filter(|it| it.cluster == cluster.id);
+    let tries = earlier.take_while(|it| !it.is_promoted).filter(|it| it.failed == cluster.primary);
+    let is_deposed = |key| picture.registry.server(key).is_some_and(|server| server.standing == Standing::Deposed);
+    let mut candidates = BTreeMap::new();
+    for (key, old) in tries.flat_map(|it| &it.members).filter(|(key, _)| is_deposed(key)) {
+        let own = picture.instance(key).map(Instance::own_transactions).unwrap_or_default();
+        candidates.entry(key.clone()).or_insert_with(|| Member {
+            channel: old.channel.clone(),
+            errant: old.received.as_ref().map(|received| own.without(received)).unwrap_or_default(),
+            received: old.received.clone(),
+            position: old.position.clone(),
+            received_ms: old.received_ms,
+            was_receiving: false,
+            ..member(key, &cluster.primary, picture)
+        });
+    }
+    candidates
 }
 
 fn member(key: &InstanceKey, source: &InstanceKey, picture: &Picture) -> Member {

@@ -86,8 +86,10 @@ pub struct Recovery {
     pub(crate) waiting_since_ms: u64,
     /// Whether the old primary's commits waited for replicas.
     pub(crate) was_semi_sync: bool,
-    /// Whether this recovery has made the old primary read-only, and must undo that if it fails.
+    /// Whether this recovery may have made the old primary read-only, and must undo that if it fails.
     pub(crate) has_stopped_writes: bool,
+    /// Whether the old primary was found to answer, but to commit nothing.
+    pub(crate) is_of_stall: bool,
 }
 
 /// What a recovery does.
@@ -140,6 +142,8 @@ pub struct Member {
     pub(crate) defect: Option<String>,
     /// The member from which it fetches what it lacks.
     pub(crate) donor: Option<InstanceKey>,
+    /// Whether its promotion has failed. It can still pass on what it has.
+    pub(crate) was_tried: bool,
 }
 
 /// What becomes of a member.
@@ -235,8 +239,10 @@ pub(crate) enum Step {
     Repoint,
     /// Starts those that were pointed at a position. Doing that again after they have started would repeat transactions.
     Restart,
-    /// Puts things back as they were.
+    /// Puts replication back as it was, and fences the candidates that may have become writable.
     RollBack,
+    /// Makes the old primary writable again.
+    Reopen,
     Done,
 }
 

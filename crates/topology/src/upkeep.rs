@@ -50,6 +50,8 @@ impl Chore {
 pub fn upkeep(picture: &Picture, findings: &[Finding], policy: &Policy) -> Vec<(Chore, Task)> {
     let registry = &picture.registry;
     let being_fenced: Vec<_> = registry.active_recoveries().flat_map(|it| &it.fenced).collect();
+    // One that was deposed in an earlier try may be the successor now.
+    let successors: Vec<_> = registry.active_recoveries().filter_map(|it| it.successor.as_ref()).collect();
     let is_free = |key: &InstanceKey| {
         registry.server(key).is_some_and(|server| {
             !registry.are_recoveries_disabled()
@@ -62,7 +64,8 @@ pub fn upkeep(picture: &Picture, findings: &[Finding], policy: &Policy) -> Vec<(
         let Some(instance) = picture.current(key) else { continue };
         let mut add = |chore, actions| chores.push((chore, Task { key: key.clone(), actions }));
         let is_open = !instance.is_read_only || instance.is_super_read_only == Some(false);
-        if is_open && (server.standing == Standing::Deposed || being_fenced.contains(&key)) {
+        let is_deposed = server.standing == Standing::Deposed && !successors.contains(&key);
+        if is_open && (is_deposed || being_fenced.contains(&key)) {
             add(Chore::Fence, fence(0));
         } else if server.standing != Standing::Member {
             if let Some(actions) =

@@ -101,13 +101,15 @@ impl Run {
         self.converge().await
     }
 
-    /// Makes a replica slow, or stops its applier.
+    /// Makes a replica slow or unreliable, or stops its applier.
     fn hinder_replica(&mut self) {
         let mut world = self.world.lock();
-        let Some(link) = &mut world.databases.all[self.random.usize(..DATABASES)].link else { return };
-        match self.random.u8(..4) {
+        let server = &mut world.databases.all[self.random.usize(..DATABASES)];
+        let Some(link) = &mut server.link else { return };
+        match self.random.u8(..5) {
             0 => link.is_applying = false,
             1 => link.is_blocked = true,
+            2 => server.failures = self.random.u8(20..90),
             _ => link.slowness = self.random.u8(80..98),
         }
     }
@@ -117,13 +119,14 @@ impl Run {
         let mut world = self.world.lock();
         let observers = (0..self.failovers.len()).map(End::Observer);
         let cut = |end| (End::Database(primary), end);
-        let choice = self.random.u8(..8);
+        let choice = self.random.u8(..9);
         match choice {
             0..=1 => world.databases.all[primary].power = Power::Off,
             2 => world.databases.all[primary].power = Power::Frozen,
             3 => world.databases.cuts.extend(observers.chain((0..DATABASES).map(End::Database)).map(cut)),
-            4 => world.databases.cuts.extend(observers.map(cut)),
-            5 => world.databases.all[primary].refuses_account = true,
+            4 => world.databases.all[primary].is_stalled = true,
+            5 => world.databases.cuts.extend(observers.map(cut)),
+            6 => world.databases.all[primary].refuses_account = true,
             _ => {
                 world.is_taking_over = true;
                 let asked = self.random.usize(..self.failovers.len());
@@ -136,8 +139,8 @@ impl Run {
         if let Some(agent) = self.cluster.machines.get(self.failovers.len() + primary).filter(|_| choice == 3) {
             self.cluster.servers().for_each(|server| self.cluster.network.cut(agent.address, server.address));
         }
-        world.troubled.extend((choice <= 3).then_some(primary));
-        choice <= 3
+        world.troubled.extend((choice <= 4).then_some(primary));
+        choice <= 4
     }
 
     async fn interfere(&mut self, primary: usize) {
@@ -200,7 +203,7 @@ impl Run {
         let databases = &mut self.world.lock().databases;
         databases.cuts.retain(|(end, _)| Some(*end) == except.map(End::Database));
         for (_, server) in databases.all.iter_mut().enumerate().filter(|(number, _)| Some(*number) != except) {
-            (server.power, server.refuses_account) = (Power::On, false);
+            (server.power, server.refuses_account, server.is_stalled, server.failures) = (Power::On, false, false, 0);
             if let Some(link) = server.link.as_mut().filter(|link| except.is_none() && link.receiver != Thread::Stopped)
             {
                 (link.is_applying, link.is_blocked, link.slowness) = (true, false, 0);

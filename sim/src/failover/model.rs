@@ -35,6 +35,10 @@ pub(super) struct Database {
     pub(super) power: Power,
     pub(super) is_writable: bool,
     pub(super) refuses_account: bool,
+    /// It answers, but commits nothing, and can't be made read-only.
+    pub(super) is_stalled: bool,
+    /// How many of a hundred actions fail.
+    pub(super) failures: u8,
     pub(super) rule: PromotionRule,
     pub(super) log: Vec<Transaction>,
     /// The same as a set.
@@ -90,6 +94,10 @@ impl Link {
 }
 
 impl Database {
+    pub(super) fn takes_writes(&self) -> bool {
+        self.power == Power::On && self.is_writable && !self.is_stalled
+    }
+
     fn commit(&mut self, transaction: Transaction) {
         if self.committed.insert(transaction) {
             self.log.push(transaction);
@@ -115,7 +123,7 @@ impl Databases {
     /// Commits a transaction on a server, if it takes one.
     pub(super) fn write(&mut self, number: usize) {
         let (is_mariadb, server) = (self.is_mariadb, &mut self.all[number]);
-        if server.power == Power::On && server.is_writable {
+        if server.takes_writes() {
             let counted = server.log.iter().filter(|(origin, _)| is_mariadb || *origin == number);
             // A server that was rebuilt must not use a number again.
             server.last_number = counted.map(|(_, number)| *number).fold(server.last_number, u64::max) + 1;
@@ -175,6 +183,7 @@ impl Databases {
     pub(super) fn act(&mut self, number: usize, action: &Action) -> Result<(), String> {
         let (is_mariadb, server) = (self.is_mariadb, &mut self.all[number]);
         match (action, &mut server.link) {
+            (Action::SetReadOnly { .. }, _) if server.is_stalled => return Err("it waits for a commit".to_owned()),
             (Action::SetReadOnly { .. }, _) => server.is_writable = false,
             (Action::SetWritable, _) => server.is_writable = true,
             (Action::KillClients | Action::VerifyReplicationAccount, _) => {}

@@ -6,6 +6,7 @@ use std::time::Duration;
 
 use quorate_topology::{
     Action, ActionError, Call, Gtids, Heartbeat, Instance, InstanceKey, ProbeError, Symptom, Thread, ThreadError,
+    Writes,
 };
 use tokio::time::{sleep, timeout};
 
@@ -75,6 +76,7 @@ impl Shared {
 impl World {
     fn act(&mut self, number: usize, action: &Action) -> Result<(), String> {
         match action {
+            _ if self.databases.random.u8(..100) < self.databases.all[number].failures => return Err("bad luck".into()),
             Action::SetReadOnly { .. } if self.variant == Variant::Unfenced => return Ok(()),
             Action::SetWritable if number != self.primary => self.promote(number),
             _ => {}
@@ -91,7 +93,7 @@ impl World {
             Some((owner, lost)) => {
                 Some(("received", format!("server {owner} has received {lost:?}, and {number} is promoted")))
             }
-            None if self.has_leases && all[old].is_writable && all[old].power == Power::On => {
+            None if self.has_leases && all[old].takes_writes() => {
                 Some(("lease", format!("server {old} takes writes, and {number} is promoted")))
             }
             None if self.troubled.contains(&old) => None,
@@ -109,8 +111,11 @@ impl World {
         (self.primary, self.promotions) = (number, self.promotions + 1);
     }
 
-    fn describe(&self, number: usize) -> Instance {
+    fn describe(&self, number: usize, heartbeat: Heartbeat) -> Instance {
         let mut instance = self.databases.describe(number);
+        if heartbeat == Heartbeat::Write && !instance.is_read_only {
+            instance.writes = if self.databases.all[number].is_stalled { Writes::Stalled } else { Writes::Committed };
+        }
         for channel in &mut instance.channels {
             if self.variant == Variant::BlindToRelayLogs {
                 (channel.received, channel.is_applier_idle) = (Gtids::default(), true);
@@ -151,11 +156,11 @@ impl Access {
 }
 
 impl quorate_topology::Databases for Access {
-    fn probe<'a>(&'a self, key: &'a InstanceKey, _: Heartbeat) -> Call<'a, Result<Instance, ProbeError>> {
+    fn probe<'a>(&'a self, key: &'a InstanceKey, heartbeat: Heartbeat) -> Call<'a, Result<Instance, ProbeError>> {
         Box::pin(async move {
             let reached = timeout(PROBE_TIMEOUT, self.reach(key)).await.unwrap_or(Err(Symptom::Silent));
             let number = reached.map_err(|symptom| ProbeError { symptom, message: format!("{symptom:?}") })?;
-            Ok(self.world.lock().describe(number))
+            Ok(self.world.lock().describe(number, heartbeat))
         })
     }
 

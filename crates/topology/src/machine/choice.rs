@@ -5,7 +5,7 @@ use std::cmp::Reverse;
 use super::Round;
 use crate::policy::is_listed;
 use crate::recovery::{Member, Recovery};
-use crate::{Gtids, Instance, InstanceKey, PromotionRule, Reach};
+use crate::{Channel, Gtids, Instance, InstanceKey, PromotionRule, Reach};
 
 /// A member that has just answered.
 #[derive(Clone, Copy)]
@@ -28,17 +28,22 @@ impl Replica<'_> {
 
     /// Whether it has committed all that it has received.
     pub(super) fn is_drained(&self) -> bool {
-        let Some(channel) = self.instance.channel_named(&self.member.channel) else { return true };
         let is_whole = self.member.received.as_ref().is_none_or(|it| it.beyond(&self.instance.executed) == 0);
         // A relay log may end in half a transaction, which is never applied.
-        is_whole && (channel.is_applier_idle || channel.applied_position == channel.received_position)
+        let is_done = |it: &Channel| it.is_applier_idle || it.applied_position == it.received_position;
+        is_whole && self.instance.channel_named(&self.member.channel).is_none_or(is_done)
+    }
+
+    /// Whether it holds transactions back on purpose.
+    pub(super) fn is_delayed(&self) -> bool {
+        self.instance.channel_named(&self.member.channel).is_some_and(|channel| channel.delay_s > 0)
     }
 
     /// Why what it commits is not exactly what the primary sent, or is not there in time.
     fn flaw(&self) -> Option<String> {
         let channel = self.instance.channel_named(&self.member.channel);
         let flaws = [
-            (channel.is_some_and(|channel| channel.delay_s > 0), "it is delayed"),
+            (self.is_delayed(), "it is delayed"),
             (channel.is_some_and(|channel| channel.has_filters), "it has replication filters"),
             (self.instance.channels.len() > 1, "it has several sources"),
             (self.instance.binlog.is_none(), "it writes no binary log"),
@@ -103,6 +108,7 @@ impl Recovery {
             Reach::Anywhere => false,
         };
         let objections = [
+            (replica.member.was_tried, "it could not be made writable"),
             (replica.member.rule == PromotionRule::MustNot, "its rule is must_not"),
             (is_listed(&round.policy.never_promoted, replica.key), "the configuration rules it out"),
             (is_too_far, "it is too far from the old primary"),

@@ -6,7 +6,7 @@
 use super::Round;
 use super::choice::Replica;
 use crate::recovery::{Fate, Kind, Member, Recovery, Step};
-use crate::{Channel, Gtids, Instance, InstanceKey, Loss, Thread};
+use crate::{Channel, Gtids, Hindrance, Instance, InstanceKey, Loss, Thread};
 
 /// How long an applier may stand still before we look for what blocks it.
 const BLOCKED_MS: u64 = 300;
@@ -43,18 +43,23 @@ impl Recovery {
     pub(super) fn drain(&mut self, round: &Round) -> Result<Step, String> {
         self.check_still_failed(round)?;
         let moving = self.learn(round);
-        let waited_ms = round.now_ms.saturating_sub(self.waiting_since_ms);
+        self.leave_out_unreachable(round);
+        let waited_ms = self.waited_ms(round);
         let is_overdue = waited_ms > round.policy.drain_patience_ms;
         if let Some((key, _)) = self.live().find(|(key, _)| round.seen(key).is_none()) {
-            // Others reach it, and it may be the one that has received the most.
             if is_overdue {
-                return Err(format!("{key} answers other observers, but not the leader"));
+                return Err(format!(
+                    "{key} may have received the most, and answers other observers but not the leader"
+                ));
             }
             return Ok(self.step.clone());
         }
         let awaited = match self.next(round)? {
             Next::Borrow { candidate, donor } => return Ok(Step::Borrow { candidate, donor }),
             Next::Ready(candidate, losses) => {
+                if let Some(rival) = self.rival(round.picture).filter(|it| **it != candidate) {
+                    return Err(Hindrance::Rival(rival.clone()).to_string());
+                }
                 losses.iter().for_each(|loss| self.say(round.now_ms, loss));
                 self.appoint(&candidate, round);
                 return Ok(Step::Fence);
@@ -97,7 +102,24 @@ impl Recovery {
         moving
     }
 
-    pub(super) fn give_up_on(&mut self, key: &InstanceKey, defect: String, round: &Round) {
+    /// Leaves out the members that only other observers reach, unless one may have something that no other member has.
+    fn leave_out_unreachable(&mut self, round: &Round) {
+        let is_needless = |key: &InstanceKey, member: &Member| {
+            let sighting = round.picture.sightings.get(key).filter(|it| it.seen_ms > self.started_ms)?;
+            let (instance, mut member) = (sighting.current()?, member.clone());
+            member.learn(instance, instance.channel_named(&member.channel)?);
+            let it = Replica { key, member: &member, instance };
+            Some(self.replicas(round).iter().any(|other| !it.is_ahead_of(other)))
+        };
+        let unreachable = self.live().filter(|(key, _)| round.seen(key).is_none());
+        let left_out = unreachable.filter(|(key, it)| self.kind == Kind::Forced || is_needless(key, it) == Some(true));
+        for key in left_out.map(|(key, _)| key.clone()).collect::<Vec<_>>() {
+            self.member(&key).fate = Fate::Stray;
+            self.say(round.now_ms, format!("{key} does not answer the leader, and is left out"));
+        }
+    }
+
+    fn give_up_on(&mut self, key: &InstanceKey, defect: String, round: &Round) {
         self.say(round.now_ms, format!("{key} is given up: {defect}"));
         self.member(key).defect = Some(defect);
         self.waiting_since_ms = round.now_ms;
@@ -125,7 +147,8 @@ impl Recovery {
         let is_peer = |it: &&Replica| {
             it.member.position == candidate.member.position && !(it.instance.has_gtids && candidate.instance.has_gtids)
         };
-        let peers = replicas.iter().filter(is_peer).filter(|it| it.member.defect.is_none() && it.key != candidate.key);
+        let can_drain = |it: &&Replica| it.member.defect.is_none() && !it.is_delayed();
+        let peers = replicas.iter().filter(is_peer).filter(can_drain).filter(|it| it.key != candidate.key);
         let awaited: Vec<_> =
             peers.chain([&candidate]).filter(|it| !it.is_drained()).map(|it| it.key.clone()).collect();
         Ok(if awaited.is_empty() { Next::Ready(candidate.key.clone(), losses) } else { Next::Wait(awaited) })

@@ -8,12 +8,16 @@
 //! rehome    hooks ───────────────────────────────────────────────────────────────────────────────────────▶ repoint ─▶ hooks
 //! ```
 //!
-//! The leases of the fenced servers are revoked after the hooks that fence. Any step before the promotion can fail,
-//! which leads to a roll-back and the hooks for failure.
+//! The leases of the fenced servers are revoked after the hooks that fence. Any step before the promotion can fail:
+//!
+//! ```text
+//! failure   roll back ─▶ (revoke the leases of failed candidates ─▶ reopen the old primary, if we closed it) ─▶ hooks
+//! ```
 
 mod choice;
 mod drain;
 mod promote;
+mod roll_back;
 mod takeover;
 
 use std::collections::BTreeMap;
@@ -21,7 +25,7 @@ use std::sync::Arc;
 
 use crate::observations::Verdict;
 use crate::recovery::{Fate, HookKind, Kind, Member, Recovery, Step};
-use crate::{Action, Instance, InstanceKey, Picture, Policy, Task};
+use crate::{Action, Instance, InstanceKey, Picture, Policy, Symptom, Task, Writes};
 
 /// What a recovery needs done.
 #[derive(Clone, Debug, PartialEq, Eq)]
@@ -93,9 +97,11 @@ impl Recovery {
                 self.successor.iter().map(|key| task(key, vec![Action::VerifyReplicationAccount])).collect()
             }
             Step::StopWrites => vec![task(&self.failed, fence(policy.grace_ms))],
-            Step::Survey => self.tasks(|_, member| {
+            Step::Survey => self.tasks(|key, Member { channel, .. }| {
+                let has_channel = picture.instance(key).is_none_or(|it| it.channel_named(channel).is_some());
                 // In this order: MariaDB discards the relay log when a thread starts while both are stopped.
-                vec![Action::StartApplier(member.channel.clone()), Action::StopReceiver(member.channel.clone())]
+                let actions = [Action::StartApplier(channel.clone()), Action::StopReceiver(channel.clone())];
+                if has_channel { actions.into() } else { Vec::new() }
             }),
             Step::Drain(blocked) => self.tasks(|key, member| {
                 let unblock = if policy.kills_blockers { Action::KillBlockers } else { Action::NameBlockers };
@@ -109,12 +115,13 @@ impl Recovery {
             Step::Repoint => self.repoint_tasks(picture, policy),
             Step::Restart => self.restart_tasks(),
             Step::RollBack => self.roll_back_tasks(picture),
+            Step::Reopen => self.reopen_tasks(picture),
         })
     }
 
     /// Whether the last round only waited, so that the next should come after a pause.
     pub fn is_waiting(&self) -> bool {
-        matches!(self.step, Step::Drain(_) | Step::CatchUp)
+        matches!(self.step, Step::Survey | Step::Drain(_) | Step::CatchUp | Step::Promote | Step::Reopen)
     }
 
     /// Takes the outcome of the [work](Self::work).
@@ -141,11 +148,12 @@ impl Recovery {
                 if let Event::LeasesEnded(lines) = event {
                     lines.iter().for_each(|line| self.say(round.now_ms, line));
                 }
-                Ok(Step::Promote)
+                Ok(if self.failure.is_some() { Step::Reopen } else { Step::Promote })
             }
             Step::Promote => self.promoted(&round),
             Step::Repoint | Step::Restart => Ok(self.repointed(&round)),
-            Step::RollBack => Ok(self.hooks(HookKind::PostFailure, &round)),
+            Step::RollBack => Ok(self.rolled_back(&round)),
+            Step::Reopen => Ok(self.reopened(&round)),
         };
         let next = next.unwrap_or_else(|reason| self.fail(reason, &round));
         if std::mem::discriminant(&next) != std::mem::discriminant(&self.step) {
@@ -208,24 +216,34 @@ impl Recovery {
         })
     }
 
-    /// Until it is fenced, a primary that comes back stays the primary: it may have taken writes.
+    /// Until it is fenced, a primary that comes back stays the primary: it may have taken writes. One that comes back
+    /// read-only has not, and somebody has to take writes.
     fn check_still_failed(&self, round: &Round) -> Result<(), String> {
-        let is_back = self.kind == Kind::Failover
-            && self.fenced.is_empty()
-            && round.picture.verdict(&self.failed) == Verdict::Fine;
-        if is_back { Err(format!("{} works again", self.failed)) } else { Ok(()) }
+        let sighting = round.picture.sightings.get(&self.failed).filter(|it| it.seen_ms > self.started_ms);
+        let primary = sighting.and_then(|it| it.current());
+        let is_back = match round.picture.verdict(&self.failed) {
+            Verdict::Down(..) => false,
+            Verdict::Suspected(Symptom::Refusing | Symptom::TooManyConnections, _) if primary.is_none() => true,
+            _ => primary.is_some_and(|primary| self.may_commit(&self.failed, primary)),
+        };
+        let may_return = self.kind == Kind::Failover && !self.fenced.contains(&self.failed);
+        if is_back && may_return { Err(format!("{} works again", self.failed)) } else { Ok(()) }
     }
 
-    fn fail(&mut self, reason: String, round: &Round) -> Step {
-        self.say(round.now_ms, format!("failed: {reason}"));
-        (self.failure, self.successor, self.successor_position) = (Some(reason), None, None);
-        // The old primary is still the primary.
-        self.fenced.retain(|key| *key != self.failed);
-        match self.kind {
-            Kind::Detection => Step::Done,
-            Kind::Rehome => self.hooks(HookKind::PostFailure, round),
-            Kind::Failover | Kind::Forced | Kind::Takeover => Step::RollBack,
-        }
+    /// Whether a server may be taking writes. A primary that hangs can't even be made read-only.
+    fn may_commit(&self, key: &InstanceKey, instance: &Instance) -> bool {
+        let hangs = self.is_of_stall && *key == self.failed && instance.writes != Writes::Committed;
+        !instance.is_read_only && !hangs
+    }
+
+    /// A server that somebody else has promoted meanwhile.
+    fn rival<'a>(&self, picture: &'a Picture) -> Option<&'a InstanceKey> {
+        picture.rivals(self.cluster, &self.failed).find(|key| !self.fenced.contains(key))
+    }
+
+    /// For how long the step has made no progress.
+    fn waited_ms(&self, round: &Round) -> u64 {
+        round.now_ms.saturating_sub(self.waiting_since_ms)
     }
 
     /// The members that answer.

@@ -1,10 +1,13 @@
-//! Fences the old primary, makes the successor writable and points the others at it; or puts everything back.
+//! Fences the old primary, makes the successor writable and points the others at it.
 
 use super::choice::Replica;
 use super::{Round, demote_semi_sync, fence, follow_by_gtids, task};
 use crate::observations::Verdict;
 use crate::recovery::{Fate, HookKind, Kind, Recovery, Step};
 use crate::{Action, InstanceKey, Picture, Policy, Resume, Task};
+
+/// How long we try to make a successor writable that answers, before we take the next.
+const PROMOTE_PATIENCE_MS: u64 = 1_000;
 
 impl Recovery {
     /// Makes a candidate that has everything the successor, and decides the fate of the others.
@@ -33,19 +36,21 @@ impl Recovery {
         }
         self.member(key).fate = Fate::Promoted;
         (self.successor, self.successor_position) = (Some(key.clone()), position);
+        self.fenced.retain(|fenced| fenced != key);
         if !self.fenced.contains(&self.failed) {
             self.fenced.push(self.failed.clone());
+            self.has_stopped_writes |= round.picture.instance(&self.failed).is_some_and(|old| !old.is_read_only);
         }
     }
 
     /// Waiting for one that doesn't answer would only delay the promotion. [Upkeep](crate::upkeep) fences it when it does.
     pub(super) fn fence_tasks(&self, picture: &Picture) -> Vec<Task> {
-        let answering = self.fenced.iter().filter(|key| picture.verdict(key) == Verdict::Fine);
-        answering.map(|key| task(key, fence(0))).collect()
+        let answers = |key: &&_| picture.current(key).is_some() && !matches!(picture.verdict(key), Verdict::Down(..));
+        self.fenced.iter().filter(answers).map(|key| task(key, fence(0))).collect()
     }
 
     pub(super) fn fenced(&mut self, round: &Round) -> Result<Step, String> {
-        match self.fenced.iter().find(|key| round.seen(key).is_some_and(|instance| !instance.is_read_only)) {
+        match self.fenced.iter().find(|key| round.seen(key).is_some_and(|instance| self.may_commit(key, instance))) {
             Some(key) if self.kind != Kind::Forced => Err(format!("{key} answers, but can't be made read-only")),
             _ => Ok(self.hooks(HookKind::Fence, round)),
         }
@@ -71,9 +76,13 @@ impl Recovery {
             self.is_promoted = true;
             return Ok(Step::Repoint);
         }
+        if round.seen(&successor).is_some() && self.waited_ms(round) < PROMOTE_PATIENCE_MS {
+            return Ok(Step::Promote);
+        }
         // It may be writable all the same, or become so when a statement on its way arrives.
         self.fenced.push(successor.clone());
-        self.give_up_on(&successor, "it could not be made writable".to_owned(), round);
+        self.member(&successor).was_tried = true;
+        self.say(round.now_ms, format!("{successor} is given up: it could not be made writable"));
         (self.successor, self.successor_position) = (None, None);
         self.members.remove(&self.failed);
         for member in self.members.values_mut().filter(|member| member.fate != Fate::Stray) {
@@ -141,19 +150,6 @@ impl Recovery {
         } else {
             self.fail("no replica could be moved".to_owned(), round)
         }
-    }
-
-    /// Receivers run again, so that they can tell whether the primary is back, and a later try finds things as this one did.
-    pub(super) fn roll_back_tasks(&self, picture: &Picture) -> Vec<Task> {
-        let mut tasks = self.tasks(|key, member| match &member.donor {
-            _ if self.fenced.contains(key) => fence(0),
-            Some(_) => follow_by_gtids(&member.channel, &self.failed, picture),
-            None if member.was_receiving && self.kind != Kind::Takeover => vec![Action::Start(member.channel.clone())],
-            None => Vec::new(),
-        });
-        tasks.retain(|task| !task.actions.is_empty());
-        tasks.extend(self.has_stopped_writes.then(|| task(&self.failed, vec![Action::SetWritable])));
-        tasks
     }
 }
 

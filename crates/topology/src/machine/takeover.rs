@@ -1,6 +1,7 @@
 //! The steps that only a working primary needs: choosing a successor in peace, stopping writes, and waiting for the last.
 
 use super::Round;
+use super::choice::Replica;
 use crate::recovery::{Fate, HookKind, Kind, Recovery, Step};
 use crate::{Instance, Resume};
 
@@ -68,12 +69,14 @@ impl Recovery {
             }
         };
         // Without GTIDs, the others can only follow from exactly the same position.
-        let is_awaited = |it: &Instance| !(it.has_gtids && candidate.has_gtids) && it.is_replicating();
+        let is_awaited = |it: &Replica| {
+            !(it.instance.has_gtids && candidate.has_gtids) && it.instance.is_replicating() && !it.is_delayed()
+        };
         let replicas = self.replicas(round);
-        let mut awaited = replicas.iter().filter(|it| *it.key == successor || is_awaited(it.instance));
+        let mut awaited = replicas.iter().filter(|it| *it.key == successor || is_awaited(it));
         if let Some(behind) = awaited.find(|it| !has_all(it.key, it.instance)) {
             let limit_ms = round.policy.takeover_lag_max_s.saturating_mul(1_000);
-            let is_late = round.now_ms.saturating_sub(self.waiting_since_ms) > limit_ms;
+            let is_late = self.waited_ms(round) > limit_ms;
             return if is_late { Err(format!("{} has not caught up in time", behind.key)) } else { Ok(Step::CatchUp) };
         }
         self.appoint(&successor, round);

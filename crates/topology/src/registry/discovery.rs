@@ -136,14 +136,22 @@ impl Registry {
         let is_ring = self.server(top).and_then(|it| it.source.as_ref()).is_some_and(|it| line.contains(it));
         let is_down = sightings.get(&old).is_some_and(|seen| matches!(seen.verdict, Verdict::Down(..)));
         let is_confirmed = self.cluster(id).is_some_and(|cluster| cluster.is_confirmed);
+        let is_read_only = answering.get(&old).is_some_and(|instance| instance.is_read_only);
         let new = if is_ring {
-            // Of co-primaries, the one that takes writes.
-            line.iter().find(|key| is_writable(key) && is_member(key))
+            // Co-primaries may both be writable. So it takes more than silence for one to succeed the other.
+            let has_left =
+                |key: &InstanceKey| answering[key].channels.iter().all(|channel| channel.receiver == Thread::Stopped);
+            let mut writable = line.iter().filter(|key| is_writable(key) && is_member(key));
+            writable.find(|key| is_read_only || (is_down && (!is_confirmed || has_left(key))))
         } else if *top != old {
             // A writable server stays the primary if it is fed by one that we don't know to be writable.
             Some(top).filter(|top| is_member(top) && (is_writable(top) || !is_confirmed))
-        } else if is_down || self.server(&old).is_none() {
-            self.sole_heir(id, answering).filter(|heir| is_writable(heir))
+        } else if is_down || is_read_only || self.server(&old).is_none() {
+            // After a restore, `old` may be a former primary that some replicas have never left.
+            let tops = self.tops(id, &old, answering).into_iter().filter(|top| is_confirmed || is_writable(top));
+            let heir = <[_; 1]>::try_from(tops.collect::<Vec<_>>()).ok().map(|[heir]| heir);
+            heir.and_then(|heir| answering.get_key_value(&heir).map(|(key, _)| *key))
+                .filter(|heir| is_writable(heir) && is_member(heir))
         } else {
             None
         };
@@ -152,14 +160,13 @@ impl Registry {
         self.edit_cluster(id, |cluster| (cluster.primary, cluster.is_confirmed) = (primary, is_confirmed));
     }
 
-    /// The server at the top of all members of a cluster that answer, if that is one and the same.
-    fn sole_heir<'a>(&self, id: ClusterId, answering: &Answering<'a>) -> Option<&'a InstanceKey> {
-        let members =
-            self.servers_of(id).filter(|(key, it)| it.standing == Standing::Member && answering.contains_key(key));
-        let mut tops: BTreeSet<InstanceKey> = members.filter_map(|(key, _)| self.ancestors(key).pop()).collect();
-        let top = tops.pop_first().filter(|_| tops.is_empty())?;
-        let is_member = self.server(&top).is_some_and(|server| server.standing == Standing::Member);
-        answering.get_key_value(&top).map(|(key, _)| *key).filter(|_| is_member)
+    /// The servers at the top of those members of a cluster that answer, apart from its primary.
+    fn tops(&self, id: ClusterId, primary: &InstanceKey, answering: &Answering) -> BTreeSet<InstanceKey> {
+        let members = self.servers_of(id).filter(|(key, it)| it.standing == Standing::Member && *key != primary);
+        members
+            .filter(|(key, _)| answering.contains_key(key))
+            .filter_map(|(key, _)| self.ancestors(key).pop())
+            .collect()
     }
 
     fn name_cluster(&mut self, id: ClusterId, answering: &Answering, policy: &Policy) {
@@ -185,11 +192,11 @@ impl Registry {
         let line = self.ancestors(key);
         let Some((top, server)) = line.last().and_then(|top| Some((top, self.server(top)?))) else { return };
         let led = |key| self.cluster_of(key).filter(|cluster| cluster.primary == *key).map(|cluster| cluster.id);
-        // A server that has left its source founds a cluster once it takes writes beside a primary that answers.
+        let is_writable = |key: &&InstanceKey| answering.get(key).is_some_and(|instance| !instance.is_read_only);
+        // A server that has left its source founds a cluster once it takes writes beside a primary that does too.
         let has_split = server.standing == Standing::Member
             && answering.get(top).is_some_and(|instance| !instance.is_read_only && instance.channels.is_empty())
-            && self.cluster_of(top).is_some_and(|cluster| answering.contains_key(&cluster.primary));
-        let is_writable = |key: &&InstanceKey| answering.get(key).is_some_and(|instance| !instance.is_read_only);
+            && self.cluster_of(top).is_some_and(|cluster| is_writable(&&cluster.primary));
         let id = match line.iter().rev().find_map(led).or(server.cluster.filter(|_| !has_split)) {
             Some(id) => id,
             // The top of a ring is arbitrary.

@@ -7,6 +7,7 @@
 //! wait SECONDS
 //! clusters | analyse | upkeep
 //! recover [KIND [CANDIDATE]]   runs what the findings call for, or `forced` or `takeover`, to its end
+//! before KIND NAME WORD...     changes a server when the next recovery reaches the hooks of this kind
 //! ```
 //!
 //! A recovery goes through the documents after each step, as if each had a new leader.
@@ -21,7 +22,7 @@ use quorate_topology::*;
 
 use self::servers::{Described, OBSERVERS, key};
 
-quorate_transcript::transcripts!(play: analysis, discovery, evidence, promotion, takeover, upkeep_after);
+quorate_transcript::transcripts!(play: analysis, discovery, evidence, promotion, setbacks, takeover, upkeep_after);
 
 #[derive(Default)]
 struct World {
@@ -31,6 +32,8 @@ struct World {
     policy: Policy,
     /// The kind of hook that there is one of, and that fails.
     failing_hook: String,
+    /// The kind of hooks at which a server changes, and the line that says how.
+    surprise: Option<(String, String)>,
     now_ms: u64,
 }
 
@@ -61,6 +64,7 @@ impl World {
                 self.registry.acknowledge(|_| true, &acknowledgement).unwrap();
             }
             ["restore"] => self.registry.adjust_to_restore(self.now_ms, self.now_ms),
+            ["before", kind, line @ ..] => self.surprise = Some(((*kind).to_owned(), line.join(" "))),
             ["clusters"] => return Some(self.clusters()),
             ["analyse"] => return Some(self.analyse()),
             ["upkeep"] => return Some(self.upkeep()),
@@ -189,6 +193,17 @@ impl World {
         Ok(text)
     }
 
+    fn run_hooks(&mut self, kind: HookKind, text: &mut String) -> Event {
+        if let Some((_, line)) = self.surprise.take_if(|(when, _)| when == kind.name()) {
+            self.describe(&[&line]);
+        }
+        if kind.name() == self.failing_hook {
+            return Event::Hook(Err("exit status: 1".to_owned()));
+        }
+        writeln!(text, "hooks {}", kind.name()).unwrap();
+        Event::NoHook
+    }
+
     /// Returns whether there was something to do.
     fn step(&mut self, id: u64, text: &mut String) -> bool {
         let documents = self.registry.changes_since(&Registry::default());
@@ -196,12 +211,12 @@ impl World {
         let mut recovery = Registry::from_documents(documents).unwrap().recovery(id).unwrap().clone();
         let event = match recovery.work(&self.picture(), &self.policy) {
             Work::Done => return false,
-            Work::Hook(kind, 0) if kind.name() == self.failing_hook => Event::Hook(Err("exit status: 1".to_owned())),
-            Work::Hook(kind, _) => {
-                writeln!(text, "hooks {}", kind.name()).unwrap();
-                Event::NoHook
+            Work::Hook(kind, _) => self.run_hooks(kind, text),
+            Work::RevokeLeases(keys) => {
+                let fenced = keys.iter().filter(|key| **key != recovery.failed);
+                text.extend(fenced.map(|key| format!("revoke the lease of {key}\n")));
+                Event::LeasesEnded(Vec::new())
             }
-            Work::RevokeLeases(_) => Event::LeasesEnded(Vec::new()),
             Work::Tasks(tasks) => {
                 Event::Tasks(tasks.iter().map(|it| (it.key.clone(), self.perform(it, text))).collect())
             }

@@ -17,8 +17,9 @@ pub(crate) struct Described {
     is_blocked: bool,
     /// Transactions of its own.
     errant: u64,
-    /// The action that fails, and the one at which it dies.
+    /// The action that always fails, the one that fails once, and the one at which it dies.
     fails: String,
+    slips: String,
     dies: String,
 }
 
@@ -55,6 +56,8 @@ impl Described {
             "refusing" => self.fail(Symptom::Refusing, value),
             "crowded" => self.fail(Symptom::TooManyConnections, value),
             "stalled" => it.writes = Writes::Stalled,
+            "committing" => it.writes = Writes::Committed,
+            "untested" => it.writes = Writes::Untested,
             "full" => it.writes = Writes::DiskFull,
             "read-only" | "writable" => it.is_read_only = name == "read-only",
             "received" => self.received = number(),
@@ -63,6 +66,7 @@ impl Described {
             "errant" => self.errant = number(),
             "blocked" => self.is_blocked = true,
             "fails" => self.fails = value.to_owned(),
+            "slips" => self.slips = value.to_owned(),
             "dies" => self.dies = value.to_owned(),
             "rule" => it.labels.rule = PromotionRule::named(value),
             "dc" => it.labels.datacenter = value.to_owned(),
@@ -120,9 +124,13 @@ impl Described {
 
     /// Carries out an action. `all` says what the other servers have.
     pub(crate) fn act(&mut self, action: &Action, all: &BTreeMap<InstanceKey, Self>) -> Result<(), String> {
-        let is = |name: &str| !name.is_empty() && format!("{action:?}").starts_with(name);
+        let is = |names: &str| names.split_terminator(',').any(|name| format!("{action:?}").starts_with(name));
         if is(&self.dies) {
             self.fail(Symptom::Gone, "");
+        }
+        if is(&self.slips) {
+            self.slips.clear();
+            return Err("it failed".to_owned());
         }
         if is(&self.fails) || self.symptoms.contains_key(&OBSERVERS[0]) {
             return Err("it failed".to_owned());
@@ -133,6 +141,9 @@ impl Described {
             Action::Reset(_) => it.channels.clear(),
             Action::Follow { source, .. } => {
                 (it.channels, self.received) = (vec![channel((0, source.host()))], self.applied)
+            }
+            Action::StartApplier(_) | Action::StopReceiver(_) | Action::Start(_) if it.channels.is_empty() => {
+                return Err("it has no channel".to_owned());
             }
             Action::StopReceiver(_) => {
                 (it.channels[0].receiver, it.channels[0].receiver_error) = (Thread::Stopped, None)

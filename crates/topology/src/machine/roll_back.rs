@@ -1,0 +1,67 @@
+//! Puts everything back when a step before the promotion has failed.
+
+use super::{Round, fence, follow_by_gtids, task};
+use crate::observations::Verdict;
+use crate::recovery::{HookKind, Kind, Recovery, Step};
+use crate::{Action, Picture, Task};
+
+impl Recovery {
+    pub(super) fn fail(&mut self, reason: String, round: &Round) -> Step {
+        self.say(round.now_ms, format!("failed: {reason}"));
+        (self.failure, self.successor, self.successor_position) = (Some(reason), None, None);
+        // The old primary is still the primary.
+        self.fenced.retain(|key| *key != self.failed);
+        match self.kind {
+            Kind::Detection => Step::Done,
+            Kind::Rehome => self.hooks(HookKind::PostFailure, round),
+            Kind::Failover | Kind::Forced | Kind::Takeover => Step::RollBack,
+        }
+    }
+
+    /// Receivers run again, so that they can tell whether the primary is back, and a later try finds things as this one did.
+    pub(super) fn roll_back_tasks(&self, picture: &Picture) -> Vec<Task> {
+        let mut tasks = self.tasks(|key, member| match &member.donor {
+            _ if self.fenced.contains(key) => fence(0),
+            Some(_) => follow_by_gtids(&member.channel, &self.failed, picture),
+            None if member.was_receiving && self.kind != Kind::Takeover => vec![Action::Start(member.channel.clone())],
+            None => Vec::new(),
+        });
+        tasks.retain(|task| !task.actions.is_empty());
+        tasks
+    }
+
+    /// The old primary is reopened only when the failed candidates are closed, as far as that can be enforced.
+    pub(super) fn rolled_back(&mut self, round: &Round) -> Step {
+        if !self.should_reopen(round.picture) {
+            return self.hooks(HookKind::PostFailure, round);
+        }
+        let is_read_only = |key| round.seen(key).map(|instance| instance.is_read_only);
+        if let Some(open) = self.fenced.iter().find(|key| is_read_only(key) == Some(false)) {
+            self.say(round.now_ms, format!("{} stays read-only, because {open} is writable", self.failed));
+            return self.hooks(HookKind::PostFailure, round);
+        }
+        // The hooks that fence are not run: they may well turn off the old primary.
+        if self.fenced.iter().all(|key| is_read_only(key).is_some()) { Step::Reopen } else { Step::RevokeLeases }
+    }
+
+    pub(super) fn reopen_tasks(&self, picture: &Picture) -> Vec<Task> {
+        self.should_reopen(picture).then(|| task(&self.failed, vec![Action::SetWritable])).into_iter().collect()
+    }
+
+    pub(super) fn reopened(&mut self, round: &Round) -> Step {
+        if round.seen(&self.failed).is_some_and(|primary| !primary.is_read_only) {
+            self.say(round.now_ms, format!("{} takes writes again", self.failed));
+        } else if self.should_reopen(round.picture) && self.waited_ms(round) <= round.policy.drain_patience_ms {
+            return Step::Reopen;
+        } else {
+            self.say(round.now_ms, format!("{} could not be made writable again", self.failed));
+        }
+        self.hooks(HookKind::PostFailure, round)
+    }
+
+    /// A primary that is down needs a failover, which must not wait for this.
+    fn should_reopen(&self, picture: &Picture) -> bool {
+        let is_down = matches!(picture.verdict(&self.failed), Verdict::Down(..));
+        self.has_stopped_writes && !is_down && self.rival(picture).is_none()
+    }
+}
