@@ -61,10 +61,16 @@ class Stage:
 
     def begin(self, **failover) -> None:
         """Starts Quorate with these further keys, waits until it knows the topology, and starts the writers."""
+        self.start_nodes(seeds=[self.databases[-1].key], labels={"cluster_alias_query": f"SELECT '{ALIAS}'"}, **failover)
+        wait(lambda: self.known() == len(self.databases), "all database servers are discovered")
+        wait(lambda: self.published() == self.databases[0].key, "the primary is published")
+        self.writers.start(*self.databases)
+        self.writers.first_row(0)
+
+    def start_nodes(self, **failover) -> None:
+        """Starts Quorate with these further keys."""
         account = {"user": "quorate", "password": "quorate", "replication_user": "repl", "replication_password": "repl"}
-        failover |= {"database": account, "seeds": [self.databases[-1].key]}
-        failover |= {"recover_primaries": ["*"], "recover_intermediates": ["*"]}
-        failover |= {"labels": {"cluster_alias_query": f"SELECT '{ALIAS}'"}}
+        failover |= {"database": account, "recover_primaries": ["*"], "recover_intermediates": ["*"]}
         port = free_port()
         self.nodes = [Node(self.directory / place, place, port, failover) for place in PLACES[:3]]
         self.nodes[0].launch()
@@ -72,10 +78,6 @@ class Stage:
         for node in self.nodes[1:]:
             node.launch()
         self.wait_for_voters()
-        wait(lambda: self.known() == len(self.databases), "all database servers are discovered")
-        wait(lambda: self.published() == self.databases[0].key, "the primary is published")
-        self.writers.start(*self.databases)
-        self.writers.first_row(0)
 
     def end(self) -> None:
         """Kills the Quorate servers."""
