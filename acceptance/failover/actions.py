@@ -6,10 +6,7 @@ Run it with each FLAVOR after a change to that crate. Each story gets a new prim
 """
 
 import contextlib
-import json
-import os
 import pathlib
-import subprocess
 import sys
 import tempfile
 import threading
@@ -17,51 +14,10 @@ import time
 import traceback
 
 import pymysql
+import relay_logs  # noqa: F401 (it registers its stories)
 from databases import IS_MARIADB, Database, make_template, topology, wait
-from server import ACCEPTANCE, exit_on_sigterm
-
-DRIVE = os.environ.get("DRIVE", ACCEPTANCE.parent / "target/debug/examples/drive")
-STORIES = {}
-
-
-class Driver:
-    """The example `drive`, with its settings from `environment`."""
-
-    def __init__(self, **environment: str):
-        pipes = {"stdin": subprocess.PIPE, "stdout": subprocess.PIPE}
-        self.process = subprocess.Popen([DRIVE], text=True, env=os.environ | environment, **pipes)
-
-    def ask(self, database, *words) -> dict:
-        """The result, with the key `Ok` or `Err`."""
-        print(database, *words, file=self.process.stdin, flush=True)
-        return json.loads(self.process.stdout.readline())
-
-    def __call__(self, database, *words):
-        """What a call that must succeed returns."""
-        result = self.ask(database, *words)
-        assert "Ok" in result, (words, result)
-        return result["Ok"]
-
-    def channel(self, database: Database) -> dict:
-        """The first channel."""
-        return self(database, "Probe")["channels"][0]
-
-    def symptom(self, database) -> str | None:
-        """What a probe fails with."""
-        return self.ask(database, "Probe").get("Err", {}).get("symptom")
-
-
-def story(*options: str):
-    """Registers a story whose servers have these options."""
-    return lambda function: STORIES.setdefault(function.__name__, (function, options))[0]
-
-
-def insert(primary: Database, ids) -> None:
-    primary.run(*(f"INSERT INTO test.t (id) VALUES ({id})" for id in ids))
-
-
-def settle(primary: Database, *replicas: Database) -> None:
-    wait(lambda: all(replica.ids() >= primary.ids() for replica in replicas), "the replicas have all rows")
+from driver import STORIES, Driver, insert, settle, story
+from server import exit_on_sigterm
 
 
 def is_alive(session: pymysql.Connection) -> bool:
@@ -139,50 +95,6 @@ def heartbeats(do: Driver, primary: Database, one: Database, other: Database) ->
     insert(primary, [1])
     becomes("Committed")
     assert do(primary, "Probe")["semi_sync"]["clients"] == 1 and do(other, "Probe")["semi_sync"]["is_replica_active"]
-
-
-def relay_logs(do: Driver, primary: Database, one: Database, other: Database) -> None:
-    insert(primary, [0])
-    settle(primary, one, other)
-    for replica in one, other:
-        replica.run("STOP SLAVE SQL_THREAD")
-    insert(primary, range(1, 101))
-    wait(lambda: one.has_received_all(primary) and other.has_received_all(primary), "the rows arrive")
-    written = do(primary, "Probe")["executed"]
-    primary.kill()
-    for replica, action in (one, "StartApplier"), (other, "Start"):
-        do(replica, "Stop", "")
-        assert not do.channel(replica)["is_applier_idle"]
-        with replica.connect("app") as holder:
-            if replica is one:
-                holder.query("BEGIN")
-                holder.query("SELECT * FROM test.t LOCK IN SHARE MODE")
-            do(replica, action, "")
-            if replica is one:
-                wait(lambda: do(one, "NameBlockers", ""), "the applier waits")
-                channel = do.channel(one)
-                assert channel["received"] == written and not channel["is_applier_idle"], channel
-                assert channel["applied_position"] != channel["received_position"]
-        wait(lambda: do.channel(replica)["is_applier_idle"], "idle")
-        assert len(replica.ids()) == 101 and do(replica, "Probe")["executed"] == written
-        assert replica.value("SELECT @@relay_log_purge") == 1
-    assert do.channel(other)["uses_gtids"]
-
-    for action in ["Reset", ""], ["Reset", ""], ["SetWritable"], ["VerifyReplicationAccount"]:
-        do(one, *action)
-    insert(one, [101])
-    primary.start()
-    for replica in other, primary:
-        for action in ["SetReadOnly"], ["Follow", "", one], ["Follow", "", one], ["Start", ""]:
-            do(replica, *action)
-        wait(lambda: replica.follows(one), "it follows")
-    settle(one, other, primary)
-    assert do.channel(primary)["heartbeat_period_ms"] == 1_000 and do.channel(other)["heartbeat_period_ms"] == 30_000
-    wait(lambda: do.channel(primary)["heartbeats"] > 0, "a heartbeat")
-
-
-STORIES["relay_logs"] = relay_logs, ("--slave-parallel-workers=0",)
-STORIES["relay_logs_with_workers"] = relay_logs, ("--slave-parallel-workers=4",)
 
 
 @story()

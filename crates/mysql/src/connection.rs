@@ -1,88 +1,22 @@
-//! Connections to servers, and what their failures mean. Nothing here has a time-out: the callers do.
+//! Connections to servers. Nothing here has a time-out: the callers do.
 
-use std::io;
 use std::net::SocketAddr;
 
 use quorate_base::Host;
 use quorate_base::network::Stream;
-use quorate_topology::{InstanceKey, ProbeError, Symptom, Version};
-use rustix::io::Errno;
+use quorate_topology::{InstanceKey, Symptom, Version};
 use rustls::pki_types::ServerName;
 use tokio::io::{AsyncReadExt, AsyncWriteExt, BufReader};
 use tokio_rustls::TlsConnector;
 
 use crate::dialect::{Dialect, GREETING};
+use crate::failure::Failure;
 use crate::rows::Rows;
 use crate::wire::{ANSWER_BYTES_MAX, Greeting, Login, Reader, Step};
 use crate::{Account, InvalidSettings, Settings, TlsMode, tls};
 
 /// The most packets of a server in one login. The longest has four.
 const LOGIN_STEPS_MAX: usize = 8;
-
-/// Why a connection or a statement failed.
-#[derive(Clone, Debug)]
-pub(crate) struct Failure {
-    pub(crate) symptom: Symptom,
-    /// The server's number for the error, if it has sent one.
-    pub(crate) code: Option<u16>,
-    pub(crate) message: String,
-}
-
-impl Failure {
-    pub(crate) fn new(symptom: Symptom, message: impl Into<String>) -> Self {
-        Self { symptom, code: None, message: message.into() }
-    }
-
-    pub(crate) fn of_server(code: u16, message: &str) -> Self {
-        Self { symptom: symptom_of_code(code), code: Some(code), message: format!("error {code}: {message}") }
-    }
-}
-
-/// The server lives, but what it has said won't do.
-impl From<String> for Failure {
-    fn from(message: String) -> Self {
-        Self::new(Symptom::Refusing, message)
-    }
-}
-
-impl From<Failure> for ProbeError {
-    fn from(Failure { symptom, message, .. }: Failure) -> Self {
-        Self { symptom, message }
-    }
-}
-
-impl From<io::Error> for Failure {
-    fn from(error: io::Error) -> Self {
-        match error.kind() {
-            io::ErrorKind::UnexpectedEof => Self::new(Symptom::Gone, "the connection was closed"),
-            _ => Self::new(symptom_of_io(&error), error.to_string()),
-        }
-    }
-}
-
-fn symptom_of_code(code: u16) -> Symptom {
-    match code {
-        // Too many in all, too many of this user, no thread left, and a limit of the account.
-        1040 | 1203 | 1135 | 1226 => Symptom::TooManyConnections,
-        // Also while it shuts down: it may still be sending its last transactions.
-        _ => Symptom::Refusing,
-    }
-}
-
-fn symptom_of_io(error: &io::Error) -> Symptom {
-    // These are about our own host: no descriptor, memory or port left, or a rule that forbids connecting.
-    const OWN: [Errno; 8] = {
-        use Errno as E;
-        [E::MFILE, E::NFILE, E::NOMEM, E::NOBUFS, E::ADDRNOTAVAIL, E::AFNOSUPPORT, E::ACCESS, E::PERM]
-    };
-    match (Errno::from_io_error(error), error.kind()) {
-        (Some(errno), _) if OWN.contains(&errno) => Symptom::Untried,
-        (_, io::ErrorKind::TimedOut) => Symptom::Silent,
-        (Some(_), _) => Symptom::Gone,
-        // Something has answered, with a certificate or a packet that won't do.
-        (None, _) => Symptom::Refusing,
-    }
-}
 
 /// Opens connections.
 pub(crate) struct Connector {
@@ -273,17 +207,5 @@ impl Connection {
     pub(crate) async fn close(mut self) {
         const QUIT: u8 = 1;
         let _ = self.link.command(QUIT, "").await;
-    }
-}
-
-#[cfg(test)]
-mod tests {
-    use super::*;
-
-    #[test]
-    fn trouble_of_our_own_host_says_nothing_about_the_server() {
-        let symptom = |errno: Errno| symptom_of_io(&errno.into());
-        assert_eq!([Errno::MFILE, Errno::ADDRNOTAVAIL].map(symptom), [Symptom::Untried; 2]);
-        assert_eq!([Errno::CONNREFUSED, Errno::CONNRESET, Errno::HOSTUNREACH].map(symptom), [Symptom::Gone; 3]);
     }
 }

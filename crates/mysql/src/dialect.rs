@@ -126,7 +126,7 @@ impl Dialect {
         let source = self.word("MASTER", "SOURCE");
         let options = options.iter().map(|(name, value)| match *name {
             "PUBLIC_KEY" => format!("GET_{source}_{name} = {value}"),
-            "RELAY_LOG_FILE" | "RELAY_LOG_POS" => format!("{name} = {value}"),
+            "RELAY_LOG_FILE" | "RELAY_LOG_POS" | "IGNORE_SERVER_IDS" => format!("{name} = {value}"),
             _ => format!("{source}_{name} = {value}"),
         });
         let options = format!(" TO {}", options.collect::<Vec<_>>().join(", "));

@@ -18,8 +18,9 @@ use tokio::sync::oneshot::{self, error::TryRecvError};
 use tokio::time::Instant;
 
 use crate::InvalidSettings;
-use crate::connection::{Connection, Connector, Failure};
+use crate::connection::{Connection, Connector};
 use crate::dialect::{HEARTBEAT_MARK, identifier, literal};
+use crate::failure::Failure;
 
 /// Each observer draws one of this many rows, so that they don't wait for each other.
 const OBSERVERS: u64 = 1 << 16;

@@ -5,7 +5,8 @@ use regex::Regex;
 use tokio::time::{Instant, timeout_at};
 
 use crate::LabelSources;
-use crate::connection::{Connection, Failure};
+use crate::connection::Connection;
+use crate::failure::Failure;
 use crate::rows::shortened;
 
 /// The server ends a query after this part of the time that is left, so that a slow one leaves time for the others.

@@ -28,6 +28,7 @@
 mod actions;
 mod connection;
 mod dialect;
+mod failure;
 mod heartbeat;
 mod labels;
 mod locks;

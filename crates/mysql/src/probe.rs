@@ -12,8 +12,9 @@ use std::time::Duration;
 use quorate_topology::{Channel, Instance, InstanceKey, Labels, ProbeError, Symptom, Writes};
 use tokio::time::{Instant, sleep, timeout_at};
 
-use crate::connection::{Connection, Connector, Failure, resolve};
+use crate::connection::{Connection, Connector, resolve};
 use crate::dialect::{self, PROBE_MARK};
+use crate::failure::Failure;
 use crate::heartbeat::{Beats, Writer};
 use crate::reading::{Answers, has_caught_up};
 use crate::rows::Rows;

@@ -97,9 +97,19 @@ impl Answers {
 
     /// Whether the process list is needed, to name replicas or to see workers.
     pub(crate) fn needs_sessions(&self, search: ReplicaSearch) -> bool {
-        let has_workers = self.workers() > 0 && self.channel_rows().any(has_read_all);
-        has_workers
+        self.has_waiting_workers()
             || self.replicas.iter().any(|row| search == ReplicaSearch::ProcessList || row.get("host").is_empty())
+    }
+
+    /// Whether an applier has handed all of its relay log to workers. Only the process list says whether they are done.
+    pub(crate) fn has_waiting_workers(&self) -> bool {
+        self.workers() > 0 && self.channel_rows().any(has_read_all)
+    }
+
+    /// All columns of a channel.
+    pub(crate) fn channel_row(&self, name: &str) -> Row<'_> {
+        let column = if self.is_mariadb() { "connection_name" } else { "channel_name" };
+        self.channel_rows().find(|row| row.get(column) == name).unwrap_or_default()
     }
 
     pub(crate) fn has_mysql_channels(&self) -> bool {
@@ -217,7 +227,7 @@ impl Answers {
         has_read_all(row) && (has_settled || has_caught_up && !self.is_mariadb())
     }
 
-    fn workers(&self) -> usize {
+    pub(crate) fn workers(&self) -> usize {
         self.variables.first().number("replica_parallel_workers").unwrap_or(0)
     }
 

@@ -37,6 +37,10 @@ impl Rows {
         rows
     }
 
+    pub(crate) fn width(&self) -> usize {
+        self.columns.len()
+    }
+
     pub(crate) fn push(&mut self, values: Vec<String>) {
         self.rows.push(values);
     }

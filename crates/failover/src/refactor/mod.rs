@@ -37,8 +37,8 @@ impl Controller {
             cluster.ok_or_else(|| refused(format!("{key} is not known; discover it first")))
         };
         let (own, other) = (cluster(key)?, refactoring.destination().map(cluster).transpose()?);
-        // Killing a statement may be just what a recovery is waiting for.
-        let needs_reservation = !matches!(refactoring, Refactoring::Kill(..));
+        // Killing a statement may be just what a recovery is waiting for, and locating changes nothing.
+        let needs_reservation = !matches!(refactoring, Refactoring::Kill(..) | Refactoring::LocateErrant(_));
         let reserved =
             Reserved { controller: self, reservation: needs_reservation.then(|| self.reserve(own)).transpose()? };
         let other = other.filter(|other| *other != own).map(|other| self.reserve(other)).transpose()?;

@@ -5,7 +5,7 @@ use quorate_topology::{Action, Gtids, InstanceKey, Position, Resume, Standing, T
 use super::Refactored;
 use super::method::{Threads, is_drained};
 use super::moves::applied;
-use super::work::{Access, Work, refused};
+use super::work::{Access, Work, check_restorable, refused};
 use crate::Error;
 
 impl<A: Access> Work<'_, A> {
@@ -123,18 +123,24 @@ impl<A: Access> Work<'_, A> {
             return Err(refused(format!("{key} has replicas, which need its binary logs; move them away first")));
         }
         self.note(format!("{key} has forgotten {errant}"));
-        let forget = Action::ForgetTransactions(errant);
-        match &instance.channels[..] {
-            [before] => {
-                let steps = async {
-                    self.stop(key, &before.name).await?;
-                    self.act(key, forget).await
-                };
-                self.restoring(key, before, steps).await
-            }
-            // With several channels, the action asks that they are stopped first.
-            _ => self.act(key, forget).await,
+        let forget = Action::ForgetTransactions(errant.clone());
+        // With several channels, the action asks that they are stopped first.
+        let [before] = &instance.channels[..] else { return self.act(key, forget).await };
+        let kept = instance.executed.without(&errant);
+        let steps = async {
+            self.stop(key, &before.name).await?;
+            self.act(key, forget).await
+        };
+        check_restorable(key, before)?;
+        let result = steps.await;
+        // If it has forgotten everything, it would apply everything again.
+        if let Err(error) = &result
+            && !self.probe(key).await.is_ok_and(|now| kept.beyond(&now.executed) == 0)
+        {
+            let message = format!("{error}; replication stays stopped, since it may have forgotten {kept} too");
+            return Err(Error::Database { key: key.clone(), message });
         }
+        self.restoring(key, before, async { result }).await
     }
 
     pub(super) async fn set_writable(&self, key: &InstanceKey) -> Result<(), Error> {

@@ -42,6 +42,14 @@ pub(super) fn refused(reason: String) -> Error {
     Error::Refused(Refused(reason))
 }
 
+/// No action starts only a receiver, and whoever has stopped the applier does not want it to apply anything.
+pub(super) fn check_restorable(key: &InstanceKey, channel: &Channel) -> Result<(), Error> {
+    if Threads::of(channel) == Threads::Receiver {
+        return Err(refused(format!("only the receiver of {key} runs; start or stop its replication first")));
+    }
+    Ok(())
+}
+
 impl<'a, A: Access> Work<'a, A> {
     pub(super) fn new(access: &'a A) -> Self {
         Self { access, lines: Mutex::default() }
@@ -101,10 +109,7 @@ impl<'a, A: Access> Work<'a, A> {
         before: &Channel,
         steps: impl Future<Output = Result<T, Error>>,
     ) -> Result<T, Error> {
-        // No action starts only a receiver, and whoever has stopped the applier does not want it to apply anything.
-        if Threads::of(before) == Threads::Receiver {
-            return Err(refused(format!("only the receiver of {key} runs; start or stop its replication first")));
-        }
+        check_restorable(key, before)?;
         match (steps.await, self.restore(key, before).await) {
             (result, Ok(())) => result,
             (result, Err(error)) => {

@@ -7,8 +7,9 @@ use tokio::time::{Instant, sleep};
 
 use super::{Actor, Outcome, POLL};
 use crate::Settings;
-use crate::connection::{Connection, Failure};
+use crate::connection::Connection;
 use crate::dialect::{SESSIONS, VARIABLES};
+use crate::failure::Failure;
 use crate::locks::{self, Locks};
 use crate::sessions::sessions;
 
@@ -66,7 +67,7 @@ impl Actor<'_> {
 
     /// Returns the clients that certainly block the applier.
     pub(super) async fn name_blockers(&mut self, name: &str) -> Outcome<Vec<u64>> {
-        let (answers, _) = self.channel(name).await?;
+        let answers = self.channel(name).await?.answers;
         let locks = self.locks().await?;
         let mut blockers = locks.blockers();
         if answers.channels()?.len() > 1 {

@@ -3,13 +3,16 @@
 mod binlogs;
 mod channels;
 mod clients;
+mod relay_log;
 
 use std::time::Duration;
 
-use quorate_topology::{Action, ActionError, Channel, InstanceKey};
+use quorate_topology::{Action, ActionError, InstanceKey};
 
-use crate::connection::{Connection, Connector, Failure};
+use self::relay_log::Seen;
+use crate::connection::{Connection, Connector};
 use crate::dialect::{self, Dialect, Threads, literal};
+use crate::failure::Failure;
 use crate::{Answers, Settings, probe};
 
 /// How often an action looks whether what it waits for has happened.
@@ -104,16 +107,20 @@ impl Actor<'_> {
     }
 
     async fn answers(&mut self) -> Outcome<Answers> {
-        probe::ask(&mut self.connection).await
+        let mut answers = probe::ask(&mut self.connection).await?;
+        if answers.has_waiting_workers() {
+            answers.sessions = self.connection.query(dialect::SESSIONS).await?;
+        }
+        Ok(answers)
     }
 
     /// The server's state, with a channel that must exist.
-    async fn channel(&mut self, name: &str) -> Outcome<(Answers, Channel)> {
+    async fn channel(&mut self, name: &str) -> Outcome<Seen> {
         let answers = self.answers().await?;
         let channel = answers.channels()?.into_iter().find(|channel| channel.name == name);
         let missing =
             || if name.is_empty() { "it is no replica".to_owned() } else { format!("it has no channel {name:?}") };
-        Ok((answers, channel.ok_or_else(missing)?))
+        Ok(Seen { channel: channel.ok_or_else(missing)?, answers })
     }
 
     /// Switches one side of semi-synchronous replication. In MySQL its name depends on which plugin is loaded.

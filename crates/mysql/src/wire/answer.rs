@@ -4,7 +4,7 @@
 //! each column, an end, a packet for each row, and an end. The last packet says whether a further answer follows.
 
 use super::{END, Fields, OK, check, unreadable};
-use crate::connection::Failure;
+use crate::failure::Failure;
 use crate::rows::Rows;
 
 /// The most that the answers to one request may take. The process list of 30,000 sessions fits. Packets that are this
@@ -74,7 +74,8 @@ impl Reader {
                     values.push(String::from_utf8_lossy(fields.counted()?).into_owned());
                     self.bytes += OVERHEAD_BYTES;
                 }
-                rows.push(values);
+                // Short rows would be cheap to send, and slow to search among many columns.
+                (values.len() == rows.width()).then(|| rows.push(values))?;
                 Next::Row(rows)
             }
         };
@@ -97,6 +98,11 @@ mod tests {
         let answers = read(&[done, b"\x01", column, end, b"\x017", b"\xfb", end]).unwrap().unwrap();
         assert_eq!(answers[0].iter().map(|row| row.get("id")).collect::<Vec<_>>(), ["7", ""]);
         assert_eq!(read(&[done, b"\xff\x46\x04#HY000No such"]).unwrap_err().message, "error 1094: No such");
+    }
+
+    #[test]
+    fn a_row_has_a_value_for_each_column() {
+        assert!(read(&[b"\x01", b"\x03def\0\0\0\x02Id\0", b"\xfe\0\0\x02\0", b""]).is_err());
     }
 
     #[test]

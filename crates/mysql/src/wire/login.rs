@@ -9,7 +9,7 @@ use x509_parser::public_key::PublicKey;
 
 use super::{ANSWER_BYTES_MAX, END, Fields, OK, check, unreadable};
 use crate::Account;
-use crate::connection::Failure;
+use crate::failure::Failure;
 use crate::rows::shortened;
 
 /// What we can do: long passwords, protocol 4.1 with its login, several statements and answers, and named methods.

@@ -9,7 +9,7 @@ mod login;
 pub(crate) use answer::{ANSWER_BYTES_MAX, Reader};
 pub(crate) use login::{Greeting, Login, Step};
 
-use crate::connection::Failure;
+use crate::failure::Failure;
 use crate::rows::shortened;
 
 /// The first byte of a packet that reports success.
