@@ -144,11 +144,21 @@ pub enum Resume {
 #[error("{0}")]
 pub struct ActionError(pub String);
 
-/// Actions on one server, in order. The first that fails ends them. A probe follows in any case.
+/// Actions on one server, in order. The first that fails ends them, unless it is optional. A probe follows in any case.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct Task {
     /// The server.
     pub key: InstanceKey,
     /// The actions; none for only a probe.
     pub actions: Vec<Action>,
+}
+
+impl Task {
+    /// Whether the task goes on if this action of it fails. A plugin that is missing, say, must not prevent a promotion.
+    pub fn is_optional(&self, action: &Action) -> bool {
+        use Action::*;
+        let prepares =
+            matches!(action, StartApplier(_) | KillBlockers(_) | SetSemiSyncSource(_) | SetSemiSyncReplica(_));
+        prepares && self.actions.last() != Some(action)
+    }
 }

@@ -24,6 +24,7 @@ mod gtid;
 mod instance;
 mod key;
 mod machine;
+mod members;
 mod observations;
 mod picture;
 mod policy;

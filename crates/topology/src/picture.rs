@@ -114,15 +114,12 @@ impl Picture {
         self.registry.server(key).is_some_and(|server| server.standing == Standing::Member)
     }
 
-    /// The servers of a cluster, other than `primary`, that are writable and have no source: somebody has promoted them by
-    /// hand. A deposed one does not count, since it is about to be made read-only.
+    /// The members of a cluster, other than `primary`, that are writable and have no source: somebody has promoted them by
+    /// hand.
     pub(crate) fn rivals(&self, cluster: ClusterId, primary: &InstanceKey) -> impl Iterator<Item = &InstanceKey> {
-        let is_on_its_own = |it: &Instance| !it.is_read_only && it.upstream().is_none() && it.group.is_none();
-        let others = self
-            .registry
-            .servers_of(cluster)
-            .filter(move |(key, it)| *key != primary && it.standing != Standing::Deposed);
-        others.map(|(key, _)| key).filter(move |key| self.current(key).is_some_and(is_on_its_own))
+        let is_on_its_own = |it: &Instance| !it.is_read_only && it.channels.is_empty() && it.group.is_none();
+        let others = self.registry.servers_of(cluster).map(|(key, _)| key).filter(move |key| *key != primary);
+        others.filter(move |key| self.is_member(key) && self.current(key).is_some_and(is_on_its_own))
     }
 
     /// Its promotion rule: the registered one, or else that of the operator's query.

@@ -1,11 +1,9 @@
 //! Decides whether a recovery begins, and sets it up.
 
-use std::collections::BTreeMap;
-
 use crate::analysis::{Code, Finding, Remedy, analyse};
-use crate::recovery::{Fate, Kind, Member, Recovery, Step};
-use crate::registry::{Cluster, Refused, Standing};
-use crate::{Instance, InstanceKey, Picture, Policy, Resume, Thread};
+use crate::recovery::{Fate, Kind, Recovery, Step};
+use crate::registry::{Cluster, Refused};
+use crate::{Instance, InstanceKey, Picture, Policy, Resume, members};
 
 /// The pause after a recovery has failed. It doubles with each further failure.
 const RETRY_MS: u64 = 2_000;
@@ -166,12 +164,10 @@ fn of_finding(kind: Kind, finding: &Finding, cluster: &Cluster, picture: &Pictur
 }
 
 fn new(kind: Kind, failed: &InstanceKey, cluster: &Cluster, picture: &Picture) -> Recovery {
-    let replicas = picture.replicas(failed).iter().filter(|key| picture.is_member(key) && **key != cluster.primary);
-    let mut members: BTreeMap<_, _> = replicas.map(|key| (key.clone(), member(key, failed, picture))).collect();
-    let mut fenced = Vec::new();
+    let (mut members, mut fenced) = (members::replicas(failed, cluster, picture), Vec::new());
     if matches!(kind, Kind::Failover | Kind::Forced) {
-        add_orphans(&mut members, failed, picture);
-        let tried = failed_candidates(cluster, picture);
+        members::add_orphans(&mut members, failed, picture);
+        let tried = members::failed_candidates(cluster, picture);
         fenced.extend(tried.keys().cloned());
         members.extend(tried);
     }
@@ -215,61 +211,8 @@ fn new(kind: Kind, failed: &InstanceKey, cluster: &Cluster, picture: &Picture) -
     }
 }
 
-/// What a dead replica had received may have reached its own replicas, and no other.
-fn add_orphans(members: &mut BTreeMap<InstanceKey, Member>, failed: &InstanceKey, picture: &Picture) {
-    let mut dead: Vec<_> =
-        members.iter().filter(|(_, it)| it.fate == Fate::Stray).map(|(key, _)| key.clone()).collect();
-    while let Some(source) = dead.pop() {
-        for key in picture.replicas(&source).iter().filter(|key| *key != failed && picture.is_member(key)) {
-            let orphan = member(key, &source, picture);
-            // Without GTIDs it can't be compared: its positions are in a different binary log.
-            if orphan.received.is_some() && !members.contains_key(key) {
-                dead.extend((orphan.fate == Fate::Stray).then(|| key.clone()));
-                members.insert(key.clone(), orphan);
-            }
-        }
-    }
-}
-
-/// The candidates that earlier tries could not make writable. They have left the primary, but may have the most.
-fn failed_candidates(cluster: &Cluster, picture: &Picture) -> BTreeMap<InstanceKey, Member> {
-    let earlier = picture.registry.recoveries().rev().filter(|it| it.cluster == cluster.id);
-    let tries = earlier.take_while(|it| !it.is_promoted).filter(|it| it.failed == cluster.primary);
-    let is_deposed = |key| picture.registry.server(key).is_some_and(|server| server.standing == Standing::Deposed);
-    let mut candidates = BTreeMap::new();
-    for (key, old) in tries.flat_map(|it| &it.members).filter(|(key, _)| is_deposed(key)) {
-        let own = picture.instance(key).map(Instance::own_transactions).unwrap_or_default();
-        candidates.entry(key.clone()).or_insert_with(|| Member {
-            channel: old.channel.clone(),
-            errant: old.received.as_ref().map(|received| own.without(received)).unwrap_or_default(),
-            received: old.received.clone(),
-            position: old.position.clone(),
-            received_ms: old.received_ms,
-            was_receiving: false,
-            ..member(key, &cluster.primary, picture)
-        });
-    }
-    candidates
-}
-
-fn member(key: &InstanceKey, source: &InstanceKey, picture: &Picture) -> Member {
-    let mut member = Member {
-        fate: if picture.current(key).is_some() { Fate::Undecided } else { Fate::Stray },
-        rule: picture.rule(key),
-        is_co_primary: picture.co_primary(source) == Some(key),
-        errant: picture.errant(key),
-        ..Member::default()
-    };
-    if let Some((instance, (channel, stream))) = picture.instance(key).zip(picture.stream(key, source)) {
-        member.channel.clone_from(&channel.name);
-        (member.was_receiving, member.received_ms) = (channel.receiver != Thread::Stopped, stream.moved_ms);
-        member.learn(instance, channel);
-    }
-    member
-}
-
 /// Finds the new source for the replicas of a failed replica: a sibling of it in its datacenter, or else the nearest
-/// server above it. That has everything, so no relay log needs to be applied first.
+/// server above it. That has all that came from above, so no relay log needs to be applied first.
 fn plan_rehoming(recovery: &mut Recovery, picture: &Picture) {
     let failed = recovery.failed.clone();
     let is_usable = |key: &InstanceKey| *key != failed && picture.is_member(key) && picture.current(key).is_some();
@@ -303,10 +246,29 @@ fn plan_rehoming(recovery: &mut Recovery, picture: &Picture) {
         let obstacle = match source {
             None => Some("no server can take the failed one's place"),
             Some(source) if !(source.has_gtids && instance.has_gtids) => Some("that needs GTIDs"),
+            Some(source) if holds_last_copy(instance, &member.channel, &failed, source, picture) => Some(
+                "its relay log has transactions that were written on the failed server, and have not reached the new source",
+            ),
             Some(source) => instance.obstacle_to_following(source),
         };
         member.fate = if obstacle.is_none() { Fate::Moves(Resume::Gtids) } else { Fate::Stray };
         lines.extend(obstacle.map(|obstacle| format!("{key} can't be moved: {obstacle}")));
     }
     lines.iter().for_each(|line| recovery.say(picture.now_ms, line));
+}
+
+/// Whether a replica has yet to apply something that was written on `failed`, and that `source` could not send again.
+fn holds_last_copy(
+    replica: &Instance,
+    channel: &str,
+    failed: &InstanceKey,
+    source: &Instance,
+    picture: &Picture,
+) -> bool {
+    let (Some(channel), Some(server)) = (replica.channel_named(channel), picture.registry.server(failed)) else {
+        return false;
+    };
+    let only_here = channel.received.without(&replica.executed).without(&source.executed);
+    let uuid = picture.instance(failed).map_or("", |failed| &failed.uuid);
+    !only_here.written_on(uuid, server.server_id).is_empty()
 }

@@ -6,7 +6,7 @@ use crate::analysis::{Code, Finding};
 use crate::machine::{demote_semi_sync, fence, follow_by_gtids};
 use crate::observations::Verdict;
 use crate::registry::Standing;
-use crate::{Action, Hearing, Instance, InstanceKey, Picture, Policy, Symptom, Task, Thread};
+use crate::{Action, Hearing, Instance, InstanceKey, Kind, Picture, Policy, Symptom, Task, Thread};
 
 /// The reason for a task.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
@@ -50,8 +50,6 @@ impl Chore {
 pub fn upkeep(picture: &Picture, findings: &[Finding], policy: &Policy) -> Vec<(Chore, Task)> {
     let registry = &picture.registry;
     let being_fenced: Vec<_> = registry.active_recoveries().flat_map(|it| &it.fenced).collect();
-    // One that was deposed in an earlier try may be the successor now.
-    let successors: Vec<_> = registry.active_recoveries().filter_map(|it| it.successor.as_ref()).collect();
     let is_free = |key: &InstanceKey| {
         registry.server(key).is_some_and(|server| {
             !registry.are_recoveries_disabled()
@@ -64,9 +62,10 @@ pub fn upkeep(picture: &Picture, findings: &[Finding], policy: &Policy) -> Vec<(
         let Some(instance) = picture.current(key) else { continue };
         let mut add = |chore, actions| chores.push((chore, Task { key: key.clone(), actions }));
         let is_open = !instance.is_read_only || instance.is_super_read_only == Some(false);
-        let is_deposed = server.standing == Standing::Deposed && !successors.contains(&key);
-        if is_open && (is_deposed || being_fenced.contains(&key)) {
-            add(Chore::Fence, fence(0));
+        if is_open && (server.standing == Standing::Deposed || being_fenced.contains(&key)) {
+            if !is_successor(key, instance, picture) {
+                add(Chore::Fence, fence(0));
+            }
         } else if server.standing != Standing::Member {
             if let Some(actions) =
                 rejoin(key, instance, &server.standing, picture).filter(|_| policy.rejoins && is_free(key))
@@ -82,6 +81,18 @@ pub fn upkeep(picture: &Picture, findings: &[Finding], policy: &Policy) -> Vec<(
         chores.extend(repair(finding, picture, policy).filter(|_| is_free(&finding.key)));
     }
     chores
+}
+
+/// Whether a fenced name leads to the server that is to take writes. The name may have been moved there, or the server is a
+/// failed candidate that gets another try.
+fn is_successor(key: &InstanceKey, instance: &Instance, picture: &Picture) -> bool {
+    let Some(cluster) = picture.registry.cluster_of(key) else { return false };
+    let appointed = picture
+        .registry
+        .active_recovery(cluster.id)
+        .filter(|it| it.kind != Kind::Rehome)
+        .and_then(|it| it.successor.as_ref());
+    picture.instance(appointed.unwrap_or(&cluster.primary)).is_some_and(|it| it.identity == instance.identity)
 }
 
 fn quiet_channel(key: &InstanceKey, picture: &Picture) -> Option<String> {
@@ -120,12 +131,12 @@ fn repair(finding: &Finding, picture: &Picture, policy: &Policy) -> Option<(Chor
     let replicas = picture.replicas(&finding.key).iter().filter_map(|key| Some((key, picture.current(key)?)));
     let rank =
         |(key, it): &(&InstanceKey, &Instance)| (std::cmp::Reverse(it.labels.semi_sync_priority), picture.rule(key));
+    let cluster = picture.registry.cluster(finding.cluster)?;
     match finding.code? {
-        Code::ReadOnlyPrimary if policy.recovers_read_only => {
+        Code::ReadOnlyPrimary if policy.recovers_read_only || cluster.is_left_read_only => {
             // If another server takes writes, somebody is moving the primary by hand.
             let is_alone = !picture.registry.servers_of(finding.cluster).any(|(key, _)| is_writable(key));
-            let is_confirmed = picture.registry.cluster(finding.cluster)?.is_confirmed;
-            (is_alone && is_confirmed).then(|| (Chore::MakeWritable, task(&finding.key, Action::SetWritable)))
+            (is_alone && cluster.is_confirmed).then(|| (Chore::MakeWritable, task(&finding.key, Action::SetWritable)))
         }
         Code::SemiSyncLocked if policy.recovers_semi_sync || policy.enforces_semi_sync_count => {
             let may_acknowledge = |it: &Instance| it.semi_sync.is_available && it.labels.semi_sync_priority != Some(0);

@@ -33,15 +33,24 @@ impl Controller {
     }
 
     /// Returns whether it has succeeded.
-    async fn do_chore(&self, chore: Chore, Task { key, actions }: &Task, reservation: Option<Reservation>) -> bool {
+    async fn do_chore(
+        &self,
+        chore: Chore,
+        task @ Task { key, actions }: &Task,
+        reservation: Option<Reservation>,
+    ) -> bool {
         self.metrics().chores.increment();
         let acted = async {
             let mut notes = vec!["done".to_owned()];
             for action in actions {
-                notes.extend(match &reservation {
-                    Some(reservation) => reservation.act(key, action).await?,
-                    None => self.act(key, action).await?,
-                });
+                let outcome = match &reservation {
+                    Some(reservation) => reservation.act(key, action).await,
+                    None => self.act(key, action).await,
+                };
+                match outcome {
+                    Err(Error::Database { message, .. }) if task.is_optional(action) => notes.push(message),
+                    outcome => notes.extend(outcome?),
+                }
             }
             Ok::<_, Error>(notes.join("; "))
         };

@@ -188,11 +188,12 @@ impl Controller {
     }
 
     /// Carries out a task and probes its server. It is an error only if this server may no longer lead.
-    async fn perform(&self, Task { key, actions }: &Task) -> Result<TaskResult, Error> {
+    async fn perform(&self, task @ Task { key, actions }: &Task) -> Result<TaskResult, Error> {
         let mut result = TaskResult::default();
         for action in actions {
             match self.act(key, action).await {
                 Ok(notes) => result.notes.extend(notes),
+                Err(Error::Database { message, .. }) if task.is_optional(action) => result.notes.push(message),
                 Err(Error::Database { message, .. }) => {
                     result.error = Some(message);
                     break;

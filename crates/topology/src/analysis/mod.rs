@@ -103,6 +103,15 @@ impl<'a> Subject<'a> {
             counts.lagging += usize::from(instance.labels.lag_s.or(channel.lag_s) > Some(policy.lag_max_s));
             counts.delayed += usize::from(channel.delay_s > 0);
         }
+        if let Some(cluster) =
+            picture.registry.cluster_of(key).filter(|it| it.primary == *key && picture.current(key).is_none())
+        {
+            // They had lost it when an earlier recovery took their channels away.
+            let tried = picture.registry.failed_candidates(cluster).into_keys();
+            let count = tried.filter(|it| picture.current(it).is_some_and(|it| it.channels.is_empty())).count();
+            (counts.replicas, counts.answering) = (counts.replicas + count, counts.answering + count);
+            counts.lost += count;
+        }
         let role = match picture.instance(key) {
             Some(instance) if instance.group.is_some() => Role::GroupMember,
             _ if picture.co_primary(key).is_some() => Role::CoPrimary,

@@ -6,10 +6,12 @@
 use super::Round;
 use super::choice::Replica;
 use crate::recovery::{Fate, Kind, Member, Recovery, Step};
-use crate::{Channel, Gtids, Hindrance, Instance, InstanceKey, Loss, Thread};
+use crate::{Channel, InstanceKey, Loss, Symptom, Thread, Verdict, members};
 
 /// How long an applier may stand still before we look for what blocks it.
 const BLOCKED_MS: u64 = 300;
+/// How long we try to stop a receiver before we see whether we can do without its server.
+const STOP_PATIENCE_MS: u64 = 1_000;
 
 /// What a round has found.
 enum Next {
@@ -23,43 +25,34 @@ enum Next {
     Ready(InstanceKey, Vec<String>),
 }
 
-impl Member {
-    /// Adds what a probe shows to have been received. Returns whether it has applied anything since the last one.
-    pub(crate) fn learn(&mut self, instance: &Instance, channel: &Channel) -> bool {
-        // With several sources, its transactions can't be compared with those of others.
-        if (channel.uses_gtids || self.received.is_some()) && instance.channels.len() == 1 {
-            let received = instance.executed.without(&self.errant).union(&channel.received);
-            self.received = Some(received.union(&self.received.take().unwrap_or_default()));
-        }
-        if self.donor.is_none() {
-            self.position = channel.received_position.clone().max(self.position.clone());
-        }
-        let progress = instance.executed.beyond(&Gtids::default()).wrapping_add(channel.applied_position.offset);
-        std::mem::replace(&mut self.progress, progress) != progress
-    }
-}
-
 impl Recovery {
     pub(super) fn drain(&mut self, round: &Round) -> Result<Step, String> {
         self.check_still_failed(round)?;
         let moving = self.learn(round);
-        self.leave_out_unreachable(round);
         let waited_ms = self.waited_ms(round);
         let is_overdue = waited_ms > round.policy.drain_patience_ms;
-        if let Some((key, _)) = self.live().find(|(key, _)| round.seen(key).is_none()) {
-            if is_overdue {
-                return Err(format!(
-                    "{key} may have received the most, and answers other observers but not the leader"
-                ));
-            }
-            return Ok(self.step.clone());
+        if waited_ms >= STOP_PATIENCE_MS {
+            self.leave_out_unruly(round);
+        }
+        if members::add_orphans(&mut self.members, &self.failed, round.picture) {
+            return Ok(Step::Survey);
+        }
+        if let Some((key, _)) = self.live().find(|(key, member)| !is_in_hand(key, member, round)) {
+            return match round.seen(key) {
+                None if is_overdue => {
+                    Err(format!("{key} may have received the most, and answers other observers but not the leader"))
+                }
+                Some(_) if is_overdue => {
+                    Err(format!("{key} may have received the most, and its receiver does not stop"))
+                }
+                None => Ok(self.step.clone()),
+                Some(_) => Ok(Step::Survey),
+            };
         }
         let awaited = match self.next(round)? {
             Next::Borrow { candidate, donor } => return Ok(Step::Borrow { candidate, donor }),
             Next::Ready(candidate, losses) => {
-                if let Some(rival) = self.rival(round.picture).filter(|it| **it != candidate) {
-                    return Err(Hindrance::Rival(rival.clone()).to_string());
-                }
+                self.check_sole_writer(&candidate, round)?;
                 losses.iter().for_each(|loss| self.say(round.now_ms, loss));
                 self.appoint(&candidate, round);
                 return Ok(Step::Fence);
@@ -102,21 +95,32 @@ impl Recovery {
         moving
     }
 
-    /// Leaves out the members that only other observers reach, unless one may have something that no other member has.
-    fn leave_out_unreachable(&mut self, round: &Round) {
+    /// Leaves out the members that are not in hand, unless one may have something that no other member has.
+    fn leave_out_unruly(&mut self, round: &Round) {
+        let mut others = self.replicas(round);
+        others.retain(|it| is_in_hand(it.key, it.member, round));
         let is_needless = |key: &InstanceKey, member: &Member| {
             let sighting = round.picture.sightings.get(key).filter(|it| it.seen_ms > self.started_ms)?;
             let (instance, mut member) = (sighting.current()?, member.clone());
             member.learn(instance, instance.channel_named(&member.channel)?);
             let it = Replica { key, member: &member, instance };
-            Some(self.replicas(round).iter().any(|other| !it.is_ahead_of(other)))
+            Some(others.iter().any(|other| !it.is_ahead_of(other)))
         };
-        let unreachable = self.live().filter(|(key, _)| round.seen(key).is_none());
-        let left_out = unreachable.filter(|(key, it)| self.kind == Kind::Forced || is_needless(key, it) == Some(true));
+        let unruly = self.live().filter(|(key, member)| !is_in_hand(key, member, round));
+        let left_out = unruly.filter(|(key, it)| self.kind == Kind::Forced || is_needless(key, it) == Some(true));
         for key in left_out.map(|(key, _)| key.clone()).collect::<Vec<_>>() {
             self.member(&key).fate = Fate::Stray;
-            self.say(round.now_ms, format!("{key} does not answer the leader, and is left out"));
+            self.say(round.now_ms, format!("{key} does not obey the leader, and is left out"));
         }
+    }
+
+    /// The members that live but don't let us in, as they were last seen.
+    fn aloof<'a>(&'a self, round: &'a Round) -> impl Iterator<Item = Replica<'a>> {
+        use Symptom::{Refusing, TooManyConnections, Untried};
+        let lives =
+            |key| matches!(round.picture.verdict(key), Verdict::Suspected(Refusing | TooManyConnections | Untried, _));
+        let aloof = self.members.iter().filter(move |(key, member)| member.fate == Fate::Stray && lives(key));
+        aloof.filter_map(|(key, member)| Some(Replica { key, member, instance: round.picture.instance(key)? }))
     }
 
     fn give_up_on(&mut self, key: &InstanceKey, defect: String, round: &Round) {
@@ -142,7 +146,8 @@ impl Recovery {
                 true => Next::Borrow { candidate, donor: donor.key.clone() },
             });
         }
-        let losses = ahead.iter().map(|it| self.accept_loss(it, &candidate, round)).collect::<Result<_, _>>()?;
+        let ahead = ahead.into_iter().copied().chain(self.aloof(round).filter(|it| it.is_ahead_of(&candidate)));
+        let losses = ahead.map(|it| self.accept_loss(&it, &candidate, round)).collect::<Result<_, _>>()?;
         // Without GTIDs, a replica can only follow from exactly the candidate's position.
         let is_peer = |it: &&Replica| {
             it.member.position == candidate.member.position && !(it.instance.has_gtids && candidate.instance.has_gtids)
@@ -169,7 +174,7 @@ impl Recovery {
             ahead.key,
             count.map_or("some".to_owned(), |count| count.to_string()),
             candidate.key,
-            ahead.obstacle_to_lending(candidate).unwrap_or_default(),
+            ahead.obstacle_to_lending(candidate).as_deref().unwrap_or("it can't be probed"),
         );
         if is_allowed {
             Ok(format!("{what}; they are lost"))
@@ -194,4 +199,10 @@ impl Recovery {
         self.member(candidate).donor = Some(donor);
         Ok(Step::Drain(Vec::new()))
     }
+}
+
+/// Whether a member answers the leader, and receives nothing from a failed server that may come back.
+fn is_in_hand(key: &InstanceKey, member: &Member, round: &Round) -> bool {
+    let is_stopped = |channel: &Channel| member.donor.is_some() || channel.receiver == Thread::Stopped;
+    round.seen(key).is_some_and(|instance| instance.channel_named(&member.channel).is_none_or(is_stopped))
 }

@@ -25,7 +25,7 @@ use std::sync::Arc;
 
 use crate::observations::Verdict;
 use crate::recovery::{Fate, HookKind, Kind, Member, Recovery, Step};
-use crate::{Action, Instance, InstanceKey, Picture, Policy, Symptom, Task, Writes};
+use crate::{Action, Hindrance, Instance, InstanceKey, Picture, Policy, Symptom, Task, Writes};
 
 /// What a recovery needs done.
 #[derive(Clone, Debug, PartialEq, Eq)]
@@ -97,18 +97,22 @@ impl Recovery {
                 self.successor.iter().map(|key| task(key, vec![Action::VerifyReplicationAccount])).collect()
             }
             Step::StopWrites => vec![task(&self.failed, fence(policy.grace_ms))],
-            Step::Survey => self.tasks(|key, Member { channel, .. }| {
+            Step::Survey => self.tasks(|key, Member { channel, donor, .. }| {
                 let has_channel = picture.instance(key).is_none_or(|it| it.channel_named(channel).is_some());
                 // In this order: MariaDB discards the relay log when a thread starts while both are stopped.
                 let actions = [Action::StartApplier(channel.clone()), Action::StopReceiver(channel.clone())];
-                if has_channel { actions.into() } else { Vec::new() }
+                if has_channel && donor.is_none() { actions.into() } else { Vec::new() }
             }),
             Step::Drain(blocked) => self.tasks(|key, member| {
                 let unblock = if policy.kills_blockers { Action::KillBlockers } else { Action::NameBlockers };
                 blocked.contains(key).then(|| unblock(member.channel.clone())).into_iter().collect()
             }),
             Step::Borrow { candidate, donor } => {
-                vec![task(candidate, follow_by_gtids(&self.members[candidate].channel, donor, picture))]
+                let mut actions = follow_by_gtids(&self.members[candidate].channel, donor, picture);
+                // If the last leader got this far, the relay log may have something that the donor can't send again.
+                actions
+                    .retain(|it| !matches!(it, Action::Follow { .. }) || picture.channel(candidate, donor).is_none());
+                vec![task(candidate, actions)]
             }
             Step::Fence => self.fence_tasks(picture),
             Step::Promote => self.promote_tasks(picture),
@@ -234,6 +238,19 @@ impl Recovery {
     fn may_commit(&self, key: &InstanceKey, instance: &Instance) -> bool {
         let hangs = self.is_of_stall && *key == self.failed && instance.writes != Writes::Committed;
         !instance.is_read_only && !hangs
+    }
+
+    /// Refuses if a server other than the candidate would go on taking writes.
+    fn check_sole_writer(&self, candidate: &InstanceKey, round: &Round) -> Result<(), String> {
+        if let Some(rival) = self.rival(round.picture).filter(|rival| *rival != candidate) {
+            return Err(Hindrance::Rival(rival.clone()).to_string());
+        }
+        let co_primary =
+            self.members.iter().find(|(key, it)| it.is_co_primary && *key != candidate).map(|(key, _)| key);
+        match co_primary.filter(|key| round.picture.current(key).is_some_and(|it| !it.is_read_only)) {
+            Some(key) => Err(format!("{key} is a writable co-primary, and is not the candidate; make it read-only")),
+            None => Ok(()),
+        }
     }
 
     /// A server that somebody else has promoted meanwhile.

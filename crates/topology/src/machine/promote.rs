@@ -76,7 +76,15 @@ impl Recovery {
             self.is_promoted = true;
             return Ok(Step::Repoint);
         }
-        if round.seen(&successor).is_some() && self.waited_ms(round) < PROMOTE_PATIENCE_MS {
+        let patience_ms = match round.seen(&successor) {
+            Some(_) => PROMOTE_PATIENCE_MS,
+            // Others still reach it, so that probe may just have been unlucky.
+            None if round.picture.current(&successor).is_some() => {
+                PROMOTE_PATIENCE_MS + 2 * round.policy.probe_timeout_ms
+            }
+            None => 0,
+        };
+        if self.waited_ms(round) < patience_ms {
             return Ok(Step::Promote);
         }
         // It may be writable all the same, or become so when a statement on its way arrives.
@@ -154,7 +162,7 @@ impl Recovery {
 }
 
 /// Whether a replica was last seen with nothing left in its relay log.
-fn is_spent(key: &InstanceKey, channel: &str, picture: &Picture) -> bool {
+pub(super) fn is_spent(key: &InstanceKey, channel: &str, picture: &Picture) -> bool {
     let channel = picture.instance(key).and_then(|instance| instance.channel_named(channel));
     channel.is_none_or(|it| it.applied_position == it.received_position || (it.is_applier_idle && it.delay_s == 0))
 }

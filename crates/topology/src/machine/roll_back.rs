@@ -1,5 +1,6 @@
 //! Puts everything back when a step before the promotion has failed.
 
+use super::promote::is_spent;
 use super::{Round, fence, follow_by_gtids, task};
 use crate::observations::Verdict;
 use crate::recovery::{HookKind, Kind, Recovery, Step};
@@ -22,6 +23,8 @@ impl Recovery {
     pub(super) fn roll_back_tasks(&self, picture: &Picture) -> Vec<Task> {
         let mut tasks = self.tasks(|key, member| match &member.donor {
             _ if self.fenced.contains(key) => fence(0),
+            // What it has fetched may be the last copy. It stays below the donor, where the next try finds it.
+            Some(_) if !is_spent(key, &member.channel, picture) => Vec::new(),
             Some(_) => follow_by_gtids(&member.channel, &self.failed, picture),
             None if member.was_receiving && self.kind != Kind::Takeover => vec![Action::Start(member.channel.clone())],
             None => Vec::new(),
@@ -32,7 +35,7 @@ impl Recovery {
 
     /// The old primary is reopened only when the failed candidates are closed, as far as that can be enforced.
     pub(super) fn rolled_back(&mut self, round: &Round) -> Step {
-        if !self.should_reopen(round.picture) {
+        if !self.has_stopped_writes {
             return self.hooks(HookKind::PostFailure, round);
         }
         let is_read_only = |key| round.seen(key).map(|instance| instance.is_read_only);
@@ -50,18 +53,20 @@ impl Recovery {
 
     pub(super) fn reopened(&mut self, round: &Round) -> Step {
         if round.seen(&self.failed).is_some_and(|primary| !primary.is_read_only) {
+            self.has_stopped_writes = false;
             self.say(round.now_ms, format!("{} takes writes again", self.failed));
         } else if self.should_reopen(round.picture) && self.waited_ms(round) <= round.policy.drain_patience_ms {
             return Step::Reopen;
         } else {
-            self.say(round.now_ms, format!("{} could not be made writable again", self.failed));
+            self.say(round.now_ms, format!("{} will be made writable again when that is possible", self.failed));
         }
         self.hooks(HookKind::PostFailure, round)
     }
 
-    /// A primary that is down needs a failover, which must not wait for this.
+    /// A primary that is down needs a failover, which must not wait for this. [Upkeep](crate::upkeep) reopens it
+    /// if it comes back instead.
     fn should_reopen(&self, picture: &Picture) -> bool {
         let is_down = matches!(picture.verdict(&self.failed), Verdict::Down(..));
-        self.has_stopped_writes && !is_down && self.rival(picture).is_none()
+        !is_down && self.rival(picture).is_none()
     }
 }

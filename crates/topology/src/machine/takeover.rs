@@ -24,6 +24,7 @@ impl Recovery {
             self.member(&key).defect = lags.or(obstacle);
         }
         let successor = self.choose(&self.replicas(round), round)?.key.clone();
+        self.check_sole_writer(&successor, round)?;
         self.members.values_mut().for_each(|member| member.defect = None);
         self.say(round.now_ms, format!("{successor} is to take over"));
         self.successor = Some(successor);

@@ -63,8 +63,11 @@ impl Registry {
         }
         for names in names.into_values() {
             let is_new = |key: &InstanceKey| self.server(key).is_none_or(|server| server.cluster.is_none());
-            let rank =
-                |(key, instance): &&(&InstanceKey, &Instance)| (is_new(key), instance.own_name.as_ref() != Some(key));
+            // The name of a deposed primary may have been moved to its successor.
+            let is_out = |key: &InstanceKey| self.server(key).is_some_and(|server| server.standing != Standing::Member);
+            let rank = |(key, instance): &&(&InstanceKey, &Instance)| {
+                (is_new(key), is_out(key), instance.own_name.as_ref() != Some(key))
+            };
             let Some(&(first, instance)) = names.iter().min_by_key(rank) else { continue };
             // A server that is new gets the name that it gives itself, if that works.
             let is_untried = |name| sightings.get(name).is_none_or(|seen| seen.verdict == Verdict::Unknown);
@@ -147,26 +150,38 @@ impl Registry {
             // A writable server stays the primary if it is fed by one that we don't know to be writable.
             Some(top).filter(|top| is_member(top) && (is_writable(top) || !is_confirmed))
         } else if is_down || is_read_only || self.server(&old).is_none() {
-            // After a restore, `old` may be a former primary that some replicas have never left.
-            let tops = self.tops(id, &old, answering).into_iter().filter(|top| is_confirmed || is_writable(top));
-            let heir = <[_; 1]>::try_from(tops.collect::<Vec<_>>()).ok().map(|[heir]| heir);
-            heir.and_then(|heir| answering.get_key_value(&heir).map(|(key, _)| *key))
-                .filter(|heir| is_writable(heir) && is_member(heir))
+            self.heir(id, &old, answering)
         } else {
             None
         };
         let primary = new.unwrap_or(&old).clone();
         let is_confirmed = is_writable(&primary) || (is_confirmed && primary == old);
-        self.edit_cluster(id, |cluster| (cluster.primary, cluster.is_confirmed) = (primary, is_confirmed));
+        let is_settled = primary != old || is_writable(&old);
+        self.edit_cluster(id, |cluster| {
+            (cluster.primary, cluster.is_confirmed) = (primary, is_confirmed);
+            cluster.is_left_read_only &= !is_settled;
+        });
     }
 
-    /// The servers at the top of those members of a cluster that answer, apart from its primary.
-    fn tops(&self, id: ClusterId, primary: &InstanceKey, answering: &Answering) -> BTreeSet<InstanceKey> {
-        let members = self.servers_of(id).filter(|(key, it)| it.standing == Standing::Member && *key != primary);
-        members
-            .filter(|(key, _)| answering.contains_key(key))
-            .filter_map(|(key, _)| self.ancestors(key).pop())
-            .collect()
+    /// The writable server that has taken the place of a primary: the one that a group has elected, or the one that all
+    /// members follow that answer.
+    fn heir<'a>(&self, id: ClusterId, old: &InstanceKey, answering: &Answering<'a>) -> Option<&'a InstanceKey> {
+        let members = self.servers_of(id).filter(|(key, it)| it.standing == Standing::Member && *key != old);
+        let members: Answering =
+            members.filter_map(|(key, _)| answering.get_key_value(key)).map(|(key, it)| (*key, *it)).collect();
+        let is_free = |it: &Instance| !it.is_read_only && it.upstream().is_none();
+        let is_elected =
+            |it: &Instance| it.group.as_ref().is_some_and(|group| group.is_primary && group.state == "ONLINE");
+        if let Some((elected, _)) = members.iter().find(|(_, it)| is_free(it) && is_elected(it)) {
+            return Some(elected);
+        }
+        let mut tops: BTreeSet<InstanceKey> = members.keys().filter_map(|key| self.ancestors(key).pop()).collect();
+        if !self.cluster(id)?.is_confirmed {
+            // After a restore, `old` may be a former primary that some replicas have never left.
+            tops.remove(old);
+        }
+        let top = tops.pop_first().filter(|_| tops.is_empty())?;
+        members.get_key_value(&top).filter(|(_, it)| !it.is_read_only).map(|(key, _)| *key)
     }
 
     fn name_cluster(&mut self, id: ClusterId, answering: &Answering, policy: &Policy) {
@@ -214,7 +229,15 @@ impl Registry {
         // The cluster that it once led may still be called after it.
         let alias = if self.check_alias(id, &name).is_ok() { name } else { format!("cluster-{id}") };
         let primary = primary.clone();
-        let cluster = Cluster { id, primary, is_confirmed: false, alias, is_alias_fixed: false, domain: String::new() };
+        let cluster = Cluster {
+            id,
+            primary,
+            is_confirmed: false,
+            is_left_read_only: false,
+            alias,
+            is_alias_fixed: false,
+            domain: String::new(),
+        };
         self.clusters.insert(id, Arc::new(cluster));
         id
     }

@@ -1,13 +1,14 @@
 //! Keeps recoveries, and draws their consequences for servers and clusters.
 
+use std::collections::BTreeMap;
 use std::sync::Arc;
 
 use super::annotations::check_text;
-use super::{ClusterId, Hold, LOST_IN_RECOVERY, Refused, Registry, Standing, edit};
+use super::{Cluster, ClusterId, Hold, LOST_IN_RECOVERY, Refused, Registry, Standing, edit};
 use crate::InstanceKey;
-use crate::recovery::{Acknowledgement, Fate, Kind, Recovery};
+use crate::recovery::{Acknowledgement, Fate, Kind, Member, Recovery};
 
-/// How many recoveries are kept. One that still blocks its cluster is dropped last.
+/// How many recoveries are kept. One of the older half is dropped; if possible, none that may block its cluster.
 const RECOVERIES_MAX: usize = 500;
 /// The downtime of a server that was left behind. It ends earlier when the server rejoins.
 const LOST_DOWNTIME_MS: u64 = 365 * 24 * 3_600_000;
@@ -33,6 +34,19 @@ impl Registry {
         self.recoveries().filter(|recovery| recovery.ended_ms.is_none() && recovery.kind != Kind::Detection)
     }
 
+    /// The servers that are deposed because recoveries of a cluster's primary could not make them writable, each as the
+    /// last of those knew it.
+    pub(crate) fn failed_candidates(&self, cluster: &Cluster) -> BTreeMap<&InstanceKey, &Member> {
+        let earlier = self.recoveries().rev().filter(|it| it.cluster == cluster.id);
+        let tries = earlier.take_while(|it| !it.is_promoted).filter(|it| it.failed == cluster.primary);
+        let is_deposed = |key| self.server(key).is_some_and(|server| server.standing == Standing::Deposed);
+        let mut candidates = BTreeMap::new();
+        for (key, member) in tries.flat_map(|it| &it.members).filter(|(key, _)| is_deposed(key)) {
+            candidates.entry(key).or_insert(member);
+        }
+        candidates
+    }
+
     /// Refuses if a recovery is changing the cluster.
     pub fn check_idle(&self, cluster: ClusterId) -> Result<(), Refused> {
         let busy = |it: &Recovery| Refused(format!("recovery {} of {} is under way", it.id, it.failed));
@@ -55,7 +69,7 @@ impl Registry {
             self.check_idle(recovery.cluster)?;
         }
         if self.recoveries.len() >= RECOVERIES_MAX {
-            let ended = self.recoveries().filter(|it| it.ended_ms.is_some());
+            let ended = self.recoveries().filter(|it| it.ended_ms.is_some()).take(RECOVERIES_MAX / 2);
             let oldest = ended.min_by_key(|it| it.is_successful() && it.acknowledgement.is_none()).map(|it| it.id);
             let oldest = oldest.ok_or_else(|| Refused(format!("{RECOVERIES_MAX} recoveries are under way")))?;
             self.recoveries.remove(&oldest);
@@ -84,7 +98,9 @@ impl Registry {
     }
 
     fn promote(&mut self, recovery: &Recovery, successor: &InstanceKey) {
-        self.edit_cluster(recovery.cluster, |it| (it.primary, it.is_confirmed) = (successor.clone(), true));
+        self.edit_cluster(recovery.cluster, |it| {
+            (it.primary, it.is_confirmed, it.is_left_read_only) = (successor.clone(), true, false);
+        });
         self.edit_if_known(successor, |it| (it.source, it.downtime, it.standing) = (None, None, Standing::Member));
         for key in &recovery.fenced {
             self.edit_if_known(key, |server| server.standing = Standing::Deposed);
@@ -93,6 +109,9 @@ impl Registry {
 
     /// Notes where each server has ended up.
     fn settle(&mut self, recovery: &Recovery, now_ms: u64) {
+        if recovery.failure.is_some() && recovery.has_stopped_writes {
+            self.edit_cluster(recovery.cluster, |cluster| cluster.is_left_read_only = true);
+        }
         for key in &recovery.fenced {
             self.edit_if_known(key, |server| server.standing = Standing::Deposed);
             self.leave_behind(key, now_ms);
@@ -149,7 +168,7 @@ impl Registry {
             self.readmit(&key);
         }
         for cluster in self.clusters.values_mut() {
-            edit(cluster, |cluster| cluster.is_confirmed = false);
+            edit(cluster, |cluster| (cluster.is_confirmed, cluster.is_left_read_only) = (false, false));
         }
     }
 }

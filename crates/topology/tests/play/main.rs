@@ -7,7 +7,7 @@
 //! wait SECONDS
 //! clusters | analyse | upkeep
 //! recover [KIND [CANDIDATE]]   runs what the findings call for, or `forced` or `takeover`, to its end
-//! before KIND NAME WORD...     changes a server when the next recovery reaches the hooks of this kind
+//! before KIND LINE, LINE...    changes servers when the next recovery reaches the hooks of this kind
 //! ```
 //!
 //! A recovery goes through the documents after each step, as if each had a new leader.
@@ -32,7 +32,7 @@ struct World {
     policy: Policy,
     /// The kind of hook that there is one of, and that fails.
     failing_hook: String,
-    /// The kind of hooks at which a server changes, and the line that says how.
+    /// The kind of hooks at which servers change, and the lines that say how.
     surprise: Option<(String, String)>,
     now_ms: u64,
 }
@@ -153,10 +153,11 @@ impl World {
         text
     }
 
-    fn perform(&mut self, Task { key, actions }: &Task, text: &mut String) -> TaskResult {
+    fn perform(&mut self, task @ Task { key, actions }: &Task, text: &mut String) -> TaskResult {
         let all = self.servers.clone();
         let server = self.servers.get_mut(key).unwrap();
-        let error = actions.iter().try_for_each(|action| server.act(action, &all)).err();
+        let error =
+            actions.iter().find_map(|action| server.act(action, &all).err().filter(|_| !task.is_optional(action)));
         if !actions.is_empty() {
             let shown = actions.iter().map(|action| match action {
                 Action::Follow { source, from: Resume::Gtids, .. } => format!("Follow({source})"),
@@ -195,7 +196,7 @@ impl World {
 
     fn run_hooks(&mut self, kind: HookKind, text: &mut String) -> Event {
         if let Some((_, line)) = self.surprise.take_if(|(when, _)| when == kind.name()) {
-            self.describe(&[&line]);
+            self.describe(&line.split(", ").collect::<Vec<_>>());
         }
         if kind.name() == self.failing_hook {
             return Event::Hook(Err("exit status: 1".to_owned()));
@@ -237,6 +238,19 @@ fn each_code_and_each_warning_is_in_the_transcript_of_the_analysis() {
     let words: Vec<&str> = text.split([' ', ',', '\n']).collect();
     let names = Code::ALL.iter().map(|it| it.name()).chain(Warning::ALL.iter().map(|it| it.name()));
     assert_eq!(names.filter(|name| !words.contains(name)).collect::<Vec<_>>(), [""; 0]);
+}
+
+#[test]
+fn recoveries_that_nobody_acknowledges_do_not_crowd_out_the_newest() {
+    let mut world = World::default();
+    world.run(&["new"], &["a", "b from=a"]);
+    world.run(&["recover", "takeover"], &[]);
+    let success = world.registry.recoveries().next().unwrap().clone();
+    let mut failure = success.clone();
+    failure.failure = Some("it failed".to_owned());
+    let all = std::iter::repeat_n(success, 1_000).chain(std::iter::repeat_n(failure, 10));
+    all.for_each(|recovery| _ = world.registry.begin(recovery).unwrap());
+    assert_eq!(world.registry.recoveries().filter(|it| it.failure.is_some()).count(), 10);
 }
 
 /// People's clusters hold such documents. Fields may be added if they have defaults.

@@ -14,6 +14,8 @@ pub(crate) struct Described {
     /// The number of the last transaction that it has received, and of the last that it has applied.
     received: u64,
     applied: u64,
+    /// The `server_id` of the server that has written those, if it is not `a`.
+    origin: Option<u8>,
     is_blocked: bool,
     /// Transactions of its own.
     errant: u64,
@@ -64,6 +66,7 @@ impl Described {
             "applied" => self.applied = number(),
             "has" => (self.received, self.applied) = (number(), number()),
             "errant" => self.errant = number(),
+            "origin" => self.origin = value.bytes().next(),
             "blocked" => self.is_blocked = true,
             "fails" => self.fails = value.to_owned(),
             "slips" => self.slips = value.to_owned(),
@@ -110,12 +113,13 @@ impl Described {
         let mut instance = self.instance.clone();
         let gtids = |text: String| Gtids::parse(if self.instance.has_gtids { &text } else { "" }).unwrap();
         let position = |offset| Position { file: "bin.1".to_owned(), offset };
+        let origin = self.origin.unwrap_or(b'a');
         let own = if self.errant > 0 { format!(",1-{}-{}", instance.server_id, self.errant) } else { String::new() };
-        instance.executed = gtids(format!("0-{}-{}{own}", b'a', self.applied));
+        instance.executed = gtids(format!("0-{origin}-{}{own}", self.applied));
         instance.binlog.iter_mut().for_each(|binlog| binlog.position = position(self.applied));
         for channel in &mut instance.channels {
             (channel.uses_gtids, channel.received) =
-                (instance.has_gtids, gtids(format!("0-{}-{}", b'a', self.received)));
+                (instance.has_gtids, gtids(format!("0-{origin}-{}", self.received)));
             (channel.received_position, channel.applied_position) = (position(self.received), position(self.applied));
             channel.is_applier_idle = channel.applier == Thread::Running && self.applied == self.received;
         }
@@ -182,6 +186,7 @@ fn set_channel(channel: &mut Channel, name: &str, value: &str) {
         "stopped" => (channel.receiver, channel.receiver_error) = (Thread::Stopped, None),
         "not-applying" => channel.applier = Thread::Stopped,
         "broken" => (channel.applier, channel.applier_error) = (Thread::Stopped, error(1062)),
+        "detached" => (channel.detached_from, channel.receiver) = (channel.source.take(), Thread::Stopped),
         "filtered" => channel.has_filters = true,
         "delay" => channel.delay_s = value.parse().unwrap(),
         "lag" => channel.lag_s = value.parse().ok(),

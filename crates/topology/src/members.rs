@@ -1,0 +1,74 @@
+//! Finds the members of a recovery: the servers that may have received something from the failed one.
+
+use std::collections::BTreeMap;
+
+use crate::recovery::{Fate, Member};
+use crate::registry::Cluster;
+use crate::{Channel, Gtids, Instance, InstanceKey, Picture, Thread};
+
+type Members = BTreeMap<InstanceKey, Member>;
+
+/// The failed server's own replicas.
+pub(crate) fn replicas(failed: &InstanceKey, cluster: &Cluster, picture: &Picture) -> Members {
+    let replicas = picture.replicas(failed).iter().filter(|key| picture.is_member(key) && **key != cluster.primary);
+    replicas.map(|key| (key.clone(), Member::default().found(key, failed, picture))).collect()
+}
+
+/// Adds the replicas of dead members: what one of those had received may have reached no other server. Returns whether
+/// there were any.
+pub(crate) fn add_orphans(members: &mut Members, failed: &InstanceKey, picture: &Picture) -> bool {
+    let count = members.len();
+    let mut dead: Vec<_> =
+        members.iter().filter(|(_, it)| it.fate == Fate::Stray).map(|(key, _)| key.clone()).collect();
+    while let Some(source) = dead.pop() {
+        for key in picture.replicas(&source).iter().filter(|key| *key != failed && picture.is_member(key)) {
+            let orphan = Member { is_orphan: true, ..Member::default() }.found(key, &source, picture);
+            // Without GTIDs it can't be compared with the others.
+            if orphan.received.is_some() && !members.contains_key(key) {
+                dead.extend((orphan.fate == Fate::Stray).then(|| key.clone()));
+                members.insert(key.clone(), orphan);
+            }
+        }
+    }
+    members.len() > count
+}
+
+/// The candidates that earlier tries could not make writable. They have left the primary, but may have the most.
+pub(crate) fn failed_candidates(cluster: &Cluster, picture: &Picture) -> Members {
+    let again = |(key, old): (&InstanceKey, &Member)| {
+        let own = picture.instance(key).map(Instance::own_transactions).unwrap_or_default();
+        let errant = old.received.as_ref().map(|received| own.without(received)).unwrap_or_default();
+        let member = Member { was_tried: false, was_receiving: false, defect: None, donor: None, ..old.clone() };
+        (key.clone(), Member { errant, ..member.found(key, &cluster.primary, picture) })
+    };
+    picture.registry.failed_candidates(cluster).into_iter().map(again).collect()
+}
+
+impl Member {
+    /// Adds what the picture says about it, as a replica of `source`.
+    fn found(mut self, key: &InstanceKey, source: &InstanceKey, picture: &Picture) -> Self {
+        self.fate = if picture.current(key).is_some() { Fate::Undecided } else { Fate::Stray };
+        (self.rule, self.errant) = (picture.rule(key), picture.errant(key));
+        self.is_co_primary = picture.co_primary(source) == Some(key);
+        if let Some((instance, (channel, stream))) = picture.instance(key).zip(picture.stream(key, source)) {
+            self.channel.clone_from(&channel.name);
+            (self.was_receiving, self.received_ms) = (channel.receiver != Thread::Stopped, stream.moved_ms);
+            self.learn(instance, channel);
+        }
+        self
+    }
+
+    /// Adds what a probe shows to have been received. Returns whether it has applied anything since the last one.
+    pub(crate) fn learn(&mut self, instance: &Instance, channel: &Channel) -> bool {
+        // With several sources, its transactions can't be compared with those of others.
+        if (channel.uses_gtids || self.received.is_some()) && instance.channels.len() == 1 {
+            let received = instance.executed.without(&self.errant).union(&channel.received);
+            self.received = Some(received.union(&self.received.take().unwrap_or_default()));
+        }
+        if self.donor.is_none() && !self.is_orphan {
+            self.position = channel.received_position.clone().max(self.position.clone());
+        }
+        let progress = instance.executed.beyond(&Gtids::default()).wrapping_add(channel.applied_position.offset);
+        std::mem::replace(&mut self.progress, progress) != progress
+    }
+}
