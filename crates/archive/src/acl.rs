@@ -11,8 +11,8 @@ use std::sync::Arc;
 
 use quorate_base::msgpack::{Value, put_map, put_text};
 use quorate_state::{
-    AclEntry, AuthMethod, BindingRule, Grants, Index, Link, MANAGEMENT_POLICY, NodeIdentity, Policy, Record, Role,
-    Secret, ServiceIdentity, Stamp, TemplatedPolicy, Token, parse_id,
+    ANONYMOUS_SECRET, AclEntry, AuthMethod, BindingRule, Grants, Index, Link, MANAGEMENT_POLICY, NodeIdentity, Policy,
+    Record, Role, Secret, ServiceIdentity, Stamp, TemplatedPolicy, Token, parse_id,
 };
 use ring::digest::{SHA256, digest};
 use serde_json::{Value as Json, json};
@@ -25,12 +25,20 @@ use crate::time;
 /// The name of the index at which ACLs were last bootstrapped.
 const BOOTSTRAP_INDEX: &str = "acl-token-bootstrap";
 
-/// The description of tokens from before Consul 1.4 that were never upgraded.
-const LEGACY_TOKENS: &str = "legacy ACL tokens";
-/// The same for the anonymous token. A cluster always has one, so leaving it out would change what everybody may do.
-pub(crate) const LEGACY_ANONYMOUS: &str = "an anonymous token with legacy rules";
-/// The description of entries without a valid id or time.
-const UNREADABLE: &str = "ACL entries that can't be read";
+/// Why an entry is not restored.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub(crate) enum Unfit {
+    /// It is left out, and reported under this description.
+    LeftOut(&'static str),
+    /// It is the anonymous token, with legacy rules. A cluster always has one, so leaving it out would change what
+    /// everybody may do.
+    LegacyAnonymous,
+}
+
+/// Tokens from before Consul 1.4 that were never upgraded.
+const LEGACY_TOKENS: Unfit = Unfit::LeftOut("legacy ACL tokens");
+/// Entries without a valid id or time.
+const UNREADABLE: Unfit = Unfit::LeftOut("ACL entries that can't be read");
 
 /// Appends an entry.
 pub(crate) fn write(out: &mut Vec<u8>, entry: &AclEntry) {
@@ -144,8 +152,8 @@ fn rule_fields(rule: &BindingRule) -> Json {
     })
 }
 
-/// The record for an entry, if it is about ACLs; or a description of why it is left out.
-pub(crate) fn read(kind: Kind, entry: &Value<'_>) -> Result<Option<Record>, &'static str> {
+/// The record for an entry, if it is about ACLs; or why it is not restored.
+pub(crate) fn read(kind: Kind, entry: &Value<'_>) -> Result<Option<Record>, Unfit> {
     Ok(Some(match kind {
         Kind::TOKEN => Record::Acl(AclEntry::Token(Arc::new(read_token(entry)?))),
         Kind::POLICY => Record::Acl(AclEntry::Policy(Arc::new(read_policy(entry)?))),
@@ -158,14 +166,14 @@ pub(crate) fn read(kind: Kind, entry: &Value<'_>) -> Result<Option<Record>, &'st
     }))
 }
 
-fn read_token(entry: &Value<'_>) -> Result<Token, &'static str> {
+fn read_token(entry: &Value<'_>) -> Result<Token, Unfit> {
     let grants = read_grants(entry)?;
     // Such a token has rights that come from its type or its own rules, not from links.
     let is_manager_by_type =
         text(entry, "Type") == "management" && !grants.policies.contains(&Link::to(MANAGEMENT_POLICY));
     let has_rights_of_its_own = is_manager_by_type || !text(entry, "Rules").is_empty();
-    if has_rights_of_its_own && text(entry, "SecretID") == "anonymous" {
-        return Err(LEGACY_ANONYMOUS);
+    if has_rights_of_its_own && text(entry, "SecretID") == ANONYMOUS_SECRET {
+        return Err(Unfit::LegacyAnonymous);
     }
     if has_rights_of_its_own || text(entry, "AccessorID").is_empty() {
         return Err(LEGACY_TOKENS);
@@ -186,7 +194,7 @@ fn read_token(entry: &Value<'_>) -> Result<Token, &'static str> {
     })
 }
 
-fn read_grants(entry: &Value<'_>) -> Result<Grants, &'static str> {
+fn read_grants(entry: &Value<'_>) -> Result<Grants, Unfit> {
     let items = |name| field(entry, name).items().iter();
     let links = |name| items(name).map(|link| id(link, "ID").map(Link::to)).collect::<Result<_, _>>();
     let datacenters = |of: &Value<'_>| field(of, "Datacenters").texts();
@@ -206,7 +214,7 @@ fn read_grants(entry: &Value<'_>) -> Result<Grants, &'static str> {
     })
 }
 
-fn read_policy(entry: &Value<'_>) -> Result<Policy, &'static str> {
+fn read_policy(entry: &Value<'_>) -> Result<Policy, Unfit> {
     Ok(Policy {
         id: id(entry, "ID")?,
         name: text(entry, "Name"),
@@ -217,7 +225,7 @@ fn read_policy(entry: &Value<'_>) -> Result<Policy, &'static str> {
     })
 }
 
-fn read_role(entry: &Value<'_>) -> Result<Role, &'static str> {
+fn read_role(entry: &Value<'_>) -> Result<Role, Unfit> {
     Ok(Role {
         id: id(entry, "ID")?,
         name: text(entry, "Name"),
@@ -242,7 +250,7 @@ fn read_method(entry: &Value<'_>) -> AuthMethod {
     }
 }
 
-fn read_rule(entry: &Value<'_>) -> Result<BindingRule, &'static str> {
+fn read_rule(entry: &Value<'_>) -> Result<BindingRule, Unfit> {
     let variable = given(entry, "BindVars").map(|variables| ("name".to_owned(), text(variables, "Name")));
     Ok(BindingRule {
         id: id(entry, "ID")?,
@@ -260,7 +268,7 @@ fn text(of: &Value<'_>, name: &str) -> String {
     field(of, name).text()
 }
 
-fn id(of: &Value<'_>, name: &str) -> Result<Uuid, &'static str> {
+fn id(of: &Value<'_>, name: &str) -> Result<Uuid, Unfit> {
     parse_id(&text(of, name)).ok_or(UNREADABLE)
 }
 

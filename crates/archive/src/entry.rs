@@ -19,6 +19,7 @@ use serde::de::DeserializeOwned;
 use serde_json::{Value as Json, json};
 use uuid::Uuid;
 
+use crate::acl::Unfit;
 use crate::json::{put, text_map, to_json};
 use crate::kind::Kind;
 use crate::{acl, documents, prepared};
@@ -253,11 +254,11 @@ pub(crate) struct EntryReader {
 }
 
 impl EntryReader {
-    /// Appends the records for an entry, or returns a description of it if Quorate has no place for it.
-    pub(crate) fn read(&mut self, kind: Kind, entry: &Value<'_>, records: &mut Vec<Record>) -> Option<&'static str> {
+    /// Appends the records for an entry, unless Quorate has no place for it.
+    pub(crate) fn read(&mut self, kind: Kind, entry: &Value<'_>, records: &mut Vec<Record>) -> Result<(), Unfit> {
         // A query belongs to this cluster even if it looks in a peered one.
         if let Some(foreign) = foreign(entry).filter(|what| kind != Kind::QUERY || *what != OF_PEERS) {
-            return Some(foreign);
+            return Err(Unfit::LeftOut(foreign));
         }
         match kind {
             Kind::KEY => records.push(documents::read(entry).unwrap_or_else(|| {
@@ -274,16 +275,13 @@ impl EntryReader {
                 let own = entry.items().iter().filter(|item| foreign(item).is_none());
                 let read = own.filter_map(|item| read_coordinate(item, self.last_index));
                 records.extend(read.map(|coordinate| Record::Coordinate(Arc::new(coordinate))));
-                return entry.items().iter().find_map(foreign);
+                return entry.items().iter().find_map(foreign).map_or(Ok(()), |what| Err(Unfit::LeftOut(what)));
             }
             Kind::AUTOPILOT => records.push(Record::Autopilot(Arc::new(read_autopilot(entry)))),
             Kind::QUERY => records.extend(prepared::read(entry).map(|query| Record::Query(Arc::new(query)))),
-            other => match acl::read(other, entry) {
-                Ok(record) => records.extend(record),
-                Err(what) => return Some(what),
-            },
+            other => records.extend(acl::read(other, entry)?),
         }
-        None
+        Ok(())
     }
 
     fn read_registration(&mut self, entry: &Value<'_>, records: &mut Vec<Record>) {

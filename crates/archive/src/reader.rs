@@ -5,6 +5,7 @@ use std::io;
 use quorate_base::msgpack::{Malformed, Scan, Value};
 use quorate_state::{Header, Record};
 
+use crate::acl::Unfit;
 use crate::container::{Broken, Meta, Part, Unpacker};
 use crate::entry::EntryReader;
 use crate::extras;
@@ -140,11 +141,12 @@ impl ArchiveReader {
         let Some(length) = self.scan.end(rest)? else { return Ok(None) };
         let left_out = match kind.left_out() {
             Some(what) => Some(what),
-            None => self.entries.read(kind, &Value::read(&rest[..length])?, records),
+            None => match self.entries.read(kind, &Value::read(&rest[..length])?, records) {
+                Ok(()) => None,
+                Err(Unfit::LeftOut(what)) => Some(what),
+                Err(Unfit::LegacyAnonymous) => return Err(ArchiveError::LegacyAnonymous),
+            },
         };
-        if left_out == Some(crate::acl::LEGACY_ANONYMOUS) {
-            return Err(ArchiveError::LegacyAnonymous);
-        }
         let bytes = 1 + length;
         self.advance(bytes);
         Ok(Some(Next::Entry { kind, bytes, left_out }))
