@@ -11,16 +11,14 @@ use hyper::{HeaderMap, Method, StatusCode, header};
 
 use crate::answer::Answer;
 use crate::arguments::Arguments;
-use crate::desk::Call;
+use crate::call::Call;
 use crate::routes::{self, Handler};
-use crate::settings::{Access, Credential, Secret, Settings, User};
+use crate::settings::{Access, Credential, Secret, Settings, TOKEN_HEADER, User};
 
 /// The name in the audit where there are no users.
 const ANONYMOUS: &str = "anonymous";
 /// The longest name that a proxy may give. An e-mail address is shorter.
 const NAME_BYTES_MAX: usize = 256;
-/// The header in which Consul's clients send a token.
-pub(crate) const TOKEN_HEADER: &str = "x-consul-token";
 
 /// A request that may go on.
 pub(crate) struct Admitted {

@@ -3,7 +3,7 @@
 use std::collections::BTreeMap;
 use std::str::FromStr;
 
-use quorate_topology::{Cluster, InstanceKey, Refused, Registry};
+use quorate_topology::{Cluster, InstanceKey, Refused, Registry, Server};
 use regex::{Regex, RegexBuilder};
 
 use crate::answer::refused;
@@ -104,6 +104,11 @@ impl Arguments {
 pub(crate) fn known(registry: &Registry, name: &InstanceKey) -> Result<InstanceKey, Refused> {
     let key = registry.canonical(name);
     registry.server(key).map(|_| key.clone()).ok_or_else(|| Refused(format!("{key} is not known; discover it first")))
+}
+
+/// The server that is in the maintenance with this id.
+pub(crate) fn in_maintenance(registry: &Registry, id: u64) -> Option<(&InstanceKey, &Server)> {
+    registry.servers().find(|(_, server)| server.maintenance.as_ref().is_some_and(|hold| hold.id == id))
 }
 
 fn missing(name: &str) -> Refused {

@@ -20,6 +20,7 @@
 mod admission;
 mod answer;
 mod arguments;
+mod call;
 mod changes;
 mod desk;
 mod local;

@@ -9,9 +9,9 @@ use quorate_node::{Body, Caller, Govern, Handle, PoolRequest, Refusal, Reply, Re
 use quorate_topology::Refused;
 use serde_json::{Value, json};
 
-use crate::admission::TOKEN_HEADER;
 use crate::answer::{Answer, Outcome, refused};
 use crate::arguments::Arguments;
+use crate::settings::TOKEN_HEADER;
 
 /// The headers that the route `headers` does not repeat.
 const SECRET_HEADERS: [&str; 4] = ["authorization", "proxy-authorization", "cookie", TOKEN_HEADER];

@@ -27,7 +27,7 @@ use tokio_rustls::TlsAcceptor;
 use crate::admission::{Admitted, admit};
 use crate::answer::{Answer, Outcome, refused};
 use crate::arguments::Arguments;
-use crate::desk::Call;
+use crate::call::Call;
 use crate::local::{self, Here, Plan};
 use crate::routes::Handler;
 use crate::settings::Settings;

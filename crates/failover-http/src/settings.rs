@@ -6,6 +6,9 @@ use std::net::IpAddr;
 use quorate_topology::ClusterFilter;
 use ring::digest;
 
+/// The header in which Consul's clients send a token.
+pub(crate) const TOKEN_HEADER: &str = "x-consul-token";
+
 /// The settings of the API. A request is judged by those of the server that receives it.
 #[derive(Clone, Debug)]
 pub struct Settings {
@@ -48,7 +51,8 @@ pub struct User {
     pub credential: Credential,
     /// What it may do.
     pub access: Access,
-    /// The clusters that it may change; all if this is empty or has `*`. What concerns no single cluster needs all.
+    /// The clusters that it may change; all if this is empty or has `*`. What concerns no single cluster needs all. A
+    /// filter without `=` is a whole name or alias, not a pattern.
     pub clusters: Vec<ClusterFilter>,
 }
 

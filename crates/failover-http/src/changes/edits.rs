@@ -3,9 +3,9 @@
 use quorate_topology::{Acknowledgement, Hold, InstanceKey, PromotionRule, Refused, Registry};
 use serde_json::{Value, json};
 
-use super::{Edited, Editing, in_maintenance};
+use super::{Edited, Editing};
 use crate::answer::refused;
-use crate::arguments::{Arguments, duration_ms, known};
+use crate::arguments::{Arguments, duration_ms, in_maintenance, known};
 use crate::reads::recoveries::Selection;
 use crate::tags::Term;
 use crate::wire;
@@ -104,10 +104,10 @@ pub(crate) fn set_rule(editing: &mut Editing, arguments: &Arguments) -> Done {
     done(format!("Registered candidate {key} as {name}"), wire::key(&key))
 }
 
-/// Without `{name}`, removes it.
+/// Without `{host}`, removes it.
 pub(crate) fn set_unresolve(editing: &mut Editing, arguments: &Arguments) -> Done {
     let key = arguments.known_server(editing.registry)?;
-    editing.registry.set_unresolve(&key, arguments.get("name"))?;
+    editing.registry.set_unresolve(&key, arguments.get("host"))?;
     done(format!("Replicas are to follow {key} as {}", editing.registry.address_of(&key)), wire::key(&key))
 }
 

@@ -3,13 +3,13 @@
 pub(crate) mod edits;
 
 use quorate_failover::{Controller, Refactored, Refactoring};
-use quorate_topology::{AuditEntry, InstanceKey, Kind, Policy, Refused, Registry, Request, Server};
+use quorate_topology::{AuditEntry, Kind, Policy, Refused, Registry, Request};
 use serde::Serialize;
 use serde_json::{Value, json};
 
 use crate::answer::{Answer, Outcome, refused};
 use crate::arguments::Arguments;
-use crate::desk::Call;
+use crate::call::Call;
 use crate::wire::{self, Instances};
 
 /// Changes a copy of the registry, which is dropped if this fails.
@@ -40,11 +40,6 @@ impl Editing<'_> {
         self.registry.note(AuditEntry { at_ms: self.now_ms, who, operation, key, message });
         Ok(answer)
     }
-}
-
-/// The server that is in the maintenance with this id.
-pub(crate) fn in_maintenance(registry: &Registry, id: u64) -> Option<(&InstanceKey, &Server)> {
-    registry.servers().find(|(_, server)| server.maintenance.as_ref().is_some_and(|hold| hold.id == id))
 }
 
 pub(crate) async fn edit(controller: &Controller, user: &str, edit: Edit, arguments: &Arguments) -> Outcome {

@@ -4,8 +4,8 @@
 //! segment. A path may end before a part with `?`. Wherever a name has `replica` or `take`, orchestrator's older words
 //! `slave` and `enslave` work too.
 //!
-//! A mutation needs the right to the clusters of `{server}`, `{other}` and `{cluster}`. One that names none needs the
-//! right to all.
+//! A mutation needs the right to the clusters of `{server}`, `{other}` and `{cluster}`. One that names none, or names a
+//! `{host}`, needs the right to all.
 
 use quorate_failover::Refactoring as R;
 
@@ -86,7 +86,7 @@ pub(crate) const ROUTES: &[(&str, Handler)] = &[
     ("begin-downtime/{server}/{owner}/{reason}/{duration}?", Edit(edits::begin_downtime)),
     ("end-downtime/{server}", Edit(edits::end_downtime)),
     ("register-candidate/{server}/{rule}", Edit(edits::set_rule)),
-    ("register-hostname-unresolve/{server}/{name}", Edit(edits::set_unresolve)),
+    ("register-hostname-unresolve/{server}/{host}", Edit(edits::set_unresolve)),
     ("deregister-hostname-unresolve/{server}", Edit(edits::set_unresolve)),
     ("tags/{server}", Read(servers::tags)),
     ("tag-value/{server}/{name}?", Read(servers::tag_value)),

@@ -120,6 +120,25 @@ fn a_user_changes_only_its_own_clusters() {
 }
 
 #[test]
+fn a_user_of_one_cluster_cannot_claim_a_name_for_its_server() {
+    let post = |line| judge(&with_users(), ELSEWHERE, line, &[("x-consul-token", "moves")]);
+    assert_refused(&post("POST /api/register-hostname-unresolve/db1/3306/blog-vip"), "403", "outside its clusters");
+    assert_eq!(post("POST /api/deregister-hostname-unresolve/db1/3306"), "deploy");
+}
+
+#[test]
+fn the_right_to_a_name_is_none_to_longer_names() {
+    let forget_shop = |filter| {
+        let mut settings = with_users();
+        settings.users[2].clusters = vec![ClusterFilter::parse(filter).unwrap()];
+        judge(&settings, ELSEWHERE, "POST /api/forget-cluster/shop", &[("x-consul-token", "moves")])
+    };
+    // The primary of the cluster blog is b1, and that of shop is db1.
+    assert_refused(&forget_shop("b1:3306"), "403", "the cluster shop");
+    assert_eq!(["db1:3306", "shop", "alias~=^sh"].map(forget_shop), ["deploy"; 3]);
+}
+
+#[test]
 fn secrets_are_not_printed() {
     let printed = format!("{:?}", with_users());
     assert!(printed.contains("deploy") && !printed.contains("moves") && !printed.contains("SHA256"), "{printed}");

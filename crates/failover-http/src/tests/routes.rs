@@ -4,6 +4,7 @@ use super::World;
 use crate::routes::{Handler, ROUTES, find};
 
 /// orchestrator's routes that change something, by what follows their names.
+#[rustfmt::skip]
 const MUTATIONS: &[(&str, &str)] = &[
     ("", "disable-global-recoveries enable-global-recoveries ack-all-recoveries untag-all grab-election reelect
           submit-masters-to-kv-stores"),
@@ -22,27 +23,30 @@ const MUTATIONS: &[(&str, &str)] = &[
           set-read-only set-writeable tag untag discover async-discover refresh forget end-maintenance end-downtime
           deregister-hostname-unresolve recover recover-lite graceful-master-takeover graceful-master-takeover-auto
           force-master-failover ack-recovery/instance"),
-    ("/db2/3306/7", "purge-binary-logs delay-replication kill-query untag register-hostname-unresolve register-candidate"),
+    ("/db2/3306/7", "purge-binary-logs delay-replication kill-query untag register-hostname-unresolve
+          register-candidate"),
     ("/db2/3306/a/b", "tag begin-maintenance begin-downtime"),
     ("/db2/3306/a/b/1h", "begin-downtime"),
     ("/db2/3306/db3/3306", "relocate relocate-below relocate-slaves relocate-replicas move-below repoint move-below-gtid
-          move-slaves-gtid move-replicas-gtid recover recover-lite graceful-master-takeover graceful-master-takeover-auto
-          force-master-takeover"),
+          move-slaves-gtid move-replicas-gtid recover recover-lite graceful-master-takeover
+          graceful-master-takeover-auto force-master-takeover"),
     ("/shop/db3/3306", "graceful-master-takeover graceful-master-takeover-auto force-master-takeover"),
 ];
 
 /// Those that only read.
+#[rustfmt::skip]
 const READS: &[(&str, &str)] = &[
-    ("", "all-instances search problems downtimed masters clusters clusters-info bulk-instances bulk-promotion-rules audit
-          tagged?tag=a maintenance replication-analysis replication-analysis-changelog automated-recovery-filters
-          audit-failure-detection audit-recovery blocked-recoveries check-global-recoveries headers health lb-check _ping
-          leader-check raft-peers raft-state raft-leader raft-health raft-status status routed-leader-check"),
+    ("", "all-instances search problems downtimed masters clusters clusters-info bulk-instances bulk-promotion-rules
+          audit tagged?tag=a maintenance replication-analysis replication-analysis-changelog automated-recovery-filters
+          audit-failure-detection audit-recovery blocked-recoveries check-global-recoveries headers health lb-check
+          _ping leader-check raft-peers raft-state raft-leader raft-health raft-status status routed-leader-check"),
     ("/shop", "search problems downtimed master cluster cluster/alias cluster-info cluster-info/alias cluster-osc-slaves
           cluster-osc-replicas topology topology-tabulated topology-tags cluster-pool-instances replication-analysis
-          heuristic-cluster-pool-instances heuristic-cluster-pool-lag audit-failure-detection/alias audit-recovery/cluster
-          audit-recovery/alias active-cluster-recovery recently-active-cluster-recovery blocked-recoveries/cluster"),
-    ("/shop/1", "cluster-pool-instances heuristic-cluster-pool-instances heuristic-cluster-pool-lag audit-recovery/cluster
-          audit-failure-detection/alias audit-recovery/alias"),
+          heuristic-cluster-pool-instances heuristic-cluster-pool-lag audit-failure-detection/alias
+          audit-recovery/cluster audit-recovery/alias active-cluster-recovery recently-active-cluster-recovery
+          blocked-recoveries/cluster"),
+    ("/shop/1", "cluster-pool-instances heuristic-cluster-pool-instances heuristic-cluster-pool-lag
+          audit-recovery/cluster audit-failure-detection/alias audit-recovery/alias"),
     ("/503", "leader-check audit audit-failure-detection audit-failure-detection/id audit-recovery audit-recovery/id
           audit-recovery/uid audit-recovery-steps"),
     ("/db2/3306", "restart-slave-statements restart-replica-statements locate-gtid-errant instance instance-replicas
@@ -55,13 +59,15 @@ const READS: &[(&str, &str)] = &[
 ];
 
 /// Those that Quorate doesn't have.
+#[rustfmt::skip]
 const ABSENT: &[(&str, &str)] = &[
     ("", "reload-cluster-alias snapshot-topologies raft-snapshot reload-configuration hostname-resolve-cache
           reset-hostname-resolve-cache agents seeds"),
-    ("/7", "discovery-metrics-raw discovery-metrics-aggregated discovery-queue-metrics-raw agent agent-umount agent-mount
-          discovery-queue-metrics-aggregated backend-query-metrics-raw backend-query-metrics-aggregated agent-removelv
-          write-buffer-metrics-raw write-buffer-metrics-aggregated agent-create-snapshot agent-mysql-stop agent-abort-seed
-          agent-mysql-start agent-active-seeds agent-recent-seeds agent-seed-details agent-seed-states"),
+    ("/7", "discovery-metrics-raw discovery-metrics-aggregated discovery-queue-metrics-raw agent agent-umount
+          agent-mount discovery-queue-metrics-aggregated backend-query-metrics-raw backend-query-metrics-aggregated
+          agent-removelv write-buffer-metrics-raw write-buffer-metrics-aggregated agent-create-snapshot agent-mysql-stop
+          agent-abort-seed agent-mysql-start agent-active-seeds agent-recent-seeds agent-seed-details
+          agent-seed-states"),
     ("/a/b", "agent-seed agent-custom-command"),
     ("/a/b/c", "raft-follower-health-report"),
     ("/db2/3306", "regroup-slaves-bls regroup-replicas-bls regroup-slaves-pgtid regroup-replicas-pgtid match-up

@@ -134,7 +134,7 @@ impl Block<'_, '_> {
             return wrong("clusters is empty; leave it out for all clusters, or set access to read");
         }
         let filters = filters.into_iter().flatten().filter_map(Value::as_str);
-        let clusters = filters.filter_map(|filter| self.parsed(USERS, filter, ClusterFilter::parse)).collect();
+        let clusters = filters.filter_map(|filter| self.parsed(USERS, filter, changeable)).collect();
         Some(User { name: name.to_owned(), credential, access, clusters })
     }
 
@@ -145,4 +145,13 @@ impl Block<'_, '_> {
         }
         Proxy { header: self.text("api.proxy_header").unwrap_or("X-Forwarded-User").to_owned(), trusted }
     }
+}
+
+/// A filter for the clusters that a user may change. A bare name is no pattern here, or `shop` would open `workshop` too.
+fn changeable(text: &str) -> Result<ClusterFilter, String> {
+    let is_name = text.bytes().all(|byte| byte.is_ascii_alphanumeric() || b".-_:".contains(&byte));
+    if !(is_name || text == "*" || text.starts_with("alias=") || text.starts_with("alias~=")) {
+        return Err("a cluster must be named exactly; for a pattern, use alias~=".to_owned());
+    }
+    ClusterFilter::parse(text).map_err(|error| error.to_string())
 }
