@@ -15,6 +15,7 @@ pub(crate) struct Metrics {
     pub(crate) recovery_time: Sample,
     pub(crate) step_time: Sample,
     pub(crate) failed_hooks: Counter,
+    pub(crate) failed_mirror_writes: Counter,
     pub(crate) chores: Counter,
 }
 
@@ -33,6 +34,7 @@ impl Metrics {
             recovery_time: registry.sample("quorate.failover.recovery"),
             step_time: registry.sample("quorate.failover.step"),
             failed_hooks: registry.counter("quorate.failover.hooks_failed"),
+            failed_mirror_writes: registry.counter("quorate.failover.consul_writes_failed"),
             chores: registry.counter("quorate.failover.chores"),
         }
     }

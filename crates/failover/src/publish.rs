@@ -7,6 +7,7 @@ use std::collections::BTreeMap;
 use std::net::IpAddr;
 use std::time::Duration;
 
+use bytes::Bytes;
 use quorate_state::{CatalogVerb, KeyOperation, KeyValue, KeyVerb, Node, Service, State, TxnOperation};
 use quorate_topology::{Cluster, InstanceKey, Picture, Registry, Standing, Verdict};
 
@@ -21,6 +22,9 @@ const LOOKUP_TIMEOUT: Duration = Duration::from_millis(300);
 /// What follows the main key in the names of a cluster's keys.
 const SUFFIXES: [&str; 5] = ["", "/hostname", "/port", "/ipv4", "/ipv6"];
 
+/// Names of keys with their stored values.
+pub(crate) type Keys = Vec<(String, Bytes)>;
+
 /// The keys of a cluster with their values.
 pub(crate) async fn keys(cluster: &Cluster, settings: &Settings) -> Vec<(String, String)> {
     let (host, port) = (cluster.primary.host(), cluster.primary.port());
@@ -29,6 +33,13 @@ pub(crate) async fn keys(cluster: &Cluster, settings: &Settings) -> Vec<(String,
     let (ipv4, ipv6) = (first(IpAddr::is_ipv4).unwrap_or_default(), first(IpAddr::is_ipv6).unwrap_or_default());
     let values = [cluster.primary.to_string(), host.to_owned(), port.to_string(), ipv4, ipv6];
     key_names(cluster, settings).zip(values).collect()
+}
+
+/// The keys that the state has for a cluster, if they name its primary and that was seen writable.
+pub(crate) fn stored_keys(cluster: &Cluster, state: &State, settings: &Settings) -> Option<Keys> {
+    let with_value = |name: String| Some((name.clone(), Bytes::copy_from_slice(&state.key(name.as_bytes())?.value)));
+    let keys: Vec<_> = key_names(cluster, settings).filter_map(with_value).collect();
+    (cluster.is_confirmed && keys.first()?.1 == cluster.primary.to_string()).then_some(keys)
 }
 
 fn key_names(cluster: &Cluster, settings: &Settings) -> impl Iterator<Item = String> {

@@ -19,6 +19,7 @@ use crate::controller::{Context, Controller};
 use crate::error::Error;
 use crate::messages::{Message, Ticket};
 use crate::metrics::Metrics;
+use crate::mirror::{self, Mirror};
 use crate::observer::Observer;
 use crate::settings::Settings;
 
@@ -88,6 +89,25 @@ impl Failover {
     /// The controller, if this server leads.
     pub fn controller(&self) -> Option<Controller> {
         self.0.controller.borrow().clone()
+    }
+
+    /// Copies the keys that name primaries to a second store whenever this server leads. Runs until dropped.
+    pub async fn mirror(self, mirror: impl Mirror) {
+        let mut controllers = self.0.controller.subscribe();
+        loop {
+            let controller = controllers.borrow_and_update().clone();
+            let keeping = async {
+                match &controller {
+                    Some(controller) => mirror::keep(controller, &mirror).await,
+                    None => std::future::pending().await,
+                }
+            };
+            tokio::select! {
+                biased;
+                _ = controllers.changed() => {}
+                () = keeping => {}
+            }
+        }
     }
 
     /// Carries a call to the leader's [`Desk`] and returns its answer, however long that takes.

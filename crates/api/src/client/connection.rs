@@ -138,6 +138,13 @@ impl Client {
         Self { address, settings: Arc::new(settings), connections }
     }
 
+    /// The same client, asking a different datacenter.
+    #[must_use]
+    pub fn in_datacenter(&self, datacenter: &str) -> Self {
+        let settings = ClientSettings { datacenter: datacenter.to_owned(), ..ClientSettings::clone(&self.settings) };
+        Self { settings: Arc::new(settings), ..self.clone() }
+    }
+
     /// The server's address.
     pub fn address(&self) -> &Address {
         &self.address

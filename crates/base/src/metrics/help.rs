@@ -152,6 +152,7 @@ static HELP: &[(&str, &str)] = &[
     ("quorate.dns.refused_connections", "DNS connections that were refused because there were too many."),
     ("quorate.dns.refused_waits", "DNS questions that were refused because too many were waiting."),
     ("quorate.failover.chores", "Times that a database server was fenced, rejoined, reconnected or repaired."),
+    ("quorate.failover.consul_writes_failed", "Writes of primaries to the separate Consul that failed."),
     ("quorate.failover.findings", "Database servers with a problem; only on the leader."),
     ("quorate.failover.hooks_failed", "Hooks of recoveries that failed, after their retries."),
     ("quorate.failover.observers", "Servers that report about database servers; only on the leader."),

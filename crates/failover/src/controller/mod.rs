@@ -50,6 +50,8 @@ struct Inner {
     memory: Mutex<Memory>,
     /// Something has happened that should be looked at now.
     news: Notify,
+    /// The keys that are published, or the clusters that have some, may have changed.
+    key_changes: tokio::sync::watch::Sender<()>,
 }
 
 /// What is lost with the term.
@@ -189,11 +191,15 @@ impl Controller {
         sender
     }
 
+    pub(crate) fn key_changes(&self) -> tokio::sync::watch::Receiver<()> {
+        self.0.key_changes.subscribe()
+    }
+
     fn policy(&self) -> &Policy {
         &self.settings().policy
     }
 
-    fn metrics(&self) -> &Metrics {
+    pub(crate) fn metrics(&self) -> &Metrics {
         &self.0.context.metrics
     }
 

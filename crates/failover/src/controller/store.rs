@@ -3,6 +3,7 @@
 //! Each change names the version of the documents that it is based on. So one whose outcome was unknown, or a restore,
 //! is noticed by the next, which reads the registry again.
 
+use std::collections::BTreeMap;
 use std::sync::Arc;
 
 use quorate_node::{Body, Caller, Consistency, Handle, Proposal, Reply, Request, View};
@@ -26,7 +27,8 @@ impl Controller {
         let clock = (Instant::now(), context.host.wall.now_ms().max(state.clock_ms()));
         let stored = Stored(Some(state.documents_changed())).into();
         let memory = Memory { registry: Arc::new(read(&state)?), ..Memory::default() }.into();
-        Ok(Self(Arc::new(Inner { context, term, ended, clock, stored, memory, news: Notify::new() })))
+        let (news, key_changes) = (Notify::new(), watch::Sender::new(()));
+        Ok(Self(Arc::new(Inner { context, term, ended, clock, stored, memory, news, key_changes })))
     }
 
     /// Edits a copy of the registry and commits it, together with what is to be published. `edit` gets the time.
@@ -52,6 +54,17 @@ impl Controller {
         Ok(written)
     }
 
+    /// The keys of each cluster that has some.
+    pub(crate) async fn published(&self) -> Result<BTreeMap<ClusterId, publish::Keys>, Error> {
+        let _between_changes = self.0.stored.lock().await;
+        let state = view(self.node(), Consistency::Default).await?;
+        let mut registry = Registry::clone(&self.registry());
+        // The keys of a snapshot may name a primary that was replaced long ago.
+        registry.adjust_to_restore(state.restored(), self.now_ms());
+        let keys = |cluster| publish::stored_keys(cluster, &state, self.settings());
+        Ok(registry.clusters().filter_map(|cluster| Some((cluster.id, keys(cluster)?))).collect())
+    }
+
     async fn change_and_write<T>(
         &self,
         edit: impl FnOnce(&mut Registry, u64) -> Result<T, Refused>,
@@ -62,6 +75,7 @@ impl Controller {
         let since = state.documents_changed();
         if stored.0 != Some(since) {
             (self.memory().registry, stored.0) = (Arc::new(read(&state)?), Some(since));
+            self.0.key_changes.send_replace(());
         }
         let old = self.registry();
         let mut new = Registry::clone(&old);
@@ -80,6 +94,7 @@ impl Controller {
         stored.0 = None;
         self.commit(DocumentChange { since, documents, steps }, key_steps).await?;
         self.memory().registry = Arc::new(new);
+        self.0.key_changes.send_replace(());
         let after = self.node().view_now(&Caller::itself(), Consistency::STALE);
         stored.0 = after.filter(|after| after.restored() == state.restored()).map(|after| after.documents_changed());
         Ok(result)

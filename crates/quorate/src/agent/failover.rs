@@ -2,6 +2,8 @@
 //!
 //! All of it runs on a thread of its own, so that a thousand probes delay no heartbeat of consensus.
 
+mod consul;
+
 use std::sync::Arc;
 
 use anyhow::Context as _;
@@ -14,6 +16,7 @@ use quorate_node::Handle;
 use tokio::net::TcpListener;
 use tracing::info;
 
+use self::consul::Consul;
 use super::listening::bind;
 use super::side_thread::SideThread;
 use crate::config::settings::{ApiSettings, FailoverSettings};
@@ -25,6 +28,7 @@ pub(super) struct Prepared<'a> {
     /// The machine, with tasks on that thread.
     host: Host,
     databases: Mysql,
+    consul: Option<Consul>,
     listeners: Vec<TcpListener>,
     /// The certificates of the API.
     pub(super) tls: Option<Arc<Tls>>,
@@ -36,6 +40,7 @@ pub(super) struct Running(Arc<SideThread>);
 /// Fails if failover would not start with these settings, other than for a port that is taken.
 pub(super) fn check(settings: &FailoverSettings) -> anyhow::Result<()> {
     databases(settings, Host::real())?;
+    settings.consul.as_ref().map(Consul::new).transpose()?;
     certificates(&settings.api).map(drop)
 }
 
@@ -59,14 +64,18 @@ impl<'a> Prepared<'a> {
             settings.api.addresses.iter().map(bound).collect::<anyhow::Result<_>>()?
         };
         let (databases, tls) = (databases(settings, host.clone())?, certificates(&settings.api)?);
-        Ok(Self { settings, thread, host, databases, listeners, tls })
+        let consul = settings.consul.as_ref().map(Consul::new).transpose()?;
+        Ok(Self { settings, thread, host, databases, consul, listeners, tls })
     }
 
     /// Starts watching database servers, and serves the API.
     pub(super) fn start(self, node: &Handle, metrics: &Registry) -> Running {
-        let Self { settings, thread, host, databases, listeners, tls } = self;
+        let Self { settings, thread, host, databases, consul, listeners, tls } = self;
         let (control, desk) = (settings.control.clone(), quorate_failover_http::desk());
         let failover = Failover::start(node.clone(), host.clone(), control, Arc::new(databases), desk, metrics);
+        if let Some(consul) = consul {
+            host.spawn(failover.clone().mirror(consul));
+        }
         for (listener, address) in listeners.into_iter().zip(&settings.api.addresses) {
             info!(%address, "serving the failover API");
             let (tls, rules) = (tls.as_ref().map(Tls::server_config), settings.api.rules.clone());

@@ -39,7 +39,7 @@ pub(crate) use self::certificates::{CertificateSettings, IntroductionSettings};
 pub(crate) use self::cluster::ClusterSettings;
 pub(crate) use self::coordinates::CoordinateSettings;
 pub(crate) use self::dns::DnsSettings;
-pub(crate) use self::failover::{ApiSettings, FailoverSettings, LeaseSettings};
+pub(crate) use self::failover::{ApiSettings, ConsulSettings, FailoverSettings, LeaseSettings};
 pub(crate) use self::gossip::GossipSettings;
 pub(crate) use self::http::{HttpSettings, SocketAccess};
 pub(crate) use self::limits::Limits;

@@ -40,6 +40,14 @@ pub(super) static KEYS: &[Key] = &[
     key("failover.lease.database", Text, Served),
     key("failover.lease.ttl", Duration, Served),
     // Publishing.
+    key("failover.consul.address", Text, Served),
+    key("failover.consul.all_datacenters", Bool, Served),
+    key("failover.consul.ca_file", Text, Served),
+    key("failover.consul.cert_file", Text, Served),
+    key("failover.consul.datacenter", Text, Served),
+    key("failover.consul.key_file", Text, Served),
+    key("failover.consul.tls_server_name", Text, Served),
+    key("failover.consul.token", Text, Served),
     key("failover.key_prefix", Text, Served),
     key("failover.service", Text, Served),
     // Database servers.

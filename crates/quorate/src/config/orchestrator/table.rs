@@ -51,8 +51,8 @@ const fn key(name: &'static str, kind: Kind, fate: Fate) -> Setting {
 }
 
 const ANY_ROLE: &str = "servers that match are never discovered, whether as sources or as replicas";
-const OWN_KEYS: &str = "primaries are published only in this cluster's own keys, so readers elsewhere would keep an old \
-                        primary; point them here or publish in a hook, and remove this key";
+const NO_ZOOKEEPER: &str = "primaries are not published in ZooKeeper, so its readers would keep an old primary; publish \
+                            in a hook, and remove this key";
 const WAITS: &str = "a candidate always applies its relay log first; see drain_patience";
 
 #[rustfmt::skip]
@@ -144,9 +144,11 @@ static HOOKS: &[Setting] = &[
 #[rustfmt::skip]
 static PUBLISHING: &[Setting] = &[
     key("KVClusterMasterPrefix", Text, Same("key_prefix")),
-    key("ConsulAddress", Text, Refused(OWN_KEYS)),
-    key("ZkAddress", Text, Refused(OWN_KEYS)),
-    key("ConsulCrossDataCenterDistribution", Bool, Refused(OWN_KEYS)),
+    key("ConsulAddress", Text, Translated("`consul.address`", translate::consul_address)),
+    key("ConsulScheme", Text, Translated("the scheme of that address, unless it has one", translate::elsewhere)),
+    key("ConsulAclToken", Text, Same("consul.token")),
+    key("ConsulCrossDataCenterDistribution", Bool, Same("consul.all_datacenters")),
+    key("ZkAddress", Text, Refused(NO_ZOOKEEPER)),
 ];
 
 #[rustfmt::skip]

@@ -125,6 +125,15 @@ pub(super) fn hooks(key: &'static str, lines: &Value, values: &Values<'_>) -> Tr
     Ok([(key, hooks.into())].into_iter().chain(shell).collect())
 }
 
+pub(super) fn consul_address(value: &Value, values: &Values<'_>) -> Translation {
+    match (value.as_str().unwrap_or_default(), values.text("ConsulScheme")) {
+        (address, scheme) if address.is_empty() || scheme.is_empty() || address.contains("://") => {
+            one("consul.address", address)
+        }
+        (address, scheme) => one("consul.address", format!("{scheme}://{address}")),
+    }
+}
+
 pub(super) fn listen_address(value: &Value, _: &Values<'_>) -> Translation {
     let parts = value.as_str().and_then(|text| text.rsplit_once(':'));
     let Some((host, Ok(port))) = parts.map(|(host, port)| (host, port.parse::<u16>())) else {

@@ -5,6 +5,7 @@
 
 mod api;
 mod block;
+mod consul;
 mod database;
 mod hooks;
 mod lease;
@@ -15,6 +16,7 @@ use quorate_topology::Policy;
 
 pub(crate) use self::api::ApiSettings;
 use self::block::Block;
+pub(crate) use self::consul::ConsulSettings;
 pub(crate) use self::lease::LeaseSettings;
 use super::Resolver;
 
@@ -30,6 +32,8 @@ pub(crate) struct FailoverSettings {
     pub(crate) database: quorate_mysql::Settings,
     /// orchestrator's API.
     pub(crate) api: ApiSettings,
+    /// Where primaries are published too.
+    pub(crate) consul: Option<ConsulSettings>,
 }
 
 impl Resolver<'_> {
@@ -44,7 +48,10 @@ impl Resolver<'_> {
             let control = block.control();
             let database = block.database(control.policy.probe_timeout_ms);
             let lease = block.lease(&database);
-            return (Some(FailoverSettings { control, database, api: block.api(https) }), lease);
+            return (
+                Some(FailoverSettings { control, database, api: block.api(https), consul: block.consul() }),
+                lease,
+            );
         }
         // The keys of orchestrator's file are not the mistake, but the key that names it.
         let file = self.entry("failover.orchestrator_config").map(|entry| entry.key.path);

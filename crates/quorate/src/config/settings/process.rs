@@ -12,9 +12,9 @@ use super::Resolver;
 pub(crate) struct ProcessSettings {
     /// The file that its id is written to.
     pub(crate) pid_file: Option<PathBuf>,
-    /// Whether SIGTERM makes it leave the cluster before it stops; by default only a client agent does.
+    /// Whether SIGTERM makes it leave the cluster before it stops; by default only a client agent without a lease does.
     pub(crate) leave_on_terminate: bool,
-    /// Whether SIGINT makes it stop without leaving; by default only a server does.
+    /// Whether SIGINT makes it stop without leaving; by default a server and an agent with a lease do.
     pub(crate) skip_leave_on_interrupt: bool,
     /// Where metrics are sent.
     pub(crate) telemetry: TelemetrySettings,
@@ -85,8 +85,10 @@ const FACILITIES: &[&str] = &[
 
 impl Resolver<'_> {
     pub(super) fn process(&self) -> ProcessSettings {
-        let leave_on_terminate = self.flag("leave_on_terminate").unwrap_or(!self.is_server());
-        let skip_leave_on_interrupt = self.flag("skip_leave_on_interrupt").unwrap_or(self.is_server());
+        // Leaving ends an agent's sessions, so each restart would make the database beside it read-only.
+        let stays = self.is_server() || self.entry("failover.lease.database").is_some();
+        let leave_on_terminate = self.flag("leave_on_terminate").unwrap_or(!stays);
+        let skip_leave_on_interrupt = self.flag("skip_leave_on_interrupt").unwrap_or(stays);
         ProcessSettings {
             pid_file: self.text("pid_file").filter(|path| !path.is_empty()).map(PathBuf::from),
             leave_on_terminate,

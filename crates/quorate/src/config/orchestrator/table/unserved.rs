@@ -50,8 +50,8 @@ static REASONS: &[(&str, &str)] = &[
     ),
     ("binlog servers are not supported", "SkipMaxScaleCheck SkipBinlogServerUnresolveCheck"),
     (
-        "primaries are published in this cluster's own keys",
-        "ConsulScheme ConsulAclToken ConsulKVStoreProvider ConsulMaxKVsPerTransaction",
+        "the keys of each cluster are written in a transaction of their own",
+        "ConsulKVStoreProvider ConsulMaxKVsPerTransaction",
     ),
     ("there are no web pages", "WebMessage RemoveTextFromHostnameDisplay"),
     (

@@ -1,9 +1,11 @@
 //! The real binary with a `failover` block. `acceptance/failover` does the same with real database servers.
 
+mod primary;
+#[path = "../running/mod.rs"]
 mod running;
 
 use nix::sys::signal::Signal;
-use running::requests::ask_at;
+use running::requests::{ask_at, metric};
 use running::{Agent, Scratch, free_port, wait_until};
 
 const PASSWORD: &str = "sesame";
@@ -41,4 +43,30 @@ fn an_agent_holds_the_lease_of_its_database() {
     let key = || agent.ask("GET", "/v1/kv/quorate/leases/127.0.0.1:1", "");
     wait_until("the lease is held", || key().contains("\"Session\""));
     assert!(agent.stop().success());
+}
+
+#[test]
+fn primaries_reach_a_separate_consul_that_was_down_at_first() {
+    let (database, api_port, consul_port) = (primary::start(), free_port(), free_port());
+    let block = format!(
+        r#"-hcl=failover {{
+            seeds = ["{database}"] aliases = [{{ pattern = ".", alias = "shop" }}]
+            database {{ user = "watcher" }}
+            api {{ port = {api_port}, allow_anonymous_mutations = true }}
+            consul {{ address = "127.0.0.1:{consul_port}", token = "{PASSWORD}", all_datacenters = true }}
+        }} telemetry {{ prometheus_retention_time = "1m" }}"#
+    );
+    let agent = Agent::start_in_memory(&[&block]);
+    assert!(!agent.log_up_to("the separate Consul was not updated").contains(PASSWORD));
+    assert!(metric(agent.address(), "quorate_failover_consul_writes_failed") >= 1.0);
+
+    let acl = format!(r#"-hcl=acl {{ enabled = true, default_policy = "deny", tokens {{ master = "{PASSWORD}" }} }}"#);
+    let _consul = Agent::start_in_memory(&[&format!("-http-port={consul_port}"), &acl]);
+    let read = |key| ask_at(&format!("127.0.0.1:{consul_port}"), "GET", &format!("/v1/kv/{key}?raw&token={PASSWORD}"));
+    wait_until("Consul has the primary", || read("mysql/master/shop").ends_with(&database.to_string()));
+
+    let renamed = ask_at(&format!("127.0.0.1:{api_port}"), "POST", "/api/set-cluster-alias/shop?alias=store");
+    assert!(renamed.starts_with("HTTP/1.1 200"), "{renamed}");
+    wait_until("Consul has the new alias", || read("mysql/master/store/ipv4").ends_with("127.0.0.1"));
+    assert!(read("mysql/master/shop").starts_with("HTTP/1.1 404"));
 }
