@@ -9,6 +9,7 @@
 use std::sync::Arc;
 use std::time::Duration;
 
+use futures_util::future::join_all;
 use quorate_node::{Answer, Ask, Body, Caller, Consistency, Handle, Proposal, Question, Reply, Request};
 use quorate_state::{
     KeyOperation, KeyValue, KeyVerb, Operation, Response, Session, SessionBehavior, SessionId, SessionReference, Stamp,
@@ -16,9 +17,10 @@ use quorate_state::{
 use quorate_topology::{Action, Databases, Heartbeat, InstanceKey, Symptom};
 use tokio::sync::watch;
 use tokio::time::{Instant, sleep, sleep_until, timeout};
-use tracing::{debug, info, warn};
+use tracing::{error, info, warn};
 
 use crate::error::Error;
+use crate::publish::addresses;
 
 /// How much longer than the time to live the controller waits: for the agent's statements, and for clocks that drift.
 const MARGIN: Duration = Duration::from_secs(2);
@@ -51,11 +53,22 @@ impl Lease {
     pub async fn hold(self, node: Handle, databases: Arc<dyn Databases>) {
         // An agent that restarts has this long to take over its session.
         let (valid_until, watching) = watch::channel(Instant::now() + self.ttl);
+        let (found, address) = watch::channel(None);
+        let database = Database { name: &self.database, address, databases: &*databases };
+        let resolving = async {
+            loop {
+                let first = addresses(&self.database).await.into_iter().next();
+                if let Some(key) = first.and_then(|it| InstanceKey::new(&it.to_string(), self.database.port()).ok()) {
+                    found.send_replace(Some(key));
+                }
+                sleep(self.ttl).await;
+            }
+        };
         let renewing = async {
             let mut is_failing = false;
             loop {
                 let began = Instant::now();
-                let renewed = timeout(self.ttl / 2, self.renew(&node, &*databases)).await;
+                let renewed = timeout(self.ttl / 2, self.renew(&node, &database)).await;
                 let renewed = renewed.unwrap_or_else(|_| Err(Error::cluster("no answer in time")));
                 match &renewed {
                     Ok(()) => valid_until.send_modify(|until| *until = began + self.ttl),
@@ -66,10 +79,10 @@ impl Lease {
                 sleep(self.ttl / RENEWALS).await;
             }
         };
-        tokio::join!(renewing, self.enforce(watching, &*databases));
+        tokio::join!(resolving, renewing, self.enforce(watching, &database));
     }
 
-    async fn enforce(&self, valid_until: watch::Receiver<Instant>, databases: &dyn Databases) {
+    async fn enforce(&self, valid_until: watch::Receiver<Instant>, database: &Database<'_>) {
         let deadline = || *valid_until.borrow();
         loop {
             sleep_until(deadline()).await;
@@ -77,33 +90,20 @@ impl Lease {
                 continue;
             }
             warn!(database = %self.database, "the lease has run out; the database is kept read-only until it is renewed");
+            let mut is_failing = false;
             while deadline() <= Instant::now() {
-                if let Err(error) = self.stop_writes(databases).await {
-                    debug!(%error, "the database could not be made read-only");
+                let stopped = database.stop_writes().await;
+                if let Some(error) = stopped.as_ref().err().filter(|_| !is_failing) {
+                    error!(%error, "the database could not be made read-only, and may be taking writes without a lease");
                 }
+                is_failing = stopped.is_err();
                 sleep(PAUSE).await;
             }
             info!(database = %self.database, "the lease is held again");
         }
     }
 
-    /// Succeeds if the database is read-only afterwards, or does not run.
-    async fn stop_writes(&self, databases: &dyn Databases) -> Result<(), Error> {
-        let key = &self.database;
-        match databases.probe(key, Heartbeat::Skip).await {
-            // The readers of a replica are left alone.
-            Ok(instance) if instance.is_read_only => return Ok(()),
-            Err(error) if error.symptom == Symptom::Gone => return Ok(()),
-            _ => {}
-        }
-        for action in [Action::SetReadOnly { grace_ms: Some(0) }, Action::KillClients] {
-            databases.act(key, &action).await.map_err(|it| Error::Database { key: key.clone(), message: it.0 })?;
-        }
-        warn!(database = %key, "made the database read-only, because it has no lease");
-        Ok(())
-    }
-
-    async fn renew(&self, node: &Handle, databases: &dyn Databases) -> Result<(), Error> {
+    async fn renew(&self, node: &Handle, database: &Database<'_>) -> Result<(), Error> {
         let caller = node.agent_caller();
         let session = match read(node, &caller, &self.database).await? {
             Some(Entry { holder: Some(session), ttl }) => {
@@ -117,7 +117,7 @@ impl Lease {
             }
             // It was revoked, or has run out.
             Some(Entry { holder: None, .. }) => {
-                self.stop_writes(databases).await?;
+                database.stop_writes().await?;
                 self.create_session(node, &caller).await?
             }
             None => self.create_session(node, &caller).await?,
@@ -149,6 +149,38 @@ impl Lease {
             Response::Session(id) => Ok(id),
             other => Err(Error::cluster(format_args!("it got no session: {other:?}"))),
         }
+    }
+}
+
+/// The agent's way to its database.
+struct Database<'a> {
+    name: &'a InstanceKey,
+    /// Where that name last led. A machine that is cut off may not reach its resolver either.
+    address: watch::Receiver<Option<InstanceKey>>,
+    databases: &'a dyn Databases,
+}
+
+impl Database<'_> {
+    /// Succeeds if it is read-only afterwards, or does not run.
+    async fn stop_writes(&self) -> Result<(), Error> {
+        let address = self.address.borrow().clone().filter(|address| address != self.name);
+        // Its certificate may only be valid for the name, so both are tried.
+        let outcomes = join_all([self.name].into_iter().chain(&address).map(|key| self.stop_writes_at(key))).await;
+        outcomes.into_iter().reduce(|by_name, by_address| by_address.or(by_name)).unwrap_or(Ok(()))
+    }
+
+    async fn stop_writes_at(&self, key: &InstanceKey) -> Result<(), Error> {
+        match self.databases.probe(key, Heartbeat::Skip).await {
+            // The readers of a replica are left alone.
+            Ok(instance) if instance.is_read_only => return Ok(()),
+            Err(error) if error.symptom == Symptom::Gone && key == self.name => return Ok(()),
+            _ => {}
+        }
+        for action in [Action::SetReadOnly { grace_ms: Some(0) }, Action::KillClients] {
+            self.databases.act(key, &action).await.map_err(|it| Error::Database { key: key.clone(), message: it.0 })?;
+        }
+        warn!(database = %self.name, "made the database read-only, because it has no lease");
+        Ok(())
     }
 }
 
@@ -198,4 +230,43 @@ async fn propose(node: &Handle, caller: &Caller, operation: Operation, term: Opt
 
 async fn serve(node: &Handle, caller: &Caller, body: Body) -> Result<Reply, Error> {
     node.serve(Request::by(caller.clone(), body)).await.reply().await.map_err(Error::cluster)
+}
+
+#[cfg(test)]
+mod tests {
+    use std::sync::Mutex;
+
+    use quorate_topology::{ActionError, Call, Instance, ProbeError};
+
+    use super::*;
+
+    /// A writable database on a machine that has lost its resolver.
+    #[derive(Default)]
+    struct Unresolved(Mutex<Vec<Action>>);
+
+    impl Databases for Unresolved {
+        fn probe<'a>(&'a self, _: &'a InstanceKey, _: Heartbeat) -> Call<'a, Result<Instance, ProbeError>> {
+            Box::pin(async { Err(ProbeError { symptom: Symptom::Untried, message: String::new() }) })
+        }
+
+        fn act<'a>(&'a self, key: &'a InstanceKey, action: &'a Action) -> Call<'a, Result<Vec<String>, ActionError>> {
+            Box::pin(async move {
+                key.host().parse::<std::net::IpAddr>().map_err(|_| ActionError("no resolver".to_owned()))?;
+                self.0.lock().unwrap().push(action.clone());
+                Ok(Vec::new())
+            })
+        }
+
+        fn forget(&self, _: &InstanceKey) {}
+    }
+
+    #[tokio::test]
+    async fn writes_are_stopped_without_a_resolver() {
+        let (databases, (found, address)) = (Unresolved::default(), watch::channel(None));
+        let database = Database { name: &"db1".parse().unwrap(), address, databases: &databases };
+        assert!(database.stop_writes().await.is_err());
+        found.send_replace("10.0.0.1".parse().ok());
+        database.stop_writes().await.unwrap();
+        assert_eq!(*databases.0.lock().unwrap(), [Action::SetReadOnly { grace_ms: Some(0) }, Action::KillClients]);
+    }
 }

@@ -47,7 +47,8 @@ fn key_names(cluster: &Cluster, settings: &Settings) -> impl Iterator<Item = Str
     SUFFIXES.into_iter().map(move |suffix| format!("{main}{suffix}"))
 }
 
-async fn addresses(key: &InstanceKey) -> Vec<IpAddr> {
+/// What a name resolves to; nothing if that takes long.
+pub(crate) async fn addresses(key: &InstanceKey) -> Vec<IpAddr> {
     if let Ok(address) = key.host().parse() {
         return vec![address];
     }

@@ -8,6 +8,7 @@
 //! - `takeover`: in a graceful takeover, the old primary is read-only and has handed over everything.
 //! - `lease`: in every second run each database has a client agent with a lease. Then no primary that runs is writable
 //!   when another is promoted.
+//! - `published`: what is published changes only to the server that was last promoted.
 //! - `progress`: once only the primary is still broken, a different one is published.
 //! - `writers`: once all is mended, all recoveries end, only the published server is writable, and each server that has
 //!   nothing of its own has caught up with it.
@@ -15,6 +16,8 @@
 mod model;
 mod world;
 
+use std::cell::Cell;
+use std::collections::BTreeSet;
 use std::sync::Arc;
 use std::time::Duration;
 
@@ -22,7 +25,7 @@ use bytes::Bytes;
 use quorate_base::metrics::Registry;
 use quorate_failover::{Controller, Desk, Failover, Lease, Settings};
 use quorate_node::{BoxFuture, Caller, Consistency};
-use quorate_state::FORMAT_NEWEST;
+use quorate_state::{FORMAT_NEWEST, Index};
 use quorate_topology::{ClusterFilter, Kind, Policy, Request, Thread};
 use tokio::time::{Instant, sleep};
 
@@ -47,7 +50,15 @@ pub async fn run(seed: u64, servers: usize, variant: Variant) -> Result<u64, Vio
     cluster.machines.iter_mut().for_each(|machine| machine.format_newest = FORMAT_NEWEST);
     let world = Shared::new(Databases::new(seed, DATABASES), has_leases, variant);
     let (failovers, random) = (vec![None; servers], fastrand::Rng::with_seed(!seed));
-    let mut run = Run { cluster, world, failovers, random, written_to: Vec::new() };
+    let mut run = Run {
+        cluster,
+        world,
+        failovers,
+        random,
+        written_to: BTreeSet::new(),
+        last_published: None,
+        newest: Cell::default(),
+    };
     run.mend_quorate().await?;
     run.converge().await?;
     for _ in 0..EPISODES {
@@ -62,7 +73,10 @@ struct Run {
     failovers: Vec<Option<Failover>>,
     random: fastrand::Rng,
     /// The servers that clients write to: each that was published in this episode, since some clients never look again.
-    written_to: Vec<usize>,
+    written_to: BTreeSet<usize>,
+    last_published: Option<usize>,
+    /// The index of the newest state that was read.
+    newest: Cell<Index>,
 }
 
 /// Calls a graceful takeover, whatever is asked.
@@ -78,6 +92,8 @@ impl Desk for TakeoverDesk {
 
 impl Run {
     async fn episode(&mut self) -> Result<(), Violation> {
+        self.reshape();
+        self.pass(1_500).await?;
         for _ in 0..self.random.usize(..4) {
             self.hinder_replica();
         }
@@ -99,6 +115,17 @@ impl Run {
         self.until("progress", |run| !is_dead || is_replaced(run)).await?;
         self.mend_databases(None);
         self.converge().await
+    }
+
+    /// Sometimes puts a replica below another, as an operator would.
+    fn reshape(&mut self) {
+        let mut world = self.world.lock();
+        let (lower, upper) = (self.random.usize(..DATABASES), self.random.usize(..DATABASES));
+        let is_direct =
+            |it: usize| world.databases.all[it].link.as_ref().is_some_and(|link| link.source == world.primary);
+        if lower != upper && is_direct(lower) && is_direct(upper) {
+            world.databases.all[lower].link = Some(Link::to(upper));
+        }
     }
 
     /// Makes a replica slow or unreliable, or stops its applier.
@@ -226,7 +253,7 @@ impl Run {
         self.until("writers", |run| run.is_in_order(true)).await?;
         self.pass(2_000).await?;
         let mut world = self.world.lock();
-        (world.troubled, world.is_taking_over, self.written_to) = ([].into(), false, Vec::new());
+        (world.troubled, world.is_taking_over, self.written_to) = ([].into(), false, [world.primary].into());
         Ok(())
     }
 
@@ -256,7 +283,9 @@ impl Run {
     fn published(&self) -> Option<usize> {
         let views =
             self.cluster.machines.iter().filter_map(|it| it.node()?.view_now(&Caller::itself(), Consistency::STALE));
-        let view = views.max_by_key(|view| view.index())?;
+        // The others may be behind one that has died.
+        let view = views.max_by_key(|view| view.index()).filter(|view| view.index() >= self.newest.get())?;
+        self.newest.set(view.index());
         number_of(&std::str::from_utf8(&view.key(b"mysql/master/main")?.value).ok()?.parse().ok()?)
     }
 
@@ -280,11 +309,18 @@ impl Run {
     async fn pass(&mut self, time_ms: u64) -> Result<(), Violation> {
         for _ in 0..time_ms / TICK_MS {
             sleep(Duration::from_millis(TICK_MS)).await;
-            let published = self.published().filter(|published| !self.written_to.contains(published));
-            self.written_to.extend(published);
+            let published = self.published().filter(|published| self.last_published != Some(*published));
             let mut world = self.world.lock();
+            if let Some(published) = published {
+                self.last_published = Some(published);
+                self.written_to.insert(published);
+                if published != world.primary {
+                    let what = format!("{published} is published, and {} was promoted", world.primary);
+                    return Err(Violation { property: "published".to_owned(), what });
+                }
+            }
             if self.random.u8(..5) == 0 {
-                self.written_to.iter().for_each(|server| world.databases.write(*server));
+                self.written_to.iter().for_each(|server| world.write(*server));
             }
             world.databases.tick();
             world.violation.take().map_or(Ok(()), Err)?;

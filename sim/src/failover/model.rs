@@ -121,14 +121,13 @@ impl Databases {
     }
 
     /// Commits a transaction on a server, if it takes one.
-    pub(super) fn write(&mut self, number: usize) {
-        let (is_mariadb, server) = (self.is_mariadb, &mut self.all[number]);
-        if server.takes_writes() {
-            let counted = server.log.iter().filter(|(origin, _)| is_mariadb || *origin == number);
-            // A server that was rebuilt must not use a number again.
-            server.last_number = counted.map(|(_, number)| *number).fold(server.last_number, u64::max) + 1;
-            server.commit((number, server.last_number));
-        }
+    pub(super) fn write(&mut self, number: usize) -> Option<Transaction> {
+        let (is_mariadb, server) = (self.is_mariadb, Some(&mut self.all[number]).filter(|it| it.takes_writes())?);
+        let counted = server.log.iter().filter(|(origin, _)| is_mariadb || *origin == number);
+        // A server that was rebuilt must not use a number again.
+        server.last_number = counted.map(|(_, number)| *number).fold(server.last_number, u64::max) + 1;
+        server.commit((number, server.last_number));
+        Some((number, server.last_number))
     }
 
     /// Lets all threads of replication work for a moment.

@@ -74,6 +74,12 @@ impl Shared {
 }
 
 impl World {
+    /// A client writes. What it writes to a former primary is lost, whoever receives it.
+    pub(super) fn write(&mut self, number: usize) {
+        let written = self.databases.write(number);
+        self.written_off.extend(written.filter(|_| number != self.primary));
+    }
+
     fn act(&mut self, number: usize, action: &Action) -> Result<(), String> {
         match action {
             _ if self.databases.random.u8(..100) < self.databases.all[number].failures => return Err("bad luck".into()),

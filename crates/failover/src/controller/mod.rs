@@ -14,7 +14,7 @@ use quorate_base::Host;
 use quorate_node::Handle;
 use quorate_topology::{
     Action, ClusterId, Code, Databases, Heartbeat, Instance, InstanceKey, Observations, ObserverId, Picture, Policy,
-    Probed, Refused, Registry, Target,
+    Probed, Refused, Registry, Sighting, Target,
 };
 use tokio::sync::{Notify, oneshot};
 use tokio::time::Instant;
@@ -92,9 +92,17 @@ impl Controller {
 
     /// The topologies as they are now. Takes about a microsecond per database server.
     pub fn picture(&self) -> Arc<Picture> {
+        Arc::new(self.picture_of(self.registry()))
+    }
+
+    fn picture_of(&self, registry: Arc<Registry>) -> Picture {
+        let now_ms = self.now_ms();
+        Picture::new(registry, self.sightings(now_ms), now_ms)
+    }
+
+    fn sightings(&self, now_ms: u64) -> BTreeMap<InstanceKey, Sighting> {
         let voters = self.node().status().servers.iter().filter(|server| server.voter).count();
-        let (memory, now_ms) = (self.memory(), self.now_ms());
-        Arc::new(Picture::new(memory.registry.clone(), memory.observations.sightings(voters, now_ms), now_ms))
+        self.memory().observations.sightings(voters, now_ms)
     }
 
     /// The observers that have reported lately.

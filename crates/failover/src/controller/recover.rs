@@ -29,7 +29,7 @@ impl Controller {
         let _reservation = cluster.filter(|_| request.kind == Kind::Takeover).map(|id| self.reserve(id)).transpose()?;
         let id = self
             .change(|registry, _| {
-                let recovery = requested(&request, &self.picture_of(registry), self.policy())?;
+                let recovery = requested(&request, &self.picture_of(registry.clone().into()), self.policy())?;
                 self.begin(registry, recovery)
             })
             .await?;
@@ -60,7 +60,7 @@ impl Controller {
         let (this, key) = (self.clone(), finding.key.clone());
         self.spawn(async move {
             let begun = this.change(|registry, _| {
-                let (picture, policy) = (this.picture_of(registry), this.policy());
+                let (picture, policy) = (this.picture_of(registry.clone().into()), this.policy());
                 let findings = analyse(&picture, policy);
                 let Some(finding) = findings.iter().find(|finding| finding.key == key) else { return Ok(()) };
                 let Some(recovery) = react(finding, &picture, policy) else { return Ok(()) };
@@ -76,11 +76,6 @@ impl Controller {
             this.memory().reacting.remove(&key);
             this.0.news.notify_one();
         });
-    }
-
-    fn picture_of(&self, registry: &Registry) -> Picture {
-        let picture = self.picture();
-        Picture::new(registry.clone().into(), picture.sightings.clone(), picture.now_ms)
     }
 
     fn begin(&self, registry: &mut Registry, mut recovery: Recovery) -> Result<u64, quorate_topology::Refused> {

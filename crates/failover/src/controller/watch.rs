@@ -102,7 +102,10 @@ impl Controller {
         let before = self.registry().names().count();
         self.change(|registry, now_ms| {
             // Taken here, so that it is no older than the last step of any recovery.
-            registry.follow(&self.picture().sightings, self.policy(), now_ms);
+            let mut sightings = self.sightings(now_ms);
+            // What observers saw before this term may be older than what the last leader did.
+            sightings.retain(|_, sighting| !sighting.is_up || sighting.seen_ms >= self.0.clock.1);
+            registry.follow(&sightings, self.policy(), now_ms);
             registry.expire(now_ms, self.policy().forget_after_ms);
             Ok(())
         })
