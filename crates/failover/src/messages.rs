@@ -40,6 +40,11 @@ pub(crate) struct Report {
     pub(crate) observer: ObserverId,
     /// The digest of the targets that it has.
     pub(crate) digest: u64,
+    /// The term of its last orders.
+    pub(crate) term: u64,
+    /// When it was sent by the clock of that leader, or a little earlier. Without this, a report that is slow on its way
+    /// would seem to describe a server as it is after the leader has changed it.
+    pub(crate) sent_ms: u64,
     pub(crate) probes: Vec<Probed>,
 }
 
@@ -48,6 +53,8 @@ pub(crate) struct Report {
 pub(crate) struct Orders {
     /// The leader's term. A new leader needs all results again.
     pub(crate) term: u64,
+    /// The time by its clock.
+    pub(crate) now_ms: u64,
     /// The targets with their digest; `None` if the observer has them.
     pub(crate) targets: Option<(u64, Vec<Target>)>,
 }

@@ -74,11 +74,12 @@ impl Observer {
 
     /// Reports and takes orders, until dropped.
     pub(crate) async fn run(self: Arc<Self>) {
-        let (mut term, mut digest, mut has_complained) = (0, 0, false);
+        let (mut term, mut ordered_ms, mut digest, mut has_complained) = (0, 0, 0, false);
         loop {
+            let sent_ms = ordered_ms + self.shared().ordered_at.elapsed().as_millis() as u64;
             let (observer, probes) = (self.node.id().as_u128(), self.take_results());
             let is_full = probes.len() >= REPORT_PROBES_MAX;
-            let answered = self.report(Report { observer, digest, probes }).await;
+            let answered = self.report(Report { observer, digest, term, sent_ms, probes }).await;
             // What was sent in vain, or to the last leader, is sent again.
             if !answered.as_ref().is_ok_and(|orders| orders.term == term) {
                 self.shared().watched.values_mut().for_each(|watched| watched.is_reported = false);
@@ -88,7 +89,7 @@ impl Observer {
                     if std::mem::take(&mut has_complained) {
                         info!("the leader takes reports about database servers again");
                     }
-                    self.shared().ordered_at = Instant::now();
+                    (self.shared().ordered_at, ordered_ms) = (Instant::now(), orders.now_ms);
                     if let Some((new, targets)) = orders.targets {
                         digest = new;
                         self.follow(targets);

@@ -1,12 +1,13 @@
 //! Connections to servers. Nothing here has a time-out: the callers do.
 
+use std::io;
 use std::net::SocketAddr;
 
 use quorate_base::Host;
 use quorate_base::network::Stream;
 use quorate_topology::{InstanceKey, Symptom, Version};
 use rustls::pki_types::ServerName;
-use tokio::io::{AsyncReadExt, AsyncWriteExt, BufReader};
+use tokio::io::{AsyncReadExt, AsyncWriteExt};
 use tokio_rustls::TlsConnector;
 
 use crate::dialect::{Dialect, GREETING};
@@ -17,6 +18,8 @@ use crate::{Account, InvalidSettings, Settings, TlsMode, tls};
 
 /// The most packets of a server in one login. The longest has four.
 const LOGIN_STEPS_MAX: usize = 8;
+/// How much is read at once. The answers to most probes fit.
+const READ_BYTES: usize = 8 << 10;
 
 /// Opens connections.
 pub(crate) struct Connector {
@@ -51,7 +54,7 @@ impl Connector {
         let (mut link, mut login) = self.open(account, key, addresses).await?;
         link.send(&login.request()).await?;
         for _ in 0..LOGIN_STEPS_MAX {
-            match login.step(&link.receive().await?)? {
+            match login.step(link.receive().await?)? {
                 Step::Done => return Connection::new(link).await,
                 Step::Wait => {}
                 Step::Send(packet) => link.send(&packet).await?,
@@ -70,8 +73,8 @@ impl Connector {
         let (mut tls, mut seed) = (self.tls.as_ref(), [0; _]);
         self.host.random.fill(&mut seed);
         loop {
-            let mut link = Link { stream: BufReader::new(self.reach(addresses).await?), sequence: 0 };
-            let greeting = Greeting::read(&link.receive().await?)?;
+            let mut link = Link::new(self.reach(addresses).await?, 0);
+            let greeting = Greeting::read(link.receive().await?)?;
             let mut login = Login::new(&greeting, account, seed);
             let connector = match tls.take() {
                 Some(connector) if greeting.offers_tls => connector,
@@ -112,18 +115,24 @@ pub(crate) async fn resolve(key: &InstanceKey) -> Result<Vec<SocketAddr>, Failur
 
 /// A stream of packets. Each begins with three bytes of length, and its number within the exchange.
 struct Link {
-    stream: BufReader<Box<dyn Stream>>,
+    stream: Box<dyn Stream>,
+    received: Vec<u8>,
+    /// How much of that was taken.
+    taken: usize,
     sequence: u8,
 }
 
 impl Link {
+    fn new(stream: Box<dyn Stream>, sequence: u8) -> Self {
+        Self { stream, received: Vec::new(), taken: 0, sequence }
+    }
+
     async fn encrypted(self, connector: &TlsConnector, key: &InstanceKey) -> Result<Self, Failure> {
         let name = ServerName::try_from(key.host().to_owned());
         let name = name.map_err(|_| Failure::new(Symptom::Untried, "no certificate can have this name"))?;
         // It has greeted us, so it lives, even if it hangs up now.
-        let stream =
-            connector.connect(name, self.stream.into_inner()).await.map_err(|error| format!("TLS: {error}"))?;
-        Ok(Self { stream: BufReader::new(Box::new(stream)), sequence: self.sequence })
+        let stream = connector.connect(name, self.stream).await.map_err(|error| format!("TLS: {error}"))?;
+        Ok(Self::new(Box::new(stream), self.sequence))
     }
 
     async fn send(&mut self, packet: &[u8]) -> Result<(), Failure> {
@@ -136,12 +145,26 @@ impl Link {
         Ok(self.stream.flush().await?)
     }
 
-    async fn receive(&mut self) -> Result<Vec<u8>, Failure> {
-        let head = self.stream.read_u32_le().await?;
-        self.sequence = ((head >> 24) as u8).wrapping_add(1);
-        let mut packet = vec![0; (head & 0xff_ffff) as usize];
-        self.stream.read_exact(&mut packet).await?;
-        Ok(packet)
+    async fn receive(&mut self) -> Result<&[u8], Failure> {
+        loop {
+            if let Some((&[low, middle, high, sequence], rest)) = self.received[self.taken..].split_first_chunk()
+                && let length = u32::from_le_bytes([low, middle, high, 0]) as usize
+                && rest.len() >= length
+            {
+                (self.sequence, self.taken) = (sequence.wrapping_add(1), self.received.len() - rest.len() + length);
+                return Ok(&self.received[self.taken - length..self.taken]);
+            }
+            self.received.drain(..std::mem::take(&mut self.taken));
+            self.received.reserve(READ_BYTES);
+            if self.stream.read_buf(&mut self.received).await? == 0 {
+                return Err(io::Error::from(io::ErrorKind::UnexpectedEof).into());
+            }
+        }
+    }
+
+    /// Frees the buffer. Most connections are idle most of the time.
+    fn rest(&mut self) {
+        self.received = self.received[std::mem::take(&mut self.taken)..].to_vec();
     }
 
     /// Starts an exchange.
@@ -179,7 +202,8 @@ impl Connection {
         self.link.command(QUERY, statements).await?;
         let mut reader = Reader::default();
         loop {
-            if let Some(answers) = reader.feed(&self.link.receive().await?)? {
+            if let Some(answers) = reader.feed(self.link.receive().await?)? {
+                self.link.rest();
                 return Ok(answers);
             }
         }

@@ -3,7 +3,7 @@
 //! Releases differ in their words for the same column or variable. Names are looked up in lower case and with the newer
 //! words: `Master_Host` is `source_host`, and `rpl_semi_sync_slave_enabled` is `rpl_semi_sync_replica_enabled`.
 
-use std::collections::BTreeMap;
+use std::ops::Range;
 use std::str::FromStr;
 
 /// The longest text that is passed on, such as a name or an error. Sets of GTIDs have their own bound.
@@ -12,41 +12,73 @@ const TEXT_BYTES_MAX: usize = 1_024;
 /// Rows with named columns. `NULL` is an empty text.
 #[derive(Clone, Debug, Default)]
 pub(crate) struct Rows {
-    columns: Vec<String>,
-    rows: Vec<Vec<String>>,
+    columns: Texts,
+    /// Row after row.
+    values: Texts,
 }
 
 /// One of them. A column that does not exist is empty.
-#[derive(Clone, Copy, Debug, Default)]
+#[derive(Clone, Copy, Debug)]
 pub(crate) struct Row<'a> {
-    columns: &'a [String],
-    values: &'a [String],
+    rows: &'a Rows,
+    number: usize,
+}
+
+/// A list of texts in one allocation. A probe reads some three hundred, and an observer makes a thousand probes a second.
+#[derive(Clone, Debug, Default)]
+struct Texts {
+    all: String,
+    spans: Vec<Range<usize>>,
+}
+
+impl Texts {
+    const NONE: Self = Self { all: String::new(), spans: Vec::new() };
+
+    fn push(&mut self, write: impl FnOnce(&mut String)) {
+        let start = self.all.len();
+        write(&mut self.all);
+        self.spans.push(start..self.all.len());
+    }
+
+    fn get(&self, number: usize) -> &str {
+        self.spans.get(number).map_or("", |span| &self.all[span.clone()])
+    }
+
+    fn position(&self, text: &str) -> Option<usize> {
+        self.spans.iter().position(|span| span.len() == text.len() && &self.all[span.clone()] == text)
+    }
 }
 
 impl Rows {
-    pub(crate) fn new(columns: impl IntoIterator<Item = impl AsRef<str>>) -> Self {
-        Self { columns: columns.into_iter().map(|name| modern(name.as_ref())).collect(), rows: Vec::new() }
-    }
-
     /// Reads what `mysql --batch` prints: a line of names, then rows, with tabs between the values.
     pub(crate) fn from_batch(text: &str) -> Self {
-        let mut lines = text.lines();
-        let mut rows = Self::new(lines.next().unwrap_or_default().split('\t'));
-        let value = |text: &str| if text == "NULL" { String::new() } else { text.replace("\\n", "\n") };
-        lines.for_each(|line| rows.push(line.split('\t').map(value).collect()));
+        let (mut lines, mut rows) = (text.lines(), Self::default());
+        lines.next().unwrap_or_default().split('\t').for_each(|name| rows.push_column(name));
+        let width = rows.width();
+        for values in lines.map(|line| line.split('\t')).filter(|values| values.clone().count() == width) {
+            values.for_each(|value| {
+                rows.push_value(&if value == "NULL" { String::new() } else { value.replace("\\n", "\n") })
+            });
+        }
         rows
     }
 
     pub(crate) fn width(&self) -> usize {
-        self.columns.len()
+        self.columns.spans.len()
     }
 
-    pub(crate) fn push(&mut self, values: Vec<String>) {
-        self.rows.push(values);
+    /// Adds a column. All come before the first value.
+    pub(crate) fn push_column(&mut self, name: &str) {
+        self.columns.push(|all| write_modern(name, all));
+    }
+
+    /// Adds a value to the last row, or starts the next.
+    pub(crate) fn push_value(&mut self, value: &str) {
+        self.values.push(|all| all.push_str(value));
     }
 
     pub(crate) fn iter(&self) -> impl Iterator<Item = Row<'_>> {
-        self.rows.iter().map(|values| Row { columns: &self.columns, values })
+        (0..self.values.spans.len().checked_div(self.width()).unwrap_or(0)).map(|number| Row { rows: self, number })
     }
 
     /// The first row, or one without values.
@@ -56,26 +88,34 @@ impl Rows {
 
     /// Turns a list of names and values, as from `SHOW VARIABLES`, into one row.
     pub(crate) fn transposed(&self) -> Self {
-        let pairs: BTreeMap<&str, &str> = self.iter().map(|row| (row.at(0), row.at(1))).collect();
-        let mut rows = Self::new(pairs.keys());
-        rows.push(pairs.values().map(|value| (*value).to_owned()).collect());
+        let mut rows = Self::default();
+        self.iter().for_each(|row| rows.push_column(row.at(0)));
+        self.iter().for_each(|row| rows.push_value(row.at(1)));
         rows
+    }
+}
+
+impl Default for Row<'_> {
+    fn default() -> Self {
+        static NONE: Rows = Rows { columns: Texts::NONE, values: Texts::NONE };
+        Self { rows: &NONE, number: 0 }
     }
 }
 
 impl<'a> Row<'a> {
     /// The value in the column with this number.
     pub(crate) fn at(self, column: usize) -> &'a str {
-        self.values.get(column).map_or("", String::as_str)
+        let width = self.rows.width();
+        if column < width { self.rows.values.get(self.number * width + column) } else { "" }
     }
 
     pub(crate) fn has(self, name: &str) -> bool {
-        self.columns.iter().any(|column| column == name)
+        self.rows.columns.position(name).is_some()
     }
 
     /// The whole value.
     pub(crate) fn get(self, name: &str) -> &'a str {
-        self.columns.iter().position(|column| column == name).map_or("", |column| self.at(column))
+        self.rows.columns.position(name).map_or("", |column| self.at(column))
     }
 
     /// The value, cut to a length that may be passed on.
@@ -99,6 +139,12 @@ pub(crate) fn shortened(text: &str) -> String {
     text[..text.floor_char_boundary(TEXT_BYTES_MAX)].to_owned()
 }
 
-fn modern(name: &str) -> String {
-    name.to_ascii_lowercase().replace("master", "source").replace("slave", "replica")
+fn write_modern(name: &str, text: &mut String) {
+    let start = text.len();
+    for (number, word) in name.split('_').enumerate() {
+        text.extend((number > 0).then_some('_'));
+        let newer = [("master", "source"), ("slave", "replica")].into_iter().find(|it| word.eq_ignore_ascii_case(it.0));
+        text.push_str(newer.map_or(word, |(_, newer)| newer));
+    }
+    text[start..].make_ascii_lowercase();
 }

@@ -148,7 +148,7 @@ mod tests {
     fn replication_the_server_and_we_are_no_clients() {
         let settings = Settings { account: Account { user: "q".to_owned(), ..Account::default() }, ..<_>::default() };
         let list =
-            list("1|system user|Slave_IO\n2|r|Binlog Dump GTID\n3|q|Query\n4|event_scheduler|Daemon\n5|app|Sleep");
+            list("1|system user|Slave_IO|\n2|r|Binlog Dump GTID|\n3|q|Query|\n4|event_scheduler|Daemon|\n5|app|Sleep|");
         let clients: Vec<u64> = sessions(&list).filter(|it| it.is_client(&settings)).map(Session::id).collect();
         assert_eq!(clients, [5]);
     }

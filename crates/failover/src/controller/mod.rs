@@ -175,14 +175,17 @@ impl Controller {
         Ok(Reservation { controller: self.clone(), cluster, last_recovery })
     }
 
-    pub(crate) fn take_report(&self, Report { observer, digest, probes }: Report) -> Orders {
-        let mut memory = self.memory();
-        let has_news = memory.observations.report(observer, probes, self.now_ms());
+    pub(crate) fn take_report(&self, Report { observer, digest, term, sent_ms, mut probes }: Report) -> Orders {
+        let (mut memory, now_ms) = (self.memory(), self.now_ms());
+        // The observer sends these again when it knows our clock.
+        probes.retain(|_| term == self.0.term);
+        probes.iter_mut().for_each(|probe| probe.age_ms = probe.age_ms.saturating_add(now_ms.saturating_sub(sent_ms)));
+        let has_news = memory.observations.report(observer, probes, now_ms);
         let orders = memory.orders.get(&observer);
         if has_news || orders.is_none() {
             self.0.news.notify_one();
         }
-        Orders { term: self.0.term, targets: orders.filter(|(current, _)| *current != digest).cloned() }
+        Orders { term: self.0.term, now_ms, targets: orders.filter(|(current, _)| *current != digest).cloned() }
     }
 
     /// Starts a task that ends with the term at the latest. The sender is closed then.

@@ -13,13 +13,15 @@ use super::Controller;
 use crate::error::Error;
 
 /// The pause between looks while all is well. A vote that changes ends it.
-const CALM_PAUSE: Duration = Duration::from_millis(500);
+const CALM_PAUSE: Duration = Duration::from_secs(1);
 /// The pause while a server with replicas is down, and what they say may change at any moment.
 const ALERT_PAUSE: Duration = Duration::from_millis(50);
 /// The shortest pause, as a multiple of the time that the last look took. So looking takes a tenth of a core at most.
 const REST_FACTOR: u32 = 9;
 /// The pause between updates of the registry.
 const FOLLOW_PAUSE: Duration = Duration::from_millis(500);
+/// What each database server adds to that, so that updates take no more than a hundredth of a core.
+const FOLLOW_PAUSE_EACH: Duration = Duration::from_micros(500);
 /// How many changes of findings are kept.
 const CHANGELOG_MAX: usize = 1_000;
 
@@ -93,7 +95,7 @@ impl Controller {
             if let Err(error) = self.follow().await {
                 debug!(%error, "the registry of database servers was not updated");
             }
-            sleep(FOLLOW_PAUSE).await;
+            sleep(FOLLOW_PAUSE + FOLLOW_PAUSE_EACH * self.registry().names().count() as u32).await;
         }
     }
 

@@ -29,7 +29,7 @@ pub(crate) struct Reader {
 enum Next {
     #[default]
     Answer,
-    Column(Vec<String>),
+    Column(Rows),
     Row(Rows),
 }
 
@@ -55,13 +55,13 @@ impl Reader {
                 return Some(fields.number(2)? & MORE_RESULTS == 0);
             }
             // No columns would be a request for a file of ours.
-            Next::Answer => fields.length().filter(|count| *count > 0).map(|_| Next::Column(Vec::new()))?,
-            Next::Column(names) if is_end => Next::Row(Rows::new(names)),
-            Next::Column(mut names) => {
+            Next::Answer => fields.length().filter(|count| *count > 0).map(|_| Next::Column(Rows::default()))?,
+            Next::Column(rows) if is_end => Next::Row(rows),
+            Next::Column(mut rows) => {
                 // The catalog, the database and two names of the table come first.
                 let name = (0..5).try_fold(&[][..], |_, _| fields.counted())?;
-                names.push(String::from_utf8_lossy(name).into_owned());
-                Next::Column(names)
+                rows.push_column(&String::from_utf8_lossy(name));
+                Next::Column(rows)
             }
             Next::Row(rows) if is_end => {
                 self.answers.push(rows);
@@ -69,13 +69,11 @@ impl Reader {
                 return Some(fields.number(2)? & MORE_RESULTS == 0);
             }
             Next::Row(mut rows) => {
-                let mut values = Vec::new();
-                while !fields.0.is_empty() && self.bytes < ANSWER_BYTES_MAX {
-                    values.push(String::from_utf8_lossy(fields.counted()?).into_owned());
+                for _ in 0..rows.width() {
+                    rows.push_value(&String::from_utf8_lossy(fields.counted()?));
                     self.bytes += OVERHEAD_BYTES;
                 }
-                // Short rows would be cheap to send, and slow to search among many columns.
-                (values.len() == rows.width()).then(|| rows.push(values))?;
+                fields.0.is_empty().then_some(())?;
                 Next::Row(rows)
             }
         };
@@ -109,6 +107,8 @@ mod tests {
     fn a_hostile_server_gets_neither_memory_nor_files() {
         assert!(read(&[b"\xfe\x7f\x7f\x7f\x7f\x7f\x7f\x7f\x7f", b""]).is_err());
         assert!(read(&[b"\xfb/etc/passwd"]).is_err());
-        assert!(read(&[b"\x01", b"\xfe\0\0\x02\0", &vec![0xfb; 1 << 20]]).unwrap_err().message.contains("more than"));
+        let start: [&[u8]; 3] = [b"\x01", b"\x03def\0\0\0\x02Id\0", b"\xfe\0\0\x02\0"];
+        let flood: Vec<_> = start.into_iter().chain(std::iter::repeat_n(&b"\xfb"[..], 1 << 20)).collect();
+        assert!(read(&flood).unwrap_err().message.contains("more than"));
     }
 }
