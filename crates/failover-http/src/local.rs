@@ -188,6 +188,11 @@ fn peer<'s>(status: &'s Status, arguments: &Arguments, fits: fn(&Server, &str) -
 pub(crate) async fn govern(node: &Handle, body: Body, arguments: &Arguments) -> Outcome {
     let (peer, joins) = (arguments.get("peer"), matches!(body, Body::Pool(_)));
     let is_transfer = matches!(body, Body::Govern(Govern::TransferLeadership(_)));
+    if let Body::Govern(Govern::TransferLeadership(Some(id))) = &body
+        && node.status().leader().is_some_and(|leader| leader.id == *id)
+    {
+        return Ok(Answer::ok("That server leads already", peer));
+    }
     match ask(node, body).await {
         Ok(_) if is_transfer => Ok(Answer::ok("Leadership was transferred", peer)),
         Ok(_) => Ok(Answer::bare(peer)),

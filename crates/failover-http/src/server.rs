@@ -20,7 +20,7 @@ use quorate_failover::Failover;
 use quorate_topology::Refused;
 use rustls::ServerConfig;
 use tokio::net::TcpListener;
-use tokio::sync::Semaphore;
+use tokio::sync::{Semaphore, watch};
 use tokio::time::timeout;
 use tokio_rustls::TlsAcceptor;
 
@@ -49,8 +49,14 @@ const MUTATION_TIMEOUT: Duration = Duration::from_secs(600);
 /// How long to wait after a connection could not be accepted. Usually file descriptors have run out.
 const ACCEPT_RETRY: Duration = Duration::from_millis(100);
 
-/// Serves the API until the future is dropped. Connections beyond the limits are closed immediately.
-pub async fn serve(mut listener: TcpListener, tls: Option<Arc<ServerConfig>>, failover: Failover, settings: Settings) {
+/// Serves the API until the future is dropped. Connections beyond the limits are closed immediately. New settings
+/// apply from the next request on.
+pub async fn serve(
+    mut listener: TcpListener,
+    tls: Option<Arc<ServerConfig>>,
+    failover: Failover,
+    settings: watch::Receiver<Settings>,
+) {
     let tls = tls.map(|config| {
         let mut config = Arc::unwrap_or_clone(config);
         config.alpn_protocols = vec![b"http/1.1".to_vec()];
@@ -82,7 +88,7 @@ pub async fn serve(mut listener: TcpListener, tls: Option<Arc<ServerConfig>>, fa
 struct Server {
     tls: Option<TlsAcceptor>,
     failover: Failover,
-    settings: Settings,
+    settings: watch::Receiver<Settings>,
 }
 
 impl Server {
@@ -112,7 +118,8 @@ impl Server {
 
     async fn answer(&self, request: Request<Incoming>, peer: IpAddr) -> Answer {
         let (head, body) = request.into_parts();
-        let Admitted { handler, arguments, call } = match admit(&head, peer, &self.settings) {
+        let admitted = admit(&head, peer, &self.settings.borrow());
+        let Admitted { handler, arguments, call } = match admitted {
             Ok(admitted) => admitted,
             Err(refusal) => {
                 tracing::debug!(%peer, status = refusal.status.as_u16(), "the failover API refused a request");

@@ -117,6 +117,9 @@ fn mistakes_are_found_before_anything_is_sent() {
         ("relocate -i a", "-destination must be provided"),
         ("forget a", "unexpected argument \"a\""),
         ("force-master-failover -a s -d b", "force-master-failover does not take -destination"),
+        ("disable-global-recoveries -a s", "disable-global-recoveries does not take -alias"),
+        ("untag-all -t k=v -i a", "untag-all does not take -instance"),
+        ("clusters -client-cert c.pem", "a client certificate needs its key"),
         ("take-siblings -i a -pattern b", "take-siblings does not take -pattern"),
     ] {
         let (code, _, errors) = run(&stub.url, line, &[]);
@@ -166,4 +169,11 @@ fn credentials_are_sent_and_never_shown() {
         assert!(code == 1 && errors.contains("401") && !errors.contains("secret"), "{errors}");
         assert!(stub.heads.recv().unwrap().iter().any(|sent| sent == header), "{header}");
     }
+}
+
+#[test]
+fn a_maintenance_lasts_as_long_as_was_asked() {
+    let stub = Stub::start(vec![(200, json!({"Code": "OK", "Details": key("a")}))]);
+    assert_eq!(run(&stub.url, "begin-maintenance -i a -o ann -r disk -u 2h", &[]).0, 0);
+    assert_eq!(stub.requests(), ["POST /api/begin-maintenance/a/3306/ann/disk/2h"]);
 }

@@ -15,7 +15,7 @@ use rustls::pki_types::pem::PemObject as _;
 
 use super::Error;
 use super::connector::Connector;
-use super::tls::{Tls, TlsSettings};
+use super::tls::{Tls, TlsError, TlsSettings};
 
 /// The certificate authorities that a third party's server is verified with.
 #[derive(Clone)]
@@ -32,6 +32,11 @@ impl Authorities {
         let mut roots = RootCertStore::empty();
         let (added, _) = roots.add_parsable_certificates(CertificateDer::pem_slice_iter(text.as_bytes()).flatten());
         Tls::with_roots(roots).ok().filter(|_| added > 0).map(|tls| Self(Some(Arc::new(tls))))
+    }
+
+    /// Those that the settings name. A server that asks gets their certificate.
+    pub fn from_settings(settings: &TlsSettings) -> Result<Self, TlsError> {
+        Ok(Self(Some(Arc::new(Tls::new(settings)?))))
     }
 
     /// Sends a request on a connection of its own, and reads an answer of at most `bytes_max`. Redirects and time-outs

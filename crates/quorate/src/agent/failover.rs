@@ -14,6 +14,7 @@ use quorate_http::tls::Tls;
 use quorate_mysql::Mysql;
 use quorate_node::Handle;
 use tokio::net::TcpListener;
+use tokio::sync::watch;
 use tracing::info;
 
 use self::consul::Consul;
@@ -31,7 +32,15 @@ pub(super) struct Prepared<'a> {
     consul: Option<Consul>,
     listeners: Vec<TcpListener>,
     /// The certificates of the API.
+    tls: Option<Arc<Tls>>,
+}
+
+/// What a reload can replace of the API.
+pub(super) struct Api {
+    /// Its certificates, if it uses TLS.
     pub(super) tls: Option<Arc<Tls>>,
+    /// Who may do what.
+    pub(super) rules: watch::Sender<quorate_failover_http::Settings>,
 }
 
 /// Failover at work.
@@ -69,19 +78,20 @@ impl<'a> Prepared<'a> {
     }
 
     /// Starts watching database servers, and serves the API.
-    pub(super) fn start(self, node: &Handle, metrics: &Registry) -> Running {
+    pub(super) fn start(self, node: &Handle, metrics: &Registry) -> (Running, Api) {
         let Self { settings, thread, host, databases, consul, listeners, tls } = self;
         let (control, desk) = (settings.control.clone(), quorate_failover_http::desk());
         let failover = Failover::start(node.clone(), host.clone(), control, Arc::new(databases), desk, metrics);
         if let Some(consul) = consul {
             host.spawn(failover.clone().mirror(consul));
         }
+        let rules = watch::Sender::new(settings.api.rules.clone());
         for (listener, address) in listeners.into_iter().zip(&settings.api.addresses) {
             info!(%address, "serving the failover API");
-            let (tls, rules) = (tls.as_ref().map(Tls::server_config), settings.api.rules.clone());
+            let (tls, rules) = (tls.as_ref().map(Tls::server_config), rules.subscribe());
             host.spawn(quorate_failover_http::serve(listener, tls, failover.clone(), rules));
         }
-        Running(thread)
+        (Running(thread), Api { tls, rules })
     }
 }
 

@@ -21,7 +21,7 @@ use super::listening;
 use super::terms::{proposal_bytes_max, terms};
 use super::tokens::Tokens;
 use super::watches::Watches;
-use super::{local, registration};
+use super::{failover, local, registration};
 use crate::config::definitions::Definitions;
 use crate::config::merge::Merged;
 use crate::config::network::Machine;
@@ -47,6 +47,14 @@ const RELOADED: &[&str] = &[
     "discovery_max_stale",
     "dns_config.",
     "domain",
+    "failover.api.allow_anonymous_mutations",
+    "failover.api.allow_get_mutations",
+    "failover.api.proxy_addresses",
+    "failover.api.proxy_header",
+    "failover.api.read_only",
+    "failover.api.status_path",
+    "failover.api.url_prefix",
+    "failover.api.users",
     "http_config.allow_write_http_from",
     "http_config.allowed_origins",
     "http_config.block_endpoints",
@@ -96,13 +104,18 @@ struct Changeable {
     https: bool,
     /// Whether writes as large as the new limits allow fit into the log files.
     sizes: bool,
+    /// Whether failover runs and still has its block. Only then can the rules of its API be replaced.
+    failover: bool,
 }
 
 impl Changeable {
     /// Whether the new value of a key takes effect without a restart.
     fn applies(self, key: &str) -> bool {
         let is_of_https = key.starts_with("tls.") && !key.starts_with("tls.internal_rpc.");
-        is_reloaded(key) && (self.https || !is_of_https) && (self.sizes || !SIZES.contains(&key))
+        is_reloaded(key)
+            && (self.https || !is_of_https)
+            && (self.sizes || !SIZES.contains(&key))
+            && (self.failover || !key.starts_with("failover."))
     }
 
     /// Adopts the settings that may change. Everything else keeps the value that sockets, files and the log were set up
@@ -116,6 +129,9 @@ impl Changeable {
         now.log.level = fresh.log.level;
         now.dns.zone = fresh.dns.zone;
         now.peers.tls = fresh.peers.tls;
+        if let Some((now, fresh)) = now.failover.as_mut().zip(fresh.failover) {
+            now.api.rules = fresh.api.rules;
+        }
         now.process = ProcessSettings { pid_file: now.process.pid_file.take(), ..fresh.process };
         now.checks = CheckSettings {
             enable_scripts: now.checks.enable_scripts,
@@ -150,8 +166,8 @@ pub(super) struct Parts {
     pub(super) tls: Option<Arc<Tls>>,
     /// TLS for connections between nodes.
     pub(super) node_tls: Arc<quorate_peer::Tls>,
-    /// TLS for the API of failover, if enabled.
-    pub(super) failover_tls: Option<Arc<Tls>>,
+    /// The API of failover, if that runs.
+    pub(super) failover: Option<failover::Api>,
     /// DNS, if that is served.
     pub(super) dns: Option<quorate_dns::Server>,
     pub(super) telemetry: watch::Sender<TelemetrySettings>,
@@ -272,6 +288,7 @@ impl Reloader {
         Changeable {
             https: self.parts.tls.is_some() == fresh.http.tls.is_some(),
             sizes: proposal_bytes_max(&fresh.limits) <= self.proposal_bytes_max,
+            failover: self.parts.failover.is_some() && fresh.failover.is_some(),
         }
     }
 
@@ -287,7 +304,7 @@ impl Reloader {
         self.parts.node_tls.replace(&between_nodes);
         // The others have changed by now, so this can't fail the reload any more.
         let files = fresh.failover.as_ref().and_then(|failover| failover.api.tls.clone());
-        if let (Some(tls), Some(files)) = (self.parts.failover_tls.clone(), files)
+        if let (Some(tls), Some(files)) = (self.parts.failover.as_ref().and_then(|api| api.tls.clone()), files)
             && let Err(error) = apart(move || tls.replace(&files)).await?
         {
             warn!(%error, "the failover API keeps its certificate");
@@ -303,6 +320,9 @@ impl Reloader {
         node.set_registration(registration::of_agent(&self.current, node.status().id));
         agent.set_settings(local::agent_settings(&self.current, node));
         telemetry.send_replace(self.current.process.telemetry.clone());
+        if let Some((api, settings)) = self.parts.failover.as_ref().zip(self.current.failover.as_ref()) {
+            api.rules.send_replace(settings.api.rules.clone());
+        }
     }
 }
 
@@ -318,7 +338,9 @@ mod tests {
 
     #[test]
     fn each_key_that_is_reloaded_changes_the_settings() {
-        const STARTED: &str = r#"ports { https = 8501 } tls { https { cert_file = "a" key_file = "a" } }"#;
+        const STARTED: &str = r#"
+            ports { https = 8501 } tls { https { cert_file = "a" key_file = "a" } } failover { database { user = "a" } }
+        "#;
         const FRESH: &str = r#"
             ports { https = 8501 }
             tls { defaults { ca_file = "b" } https { cert_file = "b" key_file = "b" } internal_rpc { verify_outgoing = true } }
@@ -337,6 +359,10 @@ mod tests {
             log_level = "ERR" node_meta { b = "b" } telemetry { metrics_prefix = "b" }
             service { name = "a" } services = [{ name = "b" }]
             check { name = "a" ttl = "1m" } checks = [{ name = "b" ttl = "1m" }]
+            failover { database { user = "a" } api {
+              allow_anonymous_mutations = true allow_get_mutations = true read_only = true status_path = "b" url_prefix = "b"
+              proxy_addresses = ["192.0.2.1"] proxy_header = "B" users = [{ name = "b" proxy = true }]
+            } }
             watches = [{ type = "nodes" args = ["cat"] }]
             acl { tokens { agent = "b" agent_recovery = "c" config_file_service_registration = "d" default = "e" dns = "f" } }
         "#;
@@ -345,18 +371,19 @@ mod tests {
             assert!(FRESH.contains(&format!("{name} ")), "the test lacks {key}");
         }
         let (mut now, fresh) = (read(STARTED), read(FRESH));
-        Changeable { https: true, sizes: true }.adopt(&mut now, fresh.clone());
+        Changeable { https: true, sizes: true, failover: true }.adopt(&mut now, fresh.clone());
         assert_eq!(format!("{now:#?}"), format!("{fresh:#?}"));
     }
 
     #[test]
     fn what_does_not_fit_the_start_waits_for_a_restart() {
-        let changeable = Changeable { https: false, sizes: false };
+        let changeable = Changeable { https: false, sizes: false, failover: false };
         for (key, applies) in [
             ("tls.https.cert_file", false),
             ("tls.internal_rpc.cert_file", true),
             ("limits.kv_max_value_size", false),
             ("limits.txn_max_ops", true),
+            ("failover.api.users", false),
             ("datacenter", false),
         ] {
             assert_eq!(changeable.applies(key), applies, "{key}");

@@ -104,8 +104,7 @@ pub(super) async fn start(configuration: Configuration, program: local::Program)
     };
     serve_http(&http_host, &server, listeners);
     let dns = listening::serve_dns(settings, &node, &host, &metrics, dns_listeners)?;
-    let failover_tls = failover.as_ref().and_then(|prepared| prepared.tls.clone());
-    let failover = failover.map(|prepared| prepared.start(&node, &metrics));
+    let (failover, failover_api) = failover.map(|prepared| prepared.start(&node, &metrics)).unzip();
     let lease_thread = lease.map(|prepared| prepared.start(&node));
     let (telemetry, telemetry_settings) = watch::channel(settings.process.telemetry.clone());
     host.spawn(telemetry::send(telemetry_settings, hostname(), metrics));
@@ -123,7 +122,7 @@ pub(super) async fn start(configuration: Configuration, program: local::Program)
         watches,
         tls,
         node_tls,
-        failover_tls,
+        failover: failover_api,
         dns,
         telemetry,
         tokens,

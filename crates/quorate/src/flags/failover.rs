@@ -41,7 +41,7 @@ pub(crate) struct FailoverFlags {
     /// (-r) The reason for a downtime, a maintenance or an acknowledgement.
     #[arg(long, alias = "r")]
     pub(crate) reason: Option<String>,
-    /// (-u) How long a downtime lasts.
+    /// (-u) How long a downtime or a maintenance lasts.
     #[arg(long, alias = "u", default_value = "10m")]
     pub(crate) duration: String,
     /// (-R) prefer, neutral, prefer_not or must_not.
@@ -97,4 +97,10 @@ pub(crate) struct FailoverApiFlags {
     /// The CA certificates to trust; default the machine's.
     #[arg(long, value_name = "FILE")]
     pub(crate) ca_file: Option<String>,
+    /// The certificate for an API that asks for one.
+    #[arg(long, value_name = "FILE")]
+    pub(crate) client_cert: Option<String>,
+    /// Its key.
+    #[arg(long, value_name = "FILE")]
+    pub(crate) client_key: Option<String>,
 }

@@ -70,3 +70,22 @@ fn primaries_reach_a_separate_consul_that_was_down_at_first() {
     wait_until("Consul has the new alias", || read("mysql/master/store/ipv4").ends_with("127.0.0.1"));
     assert!(read("mysql/master/shop").starts_with("HTTP/1.1 404"));
 }
+
+#[test]
+fn a_reload_replaces_the_users_of_the_api() {
+    let (scratch, port) = (Scratch::new("failover-users"), free_port());
+    let write = |token: &str| {
+        let api = format!(r#"port = {port} users = [{{ name = "ann", token = "{token}", access = "write" }}]"#);
+        scratch.file("failover.hcl", &format!(r#"failover {{ database {{ user = "watcher" }} api {{ {api} }} }}"#))
+    };
+    let agent = Agent::start_in_memory(&[&format!("-config-file={}", write("leaked"))]);
+    let api = format!("-api=127.0.0.1:{port}");
+    // This also shows that a server may be asked to take a leadership that it has.
+    let elect = |token| agent.outcome(&["failover", "api-post", "-path=grab-election", &api, "-token", token]);
+    wait_until("the first token works", || elect("leaked").0 == Some(0));
+
+    write("fresh");
+    assert!(agent.signal_and_wait(Signal::SIGHUP, "configuration reloaded").contains("failover.api.users"));
+    assert!(elect("leaked").1.contains("Unauthorized"));
+    assert_eq!(elect("fresh").0, Some(0));
+}

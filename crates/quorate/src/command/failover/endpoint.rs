@@ -6,7 +6,7 @@ use base64::Engine as _;
 use bytes::Bytes;
 use hyper::header::{AUTHORIZATION, HeaderName, HeaderValue};
 use hyper::{HeaderMap, Method, Request, Response, StatusCode};
-use quorate_api::client::{Authorities, unescaped};
+use quorate_api::client::{Authorities, TlsSettings, unescaped};
 use serde_json::Value;
 use tokio::time::{sleep, timeout};
 
@@ -63,14 +63,7 @@ impl Endpoint {
         let (credentials, rest) = rest.rsplit_once('@').map_or((None, rest), |(before, rest)| (Some(before), rest));
         let rest = rest.trim_end_matches('/');
         let url = format!("{scheme}://{}/api", rest.strip_suffix("/api").unwrap_or(rest));
-        let authorities = match &flags.ca_file {
-            None => Authorities::of_machine(),
-            Some(path) => {
-                let text = std::fs::read_to_string(path).map_err(|error| format!("{path}: {error}"))?;
-                Authorities::from_pem(&text).ok_or_else(|| format!("{path} has no certificate"))?
-            }
-        };
-        Ok(Self { url, headers: headers(flags, credentials)?, authorities })
+        Ok(Self { url, headers: headers(flags, credentials)?, authorities: authorities(flags)? })
     }
 
     pub(super) fn url(&self) -> &str {
@@ -119,6 +112,17 @@ impl Endpoint {
     fn unexpected(&self, answer: &Response<Bytes>) -> String {
         let body: String = String::from_utf8_lossy(answer.body()).trim().chars().take(SHOWN_CHARACTERS_MAX).collect();
         format!("{} answers {}: {body}", self.url, answer.status())
+    }
+}
+
+fn authorities(flags: &FailoverApiFlags) -> Result<Authorities, String> {
+    let files = [&flags.ca_file, &flags.client_cert, &flags.client_key].map(|path| path.as_ref().map(Into::into));
+    match files {
+        [None, None, None] => Ok(Authorities::of_machine()),
+        [authority_file, certificate_file, key_file] => {
+            let settings = TlsSettings { authority_file, certificate_file, key_file, ..TlsSettings::default() };
+            Authorities::from_settings(&settings).map_err(|error| error.to_string())
+        }
     }
 }
 

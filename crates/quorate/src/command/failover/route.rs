@@ -11,9 +11,8 @@ pub(super) fn fill(command: &FailoverCommand, flags: &FailoverFlags) -> Result<S
             return Err(format!("{} does not take -{name}", command.name));
         }
     }
-    let takes_destination = command.route.contains("{d}") || command.route.contains("[d]");
-    if command.verb == Verb::Post && value("d", flags).is_some() && !takes_destination {
-        return Err(format!("{} does not take -destination", command.name));
+    if let Some(flag) = ignored_target(command, flags).filter(|_| command.verb == Verb::Post) {
+        return Err(format!("{} does not take -{flag}", command.name));
     }
     let (path, query) = command.route.split_once('?').unwrap_or((command.route, ""));
     let (mut parts, mut parameters) = (Vec::new(), Vec::new());
@@ -25,6 +24,20 @@ pub(super) fn fill(command: &FailoverCommand, flags: &FailoverFlags) -> Result<S
     }
     let separator = if parameters.is_empty() { "" } else { "?" };
     Ok(format!("{}{separator}{}", parts.join("/"), parameters.join("&")))
+}
+
+/// A flag that names a server or a cluster in vain. `disable-global-recoveries -alias shop` would reach all clusters.
+fn ignored_target(command: &FailoverCommand, flags: &FailoverFlags) -> Option<&'static str> {
+    let has = |names: &[&str]| command.route.split(['{', '}', '[', ']']).any(|part| names.contains(&part));
+    let names_server = has(&["i", "instance", "cluster"]);
+    let targets = [
+        ("destination", &flags.destination, has(&["d"])),
+        ("instance", &flags.instance, names_server),
+        // A server's cluster says nothing new.
+        ("alias", &flags.alias, names_server || has(&["alias"])),
+    ];
+    let is_given = |value: &Option<String>| value.as_ref().is_some_and(|value| !value.is_empty());
+    targets.into_iter().find(|(_, value, is_taken)| is_given(value) && !is_taken).map(|(flag, ..)| flag)
 }
 
 /// A part of a route; `None` if it is left out.
