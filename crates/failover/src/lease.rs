@@ -1,10 +1,11 @@
 //! Leases: a primary that is cut off stops taking writes before the other side promotes.
 //!
-//! The agent beside a database holds the key `quorate/leases/HOST:PORT` with a session; the value is the time to live in
-//! milliseconds. If it can't renew the session for that long, it keeps the database read-only. It never makes it writable.
+//! The agent beside a database holds the key `quorate/leases/HOST:PORT` with a session; the value is the time to live
+//! in milliseconds. If it can't renew the session for that long, it keeps the database read-only. It never makes it
+//! writable.
 //!
-//! Before a promotion the controller ends the session, and waits until that time has passed. An agent that is not cut off
-//! notices sooner. It locks the key again only after the database is read-only or gone, which ends the wait.
+//! Before a promotion the controller ends the session, and waits until that time has passed. An agent that is not cut
+//! off notices sooner. It locks the key again only after the database is read-only or gone, which ends the wait.
 
 use std::sync::Arc;
 use std::time::Duration;
@@ -89,7 +90,7 @@ impl Lease {
             if deadline() > Instant::now() {
                 continue;
             }
-            warn!(database = %self.database, "the lease has run out; the database is kept read-only until it is renewed");
+            warn!(database = %self.database, "the lease has run out; the database stays read-only until it is renewed");
             let mut is_failing = false;
             while deadline() <= Instant::now() {
                 let stopped = database.stop_writes().await;

@@ -1,8 +1,8 @@
 //! Copies the keys that name primaries to a second store, such as a separate Consul.
 //!
 //! The leader does that beside its other work, so no recovery waits for it. It writes a cluster's keys when they have
-//! changed, when its term begins, and once a minute. The last repairs whatever else has happened to them, such as a late
-//! write of the previous leader.
+//! changed, when its term begins, and once a minute. The last repairs whatever else has happened to them, such as a
+//! late write of the previous leader.
 
 use std::collections::BTreeMap;
 use std::time::Duration;

@@ -360,7 +360,8 @@ mod tests {
             service { name = "a" } services = [{ name = "b" }]
             check { name = "a" ttl = "1m" } checks = [{ name = "b" ttl = "1m" }]
             failover { database { user = "a" } api {
-              allow_anonymous_mutations = true allow_get_mutations = true read_only = true status_path = "b" url_prefix = "b"
+              allow_anonymous_mutations = true allow_get_mutations = true read_only = true
+              status_path = "b" url_prefix = "b"
               proxy_addresses = ["192.0.2.1"] proxy_header = "B" users = [{ name = "b" proxy = true }]
             } }
             watches = [{ type = "nodes" args = ["cat"] }]

@@ -8,8 +8,8 @@ use self::Verb::*;
 pub(crate) struct FailoverCommand {
     pub(crate) name: &'static str,
     pub(crate) verb: Verb,
-    /// The path after `/api/`. `{flag}` stands for the value of a flag, and `[flag]` for one that may be missing. `i` and
-    /// `d` are the instance and the destination as `host/port`; `cluster` is the alias, or else the instance.
+    /// The path after `/api/`. `{flag}` stands for the value of a flag, and `[flag]` for one that may be missing. `i`
+    /// and `d` are the instance and the destination as `host/port`; `cluster` is the alias, or else the instance.
     pub(crate) route: &'static str,
     pub(crate) form: Form,
     pub(crate) summary: &'static str,

@@ -147,7 +147,8 @@ impl Block<'_, '_> {
     }
 }
 
-/// A filter for the clusters that a user may change. A bare name is no pattern here, or `shop` would open `workshop` too.
+/// A filter for the clusters that a user may change. A bare name is no pattern here, or `shop` would open `workshop`
+/// too.
 fn changeable(text: &str) -> Result<ClusterFilter, String> {
     let is_name = text.bytes().all(|byte| byte.is_ascii_alphanumeric() || b".-_:".contains(&byte));
     if !(is_name || text == "*" || text.starts_with("alias=") || text.starts_with("alias~=")) {
