@@ -237,7 +237,8 @@ def main() -> int:
         for name in names:
             function, options = STORIES[name]
             try:
-                with topology(pathlib.Path(work, name), template, *options) as databases:
+                databases = [Database(pathlib.Path(work, name, f"db{n}"), template, *options) for n in range(3)]
+                with topology(databases):
                     function(Driver(), *databases)
                 print(f"ok: {name}", flush=True)
             except Exception:  # noqa: BLE001

@@ -15,8 +15,9 @@ import threading
 import time
 
 from databases import wait
+from lib import network
 from server import exit_on_sigterm
-from stage import Stage
+from stage import API_PORT, Stage
 
 SERVERS = int(os.environ.get("SERVERS", 1000))
 SECONDS = int(os.environ.get("SECONDS_MEASURED", 10))
@@ -33,7 +34,7 @@ GREETING += b"ijklmnopqrst\0mysql_native_password\0"
 
 def recorded(name: str) -> list[list[str]]:
     """The column names and the rows of a recorded answer."""
-    part = RECORDING.read_text().split(f"## {name}\n")[1].split("## ")[0]
+    part = RECORDING.read_text().replace("127.0.0.1", network.OWN_ADDRESS).split(f"## {name}\n")[1].split("## ")[0]
     return [line.split("\t") for line in part.splitlines()]
 
 
@@ -62,7 +63,7 @@ class Simulated:
     @property
     def key(self) -> str:
         """Its name."""
-        return f"127.0.0.1:{self.port}"
+        return f"{network.OWN_ADDRESS}:{self.port}"
 
     def place(self, primary: "Simulated", replicas: list["Simulated"]) -> None:
         """Works out its answer to a probe."""
@@ -75,7 +76,7 @@ class Simulated:
         link |= {"Gtid_IO_Pos": gtid, "Gtid_Slave_Pos": gtid, "Read_Master_Log_Pos": OFFSET, "Exec_Master_Log_Pos": OFFSET}
         channels = [names] if self is primary else [names, list(link.values())]
         gtids, binlog = [["executed", "applied"], [gtid, gtid]], [["File", "Position"], ["bin.000001", OFFSET]]
-        hosts = [recorded("replicas")[0], *([it.port, "127.0.0.1", it.port, self.port] for it in replicas)]
+        hosts = [recorded("replicas")[0], *([it.port, network.OWN_ADDRESS, it.port, self.port] for it in replicas)]
         self.state = answers(variables, recorded("status"), channels, gtids, binlog, hosts)
 
     def answer(self, query: bytes) -> bytes:
@@ -113,7 +114,7 @@ def start_crowd() -> list[Simulated]:
     """Starts the servers, in clusters of a primary and its replicas."""
     crowd, loop = [Simulated() for _ in range(SERVERS)], asyncio.new_event_loop()
     for server in crowd:
-        listener = loop.run_until_complete(loop.create_server(lambda it=server: Session(it), "127.0.0.1", 0))
+        listener = loop.run_until_complete(loop.create_server(lambda it=server: Session(it), network.OWN_ADDRESS, 0))
         server.port = listener.sockets[0].getsockname()[1]
     for first in range(0, SERVERS, CLUSTER_SIZE):
         primary, *replicas = crowd[first : first + CLUSTER_SIZE]
@@ -138,9 +139,10 @@ def megabytes(pid: int) -> float:
 def measure(stage: Stage, crowd: list[Simulated]) -> None:
     """Prints the numbers, and checks those that don't depend on the machine."""
     primaries = crowd[::CLUSTER_SIZE]
-    stage.start_nodes(seeds=[it.key for it in crowd[1::CLUSTER_SIZE]])
+    settings = {"database": {"user": "quorate", "password": "quorate"}, "api": {"port": API_PORT}}
+    stage.start_nodes(seeds=[it.key for it in crowd[1::CLUSTER_SIZE]], recover_primaries=["*"], **settings)
     wait(lambda: all(it.writes for it in primaries) and all(it.probes for it in crowd), "all servers are watched")
-    published = lambda: stage.living().get("/v1/kv/mysql/master/?keys")[1].count(b"/hostname")  # noqa: E731
+    published = lambda: stage.living().request("GET", "/v1/kv/mysql/master/?keys")[1].count(b"/hostname")  # noqa: E731
     wait(lambda: published() == len(primaries), "all primaries are published")
     leader, pids = stage.leader(), [node.process.pid for node in stage.nodes]
     probes, used = [it.probes for it in crowd], list(map(processor_seconds, pids))
@@ -160,7 +162,7 @@ def main() -> None:
     _, most = resource.getrlimit(resource.RLIMIT_NOFILE)
     resource.setrlimit(resource.RLIMIT_NOFILE, (most, most))
     with tempfile.TemporaryDirectory(prefix="failover-") as directory:
-        stage = Stage(pathlib.Path(directory), [])
+        stage = Stage(pathlib.Path(directory), None, (), servers=0)
         try:
             measure(stage, start_crowd())
         finally:
@@ -169,5 +171,6 @@ def main() -> None:
 
 
 if __name__ == "__main__":
+    network.enter()
     exit_on_sigterm()
     sys.exit(main())

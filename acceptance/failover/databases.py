@@ -1,4 +1,4 @@
-"""Real database servers on 127.0.0.1: MariaDB from Debian, or with FLAVOR=mysql or mysql-5.7 MySQL from conda-forge.
+"""Real database servers: MariaDB from Debian, or with another FLAVOR MySQL from conda-forge.
 
 One data directory is initialised, with the accounts and the table `test.t`. Each server starts on a copy of it.
 """
@@ -11,46 +11,39 @@ import signal
 import subprocess
 import time
 
+import manual
 import pymysql
+from lib.network import Host
 from server import ACCEPTANCE, DIE_WITH_PARENT, ServerError, free_port
 
 FLAVOR = os.environ.get("FLAVOR", "mariadb")
 IS_MARIADB = FLAVOR == "mariadb"
-CONDA_PACKAGES = {"mysql": "mysql-server=8.4", "mysql-5.7": "mysql=5.7"}
+IS_MYSQL_8 = FLAVOR in ("mysql", "mysql-8.0")
+CONDA_PACKAGES = {"mysql": "mysql-server=8.4", "mysql-8.0": "mysql-server=8.0", "mysql-5.7": "mysql=5.7"}
 CONDA = pathlib.Path(os.environ.get("ACCEPTANCE_CACHE", ACCEPTANCE.parent / "target/acceptance")) / FLAVOR
 # Nothing here takes a third of this, even on a busy machine.
 SECONDS_MAX = 30
 READ_RETRIES = 3
 
-# Exactly what the documentation of crates/mysql lists.
-if IS_MARIADB:
-    PRIVILEGES = """PROCESS, RELOAD, SUPER, SLAVE MONITOR, BINLOG MONITOR, BINLOG ADMIN, CONNECTION ADMIN,
-        READ_ONLY ADMIN, REPLICATION MASTER ADMIN, REPLICATION SLAVE ADMIN"""
-else:
-    PRIVILEGES = "PROCESS, RELOAD, SUPER, REPLICATION CLIENT, REPLICATION SLAVE" + ", SYSTEM_USER" * (FLAVOR == "mysql")
 SCHEMA = [
     "SET sql_log_bin = 0",
-    *(f"CREATE USER {user}@'%' IDENTIFIED BY '{user}'" for user in ["quorate", "repl"]),
+    *manual.accounts(FLAVOR),
     "CREATE USER app@localhost",
-    f"GRANT {PRIVILEGES} ON *.* TO quorate@'%'",
-    "GRANT SELECT ON performance_schema.* TO quorate@'%'",
-    "GRANT CREATE, SELECT, INSERT, UPDATE ON quorate.* TO quorate@'%'",
-    "GRANT REPLICATION SLAVE ON *.* TO repl@'%'",
     "GRANT ALL ON test.* TO app@localhost",
     "CREATE DATABASE test",
     "CREATE TABLE test.t (id BIGINT PRIMARY KEY, value INT NOT NULL DEFAULT 0) ENGINE = InnoDB",
 ]
 # Small, and without waiting for the disk: a killed process loses nothing that it has written.
 OPTIONS = [
-    "--user=root", "--bind-address=127.0.0.1", "--skip-name-resolve", "--report-host=127.0.0.1", "--log-bin=bin",
+    "--user=root", "--skip-name-resolve", "--log-bin=bin",
     "--relay-log=relay", "--binlog-format=ROW", "--log-slave-updates", "--sync-binlog=0",
     "--innodb-flush-log-at-trx-commit=2", "--innodb-buffer-pool-size=32M", "--innodb-use-native-aio=0",
 ]  # fmt: skip
-SMALL_LOG = "--innodb-redo-log-capacity=8M" if FLAVOR == "mysql" else "--innodb-log-file-size=8M"
+SMALL_LOG = "--innodb-redo-log-capacity=8M" if IS_MYSQL_8 else "--innodb-log-file-size=8M"
 if IS_MARIADB:
     OPTIONS += ["--gtid-strict-mode", "--key-buffer-size=1M", "--aria-pagecache-buffer-size=2M"]
 else:
-    SEMI_SYNC = ["source", "replica"] if FLAVOR == "mysql" else ["master", "slave"]
+    SEMI_SYNC = ["source", "replica"] if IS_MYSQL_8 else ["master", "slave"]
     OPTIONS += ["--gtid-mode=ON", "--enforce-gtid-consistency", "--loose-mysqlx=OFF", f"--basedir={CONDA}"]
     OPTIONS += [f"--plugin-load-add=semisync_{side}.so" for side in SEMI_SYNC]
 if FLAVOR == "mysql-5.7":
@@ -70,7 +63,7 @@ def wait(condition, what: str, seconds: float = SECONDS_MAX):
 
 def worded(statement: str) -> str:
     """A statement in the old words, as this flavor wants it."""
-    if FLAVOR != "mysql":
+    if not IS_MYSQL_8:
         return statement
     words = {"CHANGE MASTER": "CHANGE REPLICATION SOURCE", "MASTER": "SOURCE", "SLAVE": "REPLICA"}
     for old, new in (words | {"_master": "_source", "_slave": "_replica", " slave_": " replica_"}).items():
@@ -103,15 +96,16 @@ def make_template(work: pathlib.Path) -> pathlib.Path:
 
 
 class Database:
-    """One server. Its port and data stay the same over kills and starts."""
+    """One server, on a host of a test network or on 127.0.0.1. Its port and data stay over kills and starts."""
 
-    def __init__(self, directory: pathlib.Path, template: pathlib.Path | None, *options: str):
-        self.directory, self.port, self.options = directory, free_port(), options
-        self.key = f"127.0.0.1:{self.port}"
+    def __init__(
+        self, directory: pathlib.Path, template: pathlib.Path | None, *options: str, host: Host | None = None, port=0
+    ):
+        self.directory, self.options, self.host, self.port = directory, options, host, port or free_port()
+        self.name, self.address = (host.name, host.address) if host else ("127.0.0.1", "127.0.0.1")
+        self.key = f"{self.name}:{self.port}"
         self.process: subprocess.Popen | None = None
         self.is_frozen = False
-        # When it was last killed or frozen.
-        self.ended = 0.0
         if template:
             shutil.copytree(template, directory / "data")
 
@@ -123,8 +117,10 @@ class Database:
         program = "/usr/sbin/mariadbd" if IS_MARIADB else CONDA / "bin/mysqld"
         own = [f"--datadir={self.directory}/data", f"--socket={self.directory}/socket", f"--tmpdir={self.directory}"]
         own += [f"--{name}={self.port}" for name in ["port", "report-port", "server-id"]]
+        own += [f"--bind-address={self.address}", f"--report-host={self.name}"]
         with (self.directory / "log").open("ab") as log:
             command = [*DIE_WITH_PARENT, program, "--no-defaults", *OPTIONS, SMALL_LOG, *own, *self.options]
+            command = self.host.command(*command) if self.host else command
             self.process = subprocess.Popen(command, stdin=subprocess.DEVNULL, stdout=log, stderr=log)
 
     def wait_until_ready(self) -> None:
@@ -145,7 +141,6 @@ class Database:
 
     def kill(self) -> None:
         """SIGKILL."""
-        self.ended = time.monotonic()
         if self.process:
             self.process.kill()
             self.process.wait()
@@ -153,7 +148,7 @@ class Database:
 
     def freeze(self) -> None:
         """SIGSTOP: the kernel still accepts connections, and nobody answers."""
-        self.is_frozen, self.ended = True, time.monotonic()
+        self.is_frozen = True
         self.process.send_signal(signal.SIGSTOP)
 
     def thaw(self) -> None:
@@ -203,7 +198,8 @@ class Database:
 
     def follows(self, source: "Database") -> bool:
         """Whether it replicates from `source` with both threads."""
-        status = [self.channel().get(name) for name in ["Master_Port", "Slave_IO_Running", "Slave_SQL_Running"]]
+        channel = self.channel()
+        status = [channel.get(name) for name in ["Master_Port", "Slave_IO_Running", "Slave_SQL_Running"]]
         return status == [source.port, "Yes", "Yes"]
 
     def has_received_all(self, source: "Database") -> bool:
@@ -215,21 +211,20 @@ class Database:
     def follow(self, source: "Database") -> None:
         """Makes it a read-only replica, with the server's own defaults for heartbeats and retries."""
         gtids = "MASTER_USE_GTID = slave_pos" if IS_MARIADB else "MASTER_AUTO_POSITION = 1"
-        gtids += ", GET_MASTER_PUBLIC_KEY = 1" if FLAVOR == "mysql" else ""
+        gtids += ", GET_MASTER_PUBLIC_KEY = 1" if IS_MYSQL_8 else ""
         self.run(
             "SET GLOBAL read_only = 1",
             "STOP SLAVE",
-            f"CHANGE MASTER TO MASTER_HOST = '127.0.0.1', MASTER_PORT = {source.port}, MASTER_USER = 'repl', "
-            f"MASTER_PASSWORD = 'repl', {gtids}",
+            f"CHANGE MASTER TO MASTER_HOST = '{source.name}', MASTER_PORT = {source.port}, MASTER_USER = 'repl', "
+            f"MASTER_PASSWORD = 'other secret', {gtids}",
             "START SLAVE",
         )
         wait(lambda: self.follows(source), f"{self} follows {source}")
 
 
 @contextlib.contextmanager
-def topology(directory: pathlib.Path, template: pathlib.Path, *options: str):
-    """A primary and its two replicas."""
-    databases = [Database(directory / f"db{number}", template, *options) for number in range(3)]
+def topology(databases: list[Database]):
+    """Starts them as a primary and its replicas."""
     try:
         for database in databases:
             database.launch()

@@ -88,7 +88,8 @@ def start_with_living_source(do: Driver, primary: Database, one: Database, other
 def interrupted_detour(do: Driver, primary: Database, one: Database, other: Database) -> None:
     """Whoever comes next ends it, and the operator's settings survive."""
     for replica in one, other:
-        replica.run("STOP SLAVE", "CHANGE MASTER TO IGNORE_SERVER_IDS = (7), MASTER_USE_GTID = current_pos", "START SLAVE")
+        change = "CHANGE MASTER TO IGNORE_SERVER_IDS = (7), MASTER_USE_GTID = current_pos"
+        replica.run("STOP SLAVE", change, "START SLAVE")
     hold_back(primary, one, other)
     with blocked(one):
         do(one, "StartApplier", "")

@@ -1,29 +1,16 @@
-"""What happens to the servers of stage.py, and what must hold afterwards. `run` says how to start this.
+"""Failures of the servers of stage.py, and what must hold afterwards."""
 
-Times are printed. Only those beyond `SECONDS_MAX` fail, since machines are shared.
-"""
-
-import argparse
-import concurrent.futures
-import os
-import pathlib
 import shutil
 import statistics
 import subprocess
-import sys
-import tempfile
 import time
-import traceback
-import urllib.request
 
-from databases import Database, make_template, topology, wait
-from server import ACCEPTANCE, DIE_WITH_PARENT, ServerError, exit_on_sigterm, free_port
-from stage import ALIAS, Stage, call
+from databases import IS_MYSQL_8, Database, wait
+from lib.agents import raft_servers
+from server import DIE_WITH_PARENT, free_port
+from stage import ALIAS, API_PORT, Stage, call, scenario
 
-ROUNDS = int(os.environ.get("ROUNDS", "1"))
 TAKEOVERS = 20
-# Scenarios mostly wait. For medians they run alone.
-TOGETHER = 3 if ROUNDS == 1 else 1
 # The health check is the one that orchestrator's documentation gives.
 HAPROXY = """
 listen orchestrator
@@ -38,17 +25,6 @@ listen orchestrator
     timeout server 30s
     default-server fall 1 inter 200 rise 1 downinter 200 on-marked-down shutdown-sessions
 """
-SCENARIOS = {}
-
-
-def scenario(function):
-    """Registers a scenario. It gets the stage, the primary and the two replicas."""
-    SCENARIOS[function.__name__.replace("_", "-")] = function
-
-
-def unsent(old: Database):
-    """Without semi-sync, the last rows that a primary has acknowledged before its end may never have left it."""
-    return lambda row: row.database is old and row.acknowledged > old.ended - 0.5
 
 
 def at(database: Database) -> str:
@@ -56,7 +32,7 @@ def at(database: Database) -> str:
     return database.key.replace(":", "/")
 
 
-@scenario
+@scenario()
 def kill(stage: Stage, old: Database, *replicas: Database) -> None:
     """Keys and DNS follow."""
     stage.begin()
@@ -64,57 +40,61 @@ def kill(stage: Stage, old: Database, *replicas: Database) -> None:
     wait(lambda: stage.dig("replica") == {replica.port for replica in replicas}, "DNS has the replicas")
     new = stage.kill(old)
     wait(lambda: stage.dig("primary") == {new.port}, "DNS has the new primary")
-    stage.count(new, unsent(old))
-    assert [stage.published("/hostname"), stage.published("/port")] == ["127.0.0.1", str(new.port)]
+    stage.count(new)
+    assert [stage.published("/hostname"), stage.published("/port")] == [new.name, str(new.port)]
     wait(lambda: stage.dig("replica") == {it.port for it in replicas if it is not new}, "DNS has the other replica")
 
 
-@scenario
+@scenario()
 def freeze(stage: Stage, old: Database, *_: Database) -> None:
     """The thawed primary takes writes until the next probe. They are lost, and keep it out of the cluster."""
     stage.begin()
-    since = time.monotonic()
-    old.freeze()
+    since = stage.strike(old, old.freeze)
     new = stage.successor(old, since)
     since = time.monotonic()
     old.thaw()
     wait(lambda: not old.is_writable(), "the old primary is read-only")
     stage.seconds["thawed one read-only"] = time.monotonic() - since
-    stage.count(new, unsent(old), apart=(old,))
+    stage.count(new, apart=(old,))
 
 
-@scenario
+@scenario()
 def kill_with_leader(stage: Stage, old: Database, *_: Database) -> None:
     """HAProxy finds the next leader, which knows the new primary."""
     stage.begin()
     port, file = free_port(), stage.directory / "haproxy.cfg"
-    servers = "".join(f"    server {node.node} 127.0.0.1:{node.api_port} check\n" for node in stage.nodes)
+    servers = "".join(f"    server {node.name} {node.address}:{API_PORT} check\n" for node in stage.nodes)
     file.write_text(HAPROXY.format(port=port) + servers)
     proxy = subprocess.Popen([*DIE_WITH_PARENT, "haproxy", "-f", file, "-db"], stderr=subprocess.DEVNULL)
+
+    def through_proxy(path: str):
+        status, answer = call(("127.0.0.1", port), "GET", path)
+        return status == 200 and answer
+
     try:
-        wait(lambda: call(port, "GET", "leader-check")[0] == 200, "HAProxy finds the leader")
+        wait(lambda: through_proxy("leader-check"), "HAProxy finds the leader")
         stage.leader().kill()
         new = stage.kill(old)
-        wait(lambda: call(port, "GET", "leader-check")[0] == 200, "HAProxy finds the next leader")
-        stage.count(new, unsent(old))
-        assert call(port, "GET", f"master/{ALIAS}")[1]["Key"]["Port"] == new.port
+        wait(lambda: through_proxy("leader-check"), "HAProxy finds the next leader")
+        stage.count(new)
+        assert wait(lambda: through_proxy(f"master/{ALIAS}"), "HAProxy passes it on")["Key"]["Port"] == new.port
     finally:
         proxy.kill()
         proxy.wait()
 
 
-@scenario
+@scenario()
 def leader_dies_in_hook(stage: Stage, old: Database, *_: Database) -> None:
     """The hook hangs the first time. The next leader runs it again, and finishes the recovery."""
     runs = stage.directory / "runs"
     hook = f'echo "$ORC_RECOVERY_UID" >>{runs}; [ "$(wc -l <{runs})" -gt 1 ] || while kill -0 $PPID; do sleep 0.1; done'
     stage.begin(hooks={"pre_failover": [{"args": ["sh", "-c", hook]}]})
     leader = stage.leader()
-    old.kill()
+    stage.strike(old, old.kill)
     wait(lambda: runs.exists() and runs.read_text(), "the hook runs")
     since = time.monotonic()
     leader.kill()
-    stage.count(stage.successor(old, since), unsent(old))
+    stage.count(stage.successor(old, since))
     first, *later = runs.read_text().split()
     assert later == [first], "it runs twice, for the same recovery"
 
@@ -132,13 +112,13 @@ def only_in_relay_logs(stage: Stage, old: Database, replicas: tuple, hold_up) ->
     return held
 
 
-@scenario
+@scenario()
 def appliers_stopped(stage: Stage, old: Database, *replicas: Database) -> None:
     only_in_relay_logs(stage, old, replicas, lambda replica: replica.run("STOP SLAVE SQL_THREAD"))
-    stage.count(stage.kill(old))
+    stage.count(stage.kill(old), may_lose=False)
 
 
-@scenario
+@scenario()
 def both_threads_stopped(stage: Stage, old: Database, *replicas: Database) -> None:
     """Stopped receivers are no witnesses, so an operator asks for this failover."""
     only_in_relay_logs(stage, old, replicas, lambda replica: replica.run("STOP SLAVE SQL_THREAD"))
@@ -147,10 +127,10 @@ def both_threads_stopped(stage: Stage, old: Database, *replicas: Database) -> No
     since = time.monotonic()
     old.kill()
     stage.api("POST", f"force-master-failover/{ALIAS}")
-    stage.count(stage.successor(old, since))
+    stage.count(stage.successor(old, since), may_lose=False)
 
 
-@scenario
+@scenario()
 def appliers_blocked(stage: Stage, old: Database, *replicas: Database) -> None:
     """The session that blocks the candidate is killed."""
 
@@ -164,22 +144,20 @@ def appliers_blocked(stage: Stage, old: Database, *replicas: Database) -> None:
     new = stage.kill(old)
     for session in sessions:
         session.close()
-    stage.count(new)
+    stage.count(new, may_lose=False)
 
 
-@scenario
+@scenario()
 def account_refused(stage: Stage, primary: Database, *_: Database) -> None:
     stage.begin()
     primary.run("SET sql_log_bin = 0", "ALTER USER quorate@'%' IDENTIFIED BY 'changed'")
     primary.run(*(f"KILL {it['Id']}" for it in primary.run("SHOW PROCESSLIST") if it["User"] == "quorate"))
     wait(lambda: stage.known() == 2, "the probes fail")
-    # Nothing must happen, for longer than any failover takes.
-    stage.writers.first_row(time.monotonic() + 6)
+    stage.stays(primary)
     stage.count(primary)
-    assert stage.api("GET", "audit-recovery") == []
 
 
-@scenario
+@scenario()
 def graceful_takeovers(stage: Stage, *databases: Database) -> None:
     stage.begin()
     turns, pauses = [databases[number % 3] for number in range(TAKEOVERS + 1)], []
@@ -194,23 +172,22 @@ def graceful_takeovers(stage: Stage, *databases: Database) -> None:
     assert stage.writers.primaries() == turns, "never two at once"
 
 
-@scenario
+@scenario()
 def old_primary_returns(stage: Stage, old: Database, *replicas: Database) -> None:
     """It starts writable, and has nothing that the others lack."""
     stage.begin()
-    stage.writers.stop(old)
-    wait(lambda: all(replica.has_received_all(old) for replica in replicas), "all has arrived")
-    new = stage.kill(old)
+    with stage.resting(old):
+        new = stage.kill(old)
     old.start()
     since = time.monotonic()
     wait(lambda: not old.is_writable(), "it is read-only")
     stage.seconds["read-only"] = time.monotonic() - since
     wait(lambda: old.follows(new), "it rejoins")
     stage.seconds["rejoined"] = time.monotonic() - since
-    stage.count(new)
+    stage.count(new, may_lose=False)
 
 
-@scenario
+@scenario()
 def semi_sync(stage: Stage, old: Database, *replicas: Database) -> None:
     """No acknowledged row may be lost, and the new primary waits for its replica, too."""
     for database in old, *replicas:
@@ -222,18 +199,18 @@ def semi_sync(stage: Stage, old: Database, *replicas: Database) -> None:
     new = stage.kill(old)
     wait(lambda: new.value("SELECT @@rpl_semi_sync_master_enabled"), "the new primary is semi-synchronous")
     stage.writers.first_row(time.monotonic())
-    stage.count(new)
+    stage.count(new, may_lose=False)
 
 
-@scenario
+@scenario()
 def chain_loses_primary(stage: Stage, old: Database, middle: Database, last: Database) -> None:
     last.follow(middle)
     stage.begin()
     assert stage.kill(old) is middle
-    stage.count(middle, unsent(old))
+    stage.count(middle)
 
 
-@scenario
+@scenario()
 def chain_loses_middle(stage: Stage, primary: Database, middle: Database, last: Database) -> None:
     last.follow(middle)
     stage.begin()
@@ -244,85 +221,74 @@ def chain_loses_middle(stage: Stage, primary: Database, middle: Database, last: 
     stage.count(primary)
 
 
-@scenario
+@scenario()
 def co_primary(stage: Stage, old: Database, partner: Database, replica: Database) -> None:
     """The replica of the lost one is not left an orphan."""
     old.follow(partner)
     old.run("SET GLOBAL read_only = 0")
     stage.begin()
     assert stage.kill(old) is partner
-    stage.count(partner, unsent(old))
+    stage.count(partner)
     assert replica.follows(partner)
 
 
-@scenario
+@scenario()
 def wiped_node(stage: Stage, old: Database, shunned: Database, wanted: Database) -> None:
     """A server that has lost its data gets everything back, leads, and obeys a rule from before."""
     stage.begin()
     stage.api("POST", f"register-candidate/{at(shunned)}/must_not")
-    wiped = stage.living()
+    wiped = next(node for node in stage.nodes if not node.leads())
     wiped.kill()
-    shutil.rmtree(wiped.directory / "data")
-    wiped.launch()
-    node_id = wait(lambda: (file := wiped.directory / "data/node-id").exists() and file.read_text().strip(), "an id")
-    votes = lambda raft: any(it["ID"] == node_id and it["Voter"] for it in raft["Servers"])  # noqa: E731
-    stage.leader().wait_for("/v1/operator/raft/configuration", votes)
-    urllib.request.urlopen(f"http://{wiped.address}/v1/operator/raft/transfer-leader?id={node_id}", b"").close()
+    shutil.rmtree(wiped.data)
+    wiped.start()
+    node_id = wait(lambda: (file := wiped.data / "node-id").exists() and file.read_text().strip(), "an id")
+    wait(lambda: any(it["ID"] == node_id and it["Voter"] for it in raft_servers(stage.nodes)), "it votes")
+    wiped.request("POST", f"/v1/operator/raft/transfer-leader?id={node_id}")
     wait(wiped.leads, "it leads")
     wait(lambda: stage.known() == 3, "it knows the topology")
     assert stage.kill(old) is wanted
-    stage.count(wanted, unsent(old))
+    stage.count(wanted)
 
 
-def play(name: str, directory: pathlib.Path, template: pathlib.Path) -> tuple[bool, str, dict[str, float]]:
-    """Plays a scenario once. Returns whether all held, what there is to say, and the times."""
-    with topology(directory, template) as databases:
-        stage = Stage(directory, databases)
-        try:
-            SCENARIOS[name](stage, *databases)
-            return True, stage.counts, stage.seconds
-        except Exception:  # noqa: BLE001
-            logs = [node.log_tail() for node in stage.nodes]
-            return False, "\n".join([f"{databases}", traceback.format_exc(), *logs]), stage.seconds
-        finally:
-            stage.end()
-            for database in databases:
-                database.kill()
-            stage.writers.stop()
+def form_group(members: list[Database]) -> None:
+    """Makes them a replication group whose primary is the first."""
+    seeds = ",".join(f"{it.address}:{it.port + 100}" for it in members)
+    for member in members:
+        settings = {"group_name": "'aaaaaaaa-aaaa-aaaa-aaaa-aaaaaaaaaaaa'", "group_seeds": f"'{seeds}'"}
+        settings |= {"local_address": f"'{member.address}:{member.port + 100}'", "member_expel_timeout": 0}
+        settings |= {"bootstrap_group": int(member is members[0]), "recovery_get_public_key": 1}
+        member.run(
+            "STOP SLAVE",
+            "RESET SLAVE ALL",
+            *(f"SET GLOBAL group_replication_{name} = {value}" for name, value in settings.items()),
+            "START GROUP_REPLICATION USER = 'repl', PASSWORD = 'other secret'",
+        )
+    online = "SELECT COUNT(*) FROM performance_schema.replication_group_members WHERE MEMBER_STATE = 'ONLINE'"
+    wait(lambda: members[0].value(online) == len(members), "the group forms")
 
 
-def main() -> int:
-    """Plays the scenarios and returns the exit code."""
-    parser = argparse.ArgumentParser(prog="acceptance/failover/run")
-    parser.add_argument("--only", action="append", choices=SCENARIOS, help="play only this scenario")
-    parser.add_argument("--keep", action="store_true", help="keep the logs of all servers")
-    arguments = parser.parse_args()
-    subprocess.run([ACCEPTANCE / "lib/install", "haproxy", "bind9-dnsutils"], check=True)
-    names, failed, work = arguments.only or list(SCENARIOS), 0, pathlib.Path(tempfile.mkdtemp(prefix="failover-"))
-    pool = concurrent.futures.ProcessPoolExecutor(TOGETHER)
-    try:
-        template = make_template(work)
-        plays = {it: [pool.submit(play, it, work / f"{it}-{n}", template) for n in range(ROUNDS)] for it in names}
-        for name, rounds in plays.items():
-            results = [it.result() for it in rounds]
-            holds, text, seconds = min(results, key=lambda result: result[0])
-            median = lambda what: statistics.median(it[2][what] for it in results if what in it[2])  # noqa: E731
-            times = "".join(f"{what}: {median(what):.2f} s; " for what in seconds)
-            print(f"{'ok' if holds else 'FAILED'}: {name}: {times}{text}", flush=True)
-            failed += not holds
-    finally:
-        pool.shutdown(cancel_futures=True)
-        if arguments.keep:
-            print(f"the logs are in {work}")
-        else:
-            shutil.rmtree(work)
-    print(f"{len(names) - failed} passed, {failed} failed")
-    return 1 if failed else 0
+in_group = scenario("--plugin-load-add=group_replication.so", servers=4, applies=IS_MYSQL_8)
 
 
-if __name__ == "__main__":
-    exit_on_sigterm()
-    try:
-        sys.exit(main())
-    except ServerError as error:
-        sys.exit(f"acceptance/failover: {error}")
+@in_group
+def group_loses_member(stage: Stage, primary: Database, member: Database, other: Database, replica: Database) -> None:
+    """Its asynchronous replica moves to a different member."""
+    form_group([primary, member, other])
+    replica.follow(member)
+    stage.begin()
+    since = time.monotonic()
+    member.kill()
+    wait(lambda: replica.follows(primary) or replica.follows(other), "the replica is moved")
+    stage.seconds["replicating again"] = time.monotonic() - since
+    stage.writers.first_row(time.monotonic())
+    stage.count(primary, members=(other,))
+
+
+@in_group
+def group_loses_primary(stage: Stage, old: Database, one: Database, other: Database, _: Database) -> None:
+    """The group elects the next. The published name and the asynchronous replica follow."""
+    form_group([old, one, other])
+    stage.begin()
+    new = stage.kill(old)
+    wait(lambda: stage.dig("primary") == {new.port}, "DNS has the new primary")
+    stage.count(new, may_lose=False, members=(one, other))

@@ -1,44 +1,75 @@
-"""What each scenario starts with: three Quorate servers that watch a primary and two replicas."""
+"""What each scenario starts with: three Quorate servers that watch a primary and two replicas.
 
+Each is on a host of a test network, but the replicas share one. Quorate has the configuration of the manual.
+"""
+
+import collections
 import contextlib
 import http.client
 import json
 import pathlib
+import re
 import subprocess
 import time
+from collections.abc import Callable
+from typing import NamedTuple
 
+import manual
 from databases import SECONDS_MAX, Database, wait
-from server import PLACES, Agent, ServerError, free_port, role
-from writers import Writers
+from lib.agents import DNS_PORT, Agent, have_formed, server_arguments
+from lib.network import Host, Network
+from server import ServerError
+from writers import Row, Writers
 
-ALIAS = "shop"
-TOKEN = "the-operator-token"
+# As in the manual.
+ALIAS, TOKEN, API_PORT, DATABASE_PORT = "shop", "a long random text", 3000, 3306
+# Longer than any failover takes.
+QUIET_SECONDS = 7
+# The replicas have this many rows before anything happens.
+FIRST_ROWS = 10
+# Refusals after which it is safe to ask again. On a busy machine, a server may be out of touch for a moment.
+NOT_NOW = re.compile("no quorum, so nothing|is not the leader|Cannot determine leader|another operation; try again")
+
+
+class Scenario(NamedTuple):
+    """A function that gets the stage, the primary and its replicas; and how these are started."""
+
+    play: Callable
+    options: tuple[str, ...]
+    servers: int
+
+
+SCENARIOS: dict[str, Scenario] = {}
+
+
+def scenario(*options: str, servers: int = 3, applies: bool = True):
+    """Registers a scenario, if it `applies` to this flavor."""
+
+    def register(function: Callable) -> None:
+        if applies:
+            SCENARIOS[function.__name__.replace("_", "-")] = Scenario(function, options, servers)
+
+    return register
 
 
 class Node(Agent):
-    """A Quorate server with a `failover` block. All timing has its default."""
+    """A Quorate server. All timing has its default."""
 
-    def __init__(self, directory: pathlib.Path, place: str, leader_port: int, failover: dict):
-        directory.mkdir()
-        self.directory, self.api_port = directory, free_port()
-        api = {"port": self.api_port, "users": [{"name": "operator", "token": TOKEN, "access": "write"}]}
-        (directory / "failover.json").write_text(json.dumps({"failover": failover | {"api": api}}))
-        arguments = [*role(place, leader_port), f"-config-file={directory}/failover.json"]
-        super().__init__(str(directory), place, False, arguments, "")
-
-    @property
-    def is_up(self) -> bool:
-        """Whether its process runs."""
-        return self.process is not None and self.process.poll() is None
+    def __init__(self, host: Host, directory: pathlib.Path, hosts: list[Host]):
+        arguments = [*server_arguments(len(hosts), hosts), "-retry-interval=1s", f"-config-dir={directory}/config"]
+        super().__init__(host, directory, arguments)
+        self.api = self.address, API_PORT
+        # Dozens of database servers start beside it, which must not cause elections.
+        self._command = ["nice", "-n", "-10", *self._command]
 
     def leads(self) -> bool:
         """Whether it says so."""
-        return self.is_up and call(self.api_port, "GET", "leader-check")[0] == 200
+        return self.is_running() and call(self.api, "GET", "leader-check")[0] == 200
 
 
-def call(port: int, method: str, path: str) -> tuple[int, object]:
+def call(api: tuple[str, int], method: str, path: str) -> tuple[int, object]:
     """One request to orchestrator's API. The status is 0 if there is no answer."""
-    connection = http.client.HTTPConnection("127.0.0.1", port, timeout=SECONDS_MAX)
+    connection = http.client.HTTPConnection(*api, timeout=SECONDS_MAX)
     try:
         connection.request(method, f"/api/{path}", headers={"Authorization": f"Bearer {TOKEN}"})
         answer = connection.getresponse()
@@ -50,77 +81,104 @@ def call(port: int, method: str, path: str) -> tuple[int, object]:
 
 
 class Stage:
-    """The servers, the writers, and what was measured."""
+    """The servers, the writers, and what was measured. The process must have entered its own namespaces."""
 
-    def __init__(self, directory: pathlib.Path, databases: list[Database]):
-        self.directory, self.databases = directory, databases
-        self.nodes: list[Node] = []
+    def __init__(self, directory: pathlib.Path, template: pathlib.Path | None, options: tuple, servers: int):
+        self.directory, self.network = directory, Network()
+        first, second, *hosts = map(self.network.add_host, ["db1", "db2", "q1", "q2", "q3"])
+        (directory / "config").mkdir()
+        names = directory / "hosts"
+        names.write_text("".join(f"{it.address} {it.name}\n" for it in self.network.hosts.values()))
+        subprocess.run(["mount", "--bind", names, "/etc/hosts"], check=True)
+        self.databases = [
+            Database(directory / f"db{n}", template, *options, host=second if n else first, port=DATABASE_PORT + n)
+            for n in range(servers)
+        ]
+        self.nodes = [Node(host, directory, hosts) for host in hosts]
+        self.agents: list[Agent] = [*self.nodes]
         self.writers = Writers([])
         self.seconds: dict[str, float] = {}
         self.counts = ""
+        # For each primary that has failed: when, and the rows that its replicas had then.
+        self._failures: dict[Database, tuple[float, set[int]]] = {}
 
     def begin(self, **failover) -> None:
         """Starts Quorate with these further keys, waits until it knows the topology, and starts the writers."""
-        self.start_nodes(seeds=[self.databases[-1].key], labels={"cluster_alias_query": f"SELECT '{ALIAS}'"}, **failover)
+        (self.directory / "config/manual.hcl").write_text(manual.example("hcl", "seeds"))
+        self.start_nodes(recover_intermediates=["*"], **failover)
         wait(lambda: self.known() == len(self.databases), "all database servers are discovered")
         wait(lambda: self.published() == self.databases[0].key, "the primary is published")
         self.writers.start(*self.databases)
-        self.writers.first_row(0)
+        wait(lambda: all(len(it.ids()) >= FIRST_ROWS for it in self.databases), "rows are replicated")
 
     def start_nodes(self, **failover) -> None:
-        """Starts Quorate with these further keys."""
-        account = {"user": "quorate", "password": "quorate", "replication_user": "repl", "replication_password": "repl"}
-        failover |= {"database": account, "recover_primaries": ["*"], "recover_intermediates": ["*"]}
-        port = free_port()
-        self.nodes = [Node(self.directory / place, place, port, failover) for place in PLACES[:3]]
-        self.nodes[0].launch()
-        self.nodes[0].wait_for("/v1/status/leader", bool)
-        for node in self.nodes[1:]:
-            node.launch()
-        self.wait_for_voters()
+        """Starts Quorate with these keys."""
+        settings = {"failover": failover, "autopilot": {"server_stabilization_time": "0s"}}
+        (self.directory / "config/more.json").write_text(json.dumps(settings))
+        for node in self.nodes:
+            node.start()
+        wait(lambda: have_formed(self.nodes), "Quorate's servers vote")
 
     def end(self) -> None:
-        """Kills the Quorate servers."""
-        for node in self.nodes:
-            if node.is_up:
-                node.kill()
-
-    def wait_for_voters(self) -> None:
-        """Waits until all three vote."""
-        has_voters = lambda raft: [server["Voter"] for server in raft["Servers"]] == [True] * 3  # noqa: E731
-        self.leader().wait_for("/v1/operator/raft/configuration", has_voters)
+        """Kills all servers, and stops the writers."""
+        for process in [*filter(Agent.is_running, self.agents), *self.databases]:
+            process.kill()
+        self.writers.stop()
 
     def leader(self) -> Node:
         """Waits for one."""
         return wait(lambda: next((node for node in self.nodes if node.leads()), None), "a Quorate server leads")
 
     def living(self) -> Node:
-        """The last server that runs, which is seldom the leader."""
-        return [node for node in self.nodes if node.is_up][-1]
+        """The last server that runs."""
+        return [node for node in self.nodes if node.is_running()][-1]
 
     def api(self, method: str, path: str):
         """The answer to a request that must succeed."""
-        status, answer = call(self.living().api_port, method, path)
+        ask = lambda: call(self.living().api, method, path)  # noqa: E731
+        status, answer = wait(lambda: not NOT_NOW.search(str(reply := ask())) and reply, path)
         if status != 200:
             raise ServerError(f"{method} {path}: {status} {answer}")
         return answer
 
     def known(self) -> int:
         """How many servers of the cluster have answered their last probe."""
-        status, instances = call(self.living().api_port, "GET", f"cluster/alias/{ALIAS}")
+        status, instances = call(self.living().api, "GET", f"cluster/alias/{ALIAS}")
         return sum(instance["IsLastCheckValid"] for instance in instances) if status == 200 else 0
 
     def published(self, key: str = "") -> str | None:
         """The primary's key in the key/value store, or one below it."""
         with contextlib.suppress(OSError, http.client.HTTPException):
-            status, value = self.living().get(f"/v1/kv/mysql/master/{ALIAS}{key}?raw")
+            status, value = self.living().request("GET", f"/v1/kv/mysql/master/{ALIAS}{key}?raw")
             return value.decode() if status == 200 else None
 
+    def resolve(self, name: str, kind: str) -> list[str]:
+        """What `dig` prints for `primary` or `replica`."""
+        server = [f"@{self.living().address}", "-p", str(DNS_PORT)]
+        command = ["dig", "+short", *server, f"{name}.{ALIAS}.db.service.consul", kind]
+        return subprocess.check_output(command, text=True).splitlines()
+
     def dig(self, name: str) -> set[int]:
-        """The ports that DNS gives for `primary` or `replica`."""
-        question = [f"{name}.{ALIAS}.db.service.consul", "SRV"]
-        command = ["dig", "+short", "@127.0.0.1", "-p", str(self.living().dns_port), *question]
-        return {int(line.split()[2]) for line in subprocess.check_output(command, text=True).splitlines()}
+        """The ports that DNS gives for one of these names."""
+        return {int(line.split()[2]) for line in self.resolve(name, "SRV")}
+
+    @contextlib.contextmanager
+    def resting(self, primary: Database):
+        """Lets a primary write nothing, not even heartbeats, that its replicas have not received."""
+        self.writers.stop(primary)
+        with primary.connect() as session:
+            session.query("FLUSH TABLES WITH READ LOCK")
+            replicas = [it for it in self.databases if it is not primary]
+            wait(lambda: all(replica.has_received_all(primary) for replica in replicas), "all has arrived")
+            yield
+
+    def strike(self, primary: Database, failure: Callable) -> float:
+        """Lets a primary fail, and returns when that began."""
+        replicated = set().union(*(it.ids() for it in self.databases if it.is_up and it is not primary))
+        since = time.monotonic()
+        failure()
+        self._failures[primary] = time.monotonic(), replicated
+        return since
 
     def successor(self, old: Database, since: float, what: str = "writable again") -> Database:
         """Waits until a different server takes writes, and notes how long that took."""
@@ -130,22 +188,38 @@ class Stage:
 
     def kill(self, primary: Database) -> Database:
         """Kills the primary, and returns its successor."""
-        since = time.monotonic()
-        primary.kill()
-        return self.successor(primary, since)
+        return self.successor(primary, self.strike(primary, primary.kill))
 
-    def count(self, primary: Database, may_lose=lambda row: False, apart: tuple = ()) -> None:
-        """Checks that the others but those `apart` follow `primary`, and that all acknowledged rows are everywhere."""
+    def stays(self, primary: Database) -> None:
+        """Checks that there is no failover."""
+        self.writers.first_row(time.monotonic() + QUIET_SECONDS)
+        assert self.api("GET", "audit-recovery") == [] and self.writers.primaries() == [primary]
+
+    def count(self, primary: Database, may_lose: bool = True, apart: tuple = (), members: tuple = ()) -> None:
+        """Checks that only `primary` is writable, and that all servers but those `apart` have the acknowledged rows.
+
+        All of them must replicate, unless they are `members` of a group. Without semi-sync, a primary that has failed
+        `may_lose` the rows that no replica was seen to have.
+        """
         living = [database for database in self.databases if database.is_up]
         replicas = [database for database in living if database is not primary and database not in apart]
         wait(lambda: self.published() == primary.key, "the primary is published")
-        for replica in replicas:
+        for replica in set(replicas) - set(members):
             wait(lambda: any(replica.follows(source) for source in living), f"{replica} replicates")
         self.writers.stop()
         ids = primary.ids()
         wait(lambda: all(replica.ids() == ids for replica in replicas), "the replicas have exactly the primary's rows")
-        lost = [row for row in self.writers.rows if row.id not in ids]
+        lost = collections.Counter(self._excuse(row) for row in self.writers.rows if row.id not in ids)
         writable = [database for database in living if database.is_writable()]
-        self.counts = f"{len(self.writers.rows)} rows acknowledged, {len(lost)} lost, {len(writable)} writable"
-        assert writable == [primary], f"writable: {writable}"
-        assert all(map(may_lose, lost)), f"lost: {lost}"
+        reasons = f" ({'; '.join(f'{count} {excuse}' for excuse, count in lost.items())})" if lost else ""
+        self.counts = f"{len(self.writers.rows)} rows acknowledged, {lost.total()} lost{reasons}"
+        self.counts += f", {len(writable)} writable"
+        assert writable == [primary] and None not in lost and (may_lose or not lost), self.counts
+
+    def _excuse(self, row: Row) -> str | None:
+        when, replicated = self._failures.get(row.database, (None, None))
+        if when is None or row.id in replicated:
+            return None
+        if row.acknowledged > when and row.database.is_up:
+            return "taken by the old primary between its failure and becoming read-only"
+        return "not yet sent when the primary failed"

@@ -1,7 +1,7 @@
 //! Probes and changes servers as standard input says, and prints each result as a line of JSON.
 //!
 //! `acceptance/failover/actions.py` runs every action on real servers with this. A line is `HOST:PORT VERB [ARGUMENT…]`.
-//! The accounts are `quorate` and `repl`, each with its name as password.
+//! The accounts are those in docs/operating/failover.md.
 
 use std::error::Error;
 
@@ -21,7 +21,7 @@ async fn main() -> Result<(), Box<dyn Error>> {
 }
 
 fn settings() -> Result<Settings, Box<dyn Error>> {
-    let account = |name: &str| Account { user: name.to_owned(), password: name.to_owned() };
+    let account = |user: &str, password: &str| Account { user: user.to_owned(), password: password.to_owned() };
     let variable = |name| std::env::var(name).ok();
     let mode = match variable("TLS").as_deref() {
         Some("off") => TlsMode::Off,
@@ -30,8 +30,8 @@ fn settings() -> Result<Settings, Box<dyn Error>> {
         _ => TlsMode::Preferred,
     };
     Ok(Settings {
-        account: account("quorate"),
-        replication_account: Some(account("repl")),
+        account: account("quorate", "secret"),
+        replication_account: Some(account("repl", "other secret")),
         tls: Tls { mode, authorities_pem: variable("CA").map(std::fs::read).transpose()?, client: None },
         labels: LabelSources {
             datacenter_query: variable("DATACENTER_QUERY"),

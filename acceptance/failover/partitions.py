@@ -1,0 +1,52 @@
+"""Scenarios in which the network is cut. The writers use local sockets, so each database keeps its clients."""
+
+import time
+
+import manual
+from databases import Database, wait
+from lib.agents import Agent, client_arguments
+from lib.network import split
+from stage import Stage, call, scenario
+
+
+@scenario()
+def quorate_cut_off(stage: Stage, primary: Database, *_: Database) -> None:
+    """First only the leader can't reach the primary, then none of Quorate. The replicas can, so nothing is done."""
+    stage.begin()
+    leader = stage.leader()
+    stage.network.set_faults(split({primary.name}, {leader.name}))
+    probe = lambda: call(leader.api, "POST", f"refresh/{primary.name}/{primary.port}")[1]["Message"]  # noqa: E731
+    wait(lambda: "has not answered" in probe(), "the leader's probe fails")
+    stage.stays(primary)
+    stage.network.set_faults(split({primary.name}, {node.name for node in stage.nodes}))
+    findings = lambda: [it["Analysis"] for it in stage.api("GET", "replication-analysis")["Details"]]  # noqa: E731
+    wait(lambda: "UnreachableMaster" in findings(), "Quorate misses the primary")
+    stage.stays(primary)
+    stage.network.heal()
+    stage.count(primary)
+
+
+@scenario()
+def primary_cut_off(stage: Stage, old: Database, *_: Database) -> None:
+    """Its agent loses the lease, and stops its clients before the other side promotes."""
+    stage.begin()
+    file = stage.directory / "lease.hcl"
+    file.write_text(manual.example("hcl", "lease"))
+    arguments = [*client_arguments([node.host for node in stage.nodes]), f"-config-file={file}"]
+    agent = Agent(old.host, stage.directory, arguments)
+    stage.agents.append(agent)
+    agent.start()
+    wait(lambda: (stage.living().get(f"/v1/kv/quorate/leases/{old}") or [{}])[0].get("Session"), "the lease is held")
+
+    faults = split({old.name}, stage.network.hosts.keys() - {old.name})
+    since = stage.strike(old, lambda: stage.network.set_faults(faults))
+    new = stage.successor(old, since)
+    assert not old.is_writable()
+    stage.seconds["old one stopped"] = max(it.acknowledged for it in stage.writers.rows if it.database is old) - since
+    assert 0 < stage.seconds["old one stopped"] < stage.seconds["writable again"]
+
+    stage.network.heal()
+    wait(lambda: stage.api("GET", f"instance/{old.name}/{old.port}")["GtidErrant"], "its own rows are reported")
+    stage.writers.first_row(time.monotonic())
+    stage.count(new, apart=(old,))
+    assert stage.writers.primaries() == [old, new], "never two at once"
