@@ -3,7 +3,7 @@
 //! Nothing here is remembered. A chore is asked for until the picture shows that it is done.
 
 use crate::analysis::{Code, Finding};
-use crate::machine::{demote_semi_sync, fence, follow_by_gtids};
+use crate::machine::{demote_semi_sync, fence, follow_by_gtids, unblock};
 use crate::observations::Verdict;
 use crate::registry::Standing;
 use crate::{Action, Hearing, Instance, InstanceKey, Kind, Picture, Policy, Symptom, Task, Thread};
@@ -68,7 +68,7 @@ pub fn upkeep(picture: &Picture, findings: &[Finding], policy: &Policy) -> Vec<(
             }
         } else if server.standing != Standing::Member {
             if let Some(actions) =
-                rejoin(key, instance, &server.standing, picture).filter(|_| policy.rejoins && is_free(key))
+                rejoin(key, instance, &server.standing, picture, policy).filter(|_| policy.rejoins && is_free(key))
             {
                 add(Chore::Rejoin, actions);
             }
@@ -104,7 +104,13 @@ fn quiet_channel(key: &InstanceKey, picture: &Picture) -> Option<String> {
 }
 
 /// What makes a left-out server a replica of the primary, if the primary has all that it has.
-fn rejoin(key: &InstanceKey, instance: &Instance, standing: &Standing, picture: &Picture) -> Option<Vec<Action>> {
+fn rejoin(
+    key: &InstanceKey,
+    instance: &Instance,
+    standing: &Standing,
+    picture: &Picture,
+    policy: &Policy,
+) -> Option<Vec<Action>> {
     let primary_key = &picture.registry.cluster_of(key)?.primary;
     let primary = picture.current(primary_key).filter(|primary| primary.has_gtids && instance.has_gtids)?;
     let from_primary = picture.channel(key, primary_key).map(|channel| channel.name.as_str());
@@ -120,7 +126,7 @@ fn rejoin(key: &InstanceKey, instance: &Instance, standing: &Standing, picture: 
     let before = if *standing == Standing::Deposed {
         [vec![Action::KillClients], demote_semi_sync(instance)].concat()
     } else {
-        Vec::new()
+        unblock(key, name, picture, policy)
     };
     Some([before, follow_by_gtids(name, primary_key, picture)].concat())
 }

@@ -117,13 +117,14 @@ impl Run {
         self.converge().await
     }
 
-    /// Sometimes puts a replica below another, as an operator would.
+    /// Sometimes puts a replica below another, or makes it a co-primary, as an operator would.
     fn reshape(&mut self) {
         let mut world = self.world.lock();
         let (lower, upper) = (self.random.usize(..DATABASES), self.random.usize(..DATABASES));
         let is_direct =
             |it: usize| world.databases.all[it].link.as_ref().is_some_and(|link| link.source == world.primary);
-        if lower != upper && is_direct(lower) && is_direct(upper) {
+        let is_alone = lower == world.primary && world.databases.all[lower].link.is_none();
+        if lower != upper && (is_direct(lower) || is_alone) && is_direct(upper) {
             world.databases.all[lower].link = Some(Link::to(upper));
         }
     }

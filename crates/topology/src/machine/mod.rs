@@ -302,3 +302,15 @@ pub(crate) fn demote_semi_sync(old: &Instance) -> Vec<Action> {
     let actions = [Action::SetSemiSyncReplica(true), Action::SetSemiSyncSource(false)];
     if old.semi_sync.is_source_enabled { actions.into() } else { Vec::new() }
 }
+
+/// What lets a channel be changed, if the policy allows it. An applier that waits for a lock can't be stopped.
+pub(crate) fn unblock(key: &InstanceKey, channel: &str, picture: &Picture, policy: &Policy) -> Vec<Action> {
+    let may_be_blocked = policy.kills_blockers && !is_spent(key, channel, picture);
+    may_be_blocked.then(|| Action::KillBlockers(channel.to_owned())).into_iter().collect()
+}
+
+/// Whether a replica was last seen with nothing left in its relay log.
+fn is_spent(key: &InstanceKey, channel: &str, picture: &Picture) -> bool {
+    let channel = picture.instance(key).and_then(|instance| instance.channel_named(channel));
+    channel.is_none_or(|it| it.applied_position == it.received_position || (it.is_applier_idle && it.delay_s == 0))
+}

@@ -1,7 +1,7 @@
 //! Fences the old primary, makes the successor writable and points the others at it.
 
 use super::choice::Replica;
-use super::{Round, demote_semi_sync, fence, follow_by_gtids, task};
+use super::{Round, demote_semi_sync, fence, follow_by_gtids, is_spent, task, unblock};
 use crate::observations::Verdict;
 use crate::recovery::{Fate, HookKind, Kind, Recovery, Step};
 use crate::{Action, InstanceKey, Picture, Policy, Resume, Task};
@@ -123,9 +123,7 @@ impl Recovery {
             };
             let before = match picture.instance(key) {
                 Some(old) if *key == self.failed => demote_semi_sync(old),
-                // An applier that waits for a lock can't be stopped.
-                _ if policy.kills_blockers && !is_spent(key, &channel, picture) => vec![Action::KillBlockers(channel)],
-                _ => Vec::new(),
+                _ => unblock(key, &channel, picture, policy),
             };
             Some(task(key, [before, follow].concat()))
         });
@@ -159,10 +157,4 @@ impl Recovery {
             self.fail("no replica could be moved".to_owned(), round)
         }
     }
-}
-
-/// Whether a replica was last seen with nothing left in its relay log.
-pub(super) fn is_spent(key: &InstanceKey, channel: &str, picture: &Picture) -> bool {
-    let channel = picture.instance(key).and_then(|instance| instance.channel_named(channel));
-    channel.is_none_or(|it| it.applied_position == it.received_position || (it.is_applier_idle && it.delay_s == 0))
 }

@@ -1,7 +1,6 @@
 //! Puts everything back when a step before the promotion has failed.
 
-use super::promote::is_spent;
-use super::{Round, fence, follow_by_gtids, task};
+use super::{Round, fence, follow_by_gtids, is_spent, task};
 use crate::observations::Verdict;
 use crate::recovery::{HookKind, Kind, Recovery, Step};
 use crate::{Action, Picture, Task};
