@@ -96,7 +96,8 @@ def look_around(do: Operator, top: Database, a: Database, b: Database) -> None:
     assert "DO 1" in do(f"restart-replica-statements -i {a} -q 'DO 1'")[0]
     assert f"mysql/master/{ALIAS}:{top}" in do("submit-masters-to-kv-stores")
     for command, reason in UNSERVED.items():
-        do.refuses(f"{command} -i {a}" + f" -d {b}" * (command in ("match", "move-equivalent")), reason)
+        flags = f" -i {a}" * (command != "snapshot-topologies") + f" -d {b}" * (command in ("match", "move-equivalent"))
+        do.refuses(command + flags, reason)
 
 
 def annotate(do: Operator, top: Database, a: Database, b: Database) -> None:

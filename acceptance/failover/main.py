@@ -19,14 +19,14 @@ import traceback
 import commands  # noqa: F401
 import partitions  # noqa: F401
 import scenarios  # noqa: F401
-from databases import make_template, topology
+from databases import IS_MARIADB, make_template, topology
 from lib import network
 from server import ACCEPTANCE, DIE_WITH_PARENT, ServerError, exit_on_sigterm
 from stage import SCENARIOS, Stage
 
 ROUNDS = int(os.environ.get("ROUNDS", "1"))
-# Scenarios mostly wait. For medians they run alone.
-TOGETHER = int(os.environ.get("TOGETHER_SCENARIOS", 4 if ROUNDS == 1 else 1))
+# Scenarios mostly wait, but MySQL takes long to start. For medians they run alone.
+TOGETHER = 1 if ROUNDS > 1 else 4 if IS_MARIADB else 2
 LOG_LINES_SHOWN = 40
 
 

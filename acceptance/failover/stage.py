@@ -60,7 +60,7 @@ class Node(Agent):
         super().__init__(host, directory, arguments)
         self.api = self.address, API_PORT
         # Dozens of database servers start beside it, which must not cause elections.
-        self._command = ["nice", "-n", "-10", *self._command]
+        self._command = ["nice", "-n", "-3", *self._command]
 
     def leads(self) -> bool:
         """Whether it says so."""
