@@ -1,9 +1,10 @@
-//! Keeps MySQL and MariaDB topologies writable. The decisions are those of [`quorate_topology`]; this crate carries them
-//! out.
+//! Keeps MySQL and MariaDB topologies writable. The decisions are those of [`quorate_topology`]; this crate carries
+//! them out.
 //!
-//! Every server of Quorate runs an *observer*, which probes its share of the database servers and reports to the leader,
-//! outside the log. The leader runs the [`Controller`] for as long as its term lasts. It weighs the reports, keeps the
-//! registry in the replicated state, runs recoveries and hooks, and publishes primaries as keys and DNS names.
+//! Every server of Quorate runs an *observer*, which probes its share of the database servers and reports to the
+//! leader, outside the log. The leader runs the [`Controller`] for as long as its term lasts. It weighs the reports,
+//! keeps the registry in the replicated state, runs recoveries and hooks, and publishes primaries as keys and DNS
+//! names.
 //!
 //! **Invariants**
 //! - Each step of a recovery is committed, in the leader's own term, before it is carried out.

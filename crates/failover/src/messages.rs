@@ -42,8 +42,8 @@ pub(crate) struct Report {
     pub(crate) digest: u64,
     /// The term of its last orders.
     pub(crate) term: u64,
-    /// When it was sent by the clock of that leader, or a little earlier. Without this, a report that is slow on its way
-    /// would seem to describe a server as it is after the leader has changed it.
+    /// When it was sent by the clock of that leader, or a little earlier. Without this, a report that is slow on its
+    /// way would seem to describe a server as it is after the leader has changed it.
     pub(crate) sent_ms: u64,
     pub(crate) probes: Vec<Probed>,
 }

@@ -21,6 +21,8 @@ use crate::metrics::Metrics;
 const REPORT_INTERVAL: Duration = Duration::from_millis(100);
 /// How long the leader may take to answer a report. By then there may be a different one.
 const REPORT_TIMEOUT: Duration = Duration::from_secs(1);
+/// At how many moments of an interval probes start. Waking up costs more than a probe does, so they start in batches.
+const TICKS: u32 = 10;
 /// The most results in a report. Each takes about a kilobyte.
 const REPORT_PROBES_MAX: usize = 500;
 /// For how long after the leader's last answer heartbeats are written. Without a leader, the primary may be an old one.
@@ -34,6 +36,7 @@ pub(crate) struct Observer {
     databases: Arc<dyn Databases>,
     metrics: Arc<Metrics>,
     probe_timeout: Duration,
+    started: Instant,
     shared: Mutex<Shared>,
     /// A server has begun or ceased to answer.
     news: Notify,
@@ -69,7 +72,16 @@ impl Observer {
         probe_timeout: Duration,
     ) -> Arc<Self> {
         let shared = Mutex::new(Shared { watched: BTreeMap::new(), ordered_at: Instant::now() });
-        Arc::new(Self { node, host, databases, metrics, probe_timeout, shared, news: Notify::new() })
+        Arc::new(Self {
+            node,
+            host,
+            databases,
+            metrics,
+            probe_timeout,
+            started: Instant::now(),
+            shared,
+            news: Notify::new(),
+        })
     }
 
     /// Reports and takes orders, until dropped.
@@ -164,13 +176,19 @@ impl Observer {
                     changed = orders.changed() => if changed.is_err() {
                         return self.databases.forget(&target.key);
                     },
-                    () = sleep_until(began + interval.saturating_sub(head_start)) => break,
+                    () = sleep_until(self.tick_before(began + interval.saturating_sub(head_start), interval)) => break,
                 }
             }
             head_start = Duration::ZERO;
             // A probe that fails at once, with an interval of next to nothing, must not spin.
             sleep(Duration::from_millis(1)).await;
         }
+    }
+
+    /// The last moment up to `due` at which probes with this interval start.
+    fn tick_before(&self, due: Instant, interval: Duration) -> Instant {
+        let tick_us = (interval / TICKS).as_micros().max(1);
+        due - Duration::from_micros(((due - self.started).as_micros() % tick_us) as u64)
     }
 
     async fn probe(&self, target: &Target, began: Instant) {

@@ -24,7 +24,8 @@ pub(crate) struct Row<'a> {
     number: usize,
 }
 
-/// A list of texts in one allocation. A probe reads some three hundred, and an observer makes a thousand probes a second.
+/// A list of texts in one allocation. A probe reads some three hundred, and an observer makes a thousand probes a
+/// second.
 #[derive(Clone, Debug, Default)]
 struct Texts {
     all: String,
@@ -35,6 +36,10 @@ impl Texts {
     const NONE: Self = Self { all: String::new(), spans: Vec::new() };
 
     fn push(&mut self, write: impl FnOnce(&mut String)) {
+        if self.spans.is_empty() {
+            // Enough for most answers to a probe, which then need not grow step by step.
+            (self.all, self.spans) = (String::with_capacity(1_024), Vec::with_capacity(64));
+        }
         let start = self.all.len();
         write(&mut self.all);
         self.spans.push(start..self.all.len());
@@ -141,7 +146,7 @@ pub(crate) fn shortened(text: &str) -> String {
 
 fn write_modern(name: &str, text: &mut String) {
     let start = text.len();
-    for (number, word) in name.split('_').enumerate() {
+    for (number, word) in name.split(['_']).enumerate() {
         text.extend((number > 0).then_some('_'));
         let newer = [("master", "source"), ("slave", "replica")].into_iter().find(|it| word.eq_ignore_ascii_case(it.0));
         text.push_str(newer.map_or(word, |(_, newer)| newer));

@@ -108,7 +108,8 @@ pub enum Action {
     },
     /// Clears both.
     SetWritable,
-    /// Kills all sessions but those of replication, of the server itself, and of our own account. Waits until they are gone.
+    /// Kills all sessions but those of replication, of the server itself, and of our own account. Waits until they are
+    /// gone.
     KillClients,
     /// Kills the statement of one session.
     Kill(u64),
@@ -154,7 +155,8 @@ pub struct Task {
 }
 
 impl Task {
-    /// Whether the task goes on if this action of it fails. A plugin that is missing, say, must not prevent a promotion.
+    /// Whether the task goes on if this action of it fails. A plugin that is missing, say, must not prevent a
+    /// promotion.
     pub fn is_optional(&self, action: &Action) -> bool {
         use Action::*;
         let prepares =

@@ -9,8 +9,8 @@
 //!           Registry ─────┘      └─────▶ upkeep ────────────────────────▶ Task ─▶ Databases
 //! ```
 //!
-//! The [`Registry`] is replicated, and has every [`Recovery`]. [`Observations`] live only on the leader, and are collected
-//! anew by the next one.
+//! The [`Registry`] is replicated, and has every [`Recovery`]. [`Observations`] live only on the leader, and are
+//! collected anew by the next one.
 //!
 //! **Invariants**
 //! - A server counts as dead only if a majority of observers can't reach it and none of its replicas hears it.

@@ -1,7 +1,7 @@
 //! Collects what observers report, and weighs it: each observer's last probe of a server is its vote.
 //!
-//! A server is down if a strict majority of the fresh observers say so, and those are a majority of Quorate's voters. An
-//! observer that has not voted counts against.
+//! A server is down if a strict majority of the fresh observers say so, and those are a majority of Quorate's voters.
+//! An observer that has not voted counts against.
 
 use std::collections::BTreeMap;
 use std::sync::Arc;

@@ -114,8 +114,8 @@ impl Picture {
         self.registry.server(key).is_some_and(|server| server.standing == Standing::Member)
     }
 
-    /// The members of a cluster, other than `primary`, that are writable and have no source: somebody has promoted them by
-    /// hand.
+    /// The members of a cluster, other than `primary`, that are writable and have no source: somebody has promoted them
+    /// by hand.
     pub(crate) fn rivals(&self, cluster: ClusterId, primary: &InstanceKey) -> impl Iterator<Item = &InstanceKey> {
         let is_on_its_own = |it: &Instance| !it.is_read_only && it.channels.is_empty() && it.group.is_none();
         let others = self.registry.servers_of(cluster).map(|(key, _)| key).filter(move |key| *key != primary);

@@ -5,10 +5,11 @@ use regex::Regex;
 /// The rules for detection and recovery. They should be the same on all servers.
 #[derive(Clone, Debug)]
 pub struct Policy {
-    /// How often each observer probes each of its database servers. Detection takes half of this on average. Default 1 s.
+    /// How often each observer probes each of its database servers. Detection takes half of this on average. Default 1
+    /// s.
     pub probe_interval_ms: u64,
-    /// How long a probe may take as a whole. A server that is slower than this for most observers counts as down, if its
-    /// replicas agree. Default 2 s.
+    /// How long a probe may take as a whole. A server that is slower than this for most observers counts as down, if
+    /// its replicas agree. Default 2 s.
     pub probe_timeout_ms: u64,
     /// How many observers probe a database server that is not suspected. At least 2, which is the default.
     pub observers: usize,

@@ -239,7 +239,8 @@ pub(crate) enum Step {
     Promote,
     /// Points the members at it.
     Repoint,
-    /// Starts those that were pointed at a position. Doing that again after they have started would repeat transactions.
+    /// Starts those that were pointed at a position. Doing that again after they have started would repeat
+    /// transactions.
     Restart,
     /// Puts replication back as it was, and fences the candidates that may have become writable.
     RollBack,

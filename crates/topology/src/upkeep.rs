@@ -83,8 +83,8 @@ pub fn upkeep(picture: &Picture, findings: &[Finding], policy: &Policy) -> Vec<(
     chores
 }
 
-/// Whether a fenced name leads to the server that is to take writes. The name may have been moved there, or the server is a
-/// failed candidate that gets another try.
+/// Whether a fenced name leads to the server that is to take writes. The name may have been moved there, or the server
+/// is a failed candidate that gets another try.
 fn is_successor(key: &InstanceKey, instance: &Instance, picture: &Picture) -> bool {
     let Some(cluster) = picture.registry.cluster_of(key) else { return false };
     let appointed = picture

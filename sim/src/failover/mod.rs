@@ -1,7 +1,7 @@
 //! Failover, with the real controller on real nodes and models of database servers.
 //!
-//! A run has a few episodes. Each does something to the primary, and around that moment to replicas, to the network and to
-//! Quorate's own servers. The properties:
+//! A run has a few episodes. Each does something to the primary, and around that moment to replicas, to the network and
+//! to Quorate's own servers. The properties:
 //!
 //! - `received`: a new primary has all that any replica has received, except a replica that has failed itself.
 //! - `needless`: a primary that works is not replaced.

@@ -1,4 +1,5 @@
-//! Database servers as models: binary logs, relay logs, the two threads of replication, and what can go wrong with them.
+//! Database servers as models: binary logs, relay logs, the two threads of replication, and what can go wrong with
+//! them.
 
 use std::collections::{BTreeSet, VecDeque};
 
@@ -90,6 +91,11 @@ pub(super) fn number_of(key: &InstanceKey) -> Option<usize> {
 impl Link {
     pub(super) fn to(source: usize) -> Self {
         Self { source, receiver: Thread::Connecting, is_applying: true, ..Self::default() }
+    }
+
+    /// Whether its applier waits for a client's lock.
+    fn is_waiting(&self) -> bool {
+        self.is_blocked && self.is_applying && !self.relay.is_empty()
     }
 }
 
@@ -186,7 +192,7 @@ impl Databases {
             (Action::SetReadOnly { .. }, _) => server.is_writable = false,
             (Action::SetWritable, _) => server.is_writable = true,
             (Action::KillClients | Action::VerifyReplicationAccount, _) => {}
-            (Action::Follow { .. } | Action::Reset(_), Some(link)) if link.is_blocked && link.is_applying => {
+            (Action::Follow { .. } | Action::Reset(_), Some(link)) if link.is_waiting() => {
                 return Err("the applier does not stop".to_owned());
             }
             (Action::Reset(_), _) => server.link = None,

@@ -164,7 +164,8 @@ impl Controller {
         }
     }
 
-    /// Keeps refactorings, takeovers and chores away from a cluster. Refused if one of them, or a recovery, is under way.
+    /// Keeps refactorings, takeovers and chores away from a cluster. Refused if one of them, or a recovery, is under
+    /// way.
     pub fn reserve(&self, cluster: ClusterId) -> Result<Reservation, Error> {
         let mut memory = self.memory();
         memory.registry.check_idle(cluster)?;

@@ -100,8 +100,8 @@ impl Controller {
         Ok(result)
     }
 
-    /// Commits a change. If the catalog refuses its steps, which follow those for keys, they are left out: a failover must
-    /// not depend on them.
+    /// Commits a change. If the catalog refuses its steps, which follow those for keys, they are left out: a failover
+    /// must not depend on them.
     async fn commit(&self, mut change: DocumentChange, key_steps: usize) -> Result<(), Error> {
         loop {
             let proposal = Proposal { operation: Operation::Documents(change.clone().into()), term: Some(self.0.term) };

@@ -1,7 +1,8 @@
 //! Gets everything that any replica has received into one candidate, before anything is discarded.
 //!
 //! Each round probes all members and decides anew. If the best candidate has not received the most, it first applies
-//! its own relay log, and then fetches the rest from a *donor* that has. A member that stops answering no longer counts.
+//! its own relay log, and then fetches the rest from a *donor* that has. A member that stops answering no longer
+//! counts.
 
 use super::Round;
 use super::choice::Replica;

@@ -43,7 +43,8 @@ impl Recovery {
         }
     }
 
-    /// Waiting for one that doesn't answer would only delay the promotion. [Upkeep](crate::upkeep) fences it when it does.
+    /// Waiting for one that doesn't answer would only delay the promotion. [Upkeep](crate::upkeep) fences it when it
+    /// does.
     pub(super) fn fence_tasks(&self, picture: &Picture) -> Vec<Task> {
         let answers = |key: &&_| picture.current(key).is_some() && !matches!(picture.verdict(key), Verdict::Down(..));
         self.fenced.iter().filter(answers).map(|key| task(key, fence(0))).collect()

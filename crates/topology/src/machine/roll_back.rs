@@ -18,7 +18,8 @@ impl Recovery {
         }
     }
 
-    /// Receivers run again, so that they can tell whether the primary is back, and a later try finds things as this one did.
+    /// Receivers run again, so that they can tell whether the primary is back, and a later try finds things as this one
+    /// did.
     pub(super) fn roll_back_tasks(&self, picture: &Picture) -> Vec<Task> {
         let mut tasks = self.tasks(|key, member| match &member.donor {
             _ if self.fenced.contains(key) => fence(0),

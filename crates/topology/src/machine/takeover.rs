@@ -1,4 +1,5 @@
-//! The steps that only a working primary needs: choosing a successor in peace, stopping writes, and waiting for the last.
+//! The steps that only a working primary needs: choosing a successor in peace, stopping writes, and waiting for the
+//! last.
 
 use super::Round;
 use super::choice::Replica;

@@ -1,4 +1,5 @@
-//! Keeps the registry in step with what observers see: new servers, second names, sources, clusters and their primaries.
+//! Keeps the registry in step with what observers see: new servers, second names, sources, clusters and their
+//! primaries.
 //!
 //! A cluster with a recovery under way is left alone: its topology is in flux, and the recovery says how it ends.
 

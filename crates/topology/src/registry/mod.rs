@@ -120,7 +120,8 @@ pub struct Cluster {
     pub primary: InstanceKey,
     /// Whether that server was ever seen writable. Only then is it published.
     pub is_confirmed: bool,
-    /// Whether a recovery that has failed may have left that server read-only, which is then undone at the first chance.
+    /// Whether a recovery that has failed may have left that server read-only, which is then undone at the first
+    /// chance.
     pub is_left_read_only: bool,
     /// Unique. Without any other, the name of its first primary; so it too outlasts a failover.
     pub alias: String,

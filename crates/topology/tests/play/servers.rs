@@ -1,5 +1,5 @@
-//! Database servers as a transcript describes them, and what actions do to them. Nothing happens by itself: appliers only
-//! apply what they have when they are started or unblocked.
+//! Database servers as a transcript describes them, and what actions do to them. Nothing happens by itself: appliers
+//! only apply what they have when they are started or unblocked.
 
 use std::collections::BTreeMap;
 
