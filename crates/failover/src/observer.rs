@@ -14,6 +14,7 @@ use tokio::sync::{Notify, watch};
 use tokio::time::{Instant, sleep, sleep_until, timeout};
 use tracing::{info, warn};
 
+use crate::controller::Controller;
 use crate::messages::{Message, Orders, Report};
 use crate::metrics::Metrics;
 
@@ -84,14 +85,19 @@ impl Observer {
         })
     }
 
-    /// Reports and takes orders, until dropped.
-    pub(crate) async fn run(self: Arc<Self>) {
+    /// Reports and takes orders, until dropped. `own` has this server's controller while it leads.
+    pub(crate) async fn run(self: Arc<Self>, own: watch::Receiver<Option<Controller>>) {
         let (mut term, mut ordered_ms, mut digest, mut has_complained) = (0, 0, 0, false);
         loop {
             let sent_ms = ordered_ms + self.shared().ordered_at.elapsed().as_millis() as u64;
             let (observer, probes) = (self.node.id().as_u128(), self.take_results());
             let is_full = probes.len() >= REPORT_PROBES_MAX;
-            let answered = self.report(Report { observer, digest, term, sent_ms, probes }).await;
+            let report = Report { observer, digest, term, sent_ms, probes };
+            let controller = own.borrow().clone().filter(|_| self.node.leads());
+            let answered = match controller {
+                Some(controller) => Ok(controller.take_report(report)),
+                None => self.report(report).await,
+            };
             // What was sent in vain, or to the last leader, is sent again.
             if !answered.as_ref().is_ok_and(|orders| orders.term == term) {
                 self.shared().watched.values_mut().for_each(|watched| watched.is_reported = false);

@@ -75,7 +75,7 @@ impl Failover {
             tokio::select! {
                 biased;
                 () = leading.lead_when_elected() => {}
-                () = observer.run() => {}
+                () = observer.run(leading.controller.subscribe()) => {}
             }
         });
         Self(service)

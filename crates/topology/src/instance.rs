@@ -350,6 +350,11 @@ impl Instance {
         self.channel().is_some_and(|it| it.receiver == Thread::Running && it.applier == Thread::Running)
     }
 
+    /// Whether it has a channel of this name that could receive, but does not.
+    pub fn is_stopped(&self, name: &str) -> bool {
+        self.channel_named(name).is_some_and(|it| it.source.is_some() && it.receiver == Thread::Stopped)
+    }
+
     /// Whether its binary log has what it has replicated, so that it can pass that on.
     pub fn relays(&self) -> bool {
         self.binlog.as_ref().is_some_and(|binlog| binlog.has_replicated)

@@ -1,5 +1,6 @@
 //! The name of a database server.
 
+use std::cmp::Ordering;
 use std::fmt;
 use std::str::FromStr;
 use std::sync::Arc;
@@ -10,12 +11,16 @@ use serde::{Deserialize, Serialize};
 pub const DEFAULT_PORT: u16 = 3306;
 /// The longest host name, as in DNS.
 const HOST_BYTES_MAX: usize = 255;
+/// Enough for any IPv4 address, and to tell most names apart.
+const PREFIX_BYTES: usize = 16;
 
 /// Where a database server listens. The host has only letters, digits and `.-_:`, so it is safe in SQL and in a shell,
 /// although it may come from the network.
-#[derive(Clone, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize, Deserialize)]
+#[derive(Clone, PartialEq, Eq, Hash, Serialize, Deserialize)]
 #[serde(try_from = "String", into = "String")]
 pub struct InstanceKey {
+    /// The start of the host, filled up with zeros. The leader mostly compares keys, and this saves following the pointer.
+    prefix: [u8; PREFIX_BYTES],
     host: Arc<str>,
     port: u16,
 }
@@ -33,7 +38,9 @@ impl InstanceKey {
         if !is_host || host.starts_with('-') || port == 0 {
             return Err(InvalidKey(format!("{}:{port}", &host[..host.floor_char_boundary(HOST_BYTES_MAX)])));
         }
-        Ok(Self { host: host.to_ascii_lowercase().into(), port })
+        let host = host.to_ascii_lowercase();
+        let prefix = std::array::from_fn(|at| host.as_bytes().get(at).copied().unwrap_or(0));
+        Ok(Self { prefix, host: host.into(), port })
     }
 
     /// The host name or IP address.
@@ -44,6 +51,21 @@ impl InstanceKey {
     /// The port.
     pub fn port(&self) -> u16 {
         self.port
+    }
+}
+
+/// By host, then by port.
+impl Ord for InstanceKey {
+    fn cmp(&self, other: &Self) -> Ordering {
+        let by_rest = || if self.host.len() < PREFIX_BYTES { Ordering::Equal } else { self.host.cmp(&other.host) };
+        let by_prefix = u128::from_be_bytes(self.prefix).cmp(&u128::from_be_bytes(other.prefix));
+        by_prefix.then_with(by_rest).then(self.port.cmp(&other.port))
+    }
+}
+
+impl PartialOrd for InstanceKey {
+    fn partial_cmp(&self, other: &Self) -> Option<Ordering> {
+        Some(self.cmp(other))
     }
 }
 
@@ -63,7 +85,7 @@ impl FromStr for InstanceKey {
 
 impl fmt::Display for InstanceKey {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        let Self { host, port } = self;
+        let Self { host, port, .. } = self;
         if host.contains(':') { write!(f, "[{host}]:{port}") } else { write!(f, "{host}:{port}") }
     }
 }
@@ -91,6 +113,14 @@ impl From<InstanceKey> for String {
 #[cfg(test)]
 mod tests {
     use super::*;
+
+    proptest::proptest! {
+        #[test]
+        fn keys_are_ordered_by_host_and_port(one in ("a{1,18}b?", 1..3_u16), other in ("a{1,18}b?", 1..3_u16)) {
+            let key = |(host, port): &(String, u16)| InstanceKey::new(host, *port).unwrap();
+            assert_eq!(key(&one).cmp(&key(&other)), one.cmp(&other));
+        }
+    }
 
     #[test]
     fn names_are_read_and_written() {

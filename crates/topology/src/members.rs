@@ -10,23 +10,43 @@ type Members = BTreeMap<InstanceKey, Member>;
 
 /// The failed server's own replicas.
 pub(crate) fn replicas(failed: &InstanceKey, cluster: &Cluster, picture: &Picture) -> Members {
-    let replicas = picture.replicas(failed).iter().filter(|key| picture.is_member(key) && **key != cluster.primary);
+    // The registry notes that only a moment later.
+    let has_rejoined = |key| {
+        picture.channel(key, failed).is_some_and(|it| it.receiver != Thread::Stopped)
+            && picture.errant(key).is_empty()
+            && picture.current(key).is_some_and(|it| it.is_read_only)
+    };
+    let replicas = picture.replicas(failed).iter().filter(|key| **key != cluster.primary);
+    let replicas = replicas.filter(|key| picture.is_member(key) || has_rejoined(key));
     replicas.map(|key| (key.clone(), Member::default().found(key, failed, picture))).collect()
 }
 
 /// Adds the replicas of dead members: what one of those had received may have reached no other server. Returns whether
 /// there were any.
 pub(crate) fn add_orphans(members: &mut Members, failed: &InstanceKey, picture: &Picture) -> bool {
+    add_replicas_of(|member| member.fate == Fate::Stray, members, failed, picture)
+}
+
+/// Adds the replicas of all members. Returns whether there were any.
+pub(crate) fn add_descendants(members: &mut Members, failed: &InstanceKey, picture: &Picture) -> bool {
+    add_replicas_of(|_| true, members, failed, picture)
+}
+
+fn add_replicas_of(
+    is_chosen: fn(&Member) -> bool,
+    members: &mut Members,
+    failed: &InstanceKey,
+    picture: &Picture,
+) -> bool {
     let count = members.len();
-    let mut dead: Vec<_> =
-        members.iter().filter(|(_, it)| it.fate == Fate::Stray).map(|(key, _)| key.clone()).collect();
-    while let Some(source) = dead.pop() {
+    let mut sources: Vec<_> = members.iter().filter(|(_, it)| is_chosen(it)).map(|(key, _)| key.clone()).collect();
+    while let Some(source) = sources.pop() {
         for key in picture.replicas(&source).iter().filter(|key| *key != failed && picture.is_member(key)) {
-            let orphan = Member { is_orphan: true, ..Member::default() }.found(key, &source, picture);
+            let member = Member { is_indirect: true, ..Member::default() }.found(key, &source, picture);
             // Without GTIDs it can't be compared with the others.
-            if orphan.received.is_some() && !members.contains_key(key) {
-                dead.extend((orphan.fate == Fate::Stray).then(|| key.clone()));
-                members.insert(key.clone(), orphan);
+            if member.received.is_some() && !members.contains_key(key) {
+                sources.extend(is_chosen(&member).then(|| key.clone()));
+                members.insert(key.clone(), member);
             }
         }
     }
@@ -65,7 +85,7 @@ impl Member {
             let received = instance.executed.without(&self.errant).union(&channel.received);
             self.received = Some(received.union(&self.received.take().unwrap_or_default()));
         }
-        if self.donor.is_none() && !self.is_orphan {
+        if self.donor.is_none() && !self.is_indirect {
             self.position = channel.received_position.clone().max(self.position.clone());
         }
         let progress = instance.executed.beyond(&Gtids::default()).wrapping_add(channel.applied_position.offset);

@@ -127,8 +127,8 @@ pub struct Member {
     pub fate: Fate,
     pub(crate) rule: PromotionRule,
     pub(crate) is_co_primary: bool,
-    /// Whether its source is a dead member. Its positions are in a different binary log then.
-    pub(crate) is_orphan: bool,
+    /// Whether its source is another member. Its positions are in a different binary log then.
+    pub(crate) is_indirect: bool,
     /// Whether its receiver ran at the start.
     pub(crate) was_receiving: bool,
     pub(crate) errant: Gtids,

@@ -5,7 +5,7 @@
 use crate::analysis::{Code, Finding};
 use crate::machine::{demote_semi_sync, fence, follow_by_gtids, unblock};
 use crate::observations::Verdict;
-use crate::registry::Standing;
+use crate::registry::{Server, Standing};
 use crate::{Action, Hearing, Instance, InstanceKey, Kind, Picture, Policy, Symptom, Task, Thread};
 
 /// The reason for a task.
@@ -18,6 +18,8 @@ pub enum Chore {
     Reconnect,
     /// A server that a recovery has left out can follow the primary.
     Rejoin,
+    /// A recovery that has failed could not start a replica again.
+    Restart,
     /// The primary is read-only.
     MakeWritable,
     /// The primary has too few or too many semi-synchronous replicas.
@@ -31,6 +33,7 @@ impl Chore {
             Self::Fence => "fence",
             Self::Reconnect => "reconnect",
             Self::Rejoin => "rejoin",
+            Self::Restart => "restart",
             Self::MakeWritable => "make-writable",
             Self::SemiSync => "adjust-semi-sync",
         }
@@ -40,6 +43,7 @@ impl Chore {
     pub fn pause_ms(self) -> u64 {
         match self {
             Self::Fence => 100,
+            Self::Restart => 2_000,
             Self::Reconnect => 30_000,
             Self::Rejoin | Self::MakeWritable | Self::SemiSync => 10_000,
         }
@@ -66,14 +70,8 @@ pub fn upkeep(picture: &Picture, findings: &[Finding], policy: &Policy) -> Vec<(
             if !is_successor(key, instance, picture) {
                 add(Chore::Fence, fence(0));
             }
-        } else if server.standing != Standing::Member {
-            if let Some(actions) =
-                rejoin(key, instance, &server.standing, picture, policy).filter(|_| policy.rejoins && is_free(key))
-            {
-                add(Chore::Rejoin, actions);
-            }
-        } else if let Some(channel) = quiet_channel(key, picture).filter(|_| is_free(key)) {
-            add(Chore::Reconnect, vec![Action::Reconnect(channel)]);
+        } else if let Some((chore, actions)) = resume(key, server, instance, picture, policy).filter(|_| is_free(key)) {
+            add(chore, actions);
         }
     }
     let is_in_service = |it: &&Finding| registry.server(&it.key).is_some_and(|server| server.downtime.is_none());
@@ -93,6 +91,27 @@ fn is_successor(key: &InstanceKey, instance: &Instance, picture: &Picture) -> bo
         .filter(|it| it.kind != Kind::Rehome)
         .and_then(|it| it.successor.as_ref());
     picture.instance(appointed.unwrap_or(&cluster.primary)).is_some_and(|it| it.identity == instance.identity)
+}
+
+/// What gets a server's replication going.
+fn resume(
+    key: &InstanceKey,
+    server: &Server,
+    instance: &Instance,
+    picture: &Picture,
+    policy: &Policy,
+) -> Option<(Chore, Vec<Action>)> {
+    let is_left_out = server.standing != Standing::Member;
+    if is_left_out
+        && policy.rejoins
+        && let Some(actions) = rejoin(key, instance, &server.standing, picture, policy)
+    {
+        return Some((Chore::Rejoin, actions));
+    }
+    match &server.left_stopped {
+        Some(channel) if instance.is_stopped(channel) => Some((Chore::Restart, vec![Action::Start(channel.clone())])),
+        _ => Some((Chore::Reconnect, vec![Action::Reconnect(quiet_channel(key, picture)?)])),
+    }
 }
 
 fn quiet_channel(key: &InstanceKey, picture: &Picture) -> Option<String> {

@@ -21,9 +21,9 @@ const ACTION_TIMEOUT: Duration = Duration::from_secs(10);
 pub enum Variant {
     /// Not at all.
     Intact,
-    /// Relay logs look empty. `received` notices.
+    /// Relay logs look empty, and no applier is started. `received` notices.
     BlindToRelayLogs,
-    /// A refused account looks like a dead server, and a stopped applier like a lost source. `needless` notices.
+    /// A refused account looks like a dead server to observers and to replicas. `needless` notices.
     Credulous,
     /// Nothing is ever made read-only. `writers` notices.
     Unfenced,
@@ -83,6 +83,11 @@ impl World {
     fn act(&mut self, number: usize, action: &Action) -> Result<(), String> {
         match action {
             _ if self.databases.random.u8(..100) < self.databases.all[number].failures => return Err("bad luck".into()),
+            Action::StartApplier(_) if self.variant == Variant::BlindToRelayLogs => return Ok(()),
+            Action::Follow { .. } | Action::Reset(_) if self.variant == Variant::BlindToRelayLogs => {
+                // It waits until the lock is gone, and no longer.
+                self.databases.all[number].link.iter_mut().for_each(|link| link.is_blocked = false);
+            }
             Action::SetReadOnly { .. } if self.variant == Variant::Unfenced => return Ok(()),
             Action::SetWritable if number != self.primary => self.promote(number),
             _ => {}
@@ -122,10 +127,11 @@ impl World {
         if heartbeat == Heartbeat::Write && !instance.is_read_only {
             instance.writes = if self.databases.all[number].is_stalled { Writes::Stalled } else { Writes::Committed };
         }
+        let is_refused = self.databases.all[self.primary].refuses_account;
         for channel in &mut instance.channels {
             if self.variant == Variant::BlindToRelayLogs {
                 (channel.received, channel.is_applier_idle) = (Gtids::default(), true);
-            } else if self.variant == Variant::Credulous && channel.applier == Thread::Stopped {
+            } else if self.variant == Variant::Credulous && is_refused && channel.receiver != Thread::Stopped {
                 let error = ThreadError { code: 2003, text: String::new() };
                 (channel.receiver, channel.receiver_error) = (Thread::Connecting, Some(error));
             }

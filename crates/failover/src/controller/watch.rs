@@ -21,7 +21,7 @@ const REST_FACTOR: u32 = 9;
 /// The pause between updates of the registry.
 const FOLLOW_PAUSE: Duration = Duration::from_millis(500);
 /// What each database server adds to that, so that updates take no more than a hundredth of a core.
-const FOLLOW_PAUSE_EACH: Duration = Duration::from_micros(500);
+const FOLLOW_PAUSE_EACH: Duration = Duration::from_millis(1);
 /// How many changes of findings are kept.
 const CHANGELOG_MAX: usize = 1_000;
 

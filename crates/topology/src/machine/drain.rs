@@ -50,6 +50,10 @@ impl Recovery {
                 Some(_) => Ok(Step::Survey),
             };
         }
+        let lacks_candidates = self.designated.is_none() && self.choose(&self.replicas(round), round).is_err();
+        if lacks_candidates && members::add_descendants(&mut self.members, &self.failed, round.picture) {
+            return Ok(Step::Survey);
+        }
         let awaited = match self.next(round)? {
             Next::Borrow { candidate, donor } => return Ok(Step::Borrow { candidate, donor }),
             Next::Ready(candidate, losses) => {

@@ -111,6 +111,7 @@ impl Registry {
         let source = canonical(instance.upstream()).filter(|source| source != key);
         self.edit_if_known(key, |server| {
             (server.source, server.server_id, server.place) = (source, instance.server_id, Place::of(&instance.labels));
+            server.left_stopped.take_if(|name| !instance.is_stopped(name));
         });
         if has_rejoined {
             self.readmit(key);

@@ -39,12 +39,15 @@ impl Registry {
     pub(crate) fn failed_candidates(&self, cluster: &Cluster) -> BTreeMap<&InstanceKey, &Member> {
         let earlier = self.recoveries().rev().filter(|it| it.cluster == cluster.id);
         let tries = earlier.take_while(|it| !it.is_promoted).filter(|it| it.failed == cluster.primary);
-        let is_deposed = |key| self.server(key).is_some_and(|server| server.standing == Standing::Deposed);
         let mut candidates = BTreeMap::new();
-        for (key, member) in tries.flat_map(|it| &it.members).filter(|(key, _)| is_deposed(key)) {
+        for (key, member) in tries.flat_map(|it| &it.members).filter(|(key, _)| self.is_deposed(key)) {
             candidates.entry(key).or_insert(member);
         }
         candidates
+    }
+
+    fn is_deposed(&self, key: &InstanceKey) -> bool {
+        self.server(key).is_some_and(|server| server.standing == Standing::Deposed)
     }
 
     /// Refuses if a recovery is changing the cluster.
@@ -105,6 +108,9 @@ impl Registry {
         for key in &recovery.fenced {
             self.edit_if_known(key, |server| server.standing = Standing::Deposed);
         }
+        for key in recovery.members.keys() {
+            self.edit_if_known(key, |server| server.left_stopped = None);
+        }
     }
 
     /// Notes where each server has ended up.
@@ -117,10 +123,13 @@ impl Registry {
             self.leave_behind(key, now_ms);
         }
         for (key, member) in &recovery.members {
+            if recovery.failure.is_some() && member.was_receiving && recovery.kind != Kind::Takeover {
+                self.edit_if_known(key, |server| server.left_stopped = Some(member.channel.clone()));
+            }
             match member.fate {
                 Fate::Undecided | Fate::Promoted | Fate::Moves(_) => {}
                 Fate::Moved => self.readmit(key),
-                Fate::Stray | Fate::Lost if recovery.fenced.contains(key) || recovery.failure.is_some() => {}
+                Fate::Stray | Fate::Lost if self.is_deposed(key) || recovery.failure.is_some() => {}
                 Fate::Stray | Fate::Lost => {
                     self.edit_if_known(key, |server| server.standing = Standing::Stray(member.channel.clone()));
                     self.leave_behind(key, now_ms);
@@ -166,6 +175,7 @@ impl Registry {
         }
         for key in self.servers.keys().cloned().collect::<Vec<_>>() {
             self.readmit(&key);
+            self.edit_if_known(&key, |server| server.left_stopped = None);
         }
         for cluster in self.clusters.values_mut() {
             edit(cluster, |cluster| (cluster.is_confirmed, cluster.is_left_read_only) = (false, false));
