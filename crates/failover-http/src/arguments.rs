@@ -131,8 +131,9 @@ pub(crate) fn parse_query(query: &str) -> Result<BTreeMap<String, String>, Refus
     pairs.map(|(name, value)| Ok((decode(name)?, decode(value)?))).collect()
 }
 
-/// Undoes percent-encoding.
+/// Undoes percent-encoding. `orchestrator-client` ends whatever it encodes with a line break, which is dropped.
 pub(crate) fn unescape(text: &str) -> Result<String, Refused> {
+    let text = text.strip_suffix("%0A").unwrap_or(text);
     let invalid = || Refused(format!("{text:?} is not percent-encoded UTF-8"));
     let (mut rest, mut bytes) = (text.bytes(), Vec::with_capacity(text.len()));
     while let Some(byte) = rest.next() {
