@@ -1,6 +1,6 @@
-"""Every probe and action of crates/mysql on real servers, without a Quorate cluster. Not part of CI.
+"""Every probe and action of crates/mysql on real servers, without a Quorate cluster.
 
-    cargo build -p quorate-mysql --example drive && acceptance/failover/run actions [NAME...]
+    acceptance/failover/run actions [NAME...]
 
 Run it with each FLAVOR after a change to that crate. Each story gets a new primary with two replicas.
 """

@@ -1,7 +1,7 @@
 """Three Quorate servers watch a thousand simulated database servers: how often is each probed, and what does it cost?
 
 The servers speak just enough of MariaDB's protocol. All answer as a recorded one did, with their own names and positions
-that move. SERVERS changes their number, and SECONDS the time of the measurement.
+that move. SERVERS changes their number, and SECONDS_MEASURED the time of the measurement.
 """
 
 import asyncio

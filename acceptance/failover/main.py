@@ -76,7 +76,7 @@ def play_all(names: list[str], work: pathlib.Path) -> int:
 
 def main() -> int:
     """Returns the exit code."""
-    parser = argparse.ArgumentParser(prog="acceptance/failover/run")
+    parser = argparse.ArgumentParser(prog="acceptance/failover/run main")
     parser.add_argument("--only", action="append", choices=SCENARIOS, help="play only this scenario")
     parser.add_argument("--keep", action="store_true", help="keep the logs of all servers")
     parser.add_argument("--play", nargs=3, help=argparse.SUPPRESS)
