@@ -5,7 +5,7 @@ import statistics
 import subprocess
 import time
 
-from databases import IS_MYSQL_8, Database, wait
+from databases import IS_MARIADB, IS_MYSQL_8, Database, wait
 from lib.agents import raft_servers
 from server import DIE_WITH_PARENT, free_port
 from stage import ALIAS, API_PORT, Stage, call, scenario
@@ -56,6 +56,26 @@ def freeze(stage: Stage, old: Database, *_: Database) -> None:
     wait(lambda: not old.is_writable(), "the old primary is read-only")
     stage.seconds["thawed one read-only"] = time.monotonic() - since
     stage.count(new, apart=(old,))
+
+
+@scenario(applies=IS_MARIADB)
+def full_disk(stage: Stage, old: Database, *replicas: Database) -> None:
+    data = old.directory / "data"
+    old.kill()
+    before = data.rename(old.directory / "before")
+    data.mkdir()
+    subprocess.run(["mount", "-t", "tmpfs", "-o", "size=256m", "tmpfs", data], check=True)
+    shutil.copytree(before, data, dirs_exist_ok=True)
+    old.start()
+    for replica in replicas:
+        replica.follow(old)
+    stage.begin()
+    fill = lambda: subprocess.run(["cp", "/dev/zero", data / "ballast"], stderr=subprocess.DEVNULL)  # noqa: E731
+    new = stage.successor(old, stage.strike(old, fill))
+    assert stage.api("GET", "audit-recovery")[0]["AnalysisEntry"]["Analysis"] == "MasterDiskFull"
+    (data / "ballast").unlink()
+    old.kill()
+    stage.count(new)
 
 
 @scenario()
