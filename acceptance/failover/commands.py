@@ -158,6 +158,18 @@ def move_by_position(do: Operator, top: Database, a: Database, b: Database) -> N
     do.moves(f"take-master -i {a}", a, top)
     do.leaves({b: a})
     do.moves(f"move-up -i {b}", b, top)
+    # What is only in its relay log is not discarded.
+    a.run("STOP SLAVE SQL_THREAD")
+    do.stage.writers.write(top, 5)
+    top.run("FLUSH BINARY LOGS")
+    last = top.run("SHOW BINARY LOGS")[-1]["Log_name"]
+    wait(lambda: [it.channel()["Master_Log_File"] for it in (a, b)] == [last] * 2, "both read the new binary log")
+    a.run("STOP SLAVE")
+    purge = f"PURGE BINARY LOGS TO '{last}'"
+    wait(lambda: top.run(purge, "SHOW BINARY LOGS")[0]["Log_name"] == last, "the old one is purged")
+    do.refuses(f"repoint -i {a} -d {top}", "only in its relay log")
+    do.prints(f"start-replica -i {a}", a)
+    do.leaves({a: top})
     for command in "detach-replica-master-host", "reattach-replica-master-host", "enable-gtid":
         for replica in a, b:
             do.prints(f"{command} -i {replica}", replica)

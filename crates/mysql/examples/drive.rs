@@ -1,7 +1,7 @@
 //! Probes and changes servers as standard input says, and prints each result as a line of JSON.
 //!
-//! `acceptance/failover/actions.py` runs every action on real servers with this. A line is `HOST:PORT VERB [ARGUMENT…]`.
-//! The accounts are those in docs/operating/failover.md.
+//! `acceptance/failover/actions.py` runs every action on real servers with this. A line is `HOST:PORT VERB
+//! [ARGUMENT…]`. The accounts are those in docs/operating/failover.md.
 
 use std::error::Error;
 

@@ -115,6 +115,8 @@ pub enum Action {
     Kill(u64),
     /// Fails unless the configured replication account can log in to this server and may replicate from it.
     VerifyReplicationAccount,
+    /// Fails unless a channel has applied its relay log, or its source still has all of that.
+    VerifyRelayLogIsSpare(String),
     /// Turns on or off that commits wait for replicas.
     SetSemiSyncSource(bool),
     /// Turns on or off that it acknowledges what it receives. Reconnects receivers, so that this takes effect.

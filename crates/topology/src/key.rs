@@ -19,7 +19,8 @@ const PREFIX_BYTES: usize = 16;
 #[derive(Clone, PartialEq, Eq, Hash, Serialize, Deserialize)]
 #[serde(try_from = "String", into = "String")]
 pub struct InstanceKey {
-    /// The start of the host, filled up with zeros. The leader mostly compares keys, and this saves following the pointer.
+    /// The start of the host, filled up with zeros. The leader mostly compares keys, and this saves following the
+    /// pointer.
     prefix: [u8; PREFIX_BYTES],
     host: Arc<str>,
     port: u16,

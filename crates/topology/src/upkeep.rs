@@ -18,7 +18,7 @@ pub enum Chore {
     Reconnect,
     /// A server that a recovery has left out can follow the primary.
     Rejoin,
-    /// A recovery that has failed could not start a replica again.
+    /// A recovery or a refactoring that has failed could not start a replica again.
     Restart,
     /// The primary is read-only.
     MakeWritable,
@@ -161,6 +161,8 @@ fn repair(finding: &Finding, picture: &Picture, policy: &Policy) -> Option<(Chor
         Code::ReadOnlyPrimary if policy.recovers_read_only || cluster.is_left_read_only => {
             // If another server takes writes, somebody is moving the primary by hand.
             let is_alone = !picture.registry.servers_of(finding.cluster).any(|(key, _)| is_writable(key));
+            let mut tried = picture.registry.failed_candidates(cluster).into_keys();
+            let is_alone = is_alone && tried.all(|key| picture.instance(key).is_none_or(|last| last.is_read_only));
             (is_alone && cluster.is_confirmed).then(|| (Chore::MakeWritable, task(&finding.key, Action::SetWritable)))
         }
         Code::SemiSyncLocked if policy.recovers_semi_sync || policy.enforces_semi_sync_count => {

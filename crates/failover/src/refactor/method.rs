@@ -44,6 +44,7 @@ pub(super) fn choose(
         (!is_same && picture.ancestors(below).contains(&key), "that would make a cycle"),
         (!is_same && picture.sources(key).contains(&below), "a different channel already does"),
         (!is_same && !picture.is_member(below), "a recovery has left the source out"),
+        (!is_same && !picture.errant(below).is_empty(), "the source has errant transactions"),
         (!is_same && !replica.is_read_only && picture.is_primary(key), "it is a primary; use a graceful takeover"),
         (replica.channels.is_empty() && !replica.is_read_only, "it is writable and no replica"),
         (replica.group.as_ref().is_some_and(|group| !group.is_primary), "it is a secondary of a replication group"),
@@ -56,10 +57,17 @@ pub(super) fn choose(
         return refusal(obstacle);
     }
     let grandparent = parent.filter(|parent| source_of(picture, parent) == Some(below));
+    // A move by position stops a second server's channel, and relies on its binary log standing still then.
+    let takes_writes = |key| {
+        let is_in_ring = picture.ancestors(key).contains(&key);
+        picture.is_primary(key) || (is_in_ring && picture.instance(key).is_some_and(|it| !it.is_read_only))
+    };
+    let second = if is_sibling { Some(below) } else { grandparent };
     match grandparent {
         _ if goes_by_gtids(replica, source) => Ok(Method::Gtids),
         _ if means == Means::Gtids => refusal("they don't both use GTIDs; see enable-gtid"),
         _ if is_same => Ok(Method::SameSource),
+        _ if second.is_some_and(takes_writes) => refusal("without GTIDs it can't move past a server that takes writes"),
         _ if is_sibling => Ok(Method::Sibling),
         Some(parent) => Ok(Method::Grandparent(parent.clone())),
         None => refusal("without GTIDs it can only move one step at a time: below a sibling, or up"),
@@ -101,7 +109,7 @@ pub(super) fn best_of_replicas<'a>(picture: &'a Picture, source: &InstanceKey) -
         // While the source lives, whoever replicates will get everything. Otherwise nobody will get any more.
         let progress = if is_fed { Err(instance.is_replicating()) } else { Ok(&channel.received_position) };
         let rank = (progress, followers, Reverse(rule), Reverse(*key));
-        (is_fit && picture.is_member(key)).then_some((rank, *key))
+        (is_fit && picture.is_member(key) && picture.errant(key).is_empty()).then_some((rank, *key))
     });
     ranked.max().map(|(_, key)| key)
 }

@@ -1,7 +1,7 @@
 //! Changes to a topology that an operator asks for.
 //!
-//! [`method`] decides, and is pure. [`moves`] gives replicas a new source, [`single`] changes one server in its place, and
-//! [`work`] has the steps that both are made of.
+//! [`method`] decides, and is pure. [`moves`] gives replicas a new source, [`single`] changes one server in its place,
+//! and [`work`] has the steps that both are made of.
 //!
 //! Unlike a recovery, a refactoring is not replicated. If the leader dies halfway, threads may stay stopped; each
 //! replica is then below either its old or its new source, at the right place.
@@ -97,6 +97,10 @@ impl Access for Reserved<'_> {
             Some(reservation) => reservation.act(key, action).await,
             None => self.controller.act(key, action).await,
         }
+    }
+
+    async fn start_later(&self, key: &InstanceKey, channel: &str) -> Result<(), Error> {
+        self.controller.change(|registry, _| registry.start_later(key, channel)).await
     }
 }
 

@@ -125,6 +125,7 @@ impl<A: Access> Work<'_, A> {
         if self.binlog_end(source).await? < stopped.received_position {
             return Err(refused(format!("{key} has received more than the binary log of {source} has")));
         }
+        self.act(key, Action::VerifyRelayLogIsSpare(before.name.clone())).await?;
         let from = applied(key, &stopped)?;
         Ok((stopped, from))
     }
@@ -191,6 +192,7 @@ impl<A: Access> Work<'_, A> {
         below: &InstanceKey,
         from: Resume,
     ) -> Result<(), Error> {
+        let executed = self.probe(key).await?.executed.clone();
         self.follow(key, &before.name, below, from.clone()).await?;
         if Threads::of(before) != Threads::Both {
             return Ok(());
@@ -198,7 +200,11 @@ impl<A: Access> Work<'_, A> {
         self.restore(key, before).await?;
         let Err(error) = self.wait_for_stream(key).await else { return Ok(()) };
         let now = self.stop(key, &before.name).await?;
-        let has_moved_on = matches!(&from, Resume::At(at) if now.applied_position != *at);
+        // Its old position is then behind it.
+        let has_moved_on = match &from {
+            Resume::At(at) => now.applied_position != *at,
+            Resume::Gtids => !stopped.uses_gtids && self.probe(key).await?.executed != executed,
+        };
         let back = if stopped.uses_gtids { Ok(Resume::Gtids) } else { applied(key, stopped) };
         let (Some(source), Ok(from), false) = (stopped.source.clone(), back, has_moved_on) else {
             return Err(Error::Database { key: key.clone(), message: format!("it now follows {below}, but {error}") });

@@ -3,7 +3,7 @@
 use quorate_topology::{Action, Gtids, InstanceKey, Position, Resume, Standing, Thread};
 
 use super::Refactored;
-use super::method::{Threads, is_drained};
+use super::method::Threads;
 use super::moves::applied;
 use super::work::{Access, Work, check_restorable, refused};
 use crate::Error;
@@ -37,22 +37,11 @@ impl<A: Access> Work<'_, A> {
     /// Performs an action that discards the relay log, once that is applied or the source could send it again.
     pub(super) async fn discard_with(&self, key: &InstanceKey, action: fn(String) -> Action) -> Result<(), Error> {
         let before = self.channel(key).await?;
-        if !self.can_spare_relay_log(key).await? {
-            if before.applier == Thread::Stopped {
-                return Err(refused(format!(
-                    "{key} has transactions only in its relay log; run stop-replica-nice first"
-                )));
-            }
-            self.stop_nicely(key).await?;
+        match self.act(key, Action::VerifyRelayLogIsSpare(before.name.clone())).await {
+            Err(_) if before.applier != Thread::Stopped => self.stop_nicely(key).await?,
+            verified => verified?,
         }
         self.act(key, action(before.name)).await
-    }
-
-    async fn can_spare_relay_log(&self, key: &InstanceKey) -> Result<bool, Error> {
-        let instance = self.probe(key).await?;
-        let Some(channel) = instance.channel().filter(|it| !is_drained(&instance, it)) else { return Ok(true) };
-        let Ok(source) = self.last_source(key) else { return Ok(false) };
-        Ok(self.binlog_end(&source).await.is_ok_and(|end| end >= channel.received_position))
     }
 
     pub(super) async fn reattach(&self, key: &InstanceKey) -> Result<(), Error> {
@@ -69,7 +58,8 @@ impl<A: Access> Work<'_, A> {
         }
         let theirs = self.probe(source).await?;
         if is_on {
-            // Having caught up, it must know the source's transactions by their GTIDs. Otherwise it would get them again.
+            // Having caught up, it must know the source's transactions by their GTIDs. Otherwise it would get them
+            // again.
             self.wait_for_position(key, &self.binlog_end(source).await?).await?;
             let own = self.probe(key).await?;
             if !own.has_gtids || !theirs.has_gtids {

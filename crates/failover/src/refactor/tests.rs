@@ -11,7 +11,8 @@ fn key(name: &str) -> InstanceKey {
     name.parse().unwrap()
 }
 
-/// A MariaDB primary `p` with the replicas `a` and `b`, and `c` below `a`. All go by position until `edit` says otherwise.
+/// A MariaDB primary `p` with the replicas `a` and `b`, and `c` below `a`. All go by position until `edit` says
+/// otherwise.
 fn picture(edit: impl Fn(&str, &mut Instance)) -> Picture {
     let (mut registry, mut sightings) = (Registry::default(), BTreeMap::new());
     for (server_id, (name, source)) in (1..).zip([("p", None), ("a", Some("p")), ("b", Some("p")), ("c", Some("a"))]) {
@@ -67,6 +68,22 @@ fn positions_lead_one_step() {
     assert_refused(method(&picture, "c", "b"), "one step at a time");
     assert_refused(choose(&picture, &key("b"), &key("a"), Means::Gtids), "enable-gtid");
     assert_refused(choose(&picture, &key("c"), &key("p"), Means::Sibling), "not siblings");
+}
+
+#[test]
+fn positions_lead_past_no_co_primary_that_takes_writes() {
+    let ring = picture(|name, it| {
+        it.channels.extend((name == "p").then(|| Channel { source: Some(key("a")), ..Channel::default() }));
+    });
+    assert_refused(method(&ring, "c", "p"), "takes writes");
+    assert_eq!(method(&ring, "b", "a"), Ok(Method::Sibling));
+}
+
+#[test]
+fn errant_transactions_are_not_spread() {
+    let picture = picture(|name, it| it.executed = Gtids::parse(if name == "a" { "0-2-1" } else { "" }).unwrap());
+    assert_refused(method(&picture, "b", "a"), "errant");
+    assert_eq!(best_of_replicas(&picture, &key("p")), Some(&key("b")));
 }
 
 #[test]

@@ -22,6 +22,8 @@ pub(super) trait Access: Sync {
     fn probe(&self, key: &InstanceKey) -> impl Future<Output = Result<Arc<Instance>, Error>> + Send;
     /// Changes a server, and returns lines for the audit.
     fn act(&self, key: &InstanceKey, action: &Action) -> impl Future<Output = Result<Vec<String>, Error>> + Send;
+    /// Has a channel started at the first chance.
+    fn start_later(&self, key: &InstanceKey, channel: &str) -> impl Future<Output = Result<(), Error>> + Send;
 }
 
 /// A refactoring under way.
@@ -114,7 +116,11 @@ impl<'a, A: Access> Work<'a, A> {
             (result, Ok(())) => result,
             (result, Err(error)) => {
                 let outcome = result.map_or_else(|error| error.to_string(), |_| "the change was made".to_owned());
-                let message = format!("{outcome}; replication could not be started again: {error}");
+                // Mostly a recovery has begun, which may know nothing of this server.
+                let is_due =
+                    Threads::of(before) == Threads::Both && self.access.start_later(key, &before.name).await.is_ok();
+                let when = if is_due { "will be started again later" } else { "could not be started again" };
+                let message = format!("{outcome}; replication {when}: {error}");
                 Err(Error::Database { key: key.clone(), message })
             }
         }

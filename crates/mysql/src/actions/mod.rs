@@ -96,6 +96,7 @@ impl Actor<'_> {
             Action::KillClients => self.kill_clients().await,
             Action::Kill(id) => self.connection.run(&format!("KILL QUERY {id}")).await,
             Action::VerifyReplicationAccount => self.verify_replication_account().await,
+            Action::VerifyRelayLogIsSpare(channel) => self.verify_relay_log_is_spare(channel).await,
             Action::SetSemiSyncSource(is_on) => self.set_semi_sync(["source", "master"], *is_on).await,
             Action::SetSemiSyncReplica(is_on) => self.set_semi_sync_replica(*is_on).await,
             Action::InjectEmpty(gtids) => self.inject_empty(gtids).await,

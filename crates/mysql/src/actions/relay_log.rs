@@ -16,8 +16,8 @@ use super::{Actor, Outcome, POLL};
 use crate::Answers;
 use crate::dialect::{ChannelOption, Threads, literal};
 
-/// The marks of a detour, each with the mode to return to. They are server ids, which the channel is told to ignore: the
-/// only setting that is stored, shown, and without effect. The values are the last two that there are.
+/// The marks of a detour, each with the mode to return to. They are server ids, which the channel is told to ignore:
+/// the only setting that is stored, shown, and without effect. The values are the last two that there are.
 const MARKS: [(u32, &str); 2] = [(u32::MAX, "slave_pos"), (u32::MAX - 1, "current_pos")];
 
 /// A channel, with all else that its server has said at the same time.
@@ -95,8 +95,8 @@ impl Seen {
         Ok(!self.channel.uses_gtids && is_unlogged && !self.channel.is_applier_idle && !self.has_unapplied_gtids()?)
     }
 
-    /// With workers and several domains, a stopped applier goes back in its relay log, and relies on GTIDs to skip what it
-    /// has applied.
+    /// With workers and several domains, a stopped applier goes back in its relay log, and relies on GTIDs to skip what
+    /// it has applied.
     fn would_repeat_by_position(&self) -> bool {
         let domains = self.answers.gtids.first().get("applied").split(',').count();
         self.answers.workers() > 0 && domains > 1
@@ -170,6 +170,14 @@ impl Actor<'_> {
             };
             return Err(why.into());
         }
+    }
+
+    pub(super) async fn verify_relay_log_is_spare(&mut self, name: &str) -> Outcome {
+        let seen = self.channel(name).await?;
+        if self.can_spare_relay_log(&seen).await? {
+            return Ok(());
+        }
+        Err("it has transactions only in its relay log; run stop-replica-nice first".to_owned().into())
     }
 
     /// Whether the relay log is applied, or the source says that it could send it again.

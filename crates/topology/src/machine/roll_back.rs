@@ -38,13 +38,12 @@ impl Recovery {
         if !self.has_stopped_writes {
             return self.hooks(HookKind::PostFailure, round);
         }
-        let is_read_only = |key| round.seen(key).map(|instance| instance.is_read_only);
-        if let Some(open) = self.fenced.iter().find(|key| is_read_only(key) == Some(false)) {
-            self.say(round.now_ms, format!("{} stays read-only, because {open} is writable", self.failed));
-            return self.hooks(HookKind::PostFailure, round);
-        }
         // The hooks that fence are not run: they may well turn off the old primary.
-        if self.fenced.iter().all(|key| is_read_only(key).is_some()) { Step::Reopen } else { Step::RevokeLeases }
+        if self.fenced.iter().all(|key| round.seen(key).is_some_and(|it| it.is_read_only)) {
+            Step::Reopen
+        } else {
+            Step::RevokeLeases
+        }
     }
 
     pub(super) fn reopen_tasks(&self, picture: &Picture) -> Vec<Task> {
@@ -58,7 +57,10 @@ impl Recovery {
         } else if self.should_reopen(round.picture) && self.waited_ms(round) <= round.policy.drain_patience_ms {
             return Step::Reopen;
         } else {
-            self.say(round.now_ms, format!("{} will be made writable again when that is possible", self.failed));
+            self.say(
+                round.now_ms,
+                format!("{} will be made writable again when that is possible and safe", self.failed),
+            );
         }
         self.hooks(HookKind::PostFailure, round)
     }
@@ -67,6 +69,7 @@ impl Recovery {
     /// if it comes back instead.
     fn should_reopen(&self, picture: &Picture) -> bool {
         let is_down = matches!(picture.verdict(&self.failed), Verdict::Down(..));
-        !is_down && self.rival(picture).is_none()
+        let are_closed = self.fenced.iter().all(|key| picture.instance(key).is_none_or(|last| last.is_read_only));
+        !is_down && are_closed && self.rival(picture).is_none()
     }
 }

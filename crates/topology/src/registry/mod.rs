@@ -66,7 +66,8 @@ pub struct Server {
     pub place: Place,
     /// Whether a recovery has left it out.
     pub standing: Standing,
-    /// A channel that a failed recovery may have left stopped, which is then started at the first chance.
+    /// A channel that a failed recovery or refactoring may have left stopped, which is then started at the first
+    /// chance.
     pub left_stopped: Option<String>,
     /// Since when it has not answered; `None` while it does.
     pub silent_since_ms: Option<u64>,

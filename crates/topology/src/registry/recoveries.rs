@@ -40,7 +40,10 @@ impl Registry {
         let earlier = self.recoveries().rev().filter(|it| it.cluster == cluster.id);
         let tries = earlier.take_while(|it| !it.is_promoted).filter(|it| it.failed == cluster.primary);
         let mut candidates = BTreeMap::new();
-        for (key, member) in tries.flat_map(|it| &it.members).filter(|(key, _)| self.is_deposed(key)) {
+        for (key, member) in tries
+            .flat_map(|it| it.members.iter().filter(|(key, _)| it.fenced.contains(key)))
+            .filter(|(key, _)| self.is_deposed(key))
+        {
             candidates.entry(key).or_insert(member);
         }
         candidates
@@ -136,6 +139,11 @@ impl Registry {
                 }
             }
         }
+    }
+
+    /// Notes that a channel was left stopped by mistake. Upkeep starts it.
+    pub fn start_later(&mut self, key: &InstanceKey, channel: &str) -> Result<(), Refused> {
+        self.edit(key, |server| server.left_stopped = Some(channel.to_owned()))
     }
 
     fn leave_behind(&mut self, key: &InstanceKey, now_ms: u64) {
