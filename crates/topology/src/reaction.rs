@@ -212,7 +212,7 @@ fn new(kind: Kind, failed: &InstanceKey, cluster: &Cluster, picture: &Picture) -
 }
 
 /// Finds the new source for the replicas of a failed replica: a sibling of it in its datacenter, or else the nearest
-/// server above it. That has all that came from above, so no relay log needs to be applied first.
+/// server above it. That has all that came from above.
 fn plan_rehoming(recovery: &mut Recovery, picture: &Picture) {
     let failed = recovery.failed.clone();
     let is_usable = |key: &InstanceKey| *key != failed && picture.is_member(key) && picture.current(key).is_some();

@@ -14,6 +14,9 @@ const BLOCKED_MS: u64 = 300;
 /// How long we try to stop a receiver before we see whether we can do without its server.
 const STOP_PATIENCE_MS: u64 = 1_000;
 
+/// How long replicas that only change their source may take to apply their relay logs. A failover would have to wait too.
+const REHOME_PATIENCE_MS: u64 = 3_000;
+
 /// What a round has found.
 enum Next {
     /// These members have to apply more.
@@ -78,6 +81,17 @@ impl Recovery {
             }
         }
         Ok(Step::Drain(if waited_ms >= BLOCKED_MS { awaited } else { Vec::new() }))
+    }
+
+    /// Lets the replicas of a dead replica apply what they have. Their new source has it too, but may be about to fail.
+    pub(super) fn drain_to_rehome(&mut self, round: &Round) -> Step {
+        self.learn(round);
+        let replicas = self.replicas(round).into_iter().filter(|it| !it.is_drained() && !it.is_delayed());
+        let awaited: Vec<_> = replicas.map(|it| it.key.clone()).collect();
+        match self.waited_ms(round) {
+            waited_ms if awaited.is_empty() || waited_ms >= REHOME_PATIENCE_MS => Step::Repoint,
+            waited_ms => Step::Drain(if waited_ms >= BLOCKED_MS { awaited } else { Vec::new() }),
+        }
     }
 
     /// Takes in a round's probes. Returns the members that have applied something.

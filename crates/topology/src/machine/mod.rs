@@ -5,7 +5,7 @@
 //! failover  hooks ─▶ (stop writes, if forced) ─▶ survey ─▶ drain ⇄ borrow ─▶ fence ─▶ hooks ─▶ promote ─▶ repoint ─▶ hooks
 //!                                                           ▲─────────── the candidate died ──────┘
 //! takeover  hooks ─▶ prepare ─▶ verify ─▶ hooks ─▶ stop writes ─▶ catch up ──────────────────▶ promote ─▶ repoint ─▶ hooks
-//! rehome    hooks ───────────────────────────────────────────────────────────────────────────────────────▶ repoint ─▶ hooks
+//! rehome    hooks ────────────────────────────▶ survey ─▶ drain ─────────────────────────────────────────▶ repoint ─▶ hooks
 //! ```
 //!
 //! The leases of the fenced servers are revoked after the hooks that fence. Any step before the promotion can fail:
@@ -145,6 +145,7 @@ impl Recovery {
             Step::Verify => self.verified(&round),
             Step::StopWrites => self.writes_stopped(&round),
             Step::CatchUp => self.catch_up(&round),
+            Step::Survey | Step::Drain(_) if self.kind == Kind::Rehome => Ok(self.drain_to_rehome(&round)),
             Step::Survey | Step::Drain(_) => self.drain(&round),
             Step::Borrow { candidate, donor } => self.borrowed(&candidate, donor, &round),
             Step::Fence => self.fenced(&round),
@@ -203,7 +204,7 @@ impl Recovery {
             (_, Kind::Detection) => Step::Done,
             (HookKind::Detection, _) => self.hooks(HookKind::PreFailover, round),
             (HookKind::PreTakeover, _) => Step::Prepare,
-            (HookKind::PreFailover, Kind::Rehome) => Step::Repoint,
+            (HookKind::PreFailover, Kind::Rehome) => Step::Survey,
             (HookKind::PreFailover, Kind::Failover) => self.check_still_failed(round).map(|()| Step::Survey)?,
             (HookKind::PreFailover, _) => match round.picture.current(&self.failed) {
                 Some(primary) => {
