@@ -37,6 +37,14 @@ fn failover_keeps_all_properties() {
     assert!(output.status.success(), "{}", text(&output));
 }
 
+/// A replica that was down during the failover has the only copy of some transactions, and a lock keeps it from applying
+/// them. Rejoining would discard them.
+#[test]
+fn a_relay_log_with_the_only_copy_keeps_a_replica_from_rejoining() {
+    let output = simulate(&["--failover", "--seed=375098898"]);
+    assert!(output.status.success(), "{}", text(&output));
+}
+
 #[test]
 fn each_broken_failover_is_noticed() {
     for (variant, property) in [

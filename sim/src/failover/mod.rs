@@ -330,7 +330,9 @@ impl Run {
     }
 }
 
-/// Whether a server can't rejoin by itself: it has something that the primary lacks, or was detached for that reason.
+/// Whether a server can't rejoin by itself: it has something that the primary lacks, even if only in its relay log, or
+/// was detached for that reason.
 fn is_out(server: &model::Database, primary: &model::Database) -> bool {
-    server.link.as_ref().is_some_and(|link| link.is_detached) || !server.committed.is_subset(&primary.committed)
+    let is_held_back = |link: &Link| link.is_detached || link.relay.iter().any(|it| !primary.committed.contains(it));
+    server.link.as_ref().is_some_and(is_held_back) || !server.committed.is_subset(&primary.committed)
 }

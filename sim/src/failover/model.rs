@@ -63,7 +63,7 @@ pub(super) struct Link {
     pub(super) slowness: u8,
     pub(super) is_detached: bool,
     was_refused: bool,
-    relay: VecDeque<Transaction>,
+    pub(super) relay: VecDeque<Transaction>,
     /// How much of the source's log it has fetched.
     fetched: usize,
     silent_ms: u64,
