@@ -6,6 +6,7 @@
 //! When the socket closes, the agent is gone, and the guard kills the scripts that are left.
 //!
 //! ```text
+//! @1000    the agent has this process id
 //! +1234    the script with this process id has started
 //! -1234    it has ended
 //! ```
@@ -17,8 +18,10 @@ use std::os::unix::net::UnixStream;
 use std::os::unix::process::CommandExt as _;
 use std::process::{Child, Command, Stdio};
 use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
+use std::thread;
+use std::time::Duration;
 
-use rustix::process::Pid;
+use rustix::process::{Pid, getpid, getppid};
 
 use super::descendants::{LastingId, process_id};
 
@@ -27,6 +30,12 @@ pub const GUARD_COMMAND: &str = "guard-scripts";
 
 /// The program that is running, even if its file has been replaced since.
 const THIS_PROGRAM: &str = "/proc/self/exe";
+
+/// How often the guard looks whether the agent has finished exiting. That usually takes less than a millisecond.
+const LOOK_EVERY: Duration = Duration::from_millis(2);
+
+/// The most looks: five seconds' worth. An agent that is stuck in its exit must not keep its scripts alive.
+const LOOKS_MAX: usize = 2_500;
 
 /// The agent's side of the guard, which starts with the first script.
 #[derive(Default)]
@@ -116,7 +125,7 @@ fn start(running: &HashSet<Pid>) -> io::Result<Process> {
     // Written before the guard starts: if the write failed halfway, a running guard would kill the scripts it had read
     // so far.
     let lines: String = running.iter().map(|script| format!("+{script}\n")).collect();
-    socket.write_all(lines.as_bytes())?;
+    socket.write_all(format!("@{}\n{lines}", getpid()).as_bytes())?;
     let mut command = Command::new(THIS_PROGRAM);
     // In a process group of its own, since Ctrl-C goes to the agent's whole group.
     command.arg0("quorate").arg(GUARD_COMMAND).process_group(0);
@@ -126,18 +135,26 @@ fn start(running: &HashSet<Pid>) -> io::Result<Process> {
 
 /// The guard itself: keeps track of the scripts named on standard input, and kills those that are left when it closes.
 pub fn guard_scripts() {
-    guard(io::stdin().lock());
+    guard(io::stdin().lock(), |agent| getppid() == Some(agent));
 }
 
-fn guard(agent: impl BufRead) {
+fn guard(lines: impl BufRead, mut is_parent: impl FnMut(Pid) -> bool) {
+    let mut agent = None;
     let mut running = HashMap::new();
-    for line in agent.lines().map_while(Result::ok) {
-        let Some((change, script)) = line.split_at_checked(1) else { continue };
-        let Some(script) = process_id(script) else { continue };
+    for line in lines.lines().map_while(Result::ok) {
+        let Some((change, process)) = line.split_at_checked(1) else { continue };
+        let Some(process) = process_id(process) else { continue };
         match change {
-            "+" => running.insert(script, LastingId::of(script)),
-            _ => running.remove(&script),
-        };
+            "@" => agent = Some(process),
+            "+" => _ = running.insert(process, LastingId::of(process)),
+            _ => _ = running.remove(&process),
+        }
+    }
+    // The socket closes a moment before the agent's children get a new parent. A script is stopped while its
+    // descendants are listed, and Linux sends SIGHUP to a group that loses its parent while a member is stopped. The
+    // script would end early, and nothing would lead to its descendants any more.
+    for _ in (0..LOOKS_MAX).take_while(|_| agent.is_some_and(&mut is_parent)) {
+        thread::sleep(LOOK_EVERY);
     }
     running.into_values().flatten().for_each(LastingId::kill);
 }
@@ -155,10 +172,23 @@ mod tests {
     #[test]
     fn scripts_that_are_left_are_killed() {
         let ((mut ended, ended_pid), (mut left, left_pid)) = (sleeping(), sleeping());
-        guard(format!("+{ended_pid}\n+{left_pid}\n-{ended_pid}\nodd\n").as_bytes());
+        guard(format!("+{ended_pid}\n+{left_pid}\n-{ended_pid}\nodd\n").as_bytes(), |_| false);
         assert!(!left.wait().unwrap().success());
         assert_eq!(ended.try_wait().unwrap(), None);
         ended.kill().unwrap();
         ended.wait().unwrap();
+    }
+
+    #[test]
+    fn scripts_are_left_alone_until_the_agent_has_exited() {
+        let (mut script, pid) = sleeping();
+        let mut looks = 0;
+        guard(format!("@1000\n+{pid}\n").as_bytes(), |agent| {
+            assert_eq!((agent.as_raw_pid(), script.try_wait().unwrap()), (1000, None));
+            looks += 1;
+            looks < 3
+        });
+        assert_eq!(looks, 3);
+        assert!(!script.wait().unwrap().success());
     }
 }
