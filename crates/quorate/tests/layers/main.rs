@@ -27,6 +27,8 @@ const CRATES: &[(&str, &[&str])] = &[
     ("topology", &[]),
     ("acl", &["hcl"]),
     ("api", &["base"]),
+    ("actor-macros", &[]),
+    ("actor", &["actor-macros", "api"]),
     ("consensus", &["base"]),
     ("gossip", &["base"]),
     ("peer", &["base"]),

@@ -1,0 +1,89 @@
+//! What only some actors need. It is allocated on first use, which keeps the others small.
+
+use std::collections::{BTreeMap, BTreeSet, VecDeque};
+use std::pin::Pin;
+use std::task::{self, Poll, ready};
+use std::time::Duration;
+
+use futures_util::future::BoxFuture;
+use futures_util::stream::FuturesUnordered;
+use tokio::time::{Instant, Sleep, sleep};
+
+use super::{Actor, Context};
+use crate::envelope::{Envelope, Label};
+use crate::failure::Failure;
+use crate::pid::{Pid, Reason, Watch};
+use crate::supervision::Restarts;
+use crate::system::Task;
+
+pub(super) struct Extras<A: Actor> {
+    pub(super) children: BTreeSet<Pid>,
+    /// The actors whose end it wants to hear of. `None` for a child that has ended, whose letter is on its way.
+    pub(super) watches: BTreeMap<Pid, Option<Watch>>,
+    pub(super) stash: VecDeque<Envelope<A::Message>>,
+    /// The futures that it waits to re-enter from.
+    pub(super) awaited: Option<FuturesUnordered<BoxFuture<'static, Sequel<A>>>>,
+    pub(super) timers: Vec<Task>,
+    pub(super) receive_timeout: Option<Silence>,
+    pub(super) passivation: Option<Silence>,
+    pub(super) restarts: Option<Box<Restarts>>,
+    /// Why it ends, once it has begun to.
+    pub(super) reason: Option<Reason>,
+}
+
+impl<A: Actor> Default for Extras<A> {
+    fn default() -> Self {
+        let (children, watches, stash, awaited, timers) = Default::default();
+        let (receive_timeout, passivation, restarts, reason) = Default::default();
+        Self { children, watches, stash, awaited, timers, receive_timeout, passivation, restarts, reason }
+    }
+}
+
+impl<A: Actor> Extras<A> {
+    pub(super) fn awaited_len(&self) -> usize {
+        self.awaited.as_ref().map_or(0, FuturesUnordered::len)
+    }
+}
+
+pub(super) type Continuation<A> = Box<dyn FnOnce(&mut A, &mut Context<A>) -> Result<(), Failure> + Send>;
+
+/// What an actor does when a future has ended.
+pub(super) enum Sequel<A: Actor> {
+    Receive(Envelope<A::Message>),
+    /// With the label of the message that started the future.
+    Continue(Continuation<A>, Label),
+    Fail(Failure),
+    Nothing,
+}
+
+/// Fires once after a period without activity, and again only after new activity.
+pub(super) struct Silence {
+    period: Duration,
+    timer: Pin<Box<Sleep>>,
+    is_armed: bool,
+    /// There was activity. The period starts anew when the actor has finished with it.
+    is_broken: bool,
+}
+
+impl Silence {
+    pub(super) fn new(period: Duration) -> Self {
+        Self { period, timer: Box::pin(sleep(period)), is_armed: true, is_broken: true }
+    }
+
+    pub(super) fn break_off(&mut self) {
+        self.is_broken = true;
+    }
+
+    pub(super) fn poll(&mut self, task: &mut task::Context<'_>) -> Poll<()> {
+        if std::mem::take(&mut self.is_broken) {
+            let deadline = Instant::now().checked_add(self.period);
+            self.is_armed = deadline.map(|deadline| self.timer.as_mut().reset(deadline)).is_some();
+        }
+        if !self.is_armed {
+            return Poll::Pending;
+        }
+        ready!(self.timer.as_mut().poll(task));
+        self.is_armed = false;
+        Poll::Ready(())
+    }
+}

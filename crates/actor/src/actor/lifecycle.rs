@@ -1,0 +1,329 @@
+//! Everything in an actor's life but plain messages: its start, its hooks, its failures, its children and its end.
+//!
+//! An actor applies its strategy itself. It waits for its parent only if the strategy involves the parent, so a parent
+//! that is busy, or that waits for this very child, does not hold up a restart.
+
+use std::future::poll_fn;
+use std::ops::ControlFlow;
+use std::sync::atomic::Ordering::Relaxed;
+use std::task::Waker;
+use std::time::Duration;
+
+use tokio::time::{Instant, timeout};
+use tracing::{Instrument as _, Span, error, info_span, warn};
+
+use super::extras::{Sequel, Silence};
+use super::middleware::Next;
+use super::props::CHILD_STOP_TIMEOUT_DEFAULT;
+use super::{Actor, Context};
+use crate::envelope::{Envelope, Label};
+use crate::failure::{Failure, caught, guarded};
+use crate::pid::{Pid, Process as _, Reason, Signal, Terminated};
+use crate::supervision::{Directive, Strategy, SupervisionEvent};
+
+/// What an actor has to attend to.
+pub(super) enum Event<A: Actor> {
+    Sequel(Sequel<A>),
+    Signal(Box<Signal>),
+    Terminated(Box<Terminated>),
+    TimedOut,
+    End(Reason),
+}
+
+/// What comes next.
+enum Step {
+    /// Take the next message.
+    Work,
+    Start,
+    /// It has failed while working. If a child escalated the failure, that child waits for the outcome.
+    Recover(Failure, Option<Pid>),
+    RecoverFromStart(Failure),
+    Restart(Failure, Duration),
+    End(Reason),
+}
+
+impl From<Result<(), Failure>> for Step {
+    fn from(outcome: Result<(), Failure>) -> Self {
+        outcome.map_or_else(|failure| Self::Recover(failure, None), |()| Self::Work)
+    }
+}
+
+/// Handles an event and all that follows from it, or starts the actor if there is none. Breaks when it has stopped.
+pub(super) async fn attend<A: Actor>(
+    actor: &mut Option<A>,
+    cx: &mut Context<A>,
+    event: Option<Box<Event<A>>>,
+) -> ControlFlow<()> {
+    let mut step = match (event, actor.as_mut()) {
+        (Some(event), Some(actor)) => cx.handle(actor, *event).await,
+        _ => Step::Start,
+    };
+    loop {
+        cx.label = Label::default();
+        step = match step {
+            Step::Work => return ControlFlow::Continue(()),
+            Step::Start => cx.start_actor(actor).await,
+            Step::Recover(failure, child) => {
+                let step = cx.recover(failure, |_| Step::Work).await;
+                if let (Step::Work, Some(child)) = (&step, child) {
+                    child.signal(Signal::Resume);
+                }
+                step
+            }
+            Step::RecoverFromStart(failure) => cx.recover(failure, Step::RecoverFromStart).await,
+            Step::Restart(failure, delay) => cx.restart(actor, &failure, delay).await,
+            Step::End(reason) => {
+                cx.end(actor, reason).await;
+                return ControlFlow::Break(());
+            }
+        };
+    }
+}
+
+impl<A: Actor> Context<A> {
+    async fn start_actor(&mut self, actor: &mut Option<A>) -> Step {
+        if let Some(idle) = self.options().and_then(|options| options.passivate_after) {
+            self.extras().passivation = Some(Silence::new(idle));
+        }
+        let started = match caught(|| (self.props.produce)()) {
+            Ok(state) => guarded(|| actor.insert(state).started(self)).await,
+            Err(failure) => Err(failure),
+        };
+        started.map_or_else(Step::RecoverFromStart, |()| Step::Work)
+    }
+
+    async fn handle(&mut self, actor: &mut A, event: Event<A>) -> Step {
+        match event {
+            Event::Sequel(Sequel::Receive(envelope)) => self.receive_through_middleware(actor, envelope).await.into(),
+            Event::Sequel(Sequel::Continue(then, label)) => {
+                self.label = label;
+                caught(|| then(actor, self)).flatten().into()
+            }
+            Event::Sequel(Sequel::Fail(failure)) => Step::Recover(failure, None),
+            Event::Sequel(Sequel::Nothing) => Step::Work,
+            Event::Signal(signal) => self.handle_signal(actor, *signal).await,
+            Event::Terminated(terminated) => match self.extras().watches.remove(&terminated.pid) {
+                Some(_) => guarded(|| actor.terminated(self, *terminated)).await.into(),
+                None => Step::Work,
+            },
+            Event::TimedOut => guarded(|| actor.timed_out(self)).await.into(),
+            Event::End(reason) => Step::End(reason),
+        }
+    }
+
+    async fn receive_through_middleware(
+        &mut self,
+        actor: &mut A,
+        envelope: Envelope<A::Message>,
+    ) -> Result<(), Failure> {
+        self.label = envelope.label;
+        let span = match self.cell.is_traced {
+            true => info_span!(parent: self.label.span().and_then(Span::id), "receive", actor = %self.cell.name()),
+            false => Span::none(),
+        };
+        let options = self.props.options.clone();
+        let next = Next { actor, rest: options.as_ref().map_or(&[], |options| &options.on_receive) };
+        guarded(|| span.in_scope(|| next.run(self, envelope.message))).instrument(span.clone()).await
+    }
+
+    async fn handle_signal(&mut self, actor: &mut A, signal: Signal) -> Step {
+        match signal {
+            Signal::Stop => return Step::End(Reason::Stopped),
+            Signal::Restart(failure) => return Step::Restart(failure, Duration::ZERO),
+            // A child from before a restart has no say any more.
+            Signal::Failed(child, _)
+            | Signal::Escalated(child, _)
+            | Signal::RestartSiblings(child, _)
+            | Signal::StopSiblings(child)
+            | Signal::ChildEnded(Terminated { pid: child, .. })
+                if !self.extras().children.contains(&child) => {}
+            Signal::Failed(child, failure) => return self.supervise(actor, child, failure).await,
+            Signal::Escalated(child, failure) => return Step::Recover(failure, Some(child)),
+            Signal::RestartSiblings(child, failure) => {
+                self.children().filter(|it| **it != child).for_each(|it| it.signal(Signal::Restart(failure.clone())));
+                child.signal(Signal::Resume);
+            }
+            Signal::StopSiblings(_) => self.children().for_each(Pid::stop),
+            Signal::ChildEnded(terminated) => {
+                self.extras().children.remove(&terminated.pid);
+                self.extras().watches.insert(terminated.pid.clone(), None);
+                self.cell.inbox.notify(terminated);
+            }
+            Signal::Resume | Signal::Retry => {}
+        }
+        Step::Work
+    }
+
+    /// Lets the actor decide about a child that waits.
+    async fn supervise(&mut self, actor: &mut A, child: Pid, failure: Failure) -> Step {
+        let deciding = guarded(|| async { Ok(actor.supervise(self, &child, &failure).await) });
+        match deciding.await {
+            Ok(Directive::Resume) => child.signal(Signal::Resume),
+            Ok(Directive::Restart) => child.signal(Signal::Retry),
+            Ok(Directive::Stop) => child.stop(),
+            Ok(Directive::Escalate) => return Step::Recover(failure, Some(child)),
+            Err(own) => return Step::Recover(own, Some(child)),
+        }
+        Step::Work
+    }
+
+    /// Applies the strategy to a failure. `resume` says what resuming means.
+    async fn recover(&mut self, failure: Failure, resume: fn(Failure) -> Step) -> Step {
+        let strategy = self.options().and_then(|options| options.strategy.clone()).unwrap_or_default();
+        let mut directive = match strategy.directive(&failure) {
+            Some(directive) => directive,
+            None => self.consult_parent(Signal::Failed, &failure).await.unwrap_or(Directive::Restart),
+        };
+        let is_escalated = directive == Directive::Escalate;
+        if is_escalated {
+            self.report(&failure, directive);
+            directive = self.consult_parent(Signal::Escalated, &failure).await.unwrap_or(Directive::Stop);
+        }
+        let step = match directive {
+            Directive::Resume if let Step::Work = resume(failure.clone()) => Step::Work,
+            Directive::Resume | Directive::Restart => self.restart_within_limit(&strategy, failure.clone()),
+            Directive::Stop | Directive::Escalate => Step::End(Reason::Failed(failure.clone())),
+        };
+        if !is_escalated {
+            let directive = match step {
+                Step::Work => Directive::Resume,
+                Step::Restart(..) => Directive::Restart,
+                _ => Directive::Stop,
+            };
+            self.report(&failure, directive);
+        }
+        if strategy.includes_siblings { self.involve_siblings(step).await } else { step }
+    }
+
+    fn restart_within_limit(&mut self, strategy: &Strategy, failure: Failure) -> Step {
+        let random = self.system().random();
+        match strategy.admit(self.extras().restarts.get_or_insert_default(), Instant::now(), random) {
+            Some(delay) => Step::Restart(failure, delay),
+            None => Step::End(Reason::Failed(failure)),
+        }
+    }
+
+    async fn involve_siblings(&mut self, step: Step) -> Step {
+        if let Step::Restart(failure, _) = &step
+            && self.consult_parent(Signal::RestartSiblings, failure).await == Some(Directive::Stop)
+        {
+            return Step::End(Reason::Stopped);
+        }
+        if let (Step::End(_), Some(parent)) = (&step, self.parent()) {
+            parent.signal(Signal::StopSiblings(self.pid()));
+        }
+        step
+    }
+
+    /// Tells the parent of a failure, and waits for its word. `None` if there is no parent.
+    async fn consult_parent(&mut self, question: fn(Pid, Failure) -> Signal, failure: &Failure) -> Option<Directive> {
+        self.parent()?.signal(question(self.pid(), failure.clone()));
+        Some(match self.signal(|it| matches!(it, Signal::Resume | Signal::Retry | Signal::Stop)).await {
+            Signal::Resume => Directive::Resume,
+            Signal::Retry => Directive::Restart,
+            _ => Directive::Stop,
+        })
+    }
+
+    fn signal(&self, is_wanted: fn(&Signal) -> bool) -> impl Future<Output = Signal> + use<'_, A> {
+        let inbox = &self.cell.inbox;
+        poll_fn(move |task| inbox.poll_signal(task.waker(), is_wanted))
+    }
+
+    fn report(&self, failure: &Failure, directive: Directive) {
+        let system = self.system();
+        system.0.counters.failures.fetch_add(1, Relaxed);
+        if let Some(suppressed) = system.0.failure_log.admit() {
+            error!(actor = %self.cell.name(), ?directive, suppressed, "an actor failed: {failure}");
+        }
+        system.events().publish(&SupervisionEvent { actor: self.pid(), failure: failure.clone(), directive });
+    }
+
+    /// A failure in a hook that runs on the way out changes nothing about the way.
+    fn note(&self, hook: &str, outcome: Result<(), Failure>) {
+        if let Err(failure) = outcome {
+            self.system().0.counters.failures.fetch_add(1, Relaxed);
+            if let Some(suppressed) = self.system().0.failure_log.admit() {
+                error!(actor = %self.cell.name(), suppressed, "an actor failed in `{hook}`: {failure}");
+            }
+        }
+    }
+
+    async fn restart(&mut self, actor: &mut Option<A>, failure: &Failure, delay: Duration) -> Step {
+        if let Some(old) = actor {
+            let outcome = guarded(|| old.restarting(self, failure)).await;
+            self.note("restarting", outcome);
+        }
+        self.stop_children().await;
+        self.discard(actor);
+        self.unstash_all();
+        // An actor that fails whenever it starts must not keep the thread to itself, and must be stoppable.
+        tokio::task::yield_now().await;
+        let mut stop = std::pin::pin!(self.signal(|it| matches!(it, Signal::Stop)));
+        let is_stopped = match delay {
+            Duration::ZERO => futures_util::FutureExt::now_or_never(&mut stop).is_some(),
+            delay => timeout(delay, stop).await.is_ok(),
+        };
+        if is_stopped {
+            return Step::End(Reason::Stopped);
+        }
+        // This restart serves for those that siblings have asked for meanwhile.
+        drop(self.cell.inbox.poll_signal(Waker::noop(), |it| matches!(it, Signal::Restart(_))));
+        self.system().0.counters.restarts.fetch_add(1, Relaxed);
+        Step::Start
+    }
+
+    async fn end(&mut self, actor: &mut Option<A>, reason: Reason) {
+        self.close();
+        if let Some(actor) = actor {
+            let outcome = guarded(|| actor.stopping(self)).await;
+            self.note("stopping", outcome);
+        }
+        self.stop_children().await;
+        if let Some(actor) = actor {
+            let outcome = guarded(|| actor.stopped(self)).await;
+            self.note("stopped", outcome);
+        }
+        self.discard(actor);
+        self.extras().reason = Some(reason);
+    }
+
+    /// Drops the actor's state, and what it had started.
+    fn discard(&mut self, actor: &mut Option<A>) {
+        let extras = self.extras();
+        extras.timers.clear();
+        extras.receive_timeout = None;
+        let awaited = extras.awaited.take();
+        self.note("drop", caught(|| drop((awaited, actor.take()))));
+    }
+
+    /// Refuses all messages from now on, and makes dead letters of those that it has.
+    pub(super) fn close(&mut self) {
+        self.unstash_all();
+        let batch = &mut self.batch;
+        self.cell.close(std::iter::from_fn(|| batch.pop()));
+    }
+
+    async fn stop_children(&mut self) {
+        if self.children().next().is_none() {
+            return;
+        }
+        self.children().for_each(Pid::stop);
+        let patience = self.options().map_or(CHILD_STOP_TIMEOUT_DEFAULT, |options| options.child_stop_timeout);
+        if timeout(patience, self.outlive_children()).await.is_err() {
+            let children = self.children().count();
+            warn!(actor = %self.cell.name(), children, "children did not stop within {patience:?}, and are killed");
+            self.children().for_each(Pid::kill);
+            self.outlive_children().await;
+        }
+    }
+
+    async fn outlive_children(&mut self) {
+        while self.children().next().is_some() {
+            let is_from_child = |it: &Signal| !matches!(it, Signal::Stop | Signal::Restart(_));
+            if let Signal::ChildEnded(terminated) = self.signal(is_from_child).await {
+                self.extras().children.remove(&terminated.pid);
+            }
+        }
+    }
+}

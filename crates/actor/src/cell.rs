@@ -1,0 +1,235 @@
+//! The part of a local actor that others hold: its inbox, its name and its watchers.
+
+use std::any::{TypeId, type_name};
+use std::borrow::Cow;
+use std::collections::BTreeMap;
+use std::pin::Pin;
+use std::sync::atomic::Ordering::Relaxed;
+use std::sync::{Arc, Mutex};
+use std::task::{Context, Poll, ready};
+
+use tokio::task::AbortHandle;
+
+use crate::delivery::{Delivery, SendError};
+use crate::envelope::Envelope;
+use crate::failure::caught;
+use crate::lock;
+use crate::mailbox::inbox::{Inbox, Letter, Offer};
+use crate::mailbox::{Mailbox, Overflow};
+use crate::pid::{ActorStatus, Key, LocalActor, Pid, Process, Reason, Signal, Terminated, Watcher};
+use crate::system::{DeadLetter, Name, SpawnError, System};
+
+pub(crate) struct Cell<M> {
+    pub(crate) inbox: Inbox<M>,
+    pub(crate) system: System,
+    pub(crate) parent: Option<Pid>,
+    pub(crate) is_traced: bool,
+    id: u64,
+    /// `None` if it is anonymous.
+    name: Option<Arc<str>>,
+    life: Mutex<Life>,
+}
+
+struct Life {
+    stage: Stage,
+    watchers: Option<Box<Watchers>>,
+}
+
+enum Stage {
+    /// It is in the directory, but has no task yet.
+    Spawning,
+    /// It was killed before it had a task.
+    Doomed,
+    Running(AbortHandle),
+    Ended(Reason),
+}
+
+#[derive(Default)]
+struct Watchers {
+    by_number: BTreeMap<u64, Watcher>,
+    last_number: u64,
+}
+
+impl<M: Send + 'static> Cell<M> {
+    /// Makes a cell, and enters it in the directory. Whoever calls this must [end](Self::end) it.
+    pub(crate) fn register(
+        system: &System,
+        parent: Option<&Pid>,
+        name: Name,
+        mailbox: Mailbox<M>,
+        is_traced: bool,
+    ) -> Result<Arc<Self>, SpawnError> {
+        system.0.directory.insert(name, parent, |id, name| {
+            let life = Mutex::new(Life { stage: Stage::Spawning, watchers: None });
+            let (system, parent) = (system.clone(), parent.cloned());
+            Self { inbox: Inbox::new(mailbox), system, parent, is_traced, id, name, life }
+        })
+    }
+
+    pub(crate) fn pid(self: &Arc<Self>) -> Pid {
+        Pid(self.clone())
+    }
+
+    pub(crate) fn runs_as(&self, task: AbortHandle) {
+        let mut life = lock(&self.life);
+        match life.stage {
+            Stage::Spawning => life.stage = Stage::Running(task),
+            _ => task.abort(),
+        }
+    }
+
+    #[inline]
+    pub(crate) fn send(self: &Arc<Self>, mut envelope: Envelope<M>) -> Delivery {
+        if self.is_traced {
+            envelope.label.note_current_span();
+        }
+        match self.inbox.offer(envelope) {
+            Offer::Accepted => Delivery::done(Ok(())),
+            offer => self.settle(offer),
+        }
+    }
+
+    /// Reports what an offer has dropped, or waits for room.
+    pub(crate) fn settle(self: &Arc<Self>, offer: Offer<M>) -> Delivery {
+        let (envelope, reason, is_error) = match offer {
+            Offer::Accepted => return Delivery::done(Ok(())),
+            Offer::Waiting(ticket) => return Delivery::pending(Admission { cell: self.clone(), ticket: Some(ticket) }),
+            Offer::Displaced(older) => (older, SendError::Displaced, false),
+            Offer::Full(envelope) => (envelope, SendError::Full, self.inbox.overflow() == Overflow::Fail),
+            Offer::Closed(envelope) => (envelope, SendError::Stopped, true),
+        };
+        self.dead_letter(envelope, reason);
+        Delivery::done(if is_error { Err(reason) } else { Ok(()) })
+    }
+
+    pub(crate) fn dead_letter(&self, envelope: Envelope<M>, reason: SendError) {
+        self.system.dead_letter(DeadLetter::of(self.name(), envelope, reason));
+    }
+
+    /// Refuses all messages from now on. Those that the actor still `holds`, and those in its mailbox, are dead letters.
+    pub(crate) fn close(&self, holds: impl IntoIterator<Item = Letter<M>>) {
+        for letter in holds.into_iter().chain(self.inbox.close()) {
+            if let Letter::Message(envelope) = letter {
+                self.dead_letter(envelope, SendError::Stopped);
+            }
+        }
+    }
+
+    /// Frees its name, and then tells its parent and its watchers.
+    pub(crate) fn end(self: &Arc<Self>, reason: Reason) {
+        let shared = &self.system.0;
+        shared.directory.remove(self.id, self.name.as_deref());
+        shared.counters.stopped.fetch_add(1, Relaxed);
+        shared.counters.received.fetch_add(self.inbox.counts().1, Relaxed);
+        if let Some(parent) = &self.parent {
+            parent.signal(Signal::ChildEnded(Terminated { pid: self.pid(), reason: reason.clone() }));
+        }
+        let ended = Life { stage: Stage::Ended(reason.clone()), watchers: None };
+        let watchers = std::mem::replace(&mut *lock(&self.life), ended).watchers;
+        self.inbox.forget_signals();
+        for watcher in watchers.into_iter().flat_map(|it| it.by_number.into_values()) {
+            if let Err(failure) = caught(|| watcher(reason.clone())) {
+                tracing::error!(actor = %self.name(), %failure, "a watcher failed");
+            }
+        }
+    }
+}
+
+impl<M: Send + 'static> Process for Cell<M> {
+    fn key(&self) -> Key<'_> {
+        Key::Local { system: self.system.id(), id: self.id }
+    }
+
+    fn name(&self) -> Cow<'_, str> {
+        self.name.as_deref().map_or_else(|| format!("${:x}", self.id).into(), Cow::Borrowed)
+    }
+
+    fn stop(&self) {
+        self.signal(Signal::Stop);
+    }
+
+    fn poison(&self) {
+        self.inbox.drain();
+    }
+
+    fn kill(&self) {
+        let mut life = lock(&self.life);
+        match &life.stage {
+            Stage::Spawning => life.stage = Stage::Doomed,
+            Stage::Running(task) => {
+                let task = task.clone();
+                // A runtime that is shutting down drops the task right here, and that ends the cell.
+                drop(life);
+                task.abort();
+            }
+            Stage::Doomed | Stage::Ended(_) => {}
+        }
+    }
+
+    fn watch(&self, watcher: Watcher) -> u64 {
+        let mut life = lock(&self.life);
+        if let Stage::Ended(reason) = &life.stage {
+            let reason = reason.clone();
+            drop(life);
+            watcher(reason);
+            return 0;
+        }
+        let watchers = life.watchers.get_or_insert_default();
+        watchers.last_number += 1;
+        watchers.by_number.insert(watchers.last_number, watcher);
+        watchers.last_number
+    }
+
+    fn unwatch(&self, number: u64) {
+        let watcher = lock(&self.life).watchers.as_mut().and_then(|it| it.by_number.remove(&number));
+        drop(watcher);
+    }
+
+    fn as_local(&self) -> Option<&dyn LocalActor> {
+        Some(self)
+    }
+}
+
+impl<M: Send + 'static> LocalActor for Cell<M> {
+    fn signal(&self, signal: Signal) {
+        self.inbox.signal(signal);
+        if matches!(lock(&self.life).stage, Stage::Ended(_)) {
+            self.inbox.forget_signals();
+        }
+    }
+
+    fn message_type(&self) -> TypeId {
+        TypeId::of::<M>()
+    }
+
+    fn status(&self) -> ActorStatus {
+        let (mailbox_len, received) = self.inbox.counts();
+        ActorStatus { parent: self.parent.clone(), message_type: type_name::<M>(), mailbox_len, received }
+    }
+}
+
+/// A message that waits for room.
+struct Admission<M: Send + 'static> {
+    cell: Arc<Cell<M>>,
+    /// `None` once the wait is over.
+    ticket: Option<u64>,
+}
+
+impl<M: Send + 'static> Future for Admission<M> {
+    type Output = Result<(), SendError>;
+
+    fn poll(mut self: Pin<&mut Self>, task: &mut Context<'_>) -> Poll<Self::Output> {
+        let ticket = self.ticket.expect("a delivery does not poll again after the end");
+        let is_admitted = ready!(self.cell.inbox.poll_admitted(ticket, task.waker()));
+        self.ticket = None;
+        Poll::Ready(if is_admitted { Ok(()) } else { Err(SendError::Stopped) })
+    }
+}
+
+impl<M: Send + 'static> Drop for Admission<M> {
+    fn drop(&mut self) {
+        if let Some(envelope) = self.ticket.and_then(|ticket| self.cell.inbox.withdraw(ticket)) {
+            self.cell.dead_letter(envelope, SendError::Full);
+        }
+    }
+}

@@ -1,0 +1,132 @@
+//! What becomes of a message that is sent.
+
+use std::fmt;
+use std::pin::Pin;
+use std::task::{Context, Poll, ready};
+
+use futures_util::future::BoxFuture;
+use tokio::task::coop;
+
+/// Why a message was not delivered. Each is counted, and published as a [`DeadLetter`](crate::DeadLetter).
+#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Hash, thiserror::Error)]
+#[non_exhaustive]
+pub enum SendError {
+    /// The actor has stopped, is about to, or never existed.
+    #[error("the actor has stopped, or does not exist")]
+    Stopped,
+    /// There was no room, and the sender did not wait for it.
+    #[error("the mailbox is full")]
+    Full,
+    /// A newer message took its place in a full mailbox.
+    #[error("a newer message took its place in the mailbox")]
+    Displaced,
+    /// A middleware dropped it.
+    #[error("a middleware refused the message")]
+    Refused,
+    /// A router has no routees, or no member of the cluster hosts the kind.
+    #[error("there is no actor to take the message")]
+    NoRoute,
+    /// The node can't be reached, or is blocked. The message has not left this node.
+    #[error("the node can't be reached")]
+    Unreachable,
+    /// The connection broke after the message was written. It may have arrived.
+    #[error("the connection was lost, and the message may or may not have arrived")]
+    ConnectionLost,
+    /// It can't be serialized.
+    #[error("the message can't be encoded")]
+    Unencodable,
+    /// The receiver does not know its type, or its bytes are wrong.
+    #[error("the receiver can't decode the message")]
+    Undecodable,
+    /// It is larger than the connection allows.
+    #[error("the message is too large")]
+    TooLarge,
+}
+
+impl SendError {
+    /// Its name in metrics.
+    pub fn name(self) -> &'static str {
+        match self {
+            Self::Stopped => "stopped",
+            Self::Full => "full",
+            Self::Displaced => "displaced",
+            Self::Refused => "refused",
+            Self::NoRoute => "no_route",
+            Self::Unreachable => "unreachable",
+            Self::ConnectionLost => "connection_lost",
+            Self::Unencodable => "unencodable",
+            Self::Undecodable => "undecodable",
+            Self::TooLarge => "too_large",
+        }
+    }
+}
+
+/// A message on its way into a mailbox or a connection. Awaiting it waits for room, if there was none.
+///
+/// The message is handed over by the call that returns this, not by awaiting it. Dropping a delivery that still waits
+/// for room takes the message back and makes it a dead letter.
+#[must_use = "await it to wait for room and to learn of errors, or use `try_tell`"]
+pub struct Delivery(Progress);
+
+enum Progress {
+    Done(Result<(), SendError>),
+    Pending(BoxFuture<'static, Result<(), SendError>>),
+}
+
+impl Delivery {
+    /// A delivery that has ended. For implementers of [`Route`](crate::Route).
+    #[inline]
+    pub fn done(outcome: Result<(), SendError>) -> Self {
+        Self(Progress::Done(outcome))
+    }
+
+    /// A delivery that waits for room. If `waiting` is dropped before it ends, it has to report a dead letter.
+    pub fn pending(waiting: impl Future<Output = Result<(), SendError>> + Send + 'static) -> Self {
+        Self(Progress::Pending(Box::pin(waiting)))
+    }
+
+    /// The outcome, unless it has to wait.
+    #[inline]
+    pub fn outcome(&self) -> Option<Result<(), SendError>> {
+        match self.0 {
+            Progress::Done(outcome) => Some(outcome),
+            Progress::Pending(_) => None,
+        }
+    }
+
+    /// Does not wait: the outcome, or [`SendError::Full`].
+    #[inline]
+    pub fn now(self) -> Result<(), SendError> {
+        match self.0 {
+            Progress::Done(outcome) => outcome,
+            // Room may have come up since, and then the message is in.
+            Progress::Pending(waiting) => {
+                futures_util::FutureExt::now_or_never(coop::unconstrained(waiting)).unwrap_or(Err(SendError::Full))
+            }
+        }
+    }
+}
+
+impl Future for Delivery {
+    type Output = Result<(), SendError>;
+
+    #[inline]
+    fn poll(mut self: Pin<&mut Self>, task: &mut Context<'_>) -> Poll<Self::Output> {
+        let outcome = match &mut self.0 {
+            Progress::Done(outcome) => {
+                // A loop that sends must let the receiver run now and then.
+                ready!(coop::poll_proceed(task)).made_progress();
+                return Poll::Ready(*outcome);
+            }
+            Progress::Pending(waiting) => ready!(waiting.as_mut().poll(task)),
+        };
+        self.0 = Progress::Done(outcome);
+        Poll::Ready(outcome)
+    }
+}
+
+impl fmt::Debug for Delivery {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        f.debug_tuple("Delivery").field(&self.outcome()).finish()
+    }
+}

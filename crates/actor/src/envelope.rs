@@ -1,0 +1,112 @@
+//! A message with what travels beside it.
+
+use std::collections::BTreeMap;
+
+use tracing::Span;
+
+use crate::pid::Pid;
+
+/// Texts by name that travel beside a message, also to other nodes.
+pub type Headers = BTreeMap<String, String>;
+
+static NO_HEADERS: Headers = Headers::new();
+
+/// A message with an optional sender and headers. One that has neither costs no allocation.
+///
+/// ```
+/// use quorate_actor::Envelope;
+///
+/// let envelope = Envelope::new("hello").with_header("tenant", "acme");
+/// assert_eq!(envelope.headers()["tenant"], "acme");
+/// ```
+#[derive(Clone, Debug)]
+pub struct Envelope<M> {
+    /// The message.
+    pub message: M,
+    pub(crate) label: Label,
+}
+
+/// All of an envelope but the message.
+#[derive(Clone, Debug, Default)]
+pub(crate) struct Label(Option<Box<Fields>>);
+
+#[derive(Clone, Debug, Default)]
+struct Fields {
+    sender: Option<Pid>,
+    headers: Headers,
+    /// The span in which it was sent, if the receiver is traced.
+    span: Option<Span>,
+}
+
+impl Label {
+    pub(crate) fn sender(&self) -> Option<&Pid> {
+        self.0.as_ref()?.sender.as_ref()
+    }
+
+    pub(crate) fn headers(&self) -> &Headers {
+        self.0.as_ref().map_or(&NO_HEADERS, |fields| &fields.headers)
+    }
+
+    pub(crate) fn span(&self) -> Option<&Span> {
+        self.0.as_ref()?.span.as_ref()
+    }
+
+    pub(crate) fn note_current_span(&mut self) {
+        let span = Span::current();
+        if !span.is_none() {
+            self.fields().span = Some(span);
+        }
+    }
+
+    fn fields(&mut self) -> &mut Fields {
+        self.0.get_or_insert_default()
+    }
+}
+
+impl<M> Envelope<M> {
+    /// An envelope without sender and headers.
+    #[inline]
+    pub fn new(message: M) -> Self {
+        Self { message, label: Label::default() }
+    }
+
+    /// Names the sender, which the receiver finds in [`Context::sender`](crate::Context::sender).
+    pub fn with_sender(mut self, sender: Pid) -> Self {
+        self.label.fields().sender = Some(sender);
+        self
+    }
+
+    /// Adds a header.
+    pub fn with_header(mut self, name: impl Into<String>, value: impl Into<String>) -> Self {
+        self.headers_mut().insert(name.into(), value.into());
+        self
+    }
+
+    /// Adds headers.
+    pub fn with_headers(mut self, mut headers: Headers) -> Self {
+        if !headers.is_empty() {
+            self.headers_mut().append(&mut headers);
+        }
+        self
+    }
+
+    /// The sender, if one was named.
+    pub fn sender(&self) -> Option<&Pid> {
+        self.label.sender()
+    }
+
+    /// The headers.
+    pub fn headers(&self) -> &Headers {
+        self.label.headers()
+    }
+
+    /// The headers, to change them.
+    pub fn headers_mut(&mut self) -> &mut Headers {
+        &mut self.label.fields().headers
+    }
+
+    /// The same envelope around a different message.
+    pub fn map<N>(self, convert: impl FnOnce(M) -> N) -> Envelope<N> {
+        Envelope { message: convert(self.message), label: self.label }
+    }
+}

@@ -1,0 +1,386 @@
+//! The queues between many senders and one actor: the mailbox, the senders that wait for room, and the system lane.
+//!
+//! One lock guards them all, and the actor takes letters in batches so that it rarely competes for it.
+//!
+//! Invariants:
+//! - Senders wait only while the mailbox is full, and their messages enter it in order.
+//! - No message is dropped and no task is woken under the lock. Whatever is refused goes back to the caller.
+//! - An actor that waits is woken by exactly what it waits for.
+
+use std::collections::VecDeque;
+use std::sync::Mutex;
+use std::sync::atomic::{AtomicBool, Ordering};
+use std::task::{Poll, Waker};
+
+use super::{Mailbox, Overflow};
+use crate::envelope::Envelope;
+use crate::lock;
+use crate::pid::{Signal, Terminated};
+
+/// The most letters that the actor takes at a time. More would save nothing that can be measured.
+const BATCH_MAX: usize = 64;
+/// An idle actor keeps room for so many letters, and gives back what a burst needed beyond that.
+const IDLE_ROOM_MAX: usize = 16;
+
+/// What waits in a mailbox.
+pub(crate) enum Letter<M> {
+    Message(Envelope<M>),
+    /// It comes after the messages that the ended actor has sent. It enters even a full mailbox, and is never displaced.
+    Terminated(Box<Terminated>),
+}
+
+/// What became of a message.
+pub(crate) enum Offer<M> {
+    Accepted,
+    /// It is in, and this older one is out.
+    Displaced(Envelope<M>),
+    /// It waits for room under this ticket.
+    Waiting(u64),
+    Full(Envelope<M>),
+    Closed(Envelope<M>),
+}
+
+/// What the actor gets.
+pub(crate) enum Next<M> {
+    Letter(Letter<M>),
+    /// The system lane has something.
+    Signal,
+    /// It was poisoned, and nothing is left.
+    Drained,
+}
+
+pub(crate) struct Inbox<M> {
+    /// Lets the actor look at the system lane between the letters of a batch without the lock.
+    has_signal: AtomicBool,
+    settings: Mailbox<M>,
+    state: Mutex<State<M>>,
+}
+
+struct State<M> {
+    letters: VecDeque<Letter<M>>,
+    /// How many letters the actor holds in its batch. They count against the capacity.
+    taken: u32,
+    received: u64,
+    door: Door,
+    /// The actor, while it waits.
+    waker: Option<Waker>,
+    wants_letters: bool,
+    rare: Option<Box<Rare<M>>>,
+}
+
+#[derive(Clone, Copy, PartialEq, Eq)]
+enum Door {
+    Open,
+    Draining,
+    Closed,
+}
+
+/// What most actors never need.
+struct Rare<M> {
+    signals: VecDeque<Signal>,
+    is_stop_sent: bool,
+    is_restart_queued: bool,
+    /// Sorted by ticket.
+    waiting: VecDeque<Waiting<M>>,
+    last_ticket: u64,
+    /// The first ticket that was still waiting when the mailbox closed.
+    refused_from: u64,
+}
+
+struct Waiting<M> {
+    ticket: u64,
+    envelope: Envelope<M>,
+    waker: Option<Waker>,
+}
+
+impl<M> State<M> {
+    fn rare(&mut self) -> &mut Rare<M> {
+        self.rare.get_or_insert_with(|| {
+            let (signals, waiting) = Default::default();
+            let (is_stop_sent, is_restart_queued) = (false, false);
+            Box::new(Rare { signals, is_stop_sent, is_restart_queued, waiting, last_ticket: 0, refused_from: u64::MAX })
+        })
+    }
+
+    fn len(&self) -> usize {
+        self.letters.len() + self.taken as usize
+    }
+
+    fn reader(&mut self) -> Option<Waker> {
+        self.waker.take_if(|_| self.wants_letters)
+    }
+
+    fn wait(&mut self, waker: &Waker) {
+        if !self.waker.as_ref().is_some_and(|it| it.will_wake(waker)) {
+            self.waker = Some(waker.clone());
+        }
+    }
+}
+
+impl<M> Inbox<M> {
+    pub(crate) fn new(settings: Mailbox<M>) -> Self {
+        let (letters, door) = (VecDeque::new(), Door::Open);
+        let state = State { letters, taken: 0, received: 0, door, waker: None, wants_letters: false, rare: None };
+        Self { has_signal: AtomicBool::new(false), settings, state: Mutex::new(state) }
+    }
+
+    pub(crate) fn overflow(&self) -> Overflow {
+        self.settings.overflow
+    }
+
+    /// How many letters wait, and how many the actor has taken.
+    pub(crate) fn counts(&self) -> (usize, u64) {
+        let state = lock(&self.state);
+        (state.len(), state.received)
+    }
+
+    #[inline]
+    pub(crate) fn offer(&self, envelope: Envelope<M>) -> Offer<M> {
+        let mut state = lock(&self.state);
+        if state.door != Door::Open {
+            return Offer::Closed(envelope);
+        }
+        let offer = if state.len() < self.settings.capacity as usize {
+            self.insert(&mut state.letters, envelope);
+            Offer::Accepted
+        } else {
+            self.offer_to_full(&mut state, envelope)
+        };
+        let reader = state.reader();
+        drop(state);
+        wake(reader);
+        offer
+    }
+
+    #[cold]
+    fn offer_to_full(&self, state: &mut State<M>, envelope: Envelope<M>) -> Offer<M> {
+        match self.settings.overflow {
+            Overflow::Wait => {
+                let rare = state.rare();
+                rare.last_ticket += 1;
+                rare.waiting.push_back(Waiting { ticket: rare.last_ticket, envelope, waker: None });
+                Offer::Waiting(rare.last_ticket)
+            }
+            Overflow::Fail | Overflow::DropNewest => Offer::Full(envelope),
+            Overflow::DropOldest => {
+                self.insert(&mut state.letters, envelope);
+                let is_message = |letter: &Letter<M>| matches!(letter, Letter::Message(_));
+                let lowest = state.letters.iter().rfind(|it| is_message(it)).map(|it| self.priority(it));
+                let oldest = state.letters.iter().position(|it| is_message(it) && Some(self.priority(it)) == lowest);
+                match oldest.and_then(|position| state.letters.remove(position)) {
+                    Some(Letter::Message(displaced)) => Offer::Displaced(displaced),
+                    _ => Offer::Accepted,
+                }
+            }
+        }
+    }
+
+    #[inline]
+    fn insert(&self, letters: &mut VecDeque<Letter<M>>, envelope: Envelope<M>) {
+        match self.settings.priority {
+            None => letters.push_back(Letter::Message(envelope)),
+            Some(priority) => {
+                let own = priority(&envelope.message);
+                letters.insert(letters.partition_point(|it| self.priority(it) >= own), Letter::Message(envelope));
+            }
+        }
+    }
+
+    fn priority(&self, letter: &Letter<M>) -> u8 {
+        match (letter, self.settings.priority) {
+            (Letter::Message(envelope), Some(priority)) => priority(&envelope.message),
+            _ => 0,
+        }
+    }
+
+    /// Whether a waiting message has entered the mailbox. False if the mailbox closed first.
+    pub(crate) fn poll_admitted(&self, ticket: u64, waker: &Waker) -> Poll<bool> {
+        let mut state = lock(&self.state);
+        let rare = state.rare();
+        match rare.waiting.binary_search_by_key(&ticket, |it| it.ticket) {
+            Ok(position) => {
+                rare.waiting[position].waker = Some(waker.clone());
+                Poll::Pending
+            }
+            Err(_) => Poll::Ready(ticket < rare.refused_from),
+        }
+    }
+
+    /// Takes a message back, if it still waits.
+    pub(crate) fn withdraw(&self, ticket: u64) -> Option<Envelope<M>> {
+        let mut state = lock(&self.state);
+        let waiting = &mut state.rare().waiting;
+        waiting.remove(waiting.binary_search_by_key(&ticket, |it| it.ticket).ok()?).map(|it| it.envelope)
+    }
+
+    /// Lets waiting messages in until the mailbox holds `limit`. Returns their senders.
+    fn admit(&self, state: &mut State<M>, limit: usize) -> Vec<Waker> {
+        let mut senders = Vec::new();
+        while state.len() < limit
+            && let Some(Waiting { envelope, waker, .. }) = state.rare.as_mut().and_then(|it| it.waiting.pop_front())
+        {
+            self.insert(&mut state.letters, envelope);
+            senders.extend(waker);
+        }
+        senders
+    }
+
+    pub(crate) fn notify(&self, terminated: Terminated) {
+        let mut state = lock(&self.state);
+        if state.door != Door::Closed {
+            state.letters.push_back(Letter::Terminated(Box::new(terminated)));
+            let reader = state.reader();
+            drop(state);
+            wake(reader);
+        }
+    }
+
+    pub(crate) fn signal(&self, signal: Signal) {
+        let mut state = lock(&self.state);
+        let rare = state.rare();
+        match signal {
+            Signal::Stop if std::mem::replace(&mut rare.is_stop_sent, true) => return,
+            Signal::Restart(_) if std::mem::replace(&mut rare.is_restart_queued, true) => return,
+            signal => rare.signals.push_back(signal),
+        }
+        self.has_signal.store(true, Ordering::Relaxed);
+        let actor = state.waker.take();
+        drop(state);
+        wake(actor);
+    }
+
+    #[inline]
+    pub(crate) fn has_signal(&self) -> bool {
+        self.has_signal.load(Ordering::Relaxed)
+    }
+
+    /// Takes the first signal that `is_wanted`, and leaves the others. Letters don't end the wait.
+    pub(crate) fn poll_signal(&self, waker: &Waker, is_wanted: impl Fn(&Signal) -> bool) -> Poll<Signal> {
+        let mut state = lock(&self.state);
+        let rare = state.rare();
+        let Some(signal) = rare.signals.iter().position(is_wanted).and_then(|it| rare.signals.remove(it)) else {
+            state.wants_letters = false;
+            state.wait(waker);
+            return Poll::Pending;
+        };
+        rare.is_restart_queued &= !matches!(signal, Signal::Restart(_));
+        self.has_signal.store(!rare.signals.is_empty(), Ordering::Relaxed);
+        Poll::Ready(signal)
+    }
+
+    /// Takes the next letter. If more are there, it moves some into `batch`, which the actor must have emptied.
+    #[inline]
+    pub(crate) fn poll_next(&self, waker: &Waker, batch: &mut Batch<M>) -> Poll<Next<M>> {
+        let mut state = lock(&self.state);
+        if self.has_signal() {
+            return Poll::Ready(Next::Signal);
+        }
+        state.taken = 0;
+        let first = state.letters.pop_front();
+        let senders =
+            if state.rare.is_some() { self.admit(&mut state, self.settings.capacity as usize) } else { Vec::new() };
+        let next = match first.or_else(|| state.letters.pop_front()) {
+            Some(letter) => {
+                let more = state.letters.len().min(self.batch_max());
+                if more > 0 {
+                    batch.letters().extend(state.letters.drain(..more));
+                }
+                state.taken = more as u32;
+                state.received += 1 + more as u64;
+                Poll::Ready(Next::Letter(letter))
+            }
+            None => {
+                if state.letters.capacity() > IDLE_ROOM_MAX {
+                    state.letters = VecDeque::new();
+                }
+                batch.0 = None;
+                state.wants_letters = true;
+                state.wait(waker);
+                if state.door == Door::Open { Poll::Pending } else { Poll::Ready(Next::Drained) }
+            }
+        };
+        drop(state);
+        senders.into_iter().for_each(Waker::wake);
+        next
+    }
+
+    /// A letter in a batch can be neither overtaken nor displaced.
+    fn batch_max(&self) -> usize {
+        let Mailbox { capacity, overflow, priority } = self.settings;
+        if priority.is_some() || overflow == Overflow::DropOldest { 0 } else { (capacity as usize / 16).min(BATCH_MAX) }
+    }
+
+    /// Refuses new messages. Those that wait for room were sent before, and get in.
+    pub(crate) fn drain(&self) {
+        let mut state = lock(&self.state);
+        if state.door == Door::Open {
+            state.door = Door::Draining;
+            let (senders, reader) = (self.admit(&mut state, usize::MAX), state.reader());
+            drop(state);
+            senders.into_iter().chain(reader).for_each(Waker::wake);
+        }
+    }
+
+    /// Refuses new messages if there are none now. Returns whether it does.
+    pub(crate) fn drain_if_empty(&self) -> bool {
+        let mut state = lock(&self.state);
+        let is_empty = state.letters.is_empty() && state.door == Door::Open;
+        if is_empty {
+            state.door = Door::Draining;
+        }
+        is_empty
+    }
+
+    /// Refuses all messages, and returns those that were not taken.
+    pub(crate) fn close(&self) -> VecDeque<Letter<M>> {
+        let mut state = lock(&self.state);
+        (state.door, state.taken, state.waker) = (Door::Closed, 0, None);
+        let (mut letters, mut senders) = (std::mem::take(&mut state.letters), Vec::new());
+        if let Some(rare) = &mut state.rare {
+            for Waiting { ticket, envelope, waker } in rare.waiting.drain(..) {
+                rare.refused_from = rare.refused_from.min(ticket);
+                letters.push_back(Letter::Message(envelope));
+                senders.extend(waker);
+            }
+        }
+        drop(state);
+        senders.into_iter().for_each(Waker::wake);
+        letters
+    }
+
+    /// Empties the system lane of an actor that has ended. Signals hold pids, which would hold this inbox in a circle.
+    pub(crate) fn forget_signals(&self) {
+        let signals = lock(&self.state).rare.as_mut().map(|rare| std::mem::take(&mut rare.signals));
+        drop(signals);
+    }
+}
+
+#[inline]
+fn wake(waker: Option<Waker>) {
+    if let Some(waker) = waker {
+        waker.wake();
+    }
+}
+
+/// The letters that the actor handles before it looks at its mailbox again. It is one word while there are none.
+#[expect(clippy::box_collection, reason = "every idle actor has one")]
+pub(crate) struct Batch<M>(Option<Box<VecDeque<Letter<M>>>>);
+
+impl<M> Batch<M> {
+    pub(crate) fn new() -> Self {
+        Self(None)
+    }
+
+    pub(crate) fn letters(&mut self) -> &mut VecDeque<Letter<M>> {
+        self.0.get_or_insert_default()
+    }
+
+    #[inline]
+    pub(crate) fn pop(&mut self) -> Option<Letter<M>> {
+        self.0.as_mut()?.pop_front()
+    }
+
+    pub(crate) fn is_empty(&self) -> bool {
+        self.0.as_ref().is_none_or(|letters| letters.is_empty())
+    }
+}

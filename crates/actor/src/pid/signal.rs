@@ -1,0 +1,41 @@
+//! What parents and children say to each other. The items are `pub` because [`Process`](super::Process) names them,
+//! but the crate does not export them.
+
+use std::any::TypeId;
+
+use super::{ActorStatus, Pid, Terminated};
+use crate::failure::Failure;
+
+/// An actor of this process, with its message type erased.
+pub trait LocalActor {
+    /// Puts a signal into its system lane.
+    fn signal(&self, signal: Signal);
+    /// See [`Pid::message_type`].
+    fn message_type(&self) -> TypeId;
+    /// See [`Pid::status`].
+    fn status(&self) -> ActorStatus;
+}
+
+/// A message of the system lane, which overtakes the mailbox. The lane needs no limit of its own: a child sends at most
+/// one signal before it waits for the answer or ends, and an actor has at most one `Stop` and one `Restart`.
+#[derive(Debug)]
+pub enum Signal {
+    /// Stop after the current message.
+    Stop,
+    /// Restart, because a sibling has failed.
+    Restart(Failure),
+    /// To a child that waits: go on with the next message.
+    Resume,
+    /// To a child that waits: restart, if your limit allows it.
+    Retry,
+    /// This child has failed, and waits for [`Actor::supervise`](crate::Actor::supervise) to decide.
+    Failed(Pid, Failure),
+    /// This child's failure is now its parent's. It waits.
+    Escalated(Pid, Failure),
+    /// This child restarts under all-for-one, and so must its siblings. It waits for `Resume`.
+    RestartSiblings(Pid, Failure),
+    /// This child stops under all-for-one, and so must its siblings.
+    StopSiblings(Pid),
+    /// A child has ended.
+    ChildEnded(Terminated),
+}

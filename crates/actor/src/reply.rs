@@ -1,0 +1,96 @@
+//! The way back to whoever asks.
+
+use std::fmt;
+
+use tokio::sync::oneshot;
+
+use crate::delivery::SendError;
+
+/// Why a request got no answer.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, thiserror::Error)]
+#[non_exhaustive]
+pub enum AskError {
+    /// The request did not reach the actor. Only after [`SendError::ConnectionLost`] may it have been handled.
+    #[error("the request was not delivered: {0}")]
+    Undelivered(#[from] SendError),
+    /// The [`Reply`] was dropped: the actor failed or stopped, or chose not to answer.
+    #[error("the actor dropped the request without an answer")]
+    Unanswered,
+    /// The time ran out. The request may still be handled.
+    #[error("no answer came in time")]
+    TimedOut,
+}
+
+/// Where the answer to a request goes. A message that is a request carries one.
+///
+/// It can be kept for later, or passed on to another actor. Dropping it fails the request at once with
+/// [`AskError::Unanswered`], so nobody waits for an actor that has crashed.
+///
+/// ```
+/// use quorate_actor::Reply;
+///
+/// enum Counter {
+///     Add(u64),
+///     Get(Reply<u64>),
+/// }
+/// ```
+pub struct Reply<T>(Way<T>);
+
+enum Way<T> {
+    Channel(oneshot::Sender<Result<T, AskError>>),
+    /// Boxed twice, so that a reply takes two words in every message.
+    Callback(Box<Callback<T>>),
+}
+
+type Answer<T> = Box<dyn FnOnce(Result<T, AskError>) + Send + Sync>;
+
+struct Callback<T>(Option<Answer<T>>);
+
+impl<T> Drop for Callback<T> {
+    fn drop(&mut self) {
+        if let Some(answer) = self.0.take() {
+            answer(Err(AskError::Unanswered));
+        }
+    }
+}
+
+impl<T> Reply<T> {
+    pub(crate) fn channel() -> (Self, oneshot::Receiver<Result<T, AskError>>) {
+        let (sender, receiver) = oneshot::channel();
+        (Self(Way::Channel(sender)), receiver)
+    }
+
+    /// A reply that calls `answer` exactly once: with the answer, or with the reason why there is none.
+    pub fn from_fn(answer: impl FnOnce(Result<T, AskError>) + Send + Sync + 'static) -> Self {
+        Self(Way::Callback(Box::new(Callback(Some(Box::new(answer))))))
+    }
+
+    /// Answers. It never waits. If the asker has given up, the answer is dropped; its time-out was counted.
+    pub fn send(self, answer: T) {
+        self.finish(Ok(answer));
+    }
+
+    /// Says why there will be no answer.
+    pub fn fail(self, error: AskError) {
+        self.finish(Err(error));
+    }
+
+    /// Answers, or says why there is no answer.
+    pub fn finish(self, outcome: Result<T, AskError>) {
+        match self.0 {
+            Way::Channel(sender) => drop(sender.send(outcome)),
+            Way::Callback(mut callback) => callback.0.take().into_iter().zip([outcome]).for_each(|(call, it)| call(it)),
+        }
+    }
+
+    /// False if the asker is known to have given up, so that costly work can be skipped.
+    pub fn is_awaited(&self) -> bool {
+        !matches!(&self.0, Way::Channel(sender) if sender.is_closed())
+    }
+}
+
+impl<T> fmt::Debug for Reply<T> {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        f.write_str("Reply")
+    }
+}

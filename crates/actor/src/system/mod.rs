@@ -1,0 +1,246 @@
+//! What the actors of one program share: a runtime, a directory of names, an event stream and counters.
+
+mod dead_letters;
+mod directory;
+mod metrics;
+mod throttle;
+
+use std::fmt;
+use std::sync::{Arc, Mutex};
+use std::time::Duration;
+
+use futures_util::future::{BoxFuture, join_all};
+use tokio::runtime::Handle;
+use tokio::task::AbortHandle;
+
+pub use self::dead_letters::DeadLetter;
+use self::directory::Directory;
+pub(crate) use self::directory::Name;
+pub use self::directory::SpawnError;
+use self::metrics::Counters;
+pub use self::metrics::Metrics;
+pub use self::throttle::Throttle;
+use crate::events::EventStream;
+use crate::lock;
+use crate::pid::Pid;
+
+/// How long [`System::shutdown`] lets actors finish. Orchestrators usually give a process 30 seconds.
+const SHUTDOWN_PATIENCE: Duration = Duration::from_secs(10);
+
+/// The home of actors. It is cheap to clone, and a program usually has one.
+///
+/// Each actor is one task on the system's tokio runtime, which needs its timer enabled. Actors run until they are
+/// stopped, whether or not anybody holds the system or their addresses.
+#[derive(Clone)]
+pub struct System(pub(crate) Arc<Shared>);
+
+pub(crate) struct Shared {
+    pub(crate) id: u64,
+    runtime: Handle,
+    wrap_task: Option<WrapTask>,
+    pub(crate) on_spawn: Vec<OnSpawn>,
+    pub(crate) directory: Directory,
+    events: EventStream,
+    pub(crate) counters: Counters,
+    dead_letter_log: Throttle,
+    pub(crate) failure_log: Throttle,
+    random: Mutex<fastrand::Rng>,
+}
+
+type WrapTask = Box<dyn Fn(BoxFuture<'static, ()>) -> BoxFuture<'static, ()> + Send + Sync>;
+type OnSpawn = Box<dyn Fn(&mut Spawning<'_>) -> Result<(), String> + Send + Sync>;
+
+/// What [spawn middleware](SystemBuilder::on_spawn) sees of an actor that is about to be spawned.
+#[derive(Debug)]
+#[non_exhaustive]
+pub struct Spawning<'a> {
+    /// The name of its Rust type.
+    pub actor_type: &'static str,
+    /// The actor that spawns it, if one does.
+    pub parent: Option<&'a Pid>,
+    /// Its name, or the prefix of its name; empty if it is anonymous. Middleware may change it.
+    pub name: String,
+    /// Whether it is [traced](crate::Props::traced). Middleware may change it.
+    pub is_traced: bool,
+}
+
+/// The settings of a [`System`].
+#[derive(Default)]
+#[must_use]
+pub struct SystemBuilder {
+    runtime: Option<Handle>,
+    seed: Option<u64>,
+    wrap_task: Option<WrapTask>,
+    on_spawn: Vec<OnSpawn>,
+}
+
+impl SystemBuilder {
+    /// Runs the actors on this runtime, and not on the current one.
+    pub fn runtime(self, runtime: Handle) -> Self {
+        Self { runtime: Some(runtime), ..self }
+    }
+
+    /// Makes all random choices repeatable, for tests. No two systems that talk to each other may have the same seed,
+    /// and neither may two runs of one node.
+    pub fn seed(self, seed: u64) -> Self {
+        Self { seed: Some(seed), ..self }
+    }
+
+    /// Passes every task through `wrap` before it is spawned. A simulator freezes and crashes a node this way.
+    pub fn wrap_tasks(
+        self,
+        wrap: impl Fn(BoxFuture<'static, ()>) -> BoxFuture<'static, ()> + Send + Sync + 'static,
+    ) -> Self {
+        Self { wrap_task: Some(Box::new(wrap)), ..self }
+    }
+
+    /// Adds spawn middleware. It sees each actor before it is spawned, in the order in which it was added, and can
+    /// rename it, trace it, or refuse it with a reason.
+    ///
+    /// ```
+    /// # #[tokio::main] async fn main() {
+    /// let system = quorate_actor::System::builder()
+    ///     .on_spawn(|spawning| {
+    ///         spawning.is_traced |= spawning.name.starts_with("billing");
+    ///         Ok(())
+    ///     })
+    ///     .build();
+    /// # }
+    /// ```
+    pub fn on_spawn(mut self, check: impl Fn(&mut Spawning<'_>) -> Result<(), String> + Send + Sync + 'static) -> Self {
+        self.on_spawn.push(Box::new(check));
+        self
+    }
+
+    /// Makes the system.
+    ///
+    /// # Panics
+    /// If no runtime was given and this is not called within one.
+    pub fn build(self) -> System {
+        if cfg!(panic = "abort") {
+            tracing::warn!("this program was built with panic = \"abort\", so a panic in an actor ends the process");
+        }
+        let mut random = self.seed.map_or_else(|| fastrand::Rng::with_seed(entropy()), fastrand::Rng::with_seed);
+        System(Arc::new(Shared {
+            id: random.u64(1..),
+            runtime: self.runtime.unwrap_or_else(Handle::current),
+            wrap_task: self.wrap_task,
+            on_spawn: self.on_spawn,
+            directory: Directory::new(random.u32(..u32::MAX / 2)),
+            events: EventStream::default(),
+            counters: Counters::default(),
+            dead_letter_log: Throttle::default(),
+            failure_log: Throttle::default(),
+            random: Mutex::new(random),
+        }))
+    }
+}
+
+/// The standard library seeds its hashers from the operating system.
+fn entropy() -> u64 {
+    std::hash::BuildHasher::hash_one(&std::hash::RandomState::new(), ())
+}
+
+impl System {
+    /// A system on the current runtime.
+    ///
+    /// # Panics
+    /// If this is not called within a tokio runtime.
+    #[expect(clippy::new_without_default, reason = "a default should not panic outside a runtime")]
+    pub fn new() -> Self {
+        Self::builder().build()
+    }
+
+    /// Starts the settings of a system.
+    pub fn builder() -> SystemBuilder {
+        SystemBuilder::default()
+    }
+
+    /// A random number that tells this system from all others. It is never 0.
+    pub fn id(&self) -> u64 {
+        self.0.id
+    }
+
+    /// Its event stream.
+    pub fn events(&self) -> &EventStream {
+        &self.0.events
+    }
+
+    /// The running actor with this [name](Pid::name). [`Pid::address`] then gives its address.
+    pub fn lookup(&self, name: &str) -> Option<Pid> {
+        self.0.directory.lookup(name)
+    }
+
+    /// All running actors. With many actors this is slow, and spawning waits meanwhile.
+    pub fn actors(&self) -> Vec<Pid> {
+        self.0.directory.all()
+    }
+
+    /// A random number, which follows the [seed](SystemBuilder::seed). It is not fit for secrets.
+    pub fn random(&self) -> u64 {
+        lock(&self.0.random).u64(..)
+    }
+
+    /// Runs a future on the system's runtime, beside the actors.
+    pub fn spawn_task(&self, task: impl Future<Output = ()> + Send + 'static) -> AbortHandle {
+        match &self.0.wrap_task {
+            None => self.0.runtime.spawn(task).abort_handle(),
+            Some(wrap) => self.0.runtime.spawn(wrap(Box::pin(task))).abort_handle(),
+        }
+    }
+
+    /// Stops all actors, as [`shutdown_within`](Self::shutdown_within) does, within 10 seconds.
+    pub async fn shutdown(&self) {
+        self.shutdown_within(SHUTDOWN_PATIENCE).await;
+    }
+
+    /// [Poisons](Pid::poison) each actor that has no parent, and waits until all have ended. Those that have not after
+    /// `patience` are [killed](Pid::kill). From the start of the call, only actors can spawn actors.
+    pub async fn shutdown_within(&self, patience: Duration) {
+        self.0.directory.close();
+        let mut roots = self.actors();
+        roots.retain(|pid| pid.status().is_some_and(|status| status.parent.is_none()));
+        roots.iter().for_each(Pid::poison);
+        drop(tokio::time::timeout(patience, join_all(roots.iter().map(Pid::terminated))).await);
+        while let rest @ [_, ..] = &self.actors()[..] {
+            rest.iter().for_each(Pid::kill);
+            join_all(rest.iter().map(Pid::terminated)).await;
+        }
+    }
+}
+
+impl fmt::Debug for System {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        write!(f, "System({:016x})", self.0.id)
+    }
+}
+
+impl fmt::Debug for SystemBuilder {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        f.debug_struct("SystemBuilder").field("seed", &self.seed).finish_non_exhaustive()
+    }
+}
+
+/// A [task](System::spawn_task) that ends when this is dropped.
+#[derive(Debug)]
+#[must_use = "dropping it ends the task"]
+pub struct Task(AbortHandle);
+
+impl Task {
+    /// Whether it has ended by itself.
+    pub fn is_finished(&self) -> bool {
+        self.0.is_finished()
+    }
+}
+
+impl From<AbortHandle> for Task {
+    fn from(handle: AbortHandle) -> Self {
+        Self(handle)
+    }
+}
+
+impl Drop for Task {
+    fn drop(&mut self) {
+        self.0.abort();
+    }
+}
