@@ -15,6 +15,7 @@ use crate::cell::Cell;
 use crate::delivery::{Delivery, SendError};
 use crate::envelope::Envelope;
 use crate::events::Subscription;
+use crate::mailbox::inbox::Offer;
 use crate::pid::Pid;
 use crate::reply::{AskError, Reply};
 use crate::system::System;
@@ -94,6 +95,15 @@ impl<M: Send + 'static> Address<M> {
         match &self.0 {
             Target::Local(cell) => cell.send(envelope),
             Target::Routed(route) => route.send(envelope),
+        }
+    }
+
+    /// Like [`send`](Self::send), but gives the envelope back if it is for a local actor that takes no more messages.
+    pub(crate) fn send_unless_closed(&self, envelope: Envelope<M>) -> Result<Delivery, Envelope<M>> {
+        let Some(cell) = self.cell() else { return Ok(self.send(envelope)) };
+        match cell.offer(envelope) {
+            Offer::Closed(envelope) => Err(envelope),
+            offer => Ok(cell.settle(offer)),
         }
     }
 

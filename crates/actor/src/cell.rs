@@ -6,11 +6,11 @@ use std::collections::BTreeMap;
 use std::pin::Pin;
 use std::sync::atomic::Ordering::Relaxed;
 use std::sync::{Arc, Mutex};
-use std::task::{Context, Poll, ready};
+use std::task::{Context, Poll, Waker, ready};
 
 use tokio::task::AbortHandle;
 
-use crate::delivery::{Delivery, SendError};
+use crate::delivery::{Delivery, SendError, Wait};
 use crate::envelope::Envelope;
 use crate::failure::caught;
 use crate::lock;
@@ -79,11 +79,16 @@ impl<M: Send + 'static> Cell<M> {
     }
 
     #[inline]
-    pub(crate) fn send(self: &Arc<Self>, mut envelope: Envelope<M>) -> Delivery {
+    pub(crate) fn offer(&self, mut envelope: Envelope<M>) -> Offer<M> {
         if self.is_traced {
             envelope.label.note_current_span();
         }
-        match self.inbox.offer(envelope) {
+        self.inbox.offer(envelope)
+    }
+
+    #[inline]
+    pub(crate) fn send(self: &Arc<Self>, envelope: Envelope<M>) -> Delivery {
+        match self.offer(envelope) {
             Offer::Accepted => Delivery::done(Ok(())),
             offer => self.settle(offer),
         }
@@ -93,7 +98,7 @@ impl<M: Send + 'static> Cell<M> {
     pub(crate) fn settle(self: &Arc<Self>, offer: Offer<M>) -> Delivery {
         let (envelope, reason, is_error) = match offer {
             Offer::Accepted => return Delivery::done(Ok(())),
-            Offer::Waiting(ticket) => return Delivery::pending(Admission { cell: self.clone(), ticket: Some(ticket) }),
+            Offer::Waiting(ticket) => return Delivery::waiting(Admission { cell: self.clone(), ticket: Some(ticket) }),
             Offer::Displaced(older) => (older, SendError::Displaced, false),
             Offer::Full(envelope) => (envelope, SendError::Full, self.inbox.overflow() == Overflow::Fail),
             Offer::Closed(envelope) => (envelope, SendError::Stopped, true),
@@ -204,7 +209,8 @@ impl<M: Send + 'static> LocalActor for Cell<M> {
 
     fn status(&self) -> ActorStatus {
         let (mailbox_len, received) = self.inbox.counts();
-        ActorStatus { parent: self.parent.clone(), message_type: type_name::<M>(), mailbox_len, received }
+        let (parent, takes_messages) = (self.parent.clone(), self.inbox.is_open());
+        ActorStatus { parent, message_type: type_name::<M>(), takes_messages, mailbox_len, received }
     }
 }
 
@@ -226,10 +232,28 @@ impl<M: Send + 'static> Future for Admission<M> {
     }
 }
 
+impl<M: Send + 'static> Admission<M> {
+    /// Makes the message a dead letter if it still waits. Returns whether it did.
+    fn withdraw(&self) -> bool {
+        let envelope = self.ticket.and_then(|ticket| self.cell.inbox.withdraw(ticket));
+        envelope.map(|envelope| self.cell.dead_letter(envelope, SendError::Full)).is_some()
+    }
+}
+
+impl<M: Send + 'static> Wait for Admission<M> {
+    fn give_up(self: Pin<&mut Self>) -> Result<(), SendError> {
+        // Withdrawing comes first. After it the message is in or out for good, and can't slip in unnoticed.
+        if !self.withdraw()
+            && let Poll::Ready(outcome) = self.poll(&mut Context::from_waker(Waker::noop()))
+        {
+            return outcome;
+        }
+        Err(SendError::Full)
+    }
+}
+
 impl<M: Send + 'static> Drop for Admission<M> {
     fn drop(&mut self) {
-        if let Some(envelope) = self.ticket.and_then(|ticket| self.cell.inbox.withdraw(ticket)) {
-            self.cell.dead_letter(envelope, SendError::Full);
-        }
+        self.withdraw();
     }
 }

@@ -2,9 +2,8 @@
 
 use std::fmt;
 use std::pin::Pin;
-use std::task::{Context, Poll, ready};
+use std::task::{Context, Poll, Waker, ready};
 
-use futures_util::future::BoxFuture;
 use tokio::task::coop;
 
 /// Why a message was not delivered. Each is counted, and published as a [`DeadLetter`](crate::DeadLetter).
@@ -70,7 +69,64 @@ pub struct Delivery(Progress);
 
 enum Progress {
     Done(Result<(), SendError>),
-    Pending(BoxFuture<'static, Result<(), SendError>>),
+    Pending(Pin<Box<dyn Wait>>),
+}
+
+/// A wait for room.
+pub(crate) trait Wait: Future<Output = Result<(), SendError>> + Send {
+    /// Ends the wait. The outcome must be true even if room comes up at this very moment: a sender that hears of an
+    /// error may send the message again.
+    fn give_up(self: Pin<&mut Self>) -> Result<(), SendError>;
+}
+
+pin_project_lite::pin_project! {
+    /// The wait of a custom route.
+    struct Custom<F> {
+        #[pin]
+        waiting: F,
+    }
+}
+
+impl<F: Future> Future for Custom<F> {
+    type Output = F::Output;
+
+    fn poll(self: Pin<&mut Self>, task: &mut Context<'_>) -> Poll<F::Output> {
+        self.project().waiting.poll(task)
+    }
+}
+
+impl<F: Future<Output = Result<(), SendError>> + Send> Wait for Custom<F> {
+    fn give_up(self: Pin<&mut Self>) -> Result<(), SendError> {
+        // Room may have come up since, and then the message is in.
+        match Pin::new(&mut coop::unconstrained(self)).poll(&mut Context::from_waker(Waker::noop())) {
+            Poll::Ready(outcome) => outcome,
+            Poll::Pending => Err(SendError::Full),
+        }
+    }
+}
+
+/// The waits of a broadcast.
+struct All {
+    waiting: Vec<Delivery>,
+    /// Of those that have ended: the first error, if there was one.
+    outcome: Result<(), SendError>,
+}
+
+impl Future for All {
+    type Output = Result<(), SendError>;
+
+    fn poll(mut self: Pin<&mut Self>, task: &mut Context<'_>) -> Poll<Self::Output> {
+        let Self { waiting, outcome } = &mut *self;
+        waiting
+            .retain_mut(|delivery| Pin::new(delivery).poll(task).map(|own| *outcome = outcome.and(own)).is_pending());
+        if waiting.is_empty() { Poll::Ready(*outcome) } else { Poll::Pending }
+    }
+}
+
+impl Wait for All {
+    fn give_up(mut self: Pin<&mut Self>) -> Result<(), SendError> {
+        std::mem::take(&mut self.waiting).into_iter().map(Delivery::now).fold(self.outcome, Result::and)
+    }
 }
 
 impl Delivery {
@@ -81,8 +137,22 @@ impl Delivery {
     }
 
     /// A delivery that waits for room. If `waiting` is dropped before it ends, it has to report a dead letter.
+    ///
+    /// [`now`](Self::now) polls it once, and reports [`SendError::Full`] if it is pending. That is only true if the message
+    /// can't go out between that poll and the drop.
     pub fn pending(waiting: impl Future<Output = Result<(), SendError>> + Send + 'static) -> Self {
-        Self(Progress::Pending(Box::pin(waiting)))
+        Self::waiting(Custom { waiting })
+    }
+
+    pub(crate) fn waiting(wait: impl Wait + 'static) -> Self {
+        Self(Progress::Pending(Box::pin(wait)))
+    }
+
+    /// Ends when all of these have, with the first error if there is one.
+    pub(crate) fn all(mut deliveries: Vec<Self>) -> Self {
+        let outcome = deliveries.iter().filter_map(Self::outcome).collect();
+        deliveries.retain(|delivery| delivery.outcome().is_none());
+        if deliveries.is_empty() { Self::done(outcome) } else { Self::waiting(All { waiting: deliveries, outcome }) }
     }
 
     /// The outcome, unless it has to wait.
@@ -99,10 +169,7 @@ impl Delivery {
     pub fn now(self) -> Result<(), SendError> {
         match self.0 {
             Progress::Done(outcome) => outcome,
-            // Room may have come up since, and then the message is in.
-            Progress::Pending(waiting) => {
-                futures_util::FutureExt::now_or_never(coop::unconstrained(waiting)).unwrap_or(Err(SendError::Full))
-            }
+            Progress::Pending(mut waiting) => waiting.as_mut().give_up(),
         }
     }
 }

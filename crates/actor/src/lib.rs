@@ -10,11 +10,16 @@ mod epoch;
 mod events;
 mod failure;
 mod mailbox;
+#[cfg(feature = "persistence")]
+pub mod persistence;
 mod pid;
 mod reply;
+pub mod router;
 mod schedule;
 mod supervision;
 mod system;
+#[cfg(feature = "testkit")]
+pub mod testkit;
 
 pub use actor::middleware;
 pub use actor::{Actor, Context, Props, StashFull};

@@ -318,6 +318,25 @@ impl<A: Actor> Context<A> {
         }
     }
 
+    /// For [`Actor::stopping`]: if the actor was poisoned, poisons its children and waits for them, or until it is stopped.
+    pub(crate) async fn drain_children(&mut self) {
+        if !self.cell.inbox.is_poisoned() {
+            return;
+        }
+        self.children().for_each(Pid::poison);
+        while self.children().next().is_some() {
+            match self.signal(|_| true).await {
+                Signal::Stop => return,
+                Signal::ChildEnded(terminated) => _ = self.extras().children.remove(&terminated.pid),
+                // These children wait for a word.
+                Signal::Failed(child, _) => child.signal(Signal::Retry),
+                Signal::RestartSiblings(child, _) => child.signal(Signal::Resume),
+                Signal::Escalated(child, _) => child.stop(),
+                Signal::Restart(_) | Signal::Resume | Signal::Retry | Signal::StopSiblings(_) => {}
+            }
+        }
+    }
+
     async fn outlive_children(&mut self) {
         while self.children().next().is_some() {
             let is_from_child = |it: &Signal| !matches!(it, Signal::Stop | Signal::Restart(_));

@@ -62,6 +62,7 @@ struct State<M> {
     taken: u32,
     received: u64,
     door: Door,
+    is_poisoned: bool,
     /// The actor, while it waits.
     waker: Option<Waker>,
     wants_letters: bool,
@@ -119,13 +120,23 @@ impl<M> State<M> {
 
 impl<M> Inbox<M> {
     pub(crate) fn new(settings: Mailbox<M>) -> Self {
-        let (letters, door) = (VecDeque::new(), Door::Open);
-        let state = State { letters, taken: 0, received: 0, door, waker: None, wants_letters: false, rare: None };
+        let (letters, door, is_poisoned, wants_letters) = (VecDeque::new(), Door::Open, false, false);
+        let state = State { letters, taken: 0, received: 0, door, is_poisoned, waker: None, wants_letters, rare: None };
         Self { has_signal: AtomicBool::new(false), settings, state: Mutex::new(state) }
     }
 
     pub(crate) fn overflow(&self) -> Overflow {
         self.settings.overflow
+    }
+
+    pub(crate) fn is_open(&self) -> bool {
+        lock(&self.state).door == Door::Open
+    }
+
+    /// Whether the actor was poisoned, and not stopped as well.
+    pub(crate) fn is_poisoned(&self) -> bool {
+        let state = lock(&self.state);
+        state.is_poisoned && !state.rare.as_ref().is_some_and(|rare| rare.is_stop_sent)
     }
 
     /// How many letters wait, and how many the actor has taken.
@@ -314,7 +325,7 @@ impl<M> Inbox<M> {
     pub(crate) fn drain(&self) {
         let mut state = lock(&self.state);
         if state.door == Door::Open {
-            state.door = Door::Draining;
+            (state.door, state.is_poisoned) = (Door::Draining, true);
             let (senders, reader) = (self.admit(&mut state, usize::MAX), state.reader());
             drop(state);
             senders.into_iter().chain(reader).for_each(Waker::wake);

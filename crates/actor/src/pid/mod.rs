@@ -103,6 +103,8 @@ pub struct ActorStatus {
     pub parent: Option<Pid>,
     /// The name of the Rust type of its messages.
     pub message_type: &'static str,
+    /// False once it is poisoned, is stopping, or has ended.
+    pub takes_messages: bool,
     /// How many messages wait for it.
     pub mailbox_len: usize,
     /// How many messages it has taken from its mailbox.

@@ -1,0 +1,83 @@
+//! State that is stored whole at each change.
+
+use std::fmt;
+use std::sync::Arc;
+
+use super::error::PersistenceError;
+use super::journal::{Change, Journal};
+use super::stored::{Stored, encode};
+use super::writer::Writer;
+use crate::Epoch;
+
+/// Holds state that has no events: each change replaces the snapshot.
+///
+/// ```
+/// # use std::sync::Arc;
+/// # use quorate_actor::Epoch;
+/// # use quorate_actor::persistence::{Durable, MemoryJournal, PersistenceError};
+/// # #[tokio::main(flavor = "current_thread")]
+/// # async fn main() -> Result<(), PersistenceError> {
+/// let mut guests = Durable::<Vec<String>>::new(Arc::new(MemoryJournal::new()));
+/// // An actor does this in `started`, with `cx.epoch()`.
+/// guests.open("party", Epoch::default()).await?;
+/// guests.update(|guests| guests.push("Ada".into())).await?;
+/// assert_eq!(guests.state()?, &["Ada"]);
+/// # Ok(()) }
+/// ```
+pub struct Durable<S> {
+    state: S,
+    writer: Writer,
+}
+
+impl<S: Stored + Default> Durable<S> {
+    /// A holder that is not [open](Self::open) yet.
+    pub fn new(journal: Arc<dyn Journal>) -> Self {
+        Self { state: S::default(), writer: Writer::new(journal) }
+    }
+
+    /// Fences off earlier activations and reads the state. A new stream has the default.
+    ///
+    /// Call it in [`started`](crate::Actor::started) with [`cx.epoch()`](crate::Context::epoch).
+    pub async fn open(&mut self, stream: impl Into<String>, epoch: Epoch) -> Result<(), PersistenceError> {
+        self.state = self.writer.open(stream.into(), epoch).await?;
+        let head = self.writer.head();
+        if head.snapshot < head.last {
+            let problem = "it is an event, and only `Persistent` replays events".to_owned();
+            return Err(PersistenceError::Decode { number: head.snapshot + 1, problem });
+        }
+        self.writer.confirm();
+        Ok(())
+    }
+
+    /// The state. Fails if the holder is not open, since the journal may then have a different one.
+    pub fn state(&self) -> Result<&S, PersistenceError> {
+        self.writer.check().map(|()| &self.state)
+    }
+
+    /// Stores a new state, and returns it.
+    ///
+    /// An error closes the holder, unless the state was too large or could not be encoded.
+    pub async fn save(&mut self, state: S) -> Result<&S, PersistenceError> {
+        let (bytes, state) = encode(&state)?;
+        self.writer.change(Change::Replace(bytes)).await?;
+        self.state = state;
+        self.writer.confirm();
+        Ok(&self.state)
+    }
+
+    /// Changes a copy of the state, and [saves](Self::save) that.
+    pub async fn update(&mut self, change: impl FnOnce(&mut S)) -> Result<&S, PersistenceError>
+    where
+        S: Clone,
+    {
+        let mut state = self.state()?.clone();
+        change(&mut state);
+        self.save(state).await
+    }
+}
+
+impl<S> fmt::Debug for Durable<S> {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        f.debug_struct("Durable").field("stream", &self.writer.stream()).field("head", &self.writer.head()).finish()
+    }
+}

@@ -1,0 +1,82 @@
+//! A journal in memory.
+
+use std::collections::{BTreeMap, VecDeque};
+use std::fmt;
+use std::sync::{Mutex, MutexGuard, PoisonError};
+
+use super::journal::{Change, Head, Journal, JournalFuture, Opened, PAGE_EVENTS_MAX};
+use crate::Epoch;
+
+/// A journal that lasts as long as the process: for tests, and for state that only has to survive restarts of actors.
+///
+/// It keeps each event until that is deleted, and the head of each stream for ever.
+#[derive(Default)]
+pub struct MemoryJournal {
+    streams: Mutex<BTreeMap<String, Stream>>,
+}
+
+#[derive(Default)]
+struct Stream {
+    head: Head,
+    snapshot: Option<Vec<u8>>,
+    /// Those after `head.deleted`.
+    events: VecDeque<Vec<u8>>,
+}
+
+impl MemoryJournal {
+    /// An empty journal.
+    pub fn new() -> Self {
+        Self::default()
+    }
+
+    fn streams(&self) -> MutexGuard<'_, BTreeMap<String, Stream>> {
+        // No code of the user runs under the lock.
+        self.streams.lock().unwrap_or_else(PoisonError::into_inner)
+    }
+}
+
+impl Journal for MemoryJournal {
+    fn open<'a>(&'a self, stream: &'a str, epoch: Epoch) -> JournalFuture<'a, Opened> {
+        Box::pin(async move {
+            let mut streams = self.streams();
+            let head = streams.get(stream).map(|stream| stream.head).unwrap_or_default().opened(stream, epoch)?;
+            let stream = streams.entry(stream.to_owned()).or_default();
+            stream.head = head;
+            Ok(Opened { head, snapshot: stream.snapshot.clone() })
+        })
+    }
+
+    fn write<'a>(&'a self, stream: &'a str, epoch: Epoch, expected: u64, change: Change) -> JournalFuture<'a, Head> {
+        Box::pin(async move {
+            let mut streams = self.streams();
+            let before = streams.get(stream).map(|stream| stream.head).unwrap_or_default();
+            let head = before.changed(stream, epoch, expected, &change)?;
+            let stream = streams.entry(stream.to_owned()).or_default();
+            match change {
+                Change::Append(events) => stream.events.extend(events),
+                Change::Snapshot(state) | Change::Replace(state) => stream.snapshot = Some(state),
+                Change::DeleteUpTo(_) => {}
+            }
+            let surplus = stream.events.len() - (head.last - head.deleted) as usize;
+            stream.events.drain(..surplus);
+            stream.head = head;
+            Ok(head)
+        })
+    }
+
+    fn read<'a>(&'a self, stream: &'a str, after: u64) -> JournalFuture<'a, Vec<Vec<u8>>> {
+        Box::pin(async move {
+            let streams = self.streams();
+            let stream = streams.get(stream).filter(|stream| (stream.head.deleted..stream.head.last).contains(&after));
+            let Some(stream) = stream else { return Ok(Vec::new()) };
+            let first = (after - stream.head.deleted) as usize;
+            Ok(stream.events.range(first..).take(PAGE_EVENTS_MAX).cloned().collect())
+        })
+    }
+}
+
+impl fmt::Debug for MemoryJournal {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        f.debug_struct("MemoryJournal").field("streams", &self.streams().len()).finish()
+    }
+}

@@ -1,0 +1,115 @@
+//! State that outlives an actor: event sourcing, snapshots, and journals to keep them in.
+//!
+//! An actor keeps its state in one of two holders, and opens it in [`started`](crate::Actor::started). That hook runs
+//! at the start and after each restart, before any message.
+//!
+//! | holder | stores | use it when |
+//! |---|---|---|
+//! | [`Persistent`] | each event, and a snapshot now and then | changes are small, or the history matters |
+//! | [`Durable`] | the whole state at each change | the state is small |
+//!
+//! ```
+//! use std::sync::Arc;
+//!
+//! use quorate_actor::persistence::{EventSourced, MemoryJournal, Persistent};
+//! use quorate_actor::{Actor, Context, Failure, Props, Reply, System};
+//! use serde::{Deserialize, Serialize};
+//!
+//! #[derive(Default, Serialize, Deserialize)]
+//! struct Balance(u64);
+//!
+//! #[derive(Serialize, Deserialize)]
+//! struct Deposited(u64);
+//!
+//! impl EventSourced for Balance {
+//!     type Event = Deposited;
+//!
+//!     fn apply(&mut self, event: &Deposited) {
+//!         self.0 += event.0;
+//!     }
+//! }
+//!
+//! struct Deposit(u64, Reply<u64>);
+//!
+//! struct Account(Persistent<Balance>);
+//!
+//! impl Actor for Account {
+//!     type Message = Deposit;
+//!
+//!     async fn started(&mut self, cx: &mut Context<Self>) -> Result<(), Failure> {
+//!         Ok(self.0.open("account/ada", cx.epoch()).await?)
+//!     }
+//!
+//!     async fn receive(&mut self, _: &mut Context<Self>, Deposit(amount, reply): Deposit) -> Result<(), Failure> {
+//!         let balance = self.0.persist(Deposited(amount)).await?;
+//!         reply.send(balance.0);
+//!         Ok(())
+//!     }
+//! }
+//!
+//! # #[tokio::main(flavor = "current_thread")]
+//! # async fn main() -> Result<(), Box<dyn std::error::Error>> {
+//! let system = System::new();
+//! let journal = Arc::new(MemoryJournal::new());
+//! let props = Props::new(move || Account(Persistent::new(journal.clone()).snapshot_every(100)));
+//!
+//! let first = system.spawn(props.clone())?;
+//! assert_eq!(first.ask(|reply| Deposit(5, reply)).await?, 5);
+//! first.pid().stop();
+//!
+//! let second = system.spawn(props)?;
+//! assert_eq!(second.ask(|reply| Deposit(2, reply)).await?, 7);
+//! # Ok(()) }
+//! ```
+//!
+//! # Journals
+//!
+//! | journal | feature | survives | shared by |
+//! |---|---|---|---|
+//! | [`MemoryJournal`] | `persistence` | restarts of actors | one process |
+//! | `RedbJournal` | `redb` | restarts of the process, loss of power | one process |
+//! | `KvJournal` | `consul` | the loss of a minority of the servers of Quorate or Consul | a cluster |
+//!
+//! For another store, implement [`Journal`]. [`Head`] has the rules, so that a journal only has to keep bytes.
+//!
+//! # One writer
+//!
+//! The events of one actor form a *stream*, and are numbered from 1. Two checks keep two writers from mixing theirs:
+//!
+//! - Opening a stream raises its *fence* to the opener's [`Epoch`](crate::Epoch). Whatever comes with a lower epoch is
+//!   [refused](PersistenceError::Fenced) from then on. So a virtual actor that was replaced can't write, even if it
+//!   hasn't heard of that yet.
+//! - Each write names the number that the stream must be at. So of two writers with the same epoch, the one that has
+//!   missed an event is [refused](PersistenceError::Conflict).
+//!
+//! # When a write fails
+//!
+//! A write that got no answer may have been stored. The holder then closes, and gives out no state until it is opened
+//! again. Return the error from the handler: the actor restarts and reads what the journal really has.
+
+mod durable;
+mod error;
+mod journal;
+#[cfg(feature = "consul")]
+mod kv;
+mod memory;
+mod persistent;
+#[cfg(feature = "redb")]
+mod redb;
+mod stored;
+mod writer;
+
+pub use durable::Durable;
+pub use error::PersistenceError;
+pub use journal::{
+    APPEND_BYTES_MAX, APPEND_EVENTS_MAX, Change, Head, Journal, JournalFuture, Opened, PAGE_EVENTS_MAX,
+    SNAPSHOT_BYTES_MAX, STREAM_NAME_BYTES_MAX,
+};
+#[cfg(feature = "consul")]
+pub use kv::KvJournal;
+pub use memory::MemoryJournal;
+pub use persistent::{EventSourced, Persistent};
+pub use stored::Stored;
+
+#[cfg(feature = "redb")]
+pub use self::redb::RedbJournal;

@@ -1,0 +1,157 @@
+//! Event sourcing: state that changes only by events, which are stored first.
+
+use std::fmt;
+use std::sync::Arc;
+use std::time::Duration;
+
+use tokio::time::Instant;
+
+use super::error::PersistenceError;
+use super::journal::{Change, Head, Journal};
+use super::stored::{Stored, decode, encode};
+use super::writer::Writer;
+use crate::Epoch;
+
+/// State that is the sum of its events. The default is the state before the first one.
+pub trait EventSourced: Stored + Default {
+    /// Something that has happened.
+    type Event: Stored;
+
+    /// Changes the state. This runs again at each replay, so it must depend on nothing but the state and the event,
+    /// and do nothing else. It can't refuse: check a command before you persist its event.
+    fn apply(&mut self, event: &Self::Event);
+}
+
+/// Holds event-sourced state for an actor. The [module](super) has an example.
+///
+/// It takes no snapshots and deletes no events unless you ask for that.
+pub struct Persistent<S: EventSourced> {
+    state: S,
+    writer: Writer,
+    snapshot_every: u64,
+    snapshot_after: Duration,
+    snapshot_when: fn(&S::Event) -> bool,
+    events_kept: u64,
+    /// The number and the time of the last attempt at a snapshot. One that fails is not tried again at each event.
+    last_snapshot: (u64, Instant),
+}
+
+impl<S: EventSourced> Persistent<S> {
+    /// A holder that is not [open](Self::open) yet.
+    pub fn new(journal: Arc<dyn Journal>) -> Self {
+        Self {
+            state: S::default(),
+            writer: Writer::new(journal),
+            snapshot_every: u64::MAX,
+            snapshot_after: Duration::MAX,
+            snapshot_when: |_| false,
+            events_kept: u64::MAX,
+            last_snapshot: (0, Instant::now()),
+        }
+    }
+
+    /// Takes a snapshot whenever this many events have followed the last one. That bounds the time of a replay.
+    #[must_use]
+    pub fn snapshot_every(self, events: u64) -> Self {
+        Self { snapshot_every: events, ..self }
+    }
+
+    /// Takes a snapshot at the first event that comes this long after the last snapshot, or after the opening.
+    #[must_use]
+    pub fn snapshot_after(self, time: Duration) -> Self {
+        Self { snapshot_after: time, ..self }
+    }
+
+    /// Takes a snapshot after each event of this sort.
+    #[must_use]
+    pub fn snapshot_when(self, is_due: fn(&S::Event) -> bool) -> Self {
+        Self { snapshot_when: is_due, ..self }
+    }
+
+    /// After each snapshot, deletes all events but the last so many. That bounds the size of the stream.
+    #[must_use]
+    pub fn keep_events(self, count: u64) -> Self {
+        Self { events_kept: count, ..self }
+    }
+
+    /// Fences off earlier activations, reads the stream's snapshot, and replays the events after it.
+    ///
+    /// Call it in [`started`](crate::Actor::started) with [`cx.epoch()`](crate::Context::epoch).
+    pub async fn open(&mut self, stream: impl Into<String>, epoch: Epoch) -> Result<(), PersistenceError> {
+        self.state = self.writer.open(stream.into(), epoch).await?;
+        let Head { snapshot, last, .. } = self.writer.head();
+        let mut applied = snapshot;
+        while applied < last {
+            for (number, bytes) in (applied + 1..=last).zip(self.writer.read(applied).await?) {
+                self.state.apply(&decode(number, &bytes)?);
+                applied = number;
+            }
+        }
+        self.last_snapshot = (snapshot, Instant::now());
+        self.writer.confirm();
+        Ok(())
+    }
+
+    /// The state. Fails if the holder is not open, since the journal may then have a different one.
+    pub fn state(&self) -> Result<&S, PersistenceError> {
+        self.writer.check().map(|()| &self.state)
+    }
+
+    /// Where the stream stands: the numbers of its last event and of its snapshot.
+    pub fn head(&self) -> Head {
+        self.writer.head()
+    }
+
+    /// Stores an event, applies it, and returns the new state.
+    ///
+    /// An error closes the holder, unless the event was too large or could not be encoded. If a snapshot is due and
+    /// fails, that is only logged: the event is safe.
+    pub async fn persist(&mut self, event: S::Event) -> Result<&S, PersistenceError> {
+        self.persist_all([event]).await
+    }
+
+    /// Like [`persist`](Self::persist) for several events: all are stored, or none. The limits are
+    /// [`APPEND_EVENTS_MAX`](super::APPEND_EVENTS_MAX) and [`APPEND_BYTES_MAX`](super::APPEND_BYTES_MAX).
+    pub async fn persist_all(&mut self, events: impl IntoIterator<Item = S::Event>) -> Result<&S, PersistenceError> {
+        let (bytes, events): (Vec<_>, Vec<_>) =
+            events.into_iter().map(|event| encode(&event)).collect::<Result<_, _>>()?;
+        self.writer.change(Change::Append(bytes)).await?;
+        events.iter().for_each(|event| self.state.apply(event));
+        self.writer.confirm();
+        if self.is_snapshot_due(&events)
+            && let Err(error) = self.snapshot().await
+        {
+            tracing::warn!(stream = self.writer.stream(), %error, "can't take a snapshot; the events are stored");
+        }
+        Ok(&self.state)
+    }
+
+    fn is_snapshot_due(&self, events: &[S::Event]) -> bool {
+        let (number, time) = self.last_snapshot;
+        self.head().last - number >= self.snapshot_every
+            || time.elapsed() >= self.snapshot_after
+            || events.iter().any(self.snapshot_when)
+    }
+
+    /// Takes a snapshot now, and deletes the events that are not [kept](Self::keep_events).
+    pub async fn snapshot(&mut self) -> Result<(), PersistenceError> {
+        self.last_snapshot = (self.head().last, Instant::now());
+        let (bytes, _) = encode(self.state()?)?;
+        self.writer.compact(Change::Snapshot(bytes)).await?;
+        self.delete_up_to(self.head().last.saturating_sub(self.events_kept)).await
+    }
+
+    /// Deletes the events up to and including this number. The snapshot must cover them.
+    pub async fn delete_up_to(&mut self, number: u64) -> Result<(), PersistenceError> {
+        if number <= self.head().deleted {
+            return self.writer.check();
+        }
+        self.writer.compact(Change::DeleteUpTo(number)).await
+    }
+}
+
+impl<S: EventSourced> fmt::Debug for Persistent<S> {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        f.debug_struct("Persistent").field("stream", &self.writer.stream()).field("head", &self.head()).finish()
+    }
+}

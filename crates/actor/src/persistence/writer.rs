@@ -1,0 +1,81 @@
+//! What both holders of state share: an open stream, and the knowledge of whether memory still agrees with it.
+
+use std::sync::Arc;
+
+use super::error::PersistenceError;
+use super::journal::{Change, Head, Journal};
+use super::stored::{Stored, decode};
+use crate::Epoch;
+
+/// The one writer of a stream.
+pub(super) struct Writer {
+    journal: Arc<dyn Journal>,
+    stream: String,
+    /// Its fence is our epoch.
+    head: Head,
+    /// Whether the state in memory is known to be that of the journal.
+    is_current: bool,
+}
+
+impl Writer {
+    pub(super) fn new(journal: Arc<dyn Journal>) -> Self {
+        Self { journal, stream: String::new(), head: Head::default(), is_current: false }
+    }
+
+    /// Opens a stream and returns its snapshot. The caller brings that up to date, and then calls [`Self::confirm`].
+    pub(super) async fn open<S: Stored + Default>(
+        &mut self,
+        stream: String,
+        epoch: Epoch,
+    ) -> Result<S, PersistenceError> {
+        self.is_current = false;
+        self.stream = stream;
+        let opened = self.journal.open(&self.stream, epoch).await?;
+        self.head = opened.head;
+        opened.snapshot.map_or_else(|| Ok(S::default()), |bytes| decode(self.head.snapshot, &bytes))
+    }
+
+    /// The next page of events, of which there must be one.
+    pub(super) async fn read(&self, after: u64) -> Result<Vec<Vec<u8>>, PersistenceError> {
+        let page = self.journal.read(&self.stream, after).await?;
+        if page.is_empty() { Err(PersistenceError::Missing(after + 1)) } else { Ok(page) }
+    }
+
+    /// Writes a change of state. The caller makes it in memory too, and then calls [`Self::confirm`]. So the holder
+    /// stays closed if it panics in between, or if this future is dropped.
+    pub(super) async fn change(&mut self, change: Change) -> Result<(), PersistenceError> {
+        self.check()?;
+        self.is_current = false;
+        let written = self.journal.write(&self.stream, self.head.fence, self.head.last, change).await;
+        self.is_current = matches!(written, Err(PersistenceError::TooLarge { .. }));
+        self.head = written?;
+        Ok(())
+    }
+
+    /// Writes a snapshot or a deletion. Stored or not, that leaves the state and its number as they are.
+    pub(super) async fn compact(&mut self, change: Change) -> Result<(), PersistenceError> {
+        self.check()?;
+        let written = self.journal.write(&self.stream, self.head.fence, self.head.last, change).await;
+        self.is_current = !matches!(written, Err(PersistenceError::Fenced { .. } | PersistenceError::Conflict { .. }));
+        self.head = written?;
+        Ok(())
+    }
+
+    /// Notes that memory agrees with the journal.
+    pub(super) fn confirm(&mut self) {
+        self.is_current = true;
+    }
+
+    /// Fails unless memory agrees with the journal.
+    pub(super) fn check(&self) -> Result<(), PersistenceError> {
+        if self.is_current { Ok(()) } else { Err(PersistenceError::NotOpen) }
+    }
+
+    pub(super) fn stream(&self) -> &str {
+        &self.stream
+    }
+
+    pub(super) fn head(&self) -> Head {
+        self.head
+    }
+}

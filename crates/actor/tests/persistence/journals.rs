@@ -1,0 +1,78 @@
+//! The conformance test on each journal, and what is particular to one.
+
+use std::path::PathBuf;
+use std::sync::Arc;
+use std::{env, fs, process};
+
+use quorate_actor::persistence::{Change, Journal, KvJournal, MemoryJournal, PersistenceError, RedbJournal};
+use quorate_api::client::{Client, Delete, Query};
+
+use crate::conformance::{self, EARLIER, LATER, ZERO, events, fill, read_all};
+
+/// The path of a file that is removed at the end.
+struct Scratch(PathBuf);
+
+impl Scratch {
+    fn new(name: &str) -> Self {
+        Self(PathBuf::from(env!("CARGO_TARGET_TMPDIR")).join(format!("journal-{name}-{}.redb", process::id())))
+    }
+}
+
+impl Drop for Scratch {
+    fn drop(&mut self) {
+        let _ = fs::remove_file(&self.0);
+    }
+}
+
+#[tokio::test]
+async fn the_journal_in_memory_conforms() {
+    conformance::check(Arc::new(MemoryJournal::new())).await;
+}
+
+#[tokio::test]
+async fn the_journal_on_redb_conforms() {
+    let file = Scratch::new("conforms");
+    conformance::check(Arc::new(RedbJournal::at(&file.0).await.unwrap())).await;
+}
+
+#[tokio::test]
+async fn what_redb_has_acknowledged_is_in_the_file() {
+    let (file, copy) = (Scratch::new("crashes"), Scratch::new("crashed"));
+    let journal = RedbJournal::at(&file.0).await.unwrap();
+    fill(&journal, "stream", 3).await;
+    journal.write("stream", ZERO, 3, Change::Snapshot(b"state".to_vec())).await.unwrap();
+    let opened = journal.open("stream", LATER).await.unwrap();
+    // A copy of the open file is what a killed process leaves.
+    fs::copy(&file.0, &copy.0).unwrap();
+
+    let journal = RedbJournal::at(&copy.0).await.unwrap();
+    assert!(matches!(journal.open("stream", EARLIER).await, Err(PersistenceError::Fenced { .. })));
+    assert_eq!(journal.open("stream", LATER).await, Ok(opened));
+    assert_eq!(read_all(&journal, "stream", 0).await, events(1..=3));
+}
+
+#[tokio::test]
+async fn a_file_has_one_journal_until_that_is_closed() {
+    let file = Scratch::new("closed");
+    let first = RedbJournal::at(&file.0).await.unwrap();
+    let refusal = RedbJournal::at(&file.0).await.unwrap_err().to_string();
+    assert!(refusal.contains(file.0.to_str().unwrap()), "{refusal}");
+    first.close().await;
+    assert!(matches!(first.read("stream", 0).await, Err(PersistenceError::Storage(_))));
+    RedbJournal::at(&file.0).await.unwrap();
+}
+
+#[tokio::test]
+#[ignore = "needs Quorate or Consul at CONSUL_HTTP_ADDR"]
+async fn the_journal_in_the_kv_store_conforms() {
+    let client = Client::new(env::var("CONSUL_HTTP_ADDR").expect("CONSUL_HTTP_ADDR").parse().unwrap());
+    client.kv_delete("conformance/", Delete::Recurse).await.unwrap();
+    conformance::check(Arc::new(KvJournal::new(client.clone(), "/conformance/"))).await;
+
+    // Deleted events take no room.
+    for (stream, left) in [("delete", 131), ("replace", 5)] {
+        let folder = format!("conformance/{stream}/events/");
+        let keys = client.kv_keys(&folder, "", &Query::default()).await.unwrap().value;
+        assert_eq!(keys, [format!("{folder}{left:020}")]);
+    }
+}

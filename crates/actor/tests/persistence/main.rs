@@ -1,0 +1,6 @@
+//! Persistence: the promises that each journal keeps, and the holders of state on top of them.
+
+mod actors;
+mod conformance;
+mod holders;
+mod journals;
