@@ -1,5 +1,9 @@
 //! Typed actors that supervise each other, talk across hosts and form a cluster.
 
+// So that the macros work inside this crate too.
+#[cfg(feature = "remote")]
+extern crate self as quorate_actor;
+
 mod actor;
 mod address;
 mod behavior;
@@ -13,6 +17,8 @@ mod mailbox;
 #[cfg(feature = "persistence")]
 pub mod persistence;
 mod pid;
+#[cfg(feature = "remote")]
+pub mod remote;
 mod reply;
 pub mod router;
 mod schedule;

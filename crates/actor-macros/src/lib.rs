@@ -1,0 +1,12 @@
+//! The macros of `quorate-actor`. Use them through that crate, which also documents and tests them.
+
+mod protocol;
+
+use proc_macro::TokenStream;
+
+/// Lets a message type travel between nodes. See the trait `quorate_actor::remote::Protocol`.
+#[proc_macro_derive(Protocol, attributes(protocol, serde))]
+pub fn derive_protocol(input: TokenStream) -> TokenStream {
+    let input = syn::parse_macro_input!(input as syn::DeriveInput);
+    protocol::derive(&input).unwrap_or_else(syn::Error::into_compile_error).into()
+}

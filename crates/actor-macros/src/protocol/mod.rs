@@ -1,0 +1,105 @@
+//! `#[derive(Protocol)]`: one static codec for each payload and each answer, and the three methods that use them.
+
+mod options;
+mod variant;
+
+use proc_macro2::TokenStream;
+use quote::{format_ident, quote};
+use syn::{Data, DeriveInput, Error, Ident, Result};
+
+use self::options::{Format, Options};
+
+/// The pieces of the generated code.
+#[derive(Default)]
+struct Parts {
+    /// Statics and types that the methods use.
+    items: Vec<TokenStream>,
+    /// One `MessageType` for each message.
+    types: Vec<TokenStream>,
+    /// The arms of a `match self`.
+    encode: Vec<TokenStream>,
+    /// Statements that return the message if the payload is theirs.
+    decode: Vec<TokenStream>,
+}
+
+pub(crate) fn derive(input: &DeriveInput) -> Result<TokenStream> {
+    let ident = &input.ident;
+    if !input.generics.params.is_empty() {
+        return Err(Error::new_spanned(&input.generics, "a protocol can't be generic: a wire name means one type"));
+    }
+    let options = Options::read(&input.attrs)?;
+    if options.is_local || options.answer.is_some() {
+        return Err(Error::new_spanned(ident, "`local` and `answer` belong on a variant"));
+    }
+    let format = options.format.unwrap_or(Format::MessagePack);
+    let mut parts = Parts::default();
+    match &input.data {
+        Data::Enum(data) => {
+            let name = options.name.unwrap_or_else(|| ident.to_string());
+            data.variants.iter().try_for_each(|syntax| variant::add(&mut parts, syntax, &name, format))?;
+        }
+        Data::Struct(_) => {
+            let name = options.name.or_else(|| (format != Format::Protobuf).then(|| ident.to_string()));
+            add_whole(&mut parts, ident, format, name.as_deref());
+        }
+        Data::Union(_) => return Err(Error::new_spanned(ident, "a protocol is an enum or a struct")),
+    }
+    Ok(implementation(ident, parts))
+}
+
+/// Adds a type that is its own payload.
+fn add_whole(parts: &mut Parts, ident: &Ident, format: Format, name: Option<&str>) {
+    let payload = format_ident!("__PAYLOAD");
+    parts.items.push(codec(&payload, &quote!(#ident), format, name));
+    parts.types.push(quote!(__remote::MessageType::of(&*#payload)));
+    parts.encode.push(quote!(__message => __remote::Encoded::new(&*#payload, &__message)));
+    parts.decode.push(quote! {
+        if let Some(__message) = __incoming.read(&*#payload)? {
+            return Ok(__message);
+        }
+    });
+}
+
+/// A static `Codec`. Only a protobuf message goes without a name.
+fn codec(ident: &Ident, rust_type: &TokenStream, format: Format, name: Option<&str>) -> TokenStream {
+    let name = name.map(|name| quote!(__remote::Name::from_static(#name)));
+    let constructor = match format {
+        Format::MessagePack => quote!(message_pack),
+        Format::Json => quote!(json),
+        Format::Protobuf if name.is_some() => quote!(protobuf_named),
+        Format::Protobuf => quote!(protobuf),
+    };
+    quote! {
+        #[allow(non_upper_case_globals, reason = "named after a variant")]
+        static #ident: ::std::sync::LazyLock<__remote::Codec<#rust_type>> =
+            ::std::sync::LazyLock::new(|| __remote::Codec::#constructor(#name));
+    }
+}
+
+fn implementation(ident: &Ident, Parts { items, types, encode, decode }: Parts) -> TokenStream {
+    quote! {
+        const _: () = {
+            use ::quorate_actor::remote as __remote;
+
+            #(#items)*
+
+            #[automatically_derived]
+            impl __remote::Protocol for #ident {
+                fn message_types() -> ::std::vec::Vec<__remote::MessageType> {
+                    ::std::vec![#(#types),*]
+                }
+
+                fn encode(self) -> ::core::result::Result<__remote::Encoded, __remote::CodecError> {
+                    match self { #(#encode,)* }
+                }
+
+                fn decode(
+                    __incoming: &__remote::Incoming<'_>,
+                ) -> ::core::result::Result<Self, __remote::CodecError> {
+                    #(#decode)*
+                    Err(__incoming.unexpected::<Self>())
+                }
+            }
+        };
+    }
+}

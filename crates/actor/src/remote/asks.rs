@@ -1,0 +1,133 @@
+//! The asks of this node that wait for an answer from another, and the way of an answer back to its asker.
+//!
+//! Each ask remembers the peer that it depends on, so that it fails as soon as that peer is lost. A node that passes a
+//! request on tells the asker, and from then on the ask depends on the new node.
+
+use std::collections::{BTreeMap, BTreeSet};
+use std::sync::atomic::Ordering::Relaxed;
+
+use super::codec::Payload;
+use super::name::{ActorId, Name};
+use super::packet::{Packet, REPLY, ReplyTo};
+use super::protocol::Awaited;
+use super::wire::{Ask, Frame};
+use super::{Remote, endpoint};
+use crate::{AskError, SendError, lock};
+
+/// How many asks may wait. One more times the oldest out.
+const ASKS_MAX: usize = 1 << 20;
+
+/// Asks that nobody awaits any more are dropped each time the table has doubled, from this size on.
+const SWEEP_AT_MIN: usize = 1024;
+
+#[derive(Default)]
+pub(super) struct Asks {
+    waiting: BTreeMap<u64, Waiting>,
+    last_request: u64,
+    sweep_at: usize,
+}
+
+struct Waiting {
+    peer: Option<Name>,
+    awaited: Box<dyn Awaited>,
+}
+
+impl Remote {
+    /// Keeps an asker's reply until the answer comes. `peer` is where the request goes, if that is known yet.
+    pub(super) fn await_answer(&self, awaited: Box<dyn Awaited>, peer: Option<Name>) -> ReplyTo {
+        let mut asks = lock(&self.0.asks);
+        if asks.waiting.len() >= asks.sweep_at {
+            asks.waiting.retain(|_, waiting| waiting.awaited.is_awaited());
+            asks.sweep_at = SWEEP_AT_MIN.max(2 * asks.waiting.len());
+        }
+        let oldest = if asks.waiting.len() == ASKS_MAX { asks.waiting.pop_first() } else { None };
+        asks.last_request += 1;
+        let request = asks.last_request;
+        asks.waiting.insert(request, Waiting { peer, awaited });
+        drop(asks);
+        if let Some((_, oldest)) = oldest {
+            oldest.awaited.finish(self, Err(AskError::TimedOut));
+        }
+        let name = Name::from_static(REPLY);
+        ReplyTo { asker: ActorId { node: self.node().clone(), incarnation: self.incarnation(), name }, request }
+    }
+
+    /// The number of the packet's request, if this node is its asker.
+    pub(super) fn own_request(&self, packet: &Packet) -> Option<u64> {
+        let to = packet.reply_to.as_ref()?;
+        (to.asker.incarnation == self.incarnation() && to.asker.node == self.node()).then_some(to.request)
+    }
+
+    /// Lets the asker of a packet know which node its ask depends on from now on.
+    pub(super) fn track(&self, node: &Name, packet: &Packet) {
+        let Some(ReplyTo { asker, request }) = &packet.reply_to else { return };
+        if self.own_request(packet).is_some() {
+            self.depend_on(*request, node);
+        } else if node != self.node() && asker.node != self.node() && self.second_wire(&asker.node).is_none() {
+            let ask = Ask { incarnation: asker.incarnation, request: *request };
+            endpoint::answer(self, &asker.node, Frame::Moved(ask, node.clone()));
+        }
+    }
+
+    /// False if the ask has ended.
+    fn depend_on(&self, request: u64, node: &Name) -> bool {
+        lock(&self.0.asks).waiting.get_mut(&request).map(|waiting| waiting.peer = Some(node.clone())).is_some()
+    }
+
+    /// A peer has passed one of our requests on to `node`.
+    pub(super) fn moved(&self, ask: Ask, node: &Name) {
+        // The answer of a node on the second wire comes straight here, and that wire reports its own losses.
+        let is_native_peer = node != self.node() && self.second_wire(node).is_none();
+        let is_waiting = ask.incarnation == self.incarnation() && self.depend_on(ask.request, node);
+        if is_waiting && is_native_peer && !endpoint::want(self, node) {
+            self.answered(ask.request, Err(SendError::ConnectionLost.into()));
+        }
+    }
+
+    /// Answers a request that came as a [`Packet`], or fails it. It never waits.
+    pub fn answer(&self, to: ReplyTo, answer: Result<Payload, AskError>) {
+        let (node, ask) = (&to.asker.node, Ask { incarnation: to.asker.incarnation, request: to.request });
+        if node == self.node() {
+            return self.answered_by_peer(ask, answer);
+        }
+        if let Some(wire) = self.second_wire(node) {
+            return wire.answer(to, answer);
+        }
+        let frame = Frame::Answer(ask, answer);
+        if frame.cost() > self.settings().message_bytes_max {
+            return self.refuse_frame(node, frame, SendError::TooLarge);
+        }
+        endpoint::answer(self, node, frame);
+    }
+
+    pub(super) fn answered_by_peer(&self, ask: Ask, answer: Result<Payload, AskError>) {
+        if ask.incarnation == self.incarnation() {
+            self.answered(ask.request, answer);
+        } else {
+            self.0.counters.late_answers.fetch_add(1, Relaxed);
+        }
+    }
+
+    /// Ends an ask of this node.
+    pub(crate) fn answered(&self, request: u64, answer: Result<Payload, AskError>) {
+        let waiting = lock(&self.0.asks).waiting.remove(&request);
+        match waiting {
+            Some(waiting) => waiting.awaited.finish(self, answer),
+            None => drop(self.0.counters.late_answers.fetch_add(answer.is_ok().into(), Relaxed)),
+        }
+    }
+
+    /// Fails the asks that depend on a node, except those whose requests have not been written.
+    pub(super) fn fail_asks_except(&self, node: &Name, unsent: &BTreeSet<u64>) {
+        self.fail_asks_if(|request, peer| peer == Some(node) && !unsent.contains(&request));
+    }
+
+    pub(super) fn fail_asks_if(&self, is_lost: impl Fn(u64, Option<&Name>) -> bool) {
+        let mut asks = lock(&self.0.asks);
+        let lost: Vec<_> = asks.waiting.extract_if(.., |request, it| is_lost(*request, it.peer.as_ref())).collect();
+        drop(asks);
+        for (_, waiting) in lost {
+            waiting.awaited.finish(self, Err(SendError::ConnectionLost.into()));
+        }
+    }
+}

@@ -1,0 +1,273 @@
+//! One open connection: it hands on what arrives, writes what waits, and keeps the accounts of credit.
+//!
+//! A message passes through no other task on its way between a mailbox and the socket.
+
+use std::collections::BTreeSet;
+use std::future::poll_fn;
+use std::io;
+use std::sync::Arc;
+use std::sync::atomic::Ordering;
+use std::task::{Context, Poll, ready};
+
+use tokio::time::timeout;
+
+use super::Peer;
+use super::framed::Framed;
+use super::machine::Event;
+use crate::remote::Remote;
+use crate::remote::name::Name;
+use crate::remote::network::Stream;
+use crate::remote::wire::{Frame, Goodbye, Hello, WireError};
+use crate::{SendError, lock};
+
+/// How often one turn of the task reads. Then it writes, and lets other tasks run.
+const READS_PER_TURN: usize = 2;
+
+pub(super) struct Connection {
+    remote: Remote,
+    peer: Arc<Peer>,
+    framed: Framed,
+    /// The highest cost that the peer takes.
+    cost_max: usize,
+    /// What the peer may still send.
+    credit: i64,
+    /// The targets that the peer has been asked to pause.
+    paused: BTreeSet<Name>,
+    /// Packets and answers: written, confirmed by the peer, and read.
+    sent: u64,
+    confirmed: u64,
+    received: u64,
+    is_status_due: bool,
+    has_heard: bool,
+    has_yielded: bool,
+    has_read_goodbye: bool,
+    /// Kept for its allocation.
+    batch: Vec<Frame>,
+}
+
+impl Connection {
+    /// `welcome` is our answer to the peer's hello, if the peer has dialled.
+    pub(super) fn new(
+        remote: Remote,
+        peer: Arc<Peer>,
+        stream: Box<dyn Stream>,
+        theirs: &Hello,
+        welcome: Option<Hello>,
+    ) -> Self {
+        let mut framed = Framed::new(stream, remote.settings().message_bytes_max);
+        if let Some(welcome) = welcome {
+            framed.put(&Frame::Hello(welcome));
+        }
+        lock(&peer.inbox).announce_again();
+        Self {
+            remote,
+            peer,
+            framed,
+            cost_max: theirs.message_bytes_max.try_into().unwrap_or(usize::MAX),
+            credit: 0,
+            paused: BTreeSet::new(),
+            sent: 0,
+            confirmed: 0,
+            received: 0,
+            is_status_due: true,
+            has_heard: false,
+            has_yielded: false,
+            has_read_goodbye: false,
+            batch: Vec::new(),
+        }
+    }
+
+    pub(super) fn heartbeat(&mut self) {
+        self.is_status_due = true;
+    }
+
+    /// Whether bytes have arrived since the last call.
+    pub(super) fn take_heard(&mut self) -> bool {
+        std::mem::take(&mut self.has_heard)
+    }
+
+    pub(super) fn has_read_goodbye(&self) -> bool {
+        self.has_read_goodbye
+    }
+
+    /// How many packets and answers were written without the peer having confirmed them.
+    pub(super) fn in_doubt(&self) -> u64 {
+        self.sent - self.confirmed
+    }
+
+    /// Does one turn of work. Ready when the connection has ended.
+    pub(super) fn poll(&mut self, cx: &mut Context<'_>) -> Poll<Event> {
+        if let Poll::Ready(end) = self.poll_input(cx) {
+            return Poll::Ready(end);
+        }
+        match self.poll_output(cx) {
+            Poll::Ready(Err(error)) => Poll::Ready(Event::Broken(error.to_string())),
+            _ => Poll::Pending,
+        }
+    }
+
+    fn poll_input(&mut self, cx: &mut Context<'_>) -> Poll<Event> {
+        for _ in 0..READS_PER_TURN {
+            if let Err(error) = ready!(self.framed.poll_read(cx)) {
+                return Poll::Ready(Event::Broken(error.to_string()));
+            }
+            self.has_heard = true;
+            let before = self.received;
+            let outcome = self.handle_frames();
+            self.remote.0.counters.received.fetch_add(self.received - before, Ordering::Relaxed);
+            match outcome {
+                Ok(None) => {}
+                Ok(Some(goodbye)) => return Poll::Ready(Event::Dismissed(goodbye)),
+                // After this, the accounts of the session can't be trusted either.
+                Err(error) => return Poll::Ready(Event::Dismiss(Goodbye::Other(error.to_string()))),
+            }
+        }
+        cx.waker().wake_by_ref();
+        Poll::Pending
+    }
+
+    fn handle_frames(&mut self) -> Result<Option<Goodbye>, WireError> {
+        while let Some(frame) = self.framed.next_frame()? {
+            self.received += u64::from(frame.is_message());
+            match frame {
+                Frame::Message(_) if self.credit <= 0 => return Err(WireError::Violation("it sent without credit")),
+                Frame::Message(packet) => {
+                    let cost = packet.cost();
+                    self.credit -= cost as i64;
+                    self.peer.receive(&self.remote, packet, cost);
+                }
+                Frame::Urgent(packet) => self.peer.receive_urgent(&self.remote, packet),
+                Frame::Answer(ask, answer) => self.remote.answered_by_peer(ask, answer),
+                Frame::Moved(ask, node) => self.remote.moved(ask, &node),
+                Frame::Status { credit, signals, messages } => {
+                    self.confirm(messages)?;
+                    let outbox = &mut lock(&self.peer.shared).outbox;
+                    outbox.grant(credit);
+                    outbox.signals.acknowledge(signals)?;
+                }
+                Frame::Signal { number, signal } => {
+                    self.is_status_due = true;
+                    let is_new = lock(&self.peer.shared).outbox.signals.receive(number)?;
+                    if is_new {
+                        self.remote.signalled(&self.peer.node, signal);
+                    }
+                }
+                Frame::Pause(target) => lock(&self.peer.shared).outbox.pause(target)?,
+                Frame::Resume(target) => lock(&self.peer.shared).outbox.resume(&target),
+                Frame::Hello(_) => return Err(WireError::Violation("it sent a second hello")),
+                Frame::Goodbye(goodbye) => {
+                    self.has_read_goodbye = true;
+                    return Ok(Some(goodbye));
+                }
+            }
+        }
+        Ok(None)
+    }
+
+    fn confirm(&mut self, messages: u64) -> Result<(), WireError> {
+        if messages > self.sent {
+            return Err(WireError::Violation("it confirmed more than was sent"));
+        }
+        self.confirmed = messages;
+        Ok(())
+    }
+
+    /// A new batch is made only when the last one has been written. So the buffer is bounded by one batch.
+    fn poll_output(&mut self, cx: &mut Context<'_>) -> Poll<io::Result<()>> {
+        ready!(self.framed.poll_flush(cx))?;
+        if !self.has_output() {
+            return Poll::Pending;
+        }
+        // The first message has woken this task. Let the other tasks that are ready add theirs: one write for all.
+        self.has_yielded = !self.has_yielded;
+        if self.has_yielded {
+            cx.waker().wake_by_ref();
+            return Poll::Pending;
+        }
+        self.put_batch();
+        ready!(self.framed.poll_flush(cx))?;
+        if self.has_output() {
+            cx.waker().wake_by_ref();
+        }
+        Poll::Pending
+    }
+
+    fn has_output(&self) -> bool {
+        let is_ready = self.is_status_due || lock(&self.peer.shared).outbox.is_ready();
+        is_ready || lock(&self.peer.inbox).have_pauses_changed() || self.credit_due() > 0
+    }
+
+    /// Credit is topped up when half of it is used, unless the peer has given us too much to do.
+    fn credit_due(&self) -> i64 {
+        let window = self.remote.settings().window_bytes as i64;
+        if self.credit > window / 2 || !lock(&self.peer.inbox).has_room() {
+            return 0;
+        }
+        if lock(&self.peer.shared).outbox.is_behind_with_answers() { 0 } else { window - self.credit }
+    }
+
+    fn put_batch(&mut self) {
+        // Pauses go before credit, so that the credit is not spent on a target that is stuck.
+        self.put_pauses();
+        let credit = self.credit_due();
+        if credit > 0 || self.is_status_due {
+            self.put_status(credit);
+        }
+        let mut oversized = Vec::new();
+        lock(&self.peer.shared).outbox.fill(&mut self.batch, self.cost_max, &mut oversized);
+        let before = self.sent;
+        for frame in self.batch.drain(..) {
+            self.sent += u64::from(frame.is_message());
+            self.framed.put(&frame);
+        }
+        self.remote.0.counters.sent.fetch_add(self.sent - before, Ordering::Relaxed);
+        for frame in oversized {
+            self.remote.refuse_frame(&self.peer.node, frame, SendError::TooLarge);
+        }
+    }
+
+    fn put_pauses(&mut self) {
+        let Some(paused) = lock(&self.peer.inbox).changed_pauses().cloned() else { return };
+        self.paused.difference(&paused).for_each(|target| self.framed.put(&Frame::Resume(target.clone())));
+        paused.difference(&self.paused).for_each(|target| self.framed.put(&Frame::Pause(target.clone())));
+        self.paused = paused;
+    }
+
+    fn put_status(&mut self, credit: i64) {
+        self.credit += credit;
+        self.is_status_due = false;
+        let signals = lock(&self.peer.shared).outbox.signals.received();
+        self.framed.put(&Frame::Status { credit: credit as u64, signals, messages: self.received });
+    }
+
+    /// Puts the last frames: a status, so that the peer knows what has arrived, and our goodbye if we have one.
+    pub(super) fn put_farewell(&mut self, goodbye: Option<Goodbye>) {
+        self.put_status(0);
+        if let Some(goodbye) = goodbye {
+            self.framed.put(&Frame::Goodbye(goodbye));
+        }
+    }
+
+    /// Writes what has been put, and reads until the peer closes. Closing a socket with unread bytes resets the
+    /// connection, and that could destroy the goodbye. The peer counts the messages that are skipped here.
+    pub(super) async fn linger(&mut self) {
+        let limit = self.remote.settings().connect_timeout;
+        timeout(limit, poll_fn(|cx| self.poll_linger(cx))).await.ok();
+    }
+
+    fn poll_linger(&mut self, cx: &mut Context<'_>) -> Poll<Option<()>> {
+        let flushed = self.framed.poll_flush(cx);
+        if self.has_read_goodbye {
+            return flushed.map(Result::ok);
+        }
+        loop {
+            match self.framed.next_frame() {
+                Ok(Some(Frame::Status { messages, .. })) if self.confirm(messages).is_ok() => {}
+                Ok(Some(Frame::Status { .. } | Frame::Goodbye(_))) | Err(_) => return flushed.map(Result::ok),
+                Ok(Some(_)) => {}
+                Ok(None) if ready!(self.framed.poll_read(cx)).is_ok() => {}
+                Ok(None) => return Poll::Ready(None),
+            }
+        }
+    }
+}

@@ -1,0 +1,310 @@
+//! The endpoints of a node: one for each peer, with one task and at most one connection.
+//!
+//! - [`machine`] decides when to dial and when to give up; [`outbox`], [`inbox`] and [`signals`] hold what waits.
+//!   These four know no socket and no task.
+//! - [`driver`] is the task. It runs a [`handshake`], and then a [`connection`] over a [`framed`] stream.
+//! - This file has what the task shares with senders, and the table of endpoints.
+//!
+//! No lock is held while a user's code runs, and no two locks are held at once.
+
+#![allow(clippy::result_large_err, reason = "what can't be queued is given back, and a box would cost more")]
+
+mod connection;
+mod driver;
+mod framed;
+mod handshake;
+mod inbox;
+mod machine;
+mod outbox;
+mod signals;
+mod ticket;
+
+use std::collections::{BTreeMap, VecDeque};
+use std::sync::{Arc, Mutex, MutexGuard};
+use std::task::Waker;
+
+use tokio::sync::Notify;
+
+use self::driver::Driver;
+use self::handshake::Offer;
+pub(super) use self::handshake::listen;
+use self::inbox::Inbox;
+pub(super) use self::outbox::Lane;
+use self::outbox::{Admission, Outbox};
+use self::ticket::Ticket;
+use super::Remote;
+use super::name::Name;
+use super::network::Stream;
+use super::packet::{Packet, Signal};
+use super::status::PeerStatus;
+use super::wire::Frame;
+use crate::{Delivery, SendError, lock};
+
+/// How many peers a node has at most. An endpoint without a session is removed after `peer_timeout`.
+const PEERS_MAX: usize = 4096;
+
+/// How many connections from one peer may wait for its task. An honest peer has one, and perhaps a stale one.
+const OFFERS_MAX: usize = 4;
+
+/// The longest name of a node: a host name, a colon and a port.
+pub(super) const NODE_BYTES_MAX: usize = 253 + 6;
+
+/// All endpoints of a node.
+#[derive(Default)]
+pub(super) struct Endpoints {
+    table: Mutex<Table>,
+    /// Notified when an endpoint has been removed.
+    removed: Notify,
+}
+
+#[derive(Default)]
+struct Table {
+    peers: BTreeMap<Name, Arc<Peer>>,
+    is_closed: bool,
+}
+
+/// What the task of an endpoint shares with everybody else.
+struct Peer {
+    node: Name,
+    shared: Mutex<Shared>,
+    inbox: Mutex<Inbox>,
+}
+
+struct Shared {
+    outbox: Outbox,
+    offers: VecDeque<Offer>,
+    stage: Stage,
+    /// A connection is wanted even though the outbox is empty.
+    is_wanted: bool,
+    /// The last dial or connection has failed.
+    is_down: bool,
+    have_blocks_changed: bool,
+    /// The peer's incarnation, while there is a connection.
+    incarnation: Option<u64>,
+    /// Taken by the first who wakes the task, so that the others of a batch don't.
+    waker: Option<Waker>,
+}
+
+#[derive(Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
+enum Stage {
+    Serving,
+    /// The node shuts down. The endpoint says goodbye when its outbox is empty.
+    Draining,
+    /// It says goodbye now.
+    Leaving,
+    /// It takes nothing more, and has left the table or is about to.
+    Retired,
+}
+
+/// Unlocks, and then wakes the task.
+fn wake(mut shared: MutexGuard<'_, Shared>) {
+    let waker = shared.waker.take();
+    drop(shared);
+    waker.into_iter().for_each(Waker::wake);
+}
+
+/// Calls `change` on the endpoint of a node, and wakes its task. Starts the endpoint if there is none. Gives `item`
+/// back if there can't be one.
+fn update<I, T>(
+    remote: &Remote,
+    node: &str,
+    item: I,
+    change: impl FnOnce(&Arc<Peer>, &mut Shared, I) -> T,
+) -> Result<T, I> {
+    while let Some(peer) = find_or_start(remote, node) {
+        let mut shared = lock(&peer.shared);
+        if shared.stage != Stage::Retired {
+            let outcome = change(&peer, &mut shared, item);
+            wake(shared);
+            return Ok(outcome);
+        }
+        drop(shared);
+        remote.0.endpoints.remove(&peer);
+    }
+    Err(item)
+}
+
+fn find_or_start(remote: &Remote, node: &str) -> Option<Arc<Peer>> {
+    let mut table = lock(&remote.0.endpoints.table);
+    if let Some(peer) = table.peers.get(node) {
+        return Some(peer.clone());
+    }
+    if table.is_closed || table.peers.len() == PEERS_MAX || node.len() > NODE_BYTES_MAX {
+        return None;
+    }
+    let shared = Shared {
+        outbox: Outbox::new(remote.settings()),
+        offers: VecDeque::new(),
+        stage: Stage::Serving,
+        is_wanted: false,
+        is_down: false,
+        have_blocks_changed: false,
+        incarnation: None,
+        waker: None,
+    };
+    let inbox = Mutex::new(Inbox::new(remote.settings()));
+    let peer = Arc::new(Peer { node: node.into(), shared: Mutex::new(shared), inbox });
+    table.peers.insert(peer.node.clone(), peer.clone());
+    drop(table);
+    remote.system().spawn_task(Driver::start(remote.clone(), peer.clone()));
+    Some(peer)
+}
+
+/// Queues a packet for a node.
+pub(super) fn send(remote: &Remote, node: &str, lane: Lane, packet: Packet, cost: usize) -> Delivery {
+    let refuse = |packet, reason| Delivery::done(Err(remote.refuse_for(node, packet, reason)));
+    let offered = update(remote, node, packet, |peer, shared, packet| match shared.outbox.offer(lane, packet, cost) {
+        Admission::Queued => Ok(Delivery::done(Ok(()))),
+        Admission::Full(packet) => Err(packet),
+        Admission::Waiting(number, target, admission) => {
+            Ok(Delivery::waiting(Ticket { remote: remote.clone(), peer: peer.clone(), number, target, admission }))
+        }
+    });
+    match offered {
+        Ok(Ok(delivery)) => delivery,
+        Ok(Err(packet)) => refuse(packet, SendError::Full),
+        Err(packet) => refuse(packet, SendError::Unreachable),
+    }
+}
+
+/// Queues an answer, or a notice that an ask has moved.
+pub(super) fn answer(remote: &Remote, node: &str, frame: Frame) {
+    match update(remote, node, frame, |_, shared, frame| shared.outbox.push_answer(frame)) {
+        Ok(Ok(())) => {}
+        Ok(Err(frame)) => remote.refuse_frame(node, frame, SendError::Full),
+        Err(frame) => remote.refuse_frame(node, frame, SendError::Unreachable),
+    }
+}
+
+/// Queues a signal, or gives it back.
+pub(super) fn signal(remote: &Remote, node: &str, signal: Signal) -> Result<(), Signal> {
+    update(remote, node, signal, |_, shared, signal| shared.outbox.signals.push(signal))?
+}
+
+/// Connects to a node if need be, so that its loss is noticed. False if that is impossible.
+pub(super) fn want(remote: &Remote, node: &str) -> bool {
+    update(remote, node, (), |_, shared, ()| shared.is_wanted = true).is_ok()
+}
+
+/// Hands an accepted connection to its endpoint, or gives it back with the reason.
+fn offer(remote: &Remote, offer: Offer) -> Result<(), (Box<dyn Stream>, &'static str)> {
+    let node = offer.hello.from.clone();
+    let offered = update(remote, &node, offer, |_, shared, offer| {
+        if shared.offers.len() == OFFERS_MAX {
+            return Err((offer.stream, "too many connections are being made at once"));
+        }
+        shared.offers.push_back(offer);
+        Ok(())
+    });
+    offered.map_err(|offer| (offer.stream, "the node is shutting down, or has too many peers"))?
+}
+
+impl Endpoints {
+    fn all(&self) -> Vec<Arc<Peer>> {
+        lock(&self.table).peers.values().cloned().collect()
+    }
+
+    fn remove(&self, peer: &Arc<Peer>) {
+        let mut table = lock(&self.table);
+        if table.peers.get(&peer.node).is_some_and(|listed| Arc::ptr_eq(listed, peer)) {
+            table.peers.remove(&peer.node);
+        }
+        drop(table);
+        self.removed.notify_waiters();
+    }
+
+    pub(super) fn statuses(&self) -> Vec<PeerStatus> {
+        let status = |peer: Arc<Peer>| {
+            let parked_bytes = lock(&peer.inbox).bytes();
+            let Shared { incarnation, outbox, .. } = &*lock(&peer.shared);
+            PeerStatus {
+                node: peer.node.clone(),
+                incarnation: *incarnation,
+                queued_bytes: outbox.bytes(),
+                parked_bytes,
+            }
+        };
+        self.all().into_iter().map(status).collect()
+    }
+
+    /// Whether the last dial or connection has failed. If so, another dial follows.
+    pub(super) fn is_down(&self, node: &str) -> bool {
+        let Some(peer) = lock(&self.table).peers.get(node).cloned() else { return false };
+        let mut shared = lock(&peer.shared);
+        let is_down = shared.is_down;
+        if is_down && !std::mem::replace(&mut shared.is_wanted, true) {
+            wake(shared);
+        }
+        is_down
+    }
+
+    /// Makes the endpoint of a node, if there is one, look at the blocks.
+    pub(super) fn check_blocks(&self, node: &str) {
+        let Some(peer) = lock(&self.table).peers.get(node).cloned() else { return };
+        let mut shared = lock(&peer.shared);
+        shared.have_blocks_changed = true;
+        wake(shared);
+    }
+
+    /// Sends what is queued, says goodbye to all peers, and waits for that.
+    pub(super) async fn drain(&self) {
+        self.end(Stage::Draining).await;
+    }
+
+    /// Says goodbye to all peers at once, and waits for that.
+    pub(super) async fn leave(&self) {
+        self.end(Stage::Leaving).await;
+    }
+
+    async fn end(&self, stage: Stage) {
+        lock(&self.table).is_closed = true;
+        for peer in self.all() {
+            let mut shared = lock(&peer.shared);
+            shared.stage = shared.stage.max(stage);
+            wake(shared);
+        }
+        loop {
+            let removed = self.removed.notified();
+            if lock(&self.table).peers.is_empty() {
+                return;
+            }
+            removed.await;
+        }
+    }
+}
+
+impl Peer {
+    /// Delivers a packet from the peer, or parks it.
+    fn receive(self: &Arc<Self>, remote: &Remote, packet: Packet, cost: usize) {
+        let Some(packet) = lock(&self.inbox).follow(packet, cost) else { return };
+        let target = packet.target.clone();
+        let delivery = remote.deliver(&self.node, packet);
+        if delivery.outcome().is_none() {
+            lock(&self.inbox).park(target.clone(), cost);
+            remote.spawn_task(self.clone().unpark(remote.clone(), target, delivery));
+        }
+    }
+
+    fn receive_urgent(self: &Arc<Self>, remote: &Remote, packet: Packet) {
+        let (cost, has_room) = (packet.cost(), lock(&self.inbox).has_room_for_urgent());
+        if has_room {
+            self.receive(remote, packet, cost);
+        } else {
+            remote.refuse(packet, SendError::Full);
+        }
+    }
+
+    /// Delivers what is parked for one target, as fast as it takes it.
+    async fn unpark(self: Arc<Self>, remote: Remote, target: Name, mut delivery: Delivery) {
+        loop {
+            // A failed delivery has reported its own dead letter.
+            delivery.await.ok();
+            let (next, has_news) = lock(&self.inbox).advance(&target);
+            if has_news {
+                wake(lock(&self.shared));
+            }
+            let Some(packet) = next else { return };
+            delivery = remote.deliver(&self.node, packet);
+        }
+    }
+}

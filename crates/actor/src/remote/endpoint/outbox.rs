@@ -1,0 +1,299 @@
+//! What waits to be sent to one peer, and in which order it goes. No socket, no clock, no task.
+//!
+//! There are four lanes: urgent packets, ordinary packets, answers and signals. Only ordinary packets need credit, and
+//! only they are held back for a target that the peer has paused. Each batch takes a share from every lane, in that
+//! order. So no lane starves another, and while nothing is congested, an answer follows the messages sent before it.
+//!
+//! A packet for which there is no room waits with a ticket. Tickets keep the order of sending, and are bounded by the
+//! senders: each belongs to a `Delivery` that somebody holds.
+
+use std::collections::{BTreeMap, VecDeque};
+use std::mem::take;
+
+use tokio::sync::oneshot;
+
+use super::signals::Signals;
+use crate::remote::name::Name;
+use crate::remote::packet::{PACKET_COST, Packet};
+use crate::remote::settings::Settings;
+use crate::remote::wire::{Frame, PAUSED_MAX, WireError};
+
+/// How much one batch takes from one lane. More would delay the other lanes, and save no system calls worth having.
+const SHARE_BYTES: usize = 256 << 10;
+
+/// How many queues' worth may be held back for paused targets, before senders to all targets have to wait.
+const HELD_QUEUES_MAX: usize = 32;
+
+/// How many of the largest answers may be queued. A `Reply` can't wait, so one more is dropped. Long before that, the
+/// peer gets no more credit for requests.
+const LARGEST_ANSWERS_MAX: usize = 64;
+
+/// How a packet is queued.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub(crate) enum Lane {
+    /// In order, with credit.
+    Ordinary,
+    /// In order with the ordinary packets, but with room set aside, because its sender can't wait.
+    Reserved,
+    /// Before the ordinary packets, without credit.
+    Urgent,
+}
+
+/// A queue that knows what its items cost.
+struct Queue<T> {
+    items: VecDeque<(T, usize)>,
+    bytes: usize,
+}
+
+impl<T> Default for Queue<T> {
+    fn default() -> Self {
+        Self { items: VecDeque::new(), bytes: 0 }
+    }
+}
+
+impl<T> Queue<T> {
+    fn push(&mut self, item: T, cost: usize) {
+        self.bytes += cost;
+        self.items.push_back((item, cost));
+    }
+
+    fn pop(&mut self) -> Option<(T, usize)> {
+        self.items.pop_front().inspect(|(_, cost)| self.bytes -= cost)
+    }
+
+    fn share(&mut self) -> impl Iterator<Item = T> {
+        let floor = self.bytes.saturating_sub(SHARE_BYTES);
+        std::iter::from_fn(move || if self.bytes > floor { self.pop().map(|(item, _)| item) } else { None })
+    }
+
+    fn take(&mut self) -> impl Iterator<Item = T> + use<T> {
+        take(self).items.into_iter().map(|(item, _)| item)
+    }
+}
+
+/// A packet whose sender waits for room. Dropping it tells the sender that the peer is unreachable.
+struct Waiter {
+    packet: Packet,
+    admitted: oneshot::Sender<()>,
+}
+
+/// Waiters by ticket, and so oldest first.
+type Waiters = BTreeMap<u64, Waiter>;
+
+/// What has been set aside for a paused target.
+#[derive(Default)]
+struct Held {
+    packets: Queue<Packet>,
+    waiters: Waiters,
+}
+
+/// What became of a packet that was offered.
+pub(super) enum Admission {
+    Queued,
+    /// It has this ticket and this target. The receiver completes when it is queued.
+    Waiting(u64, Name, oneshot::Receiver<()>),
+    /// There is no room, and its lane does not wait.
+    Full(Packet),
+}
+
+pub(super) struct Outbox {
+    queue_bytes: usize,
+    answer_bytes_max: usize,
+    urgent: Queue<Packet>,
+    ordinary: Queue<Packet>,
+    answers: Queue<Frame>,
+    pub(super) signals: Signals,
+    urgent_waiters: Waiters,
+    ordinary_waiters: Waiters,
+    last_ticket: u64,
+    /// The paused targets.
+    held: BTreeMap<Name, Held>,
+    held_bytes: usize,
+    /// A packet may go while this is positive, so a packet larger than the window goes too.
+    credit: i64,
+}
+
+impl Outbox {
+    pub(super) fn new(settings: &Settings) -> Self {
+        Self {
+            queue_bytes: settings.queue_bytes,
+            answer_bytes_max: settings.message_bytes_max.max(settings.queue_bytes).saturating_mul(LARGEST_ANSWERS_MAX),
+            urgent: Queue::default(),
+            ordinary: Queue::default(),
+            answers: Queue::default(),
+            signals: Signals::default(),
+            urgent_waiters: Waiters::new(),
+            ordinary_waiters: Waiters::new(),
+            last_ticket: 0,
+            held: BTreeMap::new(),
+            held_bytes: 0,
+            credit: 0,
+        }
+    }
+
+    fn has_room(&self, lane: Lane) -> bool {
+        let held_bytes_max = self.queue_bytes.saturating_mul(HELD_QUEUES_MAX);
+        match lane {
+            Lane::Urgent => self.urgent.bytes < self.queue_bytes,
+            Lane::Reserved => (self.ordinary.bytes + self.held_bytes) / 2 < held_bytes_max,
+            Lane::Ordinary => self.ordinary.bytes < self.queue_bytes && self.held_bytes < held_bytes_max,
+        }
+    }
+
+    /// A lane that has room has no waiters, except for paused targets. So nothing overtakes a waiter here.
+    pub(super) fn offer(&mut self, lane: Lane, packet: Packet, cost: usize) -> Admission {
+        let has_room = self.has_room(lane);
+        let (queue, waiters) = match (lane, self.held.get_mut(&packet.target)) {
+            (Lane::Reserved, _) if !has_room => return Admission::Full(packet),
+            (Lane::Urgent, _) => (Some(&mut self.urgent), &mut self.urgent_waiters),
+            (Lane::Ordinary, Some(held)) => (None, &mut held.waiters),
+            (Lane::Ordinary | Lane::Reserved, _) => (Some(&mut self.ordinary), &mut self.ordinary_waiters),
+        };
+        if let Some(queue) = queue.filter(|_| has_room) {
+            queue.push(packet, cost);
+            return Admission::Queued;
+        }
+        let (admitted, admission) = oneshot::channel();
+        let target = packet.target.clone();
+        self.last_ticket += 1;
+        waiters.insert(self.last_ticket, Waiter { packet, admitted });
+        Admission::Waiting(self.last_ticket, target, admission)
+    }
+
+    /// Takes a packet back, if it still waits.
+    pub(super) fn withdraw(&mut self, ticket: u64, target: &Name) -> Option<Packet> {
+        let held = self.held.get_mut(target).map(|held| &mut held.waiters);
+        let mut places = [&mut self.ordinary_waiters, &mut self.urgent_waiters].into_iter().chain(held);
+        places.find_map(|waiters| waiters.remove(&ticket)).map(|waiter| waiter.packet)
+    }
+
+    /// Queues the waiters for which there is room now.
+    fn admit(&mut self) {
+        let enter = |queue: &mut Queue<Packet>, Waiter { packet, admitted }| {
+            let cost = packet.cost();
+            queue.push(packet, cost);
+            admitted.send(()).ok();
+        };
+        while self.has_room(Lane::Urgent)
+            && let Some((_, waiter)) = self.urgent_waiters.pop_first()
+        {
+            enter(&mut self.urgent, waiter);
+        }
+        while self.has_room(Lane::Ordinary)
+            && let Some((ticket, waiter)) = self.ordinary_waiters.pop_first()
+        {
+            match self.held.get_mut(&waiter.packet.target) {
+                Some(held) => drop(held.waiters.insert(ticket, waiter)),
+                None => enter(&mut self.ordinary, waiter),
+            }
+        }
+    }
+
+    /// Gives the frame back if there is no room.
+    pub(super) fn push_answer(&mut self, frame: Frame) -> Result<(), Frame> {
+        if self.answers.bytes >= self.answer_bytes_max {
+            return Err(frame);
+        }
+        let cost = frame.cost();
+        self.answers.push(frame, cost);
+        Ok(())
+    }
+
+    /// Whether the peer asks faster than it reads the answers.
+    pub(super) fn is_behind_with_answers(&self) -> bool {
+        self.answers.bytes > self.queue_bytes
+    }
+
+    pub(super) fn bytes(&self) -> usize {
+        self.urgent.bytes + self.ordinary.bytes + self.held_bytes + self.answers.bytes
+    }
+
+    pub(super) fn is_empty(&self) -> bool {
+        self.bytes() == 0 && self.signals.is_empty() && self.held.values().all(|held| held.waiters.is_empty())
+    }
+
+    /// Whether [`Self::fill`] has anything to do.
+    pub(super) fn is_ready(&self) -> bool {
+        let has_ordinary = self.ordinary.bytes > 0 && self.credit > 0;
+        has_ordinary || self.urgent.bytes > 0 || self.answers.bytes > 0 || self.signals.has_unwritten()
+    }
+
+    /// Takes the next batch. Packets that cost more than `cost_max` go to `oversized`, and use no credit.
+    pub(super) fn fill(&mut self, batch: &mut Vec<Frame>, cost_max: usize, oversized: &mut Vec<Frame>) {
+        let mut add = |frame: Frame, cost| if cost > cost_max { oversized.push(frame) } else { batch.push(frame) };
+        for packet in self.urgent.share() {
+            let cost = packet.cost();
+            add(Frame::Urgent(packet), cost);
+        }
+        let floor = self.ordinary.bytes.saturating_sub(SHARE_BYTES);
+        while self.credit > 0
+            && self.ordinary.bytes > floor
+            && let Some((packet, cost)) = self.ordinary.pop()
+        {
+            if let Some(held) = self.held.get_mut(&packet.target) {
+                self.held_bytes += cost;
+                held.packets.push(packet, cost);
+            } else {
+                self.credit -= if cost > cost_max { 0 } else { cost as i64 };
+                add(Frame::Message(packet), cost);
+            }
+        }
+        for frame in self.answers.share() {
+            let cost = frame.cost();
+            add(frame, cost);
+        }
+        batch.extend(std::iter::from_fn(|| self.signals.next_frame()).take(SHARE_BYTES / PACKET_COST));
+        self.admit();
+    }
+
+    pub(super) fn grant(&mut self, credit: u64) {
+        self.credit = self.credit.saturating_add_unsigned(credit);
+    }
+
+    pub(super) fn pause(&mut self, target: Name) -> Result<(), WireError> {
+        if self.held.len() == PAUSED_MAX {
+            return Err(WireError::Violation("it paused too many targets"));
+        }
+        self.held.entry(target).or_default();
+        Ok(())
+    }
+
+    pub(super) fn resume(&mut self, target: &Name) {
+        if let Some(held) = self.held.remove(target) {
+            self.put_back(held);
+        }
+    }
+
+    /// What was held is older than what is queued for the same target, so it goes to the front.
+    fn put_back(&mut self, Held { packets, waiters }: Held) {
+        self.held_bytes -= packets.bytes;
+        self.ordinary.bytes += packets.bytes;
+        packets.items.into_iter().rev().for_each(|item| self.ordinary.items.push_front(item));
+        self.ordinary_waiters.extend(waiters);
+        self.admit();
+    }
+
+    /// Credit and pauses end with their connection. The packets stay for the next one.
+    pub(super) fn disconnect(&mut self) {
+        self.credit = 0;
+        self.signals.rewind();
+        while let Some((_, held)) = self.held.pop_first() {
+            self.put_back(held);
+        }
+    }
+
+    /// The packets that have not been written. There must be no connection.
+    pub(super) fn packets(&self) -> impl Iterator<Item = &Packet> {
+        let waiters = self.urgent_waiters.values().chain(self.ordinary_waiters.values());
+        let queued = self.urgent.items.iter().chain(&self.ordinary.items).map(|(packet, _)| packet);
+        queued.chain(waiters.map(|waiter| &waiter.packet))
+    }
+
+    /// Takes everything but the signals. There must be no connection.
+    pub(super) fn flush(&mut self) -> Vec<Frame> {
+        let waiters =
+            take(&mut self.urgent_waiters).into_values().chain(take(&mut self.ordinary_waiters).into_values());
+        let packets = self.urgent.take().chain(self.ordinary.take()).chain(waiters.map(|waiter| waiter.packet));
+        packets.map(Frame::Message).chain(self.answers.take()).collect()
+    }
+}

@@ -1,0 +1,270 @@
+//! How a typed message becomes a payload and back, with its `Reply` left behind on one node and made anew on the other.
+
+use std::any::{TypeId, type_name};
+use std::cell::OnceCell;
+use std::fmt;
+use std::sync::{Arc, Mutex};
+
+use super::Remote;
+use super::codec::{Codec, CodecError, Format, Payload};
+use super::name::Name;
+use super::packet::{Packet, ReplyTo};
+use crate::failure::caught;
+use crate::{AskError, DeadLetter, Reply, SendError, lock};
+
+/// A message type that can travel between nodes. Derive it.
+///
+/// Each variant of an enum is a payload type of its own, with a name on the wire. A [`Reply`] stays with the asker,
+/// and the receiver gets one that leads back to it. A struct is a single payload.
+///
+/// ```
+/// use quorate_actor::Reply;
+/// use quorate_actor::remote::Protocol;
+///
+/// #[derive(Protocol)]
+/// #[protocol(name = "bank.Account")]
+/// enum Account {
+///     Close,                                  // "bank.Account.Close"
+///     Deposit(u64),                           // "bank.Account.Deposit"
+///     Balance(Reply<u64>),                    // answered with "bank.Account.Balance.Answer"
+///     Withdraw {
+///         cents: u64,
+///         #[serde(default)]                   // older nodes don't send it
+///         note: String,
+///         reply: Reply<Result<(), String>>,
+///     },
+///     #[protocol(local)]
+///     Audit(std::fs::File),                   // never leaves its node
+/// }
+/// ```
+///
+/// | in `#[protocol(..)]` | on | meaning |
+/// |---|---|---|
+/// | `message_pack` | type, variant | The default. Fields and answers need `Serialize` and `Deserialize`. |
+/// | `json` | type, variant | The same, written as JSON. |
+/// | `protobuf` | type, variant | The field and the answer are prost messages, named by `prost::Name`. |
+/// | `name = ".."` | type | The name of a struct, or what the variants' names start with. Default: the type's name. |
+/// | `name = ".."` | variant | The whole name of the variant. |
+/// | `answer = ".."` | variant | The name of its answer. |
+/// | `local` | variant | Sending it to another node fails with [`SendError::Unencodable`]. |
+///
+/// The macro knows a reply by its spelling, `Reply<T>`, so an alias does not work. Generic types are not supported.
+///
+/// # Changing a protocol
+/// Nodes of different versions understand each other if you only add variants, add fields that have a default, or
+/// remove fields that have one. An old node refuses a new variant, and only that message. For all other changes, see
+/// [`Registry`](super::Registry).
+pub trait Protocol: Sized + Send + 'static {
+    /// Its messages.
+    fn message_types() -> Vec<MessageType>;
+
+    /// Turns a message into a payload.
+    fn encode(self) -> Result<Encoded, CodecError>;
+
+    /// Turns a payload into a message.
+    fn decode(incoming: &Incoming<'_>) -> Result<Self, CodecError>;
+}
+
+/// An entry of the [`Registry`](super::Registry): a wire name and what it stands for.
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub struct PayloadType {
+    /// Its name on the wire.
+    pub name: Name,
+    /// How it is written.
+    pub format: Format,
+    /// The name of its Rust type.
+    pub rust_type: &'static str,
+    pub(super) id: TypeId,
+}
+
+impl PayloadType {
+    pub(super) fn of<T: 'static>(codec: &Codec<T>) -> Self {
+        Self { name: codec.name().clone(), format: codec.format(), rust_type: type_name::<T>(), id: TypeId::of::<T>() }
+    }
+}
+
+/// One message of a [`Protocol`].
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub struct MessageType {
+    /// What is sent.
+    pub payload: PayloadType,
+    /// What comes back, if it is a request.
+    pub answer: Option<PayloadType>,
+}
+
+impl MessageType {
+    /// A message with this payload and no answer.
+    pub fn of<T: 'static>(codec: &Codec<T>) -> Self {
+        Self { payload: PayloadType::of(codec), answer: None }
+    }
+
+    /// Makes it a request.
+    pub fn answered_with<T: 'static>(self, codec: &Codec<T>) -> Self {
+        Self { answer: Some(PayloadType::of(codec)), ..self }
+    }
+}
+
+/// What [`Protocol::encode`] returns.
+pub struct Encoded {
+    pub(super) payload: Payload,
+    pub(super) awaited: Option<Box<dyn Awaited>>,
+}
+
+impl Encoded {
+    /// A message with this value as its payload.
+    pub fn new<T>(codec: &Codec<T>, value: &T) -> Result<Self, CodecError> {
+        Ok(Self { payload: codec.encode(value)?, awaited: None })
+    }
+
+    /// Makes it a request. The answer is read with `codec` and goes to `reply`.
+    pub fn awaiting<T: Send + 'static>(self, codec: &'static Codec<T>, reply: Reply<T>) -> Self {
+        Self { awaited: Some(Box::new((codec, reply))), ..self }
+    }
+
+    /// Makes it a request whose answer goes to `reply` as it comes, without being decoded.
+    pub fn awaiting_payload(self, reply: Reply<Payload>) -> Self {
+        Self { awaited: Some(Box::new(reply)), ..self }
+    }
+}
+
+impl From<Payload> for Encoded {
+    /// A message that is encoded already.
+    fn from(payload: Payload) -> Self {
+        Self { payload, awaited: None }
+    }
+}
+
+/// The asker's [`Reply`], without its type.
+pub(super) trait Awaited: Send {
+    fn is_awaited(&self) -> bool;
+    fn finish(self: Box<Self>, remote: &Remote, answer: Result<Payload, AskError>);
+}
+
+impl<T: Send> Awaited for (&'static Codec<T>, Reply<T>) {
+    fn is_awaited(&self) -> bool {
+        self.1.is_awaited()
+    }
+
+    fn finish(self: Box<Self>, remote: &Remote, answer: Result<Payload, AskError>) {
+        let (codec, reply) = *self;
+        let answer = answer.and_then(|payload| {
+            let decode = || codec.decode(remote.upgraded(&payload)?.as_ref().unwrap_or(&payload));
+            remote.attempt(decode).ok_or_else(|| lose_answer(remote, remote.node(), codec, SendError::Undecodable))
+        });
+        finish(remote, reply, answer);
+    }
+}
+
+impl Awaited for Reply<Payload> {
+    fn is_awaited(&self) -> bool {
+        Reply::is_awaited(self)
+    }
+
+    fn finish(self: Box<Self>, remote: &Remote, answer: Result<Payload, AskError>) {
+        finish(remote, *self, answer);
+    }
+}
+
+/// A reply may call a user's code, which must not take the connection's task with it.
+fn finish<T>(remote: &Remote, reply: Reply<T>, answer: Result<T, AskError>) {
+    if let Err(failure) = caught(|| reply.finish(answer)) {
+        remote.warn(format_args!("the receiver of an answer failed: {failure}"));
+    }
+}
+
+/// The request has been handled, so the asker must not hear that it was not delivered.
+fn lose_answer<T>(remote: &Remote, asker: &Name, codec: &Codec<T>, reason: SendError) -> AskError {
+    remote.system().dead_letter(DeadLetter::new(asker, codec.name().to_string(), reason));
+    AskError::Unanswered
+}
+
+/// What [`Protocol::decode`] is given.
+pub struct Incoming<'a> {
+    remote: &'a Remote,
+    payload: &'a Payload,
+    reply_to: Option<&'a ReplyTo>,
+    debt: OnceCell<Arc<Debt>>,
+}
+
+impl<'a> Incoming<'a> {
+    /// `payload` is the packet's, or its upgrade.
+    pub(super) fn new(remote: &'a Remote, packet: &'a Packet, payload: &'a Payload) -> Self {
+        Self { remote, payload, reply_to: packet.reply_to.as_ref(), debt: OnceCell::new() }
+    }
+
+    pub(super) fn into_debt(self) -> Option<Arc<Debt>> {
+        self.debt.into_inner()
+    }
+
+    /// The payload, after aliases and upgrades.
+    pub fn payload(&self) -> &Payload {
+        self.payload
+    }
+
+    /// The value, or `None` if the payload has a different name.
+    pub fn read<T>(&self, codec: &Codec<T>) -> Result<Option<T>, CodecError> {
+        (self.payload.type_name == *codec.name()).then(|| codec.decode(self.payload)).transpose()
+    }
+
+    /// The way back to the asker. If nobody waits for an answer, it leads nowhere.
+    pub fn reply<T: 'static>(&self, codec: &'static Codec<T>) -> Reply<T> {
+        let Some(to) = self.reply_to else { return Reply::from_fn(drop) };
+        let debt = || Debt { remote: self.remote.clone(), open: Mutex::new(Some((to.clone(), AskError::Unanswered))) };
+        let debt = self.debt.get_or_init(|| Arc::new(debt())).clone();
+        Reply::from_fn(move |answer| match answer {
+            Ok(value) => debt.settle(codec, &value),
+            Err(AskError::Unanswered) => {}
+            Err(error) => debt.explain(error),
+        })
+    }
+
+    /// The error for a payload that is not part of the protocol `P`.
+    pub fn unexpected<P>(&self) -> CodecError {
+        CodecError::Unexpected { expected: Name::from_static(type_name::<P>()), got: self.payload.type_name.clone() }
+    }
+}
+
+/// An answer that this node owes. If it is dropped unpaid, the ask fails.
+///
+/// The `Reply` shares it with whoever delivers the request. A mailbox that refuses a message drops its `Reply` first,
+/// and only then says why. This way the asker still learns the reason.
+pub(super) struct Debt {
+    remote: Remote,
+    open: Mutex<Option<(ReplyTo, AskError)>>,
+}
+
+impl Debt {
+    fn settle<T>(&self, codec: &Codec<T>, value: &T) {
+        let Some((to, _)) = lock(&self.open).take() else { return };
+        let payload = self.remote.attempt(|| codec.encode(value));
+        let answer = payload.ok_or_else(|| lose_answer(&self.remote, &to.asker.node, codec, SendError::Unencodable));
+        self.remote.answer(to, answer);
+    }
+
+    /// Says why there will be no answer.
+    pub(super) fn explain(&self, error: AskError) {
+        if let Some((_, reason)) = &mut *lock(&self.open) {
+            *reason = error;
+        }
+    }
+}
+
+impl Drop for Debt {
+    fn drop(&mut self) {
+        if let Some((to, error)) = self.open.get_mut().ok().and_then(Option::take) {
+            self.remote.answer(to, Err(error));
+        }
+    }
+}
+
+impl fmt::Debug for Encoded {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        f.debug_struct("Encoded").field("payload", &self.payload).finish_non_exhaustive()
+    }
+}
+
+impl fmt::Debug for Incoming<'_> {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        f.debug_struct("Incoming").field("payload", &self.payload).finish_non_exhaustive()
+    }
+}

@@ -1,0 +1,170 @@
+//! The way of a message: from an envelope to a packet, to a node, to a mailbox; or to the dead letters.
+
+use std::sync::Arc;
+
+use super::Remote;
+use super::codec::CodecError;
+use super::endpoint::{self, Lane};
+use super::name::{ANY_INCARNATION, Name};
+use super::packet::{POISON, Packet, REPLY};
+use super::protocol::{Debt, Encoded, Incoming, Protocol};
+use super::wire::Frame;
+use crate::failure::caught;
+use crate::{Address, AskError, DeadLetter, Delivery, Envelope, SendError};
+
+/// The level of packets. A cluster is built on it; a program that only talks to actors does not need it.
+impl Remote {
+    /// Turns a message for the actor named `target` into a packet. If it is a request, its ask now waits: the packet
+    /// must be [sent](Self::send) or [refused](Self::refuse). An error has been reported as a dead letter.
+    pub fn encode<M: Protocol>(&self, target: impl Into<Name>, envelope: Envelope<M>) -> Result<Packet, SendError> {
+        self.encode_for(None, target.into(), envelope)
+    }
+
+    pub(super) fn encode_for<M: Protocol>(
+        &self,
+        node: Option<&Name>,
+        target: Name,
+        envelope: Envelope<M>,
+    ) -> Result<Packet, SendError> {
+        let sender = envelope.sender().map(|pid| self.id_of(pid));
+        let headers = envelope.headers().iter().map(|(key, value)| (key.into(), value.into())).collect();
+        let Some(Encoded { payload, awaited }) = self.attempt(|| envelope.message.encode()) else {
+            let letter = DeadLetter::new(target, std::any::type_name::<M>(), SendError::Unencodable);
+            return Err(self.system().dead_letter(letter));
+        };
+        let reply_to = awaited.map(|awaited| self.await_answer(awaited, node.cloned()));
+        Ok(Packet { target, incarnation: ANY_INCARNATION, payload, headers, sender, reply_to })
+    }
+
+    /// Turns a packet into a message, whose `Reply` leads to the asker. On an error, the packet has been refused.
+    pub fn decode<M: Protocol>(&self, packet: Packet) -> Result<Envelope<M>, SendError> {
+        self.open(packet).map(|(envelope, _)| envelope)
+    }
+
+    fn open<M: Protocol>(&self, packet: Packet) -> Result<(Envelope<M>, Option<Arc<Debt>>), SendError> {
+        let decoded = self.attempt(|| {
+            let upgraded = self.upgraded(&packet.payload)?;
+            let incoming = Incoming::new(self, &packet, upgraded.as_ref().unwrap_or(&packet.payload));
+            Ok((M::decode(&incoming)?, incoming.into_debt()))
+        });
+        let Some((message, debt)) = decoded else { return Err(self.refuse(packet, SendError::Undecodable)) };
+        let mut envelope = Envelope::new(message);
+        if let Some(sender) = &packet.sender {
+            envelope = envelope.with_sender(self.pid(sender));
+        }
+        for (key, value) in &packet.headers {
+            envelope = envelope.with_header(key.as_str(), value.as_str());
+        }
+        Ok((envelope, debt))
+    }
+
+    /// Runs a codec, which is a user's code. An error or a panic is logged, and harms only this message.
+    pub(super) fn attempt<T>(&self, code: impl FnOnce() -> Result<T, CodecError>) -> Option<T> {
+        match caught(code) {
+            Ok(Ok(value)) => return Some(value),
+            Ok(Err(error)) => self.warn(format_args!("{error}")),
+            Err(failure) => self.warn(format_args!("a codec failed: {failure}")),
+        }
+        None
+    }
+
+    /// Sends a packet to a node, which may be this one. The delivery ends when the packet is queued.
+    pub fn send(&self, node: impl Into<Name>, packet: Packet) -> Delivery {
+        let node = node.into();
+        self.track(&node, &packet);
+        self.send_in(Lane::Ordinary, &node, packet)
+    }
+
+    pub(super) fn send_in(&self, lane: Lane, node: &Name, packet: Packet) -> Delivery {
+        if node == self.node() {
+            return self.deliver(node, packet);
+        }
+        let cost = packet.cost();
+        if cost > self.settings().message_bytes_max {
+            return Delivery::done(Err(self.refuse_for(node, packet, SendError::TooLarge)));
+        }
+        match self.second_wire(node) {
+            Some(wire) => wire.send(node, packet),
+            None => endpoint::send(self, node, lane, packet, cost),
+        }
+    }
+
+    /// Hands a packet that has come from a node to its service or its actor.
+    pub(crate) fn deliver(&self, from: &Name, packet: Packet) -> Delivery {
+        let refuse = |packet, reason| Delivery::done(Err(self.refuse(packet, reason)));
+        if !self.is_meant(packet.incarnation) {
+            return refuse(packet, SendError::Stopped);
+        }
+        if let Some(service) = self.service(&packet.target) {
+            let (target, type_name) = (packet.target.clone(), packet.payload.type_name.clone());
+            return caught(|| service(from, packet)).unwrap_or_else(|failure| {
+                self.warn(format_args!("the service for {target} failed: {failure}"));
+                let letter = DeadLetter::new(target, type_name.to_string(), SendError::Refused);
+                Delivery::done(Err(self.system().dead_letter(letter)))
+            });
+        }
+        let Some(pid) = self.system().lookup(&packet.target) else { return refuse(packet, SendError::Stopped) };
+        if packet.payload.type_name == POISON {
+            pid.poison();
+            return Delivery::done(Ok(()));
+        }
+        let deliver = pid.message_type().and_then(|id| self.tables().registry.deliverer(id));
+        let Some(deliver) = deliver else {
+            self.warn(format_args!("{pid} can't be reached from other nodes: its protocol is not registered"));
+            return refuse(packet, SendError::Undecodable);
+        };
+        deliver(self, &pid, packet)
+    }
+
+    /// Whether something for this incarnation is meant for the running one.
+    pub(super) fn is_meant(&self, incarnation: u64) -> bool {
+        incarnation == ANY_INCARNATION || incarnation == self.incarnation()
+    }
+
+    /// Decodes a packet and sends it to an address. If that refuses it, the asker learns why.
+    pub fn deliver_to<M: Protocol>(&self, address: &Address<M>, packet: Packet) -> Delivery {
+        let (delivery, debt) = match self.open(packet) {
+            Ok((envelope, debt)) => (address.send(envelope), debt),
+            Err(error) => return Delivery::done(Err(error)),
+        };
+        let Some(debt) = debt else { return delivery };
+        let explain = move |outcome: Result<(), SendError>| outcome.inspect_err(|error| debt.explain((*error).into()));
+        match delivery.outcome() {
+            Some(outcome) => Delivery::done(explain(outcome)),
+            None => Delivery::pending(async move { explain(delivery.await) }),
+        }
+    }
+
+    /// Gives a packet up: it is a dead letter, and its ask fails. Returns `reason`.
+    pub fn refuse(&self, packet: Packet, reason: SendError) -> SendError {
+        self.refuse_for(self.node(), packet, reason)
+    }
+
+    /// Gives up a packet that was on its way to `node`.
+    pub(crate) fn refuse_for(&self, node: &str, packet: Packet, reason: SendError) -> SendError {
+        let target = if self.node() == node { packet.target.to_string() } else { format!("{node}/{}", packet.target) };
+        let mut letter = DeadLetter::new(target, packet.payload.type_name.to_string(), reason);
+        letter.sender = packet.sender.map(|sender| self.pid(&sender));
+        self.system().dead_letter(letter);
+        if let Some(to) = packet.reply_to {
+            self.answer(to, Err(reason.into()));
+        }
+        reason
+    }
+
+    /// Gives up a frame that was on its way to `node`.
+    pub(super) fn refuse_frame(&self, node: &str, frame: Frame, reason: SendError) {
+        match frame {
+            Frame::Message(packet) | Frame::Urgent(packet) => drop(self.refuse_for(node, packet, reason)),
+            Frame::Answer(ask, Ok(payload)) => {
+                let letter = DeadLetter::new(format_args!("{node}/{REPLY}"), payload.type_name.to_string(), reason);
+                self.system().dead_letter(letter);
+                if reason == SendError::TooLarge {
+                    endpoint::answer(self, node, Frame::Answer(ask, Err(AskError::Unanswered)));
+                }
+            }
+            // The rest carries no user's message. An asker that misses it loses the connection or times out.
+            _ => {}
+        }
+    }
+}

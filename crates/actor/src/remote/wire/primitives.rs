@@ -1,0 +1,113 @@
+//! The pieces that frames are made of: numbers, byte strings, and names that are sent once per connection.
+
+use std::collections::HashMap;
+
+use super::WireError;
+use crate::remote::name::Name;
+
+/// How many names each direction of a connection remembers. A full table is emptied, and fills again.
+const NAMES_MAX: usize = 4096;
+
+/// Longer names are spelled out each time. With [`NAMES_MAX`], this keeps a table under 1 MiB of text.
+const NAME_BYTES_MAX: usize = 256;
+
+/// The text follows, and is not remembered.
+const SPELLED: u64 = 0;
+/// The text follows, and takes the next place in the table.
+const DEFINED: u64 = 1;
+/// This number and those after it are places in the table.
+const FIRST_PLACE: u64 = 2;
+
+/// Seven bits per byte, lowest first. The top bit says that more follow.
+pub(super) fn put_number(out: &mut Vec<u8>, mut number: u64) {
+    while number >= 0x80 {
+        out.push(number as u8 | 0x80);
+        number >>= 7;
+    }
+    out.push(number as u8);
+}
+
+pub(super) fn put_bytes(out: &mut Vec<u8>, bytes: impl AsRef<[u8]>) {
+    put_number(out, bytes.as_ref().len() as u64);
+    out.extend_from_slice(bytes.as_ref());
+}
+
+/// The names that have been sent on a connection.
+#[derive(Default)]
+pub(super) struct SentNames(HashMap<Name, u64>);
+
+impl SentNames {
+    pub(super) fn put(&mut self, out: &mut Vec<u8>, name: &Name) {
+        if let Some(place) = self.0.get(name) {
+            return put_number(out, FIRST_PLACE + place);
+        }
+        if name.len() > NAME_BYTES_MAX {
+            put_number(out, SPELLED);
+        } else {
+            if self.0.len() == NAMES_MAX {
+                self.0.clear();
+            }
+            self.0.insert(name.clone(), self.0.len() as u64);
+            put_number(out, DEFINED);
+        }
+        put_bytes(out, name.as_str());
+    }
+}
+
+/// The unread part of one frame.
+pub(super) struct Fields<'a> {
+    pub(super) rest: &'a [u8],
+    /// The names that have been received on the connection.
+    pub(super) names: &'a mut Vec<Name>,
+}
+
+impl<'a> Fields<'a> {
+    pub(super) fn byte(&mut self) -> Result<u8, WireError> {
+        self.rest.split_off_first().copied().ok_or(WireError::Malformed("a frame ends too early"))
+    }
+
+    pub(super) fn number(&mut self) -> Result<u64, WireError> {
+        let mut number = 0;
+        for shift in (0..u64::BITS).step_by(7) {
+            let byte = self.byte()?;
+            if shift == 63 && byte > 1 {
+                break;
+            }
+            number |= u64::from(byte & 0x7f) << shift;
+            if byte < 0x80 {
+                return Ok(number);
+            }
+        }
+        Err(WireError::Malformed("a number has more than 64 bits"))
+    }
+
+    pub(super) fn bytes(&mut self) -> Result<&'a [u8], WireError> {
+        let length = usize::try_from(self.number()?).unwrap_or(usize::MAX);
+        self.rest.split_off(..length).ok_or(WireError::Malformed("a field is longer than its frame"))
+    }
+
+    pub(super) fn text(&mut self) -> Result<&'a str, WireError> {
+        str::from_utf8(self.bytes()?).map_err(|_| WireError::Malformed("a text is not UTF-8"))
+    }
+
+    pub(super) fn name(&mut self) -> Result<Name, WireError> {
+        match self.number()? {
+            SPELLED => Ok(self.text()?.into()),
+            DEFINED => {
+                let name = Name::from(self.text()?);
+                if name.len() > NAME_BYTES_MAX {
+                    return Err(WireError::Malformed("a name is too long for the table"));
+                }
+                if self.names.len() == NAMES_MAX {
+                    self.names.clear();
+                }
+                self.names.push(name.clone());
+                Ok(name)
+            }
+            place => {
+                let name = usize::try_from(place - FIRST_PLACE).ok().and_then(|place| self.names.get(place));
+                name.cloned().ok_or(WireError::Malformed("a name has not been defined"))
+            }
+        }
+    }
+}
