@@ -8,6 +8,8 @@ mod actor;
 mod address;
 mod behavior;
 mod cell;
+#[cfg(feature = "cluster")]
+pub mod cluster;
 mod delivery;
 mod envelope;
 mod epoch;

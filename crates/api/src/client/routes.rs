@@ -11,10 +11,10 @@ use super::connection::{Content, decode, json, read_all, refused};
 use super::query::Target;
 use super::{Answer, Client, Delete, Error, KeyChange, PutCondition, Query, RaftMember, Write};
 use crate::{
-    AgentSelf, AutopilotConfiguration, AutopilotState, CaRoot, CatalogService, CoordinateUpdate, DatacenterCoordinates,
-    Deregistration, HealthCheck, HealthEntry, Keyring, KeyringRequest, KvPair, LeaderTransfer, Member, Node,
-    NodeCoordinate, NodeServices, RaftConfiguration, Registration, Session, SessionCreate, SessionCreated,
-    TxnOperation, TxnResponse, Usage, UserEvent,
+    AgentSelf, AutopilotConfiguration, AutopilotState, CaRoot, CatalogService, CheckUpdate, CoordinateUpdate,
+    DatacenterCoordinates, Deregistration, HealthCheck, HealthEntry, Keyring, KeyringRequest, KvPair, LeaderTransfer,
+    Member, Node, NodeCoordinate, NodeServices, RaftConfiguration, Registration, ServiceDefinition, Session,
+    SessionCreate, SessionCreated, TxnOperation, TxnResponse, Usage, UserEvent,
 };
 
 const OCTETS: &str = "application/octet-stream";
@@ -199,6 +199,27 @@ impl Client {
     /// The checks in a state: `passing`, `warning`, `critical` or `any`.
     pub async fn health_state(&self, state: &str, query: &Query) -> Result<Answer<Vec<HealthCheck<'static>>>, Error> {
         self.read_present(Target::new("/v1/health/state/").path(state), query).await
+    }
+}
+
+/// The services and checks of the agent that is asked.
+impl Client {
+    /// Registers a service with its checks, or replaces the one with the same id.
+    pub async fn agent_service_register(&self, service: &ServiceDefinition) -> Result<(), Error> {
+        const PATH: &str = "/v1/agent/service/register";
+        self.write(Method::PUT, Target::new(PATH), Some(json(PATH, service)?)).await.map(drop)
+    }
+
+    /// Removes a service with its checks. The status of the error is 404 if the agent has no such service.
+    pub async fn agent_service_deregister(&self, id: &str) -> Result<(), Error> {
+        self.write(Method::PUT, Target::new("/v1/agent/service/deregister/").path(id), None).await.map(drop)
+    }
+
+    /// Sets the status of a TTL check and restarts its time. The status of the error is 404 if the agent has no such
+    /// check.
+    pub async fn agent_check_update(&self, id: &str, update: &CheckUpdate) -> Result<(), Error> {
+        const PATH: &str = "/v1/agent/check/update/";
+        self.write(Method::PUT, Target::new(PATH).path(id), Some(json(PATH, update)?)).await.map(drop)
     }
 }
 

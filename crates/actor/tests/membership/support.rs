@@ -1,0 +1,78 @@
+//! Support nodes, and the static list that is made of them.
+
+use quorate_actor::cluster::membership::Settings;
+use quorate_actor::cluster::providers::{Static, Support, SupportNode};
+use tokio::time::Instant;
+
+use crate::node::{Node, free_address, until, until_cluster_of};
+use crate::story;
+
+async fn support_node(address: &str, all: &[String]) -> (Support, Node) {
+    let node = Node::start(address).await;
+    (SupportNode::new(all).serve(&node.remote).unwrap(), node)
+}
+
+#[tokio::test]
+async fn the_story_with_one_support_node() {
+    let all = [free_address()];
+    let _support = support_node(&all[0], &all).await;
+    story::run(&[(); 3].map(|()| free_address()), || SupportNode::new(&all)).await;
+}
+
+#[tokio::test]
+async fn the_story_with_a_static_list() {
+    let all = [(); 3].map(|()| free_address());
+    story::run(&all, || Static::new(&all)).await;
+}
+
+#[tokio::test]
+async fn members_go_on_without_the_support_node_and_give_it_their_view_when_it_is_back() {
+    let all = [free_address()];
+    let support = support_node(&all[0], &all).await;
+    let (first, second) = (Node::start(&free_address()).await, Node::start(&free_address()).await);
+    let (a, b) = (first.join(SupportNode::new(&all)).await, second.join(SupportNode::new(&all)).await);
+    let before = until_cluster_of(&[&a, &b]).await;
+
+    drop(support);
+    // No read can give a lease that ends this late.
+    let late = Instant::now() + a.lease() * 3 / 2;
+    until(&a, |standing| standing.lease_until > late).await;
+
+    let _support = support_node(&all[0], &all).await;
+    let third = Node::start(&free_address()).await;
+    let c = third.join(SupportNode::new(&all)).await;
+    let after = c.view();
+    assert!(after.number > before.number && after.epoch > before.epoch);
+    assert!(before.members.iter().all(|member| after.members.contains(member)), "{after:#?}");
+    until_cluster_of(&[&a, &b, &c]).await;
+}
+
+#[tokio::test]
+async fn either_of_two_support_nodes_may_be_down() {
+    let all = [free_address(), free_address()];
+    let early = support_node(&all[0], &all).await;
+    let (first, second) = (Node::start(&free_address()).await, Node::start(&free_address()).await);
+    let a = first.join(SupportNode::new(&all)).await;
+
+    let _late = support_node(&all[1], &all).await;
+    drop(early);
+    let b = second.join(SupportNode::new(&all)).await;
+    until_cluster_of(&[&a, &b]).await;
+}
+
+#[tokio::test]
+async fn epochs_grow_when_the_whole_cluster_restarts() {
+    let (all, mut epochs) = ([free_address()], Vec::new());
+    for _ in 0..2 {
+        let node = Node::start(&all[0]).await;
+        epochs.push(node.join(SupportNode::new(&all)).await.view().epoch);
+    }
+    assert!(epochs[0] < epochs[1]);
+}
+
+#[tokio::test]
+async fn a_node_that_is_not_on_the_static_list_cannot_join() {
+    let node = Node::start(&free_address()).await;
+    let error = node.try_join(Static::new(["10.0.0.1:1"]), Settings::default()).await.unwrap_err();
+    assert!(error.to_string().ends_with(r#"which is not one of {"10.0.0.1:1"}"#), "{error}");
+}
