@@ -1,4 +1,36 @@
 //! Typed actors that supervise each other, talk across hosts and form a cluster.
+//!
+//! An [`Actor`] is state that handles one message at a time. You spawn it from [`Props`] in a [`System`], and get an
+//! [`Address`] to send to.
+//!
+//! ```
+#![doc = include_str!("../examples/hello.rs")]
+//! ```
+//!
+//! # Where to look
+//!
+//! | to | see | feature |
+//! |---|---|---|
+//! | send and ask | [`Address`], [`Reply`] | |
+//! | spawn children, watch, stash, set timers, wait without blocking | [`Context`] | |
+//! | decide what follows a failure | [`Strategy`] | |
+//! | limit and order what waits | [`Mailbox`] | |
+//! | spread work over several actors | [`router`] | |
+//! | see what goes on | [`System::metrics`], [`DeadLetter`], [`Props::traced`], [`middleware`] | |
+//! | keep state through restarts | `persistence` | `persistence`, `redb`, `consul` |
+//! | reach actors on other hosts | `remote` | `remote`, `tls`, `protoactor` |
+//! | have an actor live once in a cluster | `cluster` | `cluster`, `consul` |
+//! | look into a running node | `admin` | `admin` |
+//! | test actors | `testkit` | `testkit` |
+//!
+//! No feature is on by default, and `full` turns on all. The [`guide`] says [what each path promises](guide::delivery),
+//! and has a page for those who [know another actor system](guide::coming_from).
+//!
+//! # Runtime
+//!
+//! Each actor is a task on a tokio runtime, with one thread or many. A handler must not block its thread; use
+//! `tokio::task::spawn_blocking` with [`Context::reenter`]. A panic fails one actor and nothing else, unless the program is
+//! built with `panic = "abort"`.
 
 // So that the macros work inside this crate too.
 #[cfg(feature = "remote")]
@@ -15,6 +47,7 @@ mod envelope;
 mod epoch;
 mod events;
 mod failure;
+pub mod guide;
 mod mailbox;
 #[cfg(feature = "persistence")]
 pub mod persistence;

@@ -121,11 +121,6 @@ impl<A: Actor> Props<A> {
     pub fn fenced(self, epoch: Epoch) -> Self {
         self.with(|options| options.epoch = epoch)
     }
-
-    /// Whether [`passivate_after`](Self::passivate_after) was set.
-    pub fn passivates(&self) -> bool {
-        self.options.as_ref().is_some_and(|options| options.passivate_after.is_some())
-    }
 }
 
 impl<A: Actor> Clone for Props<A> {

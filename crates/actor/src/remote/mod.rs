@@ -115,6 +115,8 @@ pub use self::builder::{Builder, StartError};
 pub use self::codec::{Codec, CodecError, Format, Payload};
 pub use self::name::{ANY_INCARNATION, ActorId, Name};
 pub use self::network::{Listener, Network, Pending, Stream, Tcp};
+#[cfg(feature = "cluster")]
+pub(crate) use self::packet::POISON;
 pub use self::packet::{Packet, ReplyTo};
 pub use self::protocol::{Encoded, Incoming, MessageType, PayloadType, Protocol};
 pub use self::registry::{Registry, RegistryError};

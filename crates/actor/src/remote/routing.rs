@@ -127,11 +127,22 @@ impl Remote {
             Ok((envelope, debt)) => (address.send(envelope), debt),
             Err(error) => return Delivery::done(Err(error)),
         };
-        let Some(debt) = debt else { return delivery };
-        let explain = move |outcome: Result<(), SendError>| outcome.inspect_err(|error| debt.explain((*error).into()));
-        match delivery.outcome() {
-            Some(outcome) => Delivery::done(explain(outcome)),
-            None => Delivery::pending(async move { explain(delivery.await) }),
+        explained(delivery, debt)
+    }
+
+    /// Like [`deliver_to`](Self::deliver_to), but gives a packet back if the actor is stopping.
+    #[cfg(feature = "cluster")]
+    pub(crate) fn offer_to<M: Protocol>(&self, address: &Address<M>, packet: Packet) -> Result<Delivery, Box<Packet>> {
+        if address.cell().is_some_and(|cell| !cell.inbox.is_open()) {
+            return Err(Box::new(packet));
+        }
+        let (target, failed) = (packet.target.clone(), |error| Ok(Delivery::done(Err(error))));
+        let offered = self.open(packet).map(|(envelope, debt)| (address.send_unless_closed(envelope), debt));
+        match offered {
+            Ok((Ok(delivery), debt)) => Ok(explained(delivery, debt)),
+            // It has closed at this very moment. The answer will pass through this node.
+            Ok((Err(envelope), _)) => self.encode(target, envelope).map_or_else(failed, |it| Err(Box::new(it))),
+            Err(error) => failed(error),
         }
     }
 
@@ -166,5 +177,15 @@ impl Remote {
             // The rest carries no user's message. An asker that misses it loses the connection or times out.
             _ => {}
         }
+    }
+}
+
+/// Tells the asker why, if the delivery of its request fails.
+fn explained(delivery: Delivery, debt: Option<Arc<Debt>>) -> Delivery {
+    let Some(debt) = debt else { return delivery };
+    let explain = move |outcome: Result<(), SendError>| outcome.inspect_err(|error| debt.explain((*error).into()));
+    match delivery.outcome() {
+        Some(outcome) => Delivery::done(explain(outcome)),
+        None => Delivery::pending(async move { explain(delivery.await) }),
     }
 }

@@ -1,0 +1,80 @@
+//! The address and the pid of a virtual actor.
+
+use std::borrow::Cow;
+use std::collections::BTreeMap;
+use std::sync::{Arc, Mutex};
+
+use super::host::Host;
+use crate::address::Route;
+use crate::delivery::{Delivery, SendError};
+use crate::envelope::Envelope;
+use crate::lock;
+use crate::pid::{Key, Pid, Process, Watcher};
+use crate::remote::{ActorId, Name, Packet, Protocol, Remote};
+use crate::system::System;
+
+#[derive(Clone)]
+pub(super) struct Virtual {
+    pub(super) name: Name,
+    pub(super) host: Arc<Host>,
+    pub(super) remote: Remote,
+}
+
+impl<M: Protocol> Route<M> for Virtual {
+    fn system(&self) -> &System {
+        self.remote.system()
+    }
+
+    fn pid(&self) -> Pid {
+        Pid::from_process(Arc::new(Identity { actor: self.clone(), watchers: Mutex::default() }))
+    }
+
+    fn send(&self, envelope: Envelope<M>) -> Delivery {
+        match self.remote.encode(self.name.clone(), envelope) {
+            Ok(packet) => self.host.send(packet),
+            Err(_) => Delivery::done(Err(SendError::Unencodable)),
+        }
+    }
+}
+
+/// A virtual actor always exists. Stopping it ends only its activation, and its watchers are never called.
+struct Identity {
+    actor: Virtual,
+    /// They are kept, since one that is dropped may take that for the end.
+    watchers: Mutex<BTreeMap<u64, Watcher>>,
+}
+
+impl Process for Identity {
+    fn key(&self) -> Key<'_> {
+        Key::Named { node: "", incarnation: 0, name: &self.actor.name }
+    }
+
+    fn name(&self) -> Cow<'_, str> {
+        Cow::Borrowed(&self.actor.name)
+    }
+
+    fn stop(&self) {
+        self.poison();
+    }
+
+    fn poison(&self) {
+        // If there is no room, it is a dead letter.
+        let _ = self.actor.host.send(Packet::poison(&ActorId::new("", &self.actor.name))).now();
+    }
+
+    fn kill(&self) {
+        self.poison();
+    }
+
+    fn watch(&self, watcher: Watcher) -> u64 {
+        let mut watchers = lock(&self.watchers);
+        let number = watchers.last_key_value().map_or(0, |(last, _)| last + 1);
+        watchers.insert(number, watcher);
+        number
+    }
+
+    fn unwatch(&self, number: u64) {
+        let watcher = lock(&self.watchers).remove(&number);
+        drop(watcher);
+    }
+}

@@ -1,0 +1,113 @@
+//! Starts a member.
+
+use std::collections::BTreeMap;
+use std::fmt;
+use std::sync::{Arc, Mutex};
+use std::time::Duration;
+
+use super::host::{Host, Limits, Spawn};
+use super::kind::Kind;
+use super::membership::{Membership, MembershipError, Provider, Settings};
+use super::placement::Placement;
+use super::{Cluster, Duties, Shared};
+use crate::actor::Actor;
+use crate::lock;
+use crate::remote::{Protocol, Remote};
+
+/// The longest of all time-outs. Longer ones are mistakes, and could overflow the clock.
+const TIMEOUT_MAX: Duration = Duration::from_secs(24 * 60 * 60);
+
+type Prepared = Box<dyn FnOnce(Cluster) -> Spawn + Send>;
+
+/// The settings of a member of a [`Cluster`].
+#[must_use]
+pub struct ClusterBuilder {
+    remote: Remote,
+    provider: Box<dyn Provider>,
+    settings: Settings,
+    limits: Limits,
+    kinds: Vec<(String, Prepared)>,
+    placements: BTreeMap<String, Arc<dyn Placement>>,
+}
+
+impl Cluster {
+    /// Starts the settings of a member that runs on this node, and finds the others through this provider.
+    pub fn builder(remote: &Remote, provider: impl Provider) -> ClusterBuilder {
+        let (hold_timeout, handover_timeout) = (Duration::from_secs(10), Duration::from_secs(5));
+        ClusterBuilder {
+            remote: remote.clone(),
+            provider: Box::new(provider),
+            settings: Settings::default(),
+            limits: Limits { activations_max: 1_000_000, hold_timeout, handover_timeout },
+            kinds: Vec::new(),
+            placements: BTreeMap::new(),
+        }
+    }
+}
+
+impl ClusterBuilder {
+    /// Hosts a kind of virtual actor. A member without kinds is a client: it can send to all virtual actors, and runs
+    /// none.
+    pub fn kind<A: Actor<Message: Protocol>>(mut self, kind: Kind<A>) -> Self {
+        self.placements.extend(kind.placement.clone().map(|placement| (kind.name.clone(), placement)));
+        self.kinds.push((kind.name.clone(), Box::new(|cluster| kind.into_spawn(cluster))));
+        self
+    }
+
+    /// Sets the times of membership.
+    pub fn settings(self, settings: Settings) -> Self {
+        Self { settings, ..self }
+    }
+
+    /// Sets how many virtual actors may run on this member: a million by default. A message that would activate one
+    /// more fails with [`SendError::Full`](crate::SendError::Full).
+    pub fn activations_max(mut self, count: usize) -> Self {
+        self.limits.activations_max = count;
+        self
+    }
+
+    /// Sets how long messages wait for an actor that is moving, or whose member has died, before they become dead
+    /// letters: 10 seconds by default. It should exceed both the hand-over time-out and twice the lease.
+    pub fn hold_timeout(mut self, timeout: Duration) -> Self {
+        self.limits.hold_timeout = timeout.min(TIMEOUT_MAX);
+        self
+    }
+
+    /// Sets how long an actor that has to move may take for the messages in its mailbox: 5 seconds by default. Then it
+    /// is killed, and the rest become dead letters.
+    pub fn handover_timeout(mut self, timeout: Duration) -> Self {
+        self.limits.handover_timeout = timeout.min(TIMEOUT_MAX);
+        self
+    }
+
+    /// Joins the cluster, or founds it. A node can be a member of only one.
+    ///
+    /// # Errors
+    /// If a kind's name is not valid or is given twice, if a setting is out of bounds, or if joining takes too long.
+    pub async fn start(self) -> Result<Cluster, MembershipError> {
+        let names: Vec<String> = self.kinds.iter().map(|(name, _)| name.clone()).collect();
+        for (position, name) in names.iter().enumerate() {
+            if name.is_empty() || name.contains('/') {
+                return Err(MembershipError::Invalid(format!("the kind {name:?} is empty or contains a slash")));
+            }
+            if names[..position].contains(name) {
+                return Err(MembershipError::Invalid(format!("the kind {name:?} is given twice")));
+            }
+        }
+        // Others may send as soon as the view lists this member.
+        let (host, serving) = Host::new(&self.remote, self.limits, self.placements)
+            .map_err(|_| MembershipError::Invalid("this node is a member of a cluster already".to_owned()))?;
+        let membership = Membership::start(self.remote, self.provider, self.settings, names).await?;
+        let cluster = Cluster(Arc::new(Shared { host, membership, duties: Mutex::new(None), limits: self.limits }));
+        let kinds = self.kinds.into_iter().map(|(name, prepared)| (name, prepared(cluster.clone()))).collect();
+        let task = cluster.0.host.open(cluster.membership().clone(), kinds);
+        *lock(&cluster.0.duties) = Some(Duties { _tasks: vec![task], _serving: serving });
+        Ok(cluster)
+    }
+}
+
+impl fmt::Debug for ClusterBuilder {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        f.debug_struct("ClusterBuilder").field("settings", &self.settings).finish_non_exhaustive()
+    }
+}

@@ -1,0 +1,124 @@
+//! Rendezvous hashing: each identity's home is the member with the highest score for it.
+//!
+//! When a member comes or goes, only the identities whose home it is change theirs. The hash is part of the protocol
+//! between members: if two of them computed it differently, an identity would have two homes.
+
+use std::collections::BTreeMap;
+use std::sync::Arc;
+
+use crate::cluster::membership::{Member, View};
+use crate::remote::Name;
+
+/// What the names of all virtual actors begin with. The kind, a slash and the identity follow.
+pub(crate) const PREFIX: &str = "$virtual/";
+
+pub(crate) fn name_of(kind: &str, identity: &str) -> Name {
+    // No member hosts a kind with a slash. Its first part might be the name of one that is hosted.
+    let kind = if kind.contains('/') { "" } else { kind };
+    format!("{PREFIX}{kind}/{identity}").into()
+}
+
+/// The kind and the identity in a name.
+pub(crate) fn split(name: &str) -> (&str, &str) {
+    name.strip_prefix(PREFIX).and_then(|rest| rest.split_once('/')).unwrap_or_default()
+}
+
+/// One view, arranged for finding homes.
+#[derive(Debug, Default)]
+pub(super) struct Homes {
+    pub(super) view: Arc<View>,
+    by_kind: BTreeMap<String, Candidates>,
+}
+
+/// The members that can be the home of one kind.
+#[derive(Debug, Default)]
+pub(super) struct Candidates {
+    pub(super) members: Vec<Member>,
+    /// The address of each, and its hash. A member that restarts at its address gets the same identities back.
+    nodes: Vec<(Name, u64)>,
+}
+
+/// An identity's home.
+#[derive(Clone, Copy)]
+pub(super) struct Home<'a> {
+    pub(super) candidates: &'a Candidates,
+    pub(super) position: usize,
+}
+
+impl<'a> Home<'a> {
+    pub(super) fn member(self) -> &'a Member {
+        &self.candidates.members[self.position]
+    }
+
+    pub(super) fn node(self) -> &'a Name {
+        &self.candidates.nodes[self.position].0
+    }
+}
+
+impl Homes {
+    pub(super) fn new(view: Arc<View>) -> Self {
+        let mut by_kind: BTreeMap<String, Candidates> = BTreeMap::new();
+        for member in view.natives().filter(|member| !member.is_leaving) {
+            for kind in &member.kinds {
+                let candidates = by_kind.entry(kind.clone()).or_default();
+                candidates.members.push(member.clone());
+                candidates.nodes.push(((&member.node).into(), hash(&member.node)));
+            }
+        }
+        Self { view, by_kind }
+    }
+
+    /// `None` if no member hosts the kind.
+    pub(super) fn of(&self, name: &str) -> Option<Home<'_>> {
+        let (candidates, own) = (self.by_kind.get(split(name).0)?, hash(name));
+        let position = (0..candidates.nodes.len()).max_by_key(|it| mix(own ^ candidates.nodes[*it].1))?;
+        Some(Home { candidates, position })
+    }
+
+    pub(super) fn is_home(&self, name: &str, id: &str) -> bool {
+        self.of(name).is_some_and(|home| home.member().id == id)
+    }
+}
+
+/// FNV-1a. Its bits are poorly spread for texts that differ only at the end, hence the mixing.
+fn hash(text: &str) -> u64 {
+    mix(text.bytes().fold(0xcbf2_9ce4_8422_2325, |hash, byte| (hash ^ u64::from(byte)).wrapping_mul(0x100_0000_01b3)))
+}
+
+/// The finalizer of SplitMix64.
+fn mix(mut bits: u64) -> u64 {
+    bits = (bits ^ (bits >> 30)).wrapping_mul(0xbf58_476d_1ce4_e5b9);
+    bits = (bits ^ (bits >> 27)).wrapping_mul(0x94d0_49bb_1331_11eb);
+    bits ^ (bits >> 31)
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    fn homes_among(count: usize) -> Vec<String> {
+        let member = |number| Member {
+            id: format!("m{number}"),
+            node: format!("10.0.0.{number}:4000"),
+            kinds: vec!["account".into()],
+            ..Member::default()
+        };
+        let homes = Homes::new(Arc::new(View { members: (0..count).map(member).collect(), ..View::default() }));
+        (0..10_000).map(|it| homes.of(&name_of("account", &it.to_string())).unwrap().member().id.clone()).collect()
+    }
+
+    #[test]
+    fn a_new_member_takes_an_even_share_and_nothing_else_moves() {
+        let (before, after) = (homes_among(4), homes_among(5));
+        assert!(before.iter().zip(&after).all(|(before, after)| before == after || after == "m4"));
+        for number in 0..5 {
+            let share = after.iter().filter(|id| **id == format!("m{number}")).count();
+            assert!((1_850..2_150).contains(&share), "m{number} has {share}");
+        }
+    }
+
+    #[test]
+    fn homes_are_the_same_in_every_release() {
+        assert_eq!(homes_among(5)[..12].join(" "), "FILL");
+    }
+}

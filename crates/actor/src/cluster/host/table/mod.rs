@@ -1,0 +1,261 @@
+//! Decides what becomes of each message for a virtual actor. It has no task, socket or clock.
+//!
+//! An identity has at most one activation, because:
+//!
+//! 1. Only its home, in the home's current view, grants an activation, and only with a lease.
+//! 2. The home grants none while it knows of one.
+//! 3. It knows of all: either it has been the home since it last did, or its view is *settled*. That is, every member
+//!    has reported under this very view what it runs of the home's identities, and evicted members' leases have ended.
+//! 4. Reports stay true: a member accepts a grant only from its current view, and each grant at most once.
+//! 5. An activation counts until its actor has ended, and ends when its member's lease does.
+//!
+//! `views` is about 3 and 5; this file is about the rest.
+
+#[cfg(test)]
+mod tests;
+mod views;
+
+use std::collections::{BTreeMap, BTreeSet, HashMap};
+use std::sync::Arc;
+
+use tokio::time::Instant;
+
+use super::homes::{Home, Homes, split};
+use super::messages::{Entry, Notices, page_len};
+use super::trail::{Note, Trail};
+use crate::cluster::membership::Member;
+use crate::cluster::placement::{Placement, Placing};
+use crate::delivery::SendError;
+use crate::epoch::Epoch;
+use crate::failure::caught;
+use crate::remote::Name;
+
+/// How often a message is passed on before it is given up. One change of the view costs three hops at most.
+const HOPS_MAX: u8 = 24;
+/// How many actors a member remembers the way to. When that many are known, it starts anew.
+const CACHE_MAX: usize = 100_000;
+
+/// One member's knowledge of virtual actors. `A` is what it holds of each that it runs.
+///
+/// The hash maps are only iterated where the result is sorted, or the order does not matter.
+pub(super) struct Table<A> {
+    me: Member,
+    lease_until: Instant,
+    homes: Arc<Homes>,
+    settling: views::Settling,
+    placements: BTreeMap<String, Arc<dyn Placement>>,
+    hosted: HashMap<Name, Hosted<A>>,
+    /// The activations elsewhere whose home this member is.
+    placed: HashMap<Name, Placed>,
+    /// The nodes at which actors with a placement were last found.
+    cache: HashMap<Name, Name>,
+    /// That of the last grant by this member.
+    serial: u64,
+    /// The serial of the last grant from each home in this view.
+    accepted: BTreeMap<String, u64>,
+    /// What is to be said to each node.
+    released: BTreeMap<Name, Vec<Entry>>,
+    found: BTreeMap<Name, BTreeSet<Name>>,
+}
+
+pub(super) struct Hosted<A> {
+    pub(super) actor: A,
+    pub(super) grant: Grant,
+    /// It was told to stop, and takes no messages.
+    pub(super) is_going: bool,
+}
+
+/// The right to start an activation.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub(super) struct Grant {
+    pub(super) epoch: Epoch,
+    /// It was placed here, and stays when its home changes.
+    is_pinned: bool,
+}
+
+struct Placed {
+    /// The id of its member.
+    host: Name,
+    epoch: Epoch,
+}
+
+/// What to do with a message.
+#[derive(Debug, PartialEq, Eq)]
+pub(super) enum Decision<A> {
+    Deliver(A),
+    /// Start the actor and [insert](Table::insert) it, before anything else is decided.
+    Activate(Grant),
+    /// Send it to this node, with this note.
+    Forward(Name, Note),
+    /// Ask again when this actor has ended.
+    AwaitEnd(A),
+    /// Ask again when a newer view has come.
+    AwaitView,
+    /// Ask again when the view has settled, or the lease is back.
+    AwaitChange,
+    Refuse(SendError),
+}
+
+impl<A: Clone> Table<A> {
+    pub(super) fn new(now: Instant, placements: BTreeMap<String, Arc<dyn Placement>>) -> Self {
+        let (me, homes, hosted, placed, cache, accepted, released, found) = Default::default();
+        let settling = views::Settling::new(now);
+        Self {
+            me,
+            lease_until: now,
+            homes,
+            settling,
+            placements,
+            hosted,
+            placed,
+            cache,
+            serial: 0,
+            accepted,
+            released,
+            found,
+        }
+    }
+
+    pub(super) fn homes(&self) -> &Homes {
+        &self.homes
+    }
+
+    pub(super) fn hosted(&self) -> &HashMap<Name, Hosted<A>> {
+        &self.hosted
+    }
+
+    pub(super) fn decide(&mut self, name: &Name, trail: &Trail, now: Instant) -> Decision<A> {
+        if self.homes.view.number < trail.view.max(1) {
+            return Decision::AwaitView;
+        }
+        if let Note::Released(epoch) = trail.note {
+            self.release(name, epoch);
+        }
+        match self.hosted.get(name) {
+            Some(hosted) if hosted.is_going => return Decision::AwaitEnd(hosted.actor.clone()),
+            Some(_) if now >= self.lease_until => return Decision::AwaitChange,
+            Some(hosted) => {
+                if hosted.grant.is_pinned && trail.hops > 0 && trail.origin != self.me.node {
+                    self.found.entry(trail.origin.clone()).or_default().insert(name.clone());
+                }
+                return Decision::Deliver(hosted.actor.clone());
+            }
+            None if trail.hops >= HOPS_MAX => return Decision::Refuse(SendError::NoRoute),
+            None => {}
+        }
+        let homes = self.homes.clone();
+        let Some(home) = homes.of(name) else { return Decision::Refuse(SendError::NoRoute) };
+        let mut note = Note::None;
+        if let Note::Grant(epoch, host) = &trail.note
+            && *host == self.me.id
+        {
+            if let Some(decision) = self.accept(*epoch, home.member(), now) {
+                return decision;
+            }
+            self.release(name, *epoch);
+            note = Note::Released(*epoch);
+        }
+        if home.member().id == self.me.id {
+            return self.decide_as_home(name, home, trail, now);
+        }
+        let is_own = trail.hops == 0 && trail.origin == self.me.node;
+        let node = self.cache.get(name).filter(|_| is_own).unwrap_or(home.node());
+        // The view may still list an earlier member at this address.
+        if *node == self.me.node { Decision::AwaitChange } else { Decision::Forward(node.clone(), note) }
+    }
+
+    /// `None` if the grant is of an older view, or was used or overtaken. It will then never be accepted.
+    fn accept(&mut self, epoch: Epoch, home: &Member, now: Instant) -> Option<Decision<A>> {
+        let last = self.accepted.entry(home.id.clone()).or_default();
+        if epoch.view != self.homes.view.epoch || epoch.serial <= *last {
+            return None;
+        }
+        if now >= self.lease_until {
+            return Some(Decision::AwaitChange);
+        }
+        *last = epoch.serial;
+        Some(Decision::Activate(Grant { epoch, is_pinned: true }))
+    }
+
+    fn decide_as_home(&mut self, name: &Name, home: Home<'_>, trail: &Trail, now: Instant) -> Decision<A> {
+        let is_settled = self.settling.is_over(now);
+        if let Some(Placed { host, epoch }) = self.placed.get(name) {
+            match self.homes.view.member(host) {
+                Some(member) => return Decision::Forward((&member.node).into(), Note::Grant(*epoch, host.clone())),
+                None if is_settled => drop(self.placed.remove(name)),
+                None => return Decision::AwaitChange,
+            }
+        }
+        if now >= self.lease_until || !(is_settled || self.settling.was_always_home(name, &self.me.id)) {
+            return Decision::AwaitChange;
+        }
+        self.serial += 1;
+        let epoch = Epoch { view: self.homes.view.epoch, serial: self.serial };
+        let (kind, identity) = split(name);
+        let Some(placement) = self.placements.get(kind) else {
+            return Decision::Activate(Grant { epoch, is_pinned: false });
+        };
+        let candidates = &home.candidates.members;
+        let placing = Placing { identity, candidates, home: home.position, caller: &trail.origin };
+        match caught(|| placement.choose(&placing)).ok().and_then(|position| candidates.get(position)) {
+            Some(host) if host.id != self.me.id => {
+                self.placed.insert(name.clone(), Placed { host: (&host.id).into(), epoch });
+                Decision::Forward((&host.node).into(), Note::Grant(epoch, (&host.id).into()))
+            }
+            _ => Decision::Activate(Grant { epoch, is_pinned: true }),
+        }
+    }
+
+    pub(super) fn insert(&mut self, name: Name, actor: A, grant: Grant) {
+        self.hosted.insert(name, Hosted { actor, grant, is_going: false });
+    }
+
+    /// Forgets an activation whose actor has ended.
+    pub(super) fn remove(&mut self, name: &Name) -> Option<A> {
+        let Hosted { actor, grant, .. } = self.hosted.remove(name)?;
+        if let Some(home) = self.homes.of(name).filter(|home| *home.node() != self.me.node) {
+            self.released.entry(home.node().clone()).or_default().push(Entry::new(name.clone(), grant.epoch));
+        }
+        Some(actor)
+    }
+
+    fn release(&mut self, name: &Name, epoch: Epoch) {
+        if self.placed.get(name).is_some_and(|placed| placed.epoch == epoch) {
+            self.placed.remove(name);
+        }
+    }
+
+    pub(super) fn has_notices(&self) -> bool {
+        !self.released.is_empty() || !self.found.is_empty()
+    }
+
+    /// What to tell which node.
+    pub(super) fn take_notices(&mut self) -> Vec<(Name, Notices)> {
+        let mut all = Vec::new();
+        for (node, mut entries) in std::mem::take(&mut self.released) {
+            while let len @ 1.. = page_len(entries.iter().rev().map(|entry| &entry.0)) {
+                all.push((node.clone(), Notices::Released(entries.split_off(entries.len() - len))));
+            }
+        }
+        for (node, names) in std::mem::take(&mut self.found) {
+            let mut names = Vec::from_iter(names);
+            while let len @ 1.. = page_len(names.iter().rev()) {
+                all.push((node.clone(), Notices::Found((&self.me.node).into(), names.split_off(names.len() - len))));
+            }
+        }
+        all
+    }
+
+    pub(super) fn take_in(&mut self, notices: Notices) {
+        match notices {
+            Notices::Released(entries) => entries.iter().for_each(|entry| self.release(&entry.0, entry.epoch())),
+            Notices::Found(node, names) if self.homes.view.natives().any(|member| node == member.node) => {
+                if self.cache.len() + names.len() > CACHE_MAX {
+                    self.cache.clear();
+                }
+                self.cache.extend(names.into_iter().map(|name| (name, node.clone())));
+            }
+            Notices::Found(..) => {}
+        }
+    }
+}

@@ -1,0 +1,191 @@
+//! The rules of the table, one at a time. The simulator tries them together.
+
+use std::time::Duration;
+
+use super::*;
+use crate::cluster::LocalAffinity;
+use crate::cluster::host::homes::name_of;
+use crate::cluster::host::messages::Handover;
+use crate::cluster::membership::{Standing, View};
+
+const LEASE: Duration = Duration::from_secs(2);
+
+/// A member whose id is also its address. What it holds of an actor is the epoch.
+struct Host {
+    table: Table<Epoch>,
+    id: &'static str,
+    now: Instant,
+}
+
+fn member(id: &str) -> Member {
+    Member { id: id.into(), node: id.into(), kinds: vec!["plain".into(), "near".into()], ..Member::default() }
+}
+
+fn view(number: u64, ids: &[&str]) -> View {
+    View { number, epoch: number * 10, members: ids.iter().copied().map(member).collect(), ..View::default() }
+}
+
+/// A name whose homes in these views are these members.
+fn name(kind: &str, homes: &[(&View, &str)]) -> Name {
+    let homes: Vec<_> = homes.iter().map(|(view, id)| (Homes::new(Arc::new((*view).clone())), id)).collect();
+    let mut names = (0..).map(|number: u32| name_of(kind, &number.to_string()));
+    names.find(|name| homes.iter().all(|(homes, id)| homes.is_home(name, id))).unwrap()
+}
+
+impl Host {
+    fn new(id: &'static str, view: &View) -> Self {
+        let (now, near) = (Instant::now(), Arc::new(LocalAffinity) as Arc<dyn Placement>);
+        let mut host = Self { table: Table::new(now, [("near".to_owned(), near)].into()), id, now };
+        host.enter(view);
+        host
+    }
+
+    fn enter(&mut self, view: &View) -> Vec<Epoch> {
+        let standing =
+            Standing { me: member(self.id), view: Arc::new(view.clone()), lease_until: self.now + 9 * LEASE };
+        self.table.renew(standing.lease_until, self.now);
+        self.table.enter(&standing, LEASE, self.now)
+    }
+
+    /// Returns the number of pages.
+    fn fetch_from(&mut self, other: &Self) -> usize {
+        let (mut request, mut pages) = (self.table.handover_request(&member(other.id)), 0);
+        while let Handover::Page(page) = other.table.report(&request, other.now) {
+            let next = page.next;
+            self.table.learn(&request, page, self.now);
+            pages += 1;
+            let Some(next) = next else { break };
+            request.offset = next;
+        }
+        pages
+    }
+
+    fn decide(&mut self, name: &Name, origin: &str, note: Note) -> Decision<Epoch> {
+        let decision = self.table.decide(name, &Trail { origin: origin.into(), view: 0, hops: 1, note }, self.now);
+        if let Decision::Activate(grant) = decision {
+            self.table.insert(name.clone(), grant.epoch, grant);
+        }
+        decision
+    }
+
+    fn activates(&mut self, name: &Name) -> bool {
+        matches!(self.decide(name, self.id, Note::None), Decision::Activate(_))
+    }
+}
+
+fn settled_pair(view: &View) -> (Host, Host) {
+    let (mut a, mut b) = (Host::new("a", view), Host::new("b", view));
+    a.fetch_from(&b);
+    b.fetch_from(&a);
+    (a, b)
+}
+
+fn note_of(decision: Decision<Epoch>, to: &str) -> Note {
+    match decision {
+        Decision::Forward(node, note) if node == to => note,
+        other => panic!("{other:?}"),
+    }
+}
+
+#[test]
+fn a_new_home_activates_only_after_the_old_activation_has_ended() {
+    let (one, two) = (view(1, &["a"]), view(2, &["a", "b"]));
+    let (mut a, mut b, moving) = (Host::new("a", &one), Host::new("b", &two), name("plain", &[(&two, "b")]));
+    assert!(a.activates(&moving));
+    assert_eq!(b.fetch_from(&a), 0, "a has not seen the view, and could go on activating");
+    assert_eq!(b.decide(&moving, "c", Note::None), Decision::AwaitChange);
+
+    let [old] = a.enter(&two)[..] else { panic!("it has to move") };
+    b.fetch_from(&a);
+    let grant = note_of(b.decide(&moving, "c", Note::None), "a");
+    assert_eq!(a.decide(&moving, "c", grant.clone()), Decision::AwaitEnd(old));
+    a.table.remove(&moving);
+    let released = note_of(a.decide(&moving, "c", grant), "b");
+    assert!(matches!(b.decide(&moving, "c", released), Decision::Activate(new) if new.epoch > old));
+}
+
+#[test]
+fn after_an_eviction_only_the_identities_of_the_evicted_wait() {
+    let (one, two) = (view(1, &["a", "b"]), View { last_eviction: 2, ..view(2, &["a"]) });
+    let (mut a, _) = settled_pair(&one);
+    a.enter(&two);
+    assert!(a.activates(&name("plain", &[(&one, "a")])));
+    let orphan = name("plain", &[(&one, "b")]);
+    a.now += LEASE;
+    assert!(!a.activates(&orphan));
+    a.now += LEASE / 16;
+    assert!(a.activates(&orphan));
+}
+
+#[test]
+fn after_a_missed_view_all_identities_wait() {
+    let (one, three) = (view(1, &["a", "b"]), view(3, &["a", "b"]));
+    let (mut a, _) = settled_pair(&one);
+    a.enter(&three);
+    assert!(!a.activates(&name("plain", &[(&one, "a")])));
+}
+
+#[test]
+fn a_newcomer_does_not_wait_for_an_eviction_of_long_ago() {
+    let (one, two) = (View { last_eviction: 1, ..view(1, &["a"]) }, View { last_eviction: 1, ..view(2, &["a", "b"]) });
+    let (mut a, mut b) = (Host::new("a", &one), Host::new("b", &two));
+    a.now += 2 * LEASE;
+    a.enter(&two);
+    b.fetch_from(&a);
+    assert!(b.activates(&name("plain", &[(&two, "b")])));
+}
+
+#[test]
+fn a_grant_is_good_once_and_only_in_its_view() {
+    let (one, two) = (view(1, &["a", "b"]), view(2, &["a", "b"]));
+    let ((mut a, mut b), near) = (settled_pair(&one), name("near", &[(&one, "a")]));
+    let grant = note_of(a.decide(&near, "b", Note::None), "b");
+    assert!(matches!(b.decide(&near, "b", grant.clone()), Decision::Activate(_)));
+    b.table.remove(&near);
+    let released = note_of(b.decide(&near, "b", grant), "a");
+
+    let late = note_of(a.decide(&near, "b", released.clone()), "b");
+    assert_eq!(note_of(a.decide(&near, "a", released), "b"), late, "an old release ends no newer grant");
+    b.enter(&two);
+    assert!(matches!(note_of(b.decide(&near, "b", late), "a"), Note::Released(_)));
+}
+
+#[test]
+fn nothing_is_activated_or_delivered_without_a_lease() {
+    let (mut a, [running, other]) = (Host::new("a", &view(1, &["a"])), ["x", "y"].map(|it| name_of("plain", it)));
+    assert!(a.activates(&running));
+    a.now += 9 * LEASE;
+    assert_eq!(
+        [running, other].map(|it| a.decide(&it, "a", Note::None)),
+        [Decision::AwaitChange, Decision::AwaitChange]
+    );
+}
+
+#[test]
+fn a_report_lists_each_moving_activation_once_in_bounded_pages() {
+    let (mut a, two) = (Host::new("a", &view(1, &["a"])), view(2, &["a", "b"]));
+    assert!((0..20_000).all(|number| a.activates(&name_of("plain", &number.to_string()))));
+    let (moving, mut b) = (a.enter(&two).len(), Host::new("b", &two));
+    assert_eq!(b.fetch_from(&a), 6);
+    assert_eq!(b.table.placed.len(), moving);
+
+    a.table.hosted.keys().cloned().collect::<Vec<_>>().iter().for_each(|name| _ = a.table.remove(name));
+    a.table.take_notices().into_iter().for_each(|(_, notices)| b.table.take_in(notices));
+    assert!(b.table.placed.is_empty());
+}
+
+#[test]
+fn a_sender_learns_where_a_placed_actor_is_and_forgets_when_that_member_goes() {
+    let one = view(1, &["a", "b"]);
+    let ((mut a, mut b), near) = (settled_pair(&one), name("near", &[(&one, "a")]));
+    let mut client = Host::new("c", &one);
+    let grant = note_of(a.decide(&near, "b", Note::None), "b");
+    b.decide(&near, "b", grant.clone());
+    b.decide(&near, "c", grant);
+    let next_node = |client: &mut Host| client.table.decide(&near, &Trail::new("c".into()), client.now);
+    assert_eq!(next_node(&mut client), Decision::Forward("a".into(), Note::None));
+    b.table.take_notices().into_iter().for_each(|(_, notices)| client.table.take_in(notices));
+    assert_eq!(next_node(&mut client), Decision::Forward("b".into(), Note::None));
+    client.enter(&view(2, &["a"]));
+    assert_eq!(next_node(&mut client), Decision::Forward("a".into(), Note::None));
+}

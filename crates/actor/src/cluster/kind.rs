@@ -1,0 +1,145 @@
+//! A kind of virtual actor: how to make one for an identity.
+
+use std::fmt;
+use std::sync::Arc;
+use std::time::Duration;
+
+use super::Cluster;
+use super::host::homes::split;
+use super::host::{Inlet, Spawn};
+use super::placement::Placement;
+use crate::actor::{Actor, Props};
+use crate::address::Address;
+use crate::delivery::Delivery;
+use crate::epoch::Epoch;
+use crate::pid::Pid;
+use crate::remote::{Name, Packet, Protocol, Remote};
+
+/// Long enough to span a user's pauses, short enough that memory follows the load.
+const PASSIVATE_AFTER_DEFAULT: Duration = Duration::from_secs(120);
+
+type Produce<A> = Arc<dyn Fn(&Activation) -> A + Send + Sync>;
+type Configure<A> = Box<dyn Fn(Props<A>) -> Props<A> + Send + Sync>;
+
+/// A kind of virtual actor that a member hosts. Each identity of the kind is one actor.
+///
+/// ```
+/// # use std::time::Duration;
+/// # use quorate_actor::{Actor, Context, Failure, Mailbox, Overflow};
+/// # use quorate_actor::remote::Protocol;
+/// use quorate_actor::cluster::Kind;
+///
+/// struct Room { name: String }
+/// # #[derive(Protocol)] enum Chat { Say(String) }
+/// # impl Actor for Room {
+/// #     type Message = Chat;
+/// #     async fn receive(&mut self, _: &mut Context<Self>, _: Chat) -> Result<(), Failure> { Ok(()) }
+/// # }
+///
+/// let rooms = Kind::new("room", |activation| Room { name: activation.identity().to_owned() })
+///     .props(|props| props.mailbox(Mailbox::bounded(100, Overflow::DropOldest)))
+///     .passivate_after(Duration::from_secs(600));
+/// ```
+#[must_use]
+pub struct Kind<A: Actor> {
+    pub(super) name: String,
+    pub(super) placement: Option<Arc<dyn Placement>>,
+    produce: Produce<A>,
+    configure: Configure<A>,
+    passivate_after: Option<Duration>,
+}
+
+/// What a virtual actor is told when it is made.
+#[derive(Clone, Debug)]
+pub struct Activation {
+    name: Name,
+    epoch: Epoch,
+    cluster: Cluster,
+}
+
+impl Activation {
+    /// The name of its kind.
+    pub fn kind(&self) -> &str {
+        split(&self.name).0
+    }
+
+    /// Its identity within the kind.
+    pub fn identity(&self) -> &str {
+        split(&self.name).1
+    }
+
+    /// Its fencing token, the same as [`Context::epoch`](crate::Context::epoch).
+    pub fn epoch(&self) -> Epoch {
+        self.epoch
+    }
+
+    /// The cluster, to reach other virtual actors.
+    pub fn cluster(&self) -> &Cluster {
+        &self.cluster
+    }
+}
+
+impl<A: Actor<Message: Protocol>> Kind<A> {
+    /// `produce` makes an actor's state: when it is activated, and again for each restart. `name` is the same on all
+    /// members. It must not be empty, nor contain a slash.
+    pub fn new(name: impl Into<String>, produce: impl Fn(&Activation) -> A + Send + Sync + 'static) -> Self {
+        let (name, produce, configure) = (name.into(), Arc::new(produce), Box::new(|props| props));
+        Self { name, placement: None, produce, configure, passivate_after: Some(PASSIVATE_AFTER_DEFAULT) }
+    }
+
+    /// Sets the mailbox, the supervision and the middleware of its actors. `configure` is called for each activation,
+    /// and must not send messages.
+    pub fn props(self, configure: impl Fn(Props<A>) -> Props<A> + Send + Sync + 'static) -> Self {
+        let earlier = self.configure;
+        Self { configure: Box::new(move |props| configure(earlier(props))), ..self }
+    }
+
+    /// Stops an actor that has been idle for this long. Its next message activates it again. The default is 2 minutes.
+    pub fn passivate_after(self, idle: Duration) -> Self {
+        Self { passivate_after: Some(idle), ..self }
+    }
+
+    /// Never stops an actor for being idle.
+    pub fn stay_active(self) -> Self {
+        Self { passivate_after: None, ..self }
+    }
+
+    /// Chooses where its actors are activated. By default each runs at its home; see [`Placement`].
+    pub fn placement(self, placement: impl Placement) -> Self {
+        Self { placement: Some(Arc::new(placement)), ..self }
+    }
+
+    pub(super) fn into_spawn(self, cluster: Cluster) -> Spawn {
+        Box::new(move |name, epoch| {
+            let (activation, produce) =
+                (Activation { name: name.clone(), epoch, cluster: cluster.clone() }, self.produce.clone());
+            let props =
+                self.passivate_after.into_iter().fold(Props::new(move || produce(&activation)), Props::passivate_after);
+            let props = crate::failure::caught(|| (self.configure)(props).fenced(epoch));
+            let props = props.map_err(|failure| crate::SpawnError::Refused(failure.to_string()))?;
+            let address = cluster.system().spawn_named(name, props)?;
+            Ok(Arc::new(Running { address, remote: cluster.remote().clone() }))
+        })
+    }
+}
+
+impl<A: Actor> fmt::Debug for Kind<A> {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        f.debug_tuple("Kind").field(&self.name).finish()
+    }
+}
+
+struct Running<M> {
+    address: Address<M>,
+    remote: Remote,
+}
+
+impl<M: Protocol> Inlet for Running<M> {
+    fn pid(&self) -> Pid {
+        self.address.pid()
+    }
+
+    fn offer(&self, packet: Packet) -> Result<Delivery, Box<Packet>> {
+        self.remote.offer_to(&self.address, packet)
+    }
+}

@@ -1,0 +1,81 @@
+//! How virtual actors come and go while the members stay the same.
+
+use std::time::Duration;
+
+use futures_util::future::join_all;
+use quorate_actor::{AskError, Mailbox, Overflow, SendError};
+
+use crate::members::{Count, World, counter, locate, node, until};
+
+#[tokio::test]
+async fn the_first_message_activates_an_actor_once_and_at_its_home() {
+    let world = World::default();
+    let (a, b, client) = (world.join(world.counters()).await, world.join(world.counters()).await, world.client().await);
+    world.agree(&[&a, &b, &client]).await;
+    assert!(a.activations().is_empty());
+    for identity in (0..50).map(|it| format!("with/slash {it}")) {
+        let nodes = join_all([&a, &b, &client].map(|member| locate(member, &identity))).await;
+        assert_eq!(nodes, [(); 3].map(|()| client.home("counter", &identity).unwrap().node));
+        assert_eq!(world.record(&identity).epochs.len(), 1);
+    }
+    assert_eq!(a.activations().len() + b.activations().len(), 50);
+    assert!(client.activations().is_empty());
+}
+
+#[tokio::test]
+async fn a_full_mailbox_slows_the_sender_and_keeps_the_order() {
+    let world = World::default();
+    let _host = world.join(world.counters().props(|it| it.mailbox(Mailbox::bounded(2, Overflow::Wait)))).await;
+    let actor = counter(&world.client().await, "a");
+    for number in 0..5_000 {
+        actor.tell(Count::Add(number)).await.unwrap();
+    }
+    until("all have arrived", || world.added() == 5_000).await;
+    assert!(world.record("a").added.is_sorted());
+}
+
+#[tokio::test]
+async fn passivation_loses_no_message() {
+    let world = World::default();
+    let host = world.join(world.counters().passivate_after(Duration::from_millis(1))).await;
+    let actor = counter(&host, "a");
+    for number in 0..300 {
+        actor.tell(Count::Add(number)).await.unwrap();
+        // Around the moment at which it stops.
+        tokio::time::sleep(Duration::from_millis(number % 4)).await;
+    }
+    until("all have arrived, and it has stopped", || world.added() == 300 && host.activations().is_empty()).await;
+    assert!(world.record("a").added.is_sorted() && world.record("a").epochs.len() > 1);
+    world.assert_single_activations();
+}
+
+#[tokio::test]
+async fn poison_ends_an_activation_and_starts_none() {
+    let world = World::default();
+    let (host, client) = (world.join(world.counters()).await, world.client().await);
+    counter(&client, "idle").pid().poison();
+    client.activate("counter", "a").await.unwrap();
+    counter(&client, "a").pid().poison();
+    assert_eq!(locate(&client, "a").await, node(&host));
+    assert_eq!((world.record("a").epochs.len(), world.record("idle").epochs.len()), (2, 0));
+    world.assert_single_activations();
+}
+
+#[tokio::test]
+async fn what_cannot_be_activated_fails_at_once() {
+    let world = World::default();
+    let host = world.member().await.kind(world.counters()).activations_max(1).start().await.unwrap();
+    locate(&host, "first").await;
+    let failure = async |kind, identity| host.address(kind, identity).ask(Count::Where).await.unwrap_err();
+    assert_eq!(failure("counter", "second").await, AskError::Undelivered(SendError::Full));
+    assert_eq!(failure("unknown", "first").await, AskError::Undelivered(SendError::NoRoute));
+    assert_eq!(failure("counter/first", "").await, AskError::Undelivered(SendError::NoRoute));
+    assert_eq!(host.system().metrics().dead_letters.values().sum::<u64>(), 3);
+}
+
+#[tokio::test]
+async fn a_kind_that_is_given_twice_is_an_error() {
+    let world = World::default();
+    let error = world.member().await.kind(world.counters()).kind(world.counters()).start().await.unwrap_err();
+    assert!(error.to_string().contains(r#"the kind "counter" is given twice"#), "{error}");
+}

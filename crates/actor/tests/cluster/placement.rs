@@ -1,0 +1,52 @@
+//! Actors that run elsewhere than at their homes.
+
+use quorate_actor::cluster::{Cluster, LocalAffinity, Placing};
+
+use crate::members::{World, at_home_on, counter, locate, node, until};
+
+async fn near_callers(world: &World) -> Cluster {
+    world.join(world.counters().placement(LocalAffinity)).await
+}
+
+#[tokio::test]
+async fn an_actor_starts_at_its_first_caller_and_stays_when_its_home_changes() {
+    let world = World::default();
+    let (a, b) = (near_callers(&world).await, near_callers(&world).await);
+    world.agree(&[&a, &b]).await;
+    let identities = || (0..60).map(|it| it.to_string());
+    for identity in identities() {
+        assert_eq!(locate(&a, &identity).await, node(&a));
+    }
+    let c = near_callers(&world).await;
+    b.leave().await.unwrap();
+    for identity in identities() {
+        assert_eq!(locate(&c, &identity).await, node(&a));
+        assert_eq!(world.record(&identity).epochs.len(), 1);
+    }
+}
+
+#[tokio::test]
+async fn a_sender_that_remembers_the_wrong_member_still_reaches_the_actor() {
+    let world = World::default();
+    let (home, a, b) = (near_callers(&world).await, near_callers(&world).await, near_callers(&world).await);
+    let client = world.client().await;
+    world.agree(&[&home, &a, &b, &client]).await;
+    let identity = at_home_on(&home);
+    for host in [&a, &b, &a] {
+        // Its own memory may lead it on a detour, but it stays the caller.
+        assert_eq!(locate(host, &identity).await, node(host));
+        for _ in 0..200 {
+            assert_eq!(locate(&client, &identity).await, node(host));
+        }
+        counter(host, &identity).pid().poison();
+        until("it has stopped", || host.activations().is_empty()).await;
+    }
+    world.assert_single_activations();
+}
+
+#[tokio::test]
+async fn a_placement_that_panics_means_the_home() {
+    let world = World::default();
+    let a = world.join(world.counters().placement(|_: &Placing<'_>| -> usize { panic!("on purpose") })).await;
+    assert_eq!(locate(&a, "a").await, node(&a));
+}
