@@ -4,25 +4,25 @@ use std::borrow::Cow;
 use std::collections::BTreeMap;
 use std::sync::{Arc, Mutex};
 
-use super::host::Host;
+use super::Cluster;
 use crate::address::Route;
 use crate::delivery::{Delivery, SendError};
 use crate::envelope::Envelope;
 use crate::lock;
 use crate::pid::{Key, Pid, Process, Watcher};
-use crate::remote::{ActorId, Name, Packet, Protocol, Remote};
+use crate::remote::{ActorId, Name, Packet, Protocol};
 use crate::system::System;
 
 #[derive(Clone)]
 pub(super) struct Virtual {
     pub(super) name: Name,
-    pub(super) host: Arc<Host>,
-    pub(super) remote: Remote,
+    /// It keeps a member without kinds in the cluster, even if the program holds nothing else of it.
+    pub(super) cluster: Cluster,
 }
 
 impl<M: Protocol> Route<M> for Virtual {
     fn system(&self) -> &System {
-        self.remote.system()
+        self.cluster.system()
     }
 
     fn pid(&self) -> Pid {
@@ -30,8 +30,8 @@ impl<M: Protocol> Route<M> for Virtual {
     }
 
     fn send(&self, envelope: Envelope<M>) -> Delivery {
-        match self.remote.encode(self.name.clone(), envelope) {
-            Ok(packet) => self.host.send(packet),
+        match self.cluster.remote().encode(self.name.clone(), envelope) {
+            Ok(packet) => self.cluster.0.host.send(packet),
             Err(_) => Delivery::done(Err(SendError::Unencodable)),
         }
     }
@@ -59,7 +59,7 @@ impl Process for Identity {
 
     fn poison(&self) {
         // If there is no room, it is a dead letter.
-        let _ = self.actor.host.send(Packet::poison(&ActorId::new("", &self.actor.name))).now();
+        let _ = self.actor.cluster.0.host.send(Packet::poison(&ActorId::new("", &self.actor.name))).now();
     }
 
     fn kill(&self) {

@@ -129,8 +129,7 @@ impl Cluster {
     /// Stopping, poisoning or killing its [pid](Address::pid) poisons the current activation, if there is one. A watch
     /// on it never fires, since a virtual actor never ends.
     pub fn address<M: Protocol>(&self, kind: &str, identity: &str) -> Address<M> {
-        let (host, remote) = (self.0.host.clone(), self.remote().clone());
-        Address::from_route(Virtual { name: name_of(kind, identity), host, remote })
+        Address::from_route(Virtual { name: name_of(kind, identity), cluster: self.clone() })
     }
 
     /// Sends a virtual actor a message that is encoded already. The packet's own target is ignored.

@@ -119,6 +119,6 @@ mod tests {
 
     #[test]
     fn homes_are_the_same_in_every_release() {
-        assert_eq!(homes_among(5)[..12].join(" "), "FILL");
+        assert_eq!(homes_among(5)[..12].join(" "), "m2 m3 m1 m4 m2 m3 m3 m0 m1 m4 m2 m1");
     }
 }
