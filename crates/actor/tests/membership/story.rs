@@ -2,10 +2,11 @@
 
 use std::time::Duration;
 
+use quorate_actor::cluster::gossip::Gossip;
 use quorate_actor::cluster::membership::{Evicted, Membership, Provider, Reason, Settings, TopologyChanged};
 use tokio::time::Instant;
 
-use crate::node::{Node, until, until_cluster_of};
+use crate::node::{Node, in_time, until, until_cluster_of};
 
 /// Three members join at these addresses. One is killed and restarts, one is frozen and returns, and one leaves.
 pub(crate) async fn run<P: Provider>(addresses: &[String; 3], provider: impl Fn() -> P) {
@@ -19,6 +20,13 @@ pub(crate) async fn run<P: Provider>(addresses: &[String; 3], provider: impl Fn(
     let formed = until_cluster_of(&[&a, &b, &c]).await;
     assert_eq!((formed.number, formed.last_eviction), (3, 0));
     assert!(formed.members.iter().all(|member| member.kinds == ["account", "cart"]));
+
+    // By the time that gossip has gone round, so have the first heartbeats.
+    let gossips = [&a, &b, &c].map(|member| Gossip::start(member).unwrap());
+    gossips.iter().for_each(|gossip| gossip.set("epoch", &formed.epoch).unwrap());
+    for gossip in &gossips {
+        assert_eq!(in_time(gossip.consensus::<u64>("epoch")).await, formed.epoch);
+    }
 
     let killed = c.me().id;
     kill(third, c, [&a, &b]).await;
@@ -44,8 +52,7 @@ async fn kill(node: Node, member: Membership, others: [&Membership; 2]) {
     assert!(killed_at.elapsed() < Duration::from_secs(2), "noticed after {:?}", killed_at.elapsed());
     println!("the kill was noticed after {:?}", killed_at.elapsed());
     assert_eq!(view.last_eviction, view.number);
-    // It is silent instead if it died before its first heartbeat.
-    assert!(matches!(view.eviction(&id).unwrap().reason, Reason::Refused | Reason::Silent));
+    assert_eq!(view.eviction(&id).unwrap().reason, Reason::Refused);
 }
 
 async fn freeze(node: &Node, member: &Membership, others: [&Membership; 2]) {

@@ -68,10 +68,16 @@ struct Running {
 struct Shared {
     remote: Remote,
     standing: watch::Receiver<Standing>,
-    /// The state, with the id and the view from which it has its members.
-    state: Mutex<(State, String, Arc<View>)>,
+    local: Mutex<Local>,
     /// Is sent when a value or a member has changed.
     changes: watch::Sender<()>,
+}
+
+/// The state, with the id and the view from which it has its members.
+struct Local {
+    state: State,
+    id: String,
+    view: Arc<View>,
 }
 
 /// Follows the values of one key. [`Gossip::watch`] makes it.
@@ -89,7 +95,7 @@ impl Gossip {
         let shared = Arc::new(Shared {
             remote: remote.clone(),
             standing: membership.standing(),
-            state: Mutex::new((State::new(&id), id, Arc::default())),
+            local: Mutex::new(Local { state: State::new(&id), id, view: Arc::default() }),
             changes: watch::Sender::new(()),
         });
         let receiver = Arc::clone(&shared);
@@ -103,14 +109,14 @@ impl Gossip {
     /// Sets this member's value for a key. It keeps its values when it returns from an eviction.
     pub fn set<T: Serialize + ?Sized>(&self, key: &str, value: &T) -> Result<(), SetError> {
         let value = serde_json::to_string(value)?;
-        self.0.shared.state().0.set(key, value)?;
+        self.0.shared.local().state.set(key, value)?;
         self.0.shared.changes.send_replace(());
         Ok(())
     }
 
     /// The value that the member with this id has for a key, as far as this member knows.
     pub fn get<T: DeserializeOwned>(&self, member: &str, key: &str) -> Option<T> {
-        let value = self.0.shared.state().0.get(member, key)?.to_owned();
+        let value = self.0.shared.local().state.get(member, key)?.to_owned();
         serde_json::from_str(&value).ok()
     }
 
@@ -148,7 +154,7 @@ impl Gossip {
     /// Each member with its value for a key. Values are decoded outside the lock, because that runs foreign code.
     fn column<T: DeserializeOwned>(&self, key: &str) -> impl Iterator<Item = (String, Option<T>)> {
         let owned = |(member, value): (&str, Option<&str>)| (member.to_owned(), value.map(str::to_owned));
-        let column: Vec<_> = self.0.shared.state().0.column(key).map(owned).collect();
+        let column: Vec<_> = self.0.shared.local().state.column(key).map(owned).collect();
         column.into_iter().map(|(member, value)| (member, value.and_then(|value| serde_json::from_str(&value).ok())))
     }
 }
@@ -172,9 +178,9 @@ impl<T: DeserializeOwned + PartialEq> Watch<T> {
 
 impl Shared {
     /// The state, for the members of the newest view.
-    fn state(&self) -> MutexGuard<'_, (State, String, Arc<View>)> {
-        let mut guard = lock(&self.state);
-        let (standing, (state, id, view)) = (self.standing.borrow(), &mut *guard);
+    fn local(&self) -> MutexGuard<'_, Local> {
+        let mut guard = lock(&self.local);
+        let (standing, Local { state, id, view }) = (self.standing.borrow(), &mut *guard);
         if standing.me.id != *id || !Arc::ptr_eq(&standing.view, view) {
             (*id, *view) = (standing.me.id.clone(), Arc::clone(&standing.view));
             state.set_members(id, view.natives().map(|member| member.id.as_str()));
@@ -186,8 +192,8 @@ impl Shared {
     async fn run(self: Arc<Self>) {
         loop {
             sleep(ROUND).await;
-            let guard = self.state();
-            let (state, id, view) = &*guard;
+            let guard = self.local();
+            let Local { state, id, view } = &*guard;
             let deltas = view.member(id).map(|_| state.round(|| self.remote.system().random()));
             drop(guard);
             deltas.into_iter().flatten().for_each(|(to, delta)| self.send(&to, Message::Delta(delta)));
@@ -196,13 +202,13 @@ impl Shared {
 
     fn receive(&self, packet: Packet) -> Delivery {
         Delivery::done(self.remote.decode(packet).map(|envelope| match envelope.message {
-            Message::Acknowledgement(acknowledgement) => self.state().0.acknowledge(acknowledgement),
+            Message::Acknowledgement(acknowledgement) => self.local().state.acknowledge(acknowledgement),
             Message::Delta(delta) => {
                 let from = delta.from.clone();
-                if self.state().0.merge(delta) {
+                if self.local().state.merge(delta) {
                     self.changes.send_replace(());
                 }
-                let acknowledgement = self.state().0.acknowledgement();
+                let acknowledgement = self.local().state.acknowledgement();
                 self.send(&from, Message::Acknowledgement(acknowledgement));
             }
         }))

@@ -21,7 +21,8 @@ const TIME_MAX: Duration = Duration::from_secs(24 * 60 * 60);
 /// use quorate_actor::cluster::membership::Settings;
 ///
 /// // For machines that sometimes pause for seconds.
-/// let patient = Settings { lease: Duration::from_secs(10), suspect_after: Duration::from_secs(6), ..Settings::default() };
+/// let (lease, suspect_after) = (Duration::from_secs(10), Duration::from_secs(6));
+/// let patient = Settings { lease, suspect_after, ..Settings::default() };
 /// ```
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub struct Settings {

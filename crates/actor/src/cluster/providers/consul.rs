@@ -15,7 +15,7 @@ use crate::remote::Remote;
 /// The key of the service's metadata that has the member's id, as in Proto.Actor.
 const META_ID: &str = "id";
 
-/// The key that marks our members, and has their address as they advertise it. A service without it is a foreign member.
+/// The key that has a member's address as it advertises it. A service without this key is a foreign member.
 const META_NODE: &str = "quorate-actor-node";
 
 /// When the agent removes the service of a dead member. Consul allows no less.
@@ -102,7 +102,7 @@ impl Provider for Consul {
             if lock(&self.registered).as_ref() == Some(&me.id) {
                 let update = CheckUpdate { status: PASSING.to_owned(), output: String::new() };
                 match self.client.agent_check_update(&format!("service:{}", me.id), &update).await {
-                    // The agent has forgotten the service. Before Consul 1.12, it said so with 500.
+                    // The agent has forgotten the service. Older versions of Consul say so with 500.
                     Err(error) if matches!(error.status(), Some(404 | 500)) => {}
                     outcome => return Ok(outcome?),
                 }

@@ -1,4 +1,4 @@
-//! A register that a few nodes hold in memory: one holder's rules, and how their votes are counted. No clock, no socket.
+//! A register that a few nodes hold in memory: one holder's rules, and how votes are counted. No clock, no socket.
 //!
 //! A swap takes two rounds, as in single-decree Paxos. The writer asks the holders to *promise* its ballot, and learns
 //! the view with the highest ballot that any of them has accepted. If that is the view it expects, it asks them to
@@ -126,6 +126,7 @@ mod tests {
     use proptest::prelude::*;
 
     use super::*;
+    use crate::cluster::membership::Member;
 
     #[test]
     fn a_new_holder_takes_a_restored_view_but_no_first_one() {
@@ -152,17 +153,18 @@ mod tests {
             steps in prop::collection::vec((0..3usize, prop::sample::subsequence(vec![0, 1, 2], 1..=3)), 0..60),
         ) {
             let start = Instant::now();
+            let now = start + FOUNDING_DELAY;
             let mut holders = [(); 3].map(|()| Holder::new(start, 0));
             let (mut drafts, mut written) = ([const { None }; 3], View::default());
             for (round, (writer, reached)) in (1..).zip(steps) {
                 let motion = drafts[writer].take().unwrap_or(Motion::Promise(Ballot { round, writer: 0 }));
                 let mut tally = Tally::new(3);
-                let votes = reached.into_iter().map(|index| holders[index].vote(start + FOUNDING_DELAY, motion.clone()));
+                let votes = reached.into_iter().map(|index| holders[index].vote(now, motion.clone()));
                 votes.filter(|vote| vote.is_granted).for_each(|vote| tally.grant(vote));
                 match motion {
                     Motion::Promise(ballot) if tally.has_quorum() => {
                         let mut view = tally.view();
-                        view.members.push(crate::cluster::membership::Member { id: round.to_string(), ..<_>::default() });
+                        view.members.push(Member { id: round.to_string(), ..Member::default() });
                         drafts[writer] = Some(Motion::Accept(ballot, view));
                     }
                     Motion::Accept(_, view) if tally.has_quorum() => {
