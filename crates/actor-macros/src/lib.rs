@@ -1,5 +1,6 @@
 //! The macros of `quorate-actor`. Use them through that crate, which also documents and tests them.
 
+mod grain;
 mod protocol;
 
 use proc_macro::TokenStream;
@@ -9,4 +10,10 @@ use proc_macro::TokenStream;
 pub fn derive_protocol(input: TokenStream) -> TokenStream {
     let input = syn::parse_macro_input!(input as syn::DeriveInput);
     protocol::derive(&input).unwrap_or_else(syn::Error::into_compile_error).into()
+}
+
+/// Makes a typed virtual actor from a trait. See the module `quorate_actor::cluster::grain`.
+#[proc_macro_attribute]
+pub fn grain(arguments: TokenStream, item: TokenStream) -> TokenStream {
+    grain::expand(arguments.into(), item.into()).unwrap_or_else(syn::Error::into_compile_error).into()
 }

@@ -38,6 +38,8 @@ extern crate self as quorate_actor;
 
 mod actor;
 mod address;
+#[cfg(feature = "admin")]
+pub mod admin;
 mod behavior;
 mod cell;
 #[cfg(feature = "cluster")]

@@ -2,7 +2,7 @@
 
 use std::collections::BTreeMap;
 use std::fmt;
-use std::sync::{Arc, Mutex};
+use std::sync::Arc;
 use std::time::Duration;
 
 use super::host::{Host, Limits, Spawn};
@@ -18,6 +18,7 @@ use crate::remote::{Protocol, Remote};
 const TIMEOUT_MAX: Duration = Duration::from_secs(24 * 60 * 60);
 
 type Prepared = Box<dyn FnOnce(Cluster) -> Spawn + Send>;
+type Service = Box<dyn FnOnce(&Cluster) -> Box<dyn Send> + Send>;
 
 /// The settings of a member of a [`Cluster`].
 #[must_use]
@@ -28,6 +29,7 @@ pub struct ClusterBuilder {
     limits: Limits,
     kinds: Vec<(String, Prepared)>,
     placements: BTreeMap<String, Arc<dyn Placement>>,
+    services: Vec<Service>,
 }
 
 impl Cluster {
@@ -41,6 +43,7 @@ impl Cluster {
             limits: Limits { activations_max: 1_000_000, hold_timeout, handover_timeout },
             kinds: Vec::new(),
             placements: BTreeMap::new(),
+            services: Vec::new(),
         }
     }
 }
@@ -51,6 +54,12 @@ impl ClusterBuilder {
     pub fn kind<A: Actor<Message: Protocol>>(mut self, kind: Kind<A>) -> Self {
         self.placements.extend(kind.placement.clone().map(|placement| (kind.name.clone(), placement)));
         self.kinds.push((kind.name.clone(), Box::new(|cluster| kind.into_spawn(cluster))));
+        self
+    }
+
+    /// Calls `start` when the member has joined, and keeps what that returns until the member has left.
+    pub(super) fn service<G: Send + 'static>(mut self, start: impl FnOnce(&Cluster) -> G + Send + 'static) -> Self {
+        self.services.push(Box::new(|cluster| Box::new(start(cluster))));
         self
     }
 
@@ -98,10 +107,12 @@ impl ClusterBuilder {
         let (host, serving) = Host::new(&self.remote, self.limits, self.placements)
             .map_err(|_| MembershipError::Invalid("this node is a member of a cluster already".to_owned()))?;
         let membership = Membership::start(self.remote, self.provider, self.settings, names).await?;
-        let cluster = Cluster(Arc::new(Shared { host, membership, duties: Mutex::new(None), limits: self.limits }));
+        let (duties, subscribers) = Default::default();
+        let cluster = Cluster(Arc::new(Shared { host, membership, limits: self.limits, subscribers, duties }));
         let kinds = self.kinds.into_iter().map(|(name, prepared)| (name, prepared(cluster.clone()))).collect();
         let task = cluster.0.host.open(cluster.membership().clone(), kinds);
-        *lock(&cluster.0.duties) = Some(Duties { _tasks: vec![task], _serving: serving });
+        let services = self.services.into_iter().map(|start| start(&cluster)).collect();
+        *lock(&cluster.0.duties) = Some(Duties { _tasks: vec![task], _serving: serving, _services: services });
         Ok(cluster)
     }
 }

@@ -44,6 +44,8 @@ type Configure<A> = Box<dyn Fn(Props<A>) -> Props<A> + Send + Sync>;
 pub struct Kind<A: Actor> {
     pub(super) name: String,
     pub(super) placement: Option<Arc<dyn Placement>>,
+    /// The only identities that it has; `None` for any.
+    pub(super) identities: Option<Vec<String>>,
     produce: Produce<A>,
     configure: Configure<A>,
     passivate_after: Option<Duration>,
@@ -84,7 +86,14 @@ impl<A: Actor<Message: Protocol>> Kind<A> {
     /// members. It must not be empty, nor contain a slash.
     pub fn new(name: impl Into<String>, produce: impl Fn(&Activation) -> A + Send + Sync + 'static) -> Self {
         let (name, produce, configure) = (name.into(), Arc::new(produce), Box::new(|props| props));
-        Self { name, placement: None, produce, configure, passivate_after: Some(PASSIVATE_AFTER_DEFAULT) }
+        Self {
+            name,
+            placement: None,
+            identities: None,
+            produce,
+            configure,
+            passivate_after: Some(PASSIVATE_AFTER_DEFAULT),
+        }
     }
 
     /// Sets the mailbox, the supervision and the middleware of its actors. `configure` is called for each activation,
@@ -111,6 +120,9 @@ impl<A: Actor<Message: Protocol>> Kind<A> {
 
     pub(super) fn into_spawn(self, cluster: Cluster) -> Spawn {
         Box::new(move |name, epoch| {
+            if self.identities.as_ref().is_some_and(|all| !all.iter().any(|it| it == split(name).1)) {
+                return Err(crate::SpawnError::Refused("the kind has no such identity".to_owned()));
+            }
             let (activation, produce) =
                 (Activation { name: name.clone(), epoch, cluster: cluster.clone() }, self.produce.clone());
             let props =

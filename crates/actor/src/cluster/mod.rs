@@ -52,20 +52,34 @@
 //!
 //! State does not move with an actor: each activation starts anew. Keep what must last in a
 //! [journal](crate::persistence) that all members reach.
+//!
+//! # On top of virtual actors
+//!
+//! | to | see |
+//! |---|---|
+//! | call them through a trait | [`mod@grain`] |
+//! | send one message to many | [`pubsub`] |
+//! | have one actor that always runs | [`ClusterBuilder::singleton`] |
+//! | wake one at a set time, also after a restart | [`reminders`] |
 
 mod address;
 mod builder;
 pub mod gossip;
+pub mod grain;
 mod host;
 mod kind;
 pub mod membership;
 mod placement;
 pub mod providers;
+pub mod pubsub;
+pub mod reminders;
+mod singleton;
 
 use std::fmt;
 use std::sync::{Arc, Mutex};
 
 use bytes::Bytes;
+pub use quorate_actor_macros::grain;
 use tokio::time::{sleep, timeout};
 
 use self::address::Virtual;
@@ -94,6 +108,7 @@ struct Shared {
     host: Arc<Host>,
     membership: Membership,
     limits: Limits,
+    subscribers: Arc<pubsub::Subscribers>,
     /// `None` once it has left.
     duties: Mutex<Option<Duties>>,
 }
@@ -102,6 +117,8 @@ struct Shared {
 struct Duties {
     _tasks: Vec<Task>,
     _serving: [Serving; 2],
+    /// What topics, singletons and reminders run.
+    _services: Vec<Box<dyn Send>>,
 }
 
 /// A virtual actor that runs on this member.
@@ -187,7 +204,7 @@ impl Cluster {
     /// # Errors
     /// If the provider can't be reached. The virtual actors are stopped all the same, and the others evict this member.
     pub async fn leave(&self) -> Result<(), MembershipError> {
-        let Shared { host, membership, limits, duties } = &*self.0;
+        let Shared { host, membership, limits, duties, .. } = &*self.0;
         if lock(duties).is_none() {
             return Ok(());
         }

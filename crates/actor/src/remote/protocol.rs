@@ -125,6 +125,11 @@ impl Encoded {
     pub fn awaiting_payload(self, reply: Reply<Payload>) -> Self {
         Self { awaited: Some(Box::new(reply)), ..self }
     }
+
+    /// The payload alone. If it was a request, its `Reply` is dropped.
+    pub fn into_payload(self) -> Payload {
+        self.payload
+    }
 }
 
 impl From<Payload> for Encoded {

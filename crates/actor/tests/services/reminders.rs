@@ -1,0 +1,187 @@
+//! Reminders. Tests with one member use no socket, so they run on tokio's paused clock.
+
+use std::sync::Arc;
+use std::sync::atomic::{AtomicU64, Ordering::Relaxed};
+use std::time::{Duration, SystemTime};
+
+use quorate_actor::cluster::providers::Test;
+use quorate_actor::cluster::reminders::{ReminderError, Reminders, RemindersOf, Schedule};
+use quorate_actor::cluster::{ClusterBuilder, Kind};
+use quorate_actor::persistence::MemoryJournal;
+use quorate_actor::remote::Protocol;
+use quorate_actor::testkit::Probe;
+use quorate_actor::{Actor, Address, Context, Failure, Reply, System};
+use tokio::time::{Instant, sleep};
+
+use crate::members::Member;
+
+const SECOND: Duration = Duration::from_secs(1);
+const DAY: Duration = Duration::from_secs(24 * 60 * 60);
+
+#[derive(Debug, Protocol)]
+enum Alarm {
+    Ring(String, Reply<()>),
+}
+
+/// Leaves the answer to the test.
+struct Sleeper(Address<Alarm>);
+
+impl Actor for Sleeper {
+    type Message = Alarm;
+
+    async fn receive(&mut self, _: &mut Context<Self>, alarm: Alarm) -> Result<(), Failure> {
+        Ok(self.0.tell(alarm).await?)
+    }
+}
+
+/// What outlasts the members.
+struct World {
+    provider: Test,
+    settings: Reminders,
+    alarms: Probe<Alarm>,
+    start: Instant,
+    /// By how many seconds the wall clock was set forward.
+    skipped: Arc<AtomicU64>,
+}
+
+impl World {
+    fn new() -> Self {
+        let (start, skipped) = (Instant::now(), Arc::<AtomicU64>::default());
+        let offset = skipped.clone();
+        let clock = move || SystemTime::UNIX_EPOCH + start.elapsed() + Duration::from_secs(offset.load(Relaxed));
+        let settings = Reminders::new(Arc::new(MemoryJournal::new())).clock(clock);
+        Self { provider: Test::new(), settings, alarms: Probe::new(&System::new()), start, skipped }
+    }
+
+    fn configure(&self, member: ClusterBuilder) -> ClusterBuilder {
+        let alarms = self.alarms.address();
+        member.kind(Kind::new("sleeper", move |_| Sleeper(alarms.clone()))).reminders(self.settings.clone())
+    }
+
+    async fn member(&self) -> Member {
+        Member::start(&self.provider, |member| self.configure(member)).await
+    }
+
+    fn skip(&self, time: Duration) {
+        self.skipped.fetch_add(time.as_secs(), Relaxed);
+    }
+
+    /// Answers the next alarm. Returns its text, and the seconds since the start.
+    async fn answer(&mut self) -> (String, u64) {
+        let Alarm::Ring(text, reply) = self.alarms.expect().await;
+        reply.send(());
+        (text, self.start.elapsed().as_secs())
+    }
+}
+
+async fn set(reminders: &RemindersOf, name: &str, schedule: Schedule) -> Result<(), ReminderError> {
+    reminders.set(name, schedule, |reply| Alarm::Ring(name.to_owned(), reply)).await
+}
+
+#[tokio::test(start_paused = true)]
+async fn a_single_reminder_comes_when_it_is_due_and_is_then_gone() {
+    let mut world = World::new();
+    let member = world.member().await;
+    let ada = member.reminders_of("sleeper", "ada");
+    set(&ada, "late", Schedule::at(SystemTime::UNIX_EPOCH + 20 * SECOND)).await.unwrap();
+    set(&ada, "early", Schedule::at(SystemTime::UNIX_EPOCH + 10 * SECOND)).await.unwrap();
+    let listed: Vec<_> = ada.list().await.unwrap().into_iter().map(|it| (it.name, it.due)).collect();
+    assert_eq!(listed[0], ("early".into(), SystemTime::UNIX_EPOCH + 10 * SECOND));
+    assert_eq!(member.reminders_of("sleeper", "bob").list().await, Ok(Vec::new()));
+
+    assert_eq!(world.answer().await, ("early".into(), 10));
+    assert_eq!(world.answer().await, ("late".into(), 20));
+    world.alarms.expect_none(20 * SECOND).await;
+    assert_eq!(ada.list().await, Ok(Vec::new()));
+}
+
+#[tokio::test(start_paused = true)]
+async fn a_periodic_reminder_skips_what_it_has_missed_and_ends_when_it_is_cancelled() {
+    let mut world = World::new();
+    let member = world.member().await;
+    let ada = member.reminders_of("sleeper", "ada");
+    set(&ada, "tick", Schedule::at(SystemTime::UNIX_EPOCH + 5 * SECOND).then_every(10 * SECOND)).await.unwrap();
+    assert_eq!([world.answer().await.1, world.answer().await.1], [5, 15]);
+    sleep(SECOND / 2).await;
+    world.skip(DAY);
+    assert_eq!([world.answer().await.1, world.answer().await.1], [16, 25]);
+    assert_eq!((ada.cancel("tick").await, ada.cancel("tick").await), (Ok(true), Ok(false)));
+    world.alarms.expect_none(25 * SECOND).await;
+}
+
+#[tokio::test(start_paused = true)]
+async fn a_reminder_is_repeated_until_it_is_answered() {
+    let mut world = World::new();
+    let member = world.member().await;
+    set(&member.reminders_of("sleeper", "ada"), "up", Schedule::after(SECOND)).await.unwrap();
+    drop(world.alarms.expect().await);
+    let _never_answered = world.alarms.expect().await;
+    assert_eq!(world.answer().await.0, "up");
+    world.alarms.expect_none(20 * SECOND).await;
+}
+
+#[tokio::test(start_paused = true)]
+async fn the_answer_to_a_reminder_does_not_end_its_replacement() {
+    let mut world = World::new();
+    let member = world.member().await;
+    let ada = member.reminders_of("sleeper", "ada");
+    set(&ada, "snooze", Schedule::after(SECOND)).await.unwrap();
+    let Alarm::Ring(_, reply) = world.alarms.expect().await;
+    set(&ada, "snooze", Schedule::after(9 * SECOND)).await.unwrap();
+    reply.send(());
+    assert_eq!(world.answer().await.0, "snooze");
+}
+
+#[tokio::test(start_paused = true)]
+async fn many_reminders_that_are_due_together_all_come_once() {
+    let mut world = World::new();
+    let member = world.member().await;
+    let ada = member.reminders_of("sleeper", "ada");
+    let names: Vec<_> = (100..350).map(|number| number.to_string()).collect();
+    for name in &names {
+        set(&ada, name, Schedule::after(SECOND)).await.unwrap();
+    }
+    for name in &names {
+        assert_eq!(&world.answer().await.0, name);
+    }
+    world.alarms.expect_none(10 * SECOND).await;
+}
+
+#[tokio::test(start_paused = true)]
+async fn a_short_period_and_a_full_shard_are_refused() {
+    let mut world = World::new();
+    world.settings = world.settings.shard_bytes_max(300);
+    let member = world.member().await;
+    let ada = member.reminders_of("sleeper", "ada");
+    let zero = Duration::ZERO;
+    assert_eq!(set(&ada, "a", Schedule::every(zero)).await, Err(ReminderError::PeriodTooShort(zero)));
+    set(&ada, "a", Schedule::after(Duration::MAX)).await.unwrap();
+    set(&ada, "a", Schedule::every(Duration::MAX)).await.unwrap();
+    assert!(matches!(set(&ada, "b", Schedule::after(DAY)).await, Err(ReminderError::Full { limit: 300, .. })));
+    assert_eq!(ada.list().await.unwrap().len(), 1);
+}
+
+#[tokio::test]
+async fn reminders_outlast_the_death_of_a_member_and_then_of_the_whole_cluster() {
+    let mut world = World::new();
+    let mut members = Member::many(3, &world.provider, |member| world.configure(member)).await;
+    let names: Vec<_> = (10..50).map(|number| number.to_string()).collect();
+    for name in &names {
+        set(&members[0].reminders_of("sleeper", name), name, Schedule::every(DAY)).await.unwrap();
+    }
+    let next_day = async |world: &mut World| {
+        world.skip(DAY);
+        let mut missing = names.clone();
+        while !missing.is_empty() {
+            let (name, _) = world.answer().await;
+            missing.retain(|it| *it != name);
+        }
+    };
+
+    members.pop();
+    next_day(&mut world).await;
+
+    members.clear();
+    let _successor = world.member().await;
+    next_day(&mut world).await;
+}
