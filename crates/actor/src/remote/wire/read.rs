@@ -17,7 +17,7 @@ pub struct Decoder {
 }
 
 impl Decoder {
-    /// Refuses frames that are longer than `bytes_max`, or cost more. No frame is longer than its cost.
+    /// Refuses frames that are longer than `bytes_max`, or cost more. No packet is longer than its cost.
     pub fn new(bytes_max: usize) -> Self {
         Self { names: Vec::new(), bytes_max }
     }
