@@ -7,7 +7,7 @@ use anyhow::{Context as _, Result, bail};
 
 use crate::cases::{Case, Cost};
 use crate::libraries::{Actix, Kameo, Quorate, Ractor};
-use crate::output_of;
+use crate::{output_of, protoactor};
 
 type Run = fn(Case) -> Cost;
 
@@ -28,17 +28,25 @@ const MILLION_BYTES_MAX: f64 = 2e9;
 /// Measures everything, and prints the table.
 pub fn compare() -> Result<()> {
     println!("{:34}{}", "per operation (times ours)", LIBRARIES.map(|(name, _)| format!("{name:>18}")).concat());
-    for (case, title) in [(Case::Tell, "tell, one thread"), (Case::TellAcross, "tell, two threads"), (Case::Ask, "ask")] {
-        print_times(title, &best(case, |_| true)?);
-    }
-    let spawned = best(Case::Spawn, |_| true)?;
-    print_times("spawn", &spawned);
+    let timed = |title, case| best(case, |_| true).inspect(|costs| print_times(title, costs));
+    timed("tell, one thread", Case::Tell)?;
+    let told = timed("tell, two threads", Case::TellAcross)?;
+    let asked = timed("ask", Case::Ask)?;
+    let spawned = timed("spawn", Case::Spawn)?;
     print_row("idle actor, bytes", &spawned, |cost| cost.bytes);
 
     let fits = |cost: Cost| cost.bytes * Case::Million.operations() as f64 <= MILLION_BYTES_MAX;
     let million = best(Case::Million, |library| spawned[library].is_some_and(fits))?;
     print_row("a million actors, ms of CPU", &million, |cost| cost.cpu_ns);
     print_row("a million actors, MB", &million, |cost| cost.bytes);
+
+    let [told, asked, spawned] = [told[0], asked[0], spawned[0]].map(|ours| ours.expect("ours always takes part"));
+    let Some(go) = protoactor::measure(&["spawn", "tell", "ask"])? else { return Ok(()) };
+    protoactor::print_heading("by the clock");
+    protoactor::print_row("tell, two threads, ns", told.wall_ns, 1e3 / go.get("tell")?);
+    protoactor::print_row("ask, ns", asked.wall_ns, go.get("ask")?);
+    protoactor::print_row("spawn, ns", spawned.wall_ns, go.get("spawn")?);
+    protoactor::print_row("idle actor, bytes", spawned.bytes, go.get("idle")?);
     Ok(())
 }
 

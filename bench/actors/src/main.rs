@@ -3,7 +3,10 @@
 mod cases;
 mod libraries;
 mod local;
+mod protoactor;
+mod remote;
 
+use std::path::PathBuf;
 use std::process::{Command, Stdio};
 
 use anyhow::{Context as _, Result, bail, ensure};
@@ -11,10 +14,17 @@ use anyhow::{Context as _, Result, bail, ensure};
 fn main() -> Result<()> {
     let arguments: Vec<_> = std::env::args().skip(1).collect();
     match arguments.iter().map(String::as_str).collect::<Vec<_>>()[..] {
-        [] | ["local"] => local::compare(),
+        [] => local::compare().and_then(|()| remote::compare()),
+        ["local"] => local::compare(),
+        ["remote"] => remote::compare(),
         [library, case] => local::measure(library, case),
         _ => bail!("usage: quorate-actor-bench [local | remote | LIBRARY CASE]"),
     }
+}
+
+/// The root of the repository.
+fn repository() -> PathBuf {
+    PathBuf::from(env!("CARGO_MANIFEST_DIR")).join("../..")
 }
 
 /// Runs a command, which must succeed, and returns what it printed.

@@ -193,6 +193,20 @@ impl<M: Send + 'static> Process for Cell<M> {
     fn as_local(&self) -> Option<&dyn LocalActor> {
         Some(self)
     }
+
+    fn take_parent(&mut self) -> Option<Pid> {
+        self.parent.take()
+    }
+}
+
+/// A cell may be the last to hold a long line of ancestors. Dropped one within the other, they would overflow the stack.
+impl<M> Drop for Cell<M> {
+    fn drop(&mut self) {
+        let mut ancestor = self.parent.take();
+        while let Some(Pid(mut process)) = ancestor {
+            ancestor = Arc::get_mut(&mut process).and_then(Process::take_parent);
+        }
+    }
 }
 
 impl<M: Send + 'static> LocalActor for Cell<M> {

@@ -37,7 +37,12 @@ impl Failure {
 
     fn from_panic(panic: Box<dyn Any + Send>) -> Self {
         let text = panic.downcast_ref::<&str>().copied().or(panic.downcast_ref::<String>().map(String::as_str));
-        Self(Arc::new(Cause::Panic(text.unwrap_or("no message").to_owned())))
+        let text = text.unwrap_or("no message").to_owned();
+        // What was thrown can panic when it is dropped, and so could what that throws.
+        if let Err(another) = catch_unwind(AssertUnwindSafe(|| drop(panic))) {
+            std::mem::forget(another);
+        }
+        Self(Arc::new(Cause::Panic(text)))
     }
 
     /// Whether it was a panic. The actor's state may then be half changed, so resuming it is rarely right.

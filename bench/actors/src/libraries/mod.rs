@@ -12,7 +12,7 @@ pub use self::kameo::Kameo;
 pub use self::quorate::Quorate;
 pub use self::ractor::Ractor;
 
-/// The size of a mailbox where it has one and it is enforced: ours and kameo's.
+/// The size of our default mailbox, which kameo's gets too.
 const MAILBOX_CAPACITY: usize = 1_024;
 
 static STARTED: AtomicU64 = AtomicU64::new(0);

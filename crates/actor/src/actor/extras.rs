@@ -2,6 +2,7 @@
 
 use std::collections::{BTreeMap, BTreeSet, VecDeque};
 use std::pin::Pin;
+use std::sync::Arc;
 use std::task::{self, Poll, ready};
 use std::time::Duration;
 
@@ -10,8 +11,10 @@ use futures_util::stream::FuturesUnordered;
 use tokio::time::{Instant, Sleep, sleep};
 
 use super::{Actor, Context};
+use crate::cell::Cell;
+use crate::delivery::SendError;
 use crate::envelope::{Envelope, Label};
-use crate::failure::Failure;
+use crate::failure::{Failure, caught};
 use crate::pid::{Pid, Reason, Watch};
 use crate::supervision::Restarts;
 use crate::system::Task;
@@ -43,6 +46,13 @@ impl<A: Actor> Extras<A> {
     pub(super) fn awaited_len(&self) -> usize {
         self.awaited.as_ref().map_or(0, FuturesUnordered::len)
     }
+
+    /// Puts off the receive time-out and passivation, if this message is activity.
+    pub(super) fn note(&mut self, message: &A::Message) {
+        if caught(|| A::is_activity(message)).unwrap_or(true) {
+            self.receive_timeout.iter_mut().chain(&mut self.passivation).for_each(Silence::break_off);
+        }
+    }
 }
 
 pub(super) type Continuation<A> = Box<dyn FnOnce(&mut A, &mut Context<A>) -> Result<(), Failure> + Send>;
@@ -50,10 +60,25 @@ pub(super) type Continuation<A> = Box<dyn FnOnce(&mut A, &mut Context<A>) -> Res
 /// What an actor does when a future has ended.
 pub(super) enum Sequel<A: Actor> {
     Receive(Envelope<A::Message>),
+    Piped(Piped<A::Message>),
     /// With the label of the message that started the future.
     Continue(Continuation<A>, Label),
     Fail(Failure),
     Nothing,
+}
+
+/// The output of a future, on its way to the actor. If the actor stops or restarts first, it is a dead letter.
+pub(super) struct Piped<M: Send + 'static> {
+    pub(super) cell: Arc<Cell<M>>,
+    pub(super) message: Option<M>,
+}
+
+impl<M: Send + 'static> Drop for Piped<M> {
+    fn drop(&mut self) {
+        if let Some(message) = self.message.take() {
+            self.cell.dead_letter(Envelope::new(message), SendError::Stopped);
+        }
+    }
 }
 
 /// Fires once after a period without activity, and again only after new activity.
@@ -72,6 +97,11 @@ impl Silence {
 
     pub(super) fn break_off(&mut self) {
         self.is_broken = true;
+    }
+
+    /// Makes it fire again at the next poll, unless there is activity first.
+    pub(super) fn stay_due(&mut self) {
+        self.is_armed = true;
     }
 
     pub(super) fn poll(&mut self, task: &mut task::Context<'_>) -> Poll<()> {

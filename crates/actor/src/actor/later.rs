@@ -7,7 +7,7 @@ use std::time::Duration;
 
 use tokio::sync::oneshot;
 
-use super::extras::Sequel;
+use super::extras::{Piped, Sequel};
 use super::{Actor, Context};
 use crate::address::Address;
 use crate::envelope::Envelope;
@@ -56,7 +56,8 @@ impl<A: Actor> Context<A> {
 
     /// Like [`reenter`](Self::reenter), but the future's output is a message for the actor. It overtakes the mailbox.
     pub fn pipe_to_self(&mut self, future: impl Future<Output = A::Message> + Send + 'static) {
-        self.start(async move { Sequel::Receive(Envelope::new(future.await)) });
+        let cell = self.cell.clone();
+        self.start(async move { Sequel::Piped(Piped { message: Some(future.await), cell }) });
     }
 
     /// Like [`reenter`](Self::reenter), but the future's output is a message for `target`.

@@ -95,6 +95,11 @@ impl<A: Actor> Context<A> {
     async fn handle(&mut self, actor: &mut A, event: Event<A>) -> Step {
         match event {
             Event::Sequel(Sequel::Receive(envelope)) => self.receive_through_middleware(actor, envelope).await.into(),
+            Event::Sequel(Sequel::Piped(mut piped)) => {
+                let Some(message) = piped.message.take() else { return Step::Work };
+                self.extras().note(&message);
+                self.receive_through_middleware(actor, Envelope::new(message)).await.into()
+            }
             Event::Sequel(Sequel::Continue(then, label)) => {
                 self.label = label;
                 caught(|| then(actor, self)).flatten().into()
@@ -292,6 +297,8 @@ impl<A: Actor> Context<A> {
     fn discard(&mut self, actor: &mut Option<A>) {
         let extras = self.extras();
         extras.timers.clear();
+        // A new state would not know the children whose end is still in the mailbox.
+        extras.watches.retain(|_, watch| watch.is_some());
         extras.receive_timeout = None;
         let awaited = extras.awaited.take();
         self.note("drop", caught(|| drop((awaited, actor.take()))));

@@ -94,10 +94,8 @@ impl<A: Actor> Context<A> {
         };
         Poll::Ready(match next {
             Next::Letter(Letter::Message(envelope)) => {
-                if let Some(extras) = &mut self.extras
-                    && caught(|| A::is_activity(&envelope.message)).unwrap_or(true)
-                {
-                    extras.receive_timeout.iter_mut().chain(&mut extras.passivation).for_each(|it| it.break_off());
+                if let Some(extras) = &mut self.extras {
+                    extras.note(&envelope.message);
                 }
                 Event::Sequel(Sequel::Receive(envelope))
             }
@@ -124,8 +122,8 @@ impl<A: Actor> Context<A> {
             if !has_work && self.cell.inbox.drain_if_empty() {
                 return Poll::Ready(Event::End(Reason::Passivated));
             }
-            passivation.break_off();
-            task.waker().wake_by_ref();
+            // What is in the way may be no activity, so it looks again as soon as that is done.
+            passivation.stay_due();
         }
         Poll::Pending
     }

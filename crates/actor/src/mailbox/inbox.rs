@@ -8,13 +8,13 @@
 //! - An actor that waits is woken by exactly what it waits for.
 
 use std::collections::VecDeque;
-use std::sync::Mutex;
-use std::sync::atomic::{AtomicBool, Ordering};
+use std::sync::atomic::Ordering;
 use std::task::{Poll, Waker};
 
-use super::{Mailbox, Overflow};
+// The parent supplies the lock and the flag, so that the model can put its own in their place.
+use super::{AtomicBool, Mailbox, Mutex, Overflow, lock};
 use crate::envelope::Envelope;
-use crate::lock;
+use crate::failure::caught;
 use crate::pid::{Signal, Terminated};
 
 /// The most letters that the actor takes at a time. More would save nothing that can be measured.
@@ -52,7 +52,10 @@ pub(crate) enum Next<M> {
 pub(crate) struct Inbox<M> {
     /// Lets the actor look at the system lane between the letters of a batch without the lock.
     has_signal: AtomicBool,
-    settings: Mailbox<M>,
+    // The fields of a `Mailbox`. Apart, they leave room for the flag in their padding.
+    capacity: u32,
+    overflow: Overflow,
+    priority: Option<fn(&M) -> u8>,
     state: Mutex<State<M>>,
 }
 
@@ -119,14 +122,14 @@ impl<M> State<M> {
 }
 
 impl<M> Inbox<M> {
-    pub(crate) fn new(settings: Mailbox<M>) -> Self {
+    pub(crate) fn new(Mailbox { capacity, overflow, priority }: Mailbox<M>) -> Self {
         let (letters, door, is_poisoned, wants_letters) = (VecDeque::new(), Door::Open, false, false);
         let state = State { letters, taken: 0, received: 0, door, is_poisoned, waker: None, wants_letters, rare: None };
-        Self { has_signal: AtomicBool::new(false), settings, state: Mutex::new(state) }
+        Self { has_signal: AtomicBool::new(false), capacity, overflow, priority, state: Mutex::new(state) }
     }
 
     pub(crate) fn overflow(&self) -> Overflow {
-        self.settings.overflow
+        self.overflow
     }
 
     pub(crate) fn is_open(&self) -> bool {
@@ -151,7 +154,7 @@ impl<M> Inbox<M> {
         if state.door != Door::Open {
             return Offer::Closed(envelope);
         }
-        let offer = if state.len() < self.settings.capacity as usize {
+        let offer = if state.len() < self.capacity as usize {
             self.insert(&mut state.letters, envelope);
             Offer::Accepted
         } else {
@@ -165,7 +168,7 @@ impl<M> Inbox<M> {
 
     #[cold]
     fn offer_to_full(&self, state: &mut State<M>, envelope: Envelope<M>) -> Offer<M> {
-        match self.settings.overflow {
+        match self.overflow {
             Overflow::Wait => {
                 let rare = state.rare();
                 rare.last_ticket += 1;
@@ -176,8 +179,8 @@ impl<M> Inbox<M> {
             Overflow::DropOldest => {
                 self.insert(&mut state.letters, envelope);
                 let is_message = |letter: &Letter<M>| matches!(letter, Letter::Message(_));
-                let lowest = state.letters.iter().rfind(|it| is_message(it)).map(|it| self.priority(it));
-                let oldest = state.letters.iter().position(|it| is_message(it) && Some(self.priority(it)) == lowest);
+                let lowest = state.letters.iter().rfind(|it| is_message(it)).map(|it| self.priority_of(it));
+                let oldest = state.letters.iter().position(|it| is_message(it) && Some(self.priority_of(it)) == lowest);
                 match oldest.and_then(|position| state.letters.remove(position)) {
                     Some(Letter::Message(displaced)) => Offer::Displaced(displaced),
                     _ => Offer::Accepted,
@@ -188,18 +191,17 @@ impl<M> Inbox<M> {
 
     #[inline]
     fn insert(&self, letters: &mut VecDeque<Letter<M>>, envelope: Envelope<M>) {
-        match self.settings.priority {
-            None => letters.push_back(Letter::Message(envelope)),
-            Some(priority) => {
-                let own = priority(&envelope.message);
-                letters.insert(letters.partition_point(|it| self.priority(it) >= own), Letter::Message(envelope));
-            }
+        let letter = Letter::Message(envelope);
+        if self.priority.is_none() {
+            return letters.push_back(letter);
         }
+        let own = self.priority_of(&letter);
+        letters.insert(letters.partition_point(|it| self.priority_of(it) >= own), letter);
     }
 
-    fn priority(&self, letter: &Letter<M>) -> u8 {
-        match (letter, self.settings.priority) {
-            (Letter::Message(envelope), Some(priority)) => priority(&envelope.message),
+    fn priority_of(&self, letter: &Letter<M>) -> u8 {
+        match (letter, self.priority) {
+            (Letter::Message(envelope), Some(priority)) => caught(|| priority(&envelope.message)).unwrap_or(0),
             _ => 0,
         }
     }
@@ -288,8 +290,7 @@ impl<M> Inbox<M> {
         }
         state.taken = 0;
         let first = state.letters.pop_front();
-        let senders =
-            if state.rare.is_some() { self.admit(&mut state, self.settings.capacity as usize) } else { Vec::new() };
+        let senders = if state.rare.is_some() { self.admit(&mut state, self.capacity as usize) } else { Vec::new() };
         let next = match first.or_else(|| state.letters.pop_front()) {
             Some(letter) => {
                 let more = state.letters.len().min(self.batch_max());
@@ -317,7 +318,7 @@ impl<M> Inbox<M> {
 
     /// A letter in a batch can be neither overtaken nor displaced.
     fn batch_max(&self) -> usize {
-        let Mailbox { capacity, overflow, priority } = self.settings;
+        let Self { capacity, overflow, priority, .. } = *self;
         if priority.is_some() || overflow == Overflow::DropOldest { 0 } else { (capacity as usize / 16).min(BATCH_MAX) }
     }
 

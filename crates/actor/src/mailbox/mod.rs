@@ -1,8 +1,14 @@
 //! Mailboxes: the settings here, the queue in [`inbox`].
 
 pub(crate) mod inbox;
+#[cfg(test)]
+mod model;
 
 use std::fmt;
+use std::sync::Mutex;
+use std::sync::atomic::AtomicBool;
+
+use crate::lock;
 
 /// What happens to a message for a full mailbox. Each dropped message is a [`DeadLetter`](crate::DeadLetter).
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
@@ -60,7 +66,8 @@ impl<M> Mailbox<M> {
     }
 
     /// Hands out messages with a higher number first, and those with the same number in order. `priority` is called
-    /// several times for a message, with the mailbox locked, so it must be quick and must not send.
+    /// several times for a message, with the mailbox locked, so it must be quick and must not send. If it
+    /// panics, the number is 0.
     pub fn priority(self, priority: fn(&M) -> u8) -> Self {
         Self { priority: Some(priority), ..self }
     }

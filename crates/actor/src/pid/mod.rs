@@ -42,6 +42,10 @@ pub trait Process: Any + Send + Sync {
     fn as_local(&self) -> Option<&dyn LocalActor> {
         None
     }
+    #[doc(hidden)]
+    fn take_parent(&mut self) -> Option<Pid> {
+        None
+    }
 }
 
 /// What is called when a [`Process`] has ended.

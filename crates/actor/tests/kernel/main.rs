@@ -1,0 +1,19 @@
+//! The kernel as its users see it. Most tests direct [puppets](stage::Puppet) on a virtual clock, and compare what those
+//! have written into a log.
+
+mod costs;
+mod events;
+mod later;
+mod lifecycle;
+mod mailboxes;
+mod messages;
+mod middleware;
+mod panics;
+mod routers;
+mod spawning;
+mod stage;
+mod stash;
+mod supervision;
+mod testkit;
+mod threads;
+mod time;
