@@ -37,6 +37,7 @@ pub(super) fn add(parts: &mut Parts, syntax: &syn::Variant, protocol: &str, form
         parts.encode.push(quote!(Self::#ident { .. } => Err(__remote::CodecError::Local(#usual_name))));
         return Ok(());
     }
+    refuse_unused_serde(syntax)?;
     let variant = Variant::read(syntax)?;
     let format = options.format.unwrap_or(format);
     if format == Format::Protobuf && !variant.is_one_value() && !variant.fields.is_empty() {
@@ -51,6 +52,18 @@ pub(super) fn add(parts: &mut Parts, syntax: &syn::Variant, protocol: &str, form
     let usual_answer = name.as_ref().filter(|_| format != Format::Protobuf).map(|name| format!("{name}.Answer"));
     variant.write(parts, format, name.as_deref(), options.answer.or(usual_answer).as_deref());
     Ok(())
+}
+
+/// Only the named fields of a payload are handed to serde with their attributes.
+fn refuse_unused_serde(syntax: &syn::Variant) -> Result<()> {
+    let others = syntax.fields.iter().filter(|field| field.ident.is_none() || answer_type(&field.ty).is_some());
+    let mut attributes = syntax.attrs.iter().chain(others.flat_map(|field| &field.attrs));
+    let complaint = "in a protocol, `#[serde(..)]` works only on named fields other than the Reply; \
+                     to rename a variant, use `#[protocol(name = \"..\")]`";
+    match attributes.find(|attribute| attribute.path().is_ident("serde")) {
+        Some(attribute) => Err(Error::new_spanned(attribute, complaint)),
+        None => Ok(()),
+    }
 }
 
 impl<'a> Variant<'a> {

@@ -97,7 +97,8 @@ pub trait Actor: Sized + Send + 'static {
         ready(Ok(()))
     }
 
-    /// Called when a child or a [watched](Context::watch) actor has ended, after the messages that it had sent.
+    /// Called when a child or a [watched](Context::watch) actor has ended. If it was local, this comes after the
+    /// messages that it had sent. The last messages of an actor on another node can come later.
     fn terminated(
         &mut self,
         cx: &mut Context<Self>,

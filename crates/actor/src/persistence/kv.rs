@@ -1,7 +1,7 @@
 //! A journal in the key/value store of Quorate or Consul.
 //!
 //! ```text
-//! PREFIX/STREAM/latest/head                    {"view":7,"serial":1,"last":12,"snapshot":10,"deleted":10}
+//! PREFIX/STREAM/latest/head                    {"view":7,"serial":1,"last":12,"snapshot":10,"deleted":10,"replaces":93}
 //! PREFIX/STREAM/latest/snapshot                bytes
 //! PREFIX/STREAM/events/00000000000000000011    bytes
 //! ```
@@ -64,6 +64,9 @@ struct StoredHead {
     last: u64,
     snapshot: u64,
     deleted: u64,
+    /// The index of the head before it. It makes each head differ, for a store keeps the index of an unchanged key.
+    #[serde(default)]
+    replaces: u64,
 }
 
 impl KvJournal {
@@ -92,7 +95,8 @@ impl KvJournal {
             let find = |name| latest.iter().find(|pair| pair.key.ends_with(name));
             let (before, index) = read_head(find("/head"))?;
             let head = before.opened(stream, epoch)?;
-            if head == before || self.commit(&folder, index, head, Vec::new()).await? {
+            // Even if nothing changes. A write that has timed out may still be on its way, and must fail from now on.
+            if self.commit(&folder, index, head, Vec::new()).await? {
                 return Ok(Opened { head, snapshot: find("/snapshot").map(|pair| pair.value_bytes().to_vec()) });
             }
         }
@@ -158,7 +162,8 @@ impl KvJournal {
     /// Replaces the head and does the rest, all or nothing. False if the head is no longer the one at `index`.
     async fn commit(&self, folder: &str, index: u64, head: Head, rest: Vec<TxnKv>) -> Result<bool, PersistenceError> {
         let Head { fence: Epoch { view, serial }, last, snapshot, deleted } = head;
-        let bytes = serde_json::to_vec(&StoredHead { view, serial, last, snapshot, deleted }).map_err(storage)?;
+        let stored = StoredHead { view, serial, last, snapshot, deleted, replaces: index };
+        let bytes = serde_json::to_vec(&stored).map_err(storage)?;
         let swap = TxnKv { index, ..operation("cas", head_key(folder), Some(&bytes)) };
         self.transact([swap].into_iter().chain(rest).collect()).await
     }
@@ -232,7 +237,7 @@ fn prefixes_below(end: u64) -> Vec<String> {
 /// A stored head with its index for a compare-and-swap, which is 0 if there is none.
 fn read_head(pair: Option<&KvPair<'_>>) -> Result<(Head, u64), PersistenceError> {
     let Some(pair) = pair else { return Ok((Head::default(), 0)) };
-    let StoredHead { view, serial, last, snapshot, deleted } = serde_json::from_slice(pair.value_bytes())
+    let StoredHead { view, serial, last, snapshot, deleted, .. } = serde_json::from_slice(pair.value_bytes())
         .map_err(|error| storage(format!("{} is not the head of a stream: {error}", pair.key)))?;
     Ok((Head { fence: Epoch { view, serial }, last, snapshot, deleted }, pair.modify_index))
 }

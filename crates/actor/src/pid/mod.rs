@@ -173,6 +173,11 @@ impl Pid {
         }
     }
 
+    /// Whether it means whichever actor has its name, so that it stays good when one of them has ended.
+    pub(crate) fn outlives_actors(&self) -> bool {
+        matches!(self.0.key(), Key::Named { incarnation: 0, .. })
+    }
+
     /// The type of its messages, if it is a local actor.
     pub fn message_type(&self) -> Option<TypeId> {
         self.0.as_local().map(LocalActor::message_type)

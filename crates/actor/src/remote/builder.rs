@@ -5,7 +5,7 @@ use std::net::SocketAddr;
 use std::sync::{Arc, Mutex, RwLock};
 use std::{fmt, io};
 
-use tokio::sync::watch;
+use tokio::sync::{Semaphore, watch};
 
 use super::endpoint::{self, NODE_BYTES_MAX};
 use super::name::{ANY_INCARNATION, Name};
@@ -139,6 +139,7 @@ impl Builder {
             incarnation: self.system.random().max(ANY_INCARNATION + 1),
             watches: Mutex::new(Watches::new(self.system.random())),
             tables: RwLock::new(Tables { registry: self.registry, services: BTreeMap::new() }),
+            spawn_places: Arc::new(Semaphore::new(self.settings.spawned_actors_max.min(Semaphore::MAX_PERMITS))),
             system: self.system,
             settings: self.settings,
             network: self.network,

@@ -7,9 +7,7 @@ use serde::de::DeserializeOwned;
 use serde::{Deserialize, Serialize};
 
 use super::name::Name;
-
-/// How deeply MessagePack from another node may nest. Each level takes stack. serde_json has the same limit.
-const DEPTH_MAX: usize = 128;
+use super::nesting;
 
 /// How the bytes of a payload are written.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
@@ -138,9 +136,8 @@ impl<T> Codec<T> {
 fn read_by_serde<T: DeserializeOwned>(format: Format, body: &[u8]) -> Result<T, String> {
     match format {
         Format::MessagePack => {
-            let mut reader = rmp_serde::Deserializer::from_read_ref(body);
-            reader.set_max_depth(DEPTH_MAX);
-            T::deserialize(&mut reader).map_err(|error| error.to_string())
+            nesting::check(body)?;
+            rmp_serde::from_slice(body).map_err(|error| error.to_string())
         }
         Format::Json => serde_json::from_slice(body).map_err(|error| error.to_string()),
         Format::Protobuf => Err("it is written as Protobuf, and this node reads it as JSON or MessagePack".into()),

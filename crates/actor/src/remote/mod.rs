@@ -48,14 +48,15 @@
 //! | what | promise | if it fails |
 //! |---|---|---|
 //! | a message | at most once; in order from one sender to one actor | a dead letter on the node that drops it |
-//! | a message on a connection that breaks | may or may not have arrived; is not sent again | counted in [`Statistics::in_doubt`] |
+//! | a message on a connection that breaks | may or may not have arrived; is not sent again | counted in [`Statistics::in_doubt`], and among the dead letters as `connection_lost` |
 //! | an ask | one answer or one error | fails as soon as the request is dropped or the peer is lost |
 //! | watch, unwatch, stop, kill | once and in order, across broken connections | a dead letter, or the watch fires |
 //! | poison | like a message, after those sent before it | like a message |
 //!
 //! A `tell` has succeeded when the message is queued for the peer. To know that it was handled, ask. Answers and
-//! signals can overtake messages that wait for credit. An answer that is too large or can't be encoded or decoded is a
-//! dead letter, and its ask fails with [`Unanswered`](crate::AskError::Unanswered).
+//! signals, `Terminated` among them, can overtake messages that wait for credit or for room in a mailbox. An answer
+//! that is too large or can't be encoded or decoded is a dead letter, and its ask fails with
+//! [`Unanswered`](crate::AskError::Unanswered).
 //!
 //! # A slow receiver
 //!
@@ -82,6 +83,7 @@ mod builder;
 mod codec;
 mod endpoint;
 mod name;
+mod nesting;
 mod network;
 mod packet;
 mod protocol;
@@ -107,7 +109,7 @@ use std::sync::{Arc, Mutex, OnceLock, PoisonError, RwLock, RwLockReadGuard};
 pub use quorate_actor_macros::Protocol;
 #[doc(hidden)]
 pub use serde as __serde;
-use tokio::sync::watch;
+use tokio::sync::{Semaphore, watch};
 use tokio::time::timeout;
 
 pub use self::blocks::Block;
@@ -144,6 +146,8 @@ struct Node {
     #[cfg(feature = "tls")]
     tls: Option<Tls>,
     kinds: BTreeMap<Name, spawn::Kind>,
+    /// Each running actor that another node has spawned here holds a permit.
+    spawn_places: Arc<Semaphore>,
     tables: RwLock<Tables>,
     endpoints: endpoint::Endpoints,
     second_wire: OnceLock<Arc<dyn seam::SecondWire>>,

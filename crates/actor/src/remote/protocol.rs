@@ -51,9 +51,21 @@ use crate::{AskError, DeadLetter, Reply, SendError, lock};
 /// The macro knows a reply by its spelling, `Reply<T>`, so an alias does not work. Generic types are not supported.
 ///
 /// # Changing a protocol
-/// Nodes of different versions understand each other if you only add variants, add fields that have a default, or
-/// remove fields that have one. An old node refuses a new variant, and only that message. For all other changes, see
-/// [`Registry`](super::Registry).
+/// Nodes of different versions understand each other if you only add variants, add named fields that have a default, or
+/// remove named fields that have one. An old node refuses a new variant, and only that message. For all other changes,
+/// see [`Registry`](super::Registry).
+///
+/// `#[serde(..)]` on a tuple's field or on a variant would have no effect, so it does not compile:
+///
+/// ```compile_fail
+/// #[derive(quorate_actor::remote::Protocol)]
+/// enum Account { Deposit(u64, #[serde(default)] String) }
+/// ```
+///
+/// ```compile_fail
+/// #[derive(quorate_actor::remote::Protocol)]
+/// enum Account { #[serde(alias = "Pay")] Deposit(u64) }
+/// ```
 pub trait Protocol: Sized + Send + 'static {
     /// Its messages.
     fn message_types() -> Vec<MessageType>;

@@ -10,7 +10,7 @@ use super::packet::{POISON, Packet, REPLY};
 use super::protocol::{Debt, Encoded, Incoming, Protocol};
 use super::wire::Frame;
 use crate::failure::caught;
-use crate::{Address, AskError, DeadLetter, Delivery, Envelope, SendError};
+use crate::{Address, AskError, DeadLetter, Delivery, Envelope, Failure, SendError};
 
 /// The level of packets. A cluster is built on it; a program that only talks to actors does not need it.
 impl Remote {
@@ -91,17 +91,24 @@ impl Remote {
 
     /// Hands a packet that has come from a node to its service or its actor.
     pub(crate) fn deliver(&self, from: &Name, packet: Packet) -> Delivery {
+        let (target, type_name) = (packet.target.clone(), packet.payload.type_name.clone());
+        caught(|| self.hand_over(from, packet))
+            .unwrap_or_else(|failure| Delivery::done(Err(self.report_panic(&target, &type_name, &failure))))
+    }
+
+    /// A user's code has panicked while a packet was being delivered. That harms only this packet.
+    pub(super) fn report_panic(&self, target: &Name, type_name: &Name, failure: &Failure) -> SendError {
+        self.warn(format_args!("a delivery to {target} failed: {failure}"));
+        self.system().dead_letter(DeadLetter::new(target, type_name.to_string(), SendError::Refused))
+    }
+
+    fn hand_over(&self, from: &Name, packet: Packet) -> Delivery {
         let refuse = |packet, reason| Delivery::done(Err(self.refuse(packet, reason)));
         if !self.is_meant(packet.incarnation) {
             return refuse(packet, SendError::Stopped);
         }
         if let Some(service) = self.service(&packet.target) {
-            let (target, type_name) = (packet.target.clone(), packet.payload.type_name.clone());
-            return caught(|| service(from, packet)).unwrap_or_else(|failure| {
-                self.warn(format_args!("the service for {target} failed: {failure}"));
-                let letter = DeadLetter::new(target, type_name.to_string(), SendError::Refused);
-                Delivery::done(Err(self.system().dead_letter(letter)))
-            });
+            return service(from, packet);
         }
         let Some(pid) = self.system().lookup(&packet.target) else { return refuse(packet, SendError::Stopped) };
         if packet.payload.type_name == POISON {

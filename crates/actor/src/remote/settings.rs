@@ -38,6 +38,9 @@ pub struct Settings {
     /// window. When all of it is taken, the peer gets no more credit, and its other messages wait too. At least
     /// `window_bytes`. Default: 32 MiB.
     pub parked_bytes_max: usize,
+    /// How many running actors all other nodes together may have [spawned](super::Remote::spawn) here. One more is
+    /// refused. Default: 100,000.
+    pub spawned_actors_max: usize,
 }
 
 impl Default for Settings {
@@ -53,6 +56,7 @@ impl Default for Settings {
             queue_bytes: MIB,
             window_bytes: MIB,
             parked_bytes_max: 32 * MIB,
+            spawned_actors_max: 100_000,
         }
     }
 }

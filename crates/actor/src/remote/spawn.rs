@@ -92,10 +92,23 @@ impl Remote {
     /// Spawns an actor here for another node.
     pub(crate) fn spawn_kind(&self, kind: &str, name: Option<&str>) -> Result<Pid, RemoteSpawnError> {
         let spawn = self.0.kinds.get(kind).ok_or_else(|| RemoteSpawnError::UnknownKind(kind.to_owned()))?;
-        spawn(self.system(), name).map_err(|error| match error {
+        let Ok(place) = self.0.spawn_places.clone().try_acquire_owned() else {
+            // A second try must still learn that the first has worked.
+            return Err(match name.and_then(|name| self.system().lookup(name)) {
+                Some(pid) => RemoteSpawnError::NameTaken(self.id_of(&pid)),
+                None => RemoteSpawnError::Refused("it has reached its spawned_actors_max".into()),
+            });
+        };
+        let pid = spawn(self.system(), name).map_err(|error| match error {
             SpawnError::NameTaken(pid) => RemoteSpawnError::NameTaken(self.id_of(&pid)),
             other => RemoteSpawnError::Refused(other.to_string()),
-        })
+        })?;
+        let ended = pid.terminated();
+        self.spawn_task(async move {
+            ended.await;
+            drop(place);
+        });
+        Ok(pid)
     }
 
     pub(super) fn serve_spawn(&self, packet: Packet) -> Delivery {

@@ -34,9 +34,13 @@
 //! # Ok(()) }
 //! ```
 //!
-//! A routee that ends leaves its router, and so does one whose node can't be reached. With no routees, a message is a
-//! dead letter with [`SendError::NoRoute`](crate::SendError::NoRoute). The [pid](crate::Address::pid) of a router's
-//! address stops and watches the router. To reach a router by name, also from other nodes, spawn a [`Relay`] for it.
+//! A routee that ends leaves its router, and so does one whose node can't be reached. But an address that is only a
+//! name, as from `Remote::address` or `Cluster::address`, stays until you [remove](Group::remove) it. So it works again
+//! after its node has restarted. Until then, its share of the messages becomes dead letters.
+//!
+//! With no routees, a message is a dead letter with [`SendError::NoRoute`](crate::SendError::NoRoute). The
+//! [pid](crate::Address::pid) of a router's address stops and watches the router. To reach a router by name, also from
+//! other nodes, spawn a [`Relay`] for it.
 
 mod group;
 mod pool;

@@ -7,7 +7,8 @@ use crate::address::Address;
 use crate::failure::Failure;
 use crate::pid::Terminated;
 
-/// An actor that forwards each message to an address, and stops when that ends.
+/// An actor that forwards each message to an address, and stops when that ends. An address that is only a name, as
+/// from `Remote::address` or `Cluster::address`, never ends.
 ///
 /// Only actors can be looked up by name or reached from other nodes. A relay lends that to a router, at the cost of one
 /// mailbox hop.
@@ -32,7 +33,10 @@ impl<M: Send + 'static> Actor for Relay<M> {
     type Message = M;
 
     async fn started(&mut self, cx: &mut Context<Self>) -> Result<(), Failure> {
-        cx.watch(&self.0.pid());
+        let target = self.0.pid();
+        if !target.outlives_actors() {
+            cx.watch(&target);
+        }
         Ok(())
     }
 

@@ -35,7 +35,7 @@ impl<M: Send + 'static> Table<M> {
         Arc::new(Self(Mutex::new(State { routees: Vec::new(), turn: 0, is_closed: false })))
     }
 
-    /// Adds a routee until it ends. False if it is there already.
+    /// Adds a routee until it ends, or for good if it is only a name. False if it is there already.
     pub(super) fn add(self: &Arc<Self>, address: Address<M>, hash: u64) -> Result<bool, RouterError> {
         let pid = address.pid();
         let mut state = lock(&self.0);
@@ -46,6 +46,9 @@ impl<M: Send + 'static> Table<M> {
             _ => state.routees.push(Routee { address, pid: pid.clone(), hash, watch: None }),
         }
         drop(state);
+        if pid.outlives_actors() {
+            return Ok(true);
+        }
         let table = Arc::downgrade(self);
         let mut watch = Some(pid.watch(move |ended| _ = table.upgrade().map(|table| table.remove(&ended.pid))));
         if let Some(routee) = lock(&self.0).routees.iter_mut().rfind(|routee| routee.pid == pid) {

@@ -74,7 +74,7 @@ impl System {
     /// [`Route`](crate::Route) calls it for each message that it drops.
     pub fn dead_letter(&self, letter: DeadLetter) -> SendError {
         let reason = letter.reason;
-        *lock(&self.0.counters.dead_letters).entry(reason).or_default() += 1;
+        self.count_dead_letters(reason, 1);
         if let Some(suppressed) = self.0.dead_letter_log.admit() {
             let (to, message_type) = (&letter.target, &*letter.message_type);
             tracing::warn!(to, message_type, suppressed, "dead letter: {reason}");
@@ -87,5 +87,12 @@ impl System {
         // A message that panics when it is dropped must not fail whoever happens to drop it.
         drop(caught(|| drop(letter)));
         reason
+    }
+
+    /// Only counts. It is enough for messages of which nothing is left to publish.
+    pub(crate) fn count_dead_letters(&self, reason: SendError, count: u64) {
+        if count > 0 {
+            *lock(&self.0.counters.dead_letters).entry(reason).or_default() += count;
+        }
     }
 }

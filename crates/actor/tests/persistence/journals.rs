@@ -76,3 +76,18 @@ async fn the_journal_in_the_kv_store_conforms() {
         assert_eq!(keys, [format!("{folder}{left:020}")]);
     }
 }
+
+#[tokio::test]
+#[ignore = "needs Quorate or Consul at CONSUL_HTTP_ADDR"]
+async fn opening_with_the_same_epoch_makes_the_writes_under_way_stale() {
+    let client = Client::new(env::var("CONSUL_HTTP_ADDR").expect("CONSUL_HTTP_ADDR").parse().unwrap());
+    let journal = KvJournal::new(client.clone(), "reopened");
+    let mut indexes = Vec::new();
+    for _ in 0..3 {
+        journal.open("stream", LATER).await.unwrap();
+        let head = client.kv_list("reopened/stream/latest/head", &Query::default()).await.unwrap().value;
+        indexes.push(head[0].modify_index);
+    }
+    // Each write starts with a compare-and-swap of this index.
+    assert!(indexes.is_sorted_by(|one, next| one < next), "{indexes:?}");
+}

@@ -130,3 +130,17 @@ fn a_sender_that_waits_for_room_learns_that_the_peer_is_gone() {
         assert_eq!(ask.await, Err(SendError::Unreachable.into()));
     });
 }
+
+#[test]
+fn poison_follows_the_messages_that_wait_for_room() {
+    with_small_buffers(async |_, a, b| {
+        let mut probe = Probe::<Note>::named(b.system(), "probe");
+        let address = a.address("b:1", "probe");
+        let taken = fill(&address).await;
+        let waiting: Vec<_> = (taken..taken + 500).map(|number| address.tell(Note::Number(number))).collect();
+        address.pid().poison();
+        assert!(probe.expect_many(taken as usize + 500).await.into_iter().map(Note::number).eq(0..taken + 500));
+        assert_eq!(probe.expect_terminated(&probe.address().pid()).await, Reason::Stopped);
+        assert!(waiting.into_iter().all(|delivery| delivery.now().is_ok()));
+    });
+}

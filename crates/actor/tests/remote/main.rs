@@ -3,9 +3,11 @@
 mod bad_peers;
 mod blocks;
 mod flow;
+mod limits;
 mod messages;
 mod network;
 mod outages;
+mod panics;
 mod protocols;
 mod sockets;
 mod watches;

@@ -3,6 +3,7 @@
 use std::io::ErrorKind;
 
 use quorate_actor::Reason;
+use quorate_actor::router::{Relay, Routing};
 use tokio::time::Instant;
 
 use crate::*;
@@ -95,6 +96,7 @@ fn a_cut_fails_the_asks_under_way_and_counts_what_may_be_lost() {
         assert_eq!(ask.await, Err(SendError::ConnectionLost.into()));
         assert!(matches!(events.expect().await, PeerEvent::Lost { in_doubt: 2, .. }));
         assert_eq!(a.statistics().in_doubt, 2);
+        assert_eq!(a.system().metrics().dead_letters[&SendError::ConnectionLost], 2);
         ping(&echo).await.unwrap();
     });
 }
@@ -151,8 +153,24 @@ fn under_random_cuts_no_message_is_repeated_reordered_or_lost_uncounted_and_each
                 numbers.push(number);
             }
             assert!(numbers.is_sorted_by(|one, next| one < next), "seed {seed}");
-            assert!(numbers.len() as u64 + a.statistics().in_doubt + count_dead_letters(&a) >= 200, "seed {seed}");
+            assert!(numbers.len() as u64 + count_dead_letters(&a) >= 200, "seed {seed}");
             assert!(a.statistics().connections > 3, "seed {seed}");
         });
     }
+}
+
+#[test]
+fn a_group_and_a_relay_keep_a_name_through_a_restart_and_drop_an_incarnation() {
+    with_two_nodes(async |world, a, _| {
+        let (named, spawned) = (echo_on(&a, "b:1"), a.spawn("b:1", "echo").await.unwrap());
+        let relay = a.system().spawn(Relay::to(&named)).unwrap();
+        let group = a.system().spawn_group(Routing::round_robin(), [named, spawned]).unwrap();
+        testkit::settle().await;
+        world.crash("b:1");
+        testkit::advance(10 * SECOND).await;
+        start(world.node("b:1")).await;
+        assert_eq!(group.routees().len(), 1);
+        ping(group.address()).await.unwrap();
+        ping(&relay).await.unwrap();
+    });
 }

@@ -8,12 +8,14 @@ use std::sync::Arc;
 use std::sync::atomic::Ordering::Relaxed;
 use std::task::{Context, Poll, ready};
 
+use futures_util::FutureExt;
 use tokio::time::{Instant, Sleep, sleep_until, timeout};
 
 use super::connection::Connection;
 use super::handshake::{self, Offer};
 use super::machine::{Effect, Event, Machine};
 use super::{Peer, Stage};
+use crate::failure::guarded;
 use crate::remote::Remote;
 use crate::remote::name::ANY_INCARNATION;
 use crate::remote::network::{Pending, Stream};
@@ -57,7 +59,16 @@ impl Driver {
         Self { remote, peer, machine, link, stream, offered, welcome, incarnation, is_leaving, is_retired }.run()
     }
 
+    /// A panic ends this endpoint only. The next message or connection starts a new one.
     async fn run(mut self) {
+        let serving = self.serve().map(Ok);
+        if let Err(failure) = guarded(|| serving).await {
+            tracing::error!(node = %self.remote.node(), peer = %self.peer.node, %failure, "an endpoint failed");
+            self.abandon("its endpoint on this node has failed");
+        }
+    }
+
+    async fn serve(&mut self) {
         let mut timer = Box::pin(sleep_until(self.machine.poll_timeout()));
         while !self.is_leaving && !self.is_retired {
             timer.as_mut().reset(self.machine.poll_timeout());
@@ -202,6 +213,7 @@ impl Driver {
         let mut shared = lock(&self.peer.shared);
         (shared.incarnation, shared.is_down, shared.is_wanted) = (self.incarnation, false, false);
         drop(shared);
+        lock(&self.remote.0.endpoints.table).strangers.remove(&self.peer.node);
         self.remote.0.counters.connections.fetch_add(1, Relaxed);
         self.remote.report(PeerEvent::Connected { node: self.peer.node.clone(), incarnation: hello.incarnation });
     }
@@ -227,6 +239,7 @@ impl Driver {
         let unsent = shared.outbox.packets().filter_map(|packet| self.remote.own_request(packet)).collect();
         drop(shared);
         self.remote.0.counters.in_doubt.fetch_add(in_doubt, Relaxed);
+        self.remote.system().count_dead_letters(SendError::ConnectionLost, in_doubt);
         self.remote.report(PeerEvent::Lost { node: self.peer.node.clone(), reason, in_doubt });
         self.remote.fail_asks_except(&self.peer.node, &unsent);
     }
@@ -257,6 +270,21 @@ impl Driver {
         }
     }
 
+    /// Retires at once, and gives up everything that waits.
+    fn abandon(&mut self, reason: &str) {
+        self.is_retired = true;
+        lock(&self.peer.shared).stage = Stage::Retired;
+        if let Link::Open(connection) = replace(&mut self.link, Link::None) {
+            self.disconnect(reason.into(), connection.in_doubt());
+        }
+        self.flush();
+        self.give_up(reason.into());
+        let parked = lock(&self.peer.inbox).flush();
+        for packet in parked {
+            self.remote.refuse(packet, SendError::Stopped);
+        }
+    }
+
     /// Parked packets keep an endpoint, so that they stay in order and within its bounds if the peer comes back.
     fn try_to_retire(&mut self) {
         let has_parked = lock(&self.peer.inbox).bytes() > 0;
@@ -272,17 +300,7 @@ impl Drop for Driver {
         if !self.is_retired {
             // Unless the node is shutting down, the runtime is, and no new endpoint could run.
             lock(&self.remote.0.endpoints.table).is_closed = true;
-            lock(&self.peer.shared).stage = Stage::Retired;
-            let reason = "this node has shut down";
-            if let Link::Open(connection) = replace(&mut self.link, Link::None) {
-                self.disconnect(reason.into(), connection.in_doubt());
-            }
-            self.flush();
-            self.give_up(reason.into());
-            let parked = lock(&self.peer.inbox).flush();
-            for packet in parked {
-                self.remote.refuse(packet, SendError::Stopped);
-            }
+            self.abandon("this node has shut down");
         }
         self.remote.0.endpoints.remove(&self.peer);
     }

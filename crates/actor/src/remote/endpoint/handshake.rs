@@ -1,12 +1,12 @@
 //! The first frame in each direction of a connection, and the task that accepts connections.
 
+use std::collections::VecDeque;
 use std::io::{self, Cursor};
-use std::sync::Arc;
 use std::sync::atomic::Ordering;
 use std::time::Duration;
 
 use tokio::io::{AsyncReadExt, AsyncWriteExt};
-use tokio::sync::Semaphore;
+use tokio::sync::oneshot;
 use tokio::time::{sleep, timeout};
 
 use crate::remote::Remote;
@@ -17,7 +17,8 @@ use crate::remote::wire::{Decoder, Encoder, Frame, Goodbye, Hello, MAGIC, VERSIO
 /// The largest frame of a handshake. It has room for two host names or one reason.
 const GREETING_BYTES_MAX: usize = 2048;
 
-/// How many accepted connections may be in their handshake. More wait in the operating system's backlog.
+/// How many accepted connections may be in their handshake. One more ends the oldest, so that silent
+/// connections can't keep others out.
 const HANDSHAKES_MAX: usize = 256;
 
 /// The pause after a failed accept. The usual cause is a lack of file descriptors, which takes a moment to pass.
@@ -129,8 +130,9 @@ pub(super) async fn reject(mut stream: Box<dyn Stream>, goodbye: Goodbye) {
 
 /// Accepts connections for ever, and greets each in a task of its own.
 pub(crate) async fn listen(remote: Remote, mut listener: Box<dyn Listener>) {
-    let places = Arc::new(Semaphore::new(HANDSHAKES_MAX));
-    while let Ok(place) = places.clone().acquire_owned().await {
+    // Oldest first. Dropping one ends its handshake.
+    let mut places = VecDeque::<oneshot::Sender<()>>::new();
+    loop {
         let stream = match listener.accept().await {
             Ok(stream) => stream,
             Err(error) => {
@@ -139,14 +141,23 @@ pub(crate) async fn listen(remote: Remote, mut listener: Box<dyn Listener>) {
                 continue;
             }
         };
+        places.retain(|place| !place.is_closed());
+        if places.len() == HANDSHAKES_MAX {
+            places.pop_front();
+        }
+        let (place, displaced) = oneshot::channel();
+        places.push_back(place);
         let this = remote.clone();
         remote.spawn_task(async move {
-            let outcome = timeout(this.settings().connect_timeout, accept(&this, stream)).await;
+            let outcome = tokio::select! {
+                biased;
+                outcome = timeout(this.settings().connect_timeout, accept(&this, stream)) => outcome,
+                _ = displaced => Ok(Err(io::Error::other("newer connections took its place"))),
+            };
             if let Err(error) = outcome.unwrap_or_else(|elapsed| Err(elapsed.into())) {
                 this.0.counters.handshakes_failed.fetch_add(1, Ordering::Relaxed);
                 tracing::debug!(node = %this.node(), %error, "refused a connection");
             }
-            drop(place);
         });
     }
 }

@@ -19,10 +19,11 @@ mod outbox;
 mod signals;
 mod ticket;
 
-use std::collections::{BTreeMap, VecDeque};
+use std::collections::{BTreeMap, BTreeSet, VecDeque};
 use std::sync::{Arc, Mutex, MutexGuard};
 use std::task::Waker;
 
+use futures_util::FutureExt;
 use tokio::sync::Notify;
 
 use self::driver::Driver;
@@ -38,10 +39,14 @@ use super::network::Stream;
 use super::packet::{Packet, Signal};
 use super::status::PeerStatus;
 use super::wire::Frame;
+use crate::failure::guarded;
 use crate::{Delivery, SendError, lock};
 
 /// How many peers a node has at most. An endpoint without a session is removed after `peer_timeout`.
 const PEERS_MAX: usize = 4096;
+
+/// How many of them may be known only by [hearsay](Source::Hearsay). So invented askers can't crowd out real peers.
+const STRANGERS_MAX: usize = 256;
 
 /// How many connections from one peer may wait for its task. An honest peer has one, and perhaps a stale one.
 const OFFERS_MAX: usize = 4;
@@ -60,7 +65,18 @@ pub(super) struct Endpoints {
 #[derive(Default)]
 struct Table {
     peers: BTreeMap<Name, Arc<Peer>>,
+    /// The peers that are known by hearsay and have not been connected yet.
+    strangers: BTreeSet<Name>,
     is_closed: bool,
+}
+
+/// Where the name of a peer comes from.
+#[derive(Clone, Copy, PartialEq, Eq)]
+enum Source {
+    /// From this node's program, or from the peer itself.
+    FirstHand,
+    /// Another node may have named it, as an asker or as the place to which a request has moved.
+    Hearsay,
 }
 
 /// What the task of an endpoint shares with everybody else.
@@ -108,10 +124,11 @@ fn wake(mut shared: MutexGuard<'_, Shared>) {
 fn update<I, T>(
     remote: &Remote,
     node: &str,
+    source: Source,
     item: I,
     change: impl FnOnce(&Arc<Peer>, &mut Shared, I) -> T,
 ) -> Result<T, I> {
-    while let Some(peer) = find_or_start(remote, node) {
+    while let Some(peer) = find_or_start(remote, node, source) {
         let mut shared = lock(&peer.shared);
         if shared.stage != Stage::Retired {
             let outcome = change(&peer, &mut shared, item);
@@ -124,13 +141,19 @@ fn update<I, T>(
     Err(item)
 }
 
-fn find_or_start(remote: &Remote, node: &str) -> Option<Arc<Peer>> {
+fn find_or_start(remote: &Remote, node: &str, source: Source) -> Option<Arc<Peer>> {
     let mut table = lock(&remote.0.endpoints.table);
     if let Some(peer) = table.peers.get(node) {
         return Some(peer.clone());
     }
     if table.is_closed || table.peers.len() == PEERS_MAX || node.len() > NODE_BYTES_MAX {
         return None;
+    }
+    if source == Source::Hearsay {
+        if table.strangers.len() == STRANGERS_MAX {
+            return None;
+        }
+        table.strangers.insert(node.into());
     }
     let shared = Shared {
         outbox: Outbox::new(remote.settings()),
@@ -153,11 +176,13 @@ fn find_or_start(remote: &Remote, node: &str) -> Option<Arc<Peer>> {
 /// Queues a packet for a node.
 pub(super) fn send(remote: &Remote, node: &str, lane: Lane, packet: Packet, cost: usize) -> Delivery {
     let refuse = |packet, reason| Delivery::done(Err(remote.refuse_for(node, packet, reason)));
-    let offered = update(remote, node, packet, |peer, shared, packet| match shared.outbox.offer(lane, packet, cost) {
-        Admission::Queued => Ok(Delivery::done(Ok(()))),
-        Admission::Full(packet) => Err(packet),
-        Admission::Waiting(number, target, admission) => {
-            Ok(Delivery::waiting(Ticket { remote: remote.clone(), peer: peer.clone(), number, target, admission }))
+    let offered = update(remote, node, Source::FirstHand, packet, |peer, shared, packet| {
+        match shared.outbox.offer(lane, packet, cost) {
+            Admission::Queued => Ok(Delivery::done(Ok(()))),
+            Admission::Full(packet) => Err(packet),
+            Admission::Waiting(number, target, admission) => {
+                Ok(Delivery::waiting(Ticket { remote: remote.clone(), peer: peer.clone(), number, target, admission }))
+            }
         }
     });
     match offered {
@@ -169,7 +194,7 @@ pub(super) fn send(remote: &Remote, node: &str, lane: Lane, packet: Packet, cost
 
 /// Queues an answer, or a notice that an ask has moved.
 pub(super) fn answer(remote: &Remote, node: &str, frame: Frame) {
-    match update(remote, node, frame, |_, shared, frame| shared.outbox.push_answer(frame)) {
+    match update(remote, node, Source::Hearsay, frame, |_, shared, frame| shared.outbox.push_answer(frame)) {
         Ok(Ok(())) => {}
         Ok(Err(frame)) => remote.refuse_frame(node, frame, SendError::Full),
         Err(frame) => remote.refuse_frame(node, frame, SendError::Unreachable),
@@ -178,18 +203,18 @@ pub(super) fn answer(remote: &Remote, node: &str, frame: Frame) {
 
 /// Queues a signal, or gives it back.
 pub(super) fn signal(remote: &Remote, node: &str, signal: Signal) -> Result<(), Signal> {
-    update(remote, node, signal, |_, shared, signal| shared.outbox.signals.push(signal))?
+    update(remote, node, Source::FirstHand, signal, |_, shared, signal| shared.outbox.signals.push(signal))?
 }
 
 /// Connects to a node if need be, so that its loss is noticed. False if that is impossible.
 pub(super) fn want(remote: &Remote, node: &str) -> bool {
-    update(remote, node, (), |_, shared, ()| shared.is_wanted = true).is_ok()
+    update(remote, node, Source::Hearsay, (), |_, shared, ()| shared.is_wanted = true).is_ok()
 }
 
 /// Hands an accepted connection to its endpoint, or gives it back with the reason.
 fn offer(remote: &Remote, offer: Offer) -> Result<(), (Box<dyn Stream>, &'static str)> {
     let node = offer.hello.from.clone();
-    let offered = update(remote, &node, offer, |_, shared, offer| {
+    let offered = update(remote, &node, Source::FirstHand, offer, |_, shared, offer| {
         if shared.offers.len() == OFFERS_MAX {
             return Err((offer.stream, "too many connections are being made at once"));
         }
@@ -208,6 +233,7 @@ impl Endpoints {
         let mut table = lock(&self.table);
         if table.peers.get(&peer.node).is_some_and(|listed| Arc::ptr_eq(listed, peer)) {
             table.peers.remove(&peer.node);
+            table.strangers.remove(&peer.node);
         }
         drop(table);
         self.removed.notify_waiters();
@@ -277,11 +303,11 @@ impl Peer {
     /// Delivers a packet from the peer, or parks it.
     fn receive(self: &Arc<Self>, remote: &Remote, packet: Packet, cost: usize) {
         let Some(packet) = lock(&self.inbox).follow(packet, cost) else { return };
-        let target = packet.target.clone();
+        let (target, type_name) = (packet.target.clone(), packet.payload.type_name.clone());
         let delivery = remote.deliver(&self.node, packet);
         if delivery.outcome().is_none() {
             lock(&self.inbox).park(target.clone(), cost);
-            remote.spawn_task(self.clone().unpark(remote.clone(), target, delivery));
+            remote.spawn_task(self.clone().unpark(remote.clone(), target, type_name, delivery));
         }
     }
 
@@ -295,15 +321,18 @@ impl Peer {
     }
 
     /// Delivers what is parked for one target, as fast as it takes it.
-    async fn unpark(self: Arc<Self>, remote: Remote, target: Name, mut delivery: Delivery) {
+    async fn unpark(self: Arc<Self>, remote: Remote, target: Name, mut type_name: Name, mut delivery: Delivery) {
         loop {
             // A failed delivery has reported its own dead letter.
-            delivery.await.ok();
+            if let Err(failure) = guarded(|| delivery.map(Ok)).await {
+                remote.report_panic(&target, &type_name, &failure);
+            }
             let (next, has_news) = lock(&self.inbox).advance(&target);
             if has_news {
                 wake(lock(&self.shared));
             }
             let Some(packet) = next else { return };
+            type_name = packet.payload.type_name.clone();
             delivery = remote.deliver(&self.node, packet);
         }
     }

@@ -77,6 +77,14 @@ struct Waiter {
     admitted: oneshot::Sender<()>,
 }
 
+impl Waiter {
+    fn enter(self, queue: &mut Queue<Packet>) {
+        let cost = self.packet.cost();
+        queue.push(self.packet, cost);
+        self.admitted.send(()).ok();
+    }
+}
+
 /// Waiters by ticket, and so oldest first.
 type Waiters = BTreeMap<u64, Waiter>;
 
@@ -143,6 +151,9 @@ impl Outbox {
     /// A lane that has room has no waiters, except for paused targets. So nothing overtakes a waiter here.
     pub(super) fn offer(&mut self, lane: Lane, packet: Packet, cost: usize) -> Admission {
         let has_room = self.has_room(lane);
+        if lane == Lane::Reserved && has_room {
+            self.admit_all_for(&packet.target);
+        }
         let (queue, waiters) = match (lane, self.held.get_mut(&packet.target)) {
             (Lane::Reserved, _) if !has_room => return Admission::Full(packet),
             (Lane::Urgent, _) => (Some(&mut self.urgent), &mut self.urgent_waiters),
@@ -167,24 +178,26 @@ impl Outbox {
         places.find_map(|waiters| waiters.remove(&ticket)).map(|waiter| waiter.packet)
     }
 
+    /// Queues the ordinary waiters for one target, room or not, because a packet that can't wait has to follow them.
+    fn admit_all_for(&mut self, target: &Name) {
+        let mut waiters = self.held.get_mut(target).map(|held| take(&mut held.waiters)).unwrap_or_default();
+        waiters.extend(self.ordinary_waiters.extract_if(.., |_, waiter| waiter.packet.target == *target));
+        waiters.into_values().for_each(|waiter| waiter.enter(&mut self.ordinary));
+    }
+
     /// Queues the waiters for which there is room now.
     fn admit(&mut self) {
-        let enter = |queue: &mut Queue<Packet>, Waiter { packet, admitted }| {
-            let cost = packet.cost();
-            queue.push(packet, cost);
-            admitted.send(()).ok();
-        };
         while self.has_room(Lane::Urgent)
             && let Some((_, waiter)) = self.urgent_waiters.pop_first()
         {
-            enter(&mut self.urgent, waiter);
+            waiter.enter(&mut self.urgent);
         }
         while self.has_room(Lane::Ordinary)
             && let Some((ticket, waiter)) = self.ordinary_waiters.pop_first()
         {
             match self.held.get_mut(&waiter.packet.target) {
                 Some(held) => drop(held.waiters.insert(ticket, waiter)),
-                None => enter(&mut self.ordinary, waiter),
+                None => waiter.enter(&mut self.ordinary),
             }
         }
     }
