@@ -113,10 +113,15 @@ async fn activations_come_in_pages_and_mailboxes_longest_first() {
 async fn it_counts_all_dead_letters_and_shows_the_latest() {
     let (member, admin) = start().await;
     for number in 0..100 {
-        member.address("unknown", &number.to_string()).tell(Work::Pile).await.unwrap_err();
+        member
+            .remote()
+            .address(member.remote().node(), format!("unknown/{number}"))
+            .tell(Work::Pile)
+            .await
+            .unwrap_err();
     }
     let page = get(&admin, "/dead-letters").await;
-    assert_eq!((&page["counts"], page["latest"].as_array().unwrap().len()), (&json!({ "no_route": 100 }), 64));
+    assert_eq!((&page["counts"], page["latest"].as_array().unwrap().len()), (&json!({ "stopped": 100 }), 64));
     assert!(page["latest"][0]["target"].as_str().unwrap().ends_with("unknown/99"));
 }
 
