@@ -86,6 +86,8 @@ mod name;
 mod nesting;
 mod network;
 mod packet;
+#[cfg(feature = "protoactor")]
+pub mod protoactor;
 mod protocol;
 mod registry;
 mod routing;

@@ -2,11 +2,10 @@
 //!
 //! What arrives on it goes to the methods that the native endpoints call too: [`Remote::deliver`],
 //! [`Remote::answered`], [`Remote::signalled`] and [`Remote::spawn_kind`]. When it loses a peer, it calls
-//! [`Remote::fail_asks`] and [`Remote::end_watches`].
+//! [`Remote::fail_asks_except`] and [`Remote::end_watches_except`].
 
-#![allow(dead_code, reason = "only the feature `protoactor` has a second wire")]
+#![cfg_attr(not(feature = "protoactor"), allow(dead_code, reason = "only that feature has a second wire"))]
 
-use std::collections::BTreeSet;
 use std::sync::Arc;
 
 use futures_util::future::BoxFuture;
@@ -54,15 +53,5 @@ impl Remote {
     /// The second wire, if it is the way to this node.
     pub(super) fn second_wire(&self, node: &str) -> Option<&dyn SecondWire> {
         self.0.second_wire.get().map(Arc::as_ref).filter(|wire| wire.carries(node))
-    }
-
-    /// Fails all asks that wait for this node.
-    pub(crate) fn fail_asks(&self, node: &Name) {
-        self.fail_asks_except(node, &BTreeSet::new());
-    }
-
-    /// Fires our watches of this node's actors, and forgets its watches of ours.
-    pub(crate) fn end_watches(&self, node: &Name) {
-        self.end_watches_except(node, &BTreeSet::new());
     }
 }

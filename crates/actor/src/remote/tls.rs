@@ -64,18 +64,21 @@ impl Tls {
         let key = PrivateKeyDer::from_pem_slice(key).map_err(about("key"))?;
         let provider = Arc::new(rustls::crypto::ring::default_provider());
         let verifier = WebPkiClientVerifier::builder_with_provider(roots.clone(), provider.clone());
-        let server = ServerConfig::builder_with_provider(provider.clone())
+        let mut server = ServerConfig::builder_with_provider(provider.clone())
             .with_protocol_versions(&[&rustls::version::TLS13])
             .map_err(about("version of TLS"))?
             .with_client_cert_verifier(verifier.build().map_err(about("authorities"))?)
             .with_single_cert(chain.clone(), key.clone_key())
             .map_err(about("key"))?;
-        let client = ClientConfig::builder_with_provider(provider)
+        let mut client = ClientConfig::builder_with_provider(provider)
             .with_protocol_versions(&[&rustls::version::TLS13])
             .map_err(about("version of TLS"))?
             .with_root_certificates(roots)
             .with_client_auth_cert(chain, key)
             .map_err(about("key"))?;
+        // gRPC, and so Proto.Actor, insists on this name. Our own wire does not look at it.
+        server.alpn_protocols = vec![b"h2".to_vec()];
+        client.alpn_protocols = vec![b"h2".to_vec()];
         Ok(Self::from_configs(Arc::new(client), Arc::new(server)))
     }
 

@@ -96,7 +96,7 @@ async fn write_frame(stream: &mut Box<dyn Stream>, before: &[u8], frame: Frame) 
 }
 
 /// Opens a stream to a node, with TLS if this node uses it.
-pub(super) async fn dial(remote: &Remote, node: &Name) -> io::Result<Box<dyn Stream>> {
+pub(crate) async fn dial(remote: &Remote, node: &Name) -> io::Result<Box<dyn Stream>> {
     let stream = remote.network().connect(node).await?;
     #[cfg(feature = "tls")]
     if let Some(tls) = &remote.0.tls {

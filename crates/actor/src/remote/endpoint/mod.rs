@@ -28,6 +28,8 @@ use tokio::sync::Notify;
 
 use self::driver::Driver;
 use self::handshake::Offer;
+#[cfg(feature = "protoactor")]
+pub(super) use self::handshake::dial;
 pub(super) use self::handshake::listen;
 use self::inbox::Inbox;
 pub(super) use self::outbox::Lane;

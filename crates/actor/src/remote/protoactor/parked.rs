@@ -1,0 +1,86 @@
+//! The packets of one stream that wait for room in a mailbox.
+//!
+//! A full mailbox holds up only its own packets, so an actor that awaits an answer still gets it. Proto.Actor can't be
+//! asked to pause one target. When too much is parked, the whole stream is no longer read, and its window closes.
+
+use std::collections::{BTreeMap, VecDeque};
+
+use futures_util::future::BoxFuture;
+use futures_util::stream::FuturesUnordered;
+use futures_util::{FutureExt, StreamExt};
+
+use crate::SendError;
+use crate::remote::{Name, Packet, Remote};
+
+pub(super) struct Parked {
+    remote: Remote,
+    /// The node whose stream it is.
+    from: Name,
+    /// One for each target that has to wait. It yields the target, and the cost of its packet.
+    deliveries: FuturesUnordered<BoxFuture<'static, (Name, usize)>>,
+    /// For the same targets: what comes after that delivery.
+    followers: BTreeMap<Name, VecDeque<Packet>>,
+    bytes: usize,
+}
+
+impl Parked {
+    pub(super) fn new(remote: Remote, from: Name) -> Self {
+        Self { remote, from, deliveries: FuturesUnordered::new(), followers: BTreeMap::new(), bytes: 0 }
+    }
+
+    pub(super) fn has_room(&self) -> bool {
+        self.bytes < self.remote.settings().parked_bytes_max
+    }
+
+    /// Delivers a packet now, or after those that wait for its target.
+    pub(super) fn deliver(&mut self, packet: Packet) {
+        if let Some(followers) = self.followers.get_mut(&packet.target) {
+            self.bytes += packet.cost();
+            followers.push_back(packet);
+        } else if let Some(target) = self.begin(packet) {
+            self.followers.insert(target, VecDeque::new());
+        }
+    }
+
+    /// Starts a delivery. Returns the target if it has to wait. Whoever fails a delivery reports the dead letter.
+    fn begin(&mut self, packet: Packet) -> Option<Name> {
+        let (target, cost) = (packet.target.clone(), packet.cost());
+        let delivery = self.remote.deliver(&self.from, packet);
+        if delivery.outcome().is_some() {
+            return None;
+        }
+        self.bytes += cost;
+        let ended = (target.clone(), cost);
+        self.deliveries.push(delivery.map(|_| ended).boxed());
+        Some(target)
+    }
+
+    /// Waits until a delivery has ended, and goes on with its target. Safe to cancel.
+    pub(super) async fn advance(&mut self) {
+        let Some((target, cost)) = self.deliveries.next().await else { return std::future::pending().await };
+        self.bytes -= cost;
+        let mut followers = self.followers.remove(&target).unwrap_or_default();
+        while let Some(packet) = followers.pop_front() {
+            self.bytes -= packet.cost();
+            if let Some(target) = self.begin(packet) {
+                self.followers.insert(target, followers);
+                return;
+            }
+        }
+    }
+
+    /// Waits until all are delivered.
+    pub(super) async fn flush(&mut self) {
+        while !self.deliveries.is_empty() {
+            self.advance().await;
+        }
+    }
+}
+
+impl Drop for Parked {
+    fn drop(&mut self) {
+        for packet in std::mem::take(&mut self.followers).into_values().flatten() {
+            self.remote.refuse(packet, SendError::Full);
+        }
+    }
+}

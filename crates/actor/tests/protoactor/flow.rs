@@ -1,0 +1,89 @@
+//! Slow receivers and large messages.
+
+use quorate_actor::{Mailbox, Overflow};
+use tokio::sync::mpsc;
+use tokio::time::timeout;
+
+use crate::*;
+
+/// Handles a message only when the test reads one.
+struct Slow(mpsc::Sender<Note>);
+
+impl Actor for Slow {
+    type Message = Note;
+
+    async fn receive(&mut self, _: &mut Context<Self>, note: Note) -> Result<(), Failure> {
+        Ok(self.0.send(note).await?)
+    }
+}
+
+fn slow(node: &Node) -> mpsc::Receiver<Note> {
+    let (sender, receiver) = mpsc::channel(1);
+    let props = Props::new(move || Slow(sender.clone())).mailbox(Mailbox::bounded(4, Overflow::Wait));
+    node.remote.system().spawn_named("slow", props).unwrap();
+    receiver
+}
+
+#[test]
+fn a_full_mailbox_holds_up_only_its_own_messages_and_keeps_their_order() {
+    in_both_dialects(async |_, a, b, _| {
+        let mut handled = slow(&b);
+        for number in 0..1_000 {
+            a.at(B, "slow").tell(Note::Number(number)).await.unwrap();
+        }
+        assert_eq!(ping(&a.at(B, "echo")).await.unwrap(), "ping");
+        for expected in 0..1_000 {
+            assert!(matches!(handled.recv().await, Some(Note::Number(number)) if number == expected));
+        }
+    });
+}
+
+#[test]
+fn a_stuck_actor_stops_its_sender_and_nothing_is_lost() {
+    const BYTES: usize = 100_000;
+    in_both_dialects(async |_, a, b, _| {
+        let (mut handled, address) = (slow(&b), a.at(B, "slow"));
+        let mut sent = 0;
+        // Longer than the time after which a silent peer is given up.
+        while let Ok(outcome) = timeout(60 * SECOND, address.tell(Note::Bytes(vec![1; BYTES]))).await {
+            outcome.unwrap();
+            sent += 1;
+            assert!(sent * BYTES < b.remote.settings().parked_bytes_max + (4 << 20));
+        }
+        assert_eq!(address.try_tell(Note::Bytes(vec![1; BYTES])), Err(SendError::Full));
+        for _ in 0..sent {
+            handled.recv().await.unwrap();
+        }
+        assert_eq!(ping(&a.at(B, "echo")).await.unwrap(), "ping");
+        // The two that were given up.
+        assert_eq!((a.count_dead_letters(), b.count_dead_letters()), (2, 0));
+    });
+}
+
+#[test]
+fn what_is_parked_when_a_stream_ends_is_counted() {
+    in_both_dialects(async |world, a, b, _| {
+        let mut handled = slow(&b);
+        (0..100).for_each(|number| a.at(B, "slow").try_tell(Note::Number(number)).unwrap());
+        ping(&a.at(B, "echo")).await.unwrap();
+        world.cut();
+        testkit::advance(60 * SECOND).await;
+        let mut count = 0;
+        while timeout(SECOND, handled.recv()).await.is_ok() {
+            count += 1;
+        }
+        assert!(count < 100);
+        assert_eq!(count + b.count_dead_letters(), 100);
+    });
+}
+
+#[test]
+fn a_message_that_grpc_would_refuse_is_not_sent() {
+    in_both_dialects(async |world, _a, b, _| {
+        let settings = quorate_actor::remote::Settings { message_bytes_max: 8 << 20, ..Default::default() };
+        let (c, mut receiver) = (Node::start(world.node("c:1").settings(settings), None).await, b.probe("receiver"));
+        assert_eq!(c.at(B, "receiver").tell(Note::Bytes(vec![1; 4 << 20])).await, Err(SendError::TooLarge));
+        c.at(B, "receiver").tell(Note::Bytes(vec![1; 4_000_000])).await.unwrap();
+        assert!(matches!(receiver.expect().await, Note::Bytes(bytes) if bytes.len() == 4_000_000));
+    });
+}
