@@ -217,6 +217,10 @@ impl<M: Send + 'static> LocalActor for Cell<M> {
         }
     }
 
+    fn is_outliving(&self) -> bool {
+        self.inbox.is_outliving()
+    }
+
     fn message_type(&self) -> TypeId {
         TypeId::of::<M>()
     }

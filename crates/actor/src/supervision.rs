@@ -19,7 +19,8 @@ pub enum Directive {
     Restart,
     /// Stop it.
     Stop,
-    /// Make the failure its parent's. If the parent is resumed, so is the actor. An actor without a parent stops.
+    /// Make the failure its parent's. If the parent is resumed, so is the actor. It waits for the parent
+    /// [within limits](Strategy::decided_by_parent). An actor without a parent stops.
     Escalate,
 }
 
@@ -77,7 +78,8 @@ impl Strategy {
     }
 
     /// Leaves the choice to the parent's [`Actor::supervise`](crate::Actor::supervise). The failed actor waits until
-    /// the parent has finished its current message. An actor without a parent is restarted.
+    /// the parent has finished its current message. If that takes 10 seconds while senders wait for room in its mailbox, it
+    /// stops, since the parent may be one of them. An actor without a parent is restarted.
     pub fn decided_by_parent(self) -> Self {
         Self { decider: Decider::Parent, ..self }
     }

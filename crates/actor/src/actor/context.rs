@@ -98,7 +98,7 @@ impl<A: Actor> Context<A> {
             *envelope.headers_mut() = outgoing.headers;
         }
         let delivery = target.send(envelope);
-        let is_stuck = delivery.outcome().is_none() && target.cell().is_some_and(|it| it.key() == self.cell.key());
+        let is_stuck = delivery.outcome().is_none() && target.pid().0.key() == self.cell.key();
         if is_stuck { Delivery::done(delivery.now()) } else { delivery }
     }
 

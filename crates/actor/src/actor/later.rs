@@ -5,6 +5,7 @@
 
 use std::time::Duration;
 
+use futures_util::FutureExt as _;
 use tokio::sync::oneshot;
 
 use super::extras::{Piped, Sequel};
@@ -66,11 +67,14 @@ impl<A: Actor> Context<A> {
         target: &Address<M>,
         future: impl Future<Output = M> + Send + 'static,
     ) {
-        let (target, sender) = (target.clone(), self.pid());
-        self.start(async move {
-            // If it is not delivered, it is a dead letter.
-            let _ = target.send(Envelope::new(future.await).with_sender(sender)).await;
-            Sequel::Nothing
+        let target = target.clone();
+        self.reenter(future, move |_, cx, message| {
+            let delivery = cx.send(&target, Envelope::new(message).with_sender(cx.pid()));
+            if delivery.outcome().is_none() {
+                // If it is not delivered, it is a dead letter.
+                cx.start(delivery.map(|_| Sequel::Nothing));
+            }
+            Ok(())
         });
     }
 

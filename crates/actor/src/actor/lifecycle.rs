@@ -21,6 +21,9 @@ use crate::failure::{Failure, caught, guarded};
 use crate::pid::{Pid, Process as _, Reason, Signal, Terminated};
 use crate::supervision::{Directive, Strategy, SupervisionEvent};
 
+/// How long a failed actor waits for its parent's word while others wait for it. The parent may be one of them.
+const PARENT_PATIENCE: Duration = Duration::from_secs(10);
+
 /// What an actor has to attend to.
 pub(super) enum Event<A: Actor> {
     Sequel(Sequel<A>),
@@ -70,7 +73,11 @@ pub(super) async fn attend<A: Actor>(
                 }
                 step
             }
-            Step::RecoverFromStart(failure) => cx.recover(failure, Step::RecoverFromStart).await,
+            Step::RecoverFromStart(failure) => match cx.recover(failure, Step::RecoverFromStart).await {
+                // It would only start in order to stop.
+                Step::Restart(failure, _) if cx.is_drained() => Step::End(Reason::Failed(failure)),
+                step => step,
+            },
             Step::Restart(failure, delay) => cx.restart(actor, &failure, delay).await,
             Step::End(reason) => {
                 cx.end(actor, reason).await;
@@ -146,7 +153,6 @@ impl<A: Actor> Context<A> {
             Signal::Escalated(child, failure) => return Step::Recover(failure, Some(child)),
             Signal::RestartSiblings(child, failure) => {
                 self.children().filter(|it| **it != child).for_each(|it| it.signal(Signal::Restart(failure.clone())));
-                child.signal(Signal::Resume);
             }
             Signal::StopSiblings(_) => self.children().for_each(Pid::stop),
             Signal::ChildEnded(terminated) => {
@@ -197,7 +203,12 @@ impl<A: Actor> Context<A> {
             };
             self.report(&failure, directive);
         }
-        if strategy.includes_siblings { self.involve_siblings(step).await } else { step }
+        match (&step, self.parent().filter(|_| strategy.includes_siblings)) {
+            (Step::Restart(..), Some(parent)) => parent.signal(Signal::RestartSiblings(self.pid(), failure)),
+            (Step::End(_), Some(parent)) => parent.signal(Signal::StopSiblings(self.pid())),
+            _ => {}
+        }
+        step
     }
 
     fn restart_within_limit(&mut self, strategy: &Strategy, failure: Failure) -> Step {
@@ -208,26 +219,30 @@ impl<A: Actor> Context<A> {
         }
     }
 
-    async fn involve_siblings(&mut self, step: Step) -> Step {
-        if let Step::Restart(failure, _) = &step
-            && self.consult_parent(Signal::RestartSiblings, failure).await == Some(Directive::Stop)
-        {
-            return Step::End(Reason::Stopped);
-        }
-        if let (Step::End(_), Some(parent)) = (&step, self.parent()) {
-            parent.signal(Signal::StopSiblings(self.pid()));
-        }
-        step
+    /// Whether it was poisoned, and has no message left.
+    fn is_drained(&self) -> bool {
+        self.cell.inbox.is_poisoned()
+            && self.cell.inbox.counts().0 == 0
+            && self.batch.is_empty()
+            && self.stash_len() == 0
     }
 
     /// Tells the parent of a failure, and waits for its word. `None` if there is no parent.
     async fn consult_parent(&mut self, question: fn(Pid, Failure) -> Signal, failure: &Failure) -> Option<Directive> {
         self.parent()?.signal(question(self.pid(), failure.clone()));
-        Some(match self.signal(|it| matches!(it, Signal::Resume | Signal::Retry | Signal::Stop)).await {
-            Signal::Resume => Directive::Resume,
-            Signal::Retry => Directive::Restart,
-            _ => Directive::Stop,
-        })
+        loop {
+            let word = self.signal(|it| matches!(it, Signal::Resume | Signal::Retry | Signal::Stop));
+            return Some(match timeout(PARENT_PATIENCE, word).await {
+                Ok(Signal::Resume) => Directive::Resume,
+                Ok(Signal::Retry) => Directive::Restart,
+                Ok(_) => Directive::Stop,
+                Err(_) if self.cell.inbox.is_awaited() => {
+                    warn!(actor = %self.cell.name(), "a failed actor stops: its parent is busy, and may be waiting for it");
+                    Directive::Stop
+                }
+                Err(_) => continue,
+            });
+        }
     }
 
     fn signal(&self, is_wanted: fn(&Signal) -> bool) -> impl Future<Output = Signal> + use<'_, A> {
@@ -317,12 +332,14 @@ impl<A: Actor> Context<A> {
         }
         self.children().for_each(Pid::stop);
         let patience = self.options().map_or(CHILD_STOP_TIMEOUT_DEFAULT, |options| options.child_stop_timeout);
-        if timeout(patience, self.outlive_children()).await.is_err() {
-            let children = self.children().count();
+        self.cell.inbox.set_outliving(true);
+        while timeout(patience, self.outlive_children()).await.is_err() {
+            // A child that waits for its own children is about to kill those, and can then stop properly.
+            let hung = self.children().filter(|child| child.0.as_local().is_none_or(|it| !it.is_outliving()));
+            let children = hung.inspect(|child| child.kill()).count();
             warn!(actor = %self.cell.name(), children, "children did not stop within {patience:?}, and are killed");
-            self.children().for_each(Pid::kill);
-            self.outlive_children().await;
         }
+        self.cell.inbox.set_outliving(false);
     }
 
     /// For [`Actor::stopping`]: if the actor was poisoned, poisons its children and waits for them, or until it is stopped.
@@ -337,9 +354,9 @@ impl<A: Actor> Context<A> {
                 Signal::ChildEnded(terminated) => _ = self.extras().children.remove(&terminated.pid),
                 // These children wait for a word.
                 Signal::Failed(child, _) => child.signal(Signal::Retry),
-                Signal::RestartSiblings(child, _) => child.signal(Signal::Resume),
                 Signal::Escalated(child, _) => child.stop(),
-                Signal::Restart(_) | Signal::Resume | Signal::Retry | Signal::StopSiblings(_) => {}
+                Signal::Restart(_) | Signal::Resume | Signal::Retry => {}
+                Signal::RestartSiblings(..) | Signal::StopSiblings(_) => {}
             }
         }
     }

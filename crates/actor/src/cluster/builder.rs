@@ -96,8 +96,8 @@ impl ClusterBuilder {
     pub async fn start(self) -> Result<Cluster, MembershipError> {
         let names: Vec<String> = self.kinds.iter().map(|(name, _)| name.clone()).collect();
         for (position, name) in names.iter().enumerate() {
-            if name.is_empty() || name.contains('/') {
-                return Err(MembershipError::Invalid(format!("the kind {name:?} is empty or contains a slash")));
+            if name.is_empty() || name.contains(['/', '%']) {
+                return Err(MembershipError::Invalid(format!("the kind {name:?} is empty or contains / or %")));
             }
             if names[..position].contains(name) {
                 return Err(MembershipError::Invalid(format!("the kind {name:?} is given twice")));

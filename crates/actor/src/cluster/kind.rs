@@ -5,7 +5,7 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use super::Cluster;
-use super::host::homes::split;
+use super::host::homes::{identity_in, kind_in};
 use super::host::{Inlet, Spawn};
 use super::placement::Placement;
 use crate::actor::{Actor, Props};
@@ -55,6 +55,7 @@ pub struct Kind<A: Actor> {
 #[derive(Clone, Debug)]
 pub struct Activation {
     name: Name,
+    identity: Name,
     epoch: Epoch,
     cluster: Cluster,
 }
@@ -62,12 +63,12 @@ pub struct Activation {
 impl Activation {
     /// The name of its kind.
     pub fn kind(&self) -> &str {
-        split(&self.name).0
+        kind_in(&self.name)
     }
 
     /// Its identity within the kind.
     pub fn identity(&self) -> &str {
-        split(&self.name).1
+        &self.identity
     }
 
     /// Its fencing token, the same as [`Context::epoch`](crate::Context::epoch).
@@ -83,7 +84,7 @@ impl Activation {
 
 impl<A: Actor<Message: Protocol>> Kind<A> {
     /// `produce` makes an actor's state: when it is activated, and again for each restart. `name` is the same on all
-    /// members. It must not be empty, nor contain a slash.
+    /// members. It must not be empty, nor contain `/` or `%`.
     pub fn new(name: impl Into<String>, produce: impl Fn(&Activation) -> A + Send + Sync + 'static) -> Self {
         let (name, produce, configure) = (name.into(), Arc::new(produce), Box::new(|props| props));
         Self {
@@ -97,7 +98,7 @@ impl<A: Actor<Message: Protocol>> Kind<A> {
     }
 
     /// Sets the mailbox, the supervision and the middleware of its actors. `configure` is called for each activation,
-    /// and must not send messages.
+    /// and must not use the cluster. Neither may [spawn middleware](crate::SystemBuilder::on_spawn).
     pub fn props(self, configure: impl Fn(Props<A>) -> Props<A> + Send + Sync + 'static) -> Self {
         let earlier = self.configure;
         Self { configure: Box::new(move |props| configure(earlier(props))), ..self }
@@ -120,11 +121,12 @@ impl<A: Actor<Message: Protocol>> Kind<A> {
 
     pub(super) fn into_spawn(self, cluster: Cluster) -> Spawn {
         Box::new(move |name, epoch| {
-            if self.identities.as_ref().is_some_and(|all| !all.iter().any(|it| it == split(name).1)) {
+            let identity = Name::from(&*identity_in(name));
+            if self.identities.as_ref().is_some_and(|all| !all.iter().any(|it| identity == it)) {
                 return Err(crate::SpawnError::Refused("the kind has no such identity".to_owned()));
             }
             let (activation, produce) =
-                (Activation { name: name.clone(), epoch, cluster: cluster.clone() }, self.produce.clone());
+                (Activation { name: name.clone(), identity, epoch, cluster: cluster.clone() }, self.produce.clone());
             let props =
                 self.passivate_after.into_iter().fold(Props::new(move || produce(&activation)), Props::passivate_after);
             let props = crate::failure::caught(|| (self.configure)(props).fenced(epoch));

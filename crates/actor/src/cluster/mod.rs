@@ -53,6 +53,9 @@
 //! State does not move with an actor: each activation starts anew. Keep what must last in a
 //! [journal](crate::persistence) that all members reach.
 //!
+//! An actor that has to move is [poisoned](Pid::poison), and new messages wait for its successor. So it must not depend
+//! on further messages: what is left in its stash becomes dead letters, and a request to itself times out.
+//!
 //! # On top of virtual actors
 //!
 //! | to | see |
@@ -80,11 +83,12 @@ use std::sync::{Arc, Mutex};
 
 use bytes::Bytes;
 pub use quorate_actor_macros::grain;
+use tokio::sync::oneshot;
 use tokio::time::{sleep, timeout};
 
 use self::address::Virtual;
 pub use self::builder::ClusterBuilder;
-use self::host::homes::{name_of, split};
+use self::host::homes::{identity_in, kind_in, name_of};
 use self::host::{ACTIVATE, Host, Limits};
 pub use self::kind::{Activation, Kind};
 use self::membership::{Member, Membership, MembershipError};
@@ -168,9 +172,11 @@ impl Cluster {
 
     /// The virtual actors that run on this member, by kind and identity.
     pub fn activations(&self) -> Vec<ActivationStatus> {
-        let status = |(name, pid, epoch): (Name, Pid, Epoch)| {
-            let (kind, identity) = split(&name);
-            ActivationStatus { kind: kind.to_owned(), identity: identity.to_owned(), epoch, pid }
+        let status = |(name, pid, epoch): (Name, Pid, Epoch)| ActivationStatus {
+            kind: kind_in(&name).to_owned(),
+            identity: identity_in(&name).into_owned(),
+            epoch,
+            pid,
         };
         let mut all: Vec<_> = self.0.host.activations().into_iter().map(status).collect();
         all.sort_unstable_by(|one, other| (&one.kind, &one.identity).cmp(&(&other.kind, &other.identity)));
@@ -201,9 +207,19 @@ impl Cluster {
     /// the [hand-over time-out](ClusterBuilder::handover_timeout). It takes at least half a lease, since it passes on
     /// the messages of members that have not noticed yet. The node and the system go on running.
     ///
+    /// Leaving goes on if this future is dropped. A virtual actor that calls it should not await it.
+    ///
     /// # Errors
     /// If the provider can't be reached. The virtual actors are stopped all the same, and the others evict this member.
-    pub async fn leave(&self) -> Result<(), MembershipError> {
+    pub fn leave(&self) -> impl Future<Output = Result<(), MembershipError>> + Send + use<> {
+        let (cluster, (sender, outcome)) = (self.clone(), oneshot::channel());
+        self.system().spawn_task(async move { drop(sender.send(cluster.hand_over_and_leave().await)) });
+        async {
+            outcome.await.unwrap_or_else(|_| Err(MembershipError::Invalid("the runtime has shut down".to_owned())))
+        }
+    }
+
+    async fn hand_over_and_leave(&self) -> Result<(), MembershipError> {
         let Shared { host, membership, limits, duties, .. } = &*self.0;
         if lock(duties).is_none() {
             return Ok(());

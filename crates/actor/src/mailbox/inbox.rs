@@ -66,6 +66,8 @@ struct State<M> {
     received: u64,
     door: Door,
     is_poisoned: bool,
+    /// The actor waits for its children to stop.
+    is_outliving: bool,
     /// The actor, while it waits.
     waker: Option<Waker>,
     wants_letters: bool,
@@ -124,7 +126,17 @@ impl<M> State<M> {
 impl<M> Inbox<M> {
     pub(crate) fn new(Mailbox { capacity, overflow, priority }: Mailbox<M>) -> Self {
         let (letters, door, is_poisoned, wants_letters) = (VecDeque::new(), Door::Open, false, false);
-        let state = State { letters, taken: 0, received: 0, door, is_poisoned, waker: None, wants_letters, rare: None };
+        let state = State {
+            letters,
+            taken: 0,
+            received: 0,
+            door,
+            is_poisoned,
+            is_outliving: false,
+            waker: None,
+            wants_letters,
+            rare: None,
+        };
         Self { has_signal: AtomicBool::new(false), capacity, overflow, priority, state: Mutex::new(state) }
     }
 
@@ -140,6 +152,20 @@ impl<M> Inbox<M> {
     pub(crate) fn is_poisoned(&self) -> bool {
         let state = lock(&self.state);
         state.is_poisoned && !state.rare.as_ref().is_some_and(|rare| rare.is_stop_sent)
+    }
+
+    /// Whether somebody may be waiting for the actor: for room, or for its end.
+    pub(crate) fn is_awaited(&self) -> bool {
+        let state = lock(&self.state);
+        state.is_poisoned || state.rare.as_ref().is_some_and(|rare| !rare.waiting.is_empty())
+    }
+
+    pub(crate) fn is_outliving(&self) -> bool {
+        lock(&self.state).is_outliving
+    }
+
+    pub(crate) fn set_outliving(&self, is_outliving: bool) {
+        lock(&self.state).is_outliving = is_outliving;
     }
 
     /// How many letters wait, and how many the actor has taken.
@@ -254,6 +280,11 @@ impl<M> Inbox<M> {
         match signal {
             Signal::Stop if std::mem::replace(&mut rare.is_stop_sent, true) => return,
             Signal::Restart(_) if std::mem::replace(&mut rare.is_restart_queued, true) => return,
+            Signal::RestartSiblings(child, _)
+                if rare.signals.iter().any(|it| matches!(it, Signal::RestartSiblings(same, _) if *same == child)) =>
+            {
+                return;
+            }
             signal => rare.signals.push_back(signal),
         }
         self.has_signal.store(true, Ordering::Relaxed);

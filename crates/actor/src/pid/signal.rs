@@ -12,12 +12,14 @@ pub trait LocalActor {
     fn signal(&self, signal: Signal);
     /// See [`Pid::message_type`].
     fn message_type(&self) -> TypeId;
+    /// Whether it waits for its children to stop.
+    fn is_outliving(&self) -> bool;
     /// See [`Pid::status`].
     fn status(&self) -> ActorStatus;
 }
 
-/// A message of the system lane, which overtakes the mailbox. The lane needs no limit of its own: a child sends at most
-/// one signal before it waits for the answer or ends, and an actor has at most one `Stop` and one `Restart`.
+/// A message of the system lane, which overtakes the mailbox. The lane needs no limit of its own: it holds at most one
+/// `Stop` and one `Restart`, and of each child one question, one `RestartSiblings` and the news of its end.
 #[derive(Debug)]
 pub enum Signal {
     /// Stop after the current message.
@@ -32,7 +34,7 @@ pub enum Signal {
     Failed(Pid, Failure),
     /// This child's failure is now its parent's. It waits.
     Escalated(Pid, Failure),
-    /// This child restarts under all-for-one, and so must its siblings. It waits for `Resume`.
+    /// This child restarts under all-for-one, and so must its siblings.
     RestartSiblings(Pid, Failure),
     /// This child stops under all-for-one, and so must its siblings.
     StopSiblings(Pid),

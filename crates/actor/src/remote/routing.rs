@@ -103,13 +103,18 @@ impl Remote {
     }
 
     fn hand_over(&self, from: &Name, packet: Packet) -> Delivery {
-        let refuse = |packet, reason| Delivery::done(Err(self.refuse(packet, reason)));
         if !self.is_meant(packet.incarnation) {
-            return refuse(packet, SendError::Stopped);
+            return Delivery::done(Err(self.refuse(packet, SendError::Stopped)));
         }
         if let Some(service) = self.service(&packet.target) {
             return service(from, packet);
         }
+        self.deliver_by_name(packet)
+    }
+
+    /// Hands a packet to the local actor that is its target.
+    pub(crate) fn deliver_by_name(&self, packet: Packet) -> Delivery {
+        let refuse = |packet, reason| Delivery::done(Err(self.refuse(packet, reason)));
         let Some(pid) = self.system().lookup(&packet.target) else { return refuse(packet, SendError::Stopped) };
         if packet.payload.type_name == POISON {
             pid.poison();

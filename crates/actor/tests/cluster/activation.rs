@@ -3,6 +3,7 @@
 use std::time::Duration;
 
 use futures_util::future::join_all;
+use quorate_actor::remote::{Format, Packet, Payload};
 use quorate_actor::{AskError, Mailbox, Overflow, SendError};
 
 use crate::members::{Count, World, counter, locate, node, until};
@@ -71,6 +72,25 @@ async fn what_cannot_be_activated_fails_at_once() {
     assert_eq!(failure("unknown", "first").await, AskError::Undelivered(SendError::NoRoute));
     assert_eq!(failure("counter/first", "").await, AskError::Undelivered(SendError::NoRoute));
     assert_eq!(host.system().metrics().dead_letters.values().sum::<u64>(), 3);
+}
+
+#[tokio::test]
+async fn messages_for_actors_that_cannot_start_take_bounded_memory_and_then_fail() {
+    let world = World::default();
+    let host = world.member().await.kind(world.counters()).hold_timeout(Duration::from_secs(3)).start().await.unwrap();
+    locate(&host, "sentinel").await;
+    world.provider.cut_off(&node(&host));
+    until("the lease has ended", || host.activations().is_empty()).await;
+
+    let payload = Payload { type_name: "large".into(), format: Format::Json, body: vec![0; 1_000_000].into() };
+    let mut accepted = 0;
+    while host.send_packet("counter", &accepted.to_string(), Packet::new("", payload.clone())).now().is_ok() {
+        tokio::task::yield_now().await;
+        accepted += 1;
+        assert!(accepted < 100, "64 MiB are the limit");
+    }
+    let failed = || host.system().metrics().dead_letters.get(&SendError::NoRoute).copied();
+    until("all have failed", || failed() == Some(accepted)).await;
 }
 
 #[tokio::test]

@@ -3,6 +3,7 @@
 
 mod costs;
 mod events;
+mod hangs;
 mod later;
 mod lifecycle;
 mod mailboxes;

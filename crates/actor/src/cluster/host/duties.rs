@@ -17,6 +17,9 @@ use crate::pid::Pid;
 use crate::remote::Packet;
 use crate::system::Task;
 
+/// How long before the end of its lease a member begins to kill its actors, as a fraction of the lease. With many that
+/// takes a while.
+const HEAD_START_DIVISOR: u32 = 8;
 /// How long a request for a report may take before it is repeated.
 const REPORT_TIMEOUT: Duration = Duration::from_millis(500);
 /// The first pause before a request is repeated. The other member mostly needs just one read of the view.
@@ -31,6 +34,9 @@ impl Host {
     /// Starts to host these kinds. It goes on until the task is dropped.
     pub(in crate::cluster) fn open(self: &Arc<Self>, membership: Membership, kinds: BTreeMap<String, Spawn>) -> Task {
         lock(&self.state).kinds = kinds;
+        // At once, so that the first message finds a view.
+        let standing = early(&membership.standing().borrow(), &membership);
+        self.take_in(&standing, membership.lease());
         let host = self.clone();
         let duties = async move {
             tokio::join!(biased; host.follow_standing(&membership), host.catch_up(&membership), host.send_notices());
@@ -39,13 +45,14 @@ impl Host {
     }
 
     async fn follow_standing(self: &Arc<Self>, membership: &Membership) {
-        let (mut standings, mut _settling) = (membership.standing(), None);
+        let settle = || Task::from(self.remote.system().spawn_task(self.clone().settle()));
+        let (mut standings, mut _settling) = (membership.standing(), settle());
         loop {
-            let standing = standings.borrow_and_update().clone();
+            let standing = early(&standings.borrow_and_update(), membership);
             // Read first: if the lease ends in between, the loop comes round again.
             let has_lease = standing.has_lease();
             if self.take_in(&standing, membership.lease()) {
-                _settling = Some(Task::from(self.remote.system().spawn_task(self.clone().settle())));
+                _settling = settle();
             }
             tokio::select! {
                 biased;
@@ -170,9 +177,12 @@ impl Host {
         self.until(|state| state.table.is_retired() && state.table.hosted().is_empty()).await;
     }
 
-    /// Waits until no message is held.
+    /// Waits until no message is held, here or in the queues of the connections.
     pub(in crate::cluster) async fn flushed(&self) {
-        self.until(|state| state.held.is_empty()).await;
+        let is_queued = || self.remote.peers().iter().any(|peer| peer.queued_bytes + peer.parked_bytes > 0);
+        while is_queued() || !lock(&self.state).held.is_empty() {
+            sleep(DRAIN_PAUSE).await;
+        }
     }
 
     async fn until(&self, holds: fn(&super::State) -> bool) {
@@ -196,4 +206,10 @@ impl Host {
         lock(&self.state).is_closed = true;
         self.changed.send_replace(());
     }
+}
+
+/// The standing, with a lease that ends early enough to kill the actors in time.
+fn early(standing: &Standing, membership: &Membership) -> Standing {
+    let lease_until = standing.lease_until.checked_sub(membership.lease() / HEAD_START_DIVISOR);
+    Standing { lease_until: lease_until.unwrap_or(standing.lease_until), ..standing.clone() }
 }

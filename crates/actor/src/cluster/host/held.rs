@@ -9,7 +9,7 @@ use std::sync::{Arc, MutexGuard};
 use std::task::{Context, Poll, ready};
 use std::time::Duration;
 
-use tokio::sync::oneshot;
+use tokio::sync::{oneshot, watch};
 use tokio::time::{Instant, timeout, timeout_at};
 
 use super::{Awaited, Host, Parcel, State};
@@ -34,6 +34,7 @@ pub(super) struct Held {
 struct Waiting {
     ticket: u64,
     parcel: Parcel,
+    arrived: Instant,
     /// Dropping it releases the sender, if one waits.
     _sender: Option<oneshot::Sender<()>>,
 }
@@ -48,13 +49,19 @@ impl Held {
     }
 
     /// The next message for an actor. If there is none, its queue ends.
-    fn pop(&mut self, name: &Name) -> Option<Parcel> {
-        let Some(Waiting { parcel, .. }) = self.queues.get_mut(name)?.pop_front() else {
+    fn pop(&mut self, name: &Name) -> Option<Waiting> {
+        let Some(waiting) = self.queues.get_mut(name)?.pop_front() else {
             self.queues.remove(name);
             return None;
         };
-        self.bytes -= parcel.packet.cost();
-        Some(parcel)
+        self.bytes -= waiting.parcel.packet.cost();
+        Some(waiting)
+    }
+
+    /// Undoes [`pop`](Self::pop).
+    fn put_back(&mut self, waiting: Waiting) {
+        self.bytes += waiting.parcel.packet.cost();
+        self.queues.entry(waiting.parcel.packet.target.clone()).or_default().push_front(waiting);
     }
 
     fn withdraw(&mut self, name: &Name, ticket: u64) -> Option<Parcel> {
@@ -73,7 +80,7 @@ impl Host {
         held.bytes += parcel.packet.cost();
         let (ticket, queue) = (held.last_ticket, held.queues.entry(name.clone()).or_default());
         let (sender, turn) = (queue.len() >= QUEUE_MAX || held.bytes > BYTES_MAX).then(oneshot::channel).unzip();
-        queue.push_back(Waiting { ticket, parcel, _sender: sender });
+        queue.push_back(Waiting { ticket, parcel, arrived: Instant::now(), _sender: sender });
         drop(state);
         if is_first {
             self.remote.system().spawn_task(self.clone().release(name.clone()));
@@ -86,41 +93,41 @@ impl Host {
 
     /// Sends on the messages for one actor, until none is left.
     async fn release(self: Arc<Self>, name: Name) {
-        let (mut changed, mut deadline) = (self.changed.subscribe(), None);
-        let mut next = lock(&self.state).held.pop(&name);
-        while let Some(parcel) = next {
+        let (mut changed, mut moved_at) = (self.changed.subscribe(), Instant::now());
+        loop {
             changed.mark_unchanged();
-            match self.dispatch(lock(&self.state), parcel) {
+            let Some(waiting) = lock(&self.state).held.pop(&name) else { return };
+            // The time that it spent behind a slow actor does not count.
+            let deadline = waiting.arrived.max(moved_at) + self.limits.hold_timeout;
+            match self.dispatch(lock(&self.state), waiting.parcel).map_err(|stuck| *stuck) {
                 Ok(delivery) => {
+                    drop(waiting._sender);
                     // A failure is a dead letter already.
                     let _ = delivery.await;
-                    deadline = None;
+                    moved_at = Instant::now();
                 }
-                Err(waiting) => {
-                    let (parcel, awaited) = *waiting;
-                    let wait = async {
-                        match &awaited {
-                            Awaited::End(pid) => drop(pid.terminated().await),
-                            Awaited::Change => drop(changed.changed().await),
-                            Awaited::Node => drop(timeout(NODE_PAUSE, changed.changed()).await),
-                        }
-                    };
-                    let deadline = *deadline.get_or_insert_with(|| Instant::now() + self.limits.hold_timeout);
-                    if Instant::now() < deadline && timeout_at(deadline, wait).await.is_ok() {
-                        next = Some(parcel);
-                        continue;
-                    }
-                    let reason =
-                        if matches!(awaited, Awaited::Node) { SendError::Unreachable } else { SendError::NoRoute };
-                    drop(self.refuse(parcel, reason));
+                Err((parcel, awaited)) if Instant::now() < deadline => {
+                    lock(&self.state).held.put_back(Waiting { parcel, ..waiting });
+                    drop(timeout_at(deadline, awaited.comes(&mut changed)).await);
                 }
+                Err((parcel, Awaited::Node)) => drop(self.refuse(parcel, SendError::Unreachable)),
+                Err((parcel, _)) => drop(self.refuse(parcel, SendError::NoRoute)),
             }
-            next = lock(&self.state).held.pop(&name);
         }
     }
 }
 
-/// A sender's wait for its message to be the next of its queue.
+impl Awaited {
+    async fn comes(self, changed: &mut watch::Receiver<()>) {
+        match self {
+            Self::End(pid) => drop(pid.terminated().await),
+            Self::Change => drop(changed.changed().await),
+            Self::Node => drop(timeout(NODE_PAUSE, changed.changed()).await),
+        }
+    }
+}
+
+/// A sender's wait until its message has left the queue.
 struct Turn {
     host: Arc<Host>,
     name: Name,

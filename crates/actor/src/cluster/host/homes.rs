@@ -3,6 +3,7 @@
 //! When a member comes or goes, only the identities whose home it is change theirs. The hash is part of the protocol
 //! between members: if two of them computed it differently, an identity would have two homes.
 
+use std::borrow::Cow;
 use std::collections::BTreeMap;
 use std::sync::Arc;
 
@@ -12,15 +13,32 @@ use crate::remote::Name;
 /// What the names of all virtual actors begin with. The kind, a slash and the identity follow.
 pub(crate) const PREFIX: &str = "$virtual/";
 
+/// A slash in either part is escaped, since it would make the name that of a child.
 pub(crate) fn name_of(kind: &str, identity: &str) -> Name {
-    // No member hosts a kind with a slash. Its first part might be the name of one that is hosted.
-    let kind = if kind.contains('/') { "" } else { kind };
-    format!("{PREFIX}{kind}/{identity}").into()
+    format!("{PREFIX}{}/{}", escaped(kind), escaped(identity)).into()
 }
 
-/// The kind and the identity in a name.
-pub(crate) fn split(name: &str) -> (&str, &str) {
+fn escaped(text: &str) -> Cow<'_, str> {
+    if text.contains(['%', '/']) { text.replace('%', "%25").replace('/', "%2F").into() } else { text.into() }
+}
+
+fn parts(name: &str) -> (&str, &str) {
     name.strip_prefix(PREFIX).and_then(|rest| rest.split_once('/')).unwrap_or_default()
+}
+
+/// The kind in a name. No member hosts one that had to be escaped.
+pub(crate) fn kind_in(name: &str) -> &str {
+    parts(name).0
+}
+
+pub(crate) fn identity_in(name: &str) -> Cow<'_, str> {
+    let text = parts(name).1;
+    if text.contains('%') { text.replace("%2F", "/").replace("%25", "%").into() } else { text.into() }
+}
+
+/// Whether it is the name of a virtual actor's child, which is an ordinary actor.
+pub(super) fn is_child(name: &str) -> bool {
+    parts(name).1.contains('/')
 }
 
 /// One view, arranged for finding homes.
@@ -70,9 +88,14 @@ impl Homes {
 
     /// `None` if no member hosts the kind.
     pub(super) fn of(&self, name: &str) -> Option<Home<'_>> {
-        let (candidates, own) = (self.by_kind.get(split(name).0)?, hash(name));
+        let (candidates, own) = (self.by_kind.get(kind_in(name))?, hash(name));
         let position = (0..candidates.nodes.len()).max_by_key(|it| mix(own ^ candidates.nodes[*it].1))?;
         Some(Home { candidates, position })
+    }
+
+    /// Whether there is a member at this address that is not leaving.
+    pub(super) fn stays(&self, node: &str) -> bool {
+        self.view.natives().any(|member| member.node == node && !member.is_leaving)
     }
 
     pub(super) fn is_home(&self, name: &str, id: &str) -> bool {
@@ -114,6 +137,14 @@ mod tests {
         for number in 0..5 {
             let share = after.iter().filter(|id| **id == format!("m{number}")).count();
             assert!((1_850..2_150).contains(&share), "m{number} has {share}");
+        }
+    }
+
+    #[test]
+    fn any_identity_comes_back_from_its_name() {
+        for identity in ["", "a/b", "100%", "%2F", "%25/%", "a/%2Fb"] {
+            let name = name_of("kind", identity);
+            assert_eq!((kind_in(&name), &*identity_in(&name), is_child(&name)), ("kind", identity, false));
         }
     }
 

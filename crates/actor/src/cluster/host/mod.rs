@@ -18,7 +18,7 @@ use tokio::sync::{Notify, watch};
 use tokio::time::Instant;
 
 use self::held::Held;
-use self::homes::{PREFIX, split};
+use self::homes::{PREFIX, is_child, kind_in};
 use self::table::{Decision, Grant, Table};
 use self::trail::{Note, Trail};
 use super::membership::Member;
@@ -27,7 +27,7 @@ use crate::delivery::{Delivery, SendError};
 use crate::epoch::Epoch;
 use crate::lock;
 use crate::pid::Pid;
-use crate::remote::{Name, POISON, Packet, PrefixTaken, Remote, Serving};
+use crate::remote::{ANY_INCARNATION, Name, POISON, Packet, PrefixTaken, Remote, Serving};
 use crate::system::SpawnError;
 
 /// The type name of the packet that activates an actor without a message.
@@ -97,6 +97,9 @@ impl Host {
         let host = Arc::new(Self { remote: remote.clone(), limits, state, changed, is_behind, has_notices });
         let (router, directory) = (host.clone(), host.clone());
         let actors = remote.serve(PREFIX, move |from, mut packet| {
+            if is_child(&packet.target) {
+                return router.remote.deliver_by_name(packet);
+            }
             let trail = Trail::take(&mut packet, from);
             router.route(Parcel { packet, trail })
         })?;
@@ -135,18 +138,19 @@ impl Host {
         let (name, had_notices) = (&parcel.packet.target, state.table.has_notices());
         let mut decision = state.table.decide(name, &parcel.trail, Instant::now());
         let (view, is_closed) = (state.table.homes().view.number, state.is_closed);
+        let activated = match decision {
+            Decision::Activate(grant) => Some(self.activate(&mut state, &parcel.packet, grant)),
+            _ => None,
+        };
         if !had_notices && state.table.has_notices() {
             self.has_notices.notify_one();
         }
-        let activated = match decision {
-            // There is nothing to stop.
-            Decision::Activate(_) if parcel.packet.payload.type_name == POISON => return Ok(Delivery::done(Ok(()))),
-            Decision::Activate(grant) => Some(self.activate(&mut state, name, grant)),
-            _ => None,
-        };
         drop(state);
-        if let Some(activated) = activated {
-            decision = activated.map_or_else(Decision::Refuse, |actor| Decision::Deliver(self.follow(name, actor)));
+        match activated {
+            Some(Ok(Some(actor))) => decision = Decision::Deliver(self.follow(name, actor)),
+            Some(Ok(None)) => return Ok(Delivery::done(Ok(()))),
+            Some(Err(reason)) => decision = Decision::Refuse(reason),
+            None => {}
         }
         let awaited = match decision {
             Decision::Deliver(actor) => return deliver(&*actor, parcel),
@@ -164,18 +168,26 @@ impl Host {
         Err(Box::new((parcel, awaited)))
     }
 
-    fn activate(&self, state: &mut State, name: &Name, grant: Grant) -> Result<Arc<dyn Inlet>, SendError> {
+    /// Uses a grant, or gives it back. `None` if the packet is poison, since there is nothing to stop.
+    fn activate(&self, state: &mut State, packet: &Packet, grant: Grant) -> Result<Option<Arc<dyn Inlet>>, SendError> {
+        let (name, is_wanted) = (&packet.target, packet.payload.type_name != POISON);
+        let actor = is_wanted.then(|| self.spawn(state, name, grant.epoch)).transpose();
+        match &actor {
+            Ok(Some(actor)) => state.table.insert(name.clone(), actor.clone(), grant),
+            _ => state.table.give_back(name, grant),
+        }
+        actor
+    }
+
+    fn spawn(&self, state: &State, name: &Name, epoch: Epoch) -> Result<Arc<dyn Inlet>, SendError> {
         if state.table.hosted().len() >= self.limits.activations_max {
             return Err(SendError::Full);
         }
-        let actor = state.kinds.get(split(name).0).ok_or(SendError::NoRoute)?(name, grant.epoch);
-        let actor = actor.map_err(|error| match error {
+        state.kinds.get(kind_in(name)).ok_or(SendError::NoRoute)?(name, epoch).map_err(|error| match error {
             SpawnError::Refused(_) => SendError::Refused,
             SpawnError::NameLength(_) => SendError::TooLarge,
             _ => SendError::Stopped,
-        })?;
-        state.table.insert(name.clone(), actor.clone(), grant);
-        Ok(actor)
+        })
     }
 
     /// Has a new activation removed from the table when it ends.
@@ -197,7 +209,7 @@ impl Host {
         if trail.hops > 0 || note != Note::None || trail.origin != self.remote.node() {
             Trail { origin: trail.origin, view, hops: trail.hops + 1, note }.put(&mut packet);
         }
-        self.remote.send(node, packet)
+        self.remote.send(node, Packet { incarnation: ANY_INCARNATION, ..packet })
     }
 
     fn refuse(&self, parcel: Parcel, reason: SendError) -> Delivery {

@@ -20,7 +20,7 @@ use std::sync::Arc;
 
 use tokio::time::Instant;
 
-use super::homes::{Home, Homes, split};
+use super::homes::{Home, Homes, identity_in, kind_in};
 use super::messages::{Entry, Notices, page_len};
 use super::trail::{Note, Trail};
 use crate::cluster::membership::Member;
@@ -77,6 +77,8 @@ struct Placed {
     /// The id of its member.
     host: Name,
     epoch: Epoch,
+    /// The epoch of the view in which it was last granted or reported.
+    known_in: u64,
 }
 
 /// What to do with a message.
@@ -179,7 +181,7 @@ impl<A: Clone> Table<A> {
 
     fn decide_as_home(&mut self, name: &Name, home: Home<'_>, trail: &Trail, now: Instant) -> Decision<A> {
         let is_settled = self.settling.is_over(now);
-        if let Some(Placed { host, epoch }) = self.placed.get(name) {
+        if let Some(Placed { host, epoch, .. }) = self.placed.get(name) {
             match self.homes.view.member(host) {
                 Some(member) => return Decision::Forward((&member.node).into(), Note::Grant(*epoch, host.clone())),
                 None if is_settled => drop(self.placed.remove(name)),
@@ -191,15 +193,14 @@ impl<A: Clone> Table<A> {
         }
         self.serial += 1;
         let epoch = Epoch { view: self.homes.view.epoch, serial: self.serial };
-        let (kind, identity) = split(name);
-        let Some(placement) = self.placements.get(kind) else {
+        let Some(placement) = self.placements.get(kind_in(name)) else {
             return Decision::Activate(Grant { epoch, is_pinned: false });
         };
-        let candidates = &home.candidates.members;
+        let (identity, candidates) = (&*identity_in(name), &home.candidates.members);
         let placing = Placing { identity, candidates, home: home.position, caller: &trail.origin };
         match caught(|| placement.choose(&placing)).ok().and_then(|position| candidates.get(position)) {
             Some(host) if host.id != self.me.id => {
-                self.placed.insert(name.clone(), Placed { host: (&host.id).into(), epoch });
+                self.placed.insert(name.clone(), Placed { host: (&host.id).into(), epoch, known_in: epoch.view });
                 Decision::Forward((&host.node).into(), Note::Grant(epoch, (&host.id).into()))
             }
             _ => Decision::Activate(Grant { epoch, is_pinned: true }),
@@ -213,10 +214,15 @@ impl<A: Clone> Table<A> {
     /// Forgets an activation whose actor has ended.
     pub(super) fn remove(&mut self, name: &Name) -> Option<A> {
         let Hosted { actor, grant, .. } = self.hosted.remove(name)?;
+        self.give_back(name, grant);
+        Some(actor)
+    }
+
+    /// Lets the home forget a grant.
+    pub(super) fn give_back(&mut self, name: &Name, grant: Grant) {
         if let Some(home) = self.homes.of(name).filter(|home| *home.node() != self.me.node) {
             self.released.entry(home.node().clone()).or_default().push(Entry::new(name.clone(), grant.epoch));
         }
-        Some(actor)
     }
 
     fn release(&mut self, name: &Name, epoch: Epoch) {
@@ -249,7 +255,7 @@ impl<A: Clone> Table<A> {
     pub(super) fn take_in(&mut self, notices: Notices) {
         match notices {
             Notices::Released(entries) => entries.iter().for_each(|entry| self.release(&entry.0, entry.epoch())),
-            Notices::Found(node, names) if self.homes.view.natives().any(|member| node == member.node) => {
+            Notices::Found(node, names) if self.homes.stays(&node) => {
                 if self.cache.len() + names.len() > CACHE_MAX {
                     self.cache.clear();
                 }

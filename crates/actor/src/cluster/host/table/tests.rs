@@ -175,6 +175,18 @@ fn a_report_lists_each_moving_activation_once_in_bounded_pages() {
 }
 
 #[test]
+fn a_report_makes_the_home_forget_what_has_ended_without_notice() {
+    let (one, two) = (view(1, &["a", "b"]), view(2, &["a", "b"]));
+    let (mut a, mut b) = settled_pair(&one);
+    note_of(a.decide(&name("near", &[(&one, "a")]), "b", Note::None), "b");
+    a.enter(&two);
+    b.enter(&two);
+    assert_eq!(a.table.placed.len(), 1);
+    a.fetch_from(&b);
+    assert!(a.table.placed.is_empty());
+}
+
+#[test]
 fn a_sender_learns_where_a_placed_actor_is_and_forgets_when_that_member_goes() {
     let one = view(1, &["a", "b"]);
     let ((mut a, mut b), near) = (settled_pair(&one), name("near", &[(&one, "a")]));

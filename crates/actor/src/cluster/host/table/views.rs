@@ -90,7 +90,7 @@ impl<A: Clone> Table<A> {
         settling.awaited = view.natives().filter(may_host).map(|member| member.id.clone()).collect();
         self.accepted.clear();
         self.placed.retain(|name, _| self.homes.is_home(name, &self.me.id));
-        self.cache.retain(|_, node| view.natives().any(|member| *node == member.node && !member.is_leaving));
+        self.cache.retain(|_, node| self.homes.stays(node));
         self.sort_out()
     }
 
@@ -157,11 +157,11 @@ impl<A: Clone> Table<A> {
         if request.view != self.view_name() || request.asker != self.me.id {
             return;
         }
-        let host = Name::from(&request.asked);
+        let (host, known_in) = (Name::from(&request.asked), request.view.1);
         for entry in page.activations {
             let epoch = entry.epoch();
-            if self.placed.get(&entry.0).is_none_or(|known| known.epoch < epoch) {
-                self.placed.insert(entry.0, Placed { host: host.clone(), epoch });
+            if self.placed.get(&entry.0).is_none_or(|known| known.epoch <= epoch) {
+                self.placed.insert(entry.0, Placed { host: host.clone(), epoch, known_in });
             }
         }
         // The other member may have seen the eviction long ago. One that has just joined would wait for nothing.
@@ -169,6 +169,7 @@ impl<A: Clone> Table<A> {
         self.settling.quiet_at = quiet_at.map_or(self.settling.quiet_at, |it| it.min(self.settling.quiet_at));
         if page.next.is_none() {
             self.settling.awaited.remove(&request.asked);
+            self.placed.retain(|_, placed| placed.host != host || placed.known_in == known_in);
         }
     }
 
