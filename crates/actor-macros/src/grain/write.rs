@@ -40,7 +40,7 @@ impl Grain {
             (quote!(activated), "Called before the first call, and again on the new state after each restart."),
             (
                 quote!(deactivated),
-                "Called when the activation ends in good order. It is not called if the member dies.",
+                "Called when the activation stops, also if that is after a failure. It is not called if the member dies.",
             ),
         ] {
             syntax.items.push(parse_quote! {

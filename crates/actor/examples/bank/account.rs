@@ -29,6 +29,8 @@ const OPENING_BALANCE: u64 = 1_000;
 
 /// How many credits may wait in an outbox.
 const OUTBOX_MAX: usize = 100;
+/// The name of an account is a part of its stream's, which the journal limits. Money for a longer one could never arrive.
+const NAME_BYTES_MAX: usize = 256;
 
 /// How long after a transfer the account checks that its outbox is empty.
 const SETTLE_AFTER: Duration = Duration::from_secs(1);
@@ -48,6 +50,8 @@ pub(crate) enum Refusal {
     BalanceTooLow,
     #[error("too many transfers are under way")]
     OutboxFull,
+    #[error("no account can have such a long name")]
+    NoSuchPayee,
     #[error("the teller has given a later order since")]
     Outdated,
 }
@@ -171,6 +175,7 @@ impl Account for Ledger {
         let refusal = match book.tellers.get(&order.teller) {
             Some((last, answer)) if order.number == *last => return Ok(*answer),
             Some((last, _)) if order.number < *last => return Ok(Err(Refusal::Outdated)),
+            _ if order.payee.len() > NAME_BYTES_MAX => Refusal::NoSuchPayee,
             _ if book.balance < order.amount => Refusal::BalanceTooLow,
             _ if book.outbox.len() >= OUTBOX_MAX => Refusal::OutboxFull,
             _ => {

@@ -185,8 +185,8 @@ impl Shard {
                 wait => sleep = sleep.min(wait),
             }
         }
-        // The oldest first, so that none starves.
-        due.sort_by_key(|(_, entry)| entry.due_ms);
+        // Those that have failed least come first, so that reminders which always fail don't starve the others.
+        due.sort_by_key(|(key, entry)| (self.retries.get(key).map_or(0, |(failures, _)| *failures), entry.due_ms));
         for (key, entry) in due.into_iter().take(UNDER_WAY_MAX - self.under_way.len()) {
             let (key, version) = (key.clone(), entry.version);
             let actor = self.cluster.address(&key.kind, &key.identity);
