@@ -30,4 +30,9 @@ async fn values_spread_and_consensus_needs_all_members() {
     members[2].leave().await.unwrap();
     assert_eq!(in_time(a.consensus::<u32>("schema")).await, 2);
     assert_eq!(in_time(b.consensus::<u32>("schema")).await, 2);
+
+    drop(b);
+    let b = Gossip::start(&members[1]).unwrap();
+    b.set("schema", &3).unwrap();
+    while in_time(schemas.changed()).await.get(&members[1].me().id) != Some(&3) {}
 }

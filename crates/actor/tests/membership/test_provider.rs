@@ -51,3 +51,16 @@ async fn a_failed_start_says_why_and_can_be_repeated() {
     let error = node.try_join(provider, Settings::default()).await.unwrap_err();
     assert_eq!(error.to_string(), "can't start membership: the node is already in a cluster");
 }
+
+#[tokio::test]
+async fn a_node_that_has_left_can_join_again_while_its_old_membership_is_kept() {
+    let (provider, node) = (Test::new(), Node::start(&free_address()).await);
+    let old = node.join(provider.clone()).await;
+    old.leave().await.unwrap();
+    let new = node.join(provider.clone()).await;
+    assert_eq!(new.view().members, [new.me()]);
+
+    drop(old);
+    let error = node.try_join(provider, Settings::default()).await.unwrap_err();
+    assert_eq!(error.to_string(), "can't start membership: the node is already in a cluster");
+}

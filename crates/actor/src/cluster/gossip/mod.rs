@@ -90,12 +90,15 @@ pub struct Watch<T> {
 
 impl Gossip {
     /// Starts to gossip with the other members. It fails if this node already does.
+    ///
+    /// It starts without values. If this member has gossiped before, the others forget what it set then.
     pub fn start(membership: &Membership) -> Result<Self, MembershipError> {
         let (remote, id) = (membership.remote(), membership.me().id);
+        let state = State::new(&id, membership.next_serial());
         let shared = Arc::new(Shared {
             remote: remote.clone(),
             standing: membership.standing(),
-            local: Mutex::new(Local { state: State::new(&id), id, view: Arc::default() }),
+            local: Mutex::new(Local { state, id, view: Arc::default() }),
             changes: watch::Sender::new(()),
         });
         let receiver = Arc::clone(&shared);

@@ -3,6 +3,8 @@
 //! Only its owner writes a member's values, and it numbers its writes. A copy is *complete up to* a number if it has
 //! every current value with that number or a lower one. A delta carries what the receiver lacked according to its last
 //! acknowledgement, lowest numbers first. So a delta can be cut short anywhere, and a lost one is simply sent again.
+//!
+//! An owner that starts again numbers its writes from a higher *floor*. A copy that learns of it drops the old values.
 
 use std::collections::BTreeMap;
 use std::sync::Arc;
@@ -20,6 +22,9 @@ const DELTA_BYTES_MAX: usize = 64 * 1024;
 
 /// To how many members deltas go in one round. News reaches 256 members in about five rounds.
 const FAN_OUT: usize = 3;
+
+/// How far apart the floors are: more writes than one start of the gossip makes.
+const FLOOR_STEP: u64 = 1 << 44;
 
 /// Up to which number a copy is complete, by owner.
 type Progress = BTreeMap<String, u64>;
@@ -57,6 +62,7 @@ pub(super) struct Acknowledgement {
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 struct Part {
     owner: String,
+    floor: u64,
     after: u64,
     entries: Vec<(String, Entry)>,
 }
@@ -70,6 +76,8 @@ struct Entry {
 /// The values of one owner.
 #[derive(Debug, Default)]
 struct Values {
+    /// All current values have higher numbers.
+    floor: u64,
     complete_to: u64,
     entries: BTreeMap<String, Entry>,
 }
@@ -84,8 +92,10 @@ pub(super) struct State {
 }
 
 impl State {
-    pub(super) fn new(me: &str) -> Self {
-        Self { me: me.into(), values: [(me.to_owned(), Values::default())].into(), acknowledged: BTreeMap::new() }
+    /// `serial` must be higher than that of each earlier state with this id.
+    pub(super) fn new(me: &str, serial: u64) -> Self {
+        let own = Values::above(serial.saturating_mul(FLOOR_STEP));
+        Self { me: me.into(), values: [(me.to_owned(), own)].into(), acknowledged: BTreeMap::new() }
     }
 
     /// Forgets the members that have left. If this member has a new id, it keeps its values.
@@ -144,7 +154,7 @@ impl State {
                 bytes <= DELTA_BYTES_MAX
             });
             let entries = fitting.map(|(key, entry)| (key.clone(), entry.clone())).collect();
-            delta.parts.push(Part { owner: owner.clone(), after, entries });
+            delta.parts.push(Part { owner: owner.clone(), floor: values.floor, after, entries });
             if bytes > DELTA_BYTES_MAX {
                 break;
             }
@@ -155,11 +165,14 @@ impl State {
     /// Takes what is new in the delta. Returns whether anything was.
     pub(super) fn merge(&mut self, delta: Delta) -> bool {
         let mut has_changed = false;
-        for Part { owner, after, entries } in delta.parts.into_iter().filter(|part| *part.owner != *self.me) {
+        for Part { owner, floor, after, entries } in delta.parts.into_iter().filter(|part| *part.owner != *self.me) {
             // A part that would leave a gap comes again after our acknowledgement.
             let Some(values) = self.values.get_mut(&owner).filter(|values| after <= values.complete_to) else {
                 continue;
             };
+            if floor > values.floor {
+                has_changed |= !std::mem::replace(values, Values::above(floor)).entries.is_empty();
+            }
             for (key, entry) in entries {
                 has_changed |= entry.number > values.complete_to && values.insert(key, entry).is_ok();
             }
@@ -180,6 +193,10 @@ impl State {
 }
 
 impl Values {
+    fn above(floor: u64) -> Self {
+        Self { floor, complete_to: floor, entries: BTreeMap::new() }
+    }
+
     fn insert(&mut self, key: String, entry: Entry) -> Result<(), SetError> {
         let bytes = key.len() + entry.value.len();
         if bytes > ENTRY_BYTES_MAX {
@@ -203,7 +220,7 @@ mod tests {
     const IDS: [&str; 6] = ["0", "1", "2", "3", "4", "5"];
 
     fn members() -> Vec<State> {
-        let mut members: Vec<_> = IDS.into_iter().map(State::new).collect();
+        let mut members: Vec<_> = IDS.into_iter().map(|id| State::new(id, 0)).collect();
         members.iter_mut().zip(IDS).for_each(|(state, id)| state.set_members(id, IDS.into_iter()));
         members
     }
@@ -256,6 +273,20 @@ mod tests {
         members[0].set("key", "value".into()).unwrap();
         members[0].set_members("new", IDS[1..].iter().copied());
         assert_eq!((members[0].get("0", "key"), members[0].get("new", "key")), (None, Some("value")));
+    }
+
+    #[test]
+    fn an_owner_that_starts_again_replaces_its_values() {
+        let (mut members, mut random) = (members(), numbers(1));
+        for (serial, keys) in [(1, &["a", "b", "c"][..]), (2, &["b"]), (3, &[])] {
+            members[0] = State::new("0", serial);
+            members[0].set_members("0", IDS.into_iter());
+            keys.iter().for_each(|key| members[0].set(key, serial.to_string()).unwrap());
+            for _ in 0..30 {
+                round(&mut members, &mut random, |from, to| from.min(to) == 0 && from.max(to) == 5);
+            }
+            assert!(members.iter().all(|member| member.values["0"].entries == members[0].values["0"].entries));
+        }
     }
 
     #[derive(Clone, Debug)]

@@ -7,6 +7,9 @@
 //!   they include the first member of the view, so that one side of an even split wins.
 //! - The provider doesn't see it either. This is how the survivors go on when most members have died.
 //!
+//! Two members are *at odds* while either suspects the other. Virtual actors need all members to reach each other, so
+//! if that lasts, one of the two evicts the other. Both work out which by the same rule.
+//!
 //! Silence counts only when this member has been *steady* for a while: it has run without a pause, and has read the
 //! register without a gap. After a freeze or an outage of the whole network, all get time to be heard again.
 
@@ -19,6 +22,12 @@ use tokio::time::Instant;
 use super::settings::Settings;
 use super::view::{Member, Reason, View};
 use crate::remote::Protocol;
+
+/// For how many times `suspect_after` two members may be at odds.
+const ODDS_MAX: u32 = 5;
+
+/// After how many times `suspect_after` in the view a member's earlier evictions no longer lengthen its block.
+const FORGIVEN_AFTER: u32 = 50;
 
 /// What each member sends to each other, several times per second.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize, Protocol)]
@@ -40,11 +49,15 @@ pub(super) struct Heartbeat {
 #[derive(Debug)]
 struct Peer {
     member: Member,
+    /// When this member first saw it in the view.
+    listed_since: Instant,
     /// When its latest heartbeat came, or when the wait for one began.
     silent_since: Instant,
     is_refusing: bool,
     /// Since when its heartbeats say that it has no lease.
     without_lease_since: Option<Instant>,
+    /// Since when its heartbeats say that it suspects this member.
+    accusing_since: Option<Instant>,
     latest: Option<Heartbeat>,
     /// A time at which it had no newer view than ours.
     agreed_at: Option<Instant>,
@@ -89,9 +102,11 @@ impl Detector {
         for member in view.natives().filter(|member| member.id != self.me) {
             self.peers.entry(member.id.clone()).or_insert_with(|| Peer {
                 member: member.clone(),
+                listed_since: now,
                 silent_since: now,
                 is_refusing: false,
                 without_lease_since: None,
+                accusing_since: None,
                 latest: None,
                 agreed_at: None,
             });
@@ -108,6 +123,7 @@ impl Detector {
         peer.silent_since = now;
         peer.is_refusing = false;
         peer.without_lease_since = if heartbeat.has_lease { None } else { peer.without_lease_since.or(Some(now)) };
+        peer.accusing_since = heartbeat.suspects.contains(&self.me).then(|| peer.accusing_since.unwrap_or(now));
         if heartbeat.epoch <= self.epoch {
             let sent_at = heartbeat.echo.and_then(|stamp| self.origin.checked_add(Duration::from_micros(stamp)));
             peer.agreed_at = peer.agreed_at.max(sent_at.filter(|sent_at| *sent_at <= now));
@@ -151,16 +167,22 @@ impl Detector {
         self.trusted(now).next().is_none_or(|peer| self.me < peer.member.id)
     }
 
+    /// Whether this other member has been in the view for so long that its earlier evictions don't count.
+    pub(super) fn is_forgiven(&self, now: Instant, id: &str) -> bool {
+        self.peers.get(id).is_some_and(|peer| now - peer.listed_since >= FORGIVEN_AFTER * self.settings.suspect_after)
+    }
+
     /// Who should be evicted now. `discovered` is absent while the provider can't say who is alive.
-    pub(super) fn verdicts(&self, now: Instant, discovered: Option<&[Member]>) -> Vec<(&str, Reason)> {
-        let verdicts = self.peers.iter().map(|(id, peer)| Some((id.as_str(), self.verdict(now, peer, discovered)?)));
-        verdicts.flatten().collect()
+    pub(super) fn verdicts(&self, now: Instant, view: &View, discovered: Option<&[Member]>) -> Vec<(&str, Reason)> {
+        let verdict = |peer| {
+            self.verdict(now, peer, discovered).or_else(|| self.must_yield(now, peer, view).then_some(Reason::Divided))
+        };
+        self.peers.iter().filter_map(|(id, peer)| Some((id.as_str(), verdict(peer)?))).collect()
     }
 
     fn verdict(&self, now: Instant, peer: &Peer, discovered: Option<&[Member]>) -> Option<Reason> {
         let patience = self.settings.suspect_after;
-        let steady_for =
-            if self.has_gap(now) { Duration::ZERO } else { now.saturating_duration_since(self.steady_since) };
+        let steady_for = self.steady_for(now);
         // After an outage of the provider, members need longer to get back to it than to each other.
         let is_provider_steady = steady_for >= 2 * patience;
         if !self.suspects(now, peer) {
@@ -175,6 +197,36 @@ impl Detector {
         let first = self.peers.keys().next().map_or(&self.me, |id| id.min(&self.me));
         let has_majority = 2 * witnesses.len() + usize::from(witnesses.contains(&first)) > self.size();
         ((has_majority && steady_for >= patience) || (is_absent && is_provider_steady)).then_some(Reason::Silent)
+    }
+
+    /// Whether the peer has been at odds with this member for too long, and is the one of the two to go.
+    ///
+    /// That is the one that is at odds with more others, then the one that was evicted last, then the one with the
+    /// higher id. Each knows all of its own odds but only some of the other's, so they never both blame the other. They
+    /// may both blame themselves, so after twice the time the odds are no longer counted.
+    fn must_yield(&self, now: Instant, peer: &Peer, view: &View) -> bool {
+        let limit = ODDS_MAX * self.settings.suspect_after;
+        let lasted = self.at_odds_for(now, peer).unwrap_or_default().min(self.steady_for(now));
+        if lasted < limit {
+            return false;
+        }
+        let Some(me) = view.member(&self.me) else { return false };
+        let last_evicted = |member: &Member| view.evicted.iter().rposition(|eviction| eviction.node == member.node);
+        let (its_rank, my_rank) = ((last_evicted(&peer.member), &peer.member.id), (last_evicted(me), &me.id));
+        // Both counts include the odds between the two.
+        let its_odds = self.witnesses(now, &peer.member.id).len();
+        let my_odds = self.peers.values().filter(|peer| self.at_odds_for(now, peer).is_some()).count();
+        (its_odds, its_rank) > (my_odds, my_rank) || (lasted >= 2 * limit && its_rank > my_rank)
+    }
+
+    /// For how long this member has suspected the peer, or the peer this member, if either does.
+    fn at_odds_for(&self, now: Instant, peer: &Peer) -> Option<Duration> {
+        let suspected_for = (now - peer.silent_since).checked_sub(self.settings.suspect_after);
+        suspected_for.or(peer.accusing_since.map(|since| peer.silent_since - since))
+    }
+
+    fn steady_for(&self, now: Instant) -> Duration {
+        if self.has_gap(now) { Duration::ZERO } else { now.saturating_duration_since(self.steady_since) }
     }
 
     /// This member, and those that it hears and that suspect `id`, too.

@@ -41,8 +41,6 @@ const DISCOVER_TIMEOUT: Duration = Duration::from_secs(30);
 pub(super) struct Driver {
     shared: Arc<Shared>,
     task: AbortHandle,
-    _heartbeats: Serving,
-    _refusals: Subscription,
 }
 
 struct Shared {
@@ -50,6 +48,8 @@ struct Shared {
     provider: Box<dyn Provider>,
     settings: Settings,
     events: mpsc::Sender<Event>,
+    /// What feeds `events`, until the member has left or is dropped. Then the node can join again.
+    feeds: Mutex<Option<(Serving, Subscription)>>,
     refresh: Notify,
     standing: watch::Sender<Standing>,
     /// Whom the provider should know.
@@ -74,13 +74,13 @@ impl Driver {
         let me = Member { node: remote.node().to_string(), kinds, ..Member::default() };
         let machine = Machine::new(Instant::now(), settings, provider.outage(), remote.system().random(), me);
         let (events, inbox) = mpsc::channel(EVENTS_MAX);
-        let (_heartbeats, _refusals) =
-            (take_heartbeats(remote, events.clone())?, take_refusals(remote, events.clone()));
+        let feeds = (take_heartbeats(remote, events.clone())?, take_refusals(remote, events.clone()));
         let shared = Arc::new(Shared {
             remote: remote.clone(),
             provider,
             settings,
             events,
+            feeds: Mutex::new(Some(feeds)),
             refresh: Notify::new(),
             standing: watch::Sender::new(machine.standing().clone()),
             announced: watch::Sender::new(machine.announced().cloned()),
@@ -91,7 +91,7 @@ impl Driver {
         });
         let (run, task) = abortable(Arc::clone(&shared).run(machine, inbox));
         remote.spawn_task(run.map(drop));
-        Ok(Self { shared, task, _heartbeats, _refusals })
+        Ok(Self { shared, task })
     }
 
     pub(super) fn standing(&self) -> watch::Receiver<Standing> {
@@ -120,6 +120,7 @@ impl Driver {
 impl Drop for Driver {
     fn drop(&mut self) {
         self.task.abort();
+        self.shared.end_feeds();
     }
 }
 
@@ -161,7 +162,13 @@ impl Shared {
             self.has_left.send_replace(true);
         };
         join(self.announce(), membership).await;
+        self.end_feeds();
         self.has_ended.send_replace(true);
+    }
+
+    fn end_feeds(&self) {
+        let feeds = lock(&self.feeds).take();
+        drop(feeds);
     }
 
     /// Feeds and drains the machine until the member has left.

@@ -20,7 +20,7 @@ use super::detector::{Detector, Heartbeat};
 use super::events::{Evicted, TopologyChanged};
 use super::provider::{Outage, Stored};
 use super::settings::Settings;
-use super::view::{Member, Reason, Standing, View};
+use super::view::{Eviction, Member, Reason, Standing, View, member_id};
 
 #[cfg(test)]
 mod tests;
@@ -180,7 +180,7 @@ impl Machine {
     }
 
     fn handle_heartbeat(&mut self, now: Instant, heartbeat: Heartbeat) {
-        if heartbeat.epoch > self.standing.view.epoch.max(self.epoch_heard) {
+        if heartbeat.to == self.standing.me.id && heartbeat.epoch > self.standing.view.epoch.max(self.epoch_heard) {
             (self.epoch_heard, self.read_at) = (heartbeat.epoch, now);
         }
         self.detector.hear(now, heartbeat);
@@ -229,8 +229,10 @@ impl Machine {
     fn adopt(&mut self, now: Instant, view: View) {
         let old = std::mem::replace(&mut self.standing.view, Arc::new(view));
         let view = Arc::clone(&self.standing.view);
-        let end_of = |id: &String| self.block_ends.get(id).copied().unwrap_or(now + self.settings.block);
-        self.block_ends = view.blocks().map(|block| (block.id.clone(), end_of(&block.id))).collect();
+        let end_of = |block: &Eviction| {
+            self.block_ends.get(&block.id).copied().unwrap_or(now + self.settings.block_after(block.repeats))
+        };
+        self.block_ends = view.blocks().map(|block| (block.id.clone(), end_of(block))).collect();
         // Heartbeats carry the epoch, so the others read the new view without delay.
         self.heartbeat_at = now;
         let (joined, left) = (view.members_not_in(&old), old.members_not_in(&view));
@@ -262,7 +264,8 @@ impl Machine {
             {
                 self.phase = Phase::Joining;
             }
-            Phase::Joined if self.outage == Outage::GoOn => {
+            // A newer view may list members that we don't know, and that will evict us because they don't hear us.
+            Phase::Joined if self.outage == Outage::GoOn && self.epoch_heard <= self.standing.view.epoch => {
                 self.detector.agreed_at(now).into_iter().for_each(|agreed_at| self.renew_lease(agreed_at));
             }
             _ => {}
@@ -300,13 +303,14 @@ impl Machine {
         match self.phase {
             Phase::Joining => {
                 for former in view.natives().filter(|member| member.node == me.node) {
-                    next.evict(&former.id, Reason::Replaced);
+                    next.evict(&former.id, Reason::Replaced, 0);
                 }
                 next.put(me);
             }
             Phase::Joined => {
-                for (id, reason) in self.detector.verdicts(now, self.discovered.as_deref()) {
-                    next.evict(id, reason);
+                for (id, reason) in self.detector.verdicts(now, &view, self.discovered.as_deref()) {
+                    let repeats = if self.detector.is_forgiven(now, id) { 0 } else { view.repeats(id, reason) };
+                    next.evict(id, reason, repeats);
                 }
                 if self.detector.is_first(now) {
                     self.draft_foreigners(now, &mut next);
@@ -338,8 +342,4 @@ impl Machine {
             }
         }
     }
-}
-
-fn member_id((incarnation, count): (u64, u64)) -> String {
-    format!("{incarnation:016x}-{count}")
 }

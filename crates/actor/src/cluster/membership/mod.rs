@@ -38,6 +38,7 @@ mod view;
 
 use std::fmt;
 use std::sync::Arc;
+use std::sync::atomic::{AtomicU64, Ordering};
 use std::time::Duration;
 
 use tokio::sync::watch;
@@ -79,6 +80,7 @@ pub struct Membership {
     remote: Remote,
     settings: Settings,
     driver: Arc<Driver>,
+    serials: Arc<AtomicU64>,
 }
 
 impl Membership {
@@ -96,7 +98,7 @@ impl Membership {
         }
         provider.attach(&remote).map_err(|error| MembershipError::Invalid(error.to_string()))?;
         let driver = Arc::new(Driver::start(&remote, Box::new(provider), settings, kinds)?);
-        let membership = Self { remote, settings, driver };
+        let membership = Self { remote, settings, driver, serials: Arc::default() };
         membership.within(settings.join_timeout, "join the cluster", membership.until(Standing::has_lease)).await?;
         Ok(membership)
     }
@@ -155,8 +157,16 @@ impl Membership {
     /// Gives up the lease, and removes this member from the view and from the provider.
     ///
     /// This is no eviction: the others take over without waiting. So stop all that relies on the lease first.
+    ///
+    /// Afterwards the node can join again. But if its provider made it a support node, it stays one until the last
+    /// clone of this membership is dropped, and can't become one a second time before that.
     pub async fn leave(&self) -> Result<(), MembershipError> {
         self.change("leave the cluster", Event::Leave, self.driver.ended()).await
+    }
+
+    /// A number that is higher with each call, from 0. It tells apart what is started more than once under one id.
+    pub(super) fn next_serial(&self) -> u64 {
+        self.serials.fetch_add(1, Ordering::Relaxed)
     }
 
     async fn until(&self, holds: impl FnMut(&Standing) -> bool) {

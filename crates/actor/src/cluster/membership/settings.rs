@@ -8,6 +8,9 @@ const READS_PER_LEASE: u32 = 5;
 /// How many heartbeats in a row must be missing before a member is suspected.
 const HEARTBEATS_MISSED: u32 = 6;
 
+/// How many times longer than the first a repeated block can be.
+const BLOCK_FACTOR_MAX: u32 = 12;
+
 /// The shortest lease and silence. Below that, timers are too coarse for the intervals that derive from them.
 const TIME_MIN: Duration = Duration::from_millis(50);
 
@@ -35,7 +38,8 @@ pub struct Settings {
     /// noticed late. A dead process on a live host is noticed immediately in either case.
     pub suspect_after: Duration,
     /// How long an evicted member stays out: 5 s by default. If it is short, a sick member moves actors back and
-    /// forth more often.
+    /// forth more often. It doubles each time that the member returns and still can't reach the others, up to 12 times
+    /// this value.
     pub block: Duration,
     /// How long joining may take: 60 s by default, so that the provider may start later than the member.
     pub join_timeout: Duration,
@@ -67,6 +71,11 @@ impl Settings {
         ];
         let (name, value, min) = bounds.into_iter().find(|(_, value, min)| !(*min..=TIME_MAX).contains(value))?;
         Some(format!("{name} is {value:?}, but must be between {min:?} and {TIME_MAX:?}"))
+    }
+
+    /// How long the block lasts after so many repeated evictions.
+    pub(super) fn block_after(&self, repeats: u32) -> Duration {
+        self.block * 2_u32.saturating_pow(repeats).min(BLOCK_FACTOR_MAX)
     }
 
     pub(super) fn read_interval(&self) -> Duration {

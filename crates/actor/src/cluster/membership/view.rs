@@ -55,6 +55,8 @@ pub struct Eviction {
     pub reason: Reason,
     /// Whether its process still has to stay out. A new process at the same address may join immediately.
     pub is_blocked: bool,
+    /// How many times in a row its process was evicted as silent or divided just before. Each doubles the block.
+    pub repeats: u32,
 }
 
 /// Why a member was evicted.
@@ -66,6 +68,8 @@ pub enum Reason {
     Refused,
     /// The others no longer heard its heartbeats.
     Silent,
+    /// It and another member could not reach each other for a long time, though no majority suspected either.
+    Divided,
     /// The others heard it, but it could not reach the provider.
     NoLease,
     /// Another member joined at its address.
@@ -79,6 +83,7 @@ impl fmt::Display for Reason {
         f.write_str(match self {
             Self::Refused => "its address refused connections",
             Self::Silent => "the others no longer heard its heartbeats",
+            Self::Divided => "it and another member could not reach each other",
             Self::NoLease => "it could not reach the membership provider",
             Self::Replaced => "another member joined at its address",
             Self::Forgotten => "the view no longer lists it",
@@ -149,13 +154,21 @@ impl View {
         Some(self.members.remove(index))
     }
 
-    pub(super) fn evict(&mut self, id: &str, reason: Reason) {
+    pub(super) fn evict(&mut self, id: &str, reason: Reason, repeats: u32) {
         let Some(Member { id, node, .. }) = self.remove(id) else { return };
         self.last_eviction = self.number;
         if self.evicted.len() >= EVICTIONS_MAX {
             self.evicted.remove(0);
         }
-        self.evicted.push(Eviction { id, node, reason, is_blocked: true });
+        self.evicted.push(Eviction { id, node, reason, is_blocked: true, repeats });
+    }
+
+    /// The [`repeats`](Eviction::repeats) of this member, if it were evicted for this reason.
+    pub(super) fn repeats(&self, id: &str, reason: Reason) -> u32 {
+        let is_cut_off = |reason| matches!(reason, Reason::Silent | Reason::Divided);
+        let last = self.evicted.iter().rfind(|eviction| process_of(&eviction.id) == process_of(id));
+        last.filter(|last| is_cut_off(last.reason) && is_cut_off(reason))
+            .map_or(0, |last| last.repeats.saturating_add(1))
     }
 
     /// Whether a register that once held `known` can hold this view without having lost its memory.
@@ -170,7 +183,7 @@ impl View {
         let mut restored =
             Self { number, epoch: self.epoch.max(found.epoch) + 1, last_eviction: number, ..self.clone() };
         for eviction in &found.evicted {
-            restored.evict(&eviction.id, eviction.reason);
+            restored.evict(&eviction.id, eviction.reason, eviction.repeats);
         }
         for member in &found.members {
             if self.eviction(&member.id).is_none() && restored.members.iter().all(|other| other.node != member.node) {
@@ -179,4 +192,14 @@ impl View {
         }
         restored
     }
+}
+
+/// The id that a process, which has this random number, uses for its `count`th stay in the cluster.
+pub(super) fn member_id((incarnation, count): (u64, u64)) -> String {
+    format!("{incarnation:016x}-{count}")
+}
+
+/// What all ids of one process have in common.
+fn process_of(id: &str) -> &str {
+    id.rsplit_once('-').map_or(id, |(process, _)| process)
 }

@@ -4,6 +4,8 @@ use proptest::prelude::*;
 
 use super::*;
 
+mod cuts;
+
 const STEP: Duration = Duration::from_millis(50);
 /// How long an announcement counts.
 const ANNOUNCEMENT: Duration = Duration::from_secs(3);
@@ -364,7 +366,8 @@ proptest! {
         }
         world.suffer(Fault::Heal);
         (0..5).for_each(|index| world.suffer(Fault::Set(index, Process::Running)));
-        world.run(8_000);
+        // The faults are over too soon for a block of more than 20 s.
+        world.run(23_000);
         prop_assert_eq!(world.leased(), [0, 1, 2, 3, 4]);
         prop_assert!(world.nodes.iter().all(|node| *node.machine.standing.view == world.register));
     }

@@ -40,6 +40,9 @@ use crate::{Delivery, lock};
 /// # Ok(()) }
 /// ```
 ///
+/// All members must be Quorate nodes. One that joins with Proto.Actor's Seed provider is never listed in the view. For
+/// a cluster with Proto.Actor members, use the consul provider.
+///
 /// # When support nodes fail
 ///
 /// More than half of the support nodes must answer, not counting those that refuse connections. So two survive the

@@ -1,6 +1,7 @@
 //! What members send to a support node, and how it answers.
 //!
-//! A member announces itself with the messages of Proto.Actor's Seed provider. The rest is our own.
+//! A member announces itself with the messages of Proto.Actor's Seed provider. The rest is our own. An announcement
+//! puts nobody in the view: a member adds itself, which a Proto.Actor member doesn't do.
 
 use serde::{Deserialize, Serialize};
 use tokio::time::Instant;
