@@ -13,8 +13,8 @@
 //! show ACCOUNT                             show bob
 //! ```
 //!
-//! Every account starts with 1,000. If an answer is `unknown`, give the same command again, at any member. At the end of
-//! its input a member hands its accounts over and leaves.
+//! Every account starts with 1,000. If an answer is `unknown`, give the same command again, at any member. At the end
+//! of its input a member hands its accounts over and leaves.
 
 mod account;
 

@@ -11,7 +11,7 @@ use super::metrics::{kinds_of, prometheus};
 use super::query::Query;
 use super::{Lost, Site, json_response, response};
 use crate::cluster::ActivationStatus;
-use crate::lock;
+use crate::{ActorStatus, lock};
 
 pub(super) struct Page {
     pub(super) path: &'static str,
@@ -62,7 +62,8 @@ fn activations(site: &Site, query: &Query) -> Response<String> {
         (all.len() > query.limit).then(|| &all[query.limit - 1]).map(|it| format!("{}/{}", it.kind, it.identity));
     let rows = all.iter().take(query.limit).map(|ActivationStatus { kind, identity, epoch, pid }| {
         let (mailbox_len, received) = pid.status().map_or((0, 0), |status| (status.mailbox_len, status.received));
-        json!({ "kind": kind, "identity": identity, "epoch": epoch.to_string(), "mailbox_len": mailbox_len, "received": received })
+        let epoch = epoch.to_string();
+        json!({ "kind": kind, "identity": identity, "epoch": epoch, "mailbox_len": mailbox_len, "received": received })
     });
     json_response(json!({ "total": total, "activations": rows.collect::<Value>(), "next": next }))
 }
@@ -73,7 +74,8 @@ fn mailboxes(site: &Site, query: &Query) -> Response<String> {
         actors.filter_map(|pid| Some((pid.status().filter(|it| it.mailbox_len > 0)?, pid))).collect();
     busy.sort_unstable_by_key(|(status, _)| Reverse(status.mailbox_len));
     let rows = busy.iter().take(query.limit).map(|(status, pid)| {
-        json!({ "actor": pid.name(), "message_type": status.message_type, "mailbox_len": status.mailbox_len, "received": status.received })
+        let ActorStatus { message_type, mailbox_len, received, .. } = status;
+        json!({ "actor": pid.name(), "message_type": message_type, "mailbox_len": mailbox_len, "received": received })
     });
     json_response(rows.collect())
 }

@@ -20,8 +20,8 @@ impl ClusterBuilder {
     ///
     /// It is a virtual actor that is never idle, so the same promise holds: there is at most one, and its
     /// [epoch](crate::Context::epoch) fences off its predecessors. It is started again when its member leaves or dies,
-    /// and within a fifth of a [lease](super::membership::Settings::lease) when it stops. A member that joins may take it
-    /// over, unless the kind has a [`Placement`](super::Placement).
+    /// and within a fifth of a [lease](super::membership::Settings::lease) when it stops. A member that joins may take
+    /// it over, unless the kind has a [`Placement`](super::Placement).
     ///
     /// ```
     /// # use std::time::Duration;
@@ -48,7 +48,8 @@ impl ClusterBuilder {
     ///
     /// # #[tokio::main(flavor = "current_thread")] async fn main() -> Result<(), Box<dyn std::error::Error>> {
     /// # let remote = Remote::builder(&System::new()).listen("127.0.0.1:0").start().await?;
-    /// let cluster = Cluster::builder(&remote, Test::new()).singleton(Kind::new("janitor", |_| Janitor)).start().await?;
+    /// let janitor = Kind::new("janitor", |_| Janitor);
+    /// let cluster = Cluster::builder(&remote, Test::new()).singleton(janitor).start().await?;
     /// cluster.singleton("janitor").tell(Chore::Sweep).await?;
     /// # Ok(()) }
     /// ```

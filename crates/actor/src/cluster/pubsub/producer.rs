@@ -33,7 +33,8 @@ pub struct Batching {
     pub linger: Duration,
     /// How long the topic may take for a batch. Default: 5 s.
     pub timeout: Duration,
-    /// Decides what follows when a batch has failed, given the error and how often it has failed. Default: [`OnError::Stop`].
+    /// Decides what follows when a batch has failed, given the error and how often it has failed. Default:
+    /// [`OnError::Stop`].
     pub on_error: fn(AskError, u32) -> OnError,
 }
 

@@ -38,12 +38,13 @@
 //! # The promise
 //!
 //! - **At least once.** Once [`set`](RemindersOf::set) has returned, the reminder is sent until the actor answers it
-//!   within 5 seconds. The pause between tries grows from half a second to a minute. An answer can be lost, so the actor
-//!   must cope with getting a reminder twice.
+//!   within 5 seconds. The pause between tries grows from half a second to a minute. An answer can be lost, so the
+//!   actor must cope with getting a reminder twice.
 //! - **Never early**, by the clock of the member that keeps it. It is late while members or the journal are away.
-//! - **Missed periods are not made up for.** After an outage a periodic reminder comes once, and then in its old rhythm.
-//! - A reminder that is already on its way may arrive after it was cancelled or replaced. Its answer does not affect the
-//!   replacement, so an actor can set a reminder again while it handles it.
+//! - **Missed periods are not made up for.** After an outage a periodic reminder comes once, and then in its old
+//!   rhythm.
+//! - A reminder that is already on its way may arrive after it was cancelled or replaced. Its answer does not affect
+//!   the replacement, so an actor can set a reminder again while it handles it.
 //!
 //! Each firing is a write to the journal. For what is frequent and may be forgotten, use
 //! [`Context::schedule_repeatedly`](crate::Context::schedule_repeatedly).

@@ -10,7 +10,8 @@ use serde::{Deserialize, Serialize};
 use crate::persistence::{EventSourced, Stored};
 use crate::remote::Payload;
 
-/// What a stored reminder takes besides its names and its message: at most the names of the fields, lengths, and three numbers.
+/// What a stored reminder takes besides its names and its message: at most the names of the fields, lengths, and three
+/// numbers.
 const ENTRY_BYTES: usize = 160;
 
 /// Says which reminder is meant.
