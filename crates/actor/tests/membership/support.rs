@@ -1,6 +1,6 @@
 //! Support nodes, and the static list that is made of them.
 
-use quorate_actor::cluster::membership::Settings;
+use quorate_actor::cluster::membership::{Provider, Settings, View};
 use quorate_actor::cluster::providers::{Static, Support, SupportNode};
 use tokio::time::Instant;
 
@@ -58,6 +58,24 @@ async fn either_of_two_support_nodes_may_be_down() {
     drop(early);
     let b = second.join(SupportNode::new(&all)).await;
     until_cluster_of(&[&a, &b]).await;
+}
+
+#[tokio::test]
+async fn two_support_nodes_that_remember_nothing_do_not_outvote_a_slower_one_that_has_the_view() {
+    let all = [(); 3].map(|()| free_address());
+    let (old, new, reader) =
+        (support_node(&all[0], &all).await, support_node(&all[1], &all).await, Node::start(&all[2]).await);
+    let attached = |nodes: &[String], node: &Node| {
+        let mut provider = SupportNode::new(nodes);
+        provider.attach(&node.remote).unwrap();
+        provider
+    };
+    attached(&all[..1], &new.1).swap(0, View { number: 7, ..View::default() }).await.unwrap();
+    // The reader is now connected to the new one, but still has to dial the old one.
+    attached(&all[1..2], &reader).read().await.unwrap();
+
+    assert_eq!(attached(&all, &reader).read().await.unwrap().view.number, 7);
+    drop(old);
 }
 
 #[tokio::test]

@@ -29,6 +29,7 @@ const CRATES: &[(&str, &[&str])] = &[
     ("api", &["base"]),
     ("actor-macros", &[]),
     ("actor", &["actor-macros", "api"]),
+    ("actor-sim", &["actor", "base"]),
     ("consensus", &["base"]),
     ("gossip", &["base"]),
     ("peer", &["base"]),

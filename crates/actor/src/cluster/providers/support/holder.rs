@@ -106,6 +106,11 @@ impl Tally {
         2 * self.votes.len() > self.holders
     }
 
+    /// Whether none has ever accepted a write. They may have restarted and forgotten one.
+    pub(super) fn is_blank(&self) -> bool {
+        self.votes.iter().all(|vote| vote.accepted == Ballot::default())
+    }
+
     /// Whether all have accepted the same write.
     pub(super) fn is_unanimous(&self) -> bool {
         self.votes.windows(2).all(|pair| pair[0].accepted == pair[1].accepted)

@@ -8,7 +8,7 @@ use std::time::Duration;
 
 use futures_util::stream::FuturesUnordered;
 use futures_util::{FutureExt, StreamExt};
-use tokio::time::sleep;
+use tokio::time::{sleep, timeout};
 
 use super::holder::{Ballot, Motion, Tally};
 use super::seed::{Discovered, JoinRequest, Request, SEED};
@@ -21,6 +21,9 @@ const PAUSE_MS_MAX: u64 = 50;
 
 /// How long a discovery waits before it asks again, if all support nodes have just started.
 const TOO_EARLY_PAUSE: Duration = Duration::from_millis(500);
+
+/// How long a quorum that remembers nothing waits for the other holders. One of them may still have the view.
+const BLANK_PATIENCE: Duration = Duration::from_millis(100);
 
 #[derive(Debug)]
 pub(super) struct Quorum {
@@ -97,10 +100,10 @@ impl Quorum {
         let excused = lock(&self.refusing).clone();
         let mut answers = self.ask_all(|reply| Request::Vote(motion.clone(), reply));
         let (mut tally, mut waiting) = (Tally::new(self.nodes.len() - excused.len()), self.nodes.len() - excused.len());
-        while waiting > 0 && !tally.has_quorum() {
-            let Some((node, answer)) = answers.next().await.filter(|(node, _)| !excused.contains(*node)) else {
-                continue;
-            };
+        while waiting > 0 && (!tally.has_quorum() || tally.is_blank()) {
+            let patience = if tally.has_quorum() { BLANK_PATIENCE } else { Duration::MAX };
+            let Ok(next) = timeout(patience, answers.next()).await else { break };
+            let Some((node, answer)) = next.filter(|(node, _)| !excused.contains(*node)) else { continue };
             waiting -= 1;
             match answer {
                 Ok(vote) => {

@@ -1,0 +1,80 @@
+//! The application in each member: it tells and asks random counters, and never repeats a call.
+
+use std::sync::Arc;
+use std::time::Duration;
+
+use futures_util::StreamExt as _;
+use futures_util::stream::FuturesUnordered;
+use quorate_actor::cluster::Cluster;
+use quorate_actor::{Address, AskError};
+use tokio::time::{Instant, sleep_until};
+
+use crate::counter::{Add, identities};
+use crate::history::{Call, Event, Identity, ProcessId};
+use crate::world::World;
+
+/// How long an ask waits. A hand-over takes far less.
+const PATIENCE: Duration = Duration::from_secs(5);
+
+/// The longest pause between two calls. With four members, a counter is then idle for a third of a second on average.
+const PAUSE_MS_MAX: u64 = 400;
+
+/// How many calls follow a pause. A burst makes messages queue up. With none, the counter is only activated.
+const CALLS: [usize; 8] = [0, 0, 1, 1, 1, 1, 2, 6];
+
+#[derive(Clone)]
+pub(crate) struct Client {
+    pub(crate) world: Arc<World>,
+    pub(crate) process: ProcessId,
+    pub(crate) cluster: Cluster,
+}
+
+impl Client {
+    /// Makes calls until `stop`, and then waits for the answers.
+    pub(crate) async fn work(&self, stop: impl Future) {
+        let (mut stop, mut asks) = (std::pin::pin!(stop), FuturesUnordered::new());
+        let (identities, mut next_at) = (identities(), Instant::now());
+        loop {
+            tokio::select! {
+                biased;
+                _ = &mut stop => break,
+                Some(_) = asks.next() => continue,
+                () = sleep_until(next_at) => {}
+            }
+            let to = *self.world.pick(&identities);
+            let calls = self.world.pick(CALLS);
+            if calls == 0 {
+                // It may fail like a tell, but there is nothing to lose.
+                let _ = self.cluster.activate(to.kind, &to.number.to_string()).await;
+            }
+            for _ in 0..calls {
+                if self.world.one_in(2) {
+                    asks.push(self.ask(to));
+                } else {
+                    self.tell(to).await;
+                }
+            }
+            next_at = Instant::now() + self.world.time(0..=PAUSE_MS_MAX);
+        }
+        asks.count().await;
+    }
+
+    pub(crate) async fn ask(&self, to: Identity) -> Result<u64, AskError> {
+        let (call, address) = self.prepare(to);
+        let outcome = address.ask(|reply| Add::Ask(call.number, reply)).timeout(PATIENCE).await;
+        self.world.history.record(Event::Asked(call, outcome));
+        outcome
+    }
+
+    async fn tell(&self, to: Identity) {
+        let (call, address) = self.prepare(to);
+        let outcome = address.tell(Add::Tell(call.number)).await;
+        self.world.history.record(Event::Told(call, outcome));
+    }
+
+    fn prepare(&self, to: Identity) -> (Call, Address<Add>) {
+        let call = Call { number: self.world.next_number(), from: self.process, to };
+        tracing::debug!("Sending({call:?})");
+        (call, self.cluster.address(to.kind, &to.number.to_string()))
+    }
+}

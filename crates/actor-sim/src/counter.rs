@@ -1,0 +1,105 @@
+//! The virtual actor of the workload: a persistent counter of calls.
+
+use std::sync::Arc;
+use std::time::Duration;
+
+use quorate_actor::cluster::{Activation, Kind};
+use quorate_actor::persistence::{EventSourced, PersistenceError, Persistent};
+use quorate_actor::remote::Protocol;
+use quorate_actor::{Actor, Context, Failure, Reply};
+use serde::{Deserialize, Serialize};
+
+use crate::history::{Event, Identity, Instance, ProcessId};
+use crate::journal::Store;
+use crate::world::World;
+
+/// The kind that is placed by rendezvous hashing.
+pub(crate) const HASHED: &str = "hashed";
+
+/// The kind that is placed where its first message comes from.
+pub(crate) const LOCAL: &str = "local";
+
+/// Few, so that the members compete for them.
+const IDENTITIES_PER_KIND: u8 = 4;
+
+/// Few, so that most activations start from a snapshot.
+const EVENTS_PER_SNAPSHOT: u64 = 8;
+
+/// All identities of the workload.
+pub(crate) fn identities() -> Vec<Identity> {
+    let of_kind = |kind| (0..IDENTITIES_PER_KIND).map(move |number| Identity { kind, number });
+    of_kind(HASHED).chain(of_kind(LOCAL)).collect()
+}
+
+/// Each message has the number of its call.
+#[derive(Protocol)]
+pub(crate) enum Add {
+    Tell(u64),
+    /// The answer is the new count.
+    Ask(u64, Reply<u64>),
+}
+
+#[derive(Default, Serialize, Deserialize)]
+struct Count(u64);
+
+impl EventSourced for Count {
+    type Event = u64;
+
+    fn apply(&mut self, _: &u64) {
+        self.0 += 1;
+    }
+}
+
+/// What the counters of one process need.
+#[derive(Clone)]
+pub(crate) struct Home {
+    pub(crate) world: Arc<World>,
+    pub(crate) store: Arc<Store>,
+    pub(crate) process: ProcessId,
+}
+
+impl Home {
+    pub(crate) fn kind(&self, kind: &'static str, idle: Duration) -> Kind<Counter> {
+        let home = self.clone();
+        let produce = move |activation: &Activation| {
+            let number = activation.identity().parse().expect("an identity is a number");
+            Counter { home: home.clone(), identity: Identity { kind, number }, started: None }
+        };
+        Kind::new(kind, produce).passivate_after(idle)
+    }
+}
+
+pub(crate) struct Counter {
+    home: Home,
+    identity: Identity,
+    started: Option<(Instance, Persistent<Count>)>,
+}
+
+impl Actor for Counter {
+    type Message = Add;
+
+    async fn started(&mut self, cx: &mut Context<Self>) -> Result<(), Failure> {
+        let instance = Instance { identity: self.identity, process: self.home.process, epoch: cx.epoch() };
+        self.home.world.history.record(Event::Activated(instance));
+        let count = Persistent::new(self.home.store.client(instance)).snapshot_every(EVENTS_PER_SNAPSHOT);
+        let (_, count) = self.started.insert((instance, count));
+        Ok(count.open(format!("{:?}", instance.identity), instance.epoch).await?)
+    }
+
+    async fn receive(&mut self, _: &mut Context<Self>, message: Add) -> Result<(), Failure> {
+        let (_, count) = self.started.as_mut().ok_or(PersistenceError::NotOpen)?;
+        match message {
+            Add::Tell(call) => _ = count.persist(call).await?,
+            Add::Ask(call, reply) => reply.send(count.persist(call).await?.0),
+        }
+        Ok(())
+    }
+}
+
+impl Drop for Counter {
+    fn drop(&mut self) {
+        if let Some((instance, _)) = self.started {
+            self.home.world.history.record(Event::Deactivated(instance));
+        }
+    }
+}

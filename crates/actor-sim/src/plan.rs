@@ -1,0 +1,54 @@
+//! What to simulate.
+
+use clap::ValueEnum;
+
+/// All that decides the course of a run.
+#[derive(Clone, Copy, Debug)]
+pub struct Plan {
+    /// Every random choice follows from it.
+    pub seed: u64,
+    /// Where the members keep their view.
+    pub provider: ProviderKind,
+    /// What is broken on purpose.
+    pub variant: Variant,
+}
+
+/// One in this many seeds is calm.
+const CALM_EVERY: u64 = 4;
+
+impl Plan {
+    /// Whether members only join and leave, and nothing fails.
+    pub(crate) fn is_calm(&self) -> bool {
+        self.seed.is_multiple_of(CALM_EVERY)
+    }
+}
+
+/// Where the members keep their view.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, ValueEnum)]
+pub enum ProviderKind {
+    /// A model of the consul provider.
+    Register,
+    /// The real support-node provider: one node that only serves, or three that are members too.
+    SupportNode,
+}
+
+/// Ways to break the cluster from outside, to prove that the properties notice.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, ValueEnum)]
+pub enum Variant {
+    /// Nothing is broken.
+    Intact,
+    /// The journal ignores the fence.
+    Unfenced,
+    /// The journal acknowledges a write, and then sometimes loses it.
+    Forgetful,
+    /// A member that can't reach the register reads what it has read before.
+    StaleReads,
+    /// A swap of the register ignores the version.
+    BlindSwap,
+    /// The leases of some members are longer than the others think.
+    LongLease,
+    /// Members that should leave just exit.
+    AbruptLeave,
+    /// Blocks last for hours.
+    EndlessBlock,
+}

@@ -1,0 +1,43 @@
+//! What must hold in every history, with one file per property.
+
+mod acknowledged_writes;
+mod nothing_lost;
+mod one_activation;
+mod one_writer;
+mod recovery;
+mod same_views;
+
+use crate::history::{Entry, Event};
+use crate::plan::Plan;
+
+/// A property that does not hold.
+#[derive(Debug)]
+pub struct Violation {
+    /// Its name.
+    pub property: &'static str,
+    /// What happened, and when.
+    pub what: String,
+}
+
+type Property = fn(&Plan, &[Entry]) -> Result<(), String>;
+
+const ALL: [(&str, Property); 6] = [
+    ("one-writer", one_writer::check),
+    ("one-activation", one_activation::check),
+    ("acknowledged-writes", acknowledged_writes::check),
+    ("nothing-lost", nothing_lost::check),
+    ("same-views", same_views::check),
+    ("recovery", recovery::check),
+];
+
+/// The first violation of each property.
+pub(crate) fn check(plan: &Plan, history: &[Entry]) -> Vec<Violation> {
+    let violation =
+        |(property, check): (_, Property)| check(plan, history).err().map(|what| Violation { property, what });
+    ALL.into_iter().filter_map(violation).collect()
+}
+
+/// The part of a history in which the register can't have gone back. A rolling restart must not make it go back either.
+fn until_support_is_lost<'a>(plan: &Plan, history: &'a [Entry]) -> impl Iterator<Item = &'a Entry> {
+    history.iter().take_while(|(_, event)| plan.is_calm() || !matches!(event, Event::SupportLost))
+}

@@ -1,0 +1,81 @@
+//! A few seeds pass, a seed always gives the same run, and each broken variant is caught.
+
+use std::process::Command;
+
+/// How many seeds a broken variant may get through.
+const SEEDS_MAX: u64 = 30;
+
+/// Whether the simulator passed, and what it printed.
+fn simulate(arguments: &str) -> (bool, String) {
+    let output = Command::new(env!("CARGO_BIN_EXE_quorate-actor-sim")).args(arguments.split(' ')).output().unwrap();
+    (output.status.success(), String::from_utf8_lossy(&[output.stdout, output.stderr].concat()).into_owned())
+}
+
+fn passes(arguments: &str) -> String {
+    let (has_passed, text) = simulate(arguments);
+    assert!(has_passed, "{text}");
+    text
+}
+
+fn is_caught(variant: &str, property: &str) {
+    let mut runs = (1..=SEEDS_MAX).map(|seed| (seed, simulate(&format!("--seed {seed} --variant {variant}"))));
+    let caught = runs.find(|(_, (_, text))| text.contains(&format!(": {property} violated: ")));
+    let (seed, (has_passed, text)) = caught.unwrap_or_else(|| panic!("{property} does not catch {variant}"));
+    assert!(!has_passed);
+    assert!(text.contains(&format!("--seed={seed} --provider=register --variant={variant}")), "{text}");
+    passes(&format!("--seed {seed}"));
+}
+
+#[test]
+fn seeds_pass_with_the_register() {
+    assert!(passes("--runs 4 --provider register").ends_with("4 passed, 0 failed\n"));
+}
+
+#[test]
+fn seeds_pass_with_support_nodes() {
+    assert!(passes("--runs 4 --provider support-node").ends_with("4 passed, 0 failed\n"));
+}
+
+#[test]
+fn a_seed_gives_the_same_run_with_and_without_logs() {
+    for provider in ["register", "support-node"] {
+        let summary = passes(&format!("--seed 5 --provider {provider}"));
+        assert!(summary.contains(" trace "), "{summary}");
+        assert!(passes(&format!("--seed 5 --provider {provider} --verbose")).ends_with(&summary));
+    }
+}
+
+#[test]
+fn a_journal_that_ignores_the_fence_is_caught() {
+    is_caught("unfenced", "one-writer");
+}
+
+#[test]
+fn a_journal_that_loses_writes_is_caught() {
+    is_caught("forgetful", "acknowledged-writes");
+}
+
+#[test]
+fn stale_reads_of_the_register_are_caught() {
+    is_caught("stale-reads", "one-activation");
+}
+
+#[test]
+fn a_swap_that_ignores_the_version_is_caught() {
+    is_caught("blind-swap", "same-views");
+}
+
+#[test]
+fn a_lease_that_is_longer_than_the_others_think_is_caught() {
+    is_caught("long-lease", "one-activation");
+}
+
+#[test]
+fn a_member_that_exits_without_leaving_is_caught() {
+    is_caught("abrupt-leave", "nothing-lost");
+}
+
+#[test]
+fn a_block_that_does_not_end_is_caught() {
+    is_caught("endless-block", "recovery");
+}
