@@ -2,8 +2,9 @@
 
 use std::process::Command;
 
-/// How many seeds a broken variant may get through.
-const SEEDS_MAX: u64 = 30;
+/// How many seeds a broken variant may get through. One in about 30 catches the rarest, and each change of the code
+/// shuffles which.
+const SEEDS_MAX: u64 = 500;
 
 /// Whether the simulator passed, and what it printed.
 fn simulate(arguments: &str) -> (bool, String) {

@@ -124,6 +124,7 @@ impl Host {
                 Ok(Handover::Page(page)) => {
                     let next = page.next;
                     lock(&self.state).table.learn(&request, page, Instant::now());
+                    self.has_notices.notify_one();
                     let Some(next) = next else { return };
                     request.offset = next;
                     continue;
@@ -166,7 +167,10 @@ impl Host {
                 }
                 reply.send(report);
             }
-            Ok(Directory::Notices(notices)) => lock(&self.state).table.take_in(notices),
+            Ok(Directory::Notices(notices)) => {
+                let superseded = lock(&self.state).table.take_in(notices);
+                self.move_out(&superseded);
+            }
             Err(_) => return Delivery::done(Err(SendError::Undecodable)),
         }
         Delivery::done(Ok(()))

@@ -60,11 +60,13 @@ impl Entry {
     }
 }
 
-/// News that saves memory and detours. Losing it does no other harm.
+/// News that is sent once. If it is lost, a later view or message makes up for it.
 #[derive(Debug, Serialize, Deserialize)]
 pub(super) enum Notices {
     /// To their home: these activations have ended.
     Released(Vec<Entry>),
+    /// To their host: later activations of these identities run elsewhere.
+    Superseded(Vec<Entry>),
     /// To a sender: these actors run at this node.
     Found(Name, Vec<Name>),
 }

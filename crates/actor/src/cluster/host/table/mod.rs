@@ -55,6 +55,7 @@ pub(super) struct Table<A> {
     accepted: BTreeMap<String, u64>,
     /// What is to be said to each node.
     released: BTreeMap<Name, Vec<Entry>>,
+    superseded: BTreeMap<Name, Vec<Entry>>,
     found: BTreeMap<Name, BTreeSet<Name>>,
 }
 
@@ -100,7 +101,7 @@ pub(super) enum Decision<A> {
 
 impl<A: Clone> Table<A> {
     pub(super) fn new(now: Instant, placements: BTreeMap<String, Arc<dyn Placement>>) -> Self {
-        let (me, homes, hosted, placed, cache, accepted, released, found) = Default::default();
+        let (me, homes, hosted, placed, cache, accepted, released, superseded, found) = Default::default();
         let settling = views::Settling::new(now);
         Self {
             me,
@@ -114,6 +115,7 @@ impl<A: Clone> Table<A> {
             serial: 0,
             accepted,
             released,
+            superseded,
             found,
         }
     }
@@ -232,17 +234,21 @@ impl<A: Clone> Table<A> {
     }
 
     pub(super) fn has_notices(&self) -> bool {
-        !self.released.is_empty() || !self.found.is_empty()
+        !self.released.is_empty() || !self.superseded.is_empty() || !self.found.is_empty()
     }
 
     /// What to tell which node.
     pub(super) fn take_notices(&mut self) -> Vec<(Name, Notices)> {
         let mut all = Vec::new();
-        for (node, mut entries) in std::mem::take(&mut self.released) {
-            while let len @ 1.. = page_len(entries.iter().rev().map(|entry| &entry.0)) {
-                all.push((node.clone(), Notices::Released(entries.split_off(entries.len() - len))));
+        let mut add = |by_node: &mut BTreeMap<Name, Vec<Entry>>, notices: fn(Vec<Entry>) -> Notices| {
+            for (node, mut entries) in std::mem::take(by_node) {
+                while let len @ 1.. = page_len(entries.iter().rev().map(|entry| &entry.0)) {
+                    all.push((node.clone(), notices(entries.split_off(entries.len() - len))));
+                }
             }
-        }
+        };
+        add(&mut self.released, Notices::Released);
+        add(&mut self.superseded, Notices::Superseded);
         for (node, names) in std::mem::take(&mut self.found) {
             let mut names = Vec::from_iter(names);
             while let len @ 1.. = page_len(names.iter().rev()) {
@@ -252,8 +258,10 @@ impl<A: Clone> Table<A> {
         all
     }
 
-    pub(super) fn take_in(&mut self, notices: Notices) {
+    /// Returns the activations that have to stop.
+    pub(super) fn take_in(&mut self, notices: Notices) -> Vec<A> {
         match notices {
+            Notices::Superseded(entries) => return entries.iter().filter_map(|entry| self.dismiss(entry)).collect(),
             Notices::Released(entries) => entries.iter().for_each(|entry| self.release(&entry.0, entry.epoch())),
             Notices::Found(node, names) if self.homes.stays(&node) => {
                 if self.cache.len() + names.len() > CACHE_MAX {
@@ -263,5 +271,13 @@ impl<A: Clone> Table<A> {
             }
             Notices::Found(..) => {}
         }
+        Vec::new()
+    }
+
+    /// Marks an activation as going, if it runs here and was not.
+    fn dismiss(&mut self, entry: &Entry) -> Option<A> {
+        let hosted = self.hosted.get_mut(&entry.0).filter(|it| it.grant.epoch == entry.epoch() && !it.is_going)?;
+        hosted.is_going = true;
+        Some(hosted.actor.clone())
     }
 }

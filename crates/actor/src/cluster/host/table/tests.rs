@@ -170,7 +170,7 @@ fn a_report_lists_each_moving_activation_once_in_bounded_pages() {
     assert_eq!(b.table.placed.len(), moving);
 
     a.table.hosted.keys().cloned().collect::<Vec<_>>().iter().for_each(|name| _ = a.table.remove(name));
-    a.table.take_notices().into_iter().for_each(|(_, notices)| b.table.take_in(notices));
+    a.table.take_notices().into_iter().for_each(|(_, notices)| _ = b.table.take_in(notices));
     assert!(b.table.placed.is_empty());
 }
 
@@ -196,8 +196,26 @@ fn a_sender_learns_where_a_placed_actor_is_and_forgets_when_that_member_goes() {
     b.decide(&near, "c", grant);
     let next_node = |client: &mut Host| client.table.decide(&near, &Trail::new("c".into()), client.now);
     assert_eq!(next_node(&mut client), Decision::Forward("a".into(), Note::None));
-    b.table.take_notices().into_iter().for_each(|(_, notices)| client.table.take_in(notices));
+    b.table.take_notices().into_iter().for_each(|(_, notices)| _ = client.table.take_in(notices));
     assert_eq!(next_node(&mut client), Decision::Forward("b".into(), Note::None));
     client.enter(&view(2, &["a"]));
     assert_eq!(next_node(&mut client), Decision::Forward("a".into(), Note::None));
+}
+
+#[test]
+fn when_two_clusters_merge_the_earlier_of_two_placed_activations_stops() {
+    let merged = view(3, &["a", "b", "c"]);
+    for home in ["a", "b", "c"] {
+        let near = name("near", &[(&merged, home)]);
+        let mut hosts = [Host::new("a", &view(1, &["a"])), Host::new("b", &view(2, &["b"])), Host::new("c", &merged)];
+        assert!(hosts[..2].iter_mut().all(|host| host.activates(&near) && host.enter(&merged).is_empty()));
+        hosts.sort_by_key(|host| host.id != home);
+        let [first, others @ ..] = &mut hosts;
+        others.iter().for_each(|other| _ = first.fetch_from(other));
+
+        let [(node, notices)] = first.table.take_notices().try_into().unwrap();
+        assert_eq!(node, "a");
+        let earlier = hosts.iter_mut().find(|host| host.id == "a").unwrap();
+        assert_eq!(earlier.table.take_in(notices), [Epoch { view: 10, serial: 1 }]);
+    }
 }

@@ -160,6 +160,7 @@ impl<A: Clone> Table<A> {
         let (host, known_in) = (Name::from(&request.asked), request.view.1);
         for entry in page.activations {
             let epoch = entry.epoch();
+            self.supersede_rivals(&entry, &request.asked);
             if self.placed.get(&entry.0).is_none_or(|known| known.epoch <= epoch) {
                 self.placed.insert(entry.0, Placed { host: host.clone(), epoch, known_in });
             }
@@ -170,6 +171,20 @@ impl<A: Clone> Table<A> {
         if page.next.is_none() {
             self.settling.awaited.remove(&request.asked);
             self.placed.retain(|_, placed| placed.host != host || placed.known_in == known_in);
+        }
+    }
+
+    /// If a reported activation is not the only one of its identity, has the earlier one stopped. Support nodes allow
+    /// two during a partition, and those that were placed would otherwise stay for ever.
+    fn supersede_rivals(&mut self, reported: &Entry, host: &str) {
+        let name = &reported.0;
+        let here = self.hosted.get(name).map(|it| (it.grant.epoch, &*self.me.id));
+        let elsewhere = self.placed.get(name).map(|it| (it.epoch, &*it.host));
+        for rival in here.into_iter().chain(elsewhere).filter(|(epoch, _)| *epoch != reported.epoch()) {
+            let (epoch, host) = rival.min((reported.epoch(), host));
+            if let Some(member) = self.homes.view.member(host) {
+                self.superseded.entry((&member.node).into()).or_default().push(Entry::new(name.clone(), epoch));
+            }
         }
     }
 
