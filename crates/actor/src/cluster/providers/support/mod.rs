@@ -58,8 +58,9 @@ use crate::{Delivery, lock};
 ///
 /// 1. A new member reaches the support nodes while all members with kinds are cut off from both, and still hear each
 ///    other. It evicts them, but they go on until the partition ends.
-/// 2. A support node restarts, and the members that know the newest view don't reach it within 1.5 s. A newcomer, or a
-///    member that has missed its own eviction, then starts a second cluster. This lasts until the others get through.
+/// 2. Support nodes die or restart, and no one who knows the newest view reaches those that now run. A member that has
+///    missed its own eviction then starts a second cluster, or after 1.5 s a newcomer does. This lasts until the others
+///    get through.
 /// 3. A firewall answers for a live node with "connection refused", so that the others take it for dead.
 ///
 /// In the first two, the activations have different epochs, and persistence refuses the writes of the older one.
