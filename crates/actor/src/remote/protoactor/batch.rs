@@ -15,7 +15,7 @@ use crate::remote::{Format, Name, Payload};
 /// puts 1,000 messages into a batch by default.
 const ENTRIES_MAX: usize = 200_000;
 
-/// The first byte of a PID that has an address: field 1, with a length. As text it is a line feed, which starts no name.
+/// The first byte of a PID with an address: field 1, with a length. As text it is a line feed, which starts no name.
 const PID_START: u8 = 0x0A;
 
 const PROTOBUF: i32 = 0;

@@ -1,4 +1,4 @@
-//! The nodes that this one talks to: for each, the link that we have dialled and the *callers*, the streams that it has.
+//! The nodes that this one talks to. Each has the link that we have dialled, and *callers*: the streams that it has.
 //!
 //! The two directions are separate connections, and either can end alone. These rules tie them together:
 //! - When the link ends, our asks fail and our watches fire. Callers that have watched an actor are hung up on, because
