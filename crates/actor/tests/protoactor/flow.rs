@@ -17,7 +17,7 @@ impl Actor for Slow {
     }
 }
 
-fn slow(node: &Node) -> mpsc::Receiver<Note> {
+pub(crate) fn slow(node: &Node) -> mpsc::Receiver<Note> {
     let (sender, receiver) = mpsc::channel(1);
     let props = Props::new(move || Slow(sender.clone())).mailbox(Mailbox::bounded(4, Overflow::Wait));
     node.remote.system().spawn_named("slow", props).unwrap();
@@ -57,6 +57,19 @@ fn a_stuck_actor_stops_its_sender_and_nothing_is_lost() {
         assert_eq!(ping(&a.at(B, "echo")).await.unwrap(), "ping");
         // The two that were given up.
         assert_eq!((a.count_dead_letters(), b.count_dead_letters()), (2, 0));
+    });
+}
+
+#[test]
+fn the_end_of_a_paused_stream_is_noticed() {
+    in_both_dialects(async |world, a, b, _| {
+        let (_handled, address) = (slow(&b), a.at(B, "slow"));
+        let terminated = b.at(A, "echo").pid().terminated();
+        while timeout(SECOND, address.tell(Note::Bytes(vec![1; 100_000]))).await.is_ok() {}
+        world.cut();
+        assert_eq!(timeout(60 * SECOND, terminated).await, Ok(Reason::Unreachable));
+        testkit::advance(60 * SECOND).await;
+        assert!(b.count_dead_letters() > 0);
     });
 }
 

@@ -120,3 +120,69 @@ fn a_spawn_finds_the_activator_of_dotnet() {
         expect_in_batch(&mut *port, &[&field(2, &[b"activator"]), &field(2, &[b"$activator"])]).await;
     });
 }
+
+#[test]
+fn names_and_headers_that_are_too_long_spoil_only_their_messages() {
+    let (text, long) = ("google.protobuf.StringValue", "x".repeat(2_049));
+    let headers = field(6, &[&field(1, &[]).repeat(40_000)]);
+    let from = |address: &str, id: &str| {
+        let sender = field(4, &[&field(1, &[address.as_bytes()]), &field(2, &[id.as_bytes()])]);
+        field(1, &[&field(1, &[text.as_bytes()]), &field(2, &[b"echo"]), &field(3, &[&[4 << 3, 1]]), &sender])
+    };
+    let cases = [
+        (batch(&long, "echo", &[]), "echo"),
+        (batch(text, &long, &[]), "?"),
+        (batch(text, "echo", &[&headers]), "echo"),
+        (from(&long, "asker"), "echo"),
+        (from("b:1", &long), "echo"),
+    ];
+    for (spoiled, target) in cases {
+        testkit::run(async |_| {
+            let world = World::default();
+            let a = Node::start(world.node("a:1"), None).await;
+            let (mut dead_letters, mut receiver) = (a.dead_letters(), a.probe("receiver"));
+            let messages = [greeting("net", "b:1"), spoiled, batch(text, "receiver", &[])];
+            let _call = call(&world, "Receive", &messages.map(|message| framed(&message))).await;
+            assert_eq!(dead_letters.expect().await, (target.into(), SendError::Undecodable));
+            receiver.expect().await;
+        });
+    }
+}
+
+#[test]
+fn a_stream_pauses_inside_a_batch_and_the_rest_is_counted_when_it_is_reset() {
+    const LETTERS: u64 = 20_000;
+    testkit::run(async |_| {
+        let world = World::default();
+        let a = Node::start(world.node("a:1"), None).await;
+        let _handled = flow::slow(&a);
+        let sender = field(4, &[&field(1, &[&[b'x'; 2_000]]), &field(2, &[&[b'x'; 2_000]])]);
+        let envelopes = field(3, &[&[4 << 3, 1]]).repeat(LETTERS as usize);
+        let tables = [field(1, &[b"google.protobuf.UInt64Value"]), field(2, &[b"slow"]), sender].concat();
+        let messages = [greeting("net", "b:1"), field(1, &[&tables, &envelopes])];
+        let (mut request, _response) = call(&world, "Receive", &messages.map(|message| framed(&message))).await;
+        testkit::advance(SECOND).await;
+        assert!((1..LETTERS / 2).contains(&a.remote.statistics().received));
+        request.send_reset(h2::Reason::CANCEL);
+        testkit::advance(SECOND).await;
+        assert_eq!(a.remote.statistics().received, LETTERS);
+        assert!(a.count_dead_letters() > LETTERS / 2);
+    });
+}
+
+#[test]
+fn a_node_that_neither_reads_nor_calls_back_is_given_up() {
+    testkit::run(async |_| {
+        let world = World::default();
+        let a = Node::start(world.node("a:1"), Some(Dialect::New)).await;
+        let (mut port, echo) = (world.listen("b:1").await.unwrap(), a.at(B, "echo"));
+        let terminated = echo.pid().terminated();
+        echo.tell(Note::Bytes(vec![1; 500_000])).await.unwrap();
+        let mut connection = h2::server::handshake(port.accept().await.unwrap()).await.unwrap();
+        let (_request, mut respond) = connection.accept().await.unwrap().unwrap();
+        let mut response = respond.send_response(http::Response::new(()), false).unwrap();
+        response.send_data(framed(&field(3, &[&field(2, &[b"net"])])), false).unwrap();
+        a.remote.system().spawn_task(async move { while let Some(Ok(_)) = connection.accept().await {} });
+        assert_eq!(tokio::time::timeout(60 * SECOND, terminated).await, Ok(Reason::Unreachable));
+    });
+}

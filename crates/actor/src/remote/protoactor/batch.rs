@@ -15,6 +15,12 @@ use crate::remote::{Format, Name, Payload};
 /// puts 1,000 messages into a batch by default.
 const ENTRIES_MAX: usize = 200_000;
 
+/// The longest type name, target, sender's address and sender's id. Each letter that points to one may copy it.
+const NAME_BYTES_MAX: usize = 2 << 10;
+
+/// The most bytes that the headers of one letter take on the wire. Short ones take many times as much in memory.
+const HEADER_BYTES_MAX: usize = 64 << 10;
+
 /// The first byte of a PID with an address: field 1, with a length. As text it is a line feed, which starts no name.
 const PID_START: u8 = 0x0A;
 
@@ -95,13 +101,14 @@ pub(super) struct Spoiled {
     pub why: String,
 }
 
-/// A batch that has arrived. It yields its letters in order.
+/// A batch that has arrived. It yields its letters in order. An entry of its tables that is too long is `None`.
+#[derive(Default)]
 pub(super) struct Batch {
     /// Unknown only if the batch is empty.
     pub dialect: Option<Dialect>,
-    pub type_names: Vec<Name>,
-    targets: Vec<Name>,
-    senders: Vec<Who>,
+    pub type_names: Vec<Option<Name>>,
+    targets: Vec<Option<Name>>,
+    senders: Vec<Option<Who>>,
     envelopes: std::vec::IntoIter<MessageEnvelope>,
 }
 
@@ -110,11 +117,14 @@ impl Batch {
     pub(super) fn read(bytes: Bytes) -> Result<Self, BatchError> {
         check_length(&bytes)?;
         let batch = MessageBatch::decode(bytes)?;
+        let fits = |name: &str| name.len() <= NAME_BYTES_MAX;
+        let target = |target: &Bytes| read_target(target).map(|id| fits(&id).then_some(id));
+        let sender = |pid: messages::Pid| (fits(&pid.address) && fits(&pid.id)).then(|| pid.into());
         Ok(Self {
             dialect: batch.targets.first().map(|target| dialect_of(target)),
-            type_names: batch.type_names.into_iter().map(Name::from).collect(),
-            targets: batch.targets.iter().map(|target| read_target(target)).collect::<Result<_, _>>()?,
-            senders: batch.senders.into_iter().map(Who::from).collect(),
+            type_names: batch.type_names.into_iter().map(|name| fits(&name).then(|| name.into())).collect(),
+            targets: batch.targets.iter().map(target).collect::<Result<_, _>>()?,
+            senders: batch.senders.into_iter().map(sender).collect(),
             envelopes: batch.envelopes.into_iter(),
         })
     }
@@ -124,21 +134,20 @@ impl Batch {
         let type_name = entry(&self.type_names, envelope.type_id);
         let sender = entry(&self.senders, envelope.sender.saturating_sub(1));
         let sender = sender.map(|sender| Who { request_id: envelope.sender_request_id, ..sender });
+        let missing = |what| format!("its {what} is not in the batch, or is over {NAME_BYTES_MAX} bytes");
         let format = match envelope.serializer_id {
-            _ if envelope.sender != 0 && sender.is_none() => Err("its sender is not in the batch".to_owned()),
+            _ if envelope.sender != 0 && sender.is_none() => Err(missing("sender")),
             PROTOBUF => Ok(Format::Protobuf),
             JSON => Ok(Format::Json),
             other => Err(format!("it is written by serializer {other}; this node has 0 (protobuf) and 1 (JSON)")),
         };
-        match (target, type_name, format) {
-            (Some(target), Some(type_name), Ok(format)) => {
-                let headers = envelope.header.into_iter().flat_map(|header| header.entries);
-                let headers = headers.map(|(key, value)| (key.into(), value.into())).collect();
+        match (target, type_name, format.and_then(|format| Ok((format, read_headers(envelope.header)?)))) {
+            (Some(target), Some(type_name), Ok((format, headers))) => {
                 let payload = Payload { type_name, format, body: envelope.data };
                 Ok(Letter { target, target_request_id: envelope.target_request_id, sender, payload, headers })
             }
-            (target, type_name, format) => {
-                let why = format.err().unwrap_or_else(|| "its target or type is not in the batch".to_owned());
+            (target, type_name, rest) => {
+                let why = rest.err().unwrap_or_else(|| missing("target or type"));
                 Err(Box::new(Spoiled { target, type_name, sender, why }))
             }
         }
@@ -153,8 +162,16 @@ impl Iterator for Batch {
     }
 }
 
-fn entry<T: Clone>(table: &[T], index: i32) -> Option<T> {
-    table.get(usize::try_from(index).ok()?).cloned()
+fn entry<T: Clone>(table: &[Option<T>], index: i32) -> Option<T> {
+    table.get(usize::try_from(index).ok()?)?.clone()
+}
+
+fn read_headers(header: Bytes) -> Result<Vec<(Name, Name)>, String> {
+    if header.len() > HEADER_BYTES_MAX {
+        return Err(format!("its headers are over {HEADER_BYTES_MAX} bytes"));
+    }
+    let header = MessageHeader::decode(header).map_err(|error| format!("its headers are broken: {error}"))?;
+    Ok(header.entries.into_iter().map(|(key, value)| (key.into(), value.into())).collect())
 }
 
 fn dialect_of(target: &[u8]) -> Dialect {
@@ -198,7 +215,7 @@ pub(super) fn write(dialect: Dialect, address: &str, letters: impl IntoIterator<
             data: letter.payload.body,
             target: targets.index(letter.target),
             serializer_id: if letter.payload.format == Format::Json { JSON } else { PROTOBUF },
-            header: (!letter.headers.is_empty()).then(|| MessageHeader { entries: entries.collect() }),
+            header: MessageHeader { entries: entries.collect() }.encode_to_vec().into(),
             target_request_id: letter.target_request_id,
             sender_request_id: letter.sender.as_ref().map_or(0, |sender| sender.request_id),
             sender: letter.sender.map_or(0, |sender| senders.index((sender.id, sender.address)) + 1),

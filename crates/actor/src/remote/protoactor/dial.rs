@@ -213,9 +213,19 @@ impl ProtoActor {
             let batch = batch::write(dialect, LOCAL_ADDRESS, letters);
             link.count_written(messages);
             self.remote.0.counters.sent.fetch_add(messages, Relaxed);
-            writer.send(&RemoteMessage { content: Some(Content::Batch(batch)) }).await?;
+            writer.send_unless(&RemoteMessage { content: Some(Content::Batch(batch)) }, || self.stalled(link)).await?;
         }
         Ok(())
+    }
+
+    /// Ends when a write has waited too long for a peer that can't be pinged. A caller may pause us without end.
+    async fn stalled(&self, link: &Link) -> Status {
+        loop {
+            sleep(self.remote.settings().peer_timeout).await;
+            if !self.has_called(&link.node) {
+                return Status::unavailable("it reads nothing, and has not called back");
+            }
+        }
     }
 
     /// Makes the peer call us, and returns its dialect.

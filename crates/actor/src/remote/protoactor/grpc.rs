@@ -167,15 +167,35 @@ impl Writer {
 
     /// Waits while the peer's window is closed.
     pub(super) async fn send(&mut self, message: &impl Message) -> Result<(), Status> {
+        self.send_unless(message, std::future::pending).await
+    }
+
+    /// Like [`send`](Self::send), but each wait for the window fails if `stalled` ends first.
+    pub(super) async fn send_unless<F: Future<Output = Status>>(
+        &mut self,
+        message: &impl Message,
+        stalled: impl Fn() -> F,
+    ) -> Result<(), Status> {
         let mut rest = frame(message);
         while !rest.is_empty() {
             self.0.reserve_capacity(rest.len());
             while self.0.capacity() == 0 {
-                poll_fn(|cx| self.0.poll_capacity(cx)).await.ok_or(Status::unavailable("the stream is closed"))??;
+                tokio::select! {
+                    biased;
+                    room = poll_fn(|cx| self.0.poll_capacity(cx)) => {
+                        room.ok_or(Status::unavailable("the stream is closed"))??;
+                    }
+                    status = stalled() => return Err(status),
+                }
             }
             self.0.send_data(rest.split_to(self.0.capacity().min(rest.len())), false)?;
         }
         Ok(())
+    }
+
+    /// Ends when the stream is reset or its connection is gone, even if the other direction is not being read.
+    pub(super) async fn broken(&mut self) {
+        poll_fn(|cx| self.0.poll_reset(cx)).await.ok();
     }
 
     /// Ends a request.

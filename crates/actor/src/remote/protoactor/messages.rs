@@ -101,8 +101,9 @@ pub(super) struct MessageEnvelope {
     pub sender: i32,
     #[prost(int32, tag = "5")]
     pub serializer_id: i32,
-    #[prost(message, optional, tag = "6")]
-    pub header: Option<MessageHeader>,
+    /// A [`MessageHeader`]. It stays bytes here, so that it can be measured before it takes memory.
+    #[prost(bytes = "bytes", tag = "6")]
+    pub header: Bytes,
     #[prost(uint32, tag = "7")]
     pub target_request_id: u32,
     #[prost(uint32, tag = "8")]

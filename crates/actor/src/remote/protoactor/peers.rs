@@ -79,7 +79,7 @@ impl ProtoActor {
     pub(super) fn learn(&self, caller: &Caller, batch: &Batch) {
         let mut types = lock(&caller.types);
         let room = TYPES_MAX - types.len();
-        types.extend(batch.type_names.iter().filter(|name| name.len() <= TYPE_BYTES_MAX).take(room).cloned());
+        types.extend(batch.type_names.iter().flatten().filter(|name| name.len() <= TYPE_BYTES_MAX).take(room).cloned());
         drop(types);
         if batch.dialect.is_some_and(|dialect| caller.dialect.set(dialect).is_ok()) {
             self.shared.peers_changed.send_replace(());

@@ -6,7 +6,6 @@ use std::sync::Arc;
 use std::sync::atomic::AtomicBool;
 use std::sync::atomic::Ordering::Relaxed;
 
-use bytes::Bytes;
 use prost::Message;
 use tokio::time::timeout;
 
@@ -62,11 +61,13 @@ impl ProtoActor {
             }
         };
         let mut parked = Parked::new(self.remote.clone(), call.caller.node.clone());
+        let mut unread = Batch::default();
         let outcome = tokio::select! {
             biased;
             () = call.caller.hang_up.notified() => self.say_goodbye(&mut writer).await,
-            outcome = self.read(&call.caller, &mut reader, &mut parked) => outcome,
+            outcome = self.read(&call.caller, &mut reader, &mut writer, &mut unread, &mut parked) => outcome,
         };
+        unread.for_each(|letter| self.take(&call.caller, letter, &mut parked));
         let status = outcome.err().unwrap_or(Status::OK);
         if !matches!(status.code, Code::Ok | Code::Unavailable) {
             self.remote.warn(format_args!("ended the stream of {}: {status}", call.caller.node));
@@ -114,43 +115,62 @@ impl ProtoActor {
         timeout(self.remote.settings().shutdown_timeout, writer.send(&goodbye)).await.map_err(Status::unavailable)?
     }
 
-    async fn read(&self, caller: &Arc<Caller>, reader: &mut Reader, parked: &mut Parked) -> Result<(), Status> {
+    /// Takes letters while there is room to park them. `unread` is the rest of the batch in which that has run out.
+    ///
+    /// A broken stream is not paused, because its end has to be reached. Its window bounds what has arrived.
+    async fn read(
+        &self,
+        caller: &Arc<Caller>,
+        reader: &mut Reader,
+        writer: &mut Writer,
+        unread: &mut Batch,
+        parked: &mut Parked,
+    ) -> Result<(), Status> {
+        let (mut is_broken, mut is_new_batch) = (false, false);
         loop {
-            let has_room = parked.has_room();
-            let message = tokio::select! {
-                biased;
-                () = parked.advance() => continue,
-                message = reader.next::<RemoteMessage>(BATCH_BYTES_MAX), if has_room => message?,
-            };
-            match message.map(|message| message.content) {
-                Some(Some(Content::Batch(batch))) => self.take_batch(caller, batch, parked)?,
-                Some(Some(Content::Disconnect(()))) | None => return Ok(()),
-                Some(_) => return Err(Status::invalid("a message after the greeting is no batch")),
+            while (is_broken || parked.has_room())
+                && let Some(letter) = unread.next()
+            {
+                self.take(caller, letter, parked);
             }
-            if let Some(link) = self.current_link(&caller.node).filter(|link| link.is_congested()) {
+            if std::mem::take(&mut is_new_batch)
+                && let Some(link) = self.current_link(&caller.node).filter(|link| link.is_congested())
+            {
                 // Not for ever: the peer may be waiting for us in the same way.
                 timeout(self.remote.settings().silence_timeout, link.relief()).await.ok();
+            }
+            let is_paused = !is_broken && !parked.has_room();
+            tokio::select! {
+                biased;
+                () = parked.advance() => {}
+                () = writer.broken(), if is_paused => is_broken = true,
+                message = reader.next::<RemoteMessage>(BATCH_BYTES_MAX), if !is_paused => {
+                    *unread = match message?.map(|message| message.content) {
+                        Some(Some(Content::Batch(batch))) => Batch::read(batch).map_err(Status::invalid)?,
+                        Some(Some(Content::Disconnect(()))) | None => return Ok(()),
+                        Some(_) => return Err(Status::invalid("a message after the greeting is no batch")),
+                    };
+                    self.learn(caller, unread);
+                    is_new_batch = true;
+                }
             }
         }
     }
 
-    fn take_batch(&self, caller: &Arc<Caller>, batch: Bytes, parked: &mut Parked) -> Result<(), Status> {
-        let batch = Batch::read(batch).map_err(Status::invalid)?;
-        self.learn(caller, &batch);
-        let mut count = 0;
-        for letter in batch {
-            count += 1;
-            match letter.map(|letter| self.take_letter(caller, letter)) {
-                Ok(Some(packet)) if packet.cost() > self.remote.settings().message_bytes_max => {
-                    self.remote.refuse(packet, SendError::TooLarge);
-                }
-                Ok(Some(packet)) => parked.deliver(packet),
-                Ok(None) => {}
-                Err(spoiled) => self.refuse_spoiled(caller, *spoiled),
+    fn take(&self, caller: &Arc<Caller>, letter: Result<Letter, Box<Spoiled>>, parked: &mut Parked) {
+        self.remote.0.counters.received.fetch_add(1, Relaxed);
+        match letter.map(|letter| self.take_letter(caller, letter)) {
+            Ok(Some(packet)) if packet.cost() > self.remote.settings().message_bytes_max => {
+                self.remote.refuse(packet, SendError::TooLarge);
             }
+            Ok(Some(packet)) if parked.has_room() => parked.deliver(packet),
+            // Only at the end of a stream.
+            Ok(Some(packet)) => {
+                self.remote.refuse(packet, SendError::Full);
+            }
+            Ok(None) => {}
+            Err(spoiled) => self.refuse_spoiled(caller, *spoiled),
         }
-        self.remote.0.counters.received.fetch_add(count, Relaxed);
-        Ok(())
     }
 
     /// Returns the packet for an actor, unless the letter is for the wire itself.
