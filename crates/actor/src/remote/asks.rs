@@ -63,7 +63,10 @@ impl Remote {
         let Some(ReplyTo { asker, request }) = &packet.reply_to else { return };
         if self.own_request(packet).is_some() {
             self.depend_on(*request, node);
-        } else if node != self.node() && asker.node != self.node() && self.second_wire(&asker.node).is_none() {
+            return;
+        }
+        let is_passed_on = node != self.node() && node.len() <= endpoint::NODE_BYTES_MAX;
+        if is_passed_on && asker.node != self.node() && self.second_wire(&asker.node).is_none() {
             let ask = Ask { incarnation: asker.incarnation, request: *request };
             endpoint::answer(self, &asker.node, Frame::Moved(ask, node.clone()));
         }

@@ -13,6 +13,9 @@ use crate::{DeadLetter, Pid, Reason, SendError, Watch, Watcher, lock};
 /// How many watches a node keeps in each direction. One more fires at once, with `Unreachable`.
 const WATCHES_MAX: usize = 1 << 20;
 
+/// No actor has a longer name. A signal with one could be over the peer's size limit, and would then end the session.
+const TARGET_BYTES_MAX: usize = 2048;
+
 /// A peer, and the watching node's number for a watch.
 type WatchKey = (Name, u64);
 
@@ -63,7 +66,9 @@ impl Remote {
 
     /// Sends a signal to a node, which may be this one.
     pub(super) fn signal(&self, node: &Name, signal: Signal) {
-        if node == self.node() {
+        if signal.target().is_some_and(|target| target.len() > TARGET_BYTES_MAX) {
+            self.refuse_signal(node, signal);
+        } else if node == self.node() {
             self.signalled(node, signal);
         } else if let Some(wire) = self.second_wire(node) {
             wire.signal(node, signal);

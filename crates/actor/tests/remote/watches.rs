@@ -113,3 +113,13 @@ fn signals_for_a_node_that_never_answers_end_as_a_report_and_a_dead_letter() {
         assert_eq!(lost.expect().await, ("c:1/echo".into(), SendError::Unreachable));
     });
 }
+
+#[test]
+fn a_watch_of_a_name_over_the_size_limit_harms_only_itself() {
+    with_two_nodes(async |_, a, _| {
+        let (mut reasons, _watch) = watch(&a, &echo_on(&a, "b:1").pid());
+        let absurd = a.address::<Note>("b:1", "x".repeat(5 << 20));
+        assert_eq!(absurd.pid().terminated().await, Reason::Unreachable);
+        reasons.expect_none(SECOND).await;
+    });
+}
