@@ -100,3 +100,15 @@ fn a_message_that_grpc_would_refuse_is_not_sent() {
         assert!(matches!(receiver.expect().await, Note::Bytes(bytes) if bytes.len() == 4_000_000));
     });
 }
+
+#[test]
+fn a_delivery_that_panics_while_it_waits_harms_only_its_message() {
+    in_both_dialects(async |_, a, b, _| {
+        let panics = |_: &_, _| quorate_actor::Delivery::pending(async { panic!("on purpose") });
+        let _serving = b.remote.serve("service", panics).unwrap();
+        let (mut dead_letters, mut terminated) = (b.dead_letters(), Box::pin(a.at(B, "echo").pid().terminated()));
+        a.at(B, "service").tell(Note::Number(1)).await.unwrap();
+        assert_eq!(dead_letters.expect().await, ("service".into(), SendError::Refused));
+        assert!(timeout(60 * SECOND, &mut terminated).await.is_err());
+    });
+}

@@ -4,12 +4,15 @@
 //! asked to pause one target. When too much is parked, the whole stream is no longer read, and its window closes.
 
 use std::collections::{BTreeMap, VecDeque};
+use std::future::poll_fn;
+use std::task::Poll;
 
 use futures_util::future::BoxFuture;
 use futures_util::stream::FuturesUnordered;
 use futures_util::{FutureExt, StreamExt};
 
 use crate::SendError;
+use crate::failure::caught;
 use crate::remote::{Name, Packet, Remote};
 
 pub(super) struct Parked {
@@ -44,14 +47,25 @@ impl Parked {
 
     /// Starts a delivery. Returns the target if it has to wait. Whoever fails a delivery reports the dead letter.
     fn begin(&mut self, packet: Packet) -> Option<Name> {
-        let (target, cost) = (packet.target.clone(), packet.cost());
-        let delivery = self.remote.deliver(&self.from, packet);
+        let (target, type_name, cost) = (packet.target.clone(), packet.payload.type_name.clone(), packet.cost());
+        let mut delivery = self.remote.deliver(&self.from, packet);
         if delivery.outcome().is_some() {
             return None;
         }
         self.bytes += cost;
-        let ended = (target.clone(), cost);
-        self.deliveries.push(delivery.map(|_| ended).boxed());
+        let (remote, own_target) = (self.remote.clone(), target.clone());
+        self.deliveries.push(Box::pin(async move {
+            // A delivery can be a user's code. If it panics, that harms only this packet.
+            poll_fn(|task| {
+                let polled = caught(|| delivery.poll_unpin(task).map(drop));
+                polled.unwrap_or_else(|failure| {
+                    remote.report_panic(&own_target, &type_name, &failure);
+                    Poll::Ready(())
+                })
+            })
+            .await;
+            (own_target, cost)
+        }));
         Some(target)
     }
 
