@@ -111,7 +111,8 @@ impl<M: Send + 'static> Cell<M> {
         self.system.dead_letter(DeadLetter::of(self.name(), envelope, reason));
     }
 
-    /// Refuses all messages from now on. Those that the actor still `holds`, and those in its mailbox, are dead letters.
+    /// Refuses all messages from now on. Those that the actor still `holds`, and those in its mailbox, are dead
+    /// letters.
     pub(crate) fn close(&self, holds: impl IntoIterator<Item = Letter<M>>) {
         for letter in holds.into_iter().chain(self.inbox.close()) {
             if let Letter::Message(envelope) = letter {
@@ -199,7 +200,8 @@ impl<M: Send + 'static> Process for Cell<M> {
     }
 }
 
-/// A cell may be the last to hold a long line of ancestors. Dropped one within the other, they would overflow the stack.
+/// A cell may be the last to hold a long line of ancestors. Dropped one within the other, they would overflow the
+/// stack.
 impl<M> Drop for Cell<M> {
     fn drop(&mut self) {
         let mut ancestor = self.parent.take();

@@ -138,8 +138,8 @@ impl Delivery {
 
     /// A delivery that waits for room. If `waiting` is dropped before it ends, it has to report a dead letter.
     ///
-    /// [`now`](Self::now) polls it once, and reports [`SendError::Full`] if it is pending. That is only true if the message
-    /// can't go out between that poll and the drop.
+    /// [`now`](Self::now) polls it once, and reports [`SendError::Full`] if it is pending. That is only true if the
+    /// message can't go out between that poll and the drop.
     pub fn pending(waiting: impl Future<Output = Result<(), SendError>> + Send + 'static) -> Self {
         Self::waiting(Custom { waiting })
     }

@@ -29,8 +29,8 @@
 //! # Runtime
 //!
 //! Each actor is a task on a tokio runtime, with one thread or many. A handler must not block its thread; use
-//! `tokio::task::spawn_blocking` with [`Context::reenter`]. A panic fails one actor and nothing else, unless the program is
-//! built with `panic = "abort"`.
+//! `tokio::task::spawn_blocking` with [`Context::reenter`]. A panic fails one actor and nothing else, unless the
+//! program is built with `panic = "abort"`.
 
 // So that the macros work inside this crate too.
 #[cfg(feature = "remote")]
@@ -80,7 +80,8 @@ pub use schedule::Timer;
 pub use supervision::{Directive, Strategy, SupervisionEvent};
 pub use system::{DeadLetter, Metrics, SpawnError, Spawning, System, SystemBuilder, Task, Throttle};
 
-/// Locks a mutex even after a panic. No lock of this crate is held while its data is half changed and foreign code runs.
+/// Locks a mutex even after a panic. No lock of this crate is held while its data is half changed and foreign code
+/// runs.
 pub(crate) fn lock<T>(mutex: &std::sync::Mutex<T>) -> std::sync::MutexGuard<'_, T> {
     mutex.lock().unwrap_or_else(std::sync::PoisonError::into_inner)
 }

@@ -24,7 +24,8 @@ pub enum Directive {
     Escalate,
 }
 
-/// Decides what follows a failure. The default restarts the actor alone, up to 10 times in 10 seconds, and then stops it.
+/// Decides what follows a failure. The default restarts the actor alone, up to 10 times in 10 seconds, and then stops
+/// it.
 ///
 /// Give it to an actor with [`Props::supervised`](crate::Props::supervised), or to all children of one with
 /// [`Props::supervising`](crate::Props::supervising).
@@ -78,8 +79,8 @@ impl Strategy {
     }
 
     /// Leaves the choice to the parent's [`Actor::supervise`](crate::Actor::supervise). The failed actor waits until
-    /// the parent has finished its current message. If that takes 10 seconds while senders wait for room in its mailbox, it
-    /// stops, since the parent may be one of them. An actor without a parent is restarted.
+    /// the parent has finished its current message. If that takes 10 seconds while senders wait for room in its
+    /// mailbox, it stops, since the parent may be one of them. An actor without a parent is restarted.
     pub fn decided_by_parent(self) -> Self {
         Self { decider: Decider::Parent, ..self }
     }

@@ -29,7 +29,8 @@ const OPENING_BALANCE: u64 = 1_000;
 
 /// How many credits may wait in an outbox.
 const OUTBOX_MAX: usize = 100;
-/// The name of an account is a part of its stream's, which the journal limits. Money for a longer one could never arrive.
+/// The name of an account is a part of its stream's, which the journal limits. Money for a longer one could never
+/// arrive.
 const NAME_BYTES_MAX: usize = 256;
 
 /// How long after a transfer the account checks that its outbox is empty.

@@ -122,8 +122,8 @@ impl<A: Actor> Context<A> {
         }
     }
 
-    /// Has [`Actor::timed_out`] called when there was no [activity](Actor::is_activity) for this long. It is called once
-    /// for each such silence. A restart cancels it.
+    /// Has [`Actor::timed_out`] called when there was no [activity](Actor::is_activity) for this long. It is called
+    /// once for each such silence. A restart cancels it.
     pub fn set_receive_timeout(&mut self, timeout: Duration) {
         self.extras().receive_timeout = Some(Silence::new(timeout));
     }

@@ -342,7 +342,8 @@ impl<A: Actor> Context<A> {
         self.cell.inbox.set_outliving(false);
     }
 
-    /// For [`Actor::stopping`]: if the actor was poisoned, poisons its children and waits for them, or until it is stopped.
+    /// For [`Actor::stopping`]: if the actor was poisoned, poisons its children and waits for them, or until it is
+    /// stopped.
     pub(crate) async fn drain_children(&mut self) {
         if !self.cell.inbox.is_poisoned() {
             return;

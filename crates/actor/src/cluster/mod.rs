@@ -1,8 +1,8 @@
 //! Nodes that form a cluster, and virtual actors that live in it.
 //!
 //! A *virtual actor* is named by a kind and an identity, such as `account` and `alice`. Nobody spawns it: the first
-//! message *activates* it on some member, and it stops when it is idle. When its member dies or leaves, the next message
-//! activates it on another. Its [address](Cluster::address) stays the same throughout.
+//! message *activates* it on some member, and it stops when it is idle. When its member dies or leaves, the next
+//! message activates it on another. Its [address](Cluster::address) stays the same throughout.
 //!
 //! ```
 //! use quorate_actor::cluster::{Cluster, Kind, providers};
@@ -42,8 +42,8 @@
 //! [provider](providers). A member that is cut off loses its lease and kills its activations. The others wait for that
 //! lease to end before they take over.
 //!
-//! A process that is frozen can't kill anything, and may wake in the middle of a handler. So each activation also has an
-//! [`Epoch`], and [persistence](crate::persistence) refuses the writes of an activation that has a successor.
+//! A process that is frozen can't kill anything, and may wake in the middle of a handler. So each activation also has
+//! an [`Epoch`], and [persistence](crate::persistence) refuses the writes of an activation that has a successor.
 //!
 //! This holds during partitions with the [consul](providers) provider. With support nodes it is weaker;
 //! [`providers::SupportNode`] says how.
@@ -103,8 +103,8 @@ use crate::system::{System, Task};
 
 /// This node as a member of a cluster. It is cheap to clone.
 ///
-/// Call [`leave`](Self::leave) before the process ends. Otherwise the others take it for dead, and its virtual actors are
-/// unavailable for a few seconds.
+/// Call [`leave`](Self::leave) before the process ends. Otherwise the others take it for dead, and its virtual actors
+/// are unavailable for a few seconds.
 #[derive(Clone)]
 pub struct Cluster(Arc<Shared>);
 

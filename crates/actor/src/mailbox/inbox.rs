@@ -25,7 +25,8 @@ const IDLE_ROOM_MAX: usize = 16;
 /// What waits in a mailbox.
 pub(crate) enum Letter<M> {
     Message(Envelope<M>),
-    /// It comes after the messages that the ended actor has sent. It enters even a full mailbox, and is never displaced.
+    /// It comes after the messages that the ended actor has sent. It enters even a full mailbox, and is never
+    /// displaced.
     Terminated(Box<Terminated>),
 }
 

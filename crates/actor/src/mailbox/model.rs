@@ -59,7 +59,8 @@ enum End {
 /// What the threads of a run share.
 struct Shared {
     inbox: Inbox<u32>,
-    /// The messages that were accepted, less those that the actor has asked for. It is never more than the mailbox holds.
+    /// The messages that were accepted, less those that the actor has asked for. It is never more than the mailbox
+    /// holds.
     held: AtomicI64,
 }
 

@@ -9,8 +9,8 @@
 //! A write reads the head, and then sends one transaction that starts with a compare-and-swap of the head. All reads
 //! are consistent. A request that gets no answer is not repeated.
 //!
-//! A transaction is too short to remove any number of events. So the head says what is deleted, and the keys are removed
-//! afterwards. If a crash comes in between, the stream's next deletion removes them.
+//! A transaction is too short to remove any number of events. So the head says what is deleted, and the keys are
+//! removed afterwards. If a crash comes in between, the stream's next deletion removes them.
 
 use std::borrow::Cow;
 use std::fmt::{self, Write as _};

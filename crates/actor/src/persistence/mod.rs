@@ -87,8 +87,9 @@
 //! A write that got no answer may have been stored. The holder then closes, and gives out no state until it is opened
 //! again. Return the error from the handler: the actor restarts and reads what the journal really has.
 //!
-//! The default strategy restarts without a pause, and soon gives up. To outlast an outage of the journal, give the actor
-//! a [`backoff`](crate::Strategy::backoff) and [no limit](crate::Strategy::unlimited). Its messages wait meanwhile.
+//! The default strategy restarts without a pause, and soon gives up. To outlast an outage of the journal, give the
+//! actor a [`backoff`](crate::Strategy::backoff) and [no limit](crate::Strategy::unlimited). Its messages wait
+//! meanwhile.
 
 mod durable;
 mod error;

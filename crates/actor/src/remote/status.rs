@@ -117,12 +117,12 @@ impl Remote {
         self.0.endpoints.statuses()
     }
 
-    /// Whether the last dial of this node, or the last connection to it, has failed. A caller that has a choice can then
-    /// hold its messages, which would probably become dead letters.
+    /// Whether the last dial of this node, or the last connection to it, has failed. A caller that has a choice can
+    /// then hold its messages, which would probably become dead letters.
     ///
     /// If it is down, asking leads to another dial, so a [`PeerEvent::Connected`] or [`PeerEvent::Unreachable`]
-    /// follows. A node that nobody has asked about for [`peer_timeout`](super::Settings::peer_timeout) is forgotten, and
-    /// no longer down.
+    /// follows. A node that nobody has asked about for [`peer_timeout`](super::Settings::peer_timeout) is forgotten,
+    /// and no longer down.
     pub fn is_down(&self, node: &str) -> bool {
         self.0.endpoints.is_down(node)
     }

@@ -1,8 +1,8 @@
 //! One address for many actors.
 //!
 //! A router passes each message to one of its *routees*, or to all, as its [`Routing`] says. The sender's own task does
-//! that, so a router adds no mailbox hop and is no bottleneck. A routee with a full mailbox makes the sender wait, as if
-//! it had been sent the message directly.
+//! that, so a router adds no mailbox hop and is no bottleneck. A routee with a full mailbox makes the sender wait, as
+//! if it had been sent the message directly.
 //!
 //! - A [`Pool`] spawns its routees as its children, and can be resized.
 //! - A [`Group`] routes to actors that exist already, on any node. They can be added and removed.

@@ -121,7 +121,8 @@ struct Plan<R: Actor> {
 
 struct PoolActor<R: Actor> {
     plan: Arc<Plan<R>>,
-    /// The routees by their numbers, which decide their keys. So a replacement gets the keys of the one that it replaces.
+    /// The routees by their numbers, which decide their keys. So a replacement gets the keys of the one that it
+    /// replaces.
     seats: BTreeMap<usize, Pid>,
 }
 

@@ -110,8 +110,8 @@ impl<M: Send + 'static> Router<M> {
         Arc::new(Self { table, routing, system: actor.system().clone(), pid, _watch: watch })
     }
 
-    /// Sends to the routee that `choose` returns. If that one is stopping, it leaves, and the choice is made again. So a
-    /// pool can shrink under load without loss.
+    /// Sends to the routee that `choose` returns. If that one is stopping, it leaves, and the choice is made again. So
+    /// a pool can shrink under load without loss.
     fn send_to_one(&self, mut envelope: Envelope<M>, choose: impl Fn(&mut State<M>) -> Option<&Routee<M>>) -> Delivery {
         loop {
             let chosen = choose(&mut lock(&self.table.0)).map(|routee| routee.address.clone());

@@ -66,15 +66,16 @@ pub fn run<T>(test: impl AsyncFnOnce(System) -> T) -> T {
     })
 }
 
-/// Moves the virtual clock forward. Timers fire in their order on the way, and the actors handle what follows from each.
+/// Moves the virtual clock forward. Timers fire in their order on the way, and the actors handle what follows from
+/// each.
 ///
 /// What is due exactly at the end may not have been handled yet; [`settle`] waits for it.
 pub async fn advance(time: Duration) {
     tokio::time::sleep(time).await;
 }
 
-/// Waits until no actor has anything to do. That takes a millisecond on the virtual clock, and means nothing on the real
-/// one.
+/// Waits until no actor has anything to do. That takes a millisecond on the virtual clock, and means nothing on the
+/// real one.
 pub async fn settle() {
     advance(TICK).await;
 }

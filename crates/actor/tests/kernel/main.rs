@@ -1,5 +1,5 @@
-//! The kernel as its users see it. Most tests direct [puppets](stage::Puppet) on a virtual clock, and compare what those
-//! have written into a log.
+//! The kernel as its users see it. Most tests direct [puppets](stage::Puppet) on a virtual clock, and compare what
+//! those have written into a log.
 
 mod costs;
 mod events;
