@@ -20,8 +20,9 @@ use tracing_subscriber::filter::LevelFilter;
 use tracing_subscriber::fmt::format::Writer;
 use tracing_subscriber::fmt::time::FormatTime;
 
-/// How long a run may really take. One without optimisation takes about a second.
-const STUCK_AFTER: Duration = Duration::from_secs(60);
+/// How long a run may really take. It needs less than a second, but CI gives it only idle time, and on a busy machine
+/// that can be none for minutes.
+const STUCK_AFTER: Duration = Duration::from_secs(900);
 
 /// Runs simulated clusters of actors from seeds. Example: `quorate-actor-sim --seed 7 --verbose`
 #[derive(Parser)]
