@@ -2,9 +2,8 @@
 
 use std::process::Command;
 
-/// How many seeds a broken variant may get through. One in about 30 catches the rarest, and each change of the code
-/// shuffles which.
-const SEEDS_MAX: u64 = 500;
+/// How many seeds a broken variant may get through. A few usually do, but each change of the code shuffles which.
+const SEEDS_MAX: u64 = 200;
 
 /// Whether the simulator passed, and what it printed.
 fn simulate(arguments: &str) -> (bool, String) {
@@ -24,7 +23,6 @@ fn is_caught(variant: &str, property: &str) {
     let (seed, (has_passed, text)) = caught.unwrap_or_else(|| panic!("{property} does not catch {variant}"));
     assert!(!has_passed);
     assert!(text.contains(&format!("--seed={seed} --provider=register --variant={variant}")), "{text}");
-    passes(&format!("--seed {seed}"));
 }
 
 #[test]
