@@ -1,4 +1,4 @@
-// A member of a Proto.Actor cluster, with the module's own consul provider and its default gossip.
+// A member of a Proto.Actor cluster, with the module's own consul provider and gossip.
 
 package main
 
@@ -6,6 +6,7 @@ import (
 	"fmt"
 	"log/slog"
 	"strings"
+	"time"
 
 	"github.com/asynkron/protoactor-go/actor"
 	"github.com/asynkron/protoactor-go/cluster"
@@ -19,7 +20,10 @@ func startMember(port int, agent, name string) *node {
 	system := newSystem(slog.LevelInfo)
 	provider := must(consul.NewWithConfig(&api.Config{Address: agent}))
 	kinds := cluster.WithKinds(cluster.NewKind("go-echo", echoProps))
-	member := cluster.New(system, cluster.Configure(name, provider, disthash.New(), remote.Configure(host, port), kinds))
+	config := cluster.Configure(name, provider, disthash.New(), remote.Configure(host, port), kinds)
+	// The default of half a second runs out when the machine stalls.
+	config.GossipRequestTimeout = 5 * time.Second
+	member := cluster.New(system, config)
 	member.StartMember()
 	n := newNode(system, member.Remote)
 	n.cluster = member

@@ -43,7 +43,8 @@ impl Member {
         });
         let remote = Remote::builder(&system.build()).listen("127.0.0.1:0").start().await.unwrap();
         // A crash is noticed by its closed port. A busy machine must not be taken for one.
-        let settings = Settings { suspect_after: Duration::from_secs(5), ..Settings::default() };
+        let (lease, suspect_after) = (Duration::from_secs(3), Duration::from_secs(5));
+        let settings = Settings { lease, suspect_after, ..Settings::default() };
         let cluster = configure(Cluster::builder(&remote, provider.clone()).settings(settings)).start().await.unwrap();
         Self { cluster, _power: power }
     }
