@@ -51,6 +51,7 @@ async fn kill(node: Node, member: Membership, others: [&Membership; 2]) {
     let (id, killed_at) = (member.me().id, Instant::now());
     drop(node);
     let view = until_cluster_of(&others).await;
+    assert!(killed_at.elapsed() < Duration::from_secs(2), "noticed after {:?}", killed_at.elapsed());
     println!("the kill was noticed after {:?}", killed_at.elapsed());
     assert_eq!(view.last_eviction, view.number);
     assert_eq!(view.eviction(&id).unwrap().reason, Reason::Refused);
