@@ -28,7 +28,7 @@ pub enum SendError {
     /// The node can't be reached, or is blocked. The message has not left this node.
     #[error("the node can't be reached")]
     Unreachable,
-    /// The connection broke after the message was written. It may have arrived.
+    /// The connection broke after the message was written, or the member that had it was evicted. It may have arrived.
     #[error("the connection was lost, and the message may or may not have arrived")]
     ConnectionLost,
     /// It can't be serialized.

@@ -77,6 +77,9 @@ impl ClusterBuilder {
 
     /// Sets how long messages wait for an actor that is moving, or whose member has died, before they become dead
     /// letters: 10 seconds by default. It should exceed both the hand-over time-out and twice the lease.
+    ///
+    /// An ask that waits on an evicted member fails sooner: one lease after the eviction, with
+    /// [`SendError::ConnectionLost`](crate::SendError::ConnectionLost). Its request may still be handled.
     pub fn hold_timeout(mut self, timeout: Duration) -> Self {
         self.limits.hold_timeout = timeout.min(TIMEOUT_MAX);
         self

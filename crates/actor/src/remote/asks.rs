@@ -29,6 +29,9 @@ pub(super) struct Asks {
 
 struct Waiting {
     peer: Option<Name>,
+    /// The asker named no node, and left the way to a service such as the cluster.
+    #[cfg_attr(not(feature = "cluster"), expect(dead_code, reason = "only a cluster evicts nodes"))]
+    is_routed: bool,
     awaited: Box<dyn Awaited>,
 }
 
@@ -43,7 +46,7 @@ impl Remote {
         let oldest = if asks.waiting.len() == ASKS_MAX { asks.waiting.pop_first() } else { None };
         asks.last_request += 1;
         let request = asks.last_request;
-        asks.waiting.insert(request, Waiting { peer, awaited });
+        asks.waiting.insert(request, Waiting { is_routed: peer.is_none(), peer, awaited });
         drop(asks);
         if let Some((_, oldest)) = oldest {
             oldest.awaited.finish(self, Err(AskError::TimedOut));
@@ -122,12 +125,22 @@ impl Remote {
 
     /// Fails the asks that depend on a node, except those whose requests have not been written.
     pub(super) fn fail_asks_except(&self, node: &Name, unsent: &BTreeSet<u64>) {
-        self.fail_asks_if(|request, peer| peer == Some(node) && !unsent.contains(&request));
+        self.fail_asks_if(|request, it| it.peer.as_ref() == Some(node) && !unsent.contains(&request));
     }
 
-    pub(super) fn fail_asks_if(&self, is_lost: impl Fn(u64, Option<&Name>) -> bool) {
+    /// Fails the asks that were routed to a node. Those whose askers named the node go on.
+    #[cfg(feature = "cluster")]
+    pub(crate) fn fail_asks_routed_to(&self, node: &str) {
+        self.fail_asks_if(|_, it| it.is_routed && it.peer.as_deref() == Some(node));
+    }
+
+    pub(super) fn fail_all_asks(&self) {
+        self.fail_asks_if(|_, _| true);
+    }
+
+    fn fail_asks_if(&self, is_lost: impl Fn(u64, &Waiting) -> bool) {
         let mut asks = lock(&self.0.asks);
-        let lost: Vec<_> = asks.waiting.extract_if(.., |request, it| is_lost(*request, it.peer.as_ref())).collect();
+        let lost: Vec<_> = asks.waiting.extract_if(.., |request, it| is_lost(*request, it)).collect();
         drop(asks);
         for (_, waiting) in lost {
             waiting.awaited.finish(self, Err(SendError::ConnectionLost.into()));

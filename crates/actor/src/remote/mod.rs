@@ -204,7 +204,7 @@ impl Remote {
         self.0.endpoints.leave().await;
         self.0.tasks.send_replace(true);
         self.0.tasks.closed().await;
-        self.fail_asks_if(|_, _| true);
+        self.fail_all_asks();
         // Services usually hold the node, and would keep it alive.
         drop(self.change_tables(|tables| std::mem::take(&mut tables.services)));
     }

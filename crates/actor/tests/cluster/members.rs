@@ -17,6 +17,7 @@ pub(crate) enum Count {
     Where(Reply<String>),
     /// Answers, and never returns.
     Hang(Reply<()>),
+    Sleep(Duration),
 }
 
 #[derive(Clone, Default)]
@@ -43,6 +44,7 @@ impl Actor for Counter {
         match message {
             Count::Add(number) => self.ledger.lock().unwrap().get_mut(&self.identity).unwrap().added.push(number),
             Count::Where(reply) => reply.send(self.node.clone()),
+            Count::Sleep(time) => tokio::time::sleep(time).await,
             Count::Hang(reply) => {
                 reply.send(());
                 std::future::pending::<()>().await;

@@ -10,7 +10,7 @@ use tracing::{debug, warn};
 
 use super::messages::{DIRECTORY, Directory, Handover, HandoverRequest};
 use super::{Host, Inlet, Spawn};
-use crate::cluster::membership::{Membership, Standing};
+use crate::cluster::membership::{Member, Membership, Standing, View};
 use crate::delivery::{Delivery, SendError};
 use crate::lock;
 use crate::pid::Pid;
@@ -64,10 +64,11 @@ impl Host {
     }
 
     /// Returns whether the view is new.
-    fn take_in(&self, standing: &Standing, lease: Duration) -> bool {
+    fn take_in(self: &Arc<Self>, standing: &Standing, lease: Duration) -> bool {
         let (mut state, now) = (lock(&self.state), Instant::now());
         let lapsed = if state.table.has_lapsed(standing, now) { state.table.dismiss_all() } else { Vec::new() };
         let is_new = !state.table.is_current(standing);
+        let evicted = if is_new { evicted_nodes(&state.table.homes().view, &standing.view) } else { Vec::new() };
         let moving = if is_new { state.table.enter(standing, lease, now) } else { Vec::new() };
         let is_renewed = state.table.renew(standing.lease_until, now);
         drop(state);
@@ -76,10 +77,29 @@ impl Host {
             lapsed.iter().for_each(|actor| actor.pid().kill());
         }
         self.move_out(&moving);
+        self.give_up_on(evicted, lease);
         if is_new || is_renewed {
             self.changed.send_replace(());
         }
         is_new
+    }
+
+    /// Fails this member's asks that evicted members still have after a lease. One that has lost its provider never
+    /// learns of its eviction, and would hold them for the whole hold time-out.
+    ///
+    /// The lease lets a member that does learn of it pass them on, and covers those that others forward to it late. It
+    /// costs the asker nothing, since the actors can't start elsewhere any sooner.
+    fn give_up_on(self: &Arc<Self>, evicted: Vec<String>, lease: Duration) {
+        if evicted.is_empty() {
+            return;
+        }
+        let host = self.clone();
+        self.remote.system().spawn_task(async move {
+            sleep(lease).await;
+            let view = lock(&host.state).table.homes().view.clone();
+            let is_out = |node: &&String| view.natives().all(|member| member.node != **node);
+            evicted.iter().filter(is_out).for_each(|node| host.remote.fail_asks_routed_to(node));
+        });
     }
 
     /// Poisons actors that have to move, and kills those that take too long.
@@ -210,6 +230,12 @@ impl Host {
         lock(&self.state).is_closed = true;
         self.changed.send_replace(());
     }
+}
+
+/// The nodes of the members of `old` that `new` has evicted.
+fn evicted_nodes(old: &View, new: &View) -> Vec<String> {
+    let is_evicted = |member: &&Member| new.eviction(&member.id).is_some();
+    old.natives().filter(is_evicted).map(|member| member.node.clone()).collect()
 }
 
 /// The standing, with a lease that ends early enough to kill the actors in time.
