@@ -78,7 +78,7 @@ pub use pid::{ActorStatus, Key, Pid, Process, Reason, Terminated, Watch, Watcher
 pub use reply::{AskError, Reply};
 pub use schedule::Timer;
 pub use supervision::{Directive, Strategy, SupervisionEvent};
-pub use system::{DeadLetter, Metrics, SpawnError, Spawning, System, SystemBuilder, Task, Throttle};
+pub use system::{DeadLetter, Metrics, PrometheusText, SpawnError, Spawning, System, SystemBuilder, Task, Throttle};
 
 /// Locks a mutex even after a panic. No lock of this crate is held while its data is half changed and foreign code
 /// runs.

@@ -1,9 +1,9 @@
 //! A member's numbers in Prometheus's text format. No label holds an identity, so the number of series stays small.
 
 use std::collections::BTreeMap;
-use std::fmt::Write as _;
 
 use crate::cluster::Cluster;
+use crate::{Metrics, PrometheusText};
 
 /// The numbers of one kind.
 #[derive(Default)]
@@ -24,28 +24,20 @@ pub(super) fn kinds_of(cluster: &Cluster) -> BTreeMap<String, KindCounts> {
 }
 
 pub(super) fn prometheus(cluster: &Cluster) -> String {
-    let mut text = cluster.system().metrics().prometheus();
     let (standing, remote) = (cluster.membership().standing().borrow().clone(), cluster.remote().statistics());
-    for (name, kind, value) in [
-        ("members", "gauge", standing.view.members.len() as u64),
-        ("view_number", "gauge", standing.view.number),
-        ("has_lease", "gauge", standing.has_lease().into()),
-        ("blocked_members", "gauge", standing.view.blocks().count() as u64),
-        ("blocked_nodes", "gauge", cluster.remote().blocks().len() as u64),
-        ("remote_sent_total", "counter", remote.sent),
-        ("remote_received_total", "counter", remote.received),
-        ("remote_in_doubt_total", "counter", remote.in_doubt),
-        ("remote_connections_total", "counter", remote.connections),
-        ("remote_handshakes_failed_total", "counter", remote.handshakes_failed),
-        ("remote_late_answers_total", "counter", remote.late_answers),
-    ] {
-        // Writing to a String can't fail.
-        let _ = writeln!(text, "# TYPE quorate_actor_{name} {kind}\nquorate_actor_{name} {value}");
-    }
-    text += "# TYPE quorate_actor_activations gauge\n";
-    for (kind, counts) in kinds_of(cluster) {
-        let kind = kind.replace('\\', r"\\").replace('"', r#"\""#).replace('\n', r"\n");
-        let _ = writeln!(text, "quorate_actor_activations{{kind=\"{kind}\"}} {}", counts.activations);
-    }
-    text
+    let mut text = PrometheusText::new(Metrics::PREFIX);
+    text.gauge("members", standing.view.members.len());
+    text.gauge("view_number", standing.view.number);
+    text.gauge("has_lease", u8::from(standing.has_lease()));
+    text.gauge("blocked_members", standing.view.blocks().count());
+    text.gauge("blocked_nodes", cluster.remote().blocks().len());
+    text.counter("remote_sent_total", remote.sent);
+    text.counter("remote_received_total", remote.received);
+    text.counter("remote_in_doubt_total", remote.in_doubt);
+    text.counter("remote_connections_total", remote.connections);
+    text.counter("remote_handshakes_failed_total", remote.handshakes_failed);
+    text.counter("remote_late_answers_total", remote.late_answers);
+    let activations = kinds_of(cluster).into_iter().map(|(kind, counts)| ([kind], counts.activations));
+    text.gauges("activations", ["kind"], activations);
+    cluster.system().metrics().prometheus() + &text.finish()
 }

@@ -10,6 +10,7 @@ use tokio::time::Instant;
 use super::metrics::{kinds_of, prometheus};
 use super::query::Query;
 use super::{Lost, Site, json_response, response};
+use crate::PrometheusText;
 use crate::cluster::ActivationStatus;
 use crate::{ActorStatus, lock};
 
@@ -104,5 +105,5 @@ fn blocks(site: &Site, _: &Query) -> Response<String> {
 }
 
 fn metrics(site: &Site, _: &Query) -> Response<String> {
-    response("text/plain; version=0.0.4; charset=utf-8", prometheus(&site.cluster))
+    response(PrometheusText::CONTENT_TYPE, prometheus(&site.cluster))
 }

@@ -1,11 +1,10 @@
 //! What a system counts. Nothing here is touched for each message: each mailbox counts its own.
 
 use std::collections::BTreeMap;
-use std::fmt::Write as _;
 use std::sync::Mutex;
 use std::sync::atomic::{AtomicU64, Ordering::Relaxed};
 
-use super::System;
+use super::{PrometheusText, System};
 use crate::delivery::SendError;
 use crate::lock;
 
@@ -68,26 +67,21 @@ impl System {
 }
 
 impl Metrics {
+    pub(crate) const PREFIX: &str = "quorate_actor_";
+
     /// The numbers in Prometheus's text format. Their names begin with `quorate_actor_`.
     pub fn prometheus(&self) -> String {
-        let mut text = String::new();
-        for (name, kind, value) in [
-            ("actors", "gauge", self.actors),
-            ("stopped_total", "counter", self.stopped),
-            ("failures_total", "counter", self.failures),
-            ("restarts_total", "counter", self.restarts),
-            ("messages_received_total", "counter", self.received),
-            ("messages_queued", "gauge", self.queued),
-            ("mailbox_length_max", "gauge", self.mailbox_len_max),
-            ("asks_timed_out_total", "counter", self.asks_timed_out),
-        ] {
-            // Writing to a String can't fail.
-            let _ = writeln!(text, "# TYPE quorate_actor_{name} {kind}\nquorate_actor_{name} {value}");
-        }
-        text += "# TYPE quorate_actor_dead_letters_total counter\n";
-        for (reason, count) in &self.dead_letters {
-            let _ = writeln!(text, "quorate_actor_dead_letters_total{{reason=\"{}\"}} {count}", reason.name());
-        }
-        text
+        let mut text = PrometheusText::new(Self::PREFIX);
+        text.gauge("actors", self.actors);
+        text.counter("stopped_total", self.stopped);
+        text.counter("failures_total", self.failures);
+        text.counter("restarts_total", self.restarts);
+        text.counter("messages_received_total", self.received);
+        text.gauge("messages_queued", self.queued);
+        text.gauge("mailbox_length_max", self.mailbox_len_max);
+        text.counter("asks_timed_out_total", self.asks_timed_out);
+        let dead_letters = self.dead_letters.iter().map(|(reason, count)| ([reason.name()], count));
+        text.counters("dead_letters_total", ["reason"], dead_letters);
+        text.finish()
     }
 }

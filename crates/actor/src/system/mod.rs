@@ -3,6 +3,7 @@
 mod dead_letters;
 mod directory;
 mod metrics;
+mod prometheus;
 mod throttle;
 
 use std::fmt;
@@ -19,6 +20,7 @@ pub(crate) use self::directory::Name;
 pub use self::directory::SpawnError;
 use self::metrics::Counters;
 pub use self::metrics::Metrics;
+pub use self::prometheus::PrometheusText;
 pub use self::throttle::Throttle;
 use crate::events::EventStream;
 use crate::lock;
