@@ -35,6 +35,7 @@ pub(crate) fn derive(input: &DeriveInput) -> Result<TokenStream> {
     let mut parts = Parts::default();
     match &input.data {
         Data::Enum(data) => {
+            refuse_serde_on_enum(input)?;
             let name = options.name.unwrap_or_else(|| ident.to_string());
             data.variants.iter().try_for_each(|syntax| variant::add(&mut parts, syntax, &name, format))?;
         }
@@ -45,6 +46,17 @@ pub(crate) fn derive(input: &DeriveInput) -> Result<TokenStream> {
         Data::Union(_) => return Err(Error::new_spanned(ident, "a protocol is an enum or a struct")),
     }
     Ok(implementation(ident, parts))
+}
+
+/// Serde never sees the enum: each variant is a payload of its own.
+fn refuse_serde_on_enum(input: &DeriveInput) -> Result<()> {
+    let complaint = "`#[serde(..)]` has no effect on a protocol's enum, since each variant is encoded by itself; \
+                     write `#[protocol(name = \"..\")]` to rename the enum or a variant, and put `#[serde(..)]` on \
+                     named fields; to have serde encode the whole enum, derive Protocol for a struct that holds it";
+    match input.attrs.iter().find(|attribute| attribute.path().is_ident("serde")) {
+        Some(attribute) => Err(Error::new_spanned(attribute, complaint)),
+        None => Ok(()),
+    }
 }
 
 /// Adds a type that is its own payload.
@@ -101,5 +113,32 @@ fn implementation(ident: &Ident, Parts { items, types, encode, decode }: Parts) 
                 }
             }
         };
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use syn::parse_quote;
+
+    use super::derive;
+
+    #[test]
+    fn serde_is_refused_on_an_enum_and_left_to_serde_on_a_struct() {
+        let error = derive(&parse_quote!(
+            #[serde(rename_all = "snake_case")]
+            enum A {
+                B,
+            }
+        ))
+        .unwrap_err()
+        .to_string();
+        assert!(error.contains("write `#[protocol(name = "), "{error}");
+        derive(&parse_quote!(
+            #[serde(default)]
+            struct A {
+                b: u8,
+            }
+        ))
+        .unwrap();
     }
 }

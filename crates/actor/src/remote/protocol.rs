@@ -55,7 +55,7 @@ use crate::{AskError, DeadLetter, Reply, SendError, lock};
 /// remove named fields that have one. An old node refuses a new variant, and only that message. For all other changes,
 /// see [`Registry`](super::Registry).
 ///
-/// `#[serde(..)]` on a tuple's field or on a variant would have no effect, so it does not compile:
+/// `#[serde(..)]` on a tuple's field, on a variant or on the enum itself would have no effect, so it does not compile:
 ///
 /// ```compile_fail
 /// #[derive(quorate_actor::remote::Protocol)]
@@ -65,6 +65,12 @@ use crate::{AskError, DeadLetter, Reply, SendError, lock};
 /// ```compile_fail
 /// #[derive(quorate_actor::remote::Protocol)]
 /// enum Account { #[serde(alias = "Pay")] Deposit(u64) }
+/// ```
+///
+/// ```compile_fail
+/// #[derive(quorate_actor::remote::Protocol)]
+/// #[serde(rename_all = "snake_case")]
+/// enum Account { Deposit(u64) }
 /// ```
 pub trait Protocol: Sized + Send + 'static {
     /// Its messages.
