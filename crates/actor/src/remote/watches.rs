@@ -138,6 +138,12 @@ impl Remote {
         }
     }
 
+    /// Whether this node watches an actor of the other, or the reverse.
+    pub(super) fn has_watches_with(&self, node: &Name) -> bool {
+        let (range, watches) = ((node.clone(), 0)..=(node.clone(), u64::MAX), lock(&self.0.watches));
+        watches.watching.range(range.clone()).next().is_some() || watches.watched.range(range).next().is_some()
+    }
+
     /// Ends the watches between this node and another, except ours that it has not been sent yet.
     pub(super) fn end_watches_except(&self, node: &Name, unsent: &BTreeSet<u64>) {
         let range = (node.clone(), 0)..=(node.clone(), u64::MAX);

@@ -90,6 +90,32 @@ fn a_hello_that_was_overtaken_does_not_replace_the_connection() {
 }
 
 #[test]
+fn hellos_under_invented_names_make_room_for_real_peers_and_cost_no_watch() {
+    with_two_nodes(async |world, a, b| {
+        // It is the first by name, and disconnected like the others. But it has left a watch.
+        let mut watcher = Caller::greet(&world, hello()).await;
+        let Frame::Hello(Hello { session, .. }) = watcher.read().await else { panic!("expected a hello") };
+        let signal = Signal::Watch { watch: 1, target: "echo".into(), incarnation: 0 };
+        watcher.0.write_all(&bytes([Frame::Signal { number: 1, signal }])).await.unwrap();
+        testkit::settle().await;
+        drop(watcher);
+
+        for number in 0..4200 {
+            Caller::greet(&world, Hello { from: format!("invented:{number}").into(), ..hello() }).await.read().await;
+        }
+        testkit::settle().await;
+        assert_eq!(b.peers().len(), 4096);
+        ping(&echo_on(&a, "b:1")).await.unwrap();
+        let _c = start(world.node("c:1")).await;
+        ping(&echo_on(&b, "c:1")).await.unwrap();
+        assert_eq!(b.peers().len(), 4096);
+
+        let welcome = Caller::greet(&world, Hello { serial: 2, session, ..hello() }).await.read().await;
+        assert!(matches!(&welcome, Frame::Hello(hello) if hello.session == session), "{welcome:?}");
+    });
+}
+
+#[test]
 fn a_peer_that_breaks_the_protocol_is_told_so_and_harms_no_other() {
     let stop = Signal::Stop { target: "echo".into(), incarnation: 0 };
     let pauses = (0..5000).map(|number| Frame::Pause(format!("{number}").into()));

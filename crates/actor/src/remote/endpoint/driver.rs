@@ -125,7 +125,11 @@ impl Driver {
         let dismiss = |reason: &str| Poll::Ready(Event::Dismiss(Goodbye::Other(reason.into())));
         loop {
             let mut shared = lock(&self.peer.shared);
-            if shared.stage >= Stage::Leaving || (shared.stage == Stage::Draining && shared.outbox.is_empty()) {
+            if shared.stage == Stage::Retired {
+                self.is_retired = true;
+                return dismiss("too many peers; this one was down, and has made room");
+            }
+            if shared.stage == Stage::Leaving || (shared.stage == Stage::Draining && shared.outbox.is_empty()) {
                 self.is_leaving = true;
                 return dismiss("shutting down");
             }

@@ -44,7 +44,8 @@ use super::wire::Frame;
 use crate::failure::guarded;
 use crate::{Delivery, SendError, lock};
 
-/// How many peers a node has at most. An endpoint without a session is removed after `peer_timeout`.
+/// How many peers a node has at most. An endpoint without a session is removed after `peer_timeout`. When all
+/// places are taken, a newcomer gets that of a peer that is down and [holds nothing](Peer::retire_if_idle).
 const PEERS_MAX: usize = 4096;
 
 /// How many of them may be known only by [hearsay](Source::Hearsay). So invented askers can't crowd out real peers.
@@ -144,17 +145,23 @@ fn update<I, T>(
 }
 
 fn find_or_start(remote: &Remote, node: &str, source: Source) -> Option<Arc<Peer>> {
-    let mut table = lock(&remote.0.endpoints.table);
-    if let Some(peer) = table.peers.get(node) {
-        return Some(peer.clone());
-    }
-    if table.is_closed || table.peers.len() == PEERS_MAX || node.len() > NODE_BYTES_MAX {
-        return None;
-    }
-    if source == Source::Hearsay {
-        if table.strangers.len() == STRANGERS_MAX {
+    let mut table = loop {
+        let table = lock(&remote.0.endpoints.table);
+        if let Some(peer) = table.peers.get(node) {
+            return Some(peer.clone());
+        }
+        let is_one_stranger_too_many = source == Source::Hearsay && table.strangers.len() == STRANGERS_MAX;
+        if table.is_closed || is_one_stranger_too_many || node.len() > NODE_BYTES_MAX {
             return None;
         }
+        if table.peers.len() < PEERS_MAX {
+            break table;
+        }
+        drop(table);
+        let idle = remote.0.endpoints.all().into_iter().find(|peer| peer.retire_if_idle(remote))?;
+        remote.0.endpoints.remove(&idle);
+    };
+    if source == Source::Hearsay {
         table.strangers.insert(node.into());
     }
     let shared = Shared {
@@ -302,6 +309,29 @@ impl Endpoints {
 }
 
 impl Peer {
+    /// Retires the endpoint if it is down, and no message, signal, connection or watch depends on it.
+    fn retire_if_idle(&self, remote: &Remote) -> bool {
+        let is_idle = |shared: &Shared| {
+            let is_needed = shared.is_wanted || !shared.outbox.is_empty() || !shared.offers.is_empty();
+            shared.stage == Stage::Serving && shared.is_down && !is_needed
+        };
+        // The first look spares most peers the other locks.
+        if !is_idle(&lock(&self.shared)) {
+            return false;
+        }
+        let has_parked = lock(&self.inbox).bytes() > 0;
+        if has_parked || remote.has_watches_with(&self.node) {
+            return false;
+        }
+        let mut shared = lock(&self.shared);
+        let retires = is_idle(&shared);
+        if retires {
+            shared.stage = Stage::Retired;
+            wake(shared);
+        }
+        retires
+    }
+
     /// Delivers a packet from the peer, or parks it.
     fn receive(self: &Arc<Self>, remote: &Remote, packet: Packet, cost: usize) {
         let Some(packet) = lock(&self.inbox).follow(packet, cost) else { return };
