@@ -148,6 +148,25 @@ async fn many_reminders_that_are_due_together_all_come_once() {
 }
 
 #[tokio::test(start_paused = true)]
+async fn reminders_that_are_never_answered_do_not_starve_the_others() {
+    let mut world = World::new();
+    let member = world.member().await;
+    let ada = member.reminders_of("sleeper", "ada");
+    // More than twice what a shard has under way, so that repetitions alone could keep it busy.
+    let hanging = 150;
+    for number in 0..hanging {
+        set(&ada, &number.to_string(), Schedule::after(SECOND)).await.unwrap();
+    }
+    set(&ada, "healthy", Schedule::after(2 * SECOND)).await.unwrap();
+    let mut unanswered = std::collections::BTreeMap::new();
+    while unanswered.len() <= hanging {
+        let Alarm::Ring(name, reply) = world.alarms.expect().await;
+        assert!(unanswered.insert(name.clone(), reply).is_none(), "{name} came twice before all had come once");
+    }
+    assert!(unanswered.contains_key("healthy"));
+}
+
+#[tokio::test(start_paused = true)]
 async fn a_short_period_and_a_full_shard_are_refused() {
     let mut world = World::new();
     world.settings = world.settings.shard_bytes_max(300);
