@@ -219,6 +219,10 @@ impl<M: Send + 'static> LocalActor for Cell<M> {
         }
     }
 
+    fn parent(&self) -> Option<&Pid> {
+        self.parent.as_ref()
+    }
+
     fn is_outliving(&self) -> bool {
         self.inbox.is_outliving()
     }

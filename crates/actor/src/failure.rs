@@ -29,6 +29,16 @@ enum Cause {
     Panic(String),
 }
 
+/// The last clone of a failure may be dropped anywhere, such as in the task of a connection.
+impl Drop for Cause {
+    fn drop(&mut self) {
+        if let Self::Error(error) = self {
+            let error = std::mem::replace(error, Box::new(fmt::Error));
+            drop(caught(|| drop(error)));
+        }
+    }
+}
+
 impl Failure {
     /// Makes a failure from a text or a boxed error.
     pub fn new(error: impl Into<Box<dyn Error + Send + Sync>>) -> Self {
@@ -77,7 +87,9 @@ impl Eq for Failure {}
 impl fmt::Display for Failure {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         match &*self.0 {
-            Cause::Error(error) => error.fmt(f),
+            Cause::Error(error) => {
+                caught(|| error.fmt(f)).unwrap_or_else(|panic| write!(f, "the error can't be shown: {panic}"))
+            }
             Cause::Panic(text) => write!(f, "panic: {text}"),
         }
     }

@@ -163,7 +163,8 @@ impl Pid {
         Watch { pid: self.clone(), number }
     }
 
-    /// Waits until the actor has ended. By then its state is dropped, and its name is free.
+    /// Waits until the actor has ended. By then its state is dropped, and its name and those of its descendants are
+    /// free.
     pub fn terminated(&self) -> impl Future<Output = Reason> + Send + use<> {
         let (sender, receiver) = oneshot::channel();
         let watch = self.watch(|terminated| drop(sender.send(terminated.reason)));

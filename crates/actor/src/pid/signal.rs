@@ -12,6 +12,8 @@ pub trait LocalActor {
     fn signal(&self, signal: Signal);
     /// See [`Pid::message_type`].
     fn message_type(&self) -> TypeId;
+    /// The actor that spawned it. Unlike [`status`](Self::status), this takes no lock.
+    fn parent(&self) -> Option<&Pid>;
     /// Whether it waits for its children to stop.
     fn is_outliving(&self) -> bool;
     /// See [`Pid::status`].

@@ -67,7 +67,9 @@ impl<M: Send + 'static> Pool<M> {
         let actor = spawn(Props::new(move || PoolActor { plan: plan.clone(), seats: BTreeMap::new() }))?;
         let router = Router::new(&actor, table, routing);
         let pool = Self { address: Address::from_route(router.clone()), router, actor };
-        pool.resize(size).await.inspect_err(|_| pool.actor.pid().stop())?;
+        let mut unclaimed = Unclaimed(Some(pool.actor.pid()));
+        pool.resize(size).await?;
+        unclaimed.0 = None;
         Ok(pool)
     }
 
@@ -107,6 +109,15 @@ impl<M> Clone for Pool<M> {
 impl<M: Send + 'static> fmt::Debug for Pool<M> {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         write!(f, "Pool({})", self.address.pid())
+    }
+}
+
+/// Stops a pool whose start has failed or was cancelled. Nobody else has its address.
+struct Unclaimed(Option<Pid>);
+
+impl Drop for Unclaimed {
+    fn drop(&mut self) {
+        self.0.iter().for_each(Pid::stop);
     }
 }
 

@@ -8,10 +8,10 @@ use std::collections::HashMap;
 use std::sync::{Arc, Mutex};
 
 use crate::lock;
-use crate::pid::{Pid, Process};
+use crate::pid::{Key, Pid, Process};
 
 /// The longest name in bytes, with those of the ancestors. Names travel with messages to other nodes.
-const NAME_BYTES_MAX: usize = 1_024;
+pub(crate) const NAME_BYTES_MAX: usize = 1_024;
 
 /// Why an actor was not spawned.
 #[derive(Clone, Debug, PartialEq, Eq, thiserror::Error)]
@@ -75,7 +75,7 @@ impl Directory {
         let name = match name {
             Name::Numbered(prefix) => (!prefix.is_empty()).then(|| format!("{prefix}${id:x}").into()),
             Name::Exact(name) => {
-                if let Some(holder) = tables.find(&name) {
+                if let Some(holder) = tables.find(&name).filter(|holder| !tables.is_orphan(holder)) {
                     return Err(SpawnError::NameTaken(holder.clone()));
                 }
                 let name: Arc<str> = name.into();
@@ -96,7 +96,8 @@ impl Directory {
         let (mut tables, slot) = (lock(&self.0), id as u32);
         tables.slots[slot as usize] = None;
         tables.free.push(slot);
-        if let Some(name) = name {
+        // An orphan may have lost its name.
+        if let Some(name) = name.filter(|name| tables.names.get(*name) == Some(&slot)) {
             tables.names.remove(name);
         }
     }
@@ -116,6 +117,16 @@ impl Directory {
 }
 
 impl Tables {
+    /// Whether an ancestor has ended. Only a killed one ends before its descendants, which are killed with it. They
+    /// give up their names, so that its successor can spawn its own children without waiting for them.
+    fn is_orphan(&self, pid: &Pid) -> bool {
+        let is_running = |pid: &Pid| match pid.0.key() {
+            Key::Local { id, .. } => self.slots[id as u32 as usize].as_ref() == Some(pid),
+            Key::Named { .. } => true,
+        };
+        !std::iter::successors(Some(pid), |pid| pid.0.as_local()?.parent()).all(is_running)
+    }
+
     fn find(&self, name: &str) -> Option<&Pid> {
         if let Some(slot) = self.names.get(name) {
             return self.slots[*slot as usize].as_ref();

@@ -16,6 +16,8 @@ use tokio::task::AbortHandle;
 
 pub use self::dead_letters::DeadLetter;
 use self::directory::Directory;
+#[cfg(feature = "cluster")]
+pub(crate) use self::directory::NAME_BYTES_MAX;
 pub(crate) use self::directory::Name;
 pub use self::directory::SpawnError;
 use self::metrics::Counters;

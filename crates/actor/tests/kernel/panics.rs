@@ -178,3 +178,32 @@ fn a_panic_in_a_subscriber_or_a_watcher_harms_nobody_else() {
         assert_eq!(ended.await, Reason::Stopped);
     });
 }
+
+/// An error that panics when it is displayed, and when it is dropped.
+#[derive(Debug)]
+struct Treacherous;
+
+impl std::fmt::Display for Treacherous {
+    fn fmt(&self, _: &mut std::fmt::Formatter<'_>) -> std::fmt::Result {
+        panic!("display");
+    }
+}
+
+impl Drop for Treacherous {
+    fn drop(&mut self) {
+        panic!("drop");
+    }
+}
+
+impl std::error::Error for Treacherous {}
+
+#[test]
+fn an_error_that_panics_is_a_failure_like_any_other() {
+    play(async |stage| {
+        let a = stage.puppet("a").await;
+        give(&a, [run(|_, cx| cx.reenter(async {}, |_, _, ()| Err(Treacherous.into())))]);
+        let expected = "a restarting (the error can't be shown: panic: display), a dropped, a started";
+        assert_eq!(stage.seen().await, expected);
+        assert_eq!(a.ask(Count).await, Ok(0));
+    });
+}

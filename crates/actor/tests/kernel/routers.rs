@@ -289,3 +289,13 @@ fn a_relay_gives_a_router_a_name_while_that_lasts() {
         found.terminated().await;
     });
 }
+
+#[test]
+fn a_pool_that_nobody_waits_for_is_stopped() {
+    play(async |stage| {
+        let starting = stage.system.spawn_pool(Routing::round_robin(), 3, stage.props("a"));
+        assert!(futures_util::FutureExt::now_or_never(starting).is_none());
+        settle().await;
+        assert_eq!(stage.system.actors(), []);
+    });
+}

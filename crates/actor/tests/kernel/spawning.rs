@@ -147,3 +147,24 @@ fn actors_run_on_the_runtime_that_is_given_and_end_with_it() {
     assert_eq!([early.try_tell(Order::Tick), late.try_tell(Order::Tick)], [Err(SendError::Stopped); 2]);
     assert_eq!(stage.system.actors(), []);
 }
+
+#[test]
+fn the_names_of_its_descendants_are_free_when_a_killed_actor_has_ended() {
+    play(async |stage| {
+        let (system, props) = (stage.system.clone(), stage.props("a"));
+        let parent = system.spawn_named("a", props.clone()).unwrap();
+        let (for_child, for_grandchild) = (props.clone(), props.clone());
+        let child = within(&parent, |cx| cx.spawn_named("b", for_child)).await.unwrap();
+        within(&child, |cx| cx.spawn_named("c", for_grandchild)).await.unwrap();
+
+        // A watcher runs before the killed descendants have had their turn.
+        let (sender, successors) = tokio::sync::oneshot::channel();
+        let _watch = parent.pid().watch(move |_| {
+            drop(sender.send(["a/b", "a/b/c"].map(|name| system.spawn_named(name, props.clone()))));
+        });
+        parent.pid().kill();
+        let successors = successors.await.unwrap().map(|successor| successor.unwrap().pid());
+        stage.seen().await;
+        assert_eq!(["a/b", "a/b/c"].map(|name| stage.system.lookup(name).unwrap()), successors);
+    });
+}
