@@ -104,7 +104,8 @@ use crate::system::{System, Task};
 /// This node as a member of a cluster. It is cheap to clone.
 ///
 /// Call [`leave`](Self::leave) before the process ends. Otherwise the others take it for dead, and its virtual actors
-/// are unavailable for a few seconds.
+/// are unavailable for a few seconds. Leave first, and shut the system and the node down afterwards: a member needs its
+/// node in order to leave, and its memory is only freed when it has left.
 #[derive(Clone)]
 pub struct Cluster(Arc<Shared>);
 
@@ -146,6 +147,10 @@ impl Cluster {
     /// so they behave the same wherever the actor runs. While the actor moves or its member is down, they
     /// [wait](ClusterBuilder::hold_timeout). If no member hosts the kind, they fail with
     /// [`SendError::NoRoute`](crate::SendError::NoRoute).
+    ///
+    /// Kind and identity may have 1,014 bytes together, where each `/` or `%` counts as three. Beyond that, messages
+    /// fail with [`SendError::TooLarge`](crate::SendError::TooLarge). So do those over the node's
+    /// [size limit](crate::remote::Settings::message_bytes_max), even if the actor runs on this member.
     ///
     /// Stopping, poisoning or killing its [pid](Address::pid) poisons the current activation, if there is one. A watch
     /// on it never fires, since a virtual actor never ends.

@@ -93,17 +93,24 @@ impl Remote {
     /// Answers a request that came as a [`Packet`], or fails it. It never waits.
     pub fn answer(&self, to: ReplyTo, answer: Result<Payload, AskError>) {
         let (node, ask) = (&to.asker.node, Ask { incarnation: to.asker.incarnation, request: to.request });
-        if node == self.node() {
-            return self.answered_by_peer(ask, answer);
-        }
-        if let Some(wire) = self.second_wire(node) {
+        if node != self.node()
+            && let Some(wire) = self.second_wire(node)
+        {
             return wire.answer(to, answer);
         }
         let frame = Frame::Answer(ask, answer);
         if frame.cost() > self.settings().message_bytes_max {
             return self.refuse_frame(node, frame, SendError::TooLarge);
         }
-        endpoint::answer(self, node, frame);
+        self.send_answer(node, frame);
+    }
+
+    /// Sends an answer to a node, which may be this one.
+    pub(super) fn send_answer(&self, node: &str, frame: Frame) {
+        match frame {
+            Frame::Answer(ask, answer) if self.node() == node => self.answered_by_peer(ask, answer),
+            frame => endpoint::answer(self, node, frame),
+        }
     }
 
     pub(super) fn answered_by_peer(&self, ask: Ask, answer: Result<Payload, AskError>) {

@@ -183,7 +183,7 @@ impl Remote {
                 let letter = DeadLetter::new(format_args!("{node}/{REPLY}"), payload.type_name.to_string(), reason);
                 self.system().dead_letter(letter);
                 if reason == SendError::TooLarge {
-                    endpoint::answer(self, node, Frame::Answer(ask, Err(AskError::Unanswered)));
+                    self.send_answer(node, Frame::Answer(ask, Err(AskError::Unanswered)));
                 }
             }
             // The rest carries no user's message. An asker that misses it loses the connection or times out.

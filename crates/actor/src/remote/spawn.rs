@@ -92,6 +92,10 @@ impl Remote {
     /// Spawns an actor here for another node.
     pub(crate) fn spawn_kind(&self, kind: &str, name: Option<&str>) -> Result<Pid, RemoteSpawnError> {
         let spawn = self.0.kinds.get(kind).ok_or_else(|| RemoteSpawnError::UnknownKind(kind.to_owned()))?;
+        // No message would reach it, and it could take the name of a virtual actor.
+        if name.is_some_and(|name| self.service(name).is_some()) {
+            return Err(RemoteSpawnError::Refused("the name is reserved for one of its services".into()));
+        }
         let Ok(place) = self.0.spawn_places.clone().try_acquire_owned() else {
             // A second try must still learn that the first has worked.
             return Err(match name.and_then(|name| self.system().lookup(name)) {

@@ -99,3 +99,15 @@ async fn a_kind_that_is_given_twice_is_an_error() {
     let error = world.member().await.kind(world.counters()).kind(world.counters()).start().await.unwrap_err();
     assert!(error.to_string().contains(r#"the kind "counter" is given twice"#), "{error}");
 }
+
+#[tokio::test]
+async fn what_is_too_large_for_another_member_is_too_large_for_this_one() {
+    let world = World::default();
+    let host = world.join(world.counters()).await;
+    let body = vec![0; host.remote().settings().message_bytes_max];
+    let payload = Payload { type_name: "Large".into(), format: Format::Protobuf, body: body.into() };
+    assert_eq!(host.send_packet("counter", "a", Packet::new("", payload)).await, Err(SendError::TooLarge));
+
+    let client = world.client().await;
+    assert_eq!(counter(&client, &"x".repeat(1_024)).tell(Count::Add(1)).await, Err(SendError::TooLarge));
+}

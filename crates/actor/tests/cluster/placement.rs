@@ -47,6 +47,8 @@ async fn a_sender_that_remembers_the_wrong_member_still_reaches_the_actor() {
 #[tokio::test]
 async fn a_placement_that_panics_means_the_home() {
     let world = World::default();
-    let a = world.join(world.counters().placement(|_: &Placing<'_>| -> usize { panic!("on purpose") })).await;
+    // Not `panic!`: on a busy machine, printing a backtrace can stall the only thread for longer than the lease.
+    let broken = |_: &Placing<'_>| -> usize { std::panic::resume_unwind(Box::new("on purpose")) };
+    let a = world.join(world.counters().placement(broken)).await;
     assert_eq!(locate(&a, "a").await, node(&a));
 }

@@ -103,3 +103,22 @@ fn other_nodes_can_spawn_only_so_many_actors() {
         a.spawn::<Note>("c:1", "echo").await.unwrap();
     });
 }
+
+#[test]
+fn an_answer_that_is_too_large_fails_its_ask_on_the_same_node_too() {
+    with_two_nodes(async |_, a, _| {
+        let answer = echo_on(&a, "a:1").ask(|reply| Note::Long(a.settings().message_bytes_max, reply)).await;
+        assert_eq!(answer.map(|text| text.len()), Err(quorate_actor::AskError::Unanswered));
+        assert_eq!(count_dead_letters(&a), 1);
+    });
+}
+
+#[test]
+fn a_peer_cannot_spawn_an_actor_under_a_name_that_a_service_takes() {
+    with_two_nodes(async |_, a, b| {
+        let node = b.clone();
+        let _serving = b.serve("jobs/", move |_, packet| node.deliver_to(&echo_on(&node, "b:1"), packet)).unwrap();
+        let spawned = a.spawn_named::<Note>("b:1", "echo", "jobs/1").await;
+        assert!(matches!(spawned, Err(RemoteSpawnError::Refused(_))), "{spawned:?}");
+    });
+}

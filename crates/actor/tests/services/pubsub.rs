@@ -265,3 +265,13 @@ async fn what_can_not_work_is_refused() {
     assert_eq!(asked, Err(AskError::Undelivered(SendError::Unencodable)));
     assert_eq!(publish(&outsider, 0..1).await, (0, 0, 0));
 }
+
+#[tokio::test]
+async fn a_topic_whose_name_is_too_long_for_the_journal_takes_plain_subscribers() {
+    let (configure, _) = with_readers();
+    let member = Member::start(&Test::new(), configure).await;
+    let (topic, probe) = (member.topic(&"x".repeat(600)), Probe::new(member.system()));
+    let _subscription = topic.subscribe(probe.address()).await.unwrap();
+    assert_eq!(topic.publish(News(1)).await.unwrap().subscribers, 1);
+    assert_eq!(topic.subscribe_virtual::<News>("Reader", "a").await, Err(SubscribeError::NoJournal));
+}

@@ -204,3 +204,12 @@ async fn reminders_outlast_the_death_of_a_member_and_then_of_the_whole_cluster()
     let _successor = world.member().await;
     next_day(&mut world).await;
 }
+
+#[tokio::test(start_paused = true)]
+async fn a_reminder_for_an_actor_that_can_never_be_activated_is_refused() {
+    let member = World::new().member().await;
+    let reminders = member.reminders_of("sleeper", &"x".repeat(1_024));
+    let outcome = reminders.set("never", Schedule::after(SECOND), |reply| Alarm::Ring(String::new(), reply)).await;
+    assert_eq!(outcome, Err(ReminderError::IdentityTooLong));
+    assert_eq!(reminders.list().await, Ok(Vec::new()));
+}

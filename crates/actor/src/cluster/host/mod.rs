@@ -28,7 +28,7 @@ use crate::epoch::Epoch;
 use crate::lock;
 use crate::pid::Pid;
 use crate::remote::{ANY_INCARNATION, Name, POISON, Packet, PrefixTaken, Remote, Serving};
-use crate::system::SpawnError;
+use crate::system::{NAME_BYTES_MAX, SpawnError};
 
 /// The type name of the packet that activates an actor without a message.
 pub(super) const ACTIVATE: &str = "$activate";
@@ -108,6 +108,10 @@ impl Host {
 
     /// Sends a packet of this node to the virtual actor that is its target.
     pub(super) fn send(self: &Arc<Self>, packet: Packet) -> Delivery {
+        // Checked here, so that the outcome does not depend on where the actor runs.
+        if packet.target.len() > NAME_BYTES_MAX || packet.cost() > self.remote.settings().message_bytes_max {
+            return Delivery::done(Err(self.remote.refuse(packet, SendError::TooLarge)));
+        }
         self.route(Parcel { packet, trail: Trail::new(self.remote.node().clone()) })
     }
 

@@ -16,7 +16,7 @@ use super::messages::{
 use super::subscribers::{pour_into_all, virtual_sink};
 use crate::cluster::membership::Member;
 use crate::cluster::{Activation, Cluster};
-use crate::persistence::{Durable, PersistenceError};
+use crate::persistence::{Durable, PersistenceError, STREAM_NAME_BYTES_MAX};
 use crate::remote::Payload;
 use crate::{Actor, Ask, AskError, Context, Failure, SendError};
 
@@ -37,7 +37,7 @@ impl Actor for TopicActor {
 
     async fn started(&mut self, cx: &mut Context<Self>) -> Result<(), Failure> {
         let Some(virtuals) = &mut self.virtuals else { return Ok(()) };
-        Ok(virtuals.open(format!("{KIND}/{}", self.name), cx.epoch()).await?)
+        Ok(virtuals.open(stream_of(&self.name), cx.epoch()).await?)
     }
 
     async fn receive(&mut self, _: &mut Context<Self>, message: TopicMessage) -> Result<(), Failure> {
@@ -63,12 +63,14 @@ impl Actor for TopicActor {
 
 impl TopicActor {
     pub(super) fn new(activation: &Activation, settings: &Topics) -> Self {
+        // Otherwise it would wait for ever for the journal to take the name.
+        let is_storable = stream_of(activation.identity()).len() <= STREAM_NAME_BYTES_MAX;
         Self {
             name: activation.identity().to_owned(),
             cluster: activation.cluster().clone(),
             subscriber_timeout: settings.subscriber_timeout,
             deaf: BTreeSet::new(),
-            virtuals: settings.journal.clone().map(Durable::new),
+            virtuals: settings.journal.clone().filter(|_| is_storable).map(Durable::new),
         }
     }
 
@@ -147,6 +149,10 @@ impl TopicActor {
             saved => saved.map(|_| Ok(())),
         }
     }
+}
+
+fn stream_of(topic: &str) -> String {
+    format!("{KIND}/{topic}")
 }
 
 fn takes_deliveries(member: &Member) -> bool {

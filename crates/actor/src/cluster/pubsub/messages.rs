@@ -93,7 +93,7 @@ pub enum SubscribeError {
     /// This member was started without [`topics`](crate::cluster::ClusterBuilder::topics).
     #[error("this member takes no subscribers: start it with `.topics(..)`")]
     NotEnabled,
-    /// The topic's member has no [journal](super::Topics::journal).
+    /// The topic's member has no [journal](super::Topics::journal), or the topic's name is too long for one.
     #[error("a virtual actor can only subscribe if the topics have a journal")]
     NoJournal,
     /// The topic is at [`VIRTUAL_SUBSCRIBERS_MAX`], or their names fill what the journal takes.

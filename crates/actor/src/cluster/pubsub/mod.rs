@@ -92,7 +92,8 @@ impl Default for Topics {
 
 impl Topics {
     /// Keeps the subscriptions of virtual actors in this journal, which all members must share. Without one, only
-    /// plain actors can subscribe. The streams are named `$topic/NAME`.
+    /// plain actors can subscribe. The streams are named `$topic/NAME`, so a topic whose name has more than 505
+    /// bytes has no journal.
     pub fn journal(self, journal: Arc<dyn Journal>) -> Self {
         Self { journal: Some(journal), ..self }
     }

@@ -61,9 +61,10 @@ use std::time::{Duration, SystemTime};
 use self::shard::{First, Full, Shard, ShardMessage, since_1970_ms, whole_ms};
 use self::table::Key;
 use super::singleton::outlast_journal;
-use super::{Cluster, ClusterBuilder, Kind};
+use super::{Cluster, ClusterBuilder, Kind, name_of};
 use crate::persistence::Journal;
 use crate::remote::{CodecError, Protocol};
+use crate::system::NAME_BYTES_MAX;
 use crate::{Address, AskError, Reply};
 
 /// The kind of the shards.
@@ -162,6 +163,9 @@ pub enum ReminderError {
     /// The period is below [`PERIOD_MIN`].
     #[error("the period is {0:?}, but must be at least {PERIOD_MIN:?}")]
     PeriodTooShort(Duration),
+    /// The actor could never get it. [`Cluster::address`] gives the limit.
+    #[error("the kind and the identity are too long for a virtual actor")]
+    IdentityTooLong,
     /// The message can't be stored.
     #[error(transparent)]
     Unencodable(#[from] CodecError),
@@ -220,6 +224,9 @@ impl RemindersOf {
     ) -> Result<(), ReminderError> {
         if let Some(period) = period.filter(|period| *period < PERIOD_MIN) {
             return Err(ReminderError::PeriodTooShort(period));
+        }
+        if name_of(&self.kind, &self.identity).len() > NAME_BYTES_MAX {
+            return Err(ReminderError::IdentityTooLong);
         }
         let message = request(Reply::from_fn(drop)).encode()?.into_payload();
         let (key, period_ms) = (self.key(name), period.map(whole_ms));
