@@ -146,7 +146,7 @@ pub(crate) fn at_home_on(cluster: &Cluster) -> String {
     (0..1_000).map(|it| it.to_string()).find(is_at_home).unwrap()
 }
 
-const PATIENCE: Duration = Duration::from_secs(30);
+pub(crate) const PATIENCE: Duration = Duration::from_secs(30);
 
 pub(crate) async fn until(what: &str, mut holds: impl FnMut() -> bool) {
     let waiting = async {

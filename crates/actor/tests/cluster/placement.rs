@@ -2,7 +2,7 @@
 
 use quorate_actor::cluster::{Cluster, LocalAffinity, Placing};
 
-use crate::members::{World, at_home_on, counter, locate, node, until};
+use crate::members::{PATIENCE, World, at_home_on, counter, locate, node, until};
 
 async fn near_callers(world: &World) -> Cluster {
     world.join(world.counters().placement(LocalAffinity)).await
@@ -25,8 +25,19 @@ async fn an_actor_starts_at_its_first_caller_and_stays_when_its_home_changes() {
     }
 }
 
+/// Each ask must reach `host`. On a detour each also passes a bystander, which otherwise gets only a few heartbeats.
+async fn asks_go_straight(client: &Cluster, identity: &str, host: &Cluster, bystanders: [&Cluster; 2]) -> bool {
+    const ASKS: u64 = 200;
+    let received = || bystanders.iter().map(|it| it.remote().statistics().received).sum::<u64>();
+    let before = received();
+    for _ in 0..ASKS {
+        assert_eq!(locate(client, identity).await, node(host));
+    }
+    received() - before < ASKS / 4
+}
+
 #[tokio::test]
-async fn a_sender_that_remembers_the_wrong_member_still_reaches_the_actor() {
+async fn a_sender_that_remembers_the_wrong_member_reaches_the_actor_and_learns_the_way() {
     let world = World::default();
     let (home, a, b) = (near_callers(&world).await, near_callers(&world).await, near_callers(&world).await);
     let client = world.client().await;
@@ -35,9 +46,10 @@ async fn a_sender_that_remembers_the_wrong_member_still_reaches_the_actor() {
     for host in [&a, &b, &a] {
         // Its own memory may lead it on a detour, but it stays the caller.
         assert_eq!(locate(host, &identity).await, node(host));
-        for _ in 0..200 {
-            assert_eq!(locate(&client, &identity).await, node(host));
-        }
+        let bystanders = [&home, if node(host) == node(&a) { &b } else { &a }];
+        // The first asks take the detour, which makes the host say where the actor is.
+        let learning = async { while !asks_go_straight(&client, &identity, host, bystanders).await {} };
+        tokio::time::timeout(PATIENCE, learning).await.expect("the client has not learned the way");
         counter(host, &identity).pid().poison();
         until("it has stopped", || host.activations().is_empty()).await;
     }

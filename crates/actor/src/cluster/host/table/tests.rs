@@ -60,6 +60,17 @@ impl Host {
         pages
     }
 
+    /// Delivers all notices, which must be for `other`. Returns the number of messages.
+    fn notify(&mut self, other: &mut Self) -> usize {
+        let all = self.table.take_notices();
+        let messages = all.len();
+        for (node, notices) in all {
+            assert_eq!(node, other.id);
+            other.table.take_in(notices);
+        }
+        messages
+    }
+
     fn decide(&mut self, name: &Name, origin: &str, note: Note) -> Decision<Epoch> {
         let decision = self.table.decide(name, &Trail { origin: origin.into(), view: 0, hops: 1, note }, self.now);
         if let Decision::Activate(grant) = decision {
@@ -170,7 +181,7 @@ fn a_report_lists_each_moving_activation_once_in_bounded_pages() {
     assert_eq!(b.table.placed.len(), moving);
 
     a.table.hosted.keys().cloned().collect::<Vec<_>>().iter().for_each(|name| _ = a.table.remove(name));
-    a.table.take_notices().into_iter().for_each(|(_, notices)| _ = b.table.take_in(notices));
+    a.notify(&mut b);
     assert!(b.table.placed.is_empty());
 }
 
@@ -196,10 +207,66 @@ fn a_sender_learns_where_a_placed_actor_is_and_forgets_when_that_member_goes() {
     b.decide(&near, "c", grant);
     let next_node = |client: &mut Host| client.table.decide(&near, &Trail::new("c".into()), client.now);
     assert_eq!(next_node(&mut client), Decision::Forward("a".into(), Note::None));
-    b.table.take_notices().into_iter().for_each(|(_, notices)| _ = client.table.take_in(notices));
+    b.notify(&mut client);
     assert_eq!(next_node(&mut client), Decision::Forward("b".into(), Note::None));
     client.enter(&view(2, &["a"]));
     assert_eq!(next_node(&mut client), Decision::Forward("a".into(), Note::None));
+}
+
+#[test]
+fn a_sender_replaces_the_way_to_an_actor_that_has_moved() {
+    let one = view(1, &["a", "b", "c"]);
+    let ([mut a, mut b, mut c], near) = (["a", "b", "c"].map(|id| Host::new(id, &one)), name("near", &[(&one, "a")]));
+    a.fetch_from(&b);
+    a.fetch_from(&c);
+    let mut client = Host::new("d", &one);
+    let next_node = |client: &mut Host| client.table.decide(&near, &Trail::new("d".into()), client.now);
+    let grant = note_of(a.decide(&near, "b", Note::None), "b");
+    b.decide(&near, "b", grant.clone());
+    b.decide(&near, "d", grant);
+    b.notify(&mut client);
+
+    b.table.remove(&near);
+    b.notify(&mut a);
+    let grant = note_of(a.decide(&near, "c", Note::None), "c");
+    assert!(matches!(c.decide(&near, "c", grant), Decision::Activate(_)));
+
+    note_of(next_node(&mut client), "b");
+    let note = note_of(b.decide(&near, "d", Note::None), "a");
+    let grant = note_of(a.decide(&near, "d", note), "c");
+    assert!(matches!(c.decide(&near, "d", grant), Decision::Deliver(_)));
+    c.notify(&mut client);
+    note_of(next_node(&mut client), "c");
+}
+
+/// What it takes to hand half of so many activations to a newcomer, from the new view until all run there.
+fn cost_of_a_join(activations: usize) -> [(&'static str, u64); 3] {
+    let (mut a, two) = (Host::new("a", &view(1, &["a"])), view(2, &["a", "b"]));
+    let mut names = Vec::from_iter((0..activations).map(|number| name_of("plain", &format!("{number:06}"))));
+    assert!(names.iter().all(|name| a.activates(name)));
+    let (mut b, mut messages) = (Host::new("b", &two), 0);
+    names.retain(|name| b.table.homes.is_home(name, "b"));
+    let memory = allocation_counter::measure(|| {
+        assert_eq!(a.enter(&two).len(), names.len());
+        messages += b.fetch_from(&a);
+        names.iter().for_each(|name| _ = a.table.remove(name));
+        messages += a.notify(&mut b);
+        assert!(names.iter().all(|name| b.activates(name)));
+    });
+    [("messages", messages as u64), ("allocations", memory.count_total), ("allocated bytes", memory.bytes_total)]
+}
+
+#[test]
+fn a_hand_over_costs_no_more_per_activation_when_there_are_more() {
+    const FEW: u64 = 6_000;
+    // A power of two, so that the tables are equally full at both sizes.
+    const FACTOR: u64 = 16;
+    let [few, many] = [FEW, FACTOR * FEW].map(|activations| cost_of_a_join(activations as usize));
+    for ((what, few), (_, many)) in few.into_iter().zip(many) {
+        // The hash gives the newcomer only roughly half, so a tenth more is allowed.
+        assert!(few > 0 && many <= few * FACTOR * 11 / 10, "{what}: {few}, and {many} for {FACTOR} times as many");
+    }
+    assert!(many[0].1 < FACTOR * FEW / 1_000, "activations share messages: {many:?}");
 }
 
 #[test]
