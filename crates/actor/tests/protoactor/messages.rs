@@ -109,6 +109,18 @@ fn the_old_dialect_gets_no_type_that_it_may_lack() {
 }
 
 #[test]
+fn a_type_that_is_shared_by_name_is_sent_and_no_other() {
+    in_both_dialects(async |world, _a, b, _| {
+        let c = world.node("c:1").start().await.unwrap();
+        ProtoActor::builder(&c).dialect(Dialect::Old).shared_type("google.protobuf.UInt64Value").start().unwrap();
+        let (mut receiver, address) = (b.probe("receiver"), c.address(B, "receiver"));
+        assert_eq!(ping(&address).await, undelivered(SendError::Undecodable));
+        address.tell(Note::Number(7)).await.unwrap();
+        assert!(matches!(receiver.expect().await, Note::Number(7)));
+    });
+}
+
+#[test]
 fn a_type_that_a_node_has_sent_may_be_sent_to_it() {
     in_both_dialects(async |world, a, _b, dialect| {
         let c = world.node("c:1").protocol::<Note>().start().await.unwrap();

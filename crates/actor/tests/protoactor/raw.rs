@@ -3,6 +3,7 @@
 use bytes::Bytes;
 use h2::{RecvStream, SendStream};
 use prost::Message;
+use quorate_actor::cluster::providers::SupportNode;
 use quorate_actor::remote::Network;
 
 use crate::*;
@@ -105,6 +106,24 @@ fn dotnet_gets_its_request_id_back_from_actors_and_from_its_own_built_in_names()
             expect_in_batch(&mut *port, &[answer.as_bytes(), &field(2, &[b"asker"]), target_request_id]).await;
         });
     }
+}
+
+#[test]
+fn a_support_node_answers_the_join_request_of_a_seed_member() {
+    let member = |host: &[u8], id: &str| {
+        let port = [2 << 3, 1];
+        field(1, &[&field(1, &[host]), &port, &field(3, &[id.as_bytes()])])
+    };
+    testkit::run(async |_| {
+        let world = World::default();
+        let (a, mut port) = (Node::start(world.node("a:1"), None).await, world.listen("b:1").await.unwrap());
+        let _support = SupportNode::new(["a:1"]).serve(&a.remote).unwrap();
+        let request = batch("cluster.seed.JoinRequest", "$server_seed", &[&field(2, &[&member(b"b", "net")])]);
+        let _call = call(&world, "Receive", &[greeting("net", "b:1"), request].map(|message| framed(&message))).await;
+        let type_name = field(1, &[b"cluster.seed.JoinResponse"]);
+        let response = field(2, &[&member(b"a", &a.wire.member_id())]);
+        expect_in_batch(&mut *port, &[&type_name, &field(2, &[b"asker"]), &response]).await;
+    });
 }
 
 #[test]

@@ -1,6 +1,7 @@
 //! Nodes that talk to each other. Most tests run on a virtual clock and a [`network`] in memory, which they can break.
 
 mod bad_peers;
+mod batches;
 mod blocks;
 mod flow;
 mod limits;
