@@ -60,6 +60,8 @@ pub(crate) struct Call {
 /// Something that has happened.
 #[derive(Clone, Debug)]
 pub(crate) enum Event {
+    /// A process has started.
+    Started { process: ProcessId, is_support: bool },
     /// A process has crashed or exited.
     Ended(ProcessId),
     /// A process no longer runs its tasks.
@@ -68,10 +70,8 @@ pub(crate) enum Event {
     Thawed(ProcessId),
     /// A process could not join, or could not leave.
     GaveUp(ProcessId, String),
-    /// A support node has crashed or exited, and its view is lost.
-    SupportLost,
     /// A process, which is now the member `me`, has adopted a view with the members of these ids.
-    Saw { process: ProcessId, me: String, number: u64, members: Vec<String> },
+    Saw { process: ProcessId, me: String, number: u64, epoch: u64, members: Vec<String> },
     /// An activation has started.
     Activated(Instance),
     /// Its state was dropped.

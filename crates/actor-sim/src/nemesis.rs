@@ -92,7 +92,9 @@ pub(crate) async fn rage(machines: &Arc<Machines>, time: Duration) {
     let pause_ms_max = world.pick(PAUSES_MS_MAX);
     let rough = match world.plan.variant {
         // These show only when a live member is evicted. With random faults, their tests would need dozens of seeds.
-        Variant::Unfenced | Variant::StaleReads | Variant::LongLease => vec![Fault::Isolate(Damage::Cut)],
+        Variant::Unfenced | Variant::StaleReads | Variant::LongLease | Variant::OnlyCuts => {
+            vec![Fault::Isolate(Damage::Cut)]
+        }
         _ => (0..world.pick(KINDS)).map(|_| *world.pick(ROUGH)).collect(),
     };
     let (kinds, targets) = if world.plan.is_calm() { (CALM, 0..MEMBERS_MAX) } else { (&rough[..], 0..PROVIDER + 1) };

@@ -37,6 +37,8 @@ pub enum ProviderKind {
 pub enum Variant {
     /// Nothing is broken.
     Intact,
+    /// Nothing is broken, and the only fault is that machines are cut off. The control for variants that need that.
+    OnlyCuts,
     /// The journal ignores the fence.
     Unfenced,
     /// The journal acknowledges a write, and then sometimes loses it.

@@ -58,6 +58,8 @@ impl Process {
 
     /// Runs the program of the process, and exits when that ends.
     pub(crate) fn run(self: &Arc<Self>, program: impl Future<Output = Outcome> + Send + 'static) {
+        let is_support = self.world.supports.contains(&self.id.machine);
+        self.world.history.record(Event::Started { process: self.id, is_support });
         let process = self.clone();
         self.system.spawn_task(async move {
             if let Err(error) = program.await {
@@ -116,7 +118,8 @@ impl Process {
         while let Ok(Standing { me, view, .. }) = standing.wait_for(|it| it.view.number != number).await.as_deref() {
             number = view.number;
             let members = view.members.iter().map(|member| member.id.clone()).collect();
-            self.world.history.record(Event::Saw { process: self.id, me: me.id.clone(), number, members });
+            let (process, me, epoch) = (self.id, me.id.clone(), view.epoch);
+            self.world.history.record(Event::Saw { process, me, number, epoch, members });
         }
     }
 
@@ -141,9 +144,6 @@ impl Process {
             self.scheduler.end();
             self.world.wires.reset(self.id.machine);
             self.world.history.record(Event::Ended(self.id));
-            if self.world.supports.contains(&self.id.machine) {
-                self.world.history.record(Event::SupportLost);
-            }
         }
     }
 }

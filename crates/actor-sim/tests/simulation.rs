@@ -17,12 +17,14 @@ fn passes(arguments: &str) -> String {
     text
 }
 
-fn is_caught(variant: &str, property: &str) {
+/// `control` is the variant that has the same faults and breaks nothing. It must pass, or the catch proves nothing.
+fn is_caught(variant: &str, property: &str, control: &str) {
     let mut runs = (1..=SEEDS_MAX).map(|seed| (seed, simulate(&format!("--seed {seed} --variant {variant}"))));
     let caught = runs.find(|(_, (_, text))| text.contains(&format!(": {property} violated: ")));
     let (seed, (has_passed, text)) = caught.unwrap_or_else(|| panic!("{property} does not catch {variant}"));
     assert!(!has_passed);
     assert!(text.contains(&format!("--seed={seed} --provider=register --variant={variant}")), "{text}");
+    passes(&format!("--seed {seed} --variant {control}"));
 }
 
 #[test]
@@ -46,35 +48,35 @@ fn a_seed_gives_the_same_run_with_and_without_logs() {
 
 #[test]
 fn a_journal_that_ignores_the_fence_is_caught() {
-    is_caught("unfenced", "one-writer");
+    is_caught("unfenced", "one-writer", "only-cuts");
 }
 
 #[test]
 fn a_journal_that_loses_writes_is_caught() {
-    is_caught("forgetful", "acknowledged-writes");
+    is_caught("forgetful", "acknowledged-writes", "intact");
 }
 
 #[test]
 fn stale_reads_of_the_register_are_caught() {
-    is_caught("stale-reads", "one-activation");
+    is_caught("stale-reads", "one-activation", "only-cuts");
 }
 
 #[test]
 fn a_swap_that_ignores_the_version_is_caught() {
-    is_caught("blind-swap", "same-views");
+    is_caught("blind-swap", "same-views", "intact");
 }
 
 #[test]
 fn a_lease_that_is_longer_than_the_others_think_is_caught() {
-    is_caught("long-lease", "one-activation");
+    is_caught("long-lease", "one-activation", "only-cuts");
 }
 
 #[test]
 fn a_member_that_exits_without_leaving_is_caught() {
-    is_caught("abrupt-leave", "nothing-lost");
+    is_caught("abrupt-leave", "nothing-lost", "intact");
 }
 
 #[test]
 fn a_block_that_does_not_end_is_caught() {
-    is_caught("endless-block", "recovery");
+    is_caught("endless-block", "recovery", "intact");
 }

@@ -1,13 +1,14 @@
 //! What must hold in every history, with one file per property.
 
 mod acknowledged_writes;
+mod lost_view;
 mod nothing_lost;
 mod one_activation;
 mod one_writer;
 mod recovery;
 mod same_views;
 
-use crate::history::{Entry, Event};
+use crate::history::Entry;
 use crate::plan::Plan;
 
 /// A property that does not hold.
@@ -35,9 +36,4 @@ pub(crate) fn check(plan: &Plan, history: &[Entry]) -> Vec<Violation> {
     let violation =
         |(property, check): (_, Property)| check(plan, history).err().map(|what| Violation { property, what });
     ALL.into_iter().filter_map(violation).collect()
-}
-
-/// The part of a history in which the register can't have gone back. A rolling restart must not make it go back either.
-fn until_support_is_lost<'a>(plan: &Plan, history: &'a [Entry]) -> impl Iterator<Item = &'a Entry> {
-    history.iter().take_while(|(_, event)| plan.is_calm() || !matches!(event, Event::SupportLost))
 }

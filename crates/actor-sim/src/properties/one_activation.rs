@@ -1,12 +1,13 @@
 //! No two activations of one identity are alive at once. A frozen process can't stop its own, so they don't count until
 //! shortly after it has thawed.
 //!
-//! Support nodes have the two exceptions that their page lists: one of them has lost the view, or one of the two hosts
-//! has never heard of the other.
+//! Support nodes have the two exceptions that their page lists: they have lost the newest view (see `lost_view`), or
+//! one of the two hosts has never heard of the other.
 
 use std::collections::BTreeMap;
 use std::time::Duration;
 
+use super::lost_view::LostView;
 use crate::history::{Entry, Event, Instance, ProcessId};
 use crate::plan::{Plan, ProviderKind};
 
@@ -15,42 +16,57 @@ const GRACE: Duration = Duration::from_millis(150);
 
 pub(super) fn check(plan: &Plan, history: &[Entry]) -> Result<(), String> {
     let excuses_strangers = plan.provider == ProviderKind::SupportNode && !plan.is_calm();
-    let mut watch = Watch { excuses_strangers, ..Watch::default() };
-    for (time, event) in super::until_support_is_lost(plan, history) {
+    let mut watch = Watch { excuses_strangers, lost: LostView::new(plan), ..Watch::default() };
+    for (time, event) in history {
         // Before the event, because an excuse may have run out since the last one.
-        watch.check(*time)?;
-        watch.take_in(*time, event);
+        match watch.overlap(*time) {
+            Some(Overlap { has_parted: true, .. }) => break,
+            Some(Overlap { pair: [earlier, later], .. }) => {
+                return Err(format!("at {time:?}, both {earlier:?} and {later:?} were alive"));
+            }
+            None if watch.lost.has_forked => break,
+            None => watch.take_in(*time, event),
+        }
     }
     Ok(())
+}
+
+struct Overlap {
+    pair: [Instance; 2],
+    /// It began while the register may have led the two hosts apart.
+    has_parted: bool,
 }
 
 #[derive(Default)]
 struct Watch<'a> {
     excuses_strangers: bool,
+    lost: LostView,
     alive: Vec<Instance>,
     /// The activations that have overlapped so far. Those that are excused as strangers are not listed.
-    overlaps: Vec<[Instance; 2]>,
+    overlaps: Vec<Overlap>,
     excused_until: BTreeMap<ProcessId, Duration>,
     /// The id of each process as a member, and the ids in its view.
     views: BTreeMap<ProcessId, (&'a String, &'a [String])>,
 }
 
 impl<'a> Watch<'a> {
-    fn check(&self, time: Duration) -> Result<(), String> {
+    fn overlap(&self, time: Duration) -> Option<&Overlap> {
         let is_alive = |it: &Instance| self.alive.contains(it);
         let is_excused = |it: &Instance| self.excused_until.get(&it.process).is_some_and(|until| time <= *until);
-        match self.overlaps.iter().find(|pair| pair.iter().all(is_alive) && !pair.iter().any(is_excused)) {
-            Some([earlier, later]) => Err(format!("at {time:?}, both {earlier:?} and {later:?} were alive")),
-            None => Ok(()),
-        }
+        self.overlaps.iter().find(|it| it.pair.iter().all(is_alive) && !it.pair.iter().any(is_excused))
     }
 
     fn take_in(&mut self, time: Duration, event: &'a Event) {
+        self.lost.take_in(event);
         match event {
             Event::Activated(new) => {
                 let rivals =
                     self.alive.iter().filter(|old| old.identity == new.identity && !self.are_strangers(old, new));
-                self.overlaps.extend(Vec::from_iter(rivals.map(|old| [*old, *new])));
+                let overlap = |old: &Instance| Overlap {
+                    pair: [*old, *new],
+                    has_parted: self.lost.may_have_parted(old.process, new.process),
+                };
+                self.overlaps.extend(Vec::from_iter(rivals.map(overlap)));
                 self.alive.push(*new);
             }
             Event::Deactivated(instance) => self.alive.retain(|other| other != instance),
