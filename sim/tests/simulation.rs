@@ -31,6 +31,13 @@ fn five_servers_keep_all_properties() {
     pass("5", "4");
 }
 
+/// A partition holds a heartbeat up for six seconds, and a token is deleted meanwhile.
+#[test]
+fn a_late_heartbeat_does_not_revive_a_deleted_token() {
+    let output = simulate(&["--seed=975362751", "--servers=1"]);
+    assert!(output.status.success(), "{}", text(&output));
+}
+
 #[test]
 fn failover_keeps_all_properties() {
     let output = simulate(&["--failover", "--seed=1", "--runs=4"]);

@@ -70,7 +70,7 @@ pub(crate) struct Server {
     /// Wakes the task that reports the status.
     pub(crate) poke: Arc<Notify>,
     pub(crate) promise: Arc<Promise>,
-    pub(crate) lag: Lag,
+    pub(crate) lag: Arc<Lag>,
     pub(crate) candidates: Candidates,
     pub(crate) transfer: Transfer,
     pub(crate) removal: Arc<Removal>,
@@ -171,7 +171,17 @@ impl<A: Application> Consensus<A> {
         self.0.promise.contact().map(|at| at.elapsed())
     }
 
-    /// How long this server has known of committed entries that it has not applied.
+    /// How old a follower's state may be: the time since it last had all that its leader had committed.
+    pub fn age(&self) -> Duration {
+        self.0.lag.age(self.0.machine.last_applied())
+    }
+
+    /// Notes that the state has caught up with a position that the leader was asked for at this time.
+    pub fn was_current(&self, asked: Instant) {
+        self.0.lag.was_current(asked);
+    }
+
+    /// Its [age](Self::age) if it knows of committed entries that it has not applied, otherwise zero.
     pub fn lag(&self) -> Duration {
         self.0.lag.of(self.0.machine.last_applied())
     }

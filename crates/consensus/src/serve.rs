@@ -47,8 +47,10 @@ impl Server {
         if sender != from {
             return Err(malformed("the request names a different sender than the server that sent it"));
         }
-        if let Rpc::Heartbeat(request) | Rpc::AppendEntries(request) = &rpc {
-            self.lag.hear(request.committed, self.machine.last_applied(), self.promise.contact());
+        if let Rpc::Heartbeat(request) | Rpc::AppendEntries(request) = &rpc
+            && request.vote.term >= self.current_vote().term
+        {
+            self.lag.hear(request.vote.term, request.committed, self.machine.last_applied());
         }
         match rpc {
             Rpc::Vote(request) if self.abstains(&request) => Ok(RpcReply::Vote(self.refusal())),

@@ -97,9 +97,9 @@ async fn start_on(
     let view = view(&log, &machine, removal.clone());
     let interval = Duration::from_millis(config.heartbeat_ms / 2);
     let reporter = (reporter, roles);
-    let report =
-        chores::report_status(raft.clone(), view, promise.clone(), reporter, poke.clone(), interval, stopped.clone());
-    host.spawn(report);
+    let lag = Arc::new(Lag::new(Duration::from_millis(config.election_ms_min)));
+    let contacts = (promise.clone(), lag.clone());
+    host.spawn(chores::report_status(raft.clone(), view, contacts, reporter, poke.clone(), interval, stopped.clone()));
     spawn_chores(&host, &config, &raft, &log, &machine, poke.clone(), stopped);
     let snapshot_receiver = Arc::default();
     host.spawn(receive::remove_stalled(Arc::clone(&snapshot_receiver), rpc_timeout, stop.subscribe()));
@@ -115,7 +115,7 @@ async fn start_on(
         status,
         poke,
         promise,
-        lag: Lag::default(),
+        lag,
         candidates: Candidates::default(),
         transfer: Transfer::default(),
         removal,

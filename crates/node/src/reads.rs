@@ -85,6 +85,7 @@ impl Handle {
         deadline: Instant,
     ) -> Result<Freshness, ReadError> {
         loop {
+            let asked = Instant::now();
             let position = match timeout_at(deadline, self.position(consensus, consistency)).await {
                 Ok(Ok(position)) => self.reach(consensus, position, deadline).await,
                 Ok(Err(error)) => Err(error),
@@ -92,6 +93,7 @@ impl Handle {
             };
             match position {
                 Ok(()) => {
+                    consensus.was_current(asked);
                     self.shown().caught_up();
                     return Ok(Freshness::LEADER);
                 }
@@ -244,7 +246,7 @@ fn freshness(consensus: &Consensus<Replicated>) -> Freshness {
     let status = status.borrow();
     let last_contact = match status.role {
         Role::Leader => consensus.unconfirmed_for(),
-        _ => consensus.since_contact().unwrap_or(Duration::MAX).max(consensus.lag()),
+        _ => consensus.since_contact().unwrap_or(Duration::MAX).max(consensus.age()),
     };
     Freshness {
         known_leader: status.leader.is_some(),

@@ -4,7 +4,9 @@
 
 use std::time::Duration;
 
-use quorate_node::{Access, AclRequest, Ask, Body, Caller, Consistency, Proposal, Question, Refusal, Reply, Resource};
+use quorate_node::{
+    Access, AclRequest, Ask, Body, Caller, Consistency, NodeId, Proposal, Question, Refusal, Reply, Resource,
+};
 use quorate_state::{AclEntry, AclId, Grants, KeyOperation, KeyVerb, Link, Operation, Policy, Token};
 use tokio::time::{sleep, timeout};
 
@@ -54,7 +56,7 @@ async fn live(name: String, router: &mut Router) -> Option<()> {
     expect(router, &caller, Verdict::Allowed).await;
     // This fills the caches of the agents.
     for _ in 0..TRIES {
-        is_accepted_by_an_agent(router, &caller).await;
+        accepting_agent(router, &caller).await;
     }
     if router.random().bool() {
         change(router, write(Policy { rules: rules("deny"), ..Policy::clone(&policy) })).await?;
@@ -64,8 +66,8 @@ async fn live(name: String, router: &mut Router) -> Option<()> {
     expect(router, &caller, Verdict::Unknown).await;
     sleep(ACL_TTL + SLACK).await;
     for _ in 0..TRIES {
-        if is_accepted_by_an_agent(router, &caller).await {
-            router.accounts.complain("tokens", format!("{} is accepted after it was deleted", token.accessor));
+        if let Some(node) = accepting_agent(router, &caller).await {
+            router.accounts.complain("tokens", format!("{node} accepts {} after it was deleted", token.accessor));
         }
     }
     change(router, AclRequest::Delete(AclId::Policy(policy.id))).await.map(drop)
@@ -106,10 +108,10 @@ async fn expect(router: &mut Router, caller: &Caller, expected: Verdict) {
     }
 }
 
-/// Whether any one agent lets a token do something on its own routes.
-async fn is_accepted_by_an_agent(router: &mut Router, caller: &Caller) -> bool {
-    let Some(node) = router.pick() else { return false };
+/// Picks an agent, and returns it if it lets a token do something on its own routes.
+async fn accepting_agent(router: &mut Router, caller: &Caller) -> Option<NodeId> {
+    let node = router.pick()?;
     let (handle, caller) = (node.handle.clone(), caller.clone());
-    let rights = timeout(PATIENCE, node.run(async move { handle.rights(&caller).await })).await;
-    matches!(rights, Ok(Some(Ok(rights))) if rights.allows(Resource::Agent, Access::Read, "any"))
+    let rights = timeout(PATIENCE, node.run(async move { handle.rights(&caller).await })).await.ok()??.ok()?;
+    rights.allows(Resource::Agent, Access::Read, "any").then_some(node.id)
 }

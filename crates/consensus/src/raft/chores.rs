@@ -10,6 +10,7 @@ use openraft::async_runtime::WatchReceiver as _;
 use openraft::rt::Instant as _;
 use tokio::sync::{Notify, watch};
 
+use crate::lag::Lag;
 use crate::log::WeakLog;
 use crate::metrics::RoleCounter;
 use crate::promise::Promise;
@@ -156,7 +157,7 @@ pub(crate) struct View {
 pub(crate) async fn report_status(
     raft: Raft,
     view: impl Fn() -> View + Send,
-    promise: Arc<Promise>,
+    (promise, lag): (Arc<Promise>, Arc<Lag>),
     (reporter, mut roles): (watch::Sender<Status>, RoleCounter),
     poke: Arc<Notify>,
     interval: Duration,
@@ -176,6 +177,7 @@ pub(crate) async fn report_status(
         confirmed = silence.map(|silence| tokio::time::Instant::now() - silence).or(confirmed);
         if status.role != Role::Leader && reporter.borrow().role == Role::Leader {
             promise.stop_leading(confirmed);
+            confirmed.into_iter().for_each(|at| lag.was_current(at));
         }
         let over = status.role == Role::Stopped;
         reporter.send_if_modified(|before| std::mem::replace(before, status.clone()) != status);
