@@ -15,6 +15,7 @@
 //! | spawn children, watch, stash, set timers, wait without blocking | [`Context`] | |
 //! | decide what follows a failure | [`Strategy`] | |
 //! | limit and order what waits | [`Mailbox`] | |
+//! | repeat a request until it is answered, and handle it once | [`at_least_once`] | |
 //! | spread work over several actors | [`router`] | |
 //! | see what goes on | [`System::metrics`], [`DeadLetter`], [`Props::traced`], [`middleware`] | |
 //! | keep state through restarts | `persistence` | `persistence`, `redb`, `consul` |
@@ -40,6 +41,7 @@ mod actor;
 mod address;
 #[cfg(feature = "admin")]
 pub mod admin;
+pub mod at_least_once;
 mod behavior;
 mod cell;
 #[cfg(feature = "cluster")]

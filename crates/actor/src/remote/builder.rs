@@ -5,11 +5,12 @@ use std::net::SocketAddr;
 use std::sync::{Arc, Mutex, RwLock};
 use std::{fmt, io};
 
+use tokio::runtime::Handle;
 use tokio::sync::{Semaphore, watch};
 
 use super::endpoint::{self, NODE_BYTES_MAX};
 use super::name::{ANY_INCARNATION, Name};
-use super::network::{Network, Tcp};
+use super::network::{Listener, Network, Pending, Tcp};
 use super::protocol::Protocol;
 use super::registry::{Registry, RegistryError};
 use super::services::Service;
@@ -25,6 +26,7 @@ type Register = fn(&mut Registry) -> Result<(), RegistryError>;
 #[must_use]
 pub struct Builder {
     system: System,
+    runtime: Option<Handle>,
     listen: String,
     advertise: Option<String>,
     network: Arc<dyn Network>,
@@ -62,6 +64,7 @@ impl Remote {
     pub fn builder(system: &System) -> Builder {
         Builder {
             system: system.clone(),
+            runtime: None,
             listen: "127.0.0.1:0".into(),
             advertise: None,
             network: Arc::new(Tcp),
@@ -112,6 +115,28 @@ impl Builder {
         Self { settings, ..self }
     }
 
+    /// Runs the connections, and a cluster's heartbeats and lease, on this runtime and not on that of the actors.
+    ///
+    /// Use it if handlers can keep all threads busy for a second. The others would take the silent node for dead. One
+    /// thread is enough. The price is a switch of threads for each batch of messages.
+    ///
+    /// ```
+    /// # use quorate_actor::{System, remote::Remote};
+    /// use tokio::runtime::Builder;
+    ///
+    /// let network = Builder::new_multi_thread().worker_threads(1).enable_all().build()?;
+    /// let actors = Builder::new_multi_thread().enable_all().build()?;
+    /// actors.block_on(async {
+    ///     let remote = Remote::builder(&System::new()).runtime(network.handle().clone()).start().await?;
+    ///     // ...
+    /// #   remote.shutdown().await; Ok::<_, Box<dyn std::error::Error>>(())
+    /// })?;
+    /// # Ok::<_, Box<dyn std::error::Error>>(())
+    /// ```
+    pub fn runtime(self, runtime: Handle) -> Self {
+        Self { runtime: Some(runtime), ..self }
+    }
+
     /// Uses this network in place of TCP.
     pub fn network(self, network: impl Network) -> Self {
         Self { network: Arc::new(network), ..self }
@@ -133,7 +158,8 @@ impl Builder {
                 return Err(StartError::KindTwice(name));
             }
         }
-        let listener = self.network.listen(&self.listen).await.map_err(|it| StartError::Listen(self.listen, it))?;
+        let listener = bind(self.runtime.as_ref(), self.network.listen(&self.listen)).await;
+        let listener = listener.map_err(|it| StartError::Listen(self.listen, it))?;
         let remote = Remote(Arc::new(Node {
             name: node_name(listener.address(), self.advertise)?,
             incarnation: self.system.random().max(ANY_INCARNATION + 1),
@@ -141,6 +167,7 @@ impl Builder {
             tables: RwLock::new(Tables { registry: self.registry, services: BTreeMap::new() }),
             spawn_places: Arc::new(Semaphore::new(self.settings.spawned_actors_max.min(Semaphore::MAX_PERMITS))),
             system: self.system,
+            runtime: self.runtime,
             settings: self.settings,
             network: self.network,
             #[cfg(feature = "tls")]
@@ -160,6 +187,14 @@ impl Builder {
         remote.change_tables(|tables| tables.services.insert(SPAWNER.into(), spawner));
         remote.spawn_task(endpoint::listen(remote.clone(), listener));
         Ok(remote)
+    }
+}
+
+/// A socket belongs to the runtime on which it was opened.
+async fn bind(runtime: Option<&Handle>, listen: Pending<'static, Box<dyn Listener>>) -> io::Result<Box<dyn Listener>> {
+    match runtime {
+        Some(runtime) => runtime.spawn(listen).await?,
+        None => listen.await,
     }
 }
 

@@ -111,7 +111,9 @@ use std::sync::{Arc, Mutex, OnceLock, PoisonError, RwLock, RwLockReadGuard};
 pub use quorate_actor_macros::Protocol;
 #[doc(hidden)]
 pub use serde as __serde;
+use tokio::runtime::Handle;
 use tokio::sync::{Semaphore, watch};
+use tokio::task::AbortHandle;
 use tokio::time::timeout;
 
 pub use self::blocks::Block;
@@ -141,6 +143,8 @@ pub struct Remote(Arc<Node>);
 /// Each table belongs to the file that names its type.
 struct Node {
     system: System,
+    /// `None` if it is that of the actors.
+    runtime: Option<Handle>,
     name: Name,
     incarnation: u64,
     settings: Settings,
@@ -213,10 +217,15 @@ impl Remote {
         &*self.0.network
     }
 
+    /// Runs a task on the node's runtime, even after the node has shut down.
+    pub(crate) fn spawn_lasting_task(&self, task: impl Future<Output = ()> + Send + 'static) -> AbortHandle {
+        self.system().spawn_task_on(self.0.runtime.as_ref(), task)
+    }
+
     /// Runs a task until it ends or the node has shut down.
     pub(crate) fn spawn_task(&self, task: impl Future<Output = ()> + Send + 'static) {
         let mut has_shut_down = self.0.tasks.subscribe();
-        self.system().spawn_task(async move {
+        self.spawn_lasting_task(async move {
             tokio::select! {
                 biased;
                 _ = has_shut_down.wait_for(|it| *it) => {}

@@ -187,9 +187,19 @@ impl System {
 
     /// Runs a future on the system's runtime, beside the actors.
     pub fn spawn_task(&self, task: impl Future<Output = ()> + Send + 'static) -> AbortHandle {
+        self.spawn_task_on(None, task)
+    }
+
+    /// The same, but on `runtime` if there is one.
+    pub(crate) fn spawn_task_on(
+        &self,
+        runtime: Option<&Handle>,
+        task: impl Future<Output = ()> + Send + 'static,
+    ) -> AbortHandle {
+        let runtime = runtime.unwrap_or(&self.0.runtime);
         match &self.0.wrap_task {
-            None => self.0.runtime.spawn(task).abort_handle(),
-            Some(wrap) => self.0.runtime.spawn(wrap(Box::pin(task))).abort_handle(),
+            None => runtime.spawn(task).abort_handle(),
+            Some(wrap) => runtime.spawn(wrap(Box::pin(task))).abort_handle(),
         }
     }
 

@@ -1,6 +1,7 @@
 //! The kernel as its users see it. Most tests direct [puppets](stage::Puppet) on a virtual clock, and compare what
 //! those have written into a log.
 
+mod at_least_once;
 mod costs;
 mod events;
 mod hangs;

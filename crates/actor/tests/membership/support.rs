@@ -1,7 +1,9 @@
 //! Support nodes, and the static list that is made of them.
 
-use quorate_actor::cluster::membership::{Provider, Settings, View};
+use quorate_actor::cluster::membership::{Membership, Provider, Settings, View};
 use quorate_actor::cluster::providers::{Static, Support, SupportNode};
+use quorate_actor::remote::Remote;
+use tokio::runtime::Handle;
 use tokio::time::Instant;
 
 use crate::node::{Node, free_address, until, until_cluster_of};
@@ -45,6 +47,21 @@ async fn members_go_on_without_the_support_node_and_give_it_their_view_when_it_i
     assert!(after.number > before.number && after.epoch > before.epoch);
     assert!(before.members.iter().all(|member| after.members.contains(member)), "{after:#?}");
     until_cluster_of(&[&a, &b, &c]).await;
+}
+
+#[tokio::test]
+async fn a_member_with_a_runtime_of_its_own_stays_while_its_actors_occupy_every_thread() {
+    let all = [free_address()];
+    let _support = support_node(&all[0], &all).await;
+    let (first, actors) = (Node::start(&free_address()).await, Node::start(&free_address()).await);
+    let busy = Remote::builder(actors.remote.system()).runtime(Handle::current()).start().await.unwrap();
+    let a = first.join(SupportNode::new(&all)).await;
+    let b = Membership::start(busy, SupportNode::new(&all), Settings::default(), Vec::new()).await.unwrap();
+    let before = until_cluster_of(&[&a, &b]).await;
+
+    let _frozen = actors.freeze();
+    let late = Instant::now() + b.lease() * 3;
+    assert_eq!(until(&b, |standing| standing.lease_until > late).await.view.members, before.members);
 }
 
 #[tokio::test]

@@ -41,11 +41,11 @@ impl Host {
         let duties = async move {
             tokio::join!(biased; host.follow_standing(&membership), host.catch_up(&membership), host.send_notices());
         };
-        self.remote.system().spawn_task(duties).into()
+        self.remote.spawn_lasting_task(duties).into()
     }
 
     async fn follow_standing(self: &Arc<Self>, membership: &Membership) {
-        let settle = || Task::from(self.remote.system().spawn_task(self.clone().settle()));
+        let settle = || Task::from(self.remote.spawn_lasting_task(self.clone().settle()));
         let (mut standings, mut _settling) = (membership.standing(), settle());
         loop {
             let standing = early(&standings.borrow_and_update(), membership);

@@ -178,7 +178,7 @@ fn find_or_start(remote: &Remote, node: &str, source: Source) -> Option<Arc<Peer
     let peer = Arc::new(Peer { node: node.into(), shared: Mutex::new(shared), inbox });
     table.peers.insert(peer.node.clone(), peer.clone());
     drop(table);
-    remote.system().spawn_task(Driver::start(remote.clone(), peer.clone()));
+    remote.spawn_lasting_task(Driver::start(remote.clone(), peer.clone()));
     Some(peer)
 }
 

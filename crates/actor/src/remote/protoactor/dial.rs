@@ -128,7 +128,7 @@ impl ProtoActor {
         builder.max_header_list_size(grpc::HEADERS_BYTES_MAX).enable_push(false);
         let (client, connection) = builder.handshake(stream).await.map_err(io::Error::other)?;
         // Its error reaches the streams.
-        Ok((client, self.remote.system().spawn_task(async move { drop(connection.await) }).into()))
+        Ok((client, self.remote.spawn_lasting_task(async move { drop(connection.await) }).into()))
     }
 
     /// The scheme and the authority of a call.

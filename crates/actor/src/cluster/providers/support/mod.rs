@@ -54,7 +54,7 @@ use crate::{Delivery, lock};
 ///
 /// # A weaker promise
 ///
-/// With the consul provider, two activations of one identity never overlap. Here they can, in three cases:
+/// With the consul provider, no partition gives an identity two activations. Here they can overlap, in three cases:
 ///
 /// 1. A new member reaches the support nodes while all members with kinds are cut off from both, and still hear each
 ///    other. It evicts them, but they go on until the partition ends.
