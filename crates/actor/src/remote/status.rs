@@ -91,8 +91,7 @@ pub struct Statistics {
     /// Messages and answers read from connections.
     pub received: u64,
     /// Messages and answers that may have been lost with a connection. Peers confirm with each heartbeat, so most of
-    /// these have arrived. None was lost uncounted. Proto.Actor's wire confirms nothing, so there it is all that the
-    /// connection ever carried.
+    /// these have arrived. None was lost uncounted.
     pub in_doubt: u64,
     /// Connections that were opened.
     pub connections: u64,
@@ -113,12 +112,6 @@ pub(super) struct Counters {
 }
 
 impl Remote {
-    /// Counts the messages that a connection had not confirmed when it ended.
-    pub(super) fn count_in_doubt(&self, messages: u64) {
-        self.0.counters.in_doubt.fetch_add(messages, Relaxed);
-        self.system().count_dead_letters(crate::SendError::ConnectionLost, messages);
-    }
-
     /// The peers that this node has a connection to, or has tried to reach lately, sorted by name.
     pub fn peers(&self) -> Vec<PeerStatus> {
         self.0.endpoints.statuses()

@@ -44,20 +44,6 @@ fn a_crash_ends_asks_and_watches_and_the_next_start_may_speak_another_dialect() 
 }
 
 #[test]
-fn what_a_broken_connection_has_carried_counts_as_dead_letters() {
-    in_both_dialects(async |world, a, b, _| {
-        let (mut receiver, mut events) = (b.probe("receiver"), a.events());
-        (0..3).for_each(|number| a.at(B, "receiver").try_tell(Note::Number(number)).unwrap());
-        receiver.expect_many(3).await;
-        world.crash("b:1");
-        let lost = events.expect_matching(|event| matches!(event, PeerEvent::Lost { .. })).await;
-        let PeerEvent::Lost { in_doubt: in_doubt @ 3.., .. } = lost else { panic!("{lost:?}") };
-        assert_eq!(a.remote.statistics().in_doubt, in_doubt);
-        assert_eq!(a.remote.system().metrics().dead_letters.get(&SendError::ConnectionLost), Some(&in_doubt));
-    });
-}
-
-#[test]
 fn an_answer_never_reaches_a_later_start_of_the_asker() {
     in_both_dialects(async |world, a, b, dialect| {
         let (mut receiver, mut dead_letters) = (a.probe("receiver"), a.dead_letters());

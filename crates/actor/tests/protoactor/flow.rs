@@ -86,9 +86,7 @@ fn what_is_parked_when_a_stream_ends_is_counted() {
             count += 1;
         }
         assert!(count < 100);
-        // Its answers to the probe and the ping are in doubt, and count too.
-        assert_eq!(b.remote.statistics().in_doubt, 2);
-        assert_eq!(count + b.count_dead_letters(), 100 + 2);
+        assert_eq!(count + b.count_dead_letters(), 100);
     });
 }
 

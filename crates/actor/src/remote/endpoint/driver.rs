@@ -242,7 +242,8 @@ impl Driver {
         shared.outbox.disconnect();
         let unsent = shared.outbox.packets().filter_map(|packet| self.remote.own_request(packet)).collect();
         drop(shared);
-        self.remote.count_in_doubt(in_doubt);
+        self.remote.0.counters.in_doubt.fetch_add(in_doubt, Relaxed);
+        self.remote.system().count_dead_letters(SendError::ConnectionLost, in_doubt);
         self.remote.report(PeerEvent::Lost { node: self.peer.node.clone(), reason, in_doubt });
         self.remote.fail_asks_except(&self.peer.node, &unsent);
     }

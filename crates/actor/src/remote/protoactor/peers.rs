@@ -139,7 +139,7 @@ impl ProtoActor {
         drop(peers);
         if link.member.get().is_some() {
             let in_doubt = link.take_written();
-            self.remote.count_in_doubt(in_doubt);
+            self.remote.0.counters.in_doubt.fetch_add(in_doubt, Relaxed);
             self.remote.report(PeerEvent::Lost { node: link.node.clone(), reason: reason.into(), in_doubt });
             self.give_up(link, reason);
         }
