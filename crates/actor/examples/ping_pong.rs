@@ -68,7 +68,7 @@ impl Actor for Ping {
         };
         for number in self.unsent.by_ref().take(serves as usize) {
             let me = cx.address();
-            let reply = Reply::from_fn(move |number| drop(me.try_tell(Turn::Returned(number))));
+            let reply = Reply::from_fn(move |number| me.try_tell(Turn::Returned(number)).unwrap_or(()));
             self.pong.tell(Game::Ping(number, reply)).await?;
         }
         if let Some(umpire) = self.umpire.take_if(|_| self.unanswered.is_empty()) {
