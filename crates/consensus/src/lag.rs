@@ -1,9 +1,10 @@
 //! How old a follower's state may be. The last contact with a leader does not say that: a follower hears every
 //! heartbeat while its disk is stuck, while it works through a backlog, and while it receives a snapshot.
 //!
-//! Each message of a leader names the last committed entry. A state that has this entry was current when the message
-//! was sent. That is taken to be when it came, except after a silence: TCP delivers what a partition has held up when
-//! the partition ends. Those messages come in a burst, so the ones that follow a silence closely prove nothing.
+//! Each message of a leader names the last entry that it has committed and applied. A state that has this entry was
+//! current when the message was sent. That is taken to be when it came, except after a silence: TCP delivers what a
+//! partition has held up when the partition ends. Those messages come in a burst, so the ones that follow a silence
+//! closely prove nothing.
 
 use std::sync::{Mutex, MutexGuard, PoisonError};
 use std::time::Duration;
@@ -54,7 +55,8 @@ impl Lag {
         if now - std::mem::replace(&mut heard.last_message_at, now) > heard.silence {
             heard.doubted_until = now + heard.silence;
         }
-        let Some(entry) = committed else { return };
+        // A heartbeat can overtake a large message.
+        let Some(entry) = committed.filter(|entry| heard.newest.is_none_or(|it| it.entry <= *entry)) else { return };
         heard.current_at = heard.current_at(applied);
         // Until it has committed an entry of its own, a leader may not know all that its predecessor committed.
         let is_last = entry.term == term && now >= heard.doubted_until;
@@ -139,6 +141,14 @@ mod tests {
         beat(&lag, HOUR, 1, 9, 1).await;
         lag.hear(1, at(9), at(2));
         assert_eq!((lag.of(at(8)), lag.age(at(8)), lag.age(at(9))), (HOUR, HOUR, Duration::ZERO));
+    }
+
+    #[tokio::test(start_paused = true)]
+    async fn an_overtaken_message_does_not_make_the_state_current() {
+        let lag = Lag::new(SILENCE);
+        beat(&lag, HOUR, 1, 9, 5).await;
+        lag.hear(1, at(5), at(5));
+        assert_eq!((lag.of(at(5)), lag.age(at(5))), (HOUR, HOUR));
     }
 
     #[tokio::test(start_paused = true)]

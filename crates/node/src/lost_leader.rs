@@ -12,7 +12,8 @@ use crate::freshness::{Consistency, Freshness};
 use crate::handle::{Handle, WeakHandle};
 use crate::request::Wait;
 
-/// After this much silence, a leader counts as lost. An election takes less.
+/// After this much silence, a leader counts as lost. An election takes less, though a follower's state may
+/// count as this old for a moment after one.
 const LOST_AFTER: Duration = Duration::from_secs(1);
 
 /// The longest wait on such a server. After it, the client may turn to a different one.
