@@ -16,7 +16,7 @@ use std::process::{Command, Stdio};
 use std::time::Duration;
 
 use quorate_actor::remote::{Protocol, Remote};
-use quorate_actor::{Actor, Address, AskError, Context, Failure, Mailbox, Overflow, Props, Reply, System};
+use quorate_actor::{Actor, Address, AskError, Context, Failure, Mailbox, Props, Reply, System};
 use tokio::task::JoinSet;
 use tokio::time::Instant;
 
@@ -133,8 +133,8 @@ async fn ping(node: &str, Options { listen, count, in_flight, is_by_asks }: Opti
     } else {
         let ping =
             Props::new(move || Ping { pong: pong.clone(), unsent: 0..count, unanswered: 0..count, umpire: None });
-        // There is room for all answers, which can't wait.
-        let ping = remote.system().spawn(ping.mailbox(Mailbox::bounded(in_flight as usize, Overflow::Fail)))?;
+        // Answers can't wait for room, and there are never more than are in flight.
+        let ping = remote.system().spawn(ping.mailbox(Mailbox::unbounded()))?;
         ping.ask(|umpire| Turn::Begin { in_flight, umpire }).timeout(Duration::MAX).await?;
     }
     let per_second = count as f64 / start.elapsed().as_secs_f64();
