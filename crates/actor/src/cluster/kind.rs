@@ -51,7 +51,7 @@ pub struct Kind<A: Actor> {
     passivate_after: Option<Duration>,
 }
 
-/// What a virtual actor is told when it is made.
+/// What a new virtual actor knows about itself.
 #[derive(Clone, Debug)]
 pub struct Activation {
     name: Name,

@@ -1,7 +1,7 @@
 //! The real inbox on shuttle's lock and threads, under thousands of schedules.
 //!
 //! Shuttle fails a run in which all threads wait, so a lost wake-up is found as a deadlock. Each run also checks that
-//! every message ends in exactly one place, that its sender is told the truth, and that the bound holds.
+//! every message ends in exactly one place, that its sender learns the truth, and that the bound holds.
 
 #[path = "inbox.rs"]
 #[expect(clippy::duplicate_mod, dead_code, reason = "the same code with a different lock")]

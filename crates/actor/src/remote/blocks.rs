@@ -38,7 +38,7 @@ pub struct Block {
     pub node: Name,
     /// If set, only this incarnation is kept out, and the node is welcome once it has restarted.
     pub incarnation: Option<u64>,
-    /// What the node is told.
+    /// The reason that the node gets.
     pub reason: String,
     /// When the block ends.
     pub until: Instant,

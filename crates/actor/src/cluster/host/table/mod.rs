@@ -62,7 +62,7 @@ pub(super) struct Table<A> {
 pub(super) struct Hosted<A> {
     pub(super) actor: A,
     pub(super) grant: Grant,
-    /// It was told to stop, and takes no messages.
+    /// It is stopping, and takes no messages.
     pub(super) is_going: bool,
 }
 
