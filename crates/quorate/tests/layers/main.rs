@@ -30,6 +30,7 @@ const CRATES: &[(&str, &[&str])] = &[
     ("actor-macros", &[]),
     ("actor", &["actor-macros", "api"]),
     ("actor-sim", &["actor", "base"]),
+    ("grid", &["actor"]),
     ("consensus", &["base"]),
     ("gossip", &["base"]),
     ("peer", &["base"]),

@@ -1,0 +1,180 @@
+//! Many runs at once, for a system whose inner systems run somewhere else.
+//!
+//! A signal for a detached system becomes a [`Call`], and its run pauses at the end of that tick until the answer is
+//! there. Later runs go on meanwhile, as far as they can without touching what an earlier run may still touch. So each
+//! state and each detached system gets its signals in the order of the reference runner, and outputs leave in that
+//! order too.
+
+use std::collections::VecDeque;
+
+use super::Machine;
+use super::reach::{Reach, Resources};
+use super::run::{Progress, Run, Surroundings};
+use crate::slots::Signal;
+
+pub(crate) struct Stage {
+    pub(crate) machine: Machine,
+    /// The system in which its runs begin.
+    top: usize,
+    reach: Reach,
+    /// The oldest first.
+    runs: VecDeque<Admitted>,
+    spare: Vec<Run>,
+    calls: Calls,
+}
+
+/// A signal for a detached system. The outputs of the run that it starts there are its [answer](Stage::answer).
+#[derive(Clone, Copy)]
+pub(crate) struct Call {
+    pub(crate) number: u32,
+    pub(crate) system: usize,
+    pub(crate) signal: Signal,
+}
+
+struct Admitted {
+    run: Run,
+    /// What it may still touch.
+    reach: Resources,
+    /// `None` once it has finished.
+    awaits: Option<Awaited>,
+}
+
+#[derive(Clone, Copy)]
+enum Awaited {
+    /// That no earlier run may touch these.
+    Turn(Resources),
+    Answer(u32),
+}
+
+/// The calls that have been made and not yet ended, by number.
+#[derive(Default)]
+struct Calls {
+    answers: Vec<Answer>,
+    free: Vec<u32>,
+    /// Those that the stage's owner has not taken yet.
+    new: Vec<Call>,
+}
+
+#[derive(Default)]
+struct Answer {
+    is_known: bool,
+    outputs: Vec<Signal>,
+}
+
+impl Stage {
+    /// `detached` may list systems anywhere; only those within `top` matter. None of them may share a state with a
+    /// system around it.
+    pub(crate) fn new(machine: Machine, top: usize, detached: &[usize]) -> Self {
+        let detached: Vec<_> = detached.iter().copied().filter(|system| *system != top).collect();
+        let reach = Reach::new(machine.system().schema(), top, &detached);
+        Self { machine, top, reach, runs: VecDeque::new(), spare: Vec::new(), calls: Calls::default() }
+    }
+
+    /// How many runs have been admitted, and not taken by [`take_finished`](Self::take_finished).
+    pub(crate) fn len(&self) -> usize {
+        self.runs.len()
+    }
+
+    /// Adds a run for a signal on an input of its system. The owner limits how many there are.
+    pub(crate) fn admit(&mut self, signal: Signal) {
+        let mut run = self.spare.pop().unwrap_or_default();
+        run.begin(self.top, signal);
+        self.runs.push_back(Admitted { run, reach: Resources::MAX, awaits: Some(Awaited::Turn(0)) });
+    }
+
+    /// Lets each run go as far as it can.
+    pub(crate) fn work(&mut self) {
+        let mut blocked = 0;
+        for admitted in &mut self.runs {
+            let may_go_on = match admitted.awaits {
+                Some(Awaited::Turn(needed)) => needed & blocked == 0,
+                Some(Awaited::Answer(call)) => self.calls.answers[call as usize].is_known,
+                None => continue,
+            };
+            if may_go_on {
+                let mut order = InOrder { reach: &self.reach, blocked, calls: &mut self.calls, awaits: None };
+                (admitted.awaits, admitted.reach) = match admitted.run.advance(&mut self.machine, &mut order) {
+                    Progress::Paused => (order.awaits, admitted.run.reach(&self.machine, &self.reach)),
+                    Progress::Finished => (None, 0),
+                };
+            }
+            blocked |= admitted.reach;
+        }
+    }
+
+    /// Takes the new calls. Those for one system are in the order in which it must run them.
+    pub(crate) fn take_calls(&mut self) -> Vec<Call> {
+        std::mem::take(&mut self.calls.new)
+    }
+
+    /// Answers a call. `make` adds the outputs, as signals of this machine.
+    pub(crate) fn answer(&mut self, call: u32, make: impl FnOnce(&mut Machine, &mut Vec<Signal>)) {
+        let answer = &mut self.calls.answers[call as usize];
+        make(&mut self.machine, &mut answer.outputs);
+        answer.is_known = true;
+    }
+
+    /// Hands over the outputs of each run that has finished and has no unfinished one before it. `take` must take the
+    /// value of each signal.
+    pub(crate) fn take_finished(
+        &mut self,
+        mut take: impl FnMut(&mut Machine, &mut dyn ExactSizeIterator<Item = Signal>),
+    ) {
+        while let Some(Admitted { mut run, .. }) = self.runs.pop_front_if(|first| first.awaits.is_none()) {
+            take(&mut self.machine, &mut run.outputs());
+            self.spare.push(run);
+        }
+    }
+}
+
+/// The surroundings of a run behind others.
+struct InOrder<'a> {
+    reach: &'a Reach,
+    /// What the earlier runs may still touch.
+    blocked: Resources,
+    calls: &'a mut Calls,
+    /// What the run would wait for, if it paused now.
+    awaits: Option<Awaited>,
+}
+
+impl InOrder<'_> {
+    fn may_use(&mut self, needed: Resources) -> bool {
+        self.awaits = Some(Awaited::Turn(needed));
+        needed & self.blocked == 0
+    }
+}
+
+impl Surroundings for InOrder<'_> {
+    fn may_fire(&mut self, link: usize) -> bool {
+        self.may_use(self.reach.used_by_link(link))
+    }
+
+    fn is_detached(&self, system: usize) -> bool {
+        self.reach.used_by_call(system) != 0
+    }
+
+    fn call(&mut self, system: usize, signal: Signal) -> Option<u32> {
+        if !self.may_use(self.reach.used_by_call(system)) {
+            return None;
+        }
+        let Calls { answers, free, new } = self.calls;
+        let number = free.pop().unwrap_or_else(|| {
+            answers.push(Answer::default());
+            answers.len() as u32 - 1
+        });
+        new.push(Call { number, system, signal });
+        Some(number)
+    }
+
+    fn is_answered(&mut self, call: u32) -> bool {
+        self.awaits = Some(Awaited::Answer(call));
+        self.calls.answers[call as usize].is_known
+    }
+
+    fn take_answer(&mut self, call: u32, next: &mut Vec<Signal>) {
+        let answer = &mut self.calls.answers[call as usize];
+        answer.is_known = false;
+        next.append(&mut answer.outputs);
+        self.calls.free.push(call);
+    }
+}

@@ -1,0 +1,32 @@
+//! A static, typed dataflow graph that is checked before it runs, and gives the same results wherever it runs.
+//!
+//! A *system* has [contacts](Contact), which are typed points, and *links* between them, which are closures. A value on
+//! a contact is a *signal*. You wire a system with a [`Builder`], which checks it and makes a [`StaticSystem`]. That
+//! holds no data; a [`Runner`] does.
+//!
+//! ```
+#![doc = include_str!("../examples/hello.rs")]
+//! ```
+
+mod build;
+mod check;
+mod engine;
+mod link;
+mod runner;
+pub mod schema;
+mod signals;
+mod slots;
+mod system;
+mod value;
+
+pub use build::{Builder, Contact, Fused, State, Switch};
+pub use check::{Fault, Faults, Problem};
+pub use runner::{Runner, Step, Trace};
+pub use signals::{Port, Signals};
+pub use system::{Limits, NoSuchPort, StaticSystem};
+pub use value::{Error, Value};
+
+/// Locks a mutex even after a panic. A runner in which a link has panicked refuses further signals by itself.
+fn lock<T>(mutex: &std::sync::Mutex<T>) -> std::sync::MutexGuard<'_, T> {
+    mutex.lock().unwrap_or_else(std::sync::PoisonError::into_inner)
+}

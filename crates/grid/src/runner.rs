@@ -1,0 +1,146 @@
+//! The reference runner: one signal after the other, on the caller's thread.
+
+use std::{fmt, mem};
+
+use crate::engine::{Alone, Machine, Run, Surroundings};
+use crate::schema::ROOT;
+use crate::signals::{FOREIGN_PORT, Port, Signals};
+use crate::slots::Signal;
+use crate::system::StaticSystem;
+use crate::value::{Error, Value};
+
+/// Runs a system on the caller's thread. Its results define those of all other runners.
+///
+/// Each input signal runs to completion before the next begins. So whenever a method returns, the system is quiescent.
+///
+/// # Panics
+/// A panic in a link reaches the caller, and each later call panics too. So does a call with a port that is not an input
+/// of this system.
+pub struct Runner {
+    machine: Machine,
+    run: Run,
+    /// For each input, its links if they form a pipeline.
+    pipelines: Vec<Option<Vec<usize>>>,
+    is_busy: bool,
+}
+
+impl Runner {
+    /// A runner whose states have their initial values.
+    pub fn new(system: &StaticSystem) -> Self {
+        let schema = system.schema();
+        let pipeline = |contact| schema.writer(contact).is_none().then(|| system.pipeline(contact))?;
+        let pipelines = (0..schema.contacts.len()).map(pipeline).collect();
+        Self { machine: Machine::new(system, &system.initial_states()), run: Run::default(), pipelines, is_busy: false }
+    }
+
+    /// Runs these signals in order, and returns all outputs in order. Many at a time cost less than one each.
+    pub fn run(&mut self, inputs: Signals) -> Signals {
+        let mut outputs = Signals::new();
+        for (contact, count) in self.load(inputs) {
+            match &self.pipelines[contact as usize] {
+                Some(pipeline) => self.machine.pour(pipeline, count, &mut outputs),
+                None => (0..count).for_each(|_| self.run_next(contact, &mut Alone, &mut outputs)),
+            }
+        }
+        self.unload(outputs)
+    }
+
+    /// Runs one signal.
+    pub fn send<T: Value>(&mut self, input: Port<T>, value: T) -> Signals {
+        self.run(Signals::of(input, [value]))
+    }
+
+    /// Sends values to one input, and returns those that come out of one output. Other outputs are dropped.
+    ///
+    /// # Errors
+    /// The first error that no system has handled. All values have been run.
+    pub fn transduce<T: Value, U: Value>(
+        &mut self,
+        input: Port<T>,
+        output: Port<U>,
+        values: impl IntoIterator<Item = T>,
+    ) -> Result<Vec<U>, Error> {
+        let mut outputs = self.run(Signals::of(input, values));
+        outputs.errors().first().cloned().map_or_else(|| Ok(outputs.take(output)), Err)
+    }
+
+    /// Like [`send`](Self::send), and notes each signal that comes of it.
+    pub fn trace<T: Value>(&mut self, input: Port<T>, value: T) -> (Signals, Trace) {
+        let (mut outputs, mut trace) = (Signals::new(), Trace::default());
+        self.load(Signals::of(input, [value]));
+        self.run_next(input.contact, &mut trace, &mut outputs);
+        (self.unload(outputs), trace)
+    }
+
+    /// How many signals each contact has had, in the order of the [schema](crate::schema::Schema::contacts).
+    pub fn counts(&self) -> &[u64] {
+        self.machine.counts()
+    }
+
+    fn load(&mut self, inputs: Signals) -> Vec<(u32, usize)> {
+        assert!(self.machine.system().takes(&inputs), "{FOREIGN_PORT}");
+        assert!(!mem::replace(&mut self.is_busy, true), "a link of this runner has panicked");
+        self.machine.load(inputs)
+    }
+
+    #[inline]
+    fn run_next(&mut self, contact: u32, surroundings: &mut impl Surroundings, outputs: &mut Signals) {
+        self.run.begin(ROOT, self.machine.admit(contact));
+        self.run.advance(&mut self.machine, surroundings);
+        self.run.outputs().for_each(|signal| self.machine.gather(signal, outputs));
+    }
+
+    fn unload(&mut self, outputs: Signals) -> Signals {
+        self.is_busy = false;
+        self.machine.unload(outputs)
+    }
+}
+
+impl fmt::Debug for Runner {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        f.debug_tuple("Runner").field(self.machine.system()).finish()
+    }
+}
+
+/// How many steps a trace keeps. Nobody reads more, and an endless cycle would fill the memory.
+const STEPS_MAX: usize = 100_000;
+
+/// The way of one signal through a system. It prints one step per line: `1.0 /parser/lines "a b"`.
+#[derive(Clone, Debug, Default, PartialEq, Eq)]
+pub struct Trace {
+    /// The first 100,000 signals, in the order in which they were handled.
+    pub steps: Vec<Step>,
+    /// How many more there were.
+    pub omitted: u64,
+}
+
+/// One signal of a [`Trace`].
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub struct Step {
+    /// The tick of the outermost system, and then that of each inner system or nested run that was under way.
+    pub ticks: Vec<usize>,
+    /// The path of its contact.
+    pub path: String,
+    /// Its value, as `Debug` prints it.
+    pub value: String,
+}
+
+impl Surroundings for Trace {
+    fn see(&mut self, machine: &Machine, run: &Run, signal: Signal) {
+        if self.steps.len() == STEPS_MAX {
+            self.omitted += 1;
+            return;
+        }
+        let path = machine.system().schema().contacts[signal.contact as usize].path.clone();
+        self.steps.push(Step { ticks: run.ticks(), path, value: machine.show(signal) });
+    }
+}
+
+impl fmt::Display for Trace {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        for Step { ticks, path, value } in &self.steps {
+            writeln!(f, "{} {path} {value}", ticks.iter().map(usize::to_string).collect::<Vec<_>>().join("."))?;
+        }
+        if self.omitted > 0 { writeln!(f, "and {} more", self.omitted) } else { Ok(()) }
+    }
+}

@@ -1,0 +1,147 @@
+//! A system that has been checked, and the tables that runners derive from its shape.
+
+use std::any::TypeId;
+use std::fmt;
+use std::sync::Arc;
+
+use crate::link::{AnyState, Blueprint};
+use crate::schema::{LinkKind, Role, Schema, type_name};
+use crate::signals::{Port, Signals};
+use crate::slots::{AnySlots, Owner};
+use crate::value::Value;
+
+/// A system that has passed all checks. It has no data of its own, so any number of runners can use it at once. It is
+/// cheap to clone.
+#[derive(Clone)]
+pub struct StaticSystem(pub(crate) Arc<Built>);
+
+pub(crate) struct Built {
+    pub(crate) schema: Schema,
+    pub(crate) code: Code,
+    pub(crate) limits: Limits,
+    /// One for each contact.
+    pub(crate) junctions: Vec<Junction>,
+    /// For each system, the contact that takes its errors.
+    pub(crate) handlers: Vec<usize>,
+}
+
+/// What the schema lacks, in lists of the same order.
+#[derive(Default)]
+pub(crate) struct Code {
+    pub(crate) contacts: Vec<(TypeId, NewSlots)>,
+    pub(crate) links: Vec<Blueprint>,
+    pub(crate) states: Vec<Box<dyn Fn() -> AnyState + Send + Sync>>,
+}
+
+type NewSlots = fn(&Owner, usize) -> Arc<dyn AnySlots>;
+
+/// What happens to a signal on one contact.
+pub(crate) struct Junction {
+    /// The system whose links read it.
+    pub(crate) reader: Option<usize>,
+    /// If it is an input of an inner system, the system around that.
+    pub(crate) entered_from: Option<usize>,
+    pub(crate) links: Vec<usize>,
+}
+
+/// What ends a run that would not end by itself. The run's signals are dropped, and an [`Error`](crate::Error) goes to
+/// the system around it. States keep the values that they have.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub struct Limits {
+    /// How many ticks one signal may keep a system busy: 100,000 by default. Each run of an inner system counts its own.
+    /// It must exceed the longest way through the system, times the rounds of its cycles.
+    pub ticks_max: usize,
+    /// How many signals one tick may have, and how many outputs one run: 10,000,000 by default. Each takes about 20
+    /// bytes besides its value.
+    pub signals_max: usize,
+}
+
+impl Default for Limits {
+    fn default() -> Self {
+        Self { ticks_max: 100_000, signals_max: 10_000_000 }
+    }
+}
+
+/// The outermost system has no input or output with this path and type.
+#[derive(Clone, Debug, PartialEq, Eq, thiserror::Error)]
+#[error("there is no port {path} of the type {type_name}; the ports are {}", .ports.join(", "))]
+pub struct NoSuchPort {
+    /// What was asked for.
+    pub path: String,
+    /// The type that was asked for.
+    pub type_name: String,
+    /// The ports that there are, with their types.
+    pub ports: Vec<String>,
+}
+
+impl StaticSystem {
+    pub(crate) fn new(schema: Schema, code: Code, limits: Limits) -> Self {
+        let junction = |contact: usize| {
+            let entered_from = schema.writer(contact).filter(|_| schema.contacts[contact].role == Role::Input);
+            Junction { reader: schema.reader(contact), entered_from, links: Vec::new() }
+        };
+        let mut junctions: Vec<_> = (0..schema.contacts.len()).map(junction).collect();
+        schema.links.iter().enumerate().for_each(|(position, link)| junctions[link.from].links.push(position));
+        Self(Arc::new(Built { handlers: schema.handlers(), schema, code, limits, junctions }))
+    }
+
+    /// Its shape.
+    pub fn schema(&self) -> &Schema {
+        &self.0.schema
+    }
+
+    /// The input or output with this path, such as `/lines`.
+    pub fn port<T: Value>(&self, path: &str) -> Result<Port<T>, NoSuchPort> {
+        let Built { schema, code, .. } = &*self.0;
+        let ports = (0..schema.contacts.len()).filter(|it| schema.reader(*it).and(schema.writer(*it)).is_none());
+        let fits = |it: &usize| schema.contacts[*it].path == path && code.contacts[*it].0 == TypeId::of::<T>();
+        ports.clone().find(fits).map(Port::new).ok_or_else(|| NoSuchPort {
+            path: path.to_owned(),
+            type_name: type_name::<T>(),
+            ports: ports
+                .map(|it| format!("{} ({})", schema.contacts[it].path, schema.contacts[it].type_name))
+                .collect(),
+        })
+    }
+
+    /// Whether all these signals are on its inputs, and have their types.
+    pub(crate) fn takes(&self, signals: &Signals) -> bool {
+        signals.columns.iter().all(|(contact, column)| {
+            let (contact, known) = (*contact as usize, self.0.code.contacts.get(*contact as usize));
+            known.is_some_and(|(id, _)| *id == column.value_type()) && self.schema().writer(contact).is_none()
+        })
+    }
+
+    /// Each state with its initial value.
+    pub(crate) fn initial_states(&self) -> Vec<AnyState> {
+        self.0.code.states.iter().map(|initial| initial()).collect()
+    }
+
+    /// The links from this input to an output, if they form a *pipeline*: one line, on which each link makes at most
+    /// one signal of each, and no two use the same state.
+    ///
+    /// Sending many signals through a pipeline link by link has the same effect as sending one after the other.
+    pub(crate) fn pipeline(&self, input: usize) -> Option<Vec<usize>> {
+        let Built { schema, junctions, limits, .. } = &*self.0;
+        let (mut pipeline, mut contact) = (Vec::<usize>::new(), input);
+        while junctions[contact].reader.is_some() {
+            let [position] = junctions[contact].links[..] else { return None };
+            let link = &schema.links[position];
+            let shares_state = link.state.is_some() && pipeline.iter().any(|it| schema.links[*it].state == link.state);
+            let is_simple = matches!(link.kind, LinkKind::Map | LinkKind::Delay) && !shares_state;
+            if !is_simple || pipeline.contains(&position) {
+                return None;
+            }
+            pipeline.push(position);
+            contact = *link.to.first()?;
+        }
+        // A way into an inner system takes a tick too.
+        (2 * pipeline.len() < limits.ticks_max && limits.signals_max > 0).then_some(pipeline)
+    }
+}
+
+impl fmt::Debug for StaticSystem {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        f.debug_tuple("StaticSystem").field(&self.schema().name).finish()
+    }
+}
