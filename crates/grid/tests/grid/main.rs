@@ -1,0 +1,3 @@
+//! All tests of the grid, in one program so that they are linked once.
+
+mod random;
