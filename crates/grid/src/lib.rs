@@ -12,6 +12,7 @@ mod build;
 mod check;
 mod engine;
 mod link;
+mod parallel;
 mod runner;
 pub mod schema;
 mod signals;
@@ -21,6 +22,7 @@ mod value;
 
 pub use build::{Builder, Contact, Fused, State, Switch};
 pub use check::{Fault, Faults, Problem};
+pub use parallel::ParallelRunner;
 pub use runner::{Runner, Step, Trace};
 pub use signals::{Port, Signals};
 pub use system::{Limits, NoSuchPort, StaticSystem};

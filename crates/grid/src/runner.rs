@@ -17,7 +17,7 @@ use crate::value::{Error, Value};
 /// A panic in a link reaches the caller, and each later call panics too. So does a call with a port that is not an input
 /// of this system.
 pub struct Runner {
-    machine: Machine,
+    pub(crate) machine: Machine,
     run: Run,
     /// For each input, its links if they form a pipeline.
     pipelines: Vec<Option<Vec<usize>>>,
@@ -27,10 +27,14 @@ pub struct Runner {
 impl Runner {
     /// A runner whose states have their initial values.
     pub fn new(system: &StaticSystem) -> Self {
-        let schema = system.schema();
+        Self::on(Machine::new(system, &system.initial_states()))
+    }
+
+    pub(crate) fn on(machine: Machine) -> Self {
+        let (system, schema) = (machine.system(), machine.system().schema());
         let pipeline = |contact| schema.writer(contact).is_none().then(|| system.pipeline(contact))?;
         let pipelines = (0..schema.contacts.len()).map(pipeline).collect();
-        Self { machine: Machine::new(system, &system.initial_states()), run: Run::default(), pipelines, is_busy: false }
+        Self { machine, run: Run::default(), pipelines, is_busy: false }
     }
 
     /// Runs these signals in order, and returns all outputs in order. Many at a time cost less than one each.
@@ -60,8 +64,7 @@ impl Runner {
         output: Port<U>,
         values: impl IntoIterator<Item = T>,
     ) -> Result<Vec<U>, Error> {
-        let mut outputs = self.run(Signals::of(input, values));
-        outputs.errors().first().cloned().map_or_else(|| Ok(outputs.take(output)), Err)
+        self.run(Signals::of(input, values)).into_result(output)
     }
 
     /// Like [`send`](Self::send), and notes each signal that comes of it.
@@ -77,7 +80,7 @@ impl Runner {
         self.machine.counts()
     }
 
-    fn load(&mut self, inputs: Signals) -> Vec<(u32, usize)> {
+    pub(crate) fn load(&mut self, inputs: Signals) -> Vec<(u32, usize)> {
         assert!(self.machine.system().takes(&inputs), "{FOREIGN_PORT}");
         assert!(!mem::replace(&mut self.is_busy, true), "a link of this runner has panicked");
         self.machine.load(inputs)
@@ -90,7 +93,7 @@ impl Runner {
         self.run.outputs().for_each(|signal| self.machine.gather(signal, outputs));
     }
 
-    fn unload(&mut self, outputs: Signals) -> Signals {
+    pub(crate) fn unload(&mut self, outputs: Signals) -> Signals {
         self.is_busy = false;
         self.machine.unload(outputs)
     }

@@ -152,6 +152,11 @@ impl Signals {
         })
     }
 
+    /// The values on one port, or the first error that no system has handled.
+    pub(crate) fn into_result<T: Value>(mut self, port: Port<T>) -> Result<Vec<T>, Error> {
+        self.errors().first().cloned().map_or_else(|| Ok(self.take(port)), Err)
+    }
+
     /// Notes that so many signals on this contact come next. Their values are added separately.
     pub(crate) fn note(&mut self, contact: u32, count: usize) {
         match self.order.last_mut() {

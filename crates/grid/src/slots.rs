@@ -85,6 +85,8 @@ pub(crate) trait AnySlots: Any + Send + Sync {
     fn admit(&self, owner: &mut Owner) -> Signal;
     /// Moves so many values from outside to the batch.
     fn admit_batch(&self, owner: &mut Owner, count: usize);
+    /// Moves a signal's value to the same contact's slots of a different owner.
+    fn move_to(&self, owner: &mut Owner, slot: u32, other: &dyn AnySlots, other_owner: &mut Owner) -> Signal;
     /// Moves a signal's value to the batch.
     fn gather(&self, owner: &mut Owner, slot: u32);
     fn batch_len(&self, owner: &Owner) -> usize;
@@ -107,6 +109,11 @@ impl<T: Value> AnySlots for Slots<T> {
     fn admit_batch(&self, owner: &mut Owner, count: usize) {
         let Values { arriving, batch, .. } = owner.rw(&self.cell);
         batch.extend(arriving.take(count));
+    }
+
+    fn move_to(&self, owner: &mut Owner, slot: u32, other: &dyn AnySlots, other_owner: &mut Owner) -> Signal {
+        let other: &Self = (other as &dyn Any).downcast_ref().expect("a contact has one type");
+        other.put(other_owner, self.take(owner, slot))
     }
 
     fn gather(&self, owner: &mut Owner, slot: u32) {

@@ -62,6 +62,17 @@ impl Machine {
         self.slots[contact as usize].admit(&mut self.owner)
     }
 
+    /// Like [`admit`](Self::admit), but the signal is one of a different machine for the same system.
+    pub(crate) fn admit_to(&mut self, contact: u32, other: &mut Self) -> Signal {
+        let slot = self.admit(contact).slot;
+        self.slots[contact as usize].move_to(&mut self.owner, slot, &*other.slots[contact as usize], &mut other.owner)
+    }
+
+    /// Adds its counts to those of a different machine for the same system, and begins again at zero.
+    pub(crate) fn move_counts(&mut self, other: &mut Self) {
+        other.counts.iter_mut().zip(&mut self.counts).for_each(|(total, count)| *total += std::mem::take(count));
+    }
+
     /// Adds a signal to a list. Its value stays here until [`unload`](Self::unload), so only one list can be made at a
     /// time.
     pub(crate) fn gather(&mut self, signal: Signal, list: &mut Signals) {

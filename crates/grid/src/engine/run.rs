@@ -146,6 +146,14 @@ impl Run {
         self.frames[..self.depth].iter().map(|frame| frame.tick).collect()
     }
 
+    /// About how many signals it has.
+    pub(crate) fn width(&self) -> usize {
+        self.frames[..self.depth]
+            .iter()
+            .map(|it| it.signals.len() - it.position + it.next.len() + it.outputs.len())
+            .sum()
+    }
+
     /// All that it may still touch.
     pub(crate) fn reach(&self, machine: &Machine, reach: &Reach) -> Resources {
         let mut all = 0;

@@ -1,6 +1,7 @@
 //! Random valid systems with random inputs, on which every runner is compared with the reference.
 
 use std::collections::BTreeSet;
+use std::sync::Arc;
 
 use fastrand::Rng;
 use quorate_grid::schema::{LinkKind, Schema};
@@ -8,6 +9,8 @@ use quorate_grid::{Builder, Contact, Limits, Port, Runner, Signals, State, Stati
 
 /// What all contacts carry: a number, and how often it may still be fed back. That makes every cycle end.
 pub(crate) type Item = (u32, u8);
+
+type Probe = Arc<dyn Fn() + Send + Sync>;
 
 /// How deep inner systems lie in each other.
 const DEPTH_MAX: usize = 3;
@@ -29,8 +32,14 @@ pub(crate) struct Case {
 
 impl Case {
     pub(crate) fn new(seed: u64) -> Self {
+        Self::with_probe(seed, None)
+    }
+
+    /// The first link out of each input calls `probe`.
+    pub(crate) fn with_probe(seed: u64, probe: Option<Probe>) -> Self {
         let builder = Builder::new("random");
-        let mut wirer = Wirer { builder: &builder, rng: Rng::with_seed(seed), scopes: Vec::new(), names: 0, steps: 0 };
+        let (rng, scopes) = (Rng::with_seed(seed), Vec::new());
+        let mut wirer = Wirer { builder: &builder, rng, probe, scopes, names: 0, steps: 0 };
         let inputs = if wirer.one_in(8) { wirer.pipelines() } else { wirer.system("", wirer.inputs(), Vec::new()).0 };
         let (inputs, mut rng) = (Vec::from_iter(inputs.iter().map(|input| input.port())), wirer.rng);
         if rng.u8(..5) == 0 {
@@ -98,6 +107,7 @@ struct Scope<'b> {
 struct Wirer<'b> {
     builder: &'b Builder,
     rng: Rng,
+    probe: Option<Probe>,
     /// The outermost first.
     scopes: Vec<Scope<'b>>,
     names: usize,
@@ -118,6 +128,14 @@ impl<'b> Wirer<'b> {
         self.builder.contact(&self.name(kind))
     }
 
+    fn input(&mut self) -> Contact<'b, Item> {
+        let input = self.builder.input(&self.name("in"));
+        if let Some(probe) = self.probe.clone().filter(|_| self.scopes.len() == 1) {
+            input.for_each(move |_| probe());
+        }
+        input
+    }
+
     fn state(&mut self) -> State<'b, u32> {
         let states = &self.scopes.last().unwrap().states;
         states[self.rng.usize(..states.len())].0
@@ -136,7 +154,7 @@ impl<'b> Wirer<'b> {
     /// Lines without branches, which may have states in common.
     fn pipelines(&mut self) -> Vec<Contact<'b, Item>> {
         self.enter("", Vec::new(), 4);
-        let inputs = Vec::from_iter(self.inputs().iter().map(|_| self.builder.input(&self.name("in"))));
+        let inputs = Vec::from_iter(self.inputs().iter().map(|_| self.input()));
         let output = self.builder.output("out");
         for input in &inputs {
             (0..self.rng.usize(..6)).fold(*input, |contact, _| self.simple(contact)).to(output);
@@ -153,7 +171,7 @@ impl<'b> Wirer<'b> {
     ) -> (Vec<Contact<'b, Item>>, Vec<End<'b>>) {
         let own = self.rng.usize(1..=3);
         self.enter(path, shared, own);
-        let input = |load| End { contact: self.builder.input(&self.name("in")), load };
+        let input = |load| End { contact: self.input(), load };
         let mut open: Vec<_> = loads.into_iter().map(input).collect();
         let (inputs, mut used) = (open.iter().map(|input| input.contact).collect(), Vec::new());
         for _ in 0..self.rng.usize(1..if path.is_empty() { 12 } else { 5 }) {
