@@ -112,6 +112,12 @@ impl StaticSystem {
         })
     }
 
+    /// No signals come out of any other port, so a mistake would look like an empty result.
+    pub(crate) fn assert_output<T>(&self, port: Port<T>) {
+        let is_output = self.0.junctions.get(port.contact as usize).is_some_and(|it| it.reader.is_none());
+        assert!(is_output, "the port is not an output of this system");
+    }
+
     /// Each state with its initial value.
     pub(crate) fn initial_states(&self) -> Vec<AnyState> {
         self.0.code.states.iter().map(|initial| initial()).collect()

@@ -57,7 +57,7 @@ impl<'b, T: Value> Contact<'b, T> {
         self
     }
 
-    /// Labels the last link that was made to it, for pictures and traces.
+    /// Labels the last link that was made to it, for pictures.
     #[must_use]
     pub fn labelled(self, label: &str) -> Self {
         let links = &mut self.builder.0.borrow_mut().schema.links;

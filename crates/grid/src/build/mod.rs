@@ -89,8 +89,10 @@ impl Builder {
     /// The contact that gets the [errors](Error) of this system, and of inner systems that have no such contact. Each
     /// call in one system returns the same one.
     pub fn errors(&self) -> Contact<'_, Error> {
-        let path = self.0.borrow().path_here("$errors");
-        let known = self.0.borrow().schema.contact(&path);
+        let draft = self.0.borrow();
+        let known = draft.schema.contacts.iter().position(|it| (it.system, it.role) == (draft.current, Role::Errors));
+        let path = draft.path_here("$errors");
+        drop(draft);
         known.map_or_else(|| self.add_contact(path, Role::Errors), |position| Contact::new(self, position))
     }
 

@@ -74,7 +74,7 @@ struct Frame {
     system: usize,
     /// The link that began it, if it is a nested run.
     nested_by: Option<usize>,
-    /// How many nested runs of its system are under way, with itself.
+    /// How many nested runs of its system are under way, with itself. The limit, once a run in it has exceeded that.
     nesting: usize,
     tick: usize,
     signals: Vec<Signal>,
@@ -184,7 +184,7 @@ impl Run {
                     return Progress::Paused;
                 }
             } else if frame.calls.is_empty() || frame.take_answers(surroundings) {
-                self.end_tick(machine);
+                self.end_tick(machine, surroundings);
             } else {
                 return Progress::Paused;
             }
@@ -245,55 +245,71 @@ impl Run {
         let turn = Turn { is_last, signals_max };
         machine.links[link].fire(&mut machine.owner, signal.slot, turn, next);
         if is_nested && self.frames[self.depth - 1].nesting > NESTING_MAX {
-            self.abandon(machine, format!("more than {NESTING_MAX} runs are nested"));
+            // The runs around it start no further ones. If each started two, all of them would take 2^1000 steps.
+            let around = self.frames[..self.depth].iter_mut().rev().take_while(|frame| frame.nesting > 0);
+            around.for_each(|frame| frame.nesting = NESTING_MAX);
+            self.abandon(machine, surroundings, format!("more than {NESTING_MAX} runs are nested"));
         }
         true
     }
 
     /// Begins the next tick, or ends the frame.
     #[inline]
-    fn end_tick(&mut self, machine: &mut Machine) {
+    fn end_tick(&mut self, machine: &mut Machine, surroundings: &mut impl Surroundings) {
         let (limits, frame) = (machine.system.0.limits, &mut self.frames[self.depth - 1]);
         frame.signals.clear();
         mem::swap(&mut frame.signals, &mut frame.next);
         (frame.tick, frame.position) = (frame.tick + 1, 0);
         if frame.signals.is_empty() {
-            self.leave();
+            self.leave(machine);
         } else if frame.tick > limits.ticks_max {
-            self.abandon(machine, format!("a run has taken more than {} ticks", limits.ticks_max));
+            self.abandon(machine, surroundings, format!("a run has taken more than {} ticks", limits.ticks_max));
         } else if frame.signals.len().max(frame.outputs.len()) > limits.signals_max {
-            self.abandon(machine, format!("a run has made more than {} signals at once", limits.signals_max));
+            let message = format!("a run has made more than {} signals at once", limits.signals_max);
+            self.abandon(machine, surroundings, message);
         }
     }
 
     #[inline]
-    fn leave(&mut self) {
+    fn leave(&mut self, machine: &mut Machine) {
         self.depth -= 1;
         if let [.., below, ended] = &mut self.frames[..=self.depth] {
+            // A frame with too many signals is abandoned when its tick ends. Until then, they must not pile up.
+            if below.next.len() - below.calls.len() > machine.system.0.limits.signals_max {
+                discard(machine, &mut ended.outputs);
+            }
             below.next.append(&mut ended.outputs);
         }
     }
 
     /// Ends a frame that has exceeded a limit. The outputs that it has so far are kept, and an error follows them.
     #[cold]
-    fn abandon(&mut self, machine: &mut Machine, mut message: String) {
-        let (built, frame) = (&*machine.system.0, &mut self.frames[self.depth - 1]);
-        let (schema, system) = (&built.schema, &built.schema.systems[frame.system]);
-        if let Some(cycle) =
-            find_cycle(&schema.successors(|_| true), frame.signals.iter().map(|it| it.contact as usize))
-        {
+    fn abandon(&mut self, machine: &mut Machine, surroundings: &mut impl Surroundings, mut message: String) {
+        let (whole, frame) = (machine.system.clone(), &mut self.frames[self.depth - 1]);
+        let (built, schema) = (&*whole.0, whole.schema());
+        let system = &schema.systems[frame.system];
+        // Runners differ in which signals they keep beyond the limit, but their messages must not.
+        let certain = frame.signals.iter().take(built.limits.signals_max.saturating_add(1));
+        if let Some(cycle) = find_cycle(&schema.successors(|_| true), certain.map(|it| it.contact as usize)) {
             message += &format!(", in or before the cycle {}", schema.way(&cycle));
         }
-        for signal in frame.signals.drain(..) {
-            machine.slots[signal.contact as usize].discard(&mut machine.owner, signal.slot);
-        }
+        discard(machine, &mut frame.signals);
         let around = if frame.nested_by.is_some() { Some(frame.system) } else { system.parent };
         let handler = around.map_or(UNHANDLED, |around| built.handlers[around]);
         let error = Error { path: system.path.clone(), message };
-        frame.outputs.push(Slots::of(&machine.slots[handler]).put(&mut machine.owner, error));
+        let signal = Slots::of(&machine.slots[handler]).put(&mut machine.owner, error);
+        frame.outputs.push(signal);
         if around.is_none() {
             machine.counts[UNHANDLED] += 1;
+            surroundings.see(machine, self, signal);
         }
-        self.leave();
+        self.leave(machine);
+    }
+}
+
+#[cold]
+fn discard(machine: &mut Machine, signals: &mut Vec<Signal>) {
+    for signal in signals.drain(..) {
+        machine.slots[signal.contact as usize].discard(&mut machine.owner, signal.slot);
     }
 }

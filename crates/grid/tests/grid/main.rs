@@ -2,3 +2,4 @@
 
 mod parallel;
 mod random;
+mod regressions;
