@@ -90,7 +90,7 @@ impl Findings<'_> {
     fn link(&mut self, link: &Link) {
         let schema = self.schema;
         let user = &schema.systems[link.system].path;
-        let stops = if let LinkKind::Nested { stops } = &link.kind { &stops[..] } else { &[] };
+        let stops = link.stops();
         let refusal = |contact: usize, for_own| match schema.contacts[contact].system == link.system {
             true => for_own,
             false => Problem::OutOfReach(user.clone()),

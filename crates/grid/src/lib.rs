@@ -13,6 +13,7 @@ mod check;
 mod engine;
 mod link;
 mod parallel;
+pub mod picture;
 mod runner;
 pub mod schema;
 mod signals;

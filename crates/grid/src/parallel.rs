@@ -97,12 +97,16 @@ impl ParallelRunner {
     ///
     /// # Errors
     /// The first error that no system has handled. All values have been run.
+    ///
+    /// # Panics
+    /// If `output` is not an output of this system.
     pub fn transduce<T: Value, U: Value>(
         &mut self,
         input: Port<T>,
         output: Port<U>,
         values: impl IntoIterator<Item = T>,
     ) -> Result<Vec<U>, Error> {
+        self.front.machine.system().assert_output(output);
         self.run(Signals::of(input, values)).into_result(output)
     }
 

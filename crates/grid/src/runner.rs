@@ -14,8 +14,8 @@ use crate::value::{Error, Value};
 /// Each input signal runs to completion before the next begins. So whenever a method returns, the system is quiescent.
 ///
 /// # Panics
-/// A panic in a link reaches the caller, and each later call panics too. So does a call with a port that is not an input
-/// of this system.
+/// A panic in a link reaches the caller, and each later call panics too. So does a call with a port that is not an
+/// input of this system.
 pub struct Runner {
     pub(crate) machine: Machine,
     run: Run,

@@ -48,8 +48,8 @@ pub(crate) struct Junction {
 /// the system around it. States keep the values that they have.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub struct Limits {
-    /// How many ticks one signal may keep a system busy: 100,000 by default. Each run of an inner system counts its own.
-    /// It must exceed the longest way through the system, times the rounds of its cycles.
+    /// How many ticks one signal may keep a system busy: 100,000 by default. Each run of an inner system counts its
+    /// own. It must exceed the longest way through the system, times the rounds of its cycles.
     pub ticks_max: usize,
     /// How many signals one tick may have, and how many outputs one run: 10,000,000 by default. Each takes about 20
     /// bytes besides its value.

@@ -176,7 +176,8 @@ impl<'b, T: Value> Contact<'b, T> {
     /// Starts a nested run for each signal: it is put on `start`, and all that comes of it is followed to `stop` or to
     /// an output. However long that way is, those signals arrive in the next tick. Returns `stop`.
     ///
-    /// Other signals wait meanwhile, so the run sees and changes states as one step. If `start` is `stop`, nothing runs.
+    /// Other signals wait meanwhile, so the run sees and changes states as one step. If `start` is `stop`, nothing
+    /// runs.
     pub fn nested<U: Value>(self, start: Self, stop: Contact<'b, U>) -> Contact<'b, U> {
         let kind = LinkKind::Nested { stops: stop.position_in(self.builder).into_iter().collect() };
         self.link_to("nested", kind, Some(start), None, pass::<T>());

@@ -6,7 +6,12 @@
 //! A path names an item across builds and processes: `/` is the outermost system, `/parser` a system in it, and
 //! `/parser/lines` a contact or a state of that. A contact without a name is numbered within its system: `/parser/#2`.
 
+mod analysis;
+mod validate;
+
 use serde::{Deserialize, Serialize};
+
+pub use self::validate::Invalid;
 
 /// The position of the outermost system.
 pub const ROOT: usize = 0;
@@ -14,8 +19,9 @@ pub const ROOT: usize = 0;
 /// The position of the contact for errors that no system handles.
 pub const UNHANDLED: usize = 0;
 
-/// See the [module](self).
+/// See the [module](self). Only a [valid](Self::validate) one is deserialized.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+#[serde(try_from = "validate::Unchecked")]
 pub struct Schema {
     /// The name of the whole system. It is not part of any path.
     pub name: String,
