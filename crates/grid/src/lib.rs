@@ -2,7 +2,8 @@
 //!
 //! A *system* has [contacts](Contact), which are typed points, and *links* between them, which are closures. A value on
 //! a contact is a *signal*. You wire a system with a [`Builder`], which checks it and makes a [`StaticSystem`]. That
-//! holds no data; a [`Runner`] does.
+//! holds no data; a [`Runner`] does. There is a page for those who [know SynapseGrid, Akka Streams or
+//! timely](guide::coming_from).
 //!
 //! ```
 #![doc = include_str!("../examples/hello.rs")]
@@ -11,6 +12,7 @@
 mod build;
 mod check;
 mod engine;
+pub mod guide;
 mod link;
 mod parallel;
 pub mod picture;
@@ -21,7 +23,7 @@ mod slots;
 mod system;
 mod value;
 
-pub use build::{Builder, Contact, Fused, State, Switch};
+pub use build::{Builder, Contact, Fused, State, Stop, Switch};
 pub use check::{Fault, Faults, Problem};
 pub use parallel::ParallelRunner;
 pub use runner::{Runner, Step, Trace};

@@ -227,7 +227,7 @@ impl<'b, T: Value> Contact<'b, T> {
         draft.code.links.push(code);
     }
 
-    fn position_in(self, builder: &Builder) -> Option<usize> {
+    pub(super) fn position_in(self, builder: &Builder) -> Option<usize> {
         builder.own(self.builder, self.position, |schema| &schema.contacts[self.position].path)
     }
 }

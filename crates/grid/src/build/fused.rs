@@ -3,6 +3,7 @@
 use std::fmt;
 
 use super::Contact;
+use crate::link;
 use crate::schema::LinkKind;
 use crate::value::Value;
 
@@ -13,7 +14,7 @@ use crate::value::Value;
 /// let lines = system.input::<String>("lines");
 /// let long = lines.fuse().map(|line| line.len()).filter(|length| *length > 120).link();
 /// ```
-#[must_use = "it does nothing until `link` is called"]
+#[must_use = "it does nothing until `link` or `to` is called"]
 pub struct Fused<'b, T, F> {
     from: Contact<'b, T>,
     steps: F,
@@ -57,6 +58,17 @@ impl<'b, T: Value, U, F: Fn(T) -> Option<U> + Send + Sync + 'static> Fused<'b, T
         U: Value,
     {
         self.from.stateless("fused", LinkKind::Map, self.steps)
+    }
+
+    /// Adds the link, and leads it to `target`. So `a.fuse().map(f).to(b)` takes one tick, where `a.map(f).to(b)` takes
+    /// two.
+    pub fn to(self, target: Contact<'b, U>)
+    where
+        U: Value,
+    {
+        let Self { from, steps } = self;
+        let code = link::flat_map::<(), T, _>(move |(), value| steps(value));
+        from.link_to("fused", LinkKind::Map, Some(target), None, code);
     }
 }
 

@@ -2,6 +2,10 @@
 
 mod contact;
 mod fused;
+mod join;
+mod plain;
+mod stateful;
+mod stop;
 mod switch;
 
 use std::any::TypeId;
@@ -12,6 +16,7 @@ use std::sync::{Arc, Mutex};
 
 pub use self::contact::Contact;
 pub use self::fused::Fused;
+pub use self::stop::Stop;
 pub use self::switch::Switch;
 use crate::check::{Fault, Faults, Problem, check};
 use crate::schema::{self, LinkKind, ROOT, Role, Schema, path_in, type_name};

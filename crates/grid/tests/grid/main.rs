@@ -1,6 +1,7 @@
 //! All tests of the grid, in one program so that they are linked once.
 
 mod analysis;
+mod model;
 mod parallel;
 mod pictures;
 mod random;
