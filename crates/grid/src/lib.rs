@@ -9,9 +9,13 @@
 #![doc = include_str!("../examples/hello.rs")]
 //! ```
 
+#[cfg(feature = "actors")]
+pub mod actors;
 mod build;
 mod check;
 mod engine;
+#[cfg(feature = "actors")]
+pub mod flow;
 pub mod guide;
 mod link;
 mod parallel;

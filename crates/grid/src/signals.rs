@@ -48,6 +48,9 @@ pub struct Signals {
 /// A `Vec` of values.
 pub(crate) trait Column: Any + Send + Sync {
     fn append(&mut self, other: Box<dyn Column>);
+    /// Removes the last `count` values.
+    #[cfg(feature = "actors")]
+    fn take_last(&mut self, count: usize) -> Box<dyn Column>;
     fn value_type(&self) -> TypeId;
     fn duplicate(&self) -> Box<dyn Column>;
     fn show(&self, position: usize) -> &dyn fmt::Debug;
@@ -56,6 +59,11 @@ pub(crate) trait Column: Any + Send + Sync {
 impl<T: Value> Column for Vec<T> {
     fn append(&mut self, other: Box<dyn Column>) {
         self.extend(values_of::<T>(other));
+    }
+
+    #[cfg(feature = "actors")]
+    fn take_last(&mut self, count: usize) -> Box<dyn Column> {
+        Box::new(self.split_off(self.len() - count))
     }
 
     fn value_type(&self) -> TypeId {
@@ -164,6 +172,31 @@ impl Signals {
             _ if count > 0 => self.order.push((contact, count)),
             _ => {}
         }
+    }
+
+    /// Divides it into lists of at most `len_max` signals, none of them empty.
+    #[cfg(feature = "actors")]
+    pub(crate) fn into_parts(mut self, len_max: usize) -> impl Iterator<Item = Self> {
+        // From the end, so that each value moves once.
+        let (mut parts, mut len) = (Vec::new(), self.len());
+        while len > len_max {
+            let (mut part, mut missing) = (Self::new(), len_max);
+            while let Some((contact, count)) = self.order.pop_if(|_| missing > 0) {
+                let taken = count.min(missing);
+                self.note(contact, count - taken);
+                part.order.push((contact, taken));
+                missing -= taken;
+            }
+            part.order.reverse();
+            for (contact, column) in &mut self.columns {
+                let count = part.order.iter().filter(|it| it.0 == *contact).map(|it| it.1).sum();
+                part.columns.extend((count > 0).then(|| (*contact, column.take_last(count))));
+            }
+            parts.push(part);
+            len -= len_max;
+        }
+        parts.extend((len > 0).then_some(self));
+        parts.into_iter().rev()
     }
 
     fn column_mut(&mut self, contact: u32) -> Option<&mut dyn Column> {

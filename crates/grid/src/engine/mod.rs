@@ -6,12 +6,14 @@
 
 mod reach;
 mod run;
+#[cfg(feature = "actors")]
 mod stage;
 
 use std::sync::Arc;
 
 pub(crate) use self::reach::{Reach, Resources};
 pub(crate) use self::run::{Alone, Progress, Run, Surroundings};
+#[cfg(feature = "actors")]
 pub(crate) use self::stage::{Call, Stage};
 use crate::link::{AnyState, Link, Wiring};
 use crate::schema::UNHANDLED;

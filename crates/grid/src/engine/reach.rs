@@ -71,6 +71,7 @@ impl Reach {
     }
 
     /// What a call to a detached system uses.
+    #[cfg(feature = "actors")]
     pub(crate) fn used_by_call(&self, system: usize) -> Resources {
         self.call_uses[system]
     }

@@ -1,6 +1,8 @@
 //! All tests of the grid, in one program so that they are linked once.
 
+mod actors;
 mod analysis;
+mod flow;
 mod model;
 mod parallel;
 mod pictures;

@@ -1,0 +1,80 @@
+//! The numbers of a flow on actors.
+
+use std::fmt;
+use std::sync::{Arc, Mutex};
+
+use crate::flow::{Feed, Queued};
+use crate::lock;
+use crate::schema::Schema;
+
+/// Shows what a flow on actors is doing. It is cheap to clone, does not keep the flow open, and works after its end.
+///
+/// Each actor reports after each message. So the numbers fit together exactly only while the flow is
+/// [quiescent](crate::flow::Inlet::quiescent).
+#[derive(Clone)]
+pub struct Monitor {
+    feed: Feed,
+    contacts: usize,
+    gauges: Arc<[(usize, Gauge)]>,
+}
+
+/// How busy the actor of one system is.
+#[derive(Clone, Debug, Default, PartialEq, Eq)]
+#[non_exhaustive]
+pub struct Load {
+    /// The path of the system.
+    pub path: String,
+    /// The runs that it has begun and not yet answered: at most a window.
+    pub runs: usize,
+    /// The signals that it has sent to detached systems, and that are not answered: at most a window for each.
+    pub calls_sent: usize,
+    /// The signals that wait for room in the window of a detached system.
+    pub calls_waiting: usize,
+}
+
+/// What one actor has reported last.
+pub(super) type Gauge = Arc<Mutex<Report>>;
+
+pub(super) struct Report {
+    pub(super) counts: Vec<u64>,
+    pub(super) load: Load,
+}
+
+impl Monitor {
+    pub(super) fn new(schema: &Schema, tops: &[usize], feed: Feed) -> Self {
+        let gauge = |top: &usize| {
+            let load = Load { path: schema.systems[*top].path.clone(), ..Load::default() };
+            (*top, Arc::new(Mutex::new(Report { counts: vec![0; schema.contacts.len()], load })))
+        };
+        Self { feed, contacts: schema.contacts.len(), gauges: tops.iter().map(gauge).collect() }
+    }
+
+    pub(super) fn gauge(&self, top: usize) -> Gauge {
+        self.gauges.iter().find(|(system, _)| *system == top).expect("each actor has a gauge").1.clone()
+    }
+
+    /// How many signals each contact has had, in the order of the [schema](crate::schema::Schema::contacts).
+    pub fn counts(&self) -> Vec<u64> {
+        let mut all = vec![0; self.contacts];
+        for (_, gauge) in self.gauges.iter() {
+            all.iter_mut().zip(&lock(gauge).counts).for_each(|(sum, count)| *sum += count);
+        }
+        all
+    }
+
+    /// The load of each actor, the outermost first.
+    pub fn loads(&self) -> Vec<Load> {
+        self.gauges.iter().map(|(_, gauge)| lock(gauge).load.clone()).collect()
+    }
+
+    /// The lengths of the queues at the boundary.
+    pub fn queued(&self) -> Queued {
+        self.feed.queued()
+    }
+}
+
+impl fmt::Debug for Monitor {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        f.debug_struct("Monitor").field("queued", &self.queued()).field("loads", &self.loads()).finish()
+    }
+}

@@ -1,0 +1,245 @@
+//! The actor of one system.
+//!
+//! Calls go inwards and answers outwards, both in order, so an answer needs no number. A caller has at most a window of
+//! calls open with each callee, and keeps the others itself. That bounds each mailbox, which is made large enough. So no
+//! actor ever waits to send, and there can be no deadlock.
+
+use std::collections::VecDeque;
+use std::future::poll_fn;
+use std::sync::Arc;
+use std::task::Poll;
+use std::{iter, mem};
+
+use quorate_actor::{
+    Actor, Address, Context, Directive, Failure, Mailbox, Overflow, Props, SendError, SpawnError, Strategy, System,
+};
+use tracing::Span;
+
+use super::monitor::Gauge;
+use crate::engine::{Call, Machine, Stage};
+use crate::flow::{Feed, batch_max};
+use crate::link::AnyState;
+use crate::lock;
+use crate::signals::Signals;
+use crate::system::StaticSystem;
+
+pub(super) enum Message {
+    /// Each signal begins a run.
+    Calls(Caller, Signals),
+    /// From the actor of this detached system.
+    Answers(usize, Answers),
+}
+
+pub(super) enum Caller {
+    Boundary(Feed),
+    Actor(Address<Message>),
+}
+
+/// The outputs of the oldest open calls.
+#[derive(Default)]
+pub(super) struct Answers {
+    /// For each call, how many outputs it has.
+    counts: Vec<usize>,
+    outputs: Signals,
+}
+
+/// What all actors of a flow are made from.
+#[derive(Clone)]
+pub(super) struct Setup {
+    system: StaticSystem,
+    name: String,
+    /// The systems that have an actor.
+    pub(super) tops: Arc<[usize]>,
+    /// Each is used by one actor only.
+    states: Arc<[AnyState]>,
+    window: usize,
+}
+
+impl Setup {
+    pub(super) fn new(system: &StaticSystem, name: &str, tops: Vec<usize>, window: usize) -> Self {
+        let states = system.initial_states().into();
+        Self { system: system.clone(), name: name.to_owned(), tops: tops.into(), states, window }
+    }
+
+    /// The nearest system around this one that has an actor.
+    pub(super) fn caller_of(&self, system: usize) -> Option<usize> {
+        self.system.schema().outwards(system).skip(1).find(|around| self.tops.contains(around))
+    }
+
+    pub(super) fn spawn(
+        &self,
+        actors: &System,
+        top: usize,
+        callees: Vec<(usize, Address<Message>)>,
+        gauge: Gauge,
+    ) -> Result<Address<Message>, SpawnError> {
+        let path = &self.system.schema().systems[top].path;
+        // A window of messages from its caller and from each callee. Twice that, because a mailbox frees the room of
+        // handled messages a little late.
+        let capacity = self.window.saturating_mul(2 * (1 + callees.len()));
+        // Answers finish runs, and calls only add more.
+        let mailbox =
+            Mailbox::bounded(capacity, Overflow::Wait).priority(|it| matches!(it, Message::Answers(..)).into());
+        let (setup, span) = (self.clone(), tracing::debug_span!("system", flow = self.name, path));
+        let props = Props::new(move || Worker {
+            stage: Stage::new(Machine::new(&setup.system, &setup.states), top, &setup.tops),
+            top,
+            window: setup.window,
+            caller: None,
+            batches: VecDeque::new(),
+            callees: callees.iter().map(|(system, address)| Callee::new(*system, address)).collect(),
+            gauge: gauge.clone(),
+            span: span.clone(),
+        });
+        let props = props.mailbox(mailbox).supervised(Strategy::one_for_one().always(Directive::Stop));
+        actors.spawn_named(&format!("{}{}", self.name, path.trim_end_matches('/')), props)
+    }
+}
+
+struct Worker {
+    stage: Stage,
+    top: usize,
+    window: usize,
+    /// It is always the same one.
+    caller: Option<Caller>,
+    /// For each batch of calls that it has got, how many are not answered yet.
+    batches: VecDeque<usize>,
+    callees: Vec<Callee>,
+    gauge: Gauge,
+    span: Span,
+}
+
+struct Callee {
+    system: usize,
+    address: Address<Message>,
+    waiting: VecDeque<Call>,
+    /// The numbers of the calls that it has to answer.
+    sent: VecDeque<u32>,
+}
+
+impl Callee {
+    fn new(system: usize, address: &Address<Message>) -> Self {
+        Self { system, address: address.clone(), waiting: VecDeque::new(), sent: VecDeque::new() }
+    }
+
+    fn of(callees: &mut [Self], system: usize) -> &mut Self {
+        callees.iter_mut().find(|callee| callee.system == system).expect("a detached system has an actor")
+    }
+}
+
+impl Actor for Worker {
+    type Message = Message;
+
+    async fn receive(&mut self, cx: &mut Context<Self>, message: Message) -> Result<(), Failure> {
+        self.span.clone().in_scope(|| self.handle(&cx.address(), message))?;
+        step_aside().await;
+        Ok(())
+    }
+}
+
+impl Worker {
+    fn handle(&mut self, own: &Address<Message>, message: Message) -> Result<(), SendError> {
+        match message {
+            Message::Calls(caller, signals) => self.admit(caller, signals),
+            Message::Answers(system, answers) => self.take_answers(system, answers),
+        }
+        self.stage.work();
+        self.send_calls(own)?;
+        let finished = self.take_finished();
+        // Before the answers, so that the numbers are complete when the flow is quiescent.
+        self.report();
+        for answers in finished {
+            match self.caller.as_ref().expect("a run has a caller") {
+                Caller::Boundary(feed) => feed.deliver(answers.counts.len(), answers.outputs),
+                Caller::Actor(address) => tell(address, Message::Answers(self.top, answers))?,
+            }
+        }
+        Ok(())
+    }
+
+    fn admit(&mut self, caller: Caller, signals: Signals) {
+        self.caller = Some(caller);
+        self.batches.push_back(signals.len());
+        for contact in load(&mut self.stage.machine, signals) {
+            let signal = self.stage.machine.admit(contact);
+            self.stage.admit(signal);
+        }
+    }
+
+    fn take_answers(&mut self, system: usize, Answers { counts, outputs }: Answers) {
+        let mut contacts = load(&mut self.stage.machine, outputs);
+        for (call, count) in Callee::of(&mut self.callees, system).sent.drain(..counts.len()).zip(counts) {
+            self.stage.answer(call, |machine, outputs| {
+                outputs.extend(contacts.by_ref().take(count).map(|contact| machine.admit(contact)));
+            });
+        }
+    }
+
+    fn send_calls(&mut self, own: &Address<Message>) -> Result<(), SendError> {
+        for call in self.stage.take_calls() {
+            Callee::of(&mut self.callees, call.system).waiting.push_back(call);
+        }
+        for Callee { address, waiting, sent, .. } in &mut self.callees {
+            while let count @ 1.. = waiting.len().min(self.window - sent.len()).min(batch_max(self.window)) {
+                let mut signals = Signals::new();
+                for call in waiting.drain(..count) {
+                    self.stage.machine.gather(call.signal, &mut signals);
+                    sent.push_back(call.number);
+                }
+                tell(address, Message::Calls(Caller::Actor(own.clone()), self.stage.machine.unload(signals)))?;
+            }
+        }
+        Ok(())
+    }
+
+    /// The answers of the runs that have finished, with those to different batches apart.
+    fn take_finished(&mut self) -> Vec<Answers> {
+        let (mut finished, mut open) = (Vec::new(), Answers::default());
+        let unload =
+            |machine: &mut Machine, Answers { counts, outputs }| Answers { counts, outputs: machine.unload(outputs) };
+        self.stage.take_finished(|machine, outputs| {
+            open.counts.push(outputs.len());
+            outputs.for_each(|signal| machine.gather(signal, &mut open.outputs));
+            self.batches[0] -= 1;
+            if self.batches.pop_front_if(|left| *left == 0).is_some() {
+                finished.push(unload(machine, mem::take(&mut open)));
+            }
+        });
+        if !open.counts.is_empty() {
+            finished.push(unload(&mut self.stage.machine, open));
+        }
+        finished
+    }
+
+    fn report(&self) {
+        let report = &mut *lock(&self.gauge);
+        report.counts.copy_from_slice(self.stage.machine.counts());
+        report.load.runs = self.stage.len();
+        report.load.calls_sent = self.callees.iter().map(|callee| callee.sent.len()).sum();
+        report.load.calls_waiting = self.callees.iter().map(|callee| callee.waiting.len()).sum();
+    }
+}
+
+/// Loads a list, and returns the contact of each signal.
+fn load(machine: &mut Machine, signals: Signals) -> impl Iterator<Item = u32> + use<> {
+    machine.load(signals).into_iter().flat_map(|(contact, count)| iter::repeat_n(contact, count))
+}
+
+/// An actor that has ended is no error here, so that the flow's error names that one and not this one.
+fn tell(address: &Address<Message>, message: Message) -> Result<(), SendError> {
+    address.try_tell(message).or_else(|error| if error == SendError::Full { Err(error) } else { Ok(()) })
+}
+
+/// Goes to the back of the runtime's queue. Tokio keeps the task that was woken last for the thread that woke it, so
+/// that actor would wait for this one's next batches. With `yield_now`, no other thread could take this one meanwhile.
+async fn step_aside() {
+    let mut has_waited = false;
+    poll_fn(|task| {
+        if mem::replace(&mut has_waited, true) {
+            return Poll::Ready(());
+        }
+        task.waker().wake_by_ref();
+        Poll::Pending
+    })
+    .await;
+}

@@ -1,0 +1,118 @@
+//! Where signals enter a running system, and the sources that feed it.
+
+use std::fmt;
+use std::pin::pin;
+use std::sync::Arc;
+use std::time::Duration;
+
+use futures_util::{Stream, StreamExt as _, stream};
+use tokio::sync::mpsc;
+use tokio::time::{Instant, MissedTickBehavior, interval_at};
+
+use super::queues::Failed;
+use super::shared::Shared;
+use crate::signals::{FOREIGN_PORT, Port, Signals};
+use crate::value::Value;
+
+/// Sends signals to a running system. Clone it for each sender; the flow ends after the last clone is dropped.
+///
+/// The signals of one sender are run in the order in which they were sent. Senders that wait for room take turns.
+///
+/// # Errors
+/// Each method returns [`Failed`] once the flow has failed, even if it is waiting at that time.
+///
+/// # Panics
+/// Each method panics if its port is not an input of this system.
+pub struct Inlet(pub(super) Arc<Shared>);
+
+impl Inlet {
+    pub(super) fn new(shared: Arc<Shared>) -> Self {
+        shared.change(|queues| queues.inlets += 1);
+        Self(shared)
+    }
+
+    /// Sends one signal. It waits while the system is full, and not for the signal to be run.
+    ///
+    /// If it is cancelled, the signal has not been sent.
+    pub async fn send<T: Value>(&self, input: Port<T>, value: T) -> Result<(), Failed> {
+        self.send_all(Signals::of(input, [value])).await
+    }
+
+    /// Sends any number of signals in order. Many at a time cost less than one each.
+    ///
+    /// A long list goes in parts, and signals of other senders can come between them. If it is cancelled, the first
+    /// parts may have been sent.
+    pub async fn send_all(&self, signals: Signals) -> Result<(), Failed> {
+        assert!(self.0.system.takes(&signals), "{FOREIGN_PORT}");
+        for mut part in signals.into_parts(self.0.batch_max) {
+            let _turn = self.0.turn.lock().await;
+            self.0.when(|queues| queues.may_send().then(|| queues.send(std::mem::take(&mut part)))).await?;
+        }
+        Ok(())
+    }
+
+    /// Sends each value of a stream, until that ends. Values that are ready together are sent together.
+    pub async fn send_stream<T: Value>(&self, input: Port<T>, values: impl Stream<Item = T>) -> Result<(), Failed> {
+        let mut parts = pin!(values.ready_chunks(self.0.batch_max));
+        loop {
+            let part = tokio::select! {
+                biased;
+                failed = self.0.failure() => return Err(failed),
+                part = parts.next() => part,
+            };
+            let Some(part) = part else { return Ok(()) };
+            self.send_all(Signals::of(input, part)).await?;
+        }
+    }
+
+    /// Sends each value that a channel receives, until all its senders are dropped.
+    pub async fn send_from<T: Value>(&self, input: Port<T>, mut channel: mpsc::Receiver<T>) -> Result<(), Failed> {
+        self.send_stream(input, stream::poll_fn(|task| channel.poll_recv(task))).await
+    }
+
+    /// Sends one of these values after each `period`, until there are no more. With `0..`, it counts ticks for ever.
+    ///
+    /// Time during which the system was full is not made up for by a burst.
+    ///
+    /// # Panics
+    /// If `period` is zero.
+    pub async fn send_every<T: Value>(
+        &self,
+        input: Port<T>,
+        period: Duration,
+        values: impl IntoIterator<Item = T>,
+    ) -> Result<(), Failed> {
+        let mut timer = interval_at(Instant::now() + period, period);
+        timer.set_missed_tick_behavior(MissedTickBehavior::Delay);
+        let ticks = stream::poll_fn(|task| timer.poll_tick(task).map(Some));
+        self.send_stream(input, stream::iter(values).zip(ticks).map(|(value, _)| value)).await
+    }
+
+    /// Waits until all that any inlet has sent so far has been run, and its outputs are ready in the outlet or in their
+    /// streams. That includes the calls of async links that it has caused, and all that comes of their results.
+    ///
+    /// It does not wait for what is sent later. If the outputs are more than a window, somebody has to read them
+    /// meanwhile.
+    pub async fn quiescent(&self) -> Result<(), Failed> {
+        let epoch = self.0.change(|queues| queues.close_epoch());
+        self.0.when(|queues| queues.has_finished(epoch).then_some(())).await
+    }
+}
+
+impl Clone for Inlet {
+    fn clone(&self) -> Self {
+        Self::new(self.0.clone())
+    }
+}
+
+impl Drop for Inlet {
+    fn drop(&mut self) {
+        self.0.change(|queues| queues.inlets -= 1);
+    }
+}
+
+impl fmt::Debug for Inlet {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        f.debug_tuple("Inlet").field(&self.0.system).finish()
+    }
+}

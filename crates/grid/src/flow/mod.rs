@@ -1,0 +1,81 @@
+//! The async boundary of a running system: an [`Inlet`] to send to, and an [`Outlet`] to receive from. It needs the
+//! feature `actors`, and [`Actors::start`](crate::actors::Actors::start) makes both.
+//!
+//! | to | see |
+//! |---|---|
+//! | send values, a stream, a channel or the ticks of a timer | [`Inlet`] |
+//! | wait until all that was sent has been run | [`Inlet::quiescent`] |
+//! | receive all outputs in order | [`Outlet::recv`] |
+//! | read one output as a stream, or pass it to a channel | [`Outlet::stream`] |
+//! | pass an output through an async function | [`Outlet::link`] |
+//!
+//! # Backpressure
+//!
+//! The runner's *window* bounds the signals that wait to be run, and those that are being run. While the outlet, a
+//! stream or an async link has a window of signals waiting, no new one from an inlet is run, so senders soon wait too.
+//! Therefore read the outputs while you send, in a different task or with `join!`, or drop the outlet. For the same
+//! reason, a reader that sends what it reads to an inlet can wait for itself; [`AsyncLink::back_to`] can't.
+//!
+//! # The end
+//!
+//! A flow ends when all its inlets are dropped and all that they have sent has been run. If it [fails](Failed) before
+//! that, each sender and each reader gets the error.
+
+mod inlet;
+mod link;
+mod outlet;
+mod queues;
+mod shared;
+
+use std::sync::Arc;
+
+use futures_util::future::BoxFuture;
+
+pub use self::inlet::Inlet;
+pub use self::link::{AsyncLink, LinkOptions};
+pub use self::outlet::{Outlet, Output};
+pub(crate) use self::queues::batch_max;
+pub use self::queues::{Failed, Queued};
+use self::shared::Shared;
+use crate::signals::Signals;
+use crate::system::StaticSystem;
+
+/// Makes a boundary. `spawn` runs the tasks of async links.
+pub(crate) fn boundary(
+    system: &StaticSystem,
+    window: usize,
+    spawn: impl Fn(BoxFuture<'static, ()>) + Send + Sync + 'static,
+) -> (Inlet, Outlet, Feed) {
+    let shared = Arc::new(Shared::new(system, window, Box::new(spawn)));
+    (Inlet::new(shared.clone()), Outlet::new(shared.clone()), Feed(shared))
+}
+
+/// The runner's side of a boundary. The runner must call [`end`](Self::end) or [`fail`](Self::fail) in the end.
+#[derive(Clone)]
+pub(crate) struct Feed(Arc<Shared>);
+
+impl Feed {
+    /// The next batch to run, as soon as it fits into the window. `None` once the flow has drained or failed.
+    pub(crate) async fn next(&self) -> Option<Signals> {
+        self.0.when(|queues| if queues.is_drained() { Some(None) } else { queues.start().map(Some) }).await.ok()?
+    }
+
+    /// Takes the outputs of the oldest `runs` signals that are being run. Those must all be of one batch.
+    pub(crate) fn deliver(&self, runs: usize, outputs: Signals) {
+        self.0.change(|queues| queues.finish(runs, outputs));
+    }
+
+    /// Says that the runner has stopped because the flow has drained.
+    pub(crate) fn end(&self) {
+        self.0.change(|queues| queues.has_ended = true);
+    }
+
+    /// Ends the flow with an error, unless it has failed before.
+    pub(crate) fn fail(&self, failed: Failed) {
+        self.0.change(|queues| queues.fail(failed));
+    }
+
+    pub(crate) fn queued(&self) -> Queued {
+        self.0.queued()
+    }
+}

@@ -1,0 +1,260 @@
+//! All that waits at a boundary, and the rules for what may move. Nothing here waits or locks.
+//!
+//! - Results of async links are run even while links have a backlog. Otherwise a link that leads back into the system
+//!   would wait for itself. Only signals from inlets are held back by it.
+//! - Each signal has the *epoch* of the one from an inlet that has caused it, and each wait for quiescence begins a new
+//!   epoch. So that wait ends even if others go on sending.
+
+use std::collections::{BTreeMap, VecDeque};
+
+use crate::signals::Signals;
+
+/// Why a flow has ended early. Signals that were under way are lost, and so are the states.
+#[derive(Clone, Debug, PartialEq, Eq, thiserror::Error)]
+#[error("the flow has failed in {path}: {message}")]
+pub struct Failed {
+    /// The system whose actor has failed, or the output whose async link has.
+    pub path: String,
+    /// What went wrong.
+    pub message: String,
+}
+
+/// How many signals are at the boundary of a flow.
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
+#[non_exhaustive]
+pub struct Queued {
+    /// Those that wait to be run, from inlets and from async links.
+    pub inputs: usize,
+    /// Those that are being run.
+    pub running: usize,
+    /// Those that wait for a call of an async link to begin.
+    pub backlog: usize,
+    /// Those that wait in the outlet or in a stream.
+    pub outputs: usize,
+}
+
+/// How many signals travel together. A window has room for eight batches, so that as many systems can be busy at once.
+pub(crate) fn batch_max(window: usize) -> usize {
+    window.div_ceil(8)
+}
+
+/// The position of the outlet's lane.
+pub(super) const OUTLET: usize = 0;
+
+pub(super) struct Batch {
+    pub(super) epoch: u64,
+    pub(super) len: usize,
+    pub(super) signals: Signals,
+}
+
+#[derive(Default)]
+pub(super) struct Queue {
+    pub(super) batches: VecDeque<Batch>,
+    /// How many signals it has.
+    pub(super) len: usize,
+}
+
+impl Queue {
+    /// Adds signals: to the last batch, if that has their epoch and stays within `batch_max`.
+    fn push(&mut self, epoch: u64, signals: Signals, batch_max: usize) {
+        let len = signals.len();
+        self.len += len;
+        match self.batches.back_mut() {
+            _ if len == 0 => {}
+            Some(last) if last.epoch == epoch && last.len + len <= batch_max => {
+                last.len += len;
+                last.signals.append(signals);
+            }
+            _ => self.batches.push_back(Batch { epoch, len, signals }),
+        }
+    }
+
+    pub(super) fn pop(&mut self) -> Option<Batch> {
+        self.batches.pop_front().inspect(|batch| self.len -= batch.len)
+    }
+}
+
+/// Outputs that wait for one taker.
+pub(super) struct Lane {
+    pub(super) queue: Queue,
+    pub(super) taker: Taker,
+    pub(super) tap: Option<Tap>,
+}
+
+pub(super) enum Taker {
+    Reader,
+    /// The reader has been dropped.
+    Nobody,
+    /// An async link, with the path of its output.
+    Link {
+        path: String,
+        backlog_max: usize,
+    },
+}
+
+/// Takes the signals on one output before they reach the outlet.
+#[derive(Clone, Copy)]
+pub(super) struct Tap {
+    pub(super) contact: u32,
+    pub(super) take: fn(&mut Signals, u32) -> Signals,
+}
+
+#[derive(Default)]
+pub(super) struct Queues {
+    window: usize,
+    /// From inlets.
+    sent: Queue,
+    /// From async links.
+    returned: Queue,
+    /// For each batch that the runner has, its epoch and how many of its signals have not finished.
+    running: VecDeque<(u64, usize)>,
+    pub(super) lanes: Vec<Lane>,
+    epoch: u64,
+    /// For each epoch that has any, how many signals are still to be run or to be answered by an async link.
+    unfinished: BTreeMap<u64, usize>,
+    pub(super) inlets: usize,
+    pub(super) has_ended: bool,
+    pub(super) failed: Option<Failed>,
+}
+
+impl Queues {
+    pub(super) fn new(window: usize) -> Self {
+        let outlet = Lane { queue: Queue::default(), taker: Taker::Reader, tap: None };
+        Self { window, lanes: vec![outlet], ..Self::default() }
+    }
+
+    /// Whether an inlet may add a batch.
+    pub(super) fn may_send(&self) -> bool {
+        self.sent.len < self.window
+    }
+
+    pub(super) fn send(&mut self, signals: Signals) {
+        self.owe(self.epoch, signals.len());
+        self.sent.push(self.epoch, signals, batch_max(self.window));
+    }
+
+    /// Takes a batch for the runner, if one may be run now.
+    pub(super) fn start(&mut self) -> Option<Signals> {
+        let mut full = self.lanes.iter().filter(|lane| lane.queue.len >= self.window);
+        let queue = match self.returned.len {
+            0 if full.clone().next().is_none() => &mut self.sent,
+            1.. if full.all(|lane| matches!(lane.taker, Taker::Link { .. })) => &mut self.returned,
+            _ => return None,
+        };
+        let running: usize = self.running.iter().map(|(_, len)| len).sum();
+        if running + queue.batches.front()?.len > self.window {
+            return None;
+        }
+        let Batch { epoch, len, signals } = queue.pop()?;
+        self.running.push_back((epoch, len));
+        Some(signals)
+    }
+
+    /// Takes the outputs of the first `runs` signals of the oldest batch that the runner has.
+    pub(super) fn finish(&mut self, runs: usize, outputs: Signals) {
+        let (epoch, left) = self.running.front_mut().expect("only what was started can finish");
+        let epoch = *epoch;
+        *left -= runs;
+        self.running.pop_front_if(|(_, left)| *left == 0);
+        self.route(epoch, outputs);
+        self.settle(epoch, runs);
+    }
+
+    /// Adds a lane. Its tap also gets what already waits in the outlet.
+    pub(super) fn add_lane(&mut self, taker: Taker, tap: Option<Tap>) -> usize {
+        self.lanes.push(Lane { queue: Queue::default(), taker, tap });
+        for batch in std::mem::take(&mut self.lanes[OUTLET].queue).batches {
+            self.route(batch.epoch, batch.signals);
+        }
+        self.lanes.len() - 1
+    }
+
+    fn route(&mut self, epoch: u64, mut outputs: Signals) {
+        for lane in 0..self.lanes.len() {
+            if let Some(Tap { contact, take }) = self.lanes[lane].tap {
+                self.put(lane, epoch, take(&mut outputs, contact));
+            }
+        }
+        self.put(OUTLET, epoch, outputs);
+    }
+
+    fn put(&mut self, lane: usize, epoch: u64, signals: Signals) {
+        let (Lane { queue, taker, .. }, len) = (&mut self.lanes[lane], signals.len());
+        match taker {
+            Taker::Nobody => {}
+            Taker::Reader => queue.push(epoch, signals, batch_max(self.window)),
+            Taker::Link { path, backlog_max } if queue.len + len > *backlog_max => {
+                let message = format!("more than {backlog_max} signals wait for its async link");
+                let path = path.clone();
+                self.fail(Failed { path, message });
+            }
+            Taker::Link { .. } => {
+                queue.push(epoch, signals, batch_max(self.window));
+                self.owe(epoch, len);
+            }
+        }
+    }
+
+    /// Whether there is room for results of an async link: in a lane, or with `None` in the system.
+    pub(super) fn may_answer(&self, lane: Option<usize>) -> bool {
+        lane.map_or(&self.returned, |lane| &self.lanes[lane].queue).len < self.window
+    }
+
+    /// Takes one result of an async link.
+    pub(super) fn answer(&mut self, lane: Option<usize>, epoch: u64, result: Signals) {
+        match lane {
+            Some(lane) => {
+                self.put(lane, epoch, result);
+                self.settle(epoch, 1);
+            }
+            // It stays unfinished until it has been run.
+            None => self.returned.push(epoch, result, batch_max(self.window)),
+        }
+    }
+
+    fn owe(&mut self, epoch: u64, count: usize) {
+        if count > 0 {
+            *self.unfinished.entry(epoch).or_default() += count;
+        }
+    }
+
+    fn settle(&mut self, epoch: u64, count: usize) {
+        let left = self.unfinished.get_mut(&epoch).expect("a signal finishes once");
+        *left -= count;
+        if *left == 0 {
+            self.unfinished.remove(&epoch);
+        }
+    }
+
+    /// Begins a new epoch, and returns the one before.
+    pub(super) fn close_epoch(&mut self) -> u64 {
+        self.epoch += 1;
+        self.epoch - 1
+    }
+
+    /// Whether this epoch and all before it have finished.
+    pub(super) fn has_finished(&self, epoch: u64) -> bool {
+        self.unfinished.range(..=epoch).next().is_none()
+    }
+
+    /// Whether nothing is under way, and nothing can be sent any more.
+    pub(super) fn is_drained(&self) -> bool {
+        self.inlets == 0 && self.unfinished.is_empty()
+    }
+
+    pub(super) fn fail(&mut self, failed: Failed) {
+        self.failed.get_or_insert(failed);
+    }
+
+    pub(super) fn queued(&self) -> Queued {
+        let running = self.running.iter().map(|(_, len)| len).sum();
+        let mut queued = Queued { inputs: self.sent.len + self.returned.len, running, ..Queued::default() };
+        for lane in &self.lanes {
+            match lane.taker {
+                Taker::Link { .. } => queued.backlog += lane.queue.len,
+                Taker::Reader | Taker::Nobody => queued.outputs += lane.queue.len,
+            }
+        }
+        queued
+    }
+}
