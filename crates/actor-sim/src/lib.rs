@@ -11,13 +11,13 @@ mod history;
 mod journal;
 mod machines;
 mod nemesis;
-mod network;
+pub mod network;
 mod plan;
 mod process;
 mod properties;
 mod register;
 mod run;
-mod scheduler;
+pub mod scheduler;
 mod world;
 
 use std::sync::{Mutex, MutexGuard, PoisonError};

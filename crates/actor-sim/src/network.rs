@@ -26,7 +26,7 @@ const RESEND_AFTER: Duration = Duration::from_millis(400);
 
 /// What is wrong with the way from one machine to another.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub(crate) enum Damage {
+pub enum Damage {
     /// Nothing gets through, in either direction.
     Cut,
     /// Nothing gets through, but the other direction works.
@@ -36,9 +36,10 @@ pub(crate) enum Damage {
 }
 
 /// A damage, the machine that sends, and the one that receives.
-pub(crate) type Link = (Damage, usize, usize);
+pub type Link = (Damage, usize, usize);
 
-pub(crate) struct Wires {
+/// The whole network. The simulation of grids uses it too.
+pub struct Wires {
     network: MemoryNetwork,
     /// The damaged links, by the number of the fault.
     damaged: Mutex<BTreeMap<u64, Vec<Link>>>,
@@ -47,7 +48,7 @@ pub(crate) struct Wires {
 }
 
 /// The `host:port` of the node on a machine.
-pub(crate) fn node_of(machine: usize) -> String {
+pub fn node_of(machine: usize) -> String {
     SocketAddr::new(address_of(machine), PORT).to_string()
 }
 
@@ -63,12 +64,13 @@ fn machine_of(address: SocketAddr) -> usize {
 }
 
 impl Wires {
-    pub(crate) fn new(seed: u64) -> Arc<Self> {
+    /// A network without faults.
+    pub fn new(seed: u64) -> Arc<Self> {
         Arc::new(Self { network: MemoryNetwork::new(seed), damaged: Mutex::default(), readers: Mutex::default() })
     }
 
     /// Resets all connections of a machine. It refuses new ones until something listens on the returned interface.
-    pub(crate) fn reset(self: &Arc<Self>, machine: usize) -> Interface {
+    pub fn reset(self: &Arc<Self>, machine: usize) -> Interface {
         let sockets = self.network.switch_on(address_of(machine), Arc::new(AtomicBool::new(true)));
         Interface { wires: self.clone(), machine, sockets }
     }
@@ -77,12 +79,14 @@ impl Wires {
         self.network.set_weather(weather);
     }
 
-    pub(crate) fn damage(&self, fault: u64, links: Vec<Link>) {
+    /// Damages links, under a number for the fault.
+    pub fn damage(&self, fault: u64, links: Vec<Link>) {
         self.cut(&links);
         lock(&self.damaged).insert(fault, links);
     }
 
-    pub(crate) fn mend(&self, fault: u64) {
+    /// Ends a fault.
+    pub fn mend(&self, fault: u64) {
         let mut damaged = lock(&self.damaged);
         damaged.remove(&fault);
         self.network.mend();
@@ -115,7 +119,7 @@ impl Wires {
 
 /// The network as one process sees it.
 #[derive(Clone)]
-pub(crate) struct Interface {
+pub struct Interface {
     wires: Arc<Wires>,
     machine: usize,
     sockets: Arc<dyn base::Network>,

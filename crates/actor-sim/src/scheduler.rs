@@ -15,7 +15,8 @@ use crate::lock;
 /// One in this many times, a task that could run lets all others go first.
 const OVERTAKEN_EVERY: u32 = 8;
 
-pub(crate) struct Scheduler(Mutex<State>);
+/// That of one process. The simulation of grids uses it too.
+pub struct Scheduler(Mutex<State>);
 
 struct State {
     random: fastrand::Rng,
@@ -27,13 +28,14 @@ struct State {
 }
 
 impl Scheduler {
-    pub(crate) fn new(seed: u64) -> Arc<Self> {
+    /// Its process runs.
+    pub fn new(seed: u64) -> Arc<Self> {
         let random = fastrand::Rng::with_seed(seed);
         Arc::new(Self(Mutex::new(State { random, has_ended: false, frozen: None, delay_ms_max: 0 })))
     }
 
     /// Makes a task one of this process.
-    pub(crate) fn adopt(self: Arc<Self>, mut task: BoxFuture<'static, ()>) -> BoxFuture<'static, ()> {
+    pub fn adopt(self: Arc<Self>, mut task: BoxFuture<'static, ()>) -> BoxFuture<'static, ()> {
         let mut delay = None;
         Box::pin(poll_fn(move |cx| {
             if self.has_ended() {
@@ -65,12 +67,13 @@ impl Scheduler {
     }
 
     /// Returns false if it was frozen already.
-    pub(crate) fn freeze(&self) -> bool {
+    pub fn freeze(&self) -> bool {
         let frozen = &mut lock(&self.0).frozen;
         frozen.is_none() && frozen.replace(Vec::new()).is_none()
     }
 
-    pub(crate) fn thaw(&self) {
+    /// Ends a freeze, if there is one.
+    pub fn thaw(&self) {
         let state = &mut *lock(&self.0);
         let mut waiting = state.frozen.take().unwrap_or_default();
         state.random.shuffle(&mut waiting);
@@ -83,7 +86,7 @@ impl Scheduler {
     }
 
     /// No task runs again. Each is dropped when it is next woken.
-    pub(crate) fn end(&self) {
+    pub fn end(&self) {
         lock(&self.0).has_ended = true;
     }
 

@@ -3,7 +3,7 @@
 use std::collections::BTreeSet;
 use std::fmt;
 
-use crate::schema::{Link, LinkKind, Role, Schema, UNHANDLED, find_cycle};
+use crate::schema::{Contact, Link, LinkKind, Role, Schema, UNHANDLED, find_cycle};
 
 /// All that is wrong with a system. It prints one fault per line.
 #[derive(Clone, PartialEq, Eq, thiserror::Error)]
@@ -48,6 +48,10 @@ pub enum Problem {
     Cycle(String),
     #[error("the switch on this contact has no `otherwise`")]
     UnhandledSide,
+    #[error("other inputs or outputs of its system may cross between hosts; mark this one with `crosses` too")]
+    Unmarked,
+    #[error("only an input or an output can cross between hosts")]
+    CrossesInside,
     #[error("a verb was given this contact or state, which belongs to a different builder")]
     Foreign,
 }
@@ -60,6 +64,7 @@ pub(crate) fn check(schema: &Schema) -> Vec<Fault> {
     findings.names(schema.states.iter().map(|it| &it.path));
     schema.links.iter().for_each(|link| findings.link(link));
     findings.sharing();
+    findings.marks();
     findings.orphans();
     findings.cycles();
     findings.faults
@@ -123,6 +128,21 @@ impl Findings<'_> {
         for state in &schema.states {
             for path in state.shared_with.iter().filter(|path| schema.system(path).is_none()) {
                 self.add(&state.path, Problem::SharedWithNobody(path.clone()));
+            }
+        }
+    }
+
+    fn marks(&mut self) {
+        let contacts = &self.schema.contacts;
+        let is_boundary = |it: &&Contact| matches!(it.role, Role::Input | Role::Output);
+        let marked: BTreeSet<_> =
+            contacts.iter().filter(is_boundary).filter(|it| it.crosses).map(|it| it.system).collect();
+        // Errors always cross.
+        for contact in contacts.iter().skip(UNHANDLED + 1) {
+            match (is_boundary(&contact), contact.crosses) {
+                (true, false) if marked.contains(&contact.system) => self.add(&contact.path, Problem::Unmarked),
+                (false, true) => self.add(&contact.path, Problem::CrossesInside),
+                _ => {}
             }
         }
     }

@@ -13,10 +13,13 @@
 pub mod actors;
 mod build;
 mod check;
+mod codec;
 mod engine;
 #[cfg(feature = "actors")]
 pub mod flow;
 pub mod guide;
+#[cfg(feature = "hosts")]
+pub mod hosts;
 mod link;
 mod parallel;
 pub mod picture;

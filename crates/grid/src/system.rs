@@ -4,6 +4,7 @@ use std::any::TypeId;
 use std::fmt;
 use std::sync::Arc;
 
+use crate::codec::Codecs;
 use crate::link::{AnyState, Blueprint};
 use crate::schema::{LinkKind, Role, Schema, type_name};
 use crate::signals::{Port, Signals};
@@ -31,6 +32,8 @@ pub(crate) struct Code {
     pub(crate) contacts: Vec<(TypeId, NewSlots)>,
     pub(crate) links: Vec<Blueprint>,
     pub(crate) states: Vec<Box<dyn Fn() -> AnyState + Send + Sync>>,
+    #[cfg_attr(not(feature = "hosts"), expect(dead_code, reason = "only hosts encode values"))]
+    pub(crate) codecs: Codecs,
 }
 
 type NewSlots = fn(&Owner, usize) -> Arc<dyn AnySlots>;

@@ -3,6 +3,8 @@
 mod contact;
 mod fused;
 mod join;
+#[cfg(feature = "hosts")]
+mod marks;
 mod plain;
 mod stateful;
 mod stop;
@@ -162,7 +164,13 @@ impl Builder {
 
     fn add_contact<T: Value>(&self, path: String, role: Role) -> Contact<'_, T> {
         let draft = &mut *self.0.borrow_mut();
-        draft.schema.contacts.push(schema::Contact { path, system: draft.current, role, type_name: type_name::<T>() });
+        draft.schema.contacts.push(schema::Contact {
+            path,
+            system: draft.current,
+            role,
+            type_name: type_name::<T>(),
+            crosses: false,
+        });
         draft.code.contacts.push((TypeId::of::<T>(), |owner, contact| Arc::new(Slots::<T>::new(owner, contact))));
         Contact::new(self, draft.schema.contacts.len() - 1)
     }

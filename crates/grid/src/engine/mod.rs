@@ -26,8 +26,8 @@ const BATCH_LEN: usize = 256;
 
 pub(crate) struct Machine {
     system: StaticSystem,
-    owner: Owner,
-    slots: Vec<Arc<dyn AnySlots>>,
+    pub(crate) owner: Owner,
+    pub(crate) slots: Vec<Arc<dyn AnySlots>>,
     links: Vec<Box<dyn Link>>,
     /// For each contact, how many signals it has had.
     counts: Vec<u64>,

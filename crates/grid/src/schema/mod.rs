@@ -55,6 +55,8 @@ pub struct Contact {
     pub role: Role,
     /// The Rust type of its values, without module paths.
     pub type_name: String,
+    /// Whether its signals may cross between hosts.
+    pub crosses: bool,
 }
 
 /// What a contact is to its system.

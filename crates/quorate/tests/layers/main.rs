@@ -31,6 +31,7 @@ const CRATES: &[(&str, &[&str])] = &[
     ("actor", &["actor-macros", "api"]),
     ("actor-sim", &["actor", "base"]),
     ("grid", &["actor"]),
+    ("grid-sim", &["actor", "actor-sim", "grid"]),
     ("consensus", &["base"]),
     ("gossip", &["base"]),
     ("peer", &["base"]),

@@ -1,0 +1,142 @@
+//! A grid on three to five hosts in one thread, driven by one seed.
+//!
+//! Hosts, membership and connections are the real ones; the network and the processors are those of the actors'
+//! simulation. Signals flow while faults happen, and the outputs must be those of the reference runner.
+//! `docs/internals/grid-hosts.md` has the scenarios.
+
+mod graph;
+mod journal;
+mod world;
+
+use std::cell::Cell;
+use std::process::ExitCode;
+use std::time::Duration;
+
+use clap::{Parser, ValueEnum};
+use quorate_grid::{Runner, Signals};
+use tokio::time::{sleep, timeout};
+
+use crate::graph::{Graph, graph};
+use crate::world::World;
+
+/// How many times faults happen and are mended.
+const ROUNDS: usize = 5;
+
+/// How long a run may take in simulated time. Repeated evictions block a host for up to a minute.
+const RUN_MAX: Duration = Duration::from_secs(240);
+
+/// Runs simulated deployments from seeds. Example: `quorate-grid-sim --seed 7 --runs 100`
+#[derive(Parser)]
+struct Arguments {
+    /// The first seed.
+    #[arg(long, default_value_t = 1)]
+    seed: u64,
+    /// How many consecutive seeds to run.
+    #[arg(long, default_value_t = 1)]
+    runs: u64,
+    /// Breaks the deployment in this way, to prove that the check notices.
+    #[arg(long, default_value = "intact")]
+    variant: Variant,
+    /// Prints the hosts' logs.
+    #[arg(long)]
+    verbose: bool,
+}
+
+#[derive(Clone, Copy, PartialEq, Eq, ValueEnum)]
+enum Variant {
+    Intact,
+    /// The journal acknowledges snapshots, and has none.
+    ForgetfulJournal,
+    /// A host that should leave dies.
+    AbruptLeave,
+}
+
+#[derive(Clone, Copy)]
+struct Plan {
+    seed: u64,
+    variant: Variant,
+}
+
+/// One for each promise of the module `hosts`. Only the first has snapshots.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+enum Scenario {
+    /// Deaths, cuts, freezes and new descriptors.
+    Snapshots,
+    /// New descriptors, and hosts that leave and return.
+    Moves,
+    /// Cuts and freezes, while all subsystems wait.
+    Outages,
+    /// Like the first. States are lost, so only the echo must be whole.
+    Crashes,
+}
+
+impl Plan {
+    fn scenario(self) -> Scenario {
+        [Scenario::Moves, Scenario::Outages, Scenario::Crashes]
+            .get(self.seed as usize % 6)
+            .copied()
+            .unwrap_or(Scenario::Snapshots)
+    }
+}
+
+fn main() -> ExitCode {
+    let Arguments { seed, runs, variant, verbose } = Arguments::parse();
+    if verbose {
+        tracing_subscriber::fmt().without_time().init();
+    }
+    let mut failed = 0;
+    for plan in (seed..seed + runs).map(|seed| Plan { seed, variant }) {
+        let runtime = tokio::runtime::Builder::new_current_thread().enable_time().start_paused(true).build();
+        let outcome = runtime.expect("it needs no resources").block_on(async { timeout(RUN_MAX, run(plan)).await });
+        if let Err(problem) = outcome.unwrap_or_else(|_| Err("it has not recovered".into())) {
+            println!("seed {} ({:?}): {problem}", plan.seed, plan.scenario());
+            println!("replay: cargo run -p quorate-grid-sim --release -- --seed={} --verbose", plan.seed);
+            failed += 1;
+        }
+    }
+    println!("{} passed, {failed} failed", runs - failed);
+    if failed == 0 { ExitCode::SUCCESS } else { ExitCode::FAILURE }
+}
+
+async fn run(plan: Plan) -> Result<(), String> {
+    let Graph { system, numbers, echo } = graph();
+    let mut world = World::start(plan, &system).await?;
+    let ((inlet, mut outlet), is_raging) = (world.client().open(), Cell::new(true));
+    let rage = async {
+        for _ in 0..ROUNDS {
+            world.rage().await?;
+        }
+        is_raging.set(false);
+        Ok(())
+    };
+    let send = async {
+        let (inlet, mut random, mut sent) = (inlet, fastrand::Rng::with_seed(plan.seed), 0);
+        while is_raging.get() {
+            let batch = sent..sent + random.u64(1..=5);
+            sent = batch.end;
+            inlet.send_all(Signals::of(numbers, batch)).await.map_err(|error| error.to_string())?;
+            sleep(Duration::from_millis(random.u64(..150))).await;
+        }
+        Ok(sent)
+    };
+    let receive = async {
+        let mut outputs = Signals::new();
+        while let Some(more) = outlet.recv().await.map_err(|error| error.to_string())? {
+            outputs.append(more);
+        }
+        Ok::<_, String>(outputs)
+    };
+    let ((), sent, mut outputs) = futures_util::future::try_join3(rage, send, receive).await?;
+    let mut expected = Runner::new(&system).run(Signals::of(numbers, 0..sent));
+    if plan.scenario() == Scenario::Crashes {
+        [outputs, expected] = [outputs, expected].map(|mut all| Signals::of(echo, all.take(echo)));
+    }
+    compare(&outputs, &expected)
+}
+
+fn compare(outputs: &Signals, expected: &Signals) -> Result<(), String> {
+    let [ours, theirs] = [outputs, expected].map(|all| Vec::from_iter(all.iter().map(|it| format!("{it:?}"))));
+    let same = ours.iter().zip(&theirs).take_while(|(ours, theirs)| ours == theirs).count();
+    let differs = || format!("output {same} is {:?}, and the reference has {:?}", ours.get(same), theirs.get(same));
+    if ours == theirs { Ok(()) } else { Err(differs()) }
+}

@@ -1,0 +1,186 @@
+//! The machines of a run, the processes on them, and the faults that they suffer.
+
+use std::sync::Arc;
+use std::time::Duration;
+
+use futures_util::FutureExt as _;
+use futures_util::future::BoxFuture;
+use quorate_actor::System;
+use quorate_actor::cluster::providers::Test;
+use quorate_actor::remote::Remote;
+use quorate_actor_sim::network::{Damage, Wires, node_of};
+use quorate_actor_sim::scheduler::Scheduler;
+use quorate_grid::StaticSystem;
+use quorate_grid::hosts::{Descriptor, Host, OnDeath};
+use tokio::sync::oneshot;
+use tokio::time::sleep;
+use tracing::{Instrument as _, info, info_span};
+
+use crate::graph::SUBSYSTEMS;
+use crate::journal::Flaky;
+use crate::{Plan, Scenario, Variant};
+
+/// The machine that sends the signals. It can be cut off or frozen, but does not die.
+const CLIENT: usize = 0;
+
+pub(crate) struct World {
+    plan: Plan,
+    random: fastrand::Rng,
+    system: StaticSystem,
+    wires: Arc<Wires>,
+    provider: Test,
+    journal: Arc<Flaky>,
+    /// One for each machine.
+    processes: Vec<Process>,
+    version: u64,
+}
+
+struct Process {
+    scheduler: Arc<Scheduler>,
+    system: System,
+    host: Arc<Host>,
+}
+
+/// Runs a future as a task of a process, which must not die meanwhile.
+async fn run_in<T: Send + 'static>(process: &System, work: impl Future<Output = T> + Send + 'static) -> T {
+    let (sender, outcome) = oneshot::channel();
+    process.spawn_task(work.map(|it| drop(sender.send(it))));
+    outcome.await.expect("the task has panicked")
+}
+
+impl World {
+    pub(crate) async fn start(plan: Plan, system: &StaticSystem) -> Result<Self, String> {
+        let mut random = fastrand::Rng::with_seed(plan.seed);
+        let journal = Arc::new(Flaky::new(random.u64(..), plan.variant == Variant::ForgetfulJournal));
+        let (wires, hosts) = (Wires::new(random.u64(..)), random.usize(3..=5));
+        let (system, provider, processes) = (system.clone(), Test::new(), Vec::new());
+        let mut world = Self { plan, random, system, wires, provider, journal, processes, version: 0 };
+        for machine in 0..=hosts {
+            let process = world.boot(machine).await?;
+            world.processes.push(process);
+        }
+        world.rearrange().await.map(|()| world)
+    }
+
+    pub(crate) fn client(&self) -> &Host {
+        &self.processes[CLIENT].host
+    }
+
+    async fn boot(&mut self, machine: usize) -> Result<Process, String> {
+        let (scheduler, span) = (Scheduler::new(self.random.u64(..)), info_span!(parent: None, "machine", machine));
+        let owner = scheduler.clone();
+        let wrap = move |task: BoxFuture<'static, ()>| owner.clone().adopt(task.instrument(span.clone()).boxed());
+        let system = System::builder().seed(self.random.u64(..)).wrap_tasks(wrap).build();
+        let node = Remote::builder(&system).network(self.wires.reset(machine)).listen(node_of(machine));
+        let host = Host::builder(&name_of(machine), &self.system).journal(self.journal.clone());
+        let provider = self.provider.clone();
+        let host = run_in(&system, async move {
+            let remote = node.start().await.map_err(|error| error.to_string())?;
+            host.start(&remote, provider).await.map_err(|error| error.to_string())
+        });
+        let host = Arc::new(host.await?);
+        Ok(Process { scheduler, system, host })
+    }
+
+    /// Applies a new random descriptor.
+    async fn rearrange(&mut self) -> Result<(), String> {
+        self.version += 1;
+        let mut descriptor = Descriptor::new(self.version, "", OnDeath::Wait);
+        for path in SUBSYSTEMS {
+            let on_death = match self.plan.scenario() {
+                Scenario::Snapshots if self.random.u8(..4) > 0 => OnDeath::Restore,
+                Scenario::Crashes | Scenario::Moves if self.random.bool() => OnDeath::Move,
+                _ => OnDeath::Wait,
+            };
+            if path == "/" || self.random.u8(..4) > 0 {
+                descriptor = descriptor.place(path, &name_of(self.any_host()), on_death);
+            }
+        }
+        descriptor.spares = (1..self.processes.len()).map(name_of).collect();
+        if self.plan.scenario() == Scenario::Snapshots {
+            descriptor = descriptor.snapshots(Duration::from_millis(self.random.u64(0..1_500)));
+        }
+        info!(?descriptor, "the operator applies");
+        self.client().apply(descriptor).await.map_err(|error| error.to_string())
+    }
+
+    fn any_host(&mut self) -> usize {
+        self.random.usize(1..self.processes.len())
+    }
+
+    async fn pause(&mut self, ms_max: u64) {
+        // Short ones often, so that one fault hits the recovery from the last.
+        let ms_max = if self.random.bool() { ms_max } else { ms_max / 50 };
+        sleep(Duration::from_millis(self.random.u64(0..=ms_max))).await;
+    }
+
+    /// Makes one or two things happen, and mends them.
+    pub(crate) async fn rage(&mut self) -> Result<(), String> {
+        let (mut killed, mut frozen) = (Vec::new(), Vec::new());
+        let scenario = self.plan.scenario();
+        for fault in 0..self.random.u64(1..=2) {
+            let machine = self.random.usize(..self.processes.len());
+            match (scenario, self.random.u8(..5)) {
+                (Scenario::Outages, 0..=2) | (Scenario::Snapshots | Scenario::Crashes, 0) => self.cut(fault, machine),
+                (Scenario::Outages, _) | (Scenario::Snapshots | Scenario::Crashes, 1) => {
+                    info!(machine, "it freezes");
+                    self.processes[machine].scheduler.freeze();
+                    frozen.push(machine);
+                }
+                (Scenario::Snapshots | Scenario::Crashes, 2 | 3) if machine != CLIENT => {
+                    killed.push(self.kill(machine))
+                }
+                (Scenario::Moves, 0..=1) if machine != CLIENT && killed.is_empty() => {
+                    killed.push(self.leave(machine).await?);
+                }
+                _ if frozen.contains(&CLIENT) => {}
+                _ => self.rearrange().await?,
+            }
+            self.pause(1_000).await;
+        }
+        self.pause(4_000).await;
+        info!("all is mended");
+        (0..2).for_each(|fault| self.wires.mend(fault));
+        self.processes.iter().for_each(|process| process.scheduler.thaw());
+        (0..self.processes.len()).for_each(|machine| self.provider.reconnect(&node_of(machine)));
+        killed.dedup();
+        for machine in killed {
+            self.processes[machine] = self.boot(machine).await?;
+        }
+        self.pause(2_000).await;
+        Ok(())
+    }
+
+    /// Cuts a machine off from some others, and perhaps from the provider.
+    fn cut(&mut self, fault: u64, machine: usize) {
+        let damage = [Damage::Cut, Damage::Cut, Damage::OneWay][self.random.usize(..3)];
+        let others = (0..self.processes.len()).filter(|other| *other != machine && self.random.u8(..4) > 0);
+        let links = others.map(|other| (damage, machine, other)).collect();
+        info!(?links, "the network is damaged");
+        self.wires.damage(fault, links);
+        if self.random.bool() {
+            self.provider.cut_off(&node_of(machine));
+        }
+    }
+
+    fn kill(&mut self, machine: usize) -> usize {
+        info!(machine, "it dies");
+        self.processes[machine].scheduler.end();
+        self.wires.reset(machine);
+        machine
+    }
+
+    async fn leave(&mut self, machine: usize) -> Result<usize, String> {
+        info!(machine, "it leaves");
+        if self.plan.variant != Variant::AbruptLeave {
+            let Process { system, host, .. } = &self.processes[machine];
+            let host = host.clone();
+            run_in(system, async move { host.leave().await }).await.map_err(|error| error.to_string())?;
+        }
+        Ok(self.kill(machine))
+    }
+}
+
+fn name_of(machine: usize) -> String {
+    format!("host-{machine}")
+}

@@ -1,0 +1,47 @@
+//! Marks what may leave its process.
+
+use serde::Serialize;
+use serde::de::DeserializeOwned;
+
+use super::{Contact, State};
+use crate::codec::{NewCoder, StateCodec, protobuf_coder, serde_coder};
+use crate::value::Value;
+
+impl<T: Value> Contact<'_, T> {
+    /// Lets the signals on this input or output cross between [hosts](crate::hosts), as MessagePack. Either all inputs
+    /// and outputs of a system cross, or none does.
+    ///
+    /// Fields are written with their names. So a build may add one, if it has a `#[serde(default)]`.
+    #[must_use]
+    pub fn crosses(self) -> Self
+    where
+        T: Serialize + DeserializeOwned,
+    {
+        self.crosses_with(serde_coder::<T>)
+    }
+
+    /// Like [`crosses`](Self::crosses), as Protocol Buffers.
+    #[must_use]
+    pub fn crosses_as_protobuf(self) -> Self
+    where
+        T: prost::Message + Default,
+    {
+        self.crosses_with(protobuf_coder::<T>)
+    }
+
+    fn crosses_with(self, coder: NewCoder) -> Self {
+        let draft = &mut *self.builder.0.borrow_mut();
+        draft.schema.contacts[self.position].crosses = true;
+        draft.code.codecs.contacts.insert(self.position, coder);
+        self
+    }
+}
+
+impl<S: Serialize + DeserializeOwned + Send + 'static> State<'_, S> {
+    /// Lets it move between [hosts](crate::hosts) and be part of snapshots. All states of a deployed system need this.
+    #[must_use]
+    pub fn portable(self) -> Self {
+        self.builder.0.borrow_mut().code.codecs.states.insert(self.position, StateCodec::of::<S>());
+        self
+    }
+}

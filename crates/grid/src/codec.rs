@@ -1,0 +1,97 @@
+//! How the values of marked contacts and states become bytes.
+
+#![cfg_attr(not(feature = "hosts"), expect(dead_code, reason = "only hosts encode values"))]
+
+use std::collections::BTreeMap;
+use std::sync::Arc;
+
+use crate::link::AnyState;
+use crate::slots::{AnySlots, Owner, Signal};
+
+/// Those of a system, by the position of their contact or state.
+#[derive(Default)]
+pub(crate) struct Codecs {
+    pub(crate) contacts: BTreeMap<usize, NewCoder>,
+    pub(crate) states: BTreeMap<usize, StateCodec>,
+}
+
+pub(crate) type NewCoder = fn(&Arc<dyn AnySlots>) -> Box<dyn Coder>;
+
+/// Encodes the signals on one contact of one runner.
+pub(crate) trait Coder: Send {
+    /// Takes a signal's value, and appends it.
+    fn write(&self, owner: &mut Owner, slot: u32, bytes: &mut Vec<u8>) -> Result<(), String>;
+    fn read(&self, owner: &mut Owner, bytes: &[u8]) -> Result<Signal, String>;
+}
+
+pub(crate) struct StateCodec {
+    pub(crate) write: fn(&AnyState) -> Result<Vec<u8>, String>,
+    pub(crate) read: fn(&[u8]) -> Result<AnyState, String>,
+}
+
+#[cfg(feature = "hosts")]
+pub(crate) use self::formats::{from_message_pack, protobuf_coder, serde_coder};
+
+#[cfg(feature = "hosts")]
+mod formats {
+    use std::sync::{Arc, Mutex};
+
+    use serde::Serialize;
+    use serde::de::DeserializeOwned;
+
+    use super::{Coder, StateCodec};
+    use crate::link::AnyState;
+    use crate::lock;
+    use crate::slots::{AnySlots, Owner, Signal, Slots};
+    use crate::value::Value;
+
+    /// How deep a value may be nested. Each level takes some stack to decode.
+    const DEPTH_MAX: usize = 128;
+
+    struct Typed<T> {
+        slots: Arc<Slots<T>>,
+        write: fn(&T, &mut Vec<u8>) -> Result<(), String>,
+        read: fn(&[u8]) -> Result<T, String>,
+    }
+
+    impl<T: Value> Coder for Typed<T> {
+        fn write(&self, owner: &mut Owner, slot: u32, bytes: &mut Vec<u8>) -> Result<(), String> {
+            (self.write)(&self.slots.take(owner, slot), bytes)
+        }
+
+        fn read(&self, owner: &mut Owner, bytes: &[u8]) -> Result<Signal, String> {
+            Ok(self.slots.put(owner, (self.read)(bytes)?))
+        }
+    }
+
+    /// Fields are written with their names, so that builds can differ in them.
+    fn to_message_pack<T: Serialize>(value: &T, bytes: &mut Vec<u8>) -> Result<(), String> {
+        rmp_serde::encode::write_named(bytes, value).map_err(|error| error.to_string())
+    }
+
+    pub(crate) fn from_message_pack<T: DeserializeOwned>(bytes: &[u8]) -> Result<T, String> {
+        let mut reader = rmp_serde::Deserializer::from_read_ref(bytes);
+        reader.set_max_depth(DEPTH_MAX);
+        T::deserialize(&mut reader).map_err(|error| error.to_string())
+    }
+
+    pub(crate) fn serde_coder<T: Value + Serialize + DeserializeOwned>(slots: &Arc<dyn AnySlots>) -> Box<dyn Coder> {
+        Box::new(Typed::<T> { slots: Slots::of(slots), write: to_message_pack, read: from_message_pack })
+    }
+
+    pub(crate) fn protobuf_coder<T: Value + prost::Message + Default>(slots: &Arc<dyn AnySlots>) -> Box<dyn Coder> {
+        let write = |value: &T, bytes: &mut Vec<u8>| value.encode(bytes).map_err(|error| error.to_string());
+        let read = |bytes: &[u8]| T::decode(bytes).map_err(|error| error.to_string());
+        Box::new(Typed { slots: Slots::of(slots), write, read })
+    }
+
+    impl StateCodec {
+        pub(crate) fn of<S: Serialize + DeserializeOwned + Send + 'static>() -> Self {
+            let write = |state: &AnyState| {
+                let (state, mut bytes) = (state.downcast_ref::<Mutex<S>>().ok_or("it has the wrong type")?, Vec::new());
+                to_message_pack(&*lock(state), &mut bytes).map(|()| bytes)
+            };
+            Self { write, read: |bytes| Ok(Arc::new(Mutex::new(from_message_pack::<S>(bytes)?))) }
+        }
+    }
+}

@@ -1,0 +1,352 @@
+//! The calls and answers between two subsystems: numbered, kept until they are released, and sent with credit. It is
+//! pure.
+//!
+//! Each end has a [`Ledger`], which lasts through moves and is part of snapshots, and at most one session. Any loss ends
+//! the session. The caller then opens a new one, in which both ends go on from the item that the other wants.
+
+use std::collections::{BTreeMap, VecDeque};
+use std::mem;
+
+use bytes::{Buf as _, Bytes, BytesMut};
+use serde::{Deserialize, Serialize};
+
+use super::items::{ITEM_BYTES_MAX, Items, LENGTH_BYTES, first_len};
+use super::messages::{Body, Data, Frame, Generation, Lineage, Open, Route, SessionId};
+use crate::engine::Machine;
+use crate::schema::Schema;
+use crate::slots::Signal;
+
+/// How many bytes may be on their way, and how many may wait for credit before no more runs are admitted.
+const WINDOW_BYTES: usize = 256 << 10;
+
+/// After so many ticks without a frame, the caller opens a new session.
+const SILENT_TICKS_MAX: u32 = 15;
+
+/// The caller pings after so many ticks without a frame.
+const PING_TICKS: u32 = 3;
+
+/// Frames, each with the node that it goes to.
+pub(super) type Outbox = Vec<(String, Frame)>;
+
+#[derive(Clone, Default, Serialize, Deserialize)]
+pub(super) struct Ledger {
+    pub(super) lineage: Lineage,
+    /// The paths that our numbers of contacts stand for. It only grows, because kept items use it.
+    contacts: Vec<String>,
+    /// Our items, at least from `oldest` to `written`.
+    kept: VecDeque<Chunk>,
+    pub(super) oldest: u64,
+    pub(super) written: u64,
+    /// How many of their items we have taken.
+    pub(super) read: u64,
+    /// How many of those we will never need again.
+    pub(super) released: u64,
+}
+
+impl Ledger {
+    pub(super) fn new(lineage: Lineage) -> Self {
+        Self { lineage, ..Self::default() }
+    }
+}
+
+#[derive(Clone, Serialize, Deserialize)]
+struct Chunk {
+    first: u64,
+    end: u64,
+    bytes: Bytes,
+}
+
+/// One end.
+pub(super) struct Channel {
+    pub(super) ledger: Ledger,
+    ours: String,
+    pub(super) theirs: String,
+    /// Our number for each contact that we write.
+    numbers: BTreeMap<u32, u16>,
+    /// The contacts that we read, by path.
+    readable: BTreeMap<String, u32>,
+    /// The items since the last chunk.
+    draft: Vec<u8>,
+    draft_count: u64,
+    session: Option<Session>,
+}
+
+#[derive(Default)]
+struct Session {
+    id: SessionId,
+    node: String,
+    to: Generation,
+    /// Our contact for each of their numbers.
+    contacts: Vec<Option<u32>>,
+    /// The first item that they want. After we were restored, we have yet to write it.
+    wanted: u64,
+    unsent: VecDeque<Bytes>,
+    unsent_bytes: usize,
+    frames_sent: u64,
+    bytes_sent: u64,
+    credit: u64,
+    unread: BytesMut,
+    frames_received: u64,
+    bytes_read: u64,
+    /// What the last frame has said.
+    granted: u64,
+    released: u64,
+    is_due: bool,
+    is_ping_due: bool,
+}
+
+impl Session {
+    fn queue(&mut self, chunk: &Chunk) {
+        let mut bytes = chunk.bytes.clone();
+        for _ in chunk.first..chunk.end.min(self.wanted) {
+            bytes.advance(first_len(&bytes).unwrap_or(0));
+        }
+        self.unsent_bytes += bytes.len();
+        self.unsent.extend(Some(bytes).filter(|bytes| !bytes.is_empty()));
+    }
+
+    fn next_piece(&mut self) -> Bytes {
+        let room = self.credit.saturating_sub(self.bytes_sent).min(WINDOW_BYTES as u64) as usize;
+        let piece = self.unsent.front_mut().map(|it| it.split_to(room.min(it.len()))).unwrap_or_default();
+        self.unsent.pop_front_if(|it| it.is_empty());
+        self.unsent_bytes -= piece.len();
+        self.bytes_sent += piece.len() as u64;
+        piece
+    }
+}
+
+impl Channel {
+    /// `writes` and `reads` are the contacts of the two directions.
+    pub(super) fn new(schema: &Schema, mut ledger: Ledger, ends: [&str; 2], writes: &[usize], reads: &[usize]) -> Self {
+        let mut number = |path: &String| {
+            let known = ledger.contacts.iter().position(|it| it == path);
+            ledger.contacts.extend(known.is_none().then(|| path.clone()));
+            known.unwrap_or(ledger.contacts.len() - 1) as u16
+        };
+        let numbers = writes.iter().map(|it| (*it as u32, number(&schema.contacts[*it].path))).collect();
+        let readable = reads.iter().map(|it| (schema.contacts[*it].path.clone(), *it as u32)).collect();
+        let [ours, theirs] = ends.map(str::to_owned);
+        Self { ledger, ours, theirs, numbers, readable, draft: Vec::new(), draft_count: 0, session: None }
+    }
+
+    /// Forgets all items, and counts both directions from `first` on.
+    pub(super) fn restart(&mut self, lineage: Lineage, first: u64) {
+        let (contacts, kept) = (mem::take(&mut self.ledger.contacts), VecDeque::new());
+        self.ledger = Ledger { lineage, contacts, kept, oldest: first, written: first, read: first, released: first };
+        (self.draft, self.draft_count, self.session) = (Vec::new(), 0, None);
+    }
+
+    pub(super) fn contacts(&self) -> Vec<String> {
+        self.ledger.contacts.clone()
+    }
+
+    pub(super) fn begin_session(&mut self, id: SessionId, to: Route, wanted: u64, contacts: &[String]) {
+        self.seal();
+        let contacts = contacts.iter().map(|path| self.readable.get(path).copied()).collect();
+        let (Route { node, generation: to }, window) = (to, WINDOW_BYTES as u64);
+        let mut session =
+            Session { id, node, to, contacts, wanted, credit: window, granted: window, ..Session::default() };
+        self.ledger.kept.iter().for_each(|chunk| session.queue(chunk));
+        self.session = Some(session);
+    }
+
+    pub(super) fn end_session(&mut self) {
+        self.session = None;
+    }
+
+    pub(super) fn is_in(&self, id: SessionId) -> bool {
+        self.session.as_ref().is_some_and(|session| session.id == id)
+    }
+
+    /// Whether more items would be sent soon.
+    pub(super) fn has_room(&self) -> bool {
+        self.session.as_ref().is_some_and(|session| session.unsent_bytes + self.draft.len() < WINDOW_BYTES)
+    }
+
+    /// Takes a frame of the session. Returns false, and ends the session, if one before it is missing.
+    pub(super) fn receive(&mut self, data: &Data) -> bool {
+        let Some(session) = &mut self.session else { return false };
+        let received = session.bytes_read + (session.unread.len() + data.bytes.len()) as u64;
+        if data.number != session.frames_received || received > session.granted {
+            self.session = None;
+            return false;
+        }
+        session.frames_received += 1;
+        session.unread.extend_from_slice(&data.bytes);
+        session.credit = session.credit.max(data.credit);
+        session.is_due |= data.is_ping;
+        true
+    }
+
+    /// Drops our items before this one.
+    pub(super) fn drop_before(&mut self, item: u64) {
+        let Ledger { oldest, kept, .. } = &mut self.ledger;
+        *oldest = item.max(*oldest);
+        while kept.pop_front_if(|chunk| chunk.end <= *oldest).is_some() {}
+    }
+
+    /// Adds an item. Returns its size.
+    pub(super) fn write(
+        &mut self,
+        items: &Items,
+        machine: &mut Machine,
+        signals: impl Iterator<Item = Signal>,
+    ) -> usize {
+        let before = self.draft.len();
+        items.write(machine, &self.numbers, signals, &mut self.draft);
+        self.draft_count += 1;
+        self.ledger.written += 1;
+        self.draft.len() - before
+    }
+
+    /// Whether a whole item has arrived.
+    pub(super) fn has_item(&self) -> bool {
+        self.session.as_ref().is_some_and(|it| first_len(&it.unread).is_some_and(|len| len <= it.unread.len()))
+    }
+
+    /// Makes the signals of the next item, if there [is one](Self::has_item). Returns its size.
+    pub(super) fn read(&mut self, items: &Items, machine: &mut Machine, made: &mut Vec<Signal>) -> usize {
+        let Some(session) = &mut self.session else { return 0 };
+        let Some(item) = first_len(&session.unread).and_then(|len| session.unread.get(..len)) else { return 0 };
+        let len = item.len();
+        items.read(machine, &session.contacts, &item[LENGTH_BYTES..], made);
+        session.unread.advance(len);
+        session.bytes_read += len as u64;
+        self.ledger.read += 1;
+        len
+    }
+
+    fn seal(&mut self) {
+        if self.draft_count > 0 {
+            let (end, count) = (self.ledger.written, mem::take(&mut self.draft_count));
+            let chunk = Chunk { first: end - count, end, bytes: Bytes::copy_from_slice(&self.draft) };
+            self.draft.clear();
+            self.session.iter_mut().for_each(|session| session.queue(&chunk));
+            self.ledger.kept.push_back(chunk);
+        }
+    }
+
+    /// Its ledger with all that was written.
+    pub(super) fn sealed(&mut self) -> Ledger {
+        self.seal();
+        self.ledger.clone()
+    }
+
+    /// Sends what the credit allows. Credit and releases go along with that, or alone when they have grown enough.
+    pub(super) fn flush(&mut self, is_replaying: bool, outbox: &mut Outbox) {
+        self.seal();
+        let (released, Some(session)) = (self.ledger.released, &mut self.session) else { return };
+        let awaited = first_len(&session.unread).unwrap_or(0).clamp(WINDOW_BYTES, ITEM_BYTES_MAX + LENGTH_BYTES);
+        let credit = session.granted.max(session.bytes_read + awaited as u64);
+        let is_starved =
+            awaited > WINDOW_BYTES / 2 && session.bytes_read + session.unread.len() as u64 == session.granted;
+        session.is_due |= credit > session.granted + if is_starved { 0 } else { WINDOW_BYTES as u64 / 2 };
+        loop {
+            let (bytes, is_ping) = (session.next_piece(), mem::take(&mut session.is_ping_due));
+            if !(mem::take(&mut session.is_due) | is_ping) && bytes.is_empty() {
+                return;
+            }
+            let body = Body::Data(Data { number: session.frames_sent, bytes, credit, released, is_replaying, is_ping });
+            (session.frames_sent, session.granted, session.released) = (session.frames_sent + 1, credit, released);
+            let (from, to) = (self.ours.clone(), (self.theirs.clone(), session.to));
+            outbox.push((session.node.clone(), Frame { from, to, session: session.id, body }));
+        }
+    }
+
+    /// Has the next flush send a frame, if the last one has released less than the ledger does.
+    pub(super) fn announce_release(&mut self) {
+        self.session.iter_mut().for_each(|session| session.is_due |= session.released < self.ledger.released);
+    }
+
+    pub(super) fn frame(&self, to: &Route, session: SessionId, body: Body) -> (String, Frame) {
+        (to.node.clone(), Frame { from: self.ours.clone(), to: (self.theirs.clone(), to.generation), session, body })
+    }
+}
+
+/// The caller's end. It follows the callee's router, and keeps a session open.
+pub(super) struct Caller {
+    pub(super) channel: Channel,
+    /// The last session that it has tried.
+    id: SessionId,
+    route: Option<Route>,
+    needs_session: bool,
+    silent_ticks: u32,
+    /// How many calls the callee had when it last opened a session, and whether one further in is ahead of it.
+    callee: Option<(u64, bool)>,
+}
+
+impl Caller {
+    pub(super) fn new(channel: Channel, generation: Generation) -> Self {
+        let id = SessionId { caller: generation, ..SessionId::default() };
+        Self { channel, id, route: None, needs_session: true, silent_ticks: 0, callee: None }
+    }
+
+    pub(super) fn route(&mut self, route: Option<&Route>) {
+        if self.route.as_ref() != route {
+            self.route = route.cloned();
+            self.reopen();
+        }
+    }
+
+    fn reopen(&mut self) {
+        self.channel.end_session();
+        self.needs_session = true;
+    }
+
+    /// Begins a new series of calls.
+    pub(super) fn restart(&mut self, lineage: Lineage) {
+        self.channel.restart(lineage, 0);
+        self.callee = None;
+        self.reopen();
+    }
+
+    /// Whether the callee has been reached.
+    pub(super) fn has_met(&self) -> bool {
+        self.callee.is_some()
+    }
+
+    /// Whether the callee, or one further in, has run calls that we have yet to make again.
+    pub(super) fn is_replaying(&self) -> bool {
+        self.callee.is_some_and(|(read, is_replaying)| is_replaying || read > self.channel.ledger.written)
+    }
+
+    pub(super) fn receive(&mut self, frame: Frame) {
+        let Some(route) = self.route.clone().filter(|_| frame.session == self.id && !self.needs_session) else {
+            return;
+        };
+        self.silent_ticks = 0;
+        match frame.body {
+            Body::Opened { read, contacts, is_replaying } if !self.channel.is_in(self.id) => {
+                self.channel.begin_session(self.id, route, read, &contacts);
+                self.callee = Some((read, is_replaying));
+            }
+            Body::Data(data) if self.channel.receive(&data) => {
+                self.callee = self.callee.map(|(read, _)| (read, data.is_replaying));
+                // A callee without snapshots can lose a call that it has released.
+                self.channel.drop_before(data.released.min(self.channel.ledger.read));
+            }
+            _ => self.reopen(),
+        }
+    }
+
+    pub(super) fn tick(&mut self) {
+        self.silent_ticks += 1;
+        self.channel.announce_release();
+        if self.silent_ticks >= SILENT_TICKS_MAX {
+            self.reopen();
+        } else if let Some(session) = &mut self.channel.session {
+            session.is_ping_due |= self.silent_ticks.is_multiple_of(PING_TICKS);
+        }
+    }
+
+    pub(super) fn flush(&mut self, outbox: &mut Outbox) {
+        if let Some(route) = self.route.as_ref().filter(|_| self.needs_session) {
+            self.id = SessionId { attempt: self.id.attempt + 1, callee: route.generation, ..self.id };
+            (self.needs_session, self.silent_ticks) = (false, 0);
+            let Ledger { lineage, oldest, read, .. } = self.channel.ledger;
+            let open = Open { lineage, oldest, read, contacts: self.channel.contacts() };
+            outbox.push(self.channel.frame(route, self.id, Body::Open(open)));
+        }
+        self.channel.flush(false, outbox);
+    }
+}

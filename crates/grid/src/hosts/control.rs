@@ -1,0 +1,201 @@
+//! The task that runs a host: it registers with the others, coordinates when it is the first, and obeys orders.
+
+use std::collections::BTreeMap;
+use std::sync::Arc;
+use std::time::Duration;
+
+use quorate_actor::Task;
+use quorate_actor::cluster::membership::{Membership, View};
+use tokio::sync::{mpsc, watch};
+use tokio::time::Instant;
+use tracing::{Instrument as _, info_span};
+
+use super::descriptor::Descriptor;
+use super::layout::describe;
+use super::messages::{Held, Order, Phase, Registration, ToHost};
+use super::orders::Situation;
+use super::post::{Letter, Post, TICK, ticks};
+use super::worker::Worker;
+
+/// How often a registration is repeated when nothing changes.
+const REGISTER_EVERY: Duration = Duration::from_millis(500);
+
+/// How long a host that was never seen is waited for, before its subsystems are started elsewhere.
+const START_PATIENCE: Duration = Duration::from_secs(10);
+
+pub(super) enum Command {
+    Message(ToHost),
+    Apply(Descriptor),
+    Leave,
+}
+
+pub(super) struct Control {
+    post: Arc<Post>,
+    membership: Membership,
+    /// The kind that the members of this deployment have.
+    kind: String,
+    me: Registration,
+    /// What was last sent, and when.
+    published: (watch::Sender<Registration>, Instant),
+    /// The hosts of the view by node, the coordinator first.
+    nodes: Vec<String>,
+    others: BTreeMap<String, Registration>,
+    starts: Vec<Start>,
+    started: Instant,
+}
+
+struct Start {
+    held: Held,
+    order: Order,
+    task: Task,
+}
+
+impl Control {
+    pub(super) fn new(post: Arc<Post>, membership: Membership, kind: String, name: String) -> Self {
+        let (node, since, now) = (post.remote.node().to_string(), membership.view().epoch, Instant::now());
+        let me = Registration { node, name, since, ..Registration::default() };
+        let (published, (nodes, others, starts)) = ((watch::Sender::new(me.clone()), now), Default::default());
+        Self { post, membership, kind, me, published, nodes, others, starts, started: now }
+    }
+
+    pub(super) fn registration(&self) -> watch::Receiver<Registration> {
+        self.published.0.subscribe()
+    }
+
+    pub(super) async fn run(mut self, mut commands: mpsc::Receiver<Command>) {
+        let (mut standing, mut guidance, mut ticks) =
+            (self.membership.standing(), self.post.guidance.subscribe(), ticks());
+        loop {
+            let view = standing.borrow_and_update().view.clone();
+            self.enter(&view);
+            self.me.routers.clone_from(&guidance.borrow_and_update().routers);
+            self.review_starts();
+            self.coordinate();
+            self.obey();
+            self.publish();
+            tokio::select! {
+                biased;
+                Ok(()) = standing.changed() => {}
+                Ok(()) = guidance.changed() => {}
+                _ = ticks.tick() => {}
+                Some(command) = commands.recv() => self.handle(command),
+            }
+        }
+    }
+
+    fn enter(&mut self, view: &View) {
+        if view.epoch != self.me.view {
+            self.me.view = view.epoch;
+            self.me.orders.clear();
+            self.nodes = view.natives().filter(|it| it.kinds.contains(&self.kind)).map(|it| it.node.clone()).collect();
+            self.others.retain(|_, other| other.view >= view.epoch);
+        }
+    }
+
+    fn handle(&mut self, command: Command) {
+        match command {
+            Command::Message(ToHost::Register(other)) => self.hear(other),
+            Command::Message(ToHost::Describe(reply)) => reply.send(describe(self.post.layout.schema())),
+            Command::Message(ToHost::Fetch { path, generation, offset, reply }) => {
+                match self.starts.iter_mut().find(|it| it.held.path == path && it.held.generation == generation) {
+                    Some(start) => {
+                        start.held.phase = Phase::Leaving;
+                        self.post.deliver(&(path, generation), Letter::Fetch(offset, reply));
+                    }
+                    None => reply.send(None),
+                }
+            }
+            Command::Apply(descriptor) => self.adopt(&descriptor),
+            Command::Leave => self.me.is_leaving = true,
+        }
+    }
+
+    fn hear(&mut self, other: Registration) {
+        if other.view > self.me.view {
+            self.membership.refresh();
+        }
+        if !self.nodes.contains(&other.node) {
+            return;
+        }
+        other.descriptor.iter().for_each(|descriptor| self.adopt(descriptor));
+        other.routers.iter().for_each(|(path, route)| self.post.register(path, route));
+        let known = self.others.get(&other.node);
+        // It may have missed ours, while its view lacked this host.
+        if known.is_none_or(|known| known.view < other.view) {
+            self.register_with(&other.node);
+        }
+        if known.is_none_or(|known| (known.since, known.serial) < (other.since, other.serial)) {
+            self.others.insert(other.node.clone(), other);
+        }
+    }
+
+    fn adopt(&mut self, descriptor: &Descriptor) {
+        if self.me.descriptor.as_ref().is_none_or(|ours| ours.version < descriptor.version) {
+            self.me.descriptor = Some(descriptor.clone());
+            let every_ticks = descriptor.snapshot_every_ms.map(|ms| ms.div_ceil(TICK.as_millis() as u64));
+            self.post.guidance.send_modify(|guidance| guidance.snapshot_every_ticks = every_ticks);
+        }
+    }
+
+    /// Ends the starts that have failed, were replaced, or wait for a host that is gone.
+    fn review_starts(&mut self) {
+        self.starts.retain_mut(|Start { held, order, task }| {
+            let newest = self.me.routers.get(&held.path).map(|route| route.generation);
+            if held.phase == Phase::Starting && newest == Some(held.generation) {
+                held.phase = Phase::Running;
+            }
+            let has_lost_source = order.from.as_ref().is_some_and(|from| !self.nodes.contains(&from.node));
+            !(task.is_finished()
+                || newest > Some(held.generation)
+                || (held.phase == Phase::Starting && has_lost_source))
+        });
+        self.me.held = self.starts.iter().map(|start| start.held.clone()).collect();
+    }
+
+    /// The registration of a host from this view.
+    fn current(&self, node: &str) -> Option<&Registration> {
+        let registration = if node == self.me.node { &self.me } else { self.others.get(node)? };
+        Some(registration).filter(|it| it.view == self.me.view)
+    }
+
+    fn coordinate(&mut self) {
+        let Some(descriptor) = self.me.descriptor.as_ref().filter(|_| self.nodes.first() == Some(&self.me.node)) else {
+            return;
+        };
+        let Some(hosts) = self.nodes.iter().map(|node| self.current(node)).collect::<Option<Vec<_>>>() else { return };
+        let is_overdue = self.started.elapsed() > START_PATIENCE;
+        let situation = Situation { coordinator: &self.me, hosts: &hosts, descriptor, is_overdue };
+        let order = |path: &str| Some((path.to_owned(), situation.next_order(path)?));
+        let orders: Vec<_> = self.post.layout.paths().filter_map(order).collect();
+        self.me.orders.extend(orders);
+    }
+
+    fn obey(&mut self) {
+        let Some(coordinator) = self.nodes.first().and_then(|node| self.current(node)) else { return };
+        let is_new = |path: &str, order: &Order| self.me.obeyed.get(path) < Some(&order.to.generation);
+        let orders = coordinator.orders.iter().filter(|(path, it)| it.to.node == self.me.node && is_new(path, it));
+        for (path, order) in Vec::from_iter(orders.map(|(path, order)| (path.clone(), order.clone()))) {
+            let Some(subsystem) = self.post.layout.schema().system(&path) else { continue };
+            let (worker, span) = (Worker::new(&self.post, subsystem, order.clone()), info_span!("subsystem", path));
+            let task = self.post.remote.system().spawn_task(worker.run().instrument(span)).into();
+            let held = Held { path: path.clone(), generation: order.to.generation, phase: Phase::Starting };
+            self.me.obeyed.insert(path, held.generation);
+            self.me.held.push(held.clone());
+            self.starts.push(Start { held, order, task });
+        }
+    }
+
+    fn publish(&mut self) {
+        if *self.published.0.borrow() != self.me || self.published.1.elapsed() >= REGISTER_EVERY {
+            self.me.serial += 1;
+            self.published.0.send_replace(self.me.clone());
+            self.published.1 = Instant::now();
+            self.nodes.iter().filter(|node| **node != self.me.node).for_each(|node| self.register_with(node));
+        }
+    }
+
+    /// A registration that is lost is repeated soon.
+    fn register_with(&self, node: &str) {
+        let _ = self.post.host_at(node).try_tell(ToHost::Register(self.published.0.borrow().clone()));
+    }
+}

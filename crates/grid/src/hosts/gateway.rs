@@ -1,0 +1,112 @@
+//! The caller of the outermost system: it turns what comes through an inlet into calls, and answers into outputs.
+
+use std::collections::VecDeque;
+use std::iter::once;
+use std::sync::Arc;
+
+use super::channel::{Caller, Channel, Ledger, Outbox};
+use super::items::Items;
+use super::messages::{GATEWAY, Generation};
+use super::post::{Inbox, LETTERS_MAX, Letter, Post, ticks};
+use crate::engine::Machine;
+use crate::flow::{Failed, Feed, Inlet, Outlet, boundary};
+use crate::schema::ROOT;
+use crate::signals::Signals;
+
+/// How many signals may wait for their outputs: enough to keep three hosts in a row busy.
+const WINDOW: usize = 8_192;
+
+pub(super) fn open(post: &Arc<Post>, generation: Generation) -> (Inlet, Outlet) {
+    let (layout, tasks) = (&post.layout, post.remote.system().clone());
+    let (inlet, outlet, feed) = boundary(&layout.system, WINDOW, move |task| drop(tasks.spawn_task(task)));
+    let (ledger, ends) = (Ledger::new((generation, 0)), [GATEWAY, layout.path(ROOT)]);
+    let channel = Channel::new(layout.schema(), ledger, ends, &layout.inputs(ROOT), &layout.outputs(ROOT));
+    // It runs no link, and only holds values.
+    let machine = Machine::new(&layout.system, &layout.system.initial_states());
+    let (items, caller) = (Items::new(&machine), Caller::new(channel, generation));
+    let gateway = Gateway { post: post.clone(), generation, feed, machine, items, caller, batches: VecDeque::new() };
+    post.register_here(GATEWAY, generation);
+    post.remote.system().spawn_task(gateway.run(post.inbox(GATEWAY, generation)));
+    (inlet, outlet)
+}
+
+struct Gateway {
+    post: Arc<Post>,
+    generation: Generation,
+    feed: Feed,
+    machine: Machine,
+    items: Items,
+    caller: Caller,
+    /// For each batch from the inlet, how many of its signals have no answer yet.
+    batches: VecDeque<usize>,
+}
+
+impl Gateway {
+    async fn run(mut self, mut inbox: Inbox) {
+        let (mut guidance, mut ticks, mut letters) = (self.post.guidance.subscribe(), ticks(), Vec::new());
+        let mut has_drained = false;
+        guidance.mark_changed();
+        // Until a snapshot covers the last call, a death would need it again.
+        while !has_drained || self.caller.channel.ledger.oldest < self.caller.channel.ledger.written {
+            tokio::select! {
+                biased;
+                _ = guidance.changed() => {
+                    let guidance = guidance.borrow();
+                    if guidance.has_stopped {
+                        return self.fail("its host has stopped");
+                    }
+                    if guidance.routers.get(GATEWAY).is_some_and(|newest| newest.generation > self.generation) {
+                        return self.fail("the deployment was opened again");
+                    }
+                    self.caller.route(guidance.routers.get(self.post.layout.path(ROOT)));
+                }
+                _ = ticks.tick() => self.caller.tick(),
+                _ = inbox.letters.recv_many(&mut letters, LETTERS_MAX) => {}
+                batch = self.feed.next(), if !has_drained && self.caller.channel.has_room() => match batch {
+                    Some(batch) => self.call(batch),
+                    None => has_drained = true,
+                },
+            }
+            for letter in letters.drain(..) {
+                if let Letter::Frame(_, frame) = letter {
+                    self.caller.receive(frame);
+                }
+            }
+            self.deliver();
+            let mut outbox = Outbox::new();
+            self.caller.flush(&mut outbox);
+            self.post.send(outbox).await;
+        }
+        self.feed.end();
+    }
+
+    fn call(&mut self, batch: Signals) {
+        self.batches.push_back(batch.len());
+        for (contact, count) in self.machine.load(batch) {
+            for _ in 0..count {
+                let signal = self.machine.admit(contact);
+                self.caller.channel.write(&self.items, &mut self.machine, once(signal));
+            }
+        }
+    }
+
+    fn deliver(&mut self) {
+        let (channel, mut signals) = (&mut self.caller.channel, Vec::new());
+        while let Some(unanswered) = self.batches.front_mut().filter(|_| channel.has_item()) {
+            let (mut outputs, mut runs) = (Signals::new(), 0);
+            while runs < *unanswered && channel.has_item() {
+                channel.read(&self.items, &mut self.machine, &mut signals);
+                signals.drain(..).for_each(|signal| self.machine.gather(signal, &mut outputs));
+                runs += 1;
+            }
+            *unanswered -= runs;
+            self.batches.pop_front_if(|unanswered| *unanswered == 0);
+            self.feed.deliver(runs, self.machine.unload(outputs));
+        }
+        channel.ledger.released = channel.ledger.read;
+    }
+
+    fn fail(&self, message: &str) {
+        self.feed.fail(Failed { path: self.post.layout.path(ROOT).to_owned(), message: message.to_owned() });
+    }
+}

@@ -1,0 +1,220 @@
+//! Starting a host, and what a program can ask of it.
+
+use std::collections::BTreeMap;
+use std::fmt;
+use std::sync::Arc;
+use std::time::Duration;
+
+use quorate_actor::cluster::membership::{Membership, MembershipError, Provider, Settings};
+use quorate_actor::persistence::Journal;
+use quorate_actor::remote::{Name, Packet, Remote, Serving};
+use quorate_actor::{Delivery, SendError, Task};
+use tokio::sync::{mpsc, watch};
+use tokio::time::timeout;
+
+use super::control::{Command, Control};
+use super::descriptor::Descriptor;
+use super::gateway;
+use super::layout::{Layout, describe, first_difference, hash};
+use super::messages::{Body, Frame, GATEWAY, Generation, Registration, Route, ToHost};
+use super::post::{FRAMES, HOST, Letter, Post};
+use crate::flow::{Inlet, Outlet};
+use crate::system::StaticSystem;
+
+/// How many messages may wait for the host. One that is dropped is repeated.
+const COMMANDS_MAX: usize = 1_024;
+
+/// How long a host that leaves waits for others to take its subsystems.
+const LEAVE_PATIENCE: Duration = Duration::from_secs(30);
+
+/// One process of a deployment. See the [module](super) for an example.
+///
+/// Call [`leave`](Self::leave) before the process ends. Dropping it is like a crash.
+pub struct Host {
+    post: Arc<Post>,
+    membership: Membership,
+    commands: mpsc::Sender<Command>,
+    registration: watch::Receiver<Registration>,
+    _running: (Task, [Serving; 2]),
+}
+
+/// The settings of a [`Host`].
+#[must_use]
+pub struct HostBuilder {
+    name: String,
+    system: StaticSystem,
+    journal: Option<Arc<dyn Journal>>,
+    settings: Settings,
+}
+
+/// Why a host did not start, or a change did not take place.
+#[derive(Debug, thiserror::Error)]
+#[non_exhaustive]
+pub enum HostError {
+    /// The system lacks marks. The text has a line for each.
+    #[error("the system can't be deployed:\n{0}")]
+    System(String),
+    /// The descriptor was refused, and nothing has changed. The text has a line for each reason.
+    #[error("the descriptor can't be applied:\n{0}")]
+    Descriptor(String),
+    /// A running host has a system of the same name and a different shape. This host has left again.
+    #[error("the host at {node} runs a different system: {difference}")]
+    Differs {
+        /// The address of that host.
+        node: String,
+        /// The first difference.
+        difference: String,
+    },
+    /// The node has a host already.
+    #[error("this node is a host already")]
+    Twice,
+    /// No other host has taken these subsystems in time. This one still runs them, and goes on trying.
+    #[error("no other host has taken {} within {LEAVE_PATIENCE:?}", .0.join(", "))]
+    NotTaken(Vec<String>),
+    /// Joining or leaving the cluster has failed.
+    #[error(transparent)]
+    Membership(#[from] MembershipError),
+}
+
+impl HostBuilder {
+    /// Keeps snapshots in this journal, which all hosts must share. Its streams are named `$grid/SYSTEM/PATH`.
+    pub fn journal(self, journal: Arc<dyn Journal>) -> Self {
+        Self { journal: Some(journal), ..self }
+    }
+
+    /// Sets the times of membership, and so how soon a dead host is noticed.
+    pub fn settings(self, settings: Settings) -> Self {
+        Self { settings, ..self }
+    }
+
+    /// Joins the hosts that this provider lists. It gets the descriptor from them, if they have one.
+    pub async fn start(self, remote: &Remote, provider: impl Provider) -> Result<Host, HostError> {
+        let post = Post::new(Layout::new(&self.system).map_err(HostError::System)?, remote, self.journal);
+        let (commands, received) = mpsc::channel(COMMANDS_MAX);
+        let serving = serve(&post, commands.clone()).ok_or(HostError::Twice)?;
+        let (schema, description) = (self.system.schema(), describe(self.system.schema()));
+        let family = format!("grid:{}:", schema.name);
+        let kind = format!("{family}{:016x}", hash(&description));
+        let membership = Membership::start(remote.clone(), provider, self.settings, vec![kind.clone()]).await?;
+        let (view, differs) = (membership.view(), |it: &String| it.starts_with(&family) && *it != kind);
+        if let Some(node) = view.natives().find(|it| it.kinds.iter().any(differs)).map(|it| it.node.clone()) {
+            let theirs = post.host_at(&node).ask(ToHost::Describe).await;
+            let difference = theirs.map_or_else(|error| error.to_string(), |it| first_difference(&description, &it));
+            // If this fails, the others evict it.
+            drop(membership.leave().await);
+            return Err(HostError::Differs { node, difference });
+        }
+        let control = Control::new(post.clone(), membership.clone(), kind, self.name);
+        let registration = control.registration();
+        let task = remote.system().spawn_task(control.run(received)).into();
+        Ok(Host { post, membership, commands, registration, _running: (task, serving) })
+    }
+}
+
+fn serve(post: &Arc<Post>, commands: mpsc::Sender<Command>) -> Option<[Serving; 2]> {
+    let (remote, post) = (post.remote.clone(), post.clone());
+    let messages = post.remote.serve(HOST, move |_, packet| {
+        let message = remote.decode(packet).map(|envelope| Command::Message(envelope.message));
+        Delivery::done(message.and_then(|message| commands.try_send(message).map_err(|_| SendError::Full)))
+    });
+    let frames = post.remote.clone().serve(FRAMES, move |node: &Name, packet: Packet| {
+        Delivery::done(post.remote.decode::<Frame>(packet).map(|envelope| {
+            let frame = envelope.message;
+            // From now on the callee ignores earlier starts of its caller, so they must learn that they are replaced.
+            if matches!(frame.body, Body::Open(_)) {
+                post.register(&frame.from, &Route { generation: frame.session.caller, node: node.to_string() });
+            }
+            post.deliver(&frame.to.clone(), Letter::Frame(node.to_string(), frame));
+        }))
+    });
+    Some([messages.ok()?, frames.ok()?])
+}
+
+impl Host {
+    /// Starts the settings of a host with this name. A host that no descriptor names runs no subsystems.
+    pub fn builder(name: &str, system: &StaticSystem) -> HostBuilder {
+        HostBuilder { name: name.to_owned(), system: system.clone(), journal: None, settings: Settings::default() }
+    }
+
+    /// Gives all hosts a new descriptor. It returns when this one has it; the subsystems start and move afterwards.
+    ///
+    /// Hosts keep it in memory only. After all have stopped, apply it again. Apply from one place at a time: of two
+    /// different descriptors with one version, either may count.
+    ///
+    /// # Errors
+    /// If it does not fit the system, or this host has a different one whose version is at least as high.
+    pub async fn apply(&self, descriptor: Descriptor) -> Result<(), HostError> {
+        self.post.layout.check(&descriptor).map_err(HostError::Descriptor)?;
+        if descriptor.snapshot_every_ms.is_some() && self.post.journal.is_none() {
+            return Err(HostError::Descriptor("it asks for snapshots, but this host has no journal".into()));
+        }
+        drop(self.commands.send(Command::Apply(descriptor.clone())).await);
+        self.until(|me| me.descriptor.as_ref().is_some_and(|it| it.version >= descriptor.version)).await;
+        match self.descriptor().filter(|current| *current != descriptor) {
+            Some(it) => Err(HostError::Descriptor(format!("its version must be higher than {}", it.version))),
+            None => Ok(()),
+        }
+    }
+
+    /// The newest descriptor that it has.
+    pub fn descriptor(&self) -> Option<Descriptor> {
+        self.registration.borrow().descriptor.clone()
+    }
+
+    /// Its routers: for each subsystem that has been started, the node on which it last was.
+    pub fn routers(&self) -> BTreeMap<String, String> {
+        let routers = self.registration.borrow().routers.clone().into_iter();
+        routers.filter(|(path, _)| path != GATEWAY).map(|(path, route)| (path, route.node)).collect()
+    }
+
+    /// Opens the deployment for signals. They wait until all subsystems run.
+    ///
+    /// Signals need one order, so a deployment has one inlet at a time. Opening it again, on any host, fails the last.
+    pub fn open(&self) -> (Inlet, Outlet) {
+        let (view, me) = (self.membership.view(), self.membership.me());
+        let known = self.post.guidance.borrow().routers.get(GATEWAY).map(|it| it.generation).unwrap_or_default();
+        // Two hosts that open it at the same moment still differ by their positions.
+        let position = view.members.iter().position(|member| member.id == me.id).unwrap_or(view.members.len());
+        let serial = (known.serial | u64::from(u16::MAX)) + 1 + position as u64;
+        gateway::open(&self.post, Generation { view: view.epoch.max(known.view), serial })
+    }
+
+    /// Moves its subsystems to other hosts of the descriptor, whatever their [`OnDeath`](super::OnDeath), and leaves.
+    pub async fn leave(&self) -> Result<(), HostError> {
+        drop(self.commands.send(Command::Leave).await);
+        let emptied = async {
+            self.until(|me| me.is_leaving && me.held.is_empty()).await;
+            // This makes a new view, in which no earlier order counts.
+            self.membership.begin_leave().await?;
+            let epoch = self.membership.view().epoch;
+            self.until(|me| me.view >= epoch && me.held.is_empty()).await;
+            Ok::<_, MembershipError>(())
+        };
+        let paths = |_| HostError::NotTaken(self.registration.borrow().held.iter().map(|it| it.path.clone()).collect());
+        timeout(LEAVE_PATIENCE, emptied).await.map_err(paths)??;
+        Ok(self.membership.leave().await?)
+    }
+
+    async fn until(&self, holds: impl FnMut(&Registration) -> bool) {
+        // The sender lives as long as this host.
+        drop(self.registration.clone().wait_for(holds).await);
+    }
+}
+
+impl Drop for Host {
+    fn drop(&mut self) {
+        self.post.guidance.send_modify(|guidance| guidance.has_stopped = true);
+    }
+}
+
+impl fmt::Debug for Host {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        f.debug_tuple("Host").field(&self.registration.borrow().name).finish()
+    }
+}
+
+impl fmt::Debug for HostBuilder {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        f.debug_struct("HostBuilder").field("name", &self.name).finish_non_exhaustive()
+    }
+}

@@ -1,0 +1,132 @@
+//! Signals as bytes. An *item* is one call or one answer.
+//!
+//! ```text
+//! item    length u32, then its signals: one for a call, any number for an answer
+//! signal  number of the contact u16, length u32, value
+//! ```
+//!
+//! All numbers are little-endian. The sender's numbers of contacts are explained at the start of each session.
+
+use std::collections::BTreeMap;
+
+use crate::codec::{Coder, serde_coder};
+use crate::engine::Machine;
+use crate::schema::{Role, UNHANDLED};
+use crate::slots::{Signal, Slots};
+use crate::value::Error;
+
+/// The bytes of a length.
+pub(super) const LENGTH_BYTES: usize = 4;
+
+/// The largest item. It is held in one piece on both hosts.
+pub(super) const ITEM_BYTES_MAX: usize = 256 << 20;
+
+/// Encodes the signals of one machine.
+pub(super) struct Items {
+    /// By contact.
+    coders: Vec<Option<Box<dyn Coder>>>,
+}
+
+impl Items {
+    pub(super) fn new(machine: &Machine) -> Self {
+        let built = &machine.system().0;
+        let coder = |contact: usize| {
+            let has_errors = contact == UNHANDLED || built.schema.contacts[contact].role == Role::Errors;
+            let new =
+                if has_errors { &(serde_coder::<Error> as _) } else { built.code.codecs.contacts.get(&contact)? };
+            Some(new(&machine.slots[contact]))
+        };
+        Self { coders: (0..built.schema.contacts.len()).map(coder).collect() }
+    }
+
+    /// Appends an item, and takes the values of its signals.
+    pub(super) fn write(
+        &self,
+        machine: &mut Machine,
+        numbers: &BTreeMap<u32, u16>,
+        signals: impl Iterator<Item = Signal>,
+        bytes: &mut Vec<u8>,
+    ) {
+        let start = begin_length(bytes);
+        for signal in signals {
+            let before = bytes.len();
+            let mut outcome = self.write_signal(machine, numbers, signal, bytes);
+            // Half, so that there is room for the errors.
+            if outcome.is_ok() && bytes.len() - start > ITEM_BYTES_MAX / 2 {
+                outcome = Err(format!("it and the signals with it have more than {} bytes", ITEM_BYTES_MAX / 2));
+            }
+            if let Err(problem) = outcome {
+                bytes.truncate(before);
+                let error = error_at(machine, signal.contact, format!("a signal can't be encoded: {problem}"));
+                if self.write_signal(machine, numbers, error, bytes).is_err() || bytes.len() - start > ITEM_BYTES_MAX {
+                    bytes.truncate(before);
+                }
+            }
+        }
+        end_length(bytes, start);
+    }
+
+    fn write_signal(
+        &self,
+        machine: &mut Machine,
+        numbers: &BTreeMap<u32, u16>,
+        signal: Signal,
+        bytes: &mut Vec<u8>,
+    ) -> Result<(), String> {
+        let (number, coder) = (numbers.get(&signal.contact), self.coders[signal.contact as usize].as_ref());
+        let (number, coder) = number.zip(coder).expect("all contacts of a subsystem's boundary cross");
+        bytes.extend(number.to_le_bytes());
+        let start = begin_length(bytes);
+        coder.write(&mut machine.owner, signal.slot, bytes).map(|()| end_length(bytes, start))
+    }
+
+    /// Makes the signals of an item, which comes without its length. `contacts` has ours for each of the sender's.
+    pub(super) fn read(
+        &self,
+        machine: &mut Machine,
+        contacts: &[Option<u32>],
+        mut item: &[u8],
+        made: &mut Vec<Signal>,
+    ) {
+        while !item.is_empty() {
+            let Some((number, value, rest)) = split_signal(item) else {
+                return made.push(error_at(machine, UNHANDLED as u32, "a host has sent a damaged item".into()));
+            };
+            let contact = contacts.get(number).copied().flatten();
+            let coder = contact.and_then(|contact| self.coders[contact as usize].as_ref());
+            let signal =
+                coder.ok_or("this build has no such contact".into()).and_then(|it| it.read(&mut machine.owner, value));
+            made.push(signal.unwrap_or_else(|problem| {
+                error_at(machine, contact.unwrap_or(UNHANDLED as u32), format!("a signal can't be decoded: {problem}"))
+            }));
+            item = rest;
+        }
+    }
+}
+
+/// A signal that passes through all systems to the outputs.
+pub(super) fn error_at(machine: &mut Machine, contact: u32, message: String) -> Signal {
+    let path = machine.system().schema().contacts[contact as usize].path.clone();
+    Slots::of(&machine.slots[UNHANDLED]).put(&mut machine.owner, Error { path, message })
+}
+
+fn begin_length(bytes: &mut Vec<u8>) -> usize {
+    bytes.extend([0; LENGTH_BYTES]);
+    bytes.len()
+}
+
+fn end_length(bytes: &mut [u8], start: usize) {
+    let length = (bytes.len() - start) as u32;
+    bytes[start - LENGTH_BYTES..start].copy_from_slice(&length.to_le_bytes());
+}
+
+/// The bytes of the first item with its length, if that length is there.
+pub(super) fn first_len(bytes: &[u8]) -> Option<usize> {
+    bytes.first_chunk().map(|length| LENGTH_BYTES + u32::from_le_bytes(*length) as usize)
+}
+
+fn split_signal(item: &[u8]) -> Option<(usize, &[u8], &[u8])> {
+    let (number, rest) = item.split_first_chunk()?;
+    let (value, rest) = rest.split_at_checked(first_len(rest)?)?;
+    Some((u16::from_le_bytes(*number).into(), &value[LENGTH_BYTES..], rest))
+}

@@ -1,0 +1,162 @@
+//! What hosts send each other. Fields travel with their names, so later releases can add some.
+
+use std::collections::BTreeMap;
+
+use bytes::Bytes;
+use quorate_actor::Reply;
+use quorate_actor::remote::Protocol;
+use serde::{Deserialize, Serialize};
+
+use super::descriptor::Descriptor;
+
+/// In place of a subsystem's path: the process that has opened the deployment.
+pub(super) const GATEWAY: &str = "$gateway";
+
+/// Orders the starts of one subsystem. A higher one replaces all lower ones.
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize)]
+pub(super) struct Generation {
+    /// The epoch of the view in which it was ordered.
+    pub(super) view: u64,
+    pub(super) serial: u64,
+}
+
+/// Where the newest start of a subsystem runs.
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+pub(super) struct Route {
+    pub(super) generation: Generation,
+    pub(super) node: String,
+}
+
+/// One router for each subsystem, by its path.
+pub(super) type Routers = BTreeMap<String, Route>;
+
+/// Names one series of calls. The same number in the same lineage is always the same call.
+pub(super) type Lineage = (Generation, u64);
+
+/// One try to carry calls and answers between two starts. Any loss ends it. Later ones are higher.
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize)]
+pub(super) struct SessionId {
+    pub(super) caller: Generation,
+    pub(super) attempt: u64,
+    pub(super) callee: Generation,
+}
+
+/// From a subsystem to its caller or to one of its callees.
+#[derive(Debug, Serialize, Deserialize, Protocol)]
+#[protocol(name = "quorate.grid.Frame")]
+pub(super) struct Frame {
+    pub(super) from: String,
+    pub(super) to: (String, Generation),
+    pub(super) session: SessionId,
+    pub(super) body: Body,
+}
+
+#[derive(Debug, Serialize, Deserialize)]
+pub(super) enum Body {
+    Open(Open),
+    /// The callee wants the calls from number `read` on.
+    Opened {
+        read: u64,
+        contacts: Vec<String>,
+        is_replaying: bool,
+    },
+    Data(Data),
+    /// The callee has no such session.
+    Lost,
+}
+
+/// The caller begins a session.
+#[derive(Debug, Serialize, Deserialize)]
+pub(super) struct Open {
+    pub(super) lineage: Lineage,
+    /// The first call that it still has.
+    pub(super) oldest: u64,
+    /// The first answer that it wants.
+    pub(super) read: u64,
+    /// The paths that its numbers of contacts stand for.
+    pub(super) contacts: Vec<String>,
+}
+
+#[derive(Debug, Serialize, Deserialize)]
+pub(super) struct Data {
+    /// Counts the frames of one direction of a session.
+    pub(super) number: u64,
+    /// The next piece of the items. It may end anywhere.
+    pub(super) bytes: Bytes,
+    /// How many bytes the receiver may have sent in this session.
+    pub(super) credit: u64,
+    /// The sender will never ask for the items before this one again.
+    pub(super) released: u64,
+    /// Whether a subsystem further in has run calls that the sender has yet to make again.
+    pub(super) is_replaying: bool,
+    /// Whether the receiver must answer, even with nothing.
+    pub(super) is_ping: bool,
+}
+
+/// From one host to another.
+#[derive(Protocol)]
+#[protocol(name = "quorate.grid.Host")]
+pub(super) enum ToHost {
+    Register(Registration),
+    /// Asks for the description of the system.
+    Describe(Reply<Vec<String>>),
+    /// Stops a subsystem, and asks for a page of its image. `None` if the host has no such start.
+    Fetch {
+        path: String,
+        generation: Generation,
+        offset: usize,
+        reply: Reply<Option<Page>>,
+    },
+}
+
+#[derive(Serialize, Deserialize)]
+pub(super) struct Page {
+    pub(super) bytes: Bytes,
+    pub(super) is_last: bool,
+}
+
+/// All that a host knows. Each sends it to all others when it changes, and again and again.
+#[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
+pub(super) struct Registration {
+    pub(super) node: String,
+    pub(super) name: String,
+    /// The epoch of the view in which its process first joined.
+    pub(super) since: u64,
+    /// The epoch of its view. It obeys no order from an earlier one.
+    pub(super) view: u64,
+    /// Grows with each change.
+    pub(super) serial: u64,
+    pub(super) is_leaving: bool,
+    pub(super) descriptor: Option<Descriptor>,
+    pub(super) held: Vec<Held>,
+    /// For each subsystem, the last order that it has obeyed.
+    pub(super) obeyed: BTreeMap<String, Generation>,
+    pub(super) routers: Routers,
+    /// If it is the coordinator of its view: the last order for each subsystem.
+    pub(super) orders: BTreeMap<String, Order>,
+}
+
+/// A start of a subsystem on a host.
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+pub(super) struct Held {
+    pub(super) path: String,
+    pub(super) generation: Generation,
+    pub(super) phase: Phase,
+}
+
+#[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
+pub(super) enum Phase {
+    /// It is fetching its image or its snapshot.
+    Starting,
+    Running,
+    /// It was asked for its image, and takes no more calls.
+    Leaving,
+}
+
+/// Has a host start a subsystem.
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+pub(super) struct Order {
+    pub(super) to: Route,
+    /// The start whose image it goes on from.
+    pub(super) from: Option<Route>,
+}

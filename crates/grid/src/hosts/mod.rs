@@ -1,0 +1,75 @@
+//! A system that is spread over hosts, and moved while it runs. Needs the feature `hosts`.
+//!
+//! Every host runs the same [`StaticSystem`](crate::StaticSystem). A system whose inputs and outputs are marked with
+//! [`crosses`](crate::Contact::crosses) is a *subsystem*: it runs on its own, with all systems in it that are not. The
+//! outermost system must be one. A [`Descriptor`] says which host runs which, and one process [opens](Host::open) the
+//! deployment to send signals. The outputs are those of the [reference runner](crate::Runner), in the same order.
+//!
+//! ```
+//! use quorate_actor::cluster::providers::Test;
+//! use quorate_actor::{System, remote::Remote};
+//! use quorate_grid::Builder;
+//! use quorate_grid::hosts::{Descriptor, Host, OnDeath};
+//!
+//! # #[tokio::main(flavor = "current_thread")] async fn main() -> Result<(), Box<dyn std::error::Error>> {
+//! let system = Builder::new("sums");
+//! let (numbers, sums) = (system.input::<u64>("numbers").crosses(), system.output::<u64>("sums").crosses());
+//! let adder = system.inner("adder", |system| {
+//!     let (input, output) = (system.input::<u64>("in").crosses(), system.output("out").crosses());
+//!     input.map_with(system.state("sum", 0).portable(), |sum, number| { *sum += number; *sum }).to(output);
+//!     (input, output)
+//! });
+//! numbers.through(adder).to(sums);
+//! let (numbers, sums) = (numbers.port(), sums.port());
+//! let system = system.build()?;
+//!
+//! // Each of these would be a process of its own.
+//! let (provider, mut hosts) = (Test::new(), Vec::new());
+//! for name in ["a", "b"] {
+//!     let remote = Remote::builder(&System::new()).start().await?;
+//!     hosts.push(Host::builder(name, &system).start(&remote, provider.clone()).await?);
+//! }
+//! hosts[0].apply(Descriptor::new(1, "a", OnDeath::Wait)).await?;
+//! let (inlet, mut outlet) = hosts[0].open();
+//! inlet.send(numbers, 2).await?;
+//! assert_eq!(outlet.recv().await?.unwrap().on(sums), [2]);
+//!
+//! // The adder moves, and takes its sum along.
+//! hosts[0].apply(Descriptor::new(2, "a", OnDeath::Wait).place("/adder", "b", OnDeath::Wait)).await?;
+//! inlet.send(numbers, 3).await?;
+//! assert_eq!(outlet.recv().await?.unwrap().on(sums), [5]);
+//! # Ok(()) }
+//! ```
+//!
+//! # What is promised
+//!
+//! | what happens | with snapshots | without |
+//! |---|---|---|
+//! | a subsystem is moved, or a host [leaves](Host::leave) | the same outputs | the same outputs |
+//! | a connection breaks, or a host is cut off or frozen and is waited for | the same outputs | the same outputs |
+//! | a host dies, or its subsystems are started elsewhere while it is cut off | the same outputs | Each input is answered once, in order. Its states start anew, and subsystems inside those that it ran can get a signal twice |
+//! | a host dies or is evicted while a subsystem moves from it or to it | the same outputs | as if it had died with that subsystem |
+//! | a link panics | like a death of that subsystem, which is started again after a second and gets the same signal | the same |
+//! | the process that has opened the deployment dies | Its last inputs may or may not have been run, and their outputs are lost. If a host dies too, some subsystems may have run one that others have not | the same |
+//!
+//! Signals are run again after a death, so what a closure does outside its states can happen twice. A value that can't
+//! be encoded or decoded becomes an [`Error`](crate::Error) among the outputs.
+//!
+//! `docs/internals/grid-hosts.md` in the repository describes the protocols.
+
+mod channel;
+mod control;
+mod descriptor;
+mod gateway;
+mod host;
+mod items;
+mod layout;
+mod messages;
+mod orders;
+mod part;
+mod post;
+mod snapshots;
+mod worker;
+
+pub use self::descriptor::{Descriptor, OnDeath, Place};
+pub use self::host::{Host, HostBuilder, HostError};

@@ -1,0 +1,114 @@
+//! What the tasks of one host share: the way of frames between them and the other hosts.
+
+use std::collections::BTreeMap;
+use std::sync::{Arc, Mutex};
+use std::time::Duration;
+
+use quorate_actor::persistence::Journal;
+use quorate_actor::remote::{Name, Remote};
+use quorate_actor::{Address, Reply};
+use tokio::sync::{mpsc, watch};
+use tokio::time::{Interval, MissedTickBehavior, interval};
+
+use super::channel::Outbox;
+use super::layout::Layout;
+use super::messages::{Frame, Generation, Page, Route, Routers, ToHost};
+use crate::lock;
+
+/// The names under which a node takes messages for its host, and frames.
+pub(super) const HOST: &str = "$grid/host";
+pub(super) const FRAMES: &str = "$grid/frames";
+
+/// The pace of all timers.
+pub(super) const TICK: Duration = Duration::from_millis(100);
+
+/// How many letters may wait for one subsystem. Credit bounds their bytes. One that is dropped ends its session.
+pub(super) const LETTERS_MAX: usize = 4_096;
+
+pub(super) struct Post {
+    pub(super) layout: Arc<Layout>,
+    pub(super) remote: Remote,
+    pub(super) journal: Option<Arc<dyn Journal>>,
+    pub(super) guidance: watch::Sender<Guidance>,
+    inboxes: Mutex<BTreeMap<(String, Generation), mpsc::Sender<Letter>>>,
+}
+
+/// What the subsystems of a host follow.
+#[derive(Clone, Default, PartialEq, Eq)]
+pub(super) struct Guidance {
+    pub(super) routers: Routers,
+    pub(super) snapshot_every_ticks: Option<u64>,
+    pub(super) has_stopped: bool,
+}
+
+pub(super) enum Letter {
+    /// With the node that it comes from.
+    Frame(String, Frame),
+    /// For the page of the image at this offset.
+    Fetch(usize, Reply<Option<Page>>),
+}
+
+/// The letters for one start. It gets no more once this is dropped.
+pub(super) struct Inbox {
+    post: Arc<Post>,
+    key: (String, Generation),
+    pub(super) letters: mpsc::Receiver<Letter>,
+}
+
+impl Post {
+    pub(super) fn new(layout: Layout, remote: &Remote, journal: Option<Arc<dyn Journal>>) -> Arc<Self> {
+        let (guidance, inboxes) = Default::default();
+        Arc::new(Self { layout: Arc::new(layout), remote: remote.clone(), journal, guidance, inboxes })
+    }
+
+    pub(super) fn inbox(self: &Arc<Self>, path: &str, generation: Generation) -> Inbox {
+        let ((sender, letters), key) = (mpsc::channel(LETTERS_MAX), (path.to_owned(), generation));
+        lock(&self.inboxes).insert(key.clone(), sender);
+        Inbox { post: self.clone(), key, letters }
+    }
+
+    /// A letter for a start that is not here, or has no room, is dropped. Its sender tries again.
+    pub(super) fn deliver(&self, to: &(String, Generation), letter: Letter) {
+        let inbox = lock(&self.inboxes).get(to).cloned();
+        drop(inbox.map(|inbox| inbox.try_send(letter)));
+    }
+
+    /// Points the router of a subsystem to a start, unless it knows a later one.
+    pub(super) fn register(&self, path: &str, route: &Route) {
+        self.guidance.send_if_modified(|Guidance { routers, .. }| {
+            let is_new = routers.get(path).is_none_or(|known| known.generation < route.generation);
+            routers.extend(is_new.then(|| (path.to_owned(), route.clone())));
+            is_new
+        });
+    }
+
+    /// Registers a start on this host.
+    pub(super) fn register_here(&self, path: &str, generation: Generation) {
+        self.register(path, &Route { generation, node: self.remote.node().to_string() });
+    }
+
+    /// Waits for room in the connections. A frame that is lost ends its session.
+    pub(super) async fn send(&self, outbox: Outbox) {
+        for (node, frame) in outbox {
+            let _ = self.remote.address(node, Name::from_static(FRAMES)).tell(frame).await;
+        }
+    }
+
+    pub(super) fn host_at(&self, node: &str) -> Address<ToHost> {
+        self.remote.urgent_address(node, Name::from_static(HOST))
+    }
+}
+
+impl Drop for Inbox {
+    fn drop(&mut self) {
+        let sender = lock(&self.post.inboxes).remove(&self.key);
+        drop(sender);
+    }
+}
+
+/// Ticks that do not catch up after a pause, which would make all neighbours look silent.
+pub(super) fn ticks() -> Interval {
+    let mut ticks = interval(TICK);
+    ticks.set_missed_tick_behavior(MissedTickBehavior::Delay);
+    ticks
+}

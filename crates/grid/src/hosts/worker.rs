@@ -1,0 +1,163 @@
+//! The task of one start of a subsystem: it gets its image, runs its [`Part`], and hands its image on.
+
+use std::panic::AssertUnwindSafe;
+use std::sync::Arc;
+use std::time::Duration;
+
+use bytes::Bytes;
+use futures_util::FutureExt as _;
+use futures_util::future::{BoxFuture, OptionFuture};
+use quorate_actor::persistence::PersistenceError;
+use tokio::time::sleep;
+use tracing::{error, info, warn};
+
+use super::messages::{Order, Page, Route, ToHost};
+use super::part::{Image, Part};
+use super::post::{Guidance, Inbox, LETTERS_MAX, Letter, Post, TICK, ticks};
+use super::snapshots::Snapshots;
+
+/// How many bytes of an image one answer carries. It fits the default limit of a message.
+const PAGE_BYTES: usize = 1 << 20;
+
+/// The pause before a subsystem that has failed is started again, and before a journal is tried again.
+const FAILURE_PAUSE: Duration = Duration::from_secs(1);
+
+pub(super) struct Worker {
+    post: Arc<Post>,
+    subsystem: usize,
+    order: Order,
+    inbox: Inbox,
+    snapshots: Option<Snapshots>,
+}
+
+impl Worker {
+    pub(super) fn new(post: &Arc<Post>, subsystem: usize, order: Order) -> Self {
+        let (path, generation) = (post.layout.path(subsystem), order.to.generation);
+        let stream = format!("$grid/{}{path}", post.layout.schema().name);
+        let snapshots = post.journal.clone().map(|journal| Snapshots::new(journal, stream, generation));
+        Self { post: post.clone(), subsystem, order, inbox: post.inbox(path, generation), snapshots }
+    }
+
+    /// Ends only after a failure. The host then starts the subsystem again.
+    pub(super) async fn run(self) {
+        let problem = match AssertUnwindSafe(self.start_and_serve()).catch_unwind().await {
+            Ok(outcome) => outcome.err().unwrap_or_else(|| "the host has stopped".into()),
+            Err(_) => "a link has panicked".into(),
+        };
+        error!("the subsystem has failed, and will be started again: {problem}");
+        sleep(FAILURE_PAUSE).await;
+    }
+
+    async fn start_and_serve(mut self) -> Result<(), String> {
+        let moved = OptionFuture::from(self.order.from.as_ref().map(|from| self.fetch(from))).await.flatten();
+        let mut stored = None;
+        if self.post.guidance.borrow().snapshot_every_ticks.is_some() {
+            let snapshots = self.snapshots()?;
+            stored = patiently(|| snapshots.load()).await?;
+        }
+        let [moved, stored] = [moved, stored].map(|bytes| bytes.as_deref().map(Image::decode).transpose());
+        let image = Image::newest(moved?, stored.map_err(|problem| format!("can't read its snapshot: {problem}"))?);
+        let (layout, generation) = (self.post.layout.clone(), self.order.to.generation);
+        info!(has_image = image.is_some(), "the subsystem starts");
+        let part = Part::new(layout, self.subsystem, generation, image)?;
+        self.post.register_here(self.path(), generation);
+        self.serve(part).await
+    }
+
+    fn path(&self) -> &str {
+        self.post.layout.path(self.subsystem)
+    }
+
+    fn snapshots(&self) -> Result<Snapshots, String> {
+        self.snapshots.clone().ok_or_else(|| "the descriptor asks for snapshots, but this host has no journal".into())
+    }
+
+    /// `None` if the earlier start has ended. If its host is evicted instead, this task is ended.
+    async fn fetch(&self, from: &Route) -> Option<Vec<u8>> {
+        let (host, generation, mut image) = (self.post.host_at(&from.node), from.generation, Vec::new());
+        loop {
+            let (path, offset) = (self.path().to_owned(), image.len());
+            let Ok(page) = host.ask(|reply| ToHost::Fetch { path, generation, offset, reply }).await else {
+                sleep(TICK).await;
+                continue;
+            };
+            let Page { bytes, is_last } = page?;
+            image.extend_from_slice(&bytes);
+            if is_last {
+                return Some(image);
+            }
+        }
+    }
+
+    async fn serve(&mut self, mut part: Part) -> Result<(), String> {
+        let (mut guidance, mut ticks, mut letters) = (self.post.guidance.subscribe(), ticks(), Vec::new());
+        let (mut saving, mut fetch) = (None::<BoxFuture<'static, Result<(), String>>>, None);
+        guidance.mark_changed();
+        loop {
+            tokio::select! {
+                biased;
+                changed = guidance.changed() => {
+                    changed.map_err(|error| error.to_string())?;
+                    let Guidance { routers, snapshot_every_ticks, .. } = &*guidance.borrow();
+                    part.configure(routers, *snapshot_every_ticks);
+                }
+                Some(outcome) = OptionFuture::from(saving.as_mut()) => {
+                    saving = None;
+                    outcome.map(|()| part.saved())?;
+                }
+                _ = ticks.tick() => part.tick(),
+                _ = self.inbox.letters.recv_many(&mut letters, LETTERS_MAX) => {}
+            }
+            for letter in letters.drain(..) {
+                match letter {
+                    Letter::Frame(node, frame) => part.receive(node, frame),
+                    Letter::Fetch(offset, reply) => {
+                        part.leave();
+                        fetch = Some((offset, reply));
+                    }
+                }
+            }
+            self.post.send(part.work()).await;
+            if let Some(image) = part.take_snapshot()? {
+                let snapshots = self.snapshots()?;
+                saving = Some(Box::pin(async move { patiently(|| snapshots.save(&image)).await }));
+                self.post.send(part.work()).await;
+            }
+            if let Some((offset, reply)) = fetch.take_if(|_| part.is_idle()) {
+                let image = part.image()?.into();
+                reply.send(Some(page_of(&image, offset)));
+                return self.hand_over(image).await;
+            }
+        }
+    }
+
+    /// Keeps the image until a later start runs. If that one dies first, the next gets it.
+    async fn hand_over(&mut self, image: Bytes) -> Result<(), String> {
+        while let Some(letter) = self.inbox.letters.recv().await {
+            if let Letter::Fetch(offset, reply) = letter {
+                reply.send(Some(page_of(&image, offset)));
+            }
+        }
+        Ok(())
+    }
+}
+
+fn page_of(image: &Bytes, offset: usize) -> Page {
+    let end = image.len().min(offset.saturating_add(PAGE_BYTES));
+    Page { bytes: image.slice(offset.min(end)..end), is_last: end == image.len() }
+}
+
+/// Tries until the journal answers, unless it refuses.
+async fn patiently<T, F>(call: impl Fn() -> F) -> Result<T, String>
+where
+    F: Future<Output = Result<T, PersistenceError>>,
+{
+    loop {
+        match call().await {
+            // A write whose answer was lost can arrive late, and then the next one is in conflict.
+            Err(error @ (PersistenceError::Storage(_) | PersistenceError::Conflict { .. })) => warn!("{error}"),
+            outcome => return outcome.map_err(|error| error.to_string()),
+        }
+        sleep(FAILURE_PAUSE).await;
+    }
+}
