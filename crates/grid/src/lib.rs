@@ -8,6 +8,13 @@
 //! ```
 #![doc = include_str!("../examples/hello.rs")]
 //! ```
+//!
+//! | to | see | feature |
+//! |---|---|---|
+//! | use all cores | [`ParallelRunner`] | |
+//! | run inner systems as actors, with streams and async links | `actors`, `flow` | `actors` |
+//! | spread a system over hosts | `hosts` | `hosts` |
+//! | look at it | [`picture`], [`Runner::trace`], [`schema`] | |
 
 #[cfg(feature = "actors")]
 pub mod actors;
@@ -37,6 +44,10 @@ pub use runner::{Runner, Step, Trace};
 pub use signals::{Port, Signals};
 pub use system::{Limits, NoSuchPort, StaticSystem};
 pub use value::{Error, Value};
+
+#[cfg(doctest)]
+#[doc = include_str!("../README.md")]
+struct Readme;
 
 /// Locks a mutex even after a panic. A runner in which a link has panicked refuses further signals by itself.
 fn lock<T>(mutex: &std::sync::Mutex<T>) -> std::sync::MutexGuard<'_, T> {
