@@ -27,7 +27,12 @@ pub(crate) struct Slots<T> {
     cell: QCell<Values<T>>,
 }
 
+/// The number of the slot [`Values::first`].
+const FIRST: u32 = u32::MAX;
+
 struct Values<T> {
+    /// Mostly a contact has one signal at a time. This slot saves it the way through both lists.
+    first: Option<T>,
     slots: Vec<Option<T>>,
     free: Vec<u32>,
     /// Values from outside that have not become signals yet.
@@ -38,8 +43,8 @@ struct Values<T> {
 
 impl<T: Value> Slots<T> {
     pub(crate) fn new(owner: &Owner, contact: usize) -> Self {
-        let values =
-            Values { slots: Vec::new(), free: Vec::new(), arriving: Vec::new().into_iter(), batch: Vec::new() };
+        let (first, slots, free, arriving, batch) = Default::default();
+        let values = Values { first, slots, free, arriving, batch };
         Self { contact: contact as u32, cell: owner.cell(values) }
     }
 
@@ -51,6 +56,10 @@ impl<T: Value> Slots<T> {
     #[inline]
     pub(crate) fn put(&self, owner: &mut Owner, value: T) -> Signal {
         let values = owner.rw(&self.cell);
+        if values.first.is_none() {
+            values.first = Some(value);
+            return Signal { contact: self.contact, slot: FIRST };
+        }
         let slot = values.free.pop().unwrap_or_else(|| {
             values.slots.push(None);
             values.slots.len() as u32 - 1
@@ -62,12 +71,19 @@ impl<T: Value> Slots<T> {
     #[inline]
     pub(crate) fn take(&self, owner: &mut Owner, slot: u32) -> T {
         let values = owner.rw(&self.cell);
-        values.free.push(slot);
-        values.slots[slot as usize].take().expect("a signal is taken once")
+        let value = if slot == FIRST {
+            values.first.take()
+        } else {
+            values.free.push(slot);
+            values.slots[slot as usize].take()
+        };
+        value.expect("a signal is taken once")
     }
 
     pub(crate) fn get<'a>(&'a self, owner: &'a Owner, slot: u32) -> &'a T {
-        owner.ro(&self.cell).slots[slot as usize].as_ref().expect("a signal is not read after it was taken")
+        let values = owner.ro(&self.cell);
+        let value = if slot == FIRST { &values.first } else { &values.slots[slot as usize] };
+        value.as_ref().expect("a signal is not read after it was taken")
     }
 
     /// The batches of this contact and of a different one.

@@ -45,6 +45,8 @@ pub(crate) struct Junction {
     /// If it is an input of an inner system, the system around that.
     pub(crate) entered_from: Option<usize>,
     pub(crate) links: Vec<usize>,
+    /// Its link, if it has just one and that starts no nested run.
+    pub(crate) only_link: Option<usize>,
 }
 
 /// What ends a run that would not end by itself. The run's signals are dropped, and an [`Error`](crate::Error) goes to
@@ -81,10 +83,14 @@ impl StaticSystem {
     pub(crate) fn new(schema: Schema, code: Code, limits: Limits) -> Self {
         let junction = |contact: usize| {
             let entered_from = schema.writer(contact).filter(|_| schema.contacts[contact].role == Role::Input);
-            Junction { reader: schema.reader(contact), entered_from, links: Vec::new() }
+            Junction { reader: schema.reader(contact), entered_from, links: Vec::new(), only_link: None }
         };
         let mut junctions: Vec<_> = (0..schema.contacts.len()).map(junction).collect();
         schema.links.iter().enumerate().for_each(|(position, link)| junctions[link.from].links.push(position));
+        for junction in junctions.iter_mut().filter(|junction| junction.links.len() == 1) {
+            let is_plain = |link: &usize| !matches!(schema.links[*link].kind, LinkKind::Nested { .. });
+            junction.only_link = junction.links.first().copied().filter(is_plain);
+        }
         Self(Arc::new(Built { handlers: schema.handlers(), schema, code, limits, junctions }))
     }
 

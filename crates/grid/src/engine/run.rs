@@ -11,7 +11,7 @@ use super::reach::{Reach, Resources};
 use crate::link::Turn;
 use crate::schema::{LinkKind, ROOT, UNHANDLED, find_cycle};
 use crate::slots::{Signal, Slots};
-use crate::system::Built;
+use crate::system::{Built, Junction};
 use crate::value::Error;
 
 /// How many nested runs of one system may be under way inside each other. Only one that starts itself gets there.
@@ -178,6 +178,9 @@ impl Run {
     #[inline]
     pub(crate) fn advance(&mut self, machine: &mut Machine, surroundings: &mut impl Surroundings) -> Progress {
         while self.depth > 0 {
+            if !self.follow(machine, surroundings) {
+                return Progress::Paused;
+            }
             let frame = &mut self.frames[self.depth - 1];
             if let Some(&signal) = frame.signals.get(frame.position) {
                 if !self.handle(machine, surroundings, signal) {
@@ -190,6 +193,36 @@ impl Run {
             }
         }
         Progress::Finished
+    }
+
+    /// A shortcut with the effect of [`fire`](Self::fire) and [`end_tick`](Self::end_tick), for the most common case:
+    /// tick after tick has one signal, and that has one link. False if the run has to pause.
+    #[inline]
+    fn follow(&mut self, machine: &mut Machine, surroundings: &mut impl Surroundings) -> bool {
+        let (top, limits) = (self.depth - 1, machine.system.0.limits);
+        let Frame { system, nested_by: None, position: 0, ref signals, .. } = self.frames[top] else { return true };
+        let [mut signal] = signals[..] else { return true };
+        let turn = Turn { is_last: true, signals_max: limits.signals_max };
+        while let Junction { reader: Some(reader), only_link: Some(link), .. } =
+            machine.system.0.junctions[signal.contact as usize]
+            && reader == system
+        {
+            if !surroundings.may_fire(link) {
+                return false;
+            }
+            machine.counts[signal.contact as usize] += 1;
+            surroundings.see(machine, self, signal);
+            let frame = &mut self.frames[top];
+            machine.links[link].fire(&mut machine.owner, signal.slot, turn, &mut frame.next);
+            if frame.next.len() != 1 || frame.tick >= limits.ticks_max || limits.signals_max == 0 {
+                frame.position = 1;
+                break;
+            }
+            signal = frame.next[0];
+            frame.next.clear();
+            (frame.signals[0], frame.tick) = (signal, frame.tick + 1);
+        }
+        true
     }
 
     /// Takes one step with the signal whose turn it is. False if the run has to pause.
