@@ -97,3 +97,10 @@ fn the_earliest_panic_reaches_the_caller_and_ends_the_runs_that_wait() {
         assert_eq!(panic_of(|| runner.send(input, 5)), "a link of this runner has panicked");
     }
 }
+
+#[test]
+#[should_panic = "the port is not an output of this system"]
+fn an_input_is_refused_as_the_output() {
+    let (mut runner, input, _) = two_threads(sum);
+    _ = runner.transduce(input, input, 0..2);
+}
