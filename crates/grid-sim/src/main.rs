@@ -127,7 +127,17 @@ async fn run(plan: Plan) -> Result<(), String> {
         Ok::<_, String>(outputs)
     };
     let ((), sent, mut outputs) = futures_util::future::try_join3(rage, send, receive).await?;
-    let mut expected = Runner::new(&system).run(Signals::of(numbers, 0..sent));
+    let mut reference = Runner::new(&system);
+    let mut expected = reference.run(Signals::of(numbers, 0..sent));
+    if plan.scenario() == Scenario::Snapshots {
+        // The flow has ended, so all that it has sent must outlast this.
+        world.restart_all().await?;
+        let ((inlet, outlet), more) = (world.client().open(), Signals::of(numbers, 1..=20));
+        expected.append(reference.run(more.clone()));
+        inlet.send_all(more).await.map_err(|error| error.to_string())?;
+        drop(inlet);
+        outputs.append(outlet.collect().await.map_err(|error| error.to_string())?);
+    }
     if plan.scenario() == Scenario::Crashes {
         [outputs, expected] = [outputs, expected].map(|mut all| Signals::of(echo, all.take(echo)));
     }

@@ -151,6 +151,15 @@ impl World {
         Ok(())
     }
 
+    /// Kills all processes, and starts them again. Only the journal is left.
+    pub(crate) async fn restart_all(&mut self) -> Result<(), String> {
+        (0..self.processes.len()).for_each(|machine| _ = self.kill(machine));
+        for machine in 0..self.processes.len() {
+            self.processes[machine] = self.boot(machine).await?;
+        }
+        self.rearrange().await
+    }
+
     /// Cuts a machine off from some others, and perhaps from the provider.
     fn cut(&mut self, fault: u64, machine: usize) {
         let damage = [Damage::Cut, Damage::Cut, Damage::OneWay][self.random.usize(..3)];

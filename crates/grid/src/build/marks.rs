@@ -39,6 +39,9 @@ impl<T: Value> Contact<'_, T> {
 
 impl<S: Serialize + DeserializeOwned + Send + 'static> State<'_, S> {
     /// Lets it move between [hosts](crate::hosts) and be part of snapshots. All states of a deployed system need this.
+    ///
+    /// It must decode from what it encodes, and may be nested 128 levels deep at most. That is not checked when it is
+    /// stored: a subsystem whose state can't be decoded does not start again.
     #[must_use]
     pub fn portable(self) -> Self {
         self.builder.0.borrow_mut().code.codecs.states.insert(self.position, StateCodec::of::<S>());

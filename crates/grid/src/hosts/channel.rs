@@ -11,7 +11,7 @@ use bytes::{Buf as _, Bytes, BytesMut};
 use serde::{Deserialize, Serialize};
 
 use super::items::{ITEM_BYTES_MAX, Items, LENGTH_BYTES, first_len};
-use super::messages::{Body, Data, Frame, Generation, Lineage, Open, Route, SessionId};
+use super::messages::{Body, Data, Frame, Generation, Lineage, Open, Progress, Route, SessionId};
 use crate::engine::Machine;
 use crate::schema::Schema;
 use crate::slots::Signal;
@@ -233,7 +233,7 @@ impl Channel {
     }
 
     /// Sends what the credit allows. Credit and releases go along with that, or alone when they have grown enough.
-    pub(super) fn flush(&mut self, is_replaying: bool, outbox: &mut Outbox) {
+    pub(super) fn flush(&mut self, progress: Progress, outbox: &mut Outbox) {
         self.seal();
         let (released, Some(session)) = (self.ledger.released, &mut self.session) else { return };
         let awaited = first_len(&session.unread).unwrap_or(0).clamp(WINDOW_BYTES, ITEM_BYTES_MAX + LENGTH_BYTES);
@@ -246,7 +246,7 @@ impl Channel {
             if !(mem::take(&mut session.is_due) | is_ping) && bytes.is_empty() {
                 return;
             }
-            let body = Body::Data(Data { number: session.frames_sent, bytes, credit, released, is_replaying, is_ping });
+            let body = Body::Data(Data { number: session.frames_sent, bytes, credit, released, progress, is_ping });
             (session.frames_sent, session.granted, session.released) = (session.frames_sent + 1, credit, released);
             let (from, to) = (self.ours.clone(), (self.theirs.clone(), session.to));
             outbox.push((session.node.clone(), Frame { from, to, session: session.id, body }));
@@ -271,8 +271,8 @@ pub(super) struct Caller {
     route: Option<Route>,
     needs_session: bool,
     silent_ticks: u32,
-    /// How many calls the callee had when it last opened a session, and whether one further in is ahead of it.
-    callee: Option<(u64, bool)>,
+    /// What the callee has said last.
+    callee: Option<Progress>,
 }
 
 impl Caller {
@@ -307,7 +307,13 @@ impl Caller {
 
     /// Whether the callee, or one further in, has run calls that we have yet to make again.
     pub(super) fn is_replaying(&self) -> bool {
-        self.callee.is_some_and(|(read, is_replaying)| is_replaying || read > self.channel.ledger.written)
+        self.callee.is_some_and(|it| it.is_replaying || it.read > self.channel.ledger.written)
+    }
+
+    /// Whether all our calls have been run, also by the subsystems further in.
+    pub(super) fn is_settled(&self) -> bool {
+        self.channel.is_in(self.id)
+            && self.callee.is_some_and(|it| it.is_settled && it.read >= self.channel.ledger.written)
     }
 
     pub(super) fn receive(&mut self, frame: Frame) {
@@ -316,12 +322,12 @@ impl Caller {
         };
         self.silent_ticks = 0;
         match frame.body {
-            Body::Opened { read, contacts, is_replaying } if !self.channel.is_in(self.id) => {
-                self.channel.begin_session(self.id, route, read, &contacts);
-                self.callee = Some((read, is_replaying));
+            Body::Opened { progress, contacts } if !self.channel.is_in(self.id) => {
+                self.channel.begin_session(self.id, route, progress.read, &contacts);
+                self.callee = Some(progress);
             }
             Body::Data(data) if self.channel.receive(&data) => {
-                self.callee = self.callee.map(|(read, _)| (read, data.is_replaying));
+                self.callee = Some(data.progress);
                 // A callee without snapshots can lose a call that it has released.
                 self.channel.drop_before(data.released.min(self.channel.ledger.read));
             }
@@ -347,6 +353,6 @@ impl Caller {
             let open = Open { lineage, oldest, read, contacts: self.channel.contacts() };
             outbox.push(self.channel.frame(route, self.id, Body::Open(open)));
         }
-        self.channel.flush(false, outbox);
+        self.channel.flush(Progress::default(), outbox);
     }
 }

@@ -25,7 +25,6 @@ pub(super) fn open(post: &Arc<Post>, generation: Generation) -> (Inlet, Outlet) 
     let machine = Machine::new(&layout.system, &layout.system.initial_states());
     let (items, caller) = (Items::new(&machine), Caller::new(channel, generation));
     let gateway = Gateway { post: post.clone(), generation, feed, machine, items, caller, batches: VecDeque::new() };
-    post.register_here(GATEWAY, generation);
     post.remote.system().spawn_task(gateway.run(post.inbox(GATEWAY, generation)));
     (inlet, outlet)
 }

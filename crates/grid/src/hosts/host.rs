@@ -17,7 +17,7 @@ use super::descriptor::Descriptor;
 use super::gateway;
 use super::layout::{Layout, describe, first_difference, hash};
 use super::messages::{Body, Frame, GATEWAY, Generation, Registration, Route, ToHost};
-use super::post::{FRAMES, HOST, Letter, Post};
+use super::post::{FRAMES, Guidance, HOST, Letter, Post};
 use crate::flow::{Inlet, Outlet};
 use crate::system::StaticSystem;
 
@@ -172,11 +172,16 @@ impl Host {
     /// Signals need one order, so a deployment has one inlet at a time. Opening it again, on any host, fails the last.
     pub fn open(&self) -> (Inlet, Outlet) {
         let (view, me) = (self.membership.view(), self.membership.me());
-        let known = self.post.guidance.borrow().routers.get(GATEWAY).map(|it| it.generation).unwrap_or_default();
         // Two hosts that open it at the same moment still differ by their positions.
         let position = view.members.iter().position(|member| member.id == me.id).unwrap_or(view.members.len());
-        let serial = (known.serial | u64::from(u16::MAX)) + 1 + position as u64;
-        gateway::open(&self.post, Generation { view: view.epoch.max(known.view), serial })
+        let mut generation = Generation::default();
+        self.post.guidance.send_modify(|Guidance { routers, .. }| {
+            let known = routers.get(GATEWAY).map(|it| it.generation).unwrap_or_default();
+            let serial = (known.serial | u64::from(u16::MAX)) + 1 + position as u64;
+            generation = Generation { view: view.epoch.max(known.view), serial };
+            routers.insert(GATEWAY.to_owned(), Route { generation, node: me.node });
+        });
+        gateway::open(&self.post, generation)
     }
 
     /// Moves its subsystems to other hosts of the descriptor, whatever their [`OnDeath`](super::OnDeath), and leaves.

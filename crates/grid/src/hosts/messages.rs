@@ -54,15 +54,25 @@ pub(super) struct Frame {
 #[derive(Debug, Serialize, Deserialize)]
 pub(super) enum Body {
     Open(Open),
-    /// The callee wants the calls from number `read` on.
+    /// The callee wants the calls that it has not read.
     Opened {
-        read: u64,
+        progress: Progress,
         contacts: Vec<String>,
-        is_replaying: bool,
     },
     Data(Data),
     /// The callee has no such session.
     Lost,
+}
+
+/// How far a callee has come.
+#[derive(Clone, Copy, Debug, Default, Serialize, Deserialize)]
+pub(super) struct Progress {
+    /// How many calls it has taken.
+    pub(super) read: u64,
+    /// Whether they have all been run, also by the subsystems further in.
+    pub(super) is_settled: bool,
+    /// Whether a subsystem further in has run calls that this one has yet to make again.
+    pub(super) is_replaying: bool,
 }
 
 /// The caller begins a session.
@@ -87,8 +97,8 @@ pub(super) struct Data {
     pub(super) credit: u64,
     /// The sender will never ask for the items before this one again.
     pub(super) released: u64,
-    /// Whether a subsystem further in has run calls that the sender has yet to make again.
-    pub(super) is_replaying: bool,
+    /// Only that of a callee means something.
+    pub(super) progress: Progress,
     /// Whether the receiver must answer, even with nothing.
     pub(super) is_ping: bool,
 }

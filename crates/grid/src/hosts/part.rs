@@ -15,7 +15,7 @@ use serde::{Deserialize, Serialize};
 use super::channel::{Caller, Channel, Ledger, Outbox};
 use super::items::{Items, error_at};
 use super::layout::Layout;
-use super::messages::{Body, Frame, GATEWAY, Generation, Lineage, Open, Route, Routers, SessionId};
+use super::messages::{Body, Frame, GATEWAY, Generation, Lineage, Open, Progress, Route, Routers, SessionId};
 use crate::codec::from_message_pack;
 use crate::engine::{Machine, Stage};
 use crate::link::AnyState;
@@ -23,6 +23,9 @@ use crate::schema::UNHANDLED;
 
 /// How many runs may be under way. At a million per second, that covers a round trip of four milliseconds.
 const RUNS_MAX: usize = 4_096;
+
+/// How many bytes the runs under way may make, if they are like the last ones. Their number starts at one and doubles.
+const RUN_BYTES_MAX: usize = 4 << 20;
 
 /// After so many bytes of calls and answers a snapshot is due. At twice as many, no runs are admitted until it is stored.
 const UNSAVED_BYTES_MAX: usize = 8 << 20;
@@ -35,6 +38,8 @@ const FORMAT: u32 = 1;
 pub(super) struct Image {
     format: u32,
     generation: Generation,
+    /// Whether a start that is handed this image has to store it before it takes calls.
+    needs_storing: bool,
     /// By path, each with its type.
     states: BTreeMap<String, (String, Bytes)>,
     upstream: Ledger,
@@ -54,6 +59,7 @@ impl Image {
     /// The image that a start goes on from. That of a move is the newer, unless a later start has stored a snapshot.
     pub(super) fn newest(moved: Option<Self>, stored: Option<Self>) -> Option<Self> {
         let Some(mut stored) = stored else { return moved };
+        stored.needs_storing = false;
         once(&mut stored.upstream).chain(stored.downstream.values_mut()).for_each(|it| it.released = it.read);
         moved.filter(|moved| moved.generation >= stored.generation).or(Some(stored))
     }
@@ -73,6 +79,8 @@ pub(super) struct Part {
     opening: Option<(Route, Open)>,
     callees: Vec<Callee>,
     last_lineage: u64,
+    /// How many runs may be under way, by the size of the last ones.
+    runs_max: usize,
     saves: Saves,
     is_leaving: bool,
     outbox: Outbox,
@@ -95,10 +103,17 @@ struct Saves {
     bytes_under_way: usize,
     /// What each channel had read in the image that is being stored.
     under_way: Option<Vec<(Lineage, u64)>>,
-    /// The caller has changed, and no image has that yet.
-    has_new_caller: bool,
-    /// No call is taken until the snapshot with the new caller is stored.
+    /// No image has been taken since [`require`](Self::require) was called.
+    is_uncovered: bool,
+    /// None has been stored since. No caller is let in meanwhile.
     is_required: bool,
+}
+
+impl Saves {
+    /// Notes that the last snapshot and the calls since then would no longer lead to this state.
+    fn require(&mut self) {
+        (self.is_uncovered, self.is_required) = (true, true);
+    }
 }
 
 impl Part {
@@ -140,7 +155,8 @@ impl Part {
             newest_session: SessionId::default(),
             opening: None,
             last_lineage: 0,
-            saves: Saves::default(),
+            saves: Saves { is_uncovered: image.needs_storing, is_required: image.needs_storing, ..Saves::default() },
+            runs_max: 1,
             is_leaving: false,
             outbox: Outbox::new(),
         })
@@ -189,12 +205,12 @@ impl Part {
         self.answer_opening();
         while self.turn() {}
         self.answer_opening();
-        let is_replaying = self.is_replaying();
         if self.saves.every_ticks.is_none() {
             self.channels().for_each(|channel| channel.ledger.released = channel.ledger.read);
             self.saves.bytes = 0;
+            self.saves.require();
         }
-        self.upstream.flush(is_replaying, &mut self.outbox);
+        self.upstream.flush(self.progress(), &mut self.outbox);
         self.callees.iter_mut().for_each(|callee| callee.caller.flush(&mut self.outbox));
         mem::take(&mut self.outbox)
     }
@@ -207,7 +223,7 @@ impl Part {
                 self.stage.answer(call, |machine, made| bytes += caller.channel.read(&self.items, machine, made));
             }
         }
-        let room = if self.admits() { RUNS_MAX - self.stage.len() } else { 0 };
+        let room = if self.admits() { self.runs_max.saturating_sub(self.stage.len()) } else { 0 };
         for _ in 0..room {
             if !self.upstream.has_item() {
                 break;
@@ -228,7 +244,11 @@ impl Part {
             bytes += caller.channel.write(&self.items, &mut self.stage.machine, once(call.signal));
             waiting.push_back(call.number);
         }
+        let before = self.stage.len();
         self.stage.take_finished(|machine, outputs| bytes += self.upstream.write(&self.items, machine, outputs));
+        if let finished @ 1.. = before - self.stage.len() {
+            self.runs_max = (RUN_BYTES_MAX * finished / bytes).min(self.runs_max + finished).clamp(1, RUNS_MAX);
+        }
         self.saves.bytes += bytes;
         true
     }
@@ -239,8 +259,10 @@ impl Part {
         !is_held && self.upstream.has_room() && self.callees.iter().all(|callee| callee.caller.channel.has_room())
     }
 
-    fn is_replaying(&self) -> bool {
-        self.callees.iter().any(|callee| callee.caller.is_replaying())
+    fn progress(&self) -> Progress {
+        let callers = || self.callees.iter().map(|callee| &callee.caller);
+        let is_settled = self.is_idle() && callers().all(Caller::is_settled);
+        Progress { read: self.upstream.ledger.read, is_settled, is_replaying: callers().any(Caller::is_replaying) }
     }
 
     /// A caller is let in only when all callees have been reached. So no signal enters before all subsystems exist.
@@ -251,15 +273,15 @@ impl Part {
         };
         let ours = &self.upstream.ledger;
         if open.lineage != ours.lineage || open.oldest > ours.read || ours.oldest > open.read {
-            if !self.is_idle() {
+            // Until then a callee may seem to be ahead, though it only waits for calls that we still have.
+            if !self.progress().is_settled {
                 return;
             }
             self.change_caller(open.lineage, open.oldest);
         }
         let is_stored = !self.saves.is_required || self.saves.every_ticks.is_none();
         let Some((caller, open)) = self.opening.take_if(|_| is_stored && has_met_all(&self.callees)) else { return };
-        let (read, contacts) = (self.upstream.ledger.read, self.upstream.contacts());
-        let opened = Body::Opened { read, contacts, is_replaying: self.is_replaying() };
+        let opened = Body::Opened { progress: self.progress(), contacts: self.upstream.contacts() };
         self.outbox.push(self.upstream.frame(&caller, self.newest_session, opened));
         self.upstream.begin_session(self.newest_session, caller, open.read, &open.contacts);
     }
@@ -267,7 +289,7 @@ impl Part {
     /// The calls that come now are not the sequel to those that it has had: one of the two ends has lost its memory.
     fn change_caller(&mut self, lineage: Lineage, first: u64) {
         self.upstream.restart(lineage, first);
-        (self.saves.has_new_caller, self.saves.is_required) = (true, true);
+        self.saves.require();
         // These would take our next calls for the ones that they have had, and give the old answers.
         for callee in self.callees.iter_mut().filter(|callee| callee.caller.is_replaying()) {
             self.last_lineage += 1;
@@ -280,11 +302,11 @@ impl Part {
     }
 
     fn is_snapshot_due(&self) -> bool {
-        let Saves { every_ticks: Some(every), under_way: None, ticks, bytes, has_new_caller, .. } = self.saves else {
+        let Saves { every_ticks: Some(every), under_way: None, ticks, bytes, is_uncovered, .. } = self.saves else {
             return false;
         };
         let Ledger { read, released, .. } = self.upstream.ledger;
-        has_new_caller || bytes > UNSAVED_BYTES_MAX || (read > released && ticks >= every)
+        is_uncovered || bytes > UNSAVED_BYTES_MAX || (read > released && ticks >= every)
     }
 
     /// The snapshot to store, if it is time for one.
@@ -294,7 +316,7 @@ impl Part {
         }
         let positions = self.channels().map(|channel| (channel.ledger.lineage, channel.ledger.read)).collect();
         let saves = &mut self.saves;
-        (saves.under_way, saves.ticks, saves.has_new_caller) = (Some(positions), 0, false);
+        (saves.under_way, saves.ticks, saves.is_uncovered) = (Some(positions), 0, false);
         saves.bytes_under_way = mem::take(&mut saves.bytes);
         self.image().map(Some)
     }
@@ -302,7 +324,7 @@ impl Part {
     /// That snapshot is stored, so the neighbours may drop what it covers.
     pub(super) fn saved(&mut self) {
         let positions = self.saves.under_way.take().unwrap_or_default();
-        (self.saves.is_required, self.saves.bytes_under_way) = (self.saves.has_new_caller, 0);
+        (self.saves.is_required, self.saves.bytes_under_way) = (self.saves.is_uncovered, 0);
         for (channel, (_, read)) in self.channels().zip(positions).filter(|(it, (of, _))| it.ledger.lineage == *of) {
             channel.ledger.released = channel.ledger.released.max(read.min(channel.ledger.read));
             channel.announce_release();
@@ -311,7 +333,12 @@ impl Part {
 
     /// It must be [idle](Self::is_idle).
     pub(super) fn image(&mut self) -> Result<Vec<u8>, String> {
-        let mut image = Image { format: FORMAT, generation: self.generation, ..Image::default() };
+        let mut image = Image {
+            format: FORMAT,
+            generation: self.generation,
+            needs_storing: self.saves.is_required,
+            ..Image::default()
+        };
         for position in self.layout.states(self.subsystem) {
             let state = &self.layout.schema().states[position];
             let bytes = (self.layout.system.0.code.codecs.states[&position].write)(&self.states[position]);

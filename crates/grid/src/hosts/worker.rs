@@ -22,6 +22,8 @@ const PAGE_BYTES: usize = 1 << 20;
 /// The pause before a subsystem that has failed is started again, and before a journal is tried again.
 const FAILURE_PAUSE: Duration = Duration::from_secs(1);
 
+type Saving = BoxFuture<'static, Result<(), String>>;
+
 pub(super) struct Worker {
     post: Arc<Post>,
     subsystem: usize,
@@ -91,7 +93,7 @@ impl Worker {
 
     async fn serve(&mut self, mut part: Part) -> Result<(), String> {
         let (mut guidance, mut ticks, mut letters) = (self.post.guidance.subscribe(), ticks(), Vec::new());
-        let (mut saving, mut fetch) = (None::<BoxFuture<'static, Result<(), String>>>, None);
+        let (mut saving, mut fetch) = (None::<Saving>, None);
         guidance.mark_changed();
         loop {
             tokio::select! {
@@ -118,17 +120,30 @@ impl Worker {
                 }
             }
             self.post.send(part.work()).await;
-            if let Some(image) = part.take_snapshot()? {
-                let snapshots = self.snapshots()?;
-                saving = Some(Box::pin(async move { patiently(|| snapshots.save(&image)).await }));
-                self.post.send(part.work()).await;
+            // If either of these fails, the part is the only copy of its states, and so it must not end.
+            match part.take_snapshot().and_then(|image| image.map(|image| self.store(image)).transpose()) {
+                Ok(None) => {}
+                Ok(started) => {
+                    saving = started;
+                    self.post.send(part.work()).await;
+                }
+                Err(problem) => error!("no more snapshots are stored, and signals will soon wait: {problem}"),
             }
             if let Some((offset, reply)) = fetch.take_if(|_| part.is_idle()) {
-                let image = part.image()?.into();
-                reply.send(Some(page_of(&image, offset)));
-                return self.hand_over(image).await;
+                match part.image().map(Bytes::from) {
+                    Ok(image) => {
+                        reply.send(Some(page_of(&image, offset)));
+                        return self.hand_over(image).await;
+                    }
+                    Err(problem) => error!("the subsystem can't move, and signals wait: {problem}"),
+                }
             }
         }
+    }
+
+    fn store(&self, image: Vec<u8>) -> Result<Saving, String> {
+        let snapshots = self.snapshots()?;
+        Ok(Box::pin(async move { patiently(|| snapshots.save(&image)).await }))
     }
 
     /// Keeps the image until a later start runs. If that one dies first, the next gets it.
