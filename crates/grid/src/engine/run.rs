@@ -85,7 +85,7 @@ struct Frame {
     next: Vec<Signal>,
     /// The calls in `next`, each with its input.
     calls: Vec<(u32, u32)>,
-    /// How many of them are known to be answered.
+    /// How many of the last ones are known to be answered.
     answered: usize,
     outputs: Vec<Signal>,
 }
@@ -98,7 +98,9 @@ impl Frame {
 
     /// Puts each answer in the place of its call. False if one is missing.
     fn take_answers(&mut self, surroundings: &mut impl Surroundings) -> bool {
-        self.answered += self.calls[self.answered..].iter().take_while(|it| surroundings.is_answered(it.0)).count();
+        // From the end: a system answers in order, so the run wakes once for each system and not for each answer.
+        let open = self.calls.iter().rev().skip(self.answered);
+        self.answered += open.take_while(|it| surroundings.is_answered(it.0)).count();
         if self.answered < self.calls.len() {
             return false;
         }
