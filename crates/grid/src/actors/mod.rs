@@ -133,7 +133,7 @@ impl Actors {
         let (inlet, outlet, feed) = flow::boundary(&self.system, self.window, move |task| {
             spawner.spawn_task(task);
         });
-        let monitor = Monitor::new(schema, &setup.tops, feed.clone());
+        let monitor = Monitor::new(&self.system, &setup.tops, feed.clone());
         let mut crew = Crew { feed, members: Vec::new(), has_ended: false };
         // From the inside out, so that each is given the addresses of those that it calls.
         for &top in setup.tops.iter().rev() {

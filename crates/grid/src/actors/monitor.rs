@@ -5,7 +5,8 @@ use std::sync::{Arc, Mutex};
 
 use crate::flow::{Feed, Queued};
 use crate::lock;
-use crate::schema::Schema;
+use crate::picture::Counters;
+use crate::system::StaticSystem;
 
 /// Shows what a flow on actors is doing. It is cheap to clone, does not keep the flow open, and works after its end.
 ///
@@ -14,7 +15,7 @@ use crate::schema::Schema;
 #[derive(Clone)]
 pub struct Monitor {
     feed: Feed,
-    contacts: usize,
+    system: StaticSystem,
     gauges: Arc<[(usize, Gauge)]>,
 }
 
@@ -41,12 +42,13 @@ pub(super) struct Report {
 }
 
 impl Monitor {
-    pub(super) fn new(schema: &Schema, tops: &[usize], feed: Feed) -> Self {
+    pub(super) fn new(system: &StaticSystem, tops: &[usize], feed: Feed) -> Self {
+        let schema = system.schema();
         let gauge = |top: &usize| {
             let load = Load { path: schema.systems[*top].path.clone(), ..Load::default() };
             (*top, Arc::new(Mutex::new(Report { counts: vec![0; schema.contacts.len()], load })))
         };
-        Self { feed, contacts: schema.contacts.len(), gauges: tops.iter().map(gauge).collect() }
+        Self { feed, system: system.clone(), gauges: tops.iter().map(gauge).collect() }
     }
 
     pub(super) fn gauge(&self, top: usize) -> Gauge {
@@ -55,11 +57,21 @@ impl Monitor {
 
     /// How many signals each contact has had, in the order of the [schema](crate::schema::Schema::contacts).
     pub fn counts(&self) -> Vec<u64> {
-        let mut all = vec![0; self.contacts];
+        let mut all = vec![0; self.system.schema().contacts.len()];
         for (_, gauge) in self.gauges.iter() {
             all.iter_mut().zip(&lock(gauge).counts).for_each(|(sum, count)| *sum += count);
         }
         all
+    }
+
+    /// The counts by path, for [pictures and metrics](crate::picture). A system that has an actor has its
+    /// [runs](Load::runs) as its queue length.
+    pub fn counters(&self) -> Counters {
+        let mut counters = Counters::new(self.system.schema(), &self.counts());
+        for Load { path, runs, .. } in self.loads() {
+            counters.systems.entry(path).or_default().queue_len = Some(runs as u64);
+        }
+        counters
     }
 
     /// The load of each actor, the outermost first.

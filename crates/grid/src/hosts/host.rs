@@ -15,10 +15,13 @@ use tokio::time::timeout;
 use super::control::{Command, Control};
 use super::descriptor::Descriptor;
 use super::gateway;
-use super::layout::{Layout, describe, first_difference, hash};
+use super::layout::{Layout, check, describe, first_difference, hash};
 use super::messages::{Body, Frame, GATEWAY, Generation, Registration, Route, ToHost};
+use super::plan::Plan;
 use super::post::{FRAMES, Guidance, HOST, Letter, Post};
+use super::readings;
 use crate::flow::{Inlet, Outlet};
+use crate::picture::Counters;
 use crate::system::StaticSystem;
 
 /// How many messages may wait for the host. One that is dropped is repeated.
@@ -144,16 +147,43 @@ impl Host {
     /// # Errors
     /// If it does not fit the system, or this host has a different one whose version is at least as high.
     pub async fn apply(&self, descriptor: Descriptor) -> Result<(), HostError> {
-        self.post.layout.check(&descriptor).map_err(HostError::Descriptor)?;
-        if descriptor.snapshot_every_ms.is_some() && self.post.journal.is_none() {
-            return Err(HostError::Descriptor("it asks for snapshots, but this host has no journal".into()));
-        }
+        self.check(&descriptor)?;
         drop(self.commands.send(Command::Apply(descriptor.clone())).await);
         self.until(|me| me.descriptor.as_ref().is_some_and(|it| it.version >= descriptor.version)).await;
         match self.descriptor().filter(|current| *current != descriptor) {
             Some(it) => Err(HostError::Descriptor(format!("its version must be higher than {}", it.version))),
             None => Ok(()),
         }
+    }
+
+    /// Says what [applying](Self::apply) a descriptor would do, and changes nothing. For a new build, see [`Plan::new`].
+    ///
+    /// # Errors
+    /// If `apply` would refuse it now.
+    pub fn plan(&self, descriptor: &Descriptor) -> Result<Plan, HostError> {
+        self.check(descriptor)?;
+        let (schema, current) = (self.post.layout.schema(), self.descriptor());
+        Plan::new((schema, current.as_ref()), (schema, descriptor)).map_err(|error| HostError::Descriptor(error.0))
+    }
+
+    fn check(&self, descriptor: &Descriptor) -> Result<(), HostError> {
+        check(self.post.layout.schema(), descriptor).map_err(HostError::Descriptor)?;
+        if descriptor.snapshot_every_ms.is_some() && self.post.journal.is_none() {
+            return Err(HostError::Descriptor("it asks for snapshots, but this host has no journal".into()));
+        }
+        Ok(())
+    }
+
+    /// The numbers of the subsystems on this host. Each has this host's name, and its runs under way as its queue length.
+    ///
+    /// A signal is counted where it is read, so the output of a subsystem is counted by the one around it. Contacts and
+    /// systems that belong to other hosts are left out: join the maps of all hosts to see the whole system.
+    ///
+    /// A subsystem reports ten times a second, unless it is stuck in a link or waits for a full connection. It counts
+    /// from zero whenever it starts or moves, and signals that are run again after a death count again.
+    pub fn counters(&self) -> Counters {
+        let name = self.registration.borrow().name.clone();
+        readings::counters(&self.post.layout, &name, &self.post.readings())
     }
 
     /// The newest descriptor that it has.

@@ -14,8 +14,7 @@ impl Layout {
     /// The error has a line for each reason why the system can't be deployed.
     pub(super) fn new(system: &StaticSystem) -> Result<Self, String> {
         let schema = system.schema();
-        let crosses = |it: &usize| schema.contacts.iter().any(|contact| contact.system == *it && contact.crosses);
-        let layout = Self { system: system.clone(), subsystems: (0..schema.systems.len()).filter(crosses).collect() };
+        let layout = Self { system: system.clone(), subsystems: subsystems(schema) };
         if !layout.subsystems.contains(&ROOT) {
             return Err("/: its inputs and outputs must be marked with `crosses`".into());
         }
@@ -47,7 +46,7 @@ impl Layout {
 
     /// The subsystem that a system runs in.
     pub(super) fn around(&self, system: usize) -> usize {
-        self.schema().outwards(system).find(|it| self.subsystems.contains(it)).unwrap_or(ROOT)
+        around(self.schema(), &self.subsystems, system)
     }
 
     /// The subsystem that calls this one.
@@ -81,31 +80,43 @@ impl Layout {
         let contacts = self.schema().contacts.iter().enumerate();
         contacts.filter(|(at, it)| *at == UNHANDLED || counts(it.system, it.role)).map(|(at, _)| at).collect()
     }
+}
 
-    /// The error has a line for each reason why the descriptor does not fit.
-    pub(super) fn check(&self, descriptor: &Descriptor) -> Result<(), String> {
-        let mut problems = Vec::new();
-        for path in descriptor.places.keys().filter(|path| self.paths().all(|it| it != *path)) {
-            problems.push(match self.schema().system(path) {
-                Some(_) => format!("{path}: to have a place, its inputs and outputs must be marked with `crosses`"),
-                None => {
-                    format!("{path}: there is no such system; there are {}", Vec::from_iter(self.paths()).join(", "))
-                }
-            });
-        }
-        for &subsystem in &self.subsystems {
-            let (path, has_states) = (self.path(subsystem), self.states(subsystem).next().is_some());
-            match (descriptor.place_of(path).map(|place| place.on_death), descriptor.snapshot_every_ms) {
-                (None, _) => problems.push(format!("{path}: it has no place")),
-                (Some(OnDeath::Restore), None) => problems.push(format!("{path}: `restore` needs snapshots")),
-                (Some(OnDeath::Move), Some(_)) if has_states => {
-                    problems.push(format!("{path}: `move` would lose the states in its snapshots; use `restore`"));
-                }
-                _ => {}
+/// The systems whose boundaries cross.
+pub(super) fn subsystems(schema: &Schema) -> Vec<usize> {
+    let crosses = |it: &usize| schema.contacts.iter().any(|contact| contact.system == *it && contact.crosses);
+    (0..schema.systems.len()).filter(crosses).collect()
+}
+
+/// The subsystem that a system runs in.
+pub(super) fn around(schema: &Schema, subsystems: &[usize], system: usize) -> usize {
+    schema.outwards(system).find(|it| subsystems.contains(it)).unwrap_or(ROOT)
+}
+
+/// The error has a line for each reason why the descriptor does not fit.
+pub(super) fn check(schema: &Schema, descriptor: &Descriptor) -> Result<(), String> {
+    let (subsystems, mut problems) = (subsystems(schema), Vec::new());
+    let paths = Vec::from_iter(subsystems.iter().map(|it| schema.systems[*it].path.as_str()));
+    for path in descriptor.places.keys().filter(|path| !paths.contains(&path.as_str())) {
+        problems.push(match schema.system(path) {
+            Some(_) => format!("{path}: to have a place, its inputs and outputs must be marked with `crosses`"),
+            None => {
+                format!("{path}: there is no such system; there are {}", paths.join(", "))
             }
-        }
-        if problems.is_empty() { Ok(()) } else { Err(problems.join("\n")) }
+        });
     }
+    for (&subsystem, path) in subsystems.iter().zip(paths) {
+        let has_states = schema.states.iter().any(|state| around(schema, &subsystems, state.system) == subsystem);
+        match (descriptor.place_of(path).map(|place| place.on_death), descriptor.snapshot_every_ms) {
+            (None, _) => problems.push(format!("{path}: it has no place")),
+            (Some(OnDeath::Restore), None) => problems.push(format!("{path}: `restore` needs snapshots")),
+            (Some(OnDeath::Move), Some(_)) if has_states => {
+                problems.push(format!("{path}: `move` would lose the states in its snapshots; use `restore`"));
+            }
+            _ => {}
+        }
+    }
+    if problems.is_empty() { Ok(()) } else { Err(problems.join("\n")) }
 }
 
 /// All that two builds must agree on, one item per line.

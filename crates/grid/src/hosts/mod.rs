@@ -41,6 +41,9 @@
 //! # Ok(()) }
 //! ```
 //!
+//! A descriptor can also be a [text](Descriptor::parse), in a file that a host [follows](Host::follow_file). A [`Plan`]
+//! says what a change would do, and [`Host::counters`] what the subsystems are doing.
+//!
 //! # What is promised
 //!
 //! | what happens | with snapshots | without |
@@ -60,6 +63,7 @@
 mod channel;
 mod control;
 mod descriptor;
+mod follow;
 mod gateway;
 mod host;
 mod items;
@@ -67,9 +71,14 @@ mod layout;
 mod messages;
 mod orders;
 mod part;
+mod plan;
 mod post;
+mod readings;
 mod snapshots;
+mod text;
 mod worker;
 
 pub use self::descriptor::{Descriptor, OnDeath, Place};
 pub use self::host::{Host, HostBuilder, HostError};
+pub use self::plan::{Plan, PlanError, Rollout, StateChange, SubsystemChange};
+pub use self::text::ParseError;

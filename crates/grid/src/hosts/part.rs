@@ -16,6 +16,7 @@ use super::channel::{Caller, Channel, Ledger, Outbox};
 use super::items::{Items, error_at};
 use super::layout::Layout;
 use super::messages::{Body, Frame, GATEWAY, Generation, Lineage, Open, Progress, Route, Routers, SessionId};
+use super::readings::Reading;
 use crate::codec::from_message_pack;
 use crate::engine::{Machine, Stage};
 use crate::link::AnyState;
@@ -174,6 +175,10 @@ impl Part {
 
     pub(super) fn is_idle(&self) -> bool {
         self.stage.len() == 0
+    }
+
+    pub(super) fn reading(&self) -> Reading {
+        Reading { subsystem: self.subsystem, counts: self.stage.machine.counts().to_vec(), runs: self.stage.len() }
     }
 
     pub(super) fn tick(&mut self) {

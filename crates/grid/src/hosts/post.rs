@@ -13,6 +13,7 @@ use tokio::time::{Interval, MissedTickBehavior, interval};
 use super::channel::Outbox;
 use super::layout::Layout;
 use super::messages::{Frame, Generation, Page, Route, Routers, ToHost};
+use super::readings::Reading;
 use crate::lock;
 
 /// The names under which a node takes messages for its host, and frames.
@@ -31,6 +32,8 @@ pub(super) struct Post {
     pub(super) journal: Option<Arc<dyn Journal>>,
     pub(super) guidance: watch::Sender<Guidance>,
     inboxes: Mutex<BTreeMap<(String, Generation), mpsc::Sender<Letter>>>,
+    /// One for each inbox at most.
+    readings: Mutex<BTreeMap<(String, Generation), Reading>>,
 }
 
 /// What the subsystems of a host follow.
@@ -57,14 +60,19 @@ pub(super) struct Inbox {
 
 impl Post {
     pub(super) fn new(layout: Layout, remote: &Remote, journal: Option<Arc<dyn Journal>>) -> Arc<Self> {
-        let (guidance, inboxes) = Default::default();
-        Arc::new(Self { layout: Arc::new(layout), remote: remote.clone(), journal, guidance, inboxes })
+        let (guidance, inboxes, readings) = Default::default();
+        Arc::new(Self { layout: Arc::new(layout), remote: remote.clone(), journal, guidance, inboxes, readings })
     }
 
     pub(super) fn inbox(self: &Arc<Self>, path: &str, generation: Generation) -> Inbox {
         let ((sender, letters), key) = (mpsc::channel(LETTERS_MAX), (path.to_owned(), generation));
         lock(&self.inboxes).insert(key.clone(), sender);
         Inbox { post: self.clone(), key, letters }
+    }
+
+    /// Of two starts of one subsystem, the later comes last.
+    pub(super) fn readings(&self) -> Vec<Reading> {
+        lock(&self.readings).values().cloned().collect()
     }
 
     /// A letter for a start that is not here, or has no room, is dropped. Its sender tries again.
@@ -99,8 +107,16 @@ impl Post {
     }
 }
 
+impl Inbox {
+    /// Publishes the numbers of its start, until this is dropped.
+    pub(super) fn report(&self, reading: Reading) {
+        lock(&self.post.readings).insert(self.key.clone(), reading);
+    }
+}
+
 impl Drop for Inbox {
     fn drop(&mut self) {
+        lock(&self.post.readings).remove(&self.key);
         let sender = lock(&self.post.inboxes).remove(&self.key);
         drop(sender);
     }

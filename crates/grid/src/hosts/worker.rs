@@ -107,7 +107,10 @@ impl Worker {
                     saving = None;
                     outcome.map(|()| part.saved())?;
                 }
-                _ = ticks.tick() => part.tick(),
+                _ = ticks.tick() => {
+                    part.tick();
+                    self.inbox.report(part.reading());
+                }
                 _ = self.inbox.letters.recv_many(&mut letters, LETTERS_MAX) => {}
             }
             for letter in letters.drain(..) {

@@ -50,7 +50,7 @@ pub struct SystemCounters {
     /// How many errors its [contact for them](crate::Builder::errors) has had. The outermost system also counts those
     /// that nobody has handled.
     pub errors: u64,
-    /// How many signals are waiting for it.
+    /// How many signals are waiting for it, or are being run by it.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub queue_len: Option<u64>,
     /// How long its ticks take on average.

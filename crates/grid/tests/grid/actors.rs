@@ -7,6 +7,7 @@ use fastrand::Rng;
 use quorate_actor::System;
 use quorate_grid::actors::{Actors, Monitor, StartError};
 use quorate_grid::flow::Failed;
+use quorate_grid::picture::Counters;
 use quorate_grid::{Builder, Contact, Port, Runner, Signals, StaticSystem};
 use tokio::time::timeout;
 
@@ -40,6 +41,9 @@ async fn compare_with_the_reference(seed: u64) {
     let mut reference = Runner::new(&case.system);
     assert_eq!(format!("{outputs:?}"), format!("{:?}", reference.run(case.inputs())), "seed {seed}");
     assert_eq!(monitor.counts(), reference.counts(), "seed {seed}");
+    let mut counters = Counters::new(case.system.schema(), reference.counts());
+    monitor.loads().iter().for_each(|load| counters.systems.get_mut(&load.path).unwrap().queue_len = Some(0));
+    assert_eq!(monitor.counters(), counters, "seed {seed}");
 }
 
 /// `GRID_SEEDS=20000` makes a long run.

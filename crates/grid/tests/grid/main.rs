@@ -2,8 +2,10 @@
 
 mod actors;
 mod analysis;
+mod descriptors;
 mod flow;
 mod model;
+mod operating;
 mod parallel;
 mod pictures;
 mod random;

@@ -30,7 +30,7 @@ const CRATES: &[(&str, &[&str])] = &[
     ("actor-macros", &[]),
     ("actor", &["actor-macros", "api"]),
     ("actor-sim", &["actor", "base"]),
-    ("grid", &["actor"]),
+    ("grid", &["actor", "hcl"]),
     ("grid-sim", &["actor", "actor-sim", "grid"]),
     ("consensus", &["base"]),
     ("gossip", &["base"]),

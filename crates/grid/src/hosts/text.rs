@@ -1,0 +1,198 @@
+//! A descriptor as people write it. What hosts send each other is its serde form, which has different keys.
+
+use std::collections::{BTreeMap, BTreeSet};
+use std::fmt::{self, Write as _};
+
+use quorate_hcl::Kind;
+use quorate_hcl::syntax::{Item, Key, Node, Shape};
+
+use super::descriptor::{Descriptor, OnDeath, Place};
+
+/// The units of a duration in milliseconds, the largest first.
+const UNITS: [(&str, u64); 4] = [("h", 3_600_000), ("m", 60_000), ("s", 1_000), ("ms", 1)];
+
+/// The first mistake in the text of a [`Descriptor`].
+#[derive(Clone, Debug, PartialEq, Eq, thiserror::Error)]
+#[error("line {line}: {problem}")]
+#[non_exhaustive]
+pub struct ParseError {
+    /// Counted from 1.
+    pub line: usize,
+    /// What is wrong there.
+    pub problem: String,
+}
+
+impl Descriptor {
+    /// Reads HCL, or JSON if the text begins with `{`. `Display` writes HCL that gives the same descriptor.
+    ///
+    /// ```
+    /// # use quorate_grid::hosts::Descriptor;
+    /// let descriptor = Descriptor::parse(r#"
+    ///     version        = 2
+    ///     snapshot_every = "1s"        # Optional. A whole number of ms, s, m or h.
+    ///     spares         = ["reserve"] # Optional.
+    ///
+    ///     place "/"        { host = "front" on_death = "wait" }
+    ///     place "/counter" { host = "big"   on_death = "restore" } # Or "move".
+    /// "#)?;
+    /// assert_eq!(descriptor.places["/counter"].host, "big");
+    /// assert_eq!(Descriptor::parse(&descriptor.to_string())?, descriptor);
+    ///
+    /// Descriptor::parse(r#"{"version": 1, "place": {"/": {"host": "front", "on_death": "wait"}}}"#)?;
+    /// # Ok::<(), quorate_grid::hosts::ParseError>(())
+    /// ```
+    ///
+    /// # Errors
+    /// For a key that is unknown, repeated or missing, and for a bad value. Whether the descriptor fits a system is
+    /// checked when it is [planned](super::Host::plan) or [applied](super::Host::apply).
+    pub fn parse(text: &str) -> Result<Self, ParseError> {
+        let items = quorate_hcl::parse_syntax(text).map_err(|error| mistake(error.line, error.problem))?;
+        let (blocks, others): (Vec<_>, Vec<_>) = items.iter().partition(|item| item.key.name == "place");
+        let [version, every, spares, _] = attributes(others, ["version", "snapshot_every", "spares", "place"])?;
+        Ok(Self {
+            version: read_version(version.ok_or_else(|| mistake(1, "`version` is missing"))?)?,
+            snapshot_every_ms: every.map(read_milliseconds).transpose()?,
+            spares: spares.map(read_spares).transpose()?.unwrap_or_default(),
+            places: read_places(&blocks)?,
+        })
+    }
+}
+
+fn mistake(line: usize, problem: impl fmt::Display) -> ParseError {
+    ParseError { line, problem: problem.to_string() }
+}
+
+fn unexpected(node: &Node, rule: &str) -> ParseError {
+    let found = match &node.shape {
+        Shape::Literal(Kind::Text(text)) => format!("{text:?}"),
+        Shape::Literal(Kind::Integer(number)) => number.to_string(),
+        Shape::Literal(Kind::Float(number)) => format!("{number:?}"),
+        other => other.name().to_owned(),
+    };
+    mistake(node.place.line, format!("{rule}, not {found}"))
+}
+
+/// The value of each of these keys. No other key may be there, and none twice.
+fn attributes<'a, const N: usize>(
+    items: impl IntoIterator<Item = &'a Item>,
+    keys: [&str; N],
+) -> Result<[Option<&'a Node>; N], ParseError> {
+    let mut values = [None; N];
+    for Item { key: Key { name, place }, labels, node } in items {
+        let Some(position) = keys.iter().position(|key| key == name) else {
+            return Err(mistake(place.line, format!("unknown key {name:?}; the keys here are {}", keys.join(", "))));
+        };
+        if !labels.is_empty() {
+            return Err(mistake(place.line, format!("`{name}` must be followed by \"=\"")));
+        }
+        if values[position].replace(node).is_some() {
+            return Err(mistake(place.line, format!("`{name}` is given twice")));
+        }
+    }
+    Ok(values)
+}
+
+fn text_of(node: &Node) -> Option<&str> {
+    if let Shape::Literal(Kind::Text(text)) = &node.shape { Some(text) } else { None }
+}
+
+/// It may be in quotes, because the numbers of HCL end at `i64::MAX`.
+fn read_version(node: &Node) -> Result<u64, ParseError> {
+    let version = match node.shape {
+        Shape::Literal(Kind::Integer(number)) => number.try_into().ok(),
+        _ => text_of(node).and_then(|text| text.parse().ok()),
+    };
+    version.ok_or_else(|| unexpected(node, "`version` must be a whole number from 0 up"))
+}
+
+fn read_milliseconds(node: &Node) -> Result<u64, ParseError> {
+    let read = |(unit, ms): &(&str, u64)| text_of(node)?.strip_suffix(unit)?.parse::<u64>().ok()?.checked_mul(*ms);
+    let rule = "`snapshot_every` must be a whole number of ms, s, m or h, such as \"500ms\"";
+    UNITS.iter().find_map(read).ok_or_else(|| unexpected(node, rule))
+}
+
+fn read_spares(node: &Node) -> Result<BTreeSet<String>, ParseError> {
+    let Shape::List(hosts) = &node.shape else { return Err(unexpected(node, "`spares` must be a list")) };
+    hosts.iter().map(read_host).collect()
+}
+
+fn read_host(node: &Node) -> Result<String, ParseError> {
+    text_of(node).map(str::to_owned).ok_or_else(|| unexpected(node, "the name of a host must be a string"))
+}
+
+fn read_places(blocks: &[&Item]) -> Result<BTreeMap<String, Place>, ParseError> {
+    let mut places = BTreeMap::new();
+    for block in blocks {
+        let bodies = match (&block.labels[..], &block.node.shape) {
+            ([path], _) => vec![(path, &block.node)],
+            // JSON has no labels, so there the paths are keys.
+            ([], Shape::Object(items)) if items.iter().all(|it| it.labels.is_empty()) => {
+                items.iter().map(|item| (&item.key, &item.node)).collect()
+            }
+            _ => return Err(mistake(block.key.place.line, "`place` needs one path, as in place \"/counter\" { }")),
+        };
+        for (path, body) in bodies {
+            if places.insert(path.name.clone(), read_place(path, body)?).is_some() {
+                return Err(mistake(path.place.line, format!("{:?} is placed twice", path.name)));
+            }
+        }
+    }
+    Ok(places)
+}
+
+fn read_place(path: &Key, body: &Node) -> Result<Place, ParseError> {
+    let Shape::Object(items) = &body.shape else {
+        return Err(unexpected(body, "`place` needs a path and a block, as in place \"/counter\" { }"));
+    };
+    let [host, on_death] = attributes(items, ["host", "on_death"])?;
+    let missing = |key| mistake(path.place.line, format!("`{key}` is missing in the place of {:?}", path.name));
+    let (host, on_death) = (host.ok_or_else(|| missing("host"))?, on_death.ok_or_else(|| missing("on_death"))?);
+    let known = [OnDeath::Wait, OnDeath::Move, OnDeath::Restore].into_iter();
+    let known = { known }.find(|it| text_of(on_death) == Some(word_for(*it)));
+    let rule = "`on_death` must be \"wait\", \"move\" or \"restore\"";
+    Ok(Place { host: read_host(host)?, on_death: known.ok_or_else(|| unexpected(on_death, rule))? })
+}
+
+fn word_for(on_death: OnDeath) -> &'static str {
+    match on_death {
+        OnDeath::Wait => "wait",
+        OnDeath::Move => "move",
+        OnDeath::Restore => "restore",
+    }
+}
+
+/// The HCL that [`parse`](Descriptor::parse) reads.
+impl fmt::Display for Descriptor {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        let quote = if i64::try_from(self.version).is_ok() { "" } else { "\"" };
+        writeln!(f, "version = {quote}{}{quote}", self.version)?;
+        if let Some(every) = self.snapshot_every_ms {
+            let (unit, ms) = UNITS.into_iter().find(|(_, ms)| every >= *ms && every % ms == 0).unwrap_or(("ms", 1));
+            writeln!(f, "snapshot_every = \"{}{unit}\"", every / ms)?;
+        }
+        if !self.spares.is_empty() {
+            let spares = Vec::from_iter(self.spares.iter().map(|host| Quoted(host).to_string()));
+            writeln!(f, "spares = [{}]", spares.join(", "))?;
+        }
+        self.places.iter().try_for_each(|(path, Place { host, on_death })| {
+            let (path, host, on_death) = (Quoted(path), Quoted(host), word_for(*on_death));
+            writeln!(f, "\nplace {path} {{\n  host     = {host}\n  on_death = \"{on_death}\"\n}}")
+        })
+    }
+}
+
+/// A string of HCL.
+struct Quoted<'a>(&'a str);
+
+impl fmt::Display for Quoted<'_> {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        f.write_char('"')?;
+        self.0.chars().try_for_each(|it| match it {
+            '"' | '\\' => write!(f, "\\{it}"),
+            // After `${`, HCL would keep escapes as they are.
+            _ if it == '$' || it.is_control() => write!(f, "\\u{:04x}", u32::from(it)),
+            _ => f.write_char(it),
+        })?;
+        f.write_char('"')
+    }
+}

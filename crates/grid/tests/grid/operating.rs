@@ -1,0 +1,150 @@
+//! Plans, followed files and counters of hosts on real sockets. No lease ends, however long the machine stalls.
+
+use std::sync::{Arc, Mutex};
+use std::time::Duration;
+use std::{fs, io};
+
+use quorate_actor::System;
+use quorate_actor::cluster::membership::Settings;
+use quorate_actor::cluster::providers::Test;
+use quorate_actor::remote::Remote;
+use quorate_grid::hosts::{Descriptor, Host, OnDeath, Rollout, SubsystemChange};
+use quorate_grid::picture::Counters;
+use quorate_grid::{Builder, Port, Runner, Signals, StaticSystem};
+use tokio::time::{sleep, timeout};
+use tracing::instrument::WithSubscriber as _;
+
+const LONG: Duration = Duration::from_secs(600);
+
+fn sums() -> (StaticSystem, Port<u64>) {
+    let system = Builder::new("sums");
+    let (numbers, sums) = (system.input::<u64>("numbers").crosses(), system.output::<u64>("sums").crosses());
+    let adder = system.inner("adder", |system| {
+        let (input, output) = (system.input::<u64>("in").crosses(), system.output("out").crosses());
+        let add = |sum: &mut u64, number| {
+            *sum += number;
+            *sum
+        };
+        input.map_with(system.state("sum", 0).portable(), add).to(output);
+        (input, output)
+    });
+    numbers.through(adder).to(sums);
+    let numbers = numbers.port();
+    (system.build().unwrap(), numbers)
+}
+
+async fn start(name: &str, system: &StaticSystem, provider: &Test) -> Host {
+    let remote = Remote::builder(&System::new()).start().await.unwrap();
+    let settings =
+        Settings { lease: LONG, suspect_after: LONG, join_timeout: LONG, change_timeout: LONG, ..Settings::default() };
+    Host::builder(name, system).settings(settings).start(&remote, provider.clone()).await.unwrap()
+}
+
+async fn until(what: &str, holds: impl Fn() -> bool) {
+    let wait = async {
+        while !holds() {
+            sleep(Duration::from_millis(10)).await;
+        }
+    };
+    timeout(LONG, wait).await.expect(what);
+}
+
+#[tokio::test]
+async fn a_host_plans_what_it_would_apply() {
+    let host = start("a", &sums().0, &Test::new()).await;
+    let first = Descriptor::new(1, "a", OnDeath::Wait);
+    assert_eq!(host.plan(&first).unwrap().rollout, Rollout::First);
+    host.apply(first.clone()).await.unwrap();
+
+    let plan = host.plan(&Descriptor::new(2, "a", OnDeath::Wait).place("/adder", "b", OnDeath::Wait)).unwrap();
+    assert_eq!(plan.subsystems["/adder"], SubsystemChange::Moves { from: "a".into(), to: "b".into() });
+    let stale = Descriptor::new(1, "b", OnDeath::Wait);
+    let needs_journal = Descriptor::new(2, "a", OnDeath::Wait).snapshots(LONG);
+    for refused in [stale, needs_journal, Descriptor::new(2, "a", OnDeath::Restore)] {
+        assert_eq!(host.plan(&refused).unwrap_err().to_string(), host.apply(refused).await.unwrap_err().to_string());
+    }
+    assert_eq!(host.descriptor(), Some(first));
+}
+
+#[tokio::test]
+async fn the_counters_of_all_hosts_are_those_of_the_reference_and_follow_a_move() {
+    let ((system, numbers), provider) = (sums(), Test::new());
+    let (a, b) = (start("a", &system, &provider).await, start("b", &system, &provider).await);
+    assert_eq!(a.counters(), Counters::default());
+    a.apply(Descriptor::new(1, "a", OnDeath::Wait).place("/adder", "b", OnDeath::Wait)).await.unwrap();
+    let (inlet, _outlet) = a.open();
+    inlet.send_all(Signals::of(numbers, 0..5)).await.unwrap();
+
+    let mut reference = Runner::new(&system);
+    reference.run(Signals::of(numbers, 0..5));
+    let mut expected = Counters::new(system.schema(), reference.counts());
+    for (path, host) in [("/", "a"), ("/adder", "b")] {
+        let its = expected.systems.get_mut(path).unwrap();
+        (its.host, its.queue_len) = (Some(host.into()), Some(0));
+    }
+    until("the joined counters are those of the reference", || {
+        let (mut all, other) = (a.counters(), b.counters());
+        all.contacts.extend(other.contacts);
+        all.systems.extend(other.systems);
+        all == expected
+    })
+    .await;
+    assert!(!a.counters().contacts.contains_key("/adder/in"));
+
+    a.apply(Descriptor::new(2, "a", OnDeath::Wait)).await.unwrap();
+    until("b has no counters", || b.counters() == Counters::default()).await;
+    inlet.send(numbers, 1).await.unwrap();
+    until("a counts anew", || a.counters().contacts.get("/adder/in").is_some_and(|it| it.total == 1)).await;
+
+    a.apply(Descriptor::new(3, "a", OnDeath::Wait).place("/adder", "b", OnDeath::Wait)).await.unwrap();
+    until("the adder is back", || b.counters().systems.contains_key("/adder")).await;
+    until("a has let it go", || !a.counters().systems.contains_key("/adder")).await;
+    inlet.send(numbers, 1).await.unwrap();
+    until("a has reached it", || a.counters().contacts["/sums"].total == 7).await;
+    // Nobody evicts it, so the calls to it stay open.
+    drop(b);
+    inlet.send_all(Signals::of(numbers, 0..3)).await.unwrap();
+    until("three runs wait", || a.counters().systems["/"].queue_len == Some(3)).await;
+}
+
+#[derive(Clone, Default)]
+struct Log(Arc<Mutex<String>>);
+
+impl io::Write for Log {
+    fn write(&mut self, bytes: &[u8]) -> io::Result<usize> {
+        self.0.lock().unwrap().push_str(&String::from_utf8_lossy(bytes));
+        Ok(bytes.len())
+    }
+
+    fn flush(&mut self) -> io::Result<()> {
+        Ok(())
+    }
+}
+
+#[tokio::test]
+async fn a_followed_file_is_applied_and_a_bad_one_changes_nothing() {
+    let (host, log) = (start("a", &sums().0, &Test::new()).await, Log::default());
+    let path = format!("{}/followed-{}.hcl", env!("CARGO_TARGET_TMPDIR"), std::process::id());
+    let writer = log.clone();
+    let subscriber = tracing_subscriber::fmt().with_writer(move || writer.clone()).finish();
+    let logged = async |text: &str| until(text, || log.0.lock().unwrap().contains(text)).await;
+    let [first, stale, second] =
+        [(1, "a"), (1, "b"), (2, "b")].map(|(version, host)| Descriptor::new(version, host, OnDeath::Wait));
+    let edit = async {
+        logged("No such file").await;
+        fs::write(&path, first.to_string()).unwrap();
+        logged("version=1").await;
+        for (text, problem) in [("\nversoin = 2".into(), "line 2: unknown key"), (stale.to_string(), "higher than 1")] {
+            fs::write(&path, text).unwrap();
+            logged(problem).await;
+            assert_eq!(host.descriptor().as_ref(), Some(&first));
+        }
+        fs::write(&path, second.to_string()).unwrap();
+        logged("version=2").await;
+    };
+    tokio::select! {
+        never = host.follow_file(&path).with_subscriber(subscriber) => match never {},
+        () = edit => fs::remove_file(&path).unwrap(),
+    }
+    assert_eq!(host.descriptor(), Some(second));
+}
