@@ -10,7 +10,7 @@ use quorate_actor::persistence::Journal;
 use quorate_actor::remote::{Name, Packet, Remote, Serving};
 use quorate_actor::{Delivery, SendError, Task};
 use tokio::sync::{mpsc, watch};
-use tokio::time::timeout;
+use tokio::time::{Instant, sleep, timeout};
 
 use super::control::{Command, Control};
 use super::descriptor::Descriptor;
@@ -18,7 +18,7 @@ use super::gateway;
 use super::layout::{Layout, check, describe, first_difference, hash};
 use super::messages::{Body, Frame, GATEWAY, Generation, Registration, Route, ToHost};
 use super::plan::Plan;
-use super::post::{FRAMES, Guidance, HOST, Letter, Post};
+use super::post::{FRAMES, Guidance, HOST, Letter, Post, TICK};
 use super::readings;
 use crate::flow::{Inlet, Outlet};
 use crate::picture::Counters;
@@ -91,6 +91,9 @@ impl HostBuilder {
     }
 
     /// Joins the hosts that this provider lists. It gets the descriptor from them, if they have one.
+    ///
+    /// If a host of a different build is listed but does not answer, it waits until that one is evicted, for up to the
+    /// `join_timeout` of its settings.
     pub async fn start(self, remote: &Remote, provider: impl Provider) -> Result<Host, HostError> {
         let post = Post::new(Layout::new(&self.system).map_err(HostError::System)?, remote, self.journal);
         let (commands, received) = mpsc::channel(COMMANDS_MAX);
@@ -99,10 +102,9 @@ impl HostBuilder {
         let family = format!("grid:{}:", schema.name);
         let kind = format!("{family}{:016x}", hash(&description));
         let membership = Membership::start(remote.clone(), provider, self.settings, vec![kind.clone()]).await?;
-        let (view, differs) = (membership.view(), |it: &String| it.starts_with(&family) && *it != kind);
-        if let Some(node) = view.natives().find(|it| it.kinds.iter().any(differs)).map(|it| it.node.clone()) {
-            let theirs = post.host_at(&node).ask(ToHost::Describe).await;
-            let difference = theirs.map_or_else(|error| error.to_string(), |it| first_difference(&description, &it));
+        let differs = |it: &String| it.starts_with(&family) && *it != kind;
+        if let Some((node, theirs)) = other_build(&post, &membership, differs, self.settings.join_timeout).await {
+            let difference = theirs.map_or_else(|problem| problem, |it| first_difference(&description, &it));
             // If this fails, the others evict it.
             drop(membership.leave().await);
             return Err(HostError::Differs { node, difference });
@@ -111,6 +113,27 @@ impl HostBuilder {
         let registration = control.registration();
         let task = remote.system().spawn_task(control.run(received)).into();
         Ok(Host { post, membership, commands, registration, _running: (task, serving) })
+    }
+}
+
+/// A host of a different build, with its description or why it has given none in time.
+///
+/// After all hosts of the last build have stopped, the view still lists them. Only a member can evict them, so this one
+/// has to stay and wait for that.
+async fn other_build(
+    post: &Post,
+    membership: &Membership,
+    differs: impl Fn(&String) -> bool,
+    patience: Duration,
+) -> Option<(String, Result<Vec<String>, String>)> {
+    let began = Instant::now();
+    loop {
+        let node = membership.view().natives().find(|it| it.kinds.iter().any(&differs))?.node.clone();
+        let theirs = post.host_at(&node).ask(ToHost::Describe).await.map_err(|error| error.to_string());
+        if theirs.is_ok() || began.elapsed() >= patience {
+            return Some((node, theirs));
+        }
+        sleep(TICK).await;
     }
 }
 

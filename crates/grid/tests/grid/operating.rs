@@ -1,4 +1,4 @@
-//! Plans, followed files and counters of hosts on real sockets. No lease ends, however long the machine stalls.
+//! Plans, followed files and counters of hosts on real sockets. No live host is evicted if the machine stalls.
 
 use std::sync::{Arc, Mutex};
 use std::time::Duration;
@@ -7,8 +7,9 @@ use std::{fs, io};
 use quorate_actor::System;
 use quorate_actor::cluster::membership::Settings;
 use quorate_actor::cluster::providers::Test;
+use quorate_actor::persistence::{Journal as _, MemoryJournal};
 use quorate_actor::remote::Remote;
-use quorate_grid::hosts::{Descriptor, Host, OnDeath, Rollout, SubsystemChange};
+use quorate_grid::hosts::{Descriptor, Host, HostError, OnDeath, Rollout, SubsystemChange};
 use quorate_grid::picture::Counters;
 use quorate_grid::{Builder, Port, Runner, Signals, StaticSystem};
 use tokio::time::{sleep, timeout};
@@ -17,6 +18,11 @@ use tracing::instrument::WithSubscriber as _;
 const LONG: Duration = Duration::from_secs(600);
 
 fn sums() -> (StaticSystem, Port<u64>) {
+    sums_after(0)
+}
+
+/// Each number of idle links makes a different build.
+fn sums_after(links: usize) -> (StaticSystem, Port<u64>) {
     let system = Builder::new("sums");
     let (numbers, sums) = (system.input::<u64>("numbers").crosses(), system.output::<u64>("sums").crosses());
     let adder = system.inner("adder", |system| {
@@ -28,16 +34,18 @@ fn sums() -> (StaticSystem, Port<u64>) {
         input.map_with(system.state("sum", 0).portable(), add).to(output);
         (input, output)
     });
-    numbers.through(adder).to(sums);
+    (0..links).fold(numbers, |last, _| last.map(|it| it)).through(adder).to(sums);
     let numbers = numbers.port();
     (system.build().unwrap(), numbers)
 }
 
 async fn start(name: &str, system: &StaticSystem, provider: &Test) -> Host {
     let remote = Remote::builder(&System::new()).start().await.unwrap();
-    let settings =
-        Settings { lease: LONG, suspect_after: LONG, join_timeout: LONG, change_timeout: LONG, ..Settings::default() };
-    Host::builder(name, system).settings(settings).start(&remote, provider.clone()).await.unwrap()
+    Host::builder(name, system).settings(patient()).start(&remote, provider.clone()).await.unwrap()
+}
+
+fn patient() -> Settings {
+    Settings { lease: LONG, suspect_after: LONG, join_timeout: LONG, change_timeout: LONG, ..Settings::default() }
 }
 
 async fn until(what: &str, holds: impl Fn() -> bool) {
@@ -105,6 +113,55 @@ async fn the_counters_of_all_hosts_are_those_of_the_reference_and_follow_a_move(
     drop(b);
     inlet.send_all(Signals::of(numbers, 0..3)).await.unwrap();
     until("three runs wait", || a.counters().systems["/"].queue_len == Some(3)).await;
+}
+
+#[tokio::test]
+async fn a_new_build_is_refused_while_the_old_one_runs() {
+    let provider = Test::new();
+    let _old = start("a", &sums().0, &provider).await;
+    let remote = Remote::builder(&System::new()).start().await.unwrap();
+    let new = Host::builder("b", &sums_after(1).0).settings(patient()).start(&remote, provider).await;
+    assert!(matches!(new, Err(HostError::Differs { difference, .. }) if difference.starts_with("where this host")));
+}
+
+/// Whether an event in the adder's stream has this number.
+async fn is_stored(journal: &MemoryJournal, sum: u64) -> bool {
+    let mut events = Vec::new();
+    // The first events may have been deleted.
+    for after in 0..16 {
+        events.extend(journal.read("$grid/sums/adder", after).await.unwrap());
+    }
+    events.iter().any(|event| event.windows(8).any(|bytes| bytes == sum.to_be_bytes()))
+}
+
+#[tokio::test]
+async fn a_new_build_starts_after_the_old_one_has_stopped_and_has_its_states() {
+    const NUMBER: u64 = 0x0102_0304_0506_0708;
+    let (provider, journal) = (Test::new(), Arc::new(MemoryJournal::default()));
+    let start = async |system: &StaticSystem| {
+        let remote = Remote::builder(&System::new()).start().await.unwrap();
+        // The dead host has to be evicted. A stall does no harm, since no other lives that could evict this one.
+        let Settings { lease, suspect_after, .. } = Settings::default();
+        let builder = Host::builder("a", system)
+            .settings(Settings { lease, suspect_after, ..patient() })
+            .journal(journal.clone());
+        builder.start(&remote, provider.clone()).await.map(|host| (host, remote))
+    };
+    for build in 1..=2 {
+        let (system, numbers) = sums_after(build as usize);
+        let (host, remote) = start(&system).await.unwrap();
+        host.apply(Descriptor::new(1, "a", OnDeath::Restore).snapshots(Duration::from_millis(1))).await.unwrap();
+        let (inlet, _outlet) = host.open();
+        inlet.send(numbers, NUMBER).await.unwrap();
+        let stored = async {
+            while !is_stored(&journal, build * NUMBER).await {
+                sleep(Duration::from_millis(10)).await;
+            }
+        };
+        timeout(LONG, stored).await.expect("the sum of all builds is stored");
+        drop(host);
+        remote.shutdown().await;
+    }
 }
 
 #[derive(Clone, Default)]
