@@ -179,7 +179,7 @@ impl Host {
         }
     }
 
-    /// Says what [applying](Self::apply) a descriptor would do, and changes nothing. For a new build, see [`Plan::new`].
+    /// Says what [`apply`](Self::apply) would do, and changes nothing. For a new build, use [`Plan::new`].
     ///
     /// # Errors
     /// If `apply` would refuse it now.
@@ -197,7 +197,7 @@ impl Host {
         Ok(())
     }
 
-    /// The numbers of the subsystems on this host. Each has this host's name, and its runs under way as its queue length.
+    /// The numbers of the subsystems on this host. Each has the host's name, and its runs under way as queue length.
     ///
     /// A signal is counted where it is read, so the output of a subsystem is counted by the one around it. Contacts and
     /// systems that belong to other hosts are left out: join the maps of all hosts to see the whole system.

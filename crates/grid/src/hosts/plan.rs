@@ -9,8 +9,8 @@ use crate::schema::Schema;
 
 /// What a change would do to each subsystem and each state. `Display` writes it for people.
 ///
-/// [`Host::plan`](super::Host::plan) makes one for a new descriptor. For a new build, store the [`Schema`] of the running
-/// one, and call [`Plan::new`].
+/// [`Host::plan`](super::Host::plan) makes one for a new descriptor. For a new build, store the [`Schema`] of the
+/// running one, and call [`Plan::new`].
 ///
 /// ```
 /// # use quorate_grid::{Builder, hosts::{Descriptor, OnDeath, Plan, SubsystemChange}};

@@ -78,7 +78,9 @@ impl Post {
     /// A letter for a start that is not here, or has no room, is dropped. Its sender tries again.
     pub(super) fn deliver(&self, to: &(String, Generation), letter: Letter) {
         let inbox = lock(&self.inboxes).get(to).cloned();
-        drop(inbox.map(|inbox| inbox.try_send(letter)));
+        if let Some(inbox) = inbox {
+            drop(inbox.try_send(letter));
+        }
     }
 
     /// Points the router of a subsystem to a start, unless it knows a later one.

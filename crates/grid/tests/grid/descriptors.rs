@@ -36,7 +36,7 @@ fn written(descriptor: &Descriptor) -> String {
     text
 }
 
-/// A chain with an inner system for each word, which has a state. It is a subsystem, unless the word ends with `:local`.
+/// A chain with an inner system for each word, which has a state. It is a subsystem, unless marked with `:local`.
 /// After `:text` the state has a different type. `renamed` also changes the name of the whole.
 fn build(words: &str) -> Schema {
     let system = Builder::new(if words.contains("renamed") { "renamed" } else { "chain" });
