@@ -6,7 +6,7 @@
 //! timely](guide::coming_from).
 //!
 //! ```
-#![doc = include_str!("../examples/hello.rs")]
+#![doc = include_str!("../examples/word_count.rs")]
 //! ```
 //!
 //! | to | see | feature |

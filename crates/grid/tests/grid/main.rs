@@ -4,6 +4,7 @@ mod actors;
 mod analysis;
 mod descriptors;
 mod flow;
+mod hosts;
 mod model;
 mod operating;
 mod parallel;
