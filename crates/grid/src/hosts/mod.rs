@@ -52,7 +52,7 @@
 //! | a connection breaks, or a host is cut off or frozen and is waited for | the same outputs | the same outputs |
 //! | a host dies, or its subsystems are started elsewhere while it is cut off | the same outputs | Each input is answered once, in order. Its states start anew, and subsystems inside those that it ran can get a signal twice |
 //! | a host dies or is evicted while a subsystem moves from it or to it | the same outputs | as if it had died with that subsystem |
-//! | a link panics | like a death of that subsystem, which is started again after a second and gets the same signal | the same |
+//! | a link panics | like a death of that subsystem, which is started again after a second and gets the same signal. With `panic = "abort"`, the host dies | the same |
 //! | the process that has opened the deployment dies | Its last inputs may or may not have been run, and their outputs are lost. If a host dies too, some subsystems may have run one that others have not | the same |
 //!
 //! Signals are run again after a death, so what a closure does outside its states can happen twice. A value that can't
