@@ -10,6 +10,7 @@ use crate::value::{Error, Value};
 /// Names an input or an output of a built system. It is small, and fits every build of the same system.
 ///
 /// Get it from [`Contact::port`](crate::Contact::port) or [`StaticSystem::port`](crate::StaticSystem::port).
+/// It is only a position and a type: a different system takes it for its own port there, if that has the same type.
 pub struct Port<T> {
     pub(crate) contact: u32,
     value: PhantomData<fn(T) -> T>,

@@ -57,7 +57,8 @@ pub struct Limits {
     /// own. It must exceed the longest way through the system, times the rounds of its cycles.
     pub ticks_max: usize,
     /// How many signals one tick may have, and how many outputs one run: 10,000,000 by default. Each takes about 20
-    /// bytes besides its value.
+    /// bytes besides its value. A run's last tick can bring its outputs to twice as many. On actors and hosts, the answers
+    /// of inner systems count only when all of one tick have come.
     pub signals_max: usize,
 }
 

@@ -127,7 +127,7 @@ impl Stage {
     }
 }
 
-/// The surroundings of a run behind others.
+/// The surroundings of a run that comes after others.
 struct InOrder<'a> {
     reach: &'a Reach,
     /// What the earlier runs may still touch.

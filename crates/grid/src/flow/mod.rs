@@ -1,5 +1,5 @@
 //! The async boundary of a running system: an [`Inlet`] to send to, and an [`Outlet`] to receive from. It needs the
-//! feature `actors`, and [`Actors::start`](crate::actors::Actors::start) makes both.
+//! feature `actors`, and [`Actors::start`](crate::actors::Actors::start) makes both. So does `hosts::Host::open`.
 //!
 //! | to | see |
 //! |---|---|
