@@ -38,6 +38,7 @@ pub(super) type Gauge = Arc<Mutex<Report>>;
 
 pub(super) struct Report {
     pub(super) counts: Vec<u64>,
+    pub(super) mean_tick_seconds: Option<f64>,
     pub(super) load: Load,
 }
 
@@ -46,7 +47,8 @@ impl Monitor {
         let schema = system.schema();
         let gauge = |top: &usize| {
             let load = Load { path: schema.systems[*top].path.clone(), ..Load::default() };
-            (*top, Arc::new(Mutex::new(Report { counts: vec![0; schema.contacts.len()], load })))
+            let report = Report { counts: vec![0; schema.contacts.len()], mean_tick_seconds: None, load };
+            (*top, Arc::new(Mutex::new(report)))
         };
         Self { feed, system: system.clone(), gauges: tops.iter().map(gauge).collect() }
     }
@@ -65,11 +67,13 @@ impl Monitor {
     }
 
     /// The counts by path, for [pictures and metrics](crate::picture). A system that has an actor has its
-    /// [runs](Load::runs) as its queue length.
+    /// [runs](Load::runs) as its queue length, and a [tick time](crate::picture::SystemCounters::mean_tick_seconds).
     pub fn counters(&self) -> Counters {
         let mut counters = Counters::new(self.system.schema(), &self.counts());
-        for Load { path, runs, .. } in self.loads() {
-            counters.systems.entry(path).or_default().queue_len = Some(runs as u64);
+        for (_, gauge) in self.gauges.iter() {
+            let Report { load, mean_tick_seconds, .. } = &*lock(gauge);
+            let its = counters.systems.entry(load.path.clone()).or_default();
+            (its.queue_len, its.mean_tick_seconds) = (Some(load.runs as u64), *mean_tick_seconds);
         }
         counters
     }

@@ -13,6 +13,7 @@ use std::{iter, mem};
 use quorate_actor::{
     Actor, Address, Context, Directive, Failure, Mailbox, Overflow, Props, SendError, SpawnError, Strategy, System,
 };
+use tokio::time::Instant;
 use tracing::Span;
 
 use super::monitor::Gauge;
@@ -139,6 +140,7 @@ impl Actor for Worker {
 
 impl Worker {
     fn handle(&mut self, own: &Address<Message>, message: Message) -> Result<(), SendError> {
+        let start = Instant::now();
         match message {
             Message::Calls(caller, signals) => self.admit(caller, signals),
             Message::Answers(system, answers) => self.take_answers(system, answers),
@@ -146,6 +148,7 @@ impl Worker {
         self.stage.work();
         self.send_calls(own)?;
         let finished = self.take_finished();
+        self.stage.charge(start.elapsed());
         // Before the answers, so that the numbers are complete when the flow is quiescent.
         self.report();
         for answers in finished {
@@ -214,6 +217,7 @@ impl Worker {
     fn report(&self) {
         let report = &mut *lock(&self.gauge);
         report.counts.copy_from_slice(self.stage.machine.counts());
+        report.mean_tick_seconds = self.stage.mean_tick_seconds();
         report.load.runs = self.stage.len();
         report.load.calls_sent = self.callees.iter().map(|callee| callee.sent.len()).sum();
         report.load.calls_waiting = self.callees.iter().map(|callee| callee.waiting.len()).sum();

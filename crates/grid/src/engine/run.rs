@@ -148,6 +148,12 @@ impl Run {
         self.frames[..self.depth].iter().map(|frame| frame.tick).collect()
     }
 
+    /// How many ticks a run that has finished took, in the system that it began in.
+    #[cfg(feature = "actors")]
+    pub(crate) fn ticks_taken(&self) -> usize {
+        self.frames[0].tick
+    }
+
     /// About how many signals it has.
     pub(crate) fn width(&self) -> usize {
         self.frames[..self.depth]

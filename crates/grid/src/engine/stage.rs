@@ -6,6 +6,8 @@
 //! order too.
 
 use std::collections::VecDeque;
+use std::mem;
+use std::time::Duration;
 
 use super::Machine;
 use super::reach::{Reach, Resources};
@@ -21,6 +23,16 @@ pub(crate) struct Stage {
     runs: VecDeque<Admitted>,
     spare: Vec<Run>,
     calls: Calls,
+    effort: Effort,
+}
+
+#[derive(Default)]
+struct Effort {
+    /// Those of the runs that have been taken.
+    ticks: u64,
+    time: Duration,
+    /// Whether a run has gone on since the last [charge](Stage::charge).
+    has_worked: bool,
 }
 
 /// A signal for a detached system. The outputs of the run that it starts there are its [answer](Stage::answer).
@@ -67,7 +79,8 @@ impl Stage {
     pub(crate) fn new(machine: Machine, top: usize, detached: &[usize]) -> Self {
         let detached: Vec<_> = detached.iter().copied().filter(|system| *system != top).collect();
         let reach = Reach::new(machine.system().schema(), top, &detached);
-        Self { machine, top, reach, runs: VecDeque::new(), spare: Vec::new(), calls: Calls::default() }
+        let (runs, spare, calls, effort) = Default::default();
+        Self { machine, top, reach, runs, spare, calls, effort }
     }
 
     /// How many runs have been admitted, and not taken by [`take_finished`](Self::take_finished).
@@ -92,6 +105,7 @@ impl Stage {
                 None => continue,
             };
             if may_go_on {
+                self.effort.has_worked = true;
                 let mut order = InOrder { reach: &self.reach, blocked, calls: &mut self.calls, awaits: None };
                 (admitted.awaits, admitted.reach) = match admitted.run.advance(&mut self.machine, &mut order) {
                     Progress::Paused => (order.awaits, admitted.run.reach(&self.machine, &self.reach)),
@@ -104,7 +118,7 @@ impl Stage {
 
     /// Takes the new calls. Those for one system are in the order in which it must run them.
     pub(crate) fn take_calls(&mut self) -> Vec<Call> {
-        std::mem::take(&mut self.calls.new)
+        mem::take(&mut self.calls.new)
     }
 
     /// Answers a call. `make` adds the outputs, as signals of this machine.
@@ -122,8 +136,21 @@ impl Stage {
     ) {
         while let Some(Admitted { mut run, .. }) = self.runs.pop_front_if(|first| first.awaits.is_none()) {
             take(&mut self.machine, &mut run.outputs());
+            self.effort.ticks += run.ticks_taken() as u64;
             self.spare.push(run);
         }
+    }
+
+    /// Notes how long its owner has just worked. That counts only if a run went on, so an idle stage keeps its mean.
+    pub(crate) fn charge(&mut self, time: Duration) {
+        if mem::take(&mut self.effort.has_worked) {
+            self.effort.time += time;
+        }
+    }
+
+    /// All that was charged, divided by the ticks of its system. `None` until a run has finished.
+    pub(crate) fn mean_tick_seconds(&self) -> Option<f64> {
+        (self.effort.ticks > 0).then(|| self.effort.time.as_secs_f64() / self.effort.ticks as f64)
     }
 }
 

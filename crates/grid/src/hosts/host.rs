@@ -197,7 +197,8 @@ impl Host {
         Ok(())
     }
 
-    /// The numbers of the subsystems on this host. Each has the host's name, and its runs under way as queue length.
+    /// The numbers of the subsystems on this host. Each has the host's name, its runs under way as queue length, and a
+    /// [tick time](crate::picture::SystemCounters::mean_tick_seconds).
     ///
     /// A signal is counted where it is read, so the output of a subsystem is counted by the one around it. Contacts and
     /// systems that belong to other hosts are left out: join the maps of all hosts to see the whole system.

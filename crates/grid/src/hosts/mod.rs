@@ -42,7 +42,8 @@
 //! ```
 //!
 //! A descriptor can also be a [text](Descriptor::parse), in a file that a host [follows](Host::follow_file). A [`Plan`]
-//! says what a change would do, and [`Host::counters`] what the subsystems are doing.
+//! says what a change would do, and [`Host::counters`] what the subsystems are doing. Each subsystem works in a
+//! `tracing` span named `subsystem`, at the level `INFO`, which has its `path`.
 //!
 //! # What is promised
 //!

@@ -8,6 +8,7 @@ use std::collections::{BTreeMap, VecDeque};
 use std::iter::once;
 use std::mem;
 use std::sync::Arc;
+use std::time::Duration;
 
 use bytes::Bytes;
 use serde::{Deserialize, Serialize};
@@ -178,7 +179,13 @@ impl Part {
     }
 
     pub(super) fn reading(&self) -> Reading {
-        Reading { subsystem: self.subsystem, counts: self.stage.machine.counts().to_vec(), runs: self.stage.len() }
+        let (counts, mean_tick_seconds) = (self.stage.machine.counts().to_vec(), self.stage.mean_tick_seconds());
+        Reading { subsystem: self.subsystem, counts, runs: self.stage.len(), mean_tick_seconds }
+    }
+
+    /// Notes how long [`work`](Self::work) has just taken.
+    pub(super) fn charge(&mut self, time: Duration) {
+        self.stage.charge(time);
     }
 
     pub(super) fn tick(&mut self) {

@@ -13,6 +13,7 @@ pub(super) struct Reading {
     /// For each contact of the schema.
     pub(super) counts: Vec<u64>,
     pub(super) runs: usize,
+    pub(super) mean_tick_seconds: Option<f64>,
 }
 
 /// Of several readings of one subsystem, the last counts.
@@ -32,6 +33,7 @@ pub(super) fn counters(layout: &Layout, host: &str, readings: &[Reading]) -> Cou
             counters.systems.remove(&system.path);
         } else if let (Some(reading), Some(its)) = (here.get(&position), counters.systems.get_mut(&system.path)) {
             (its.host, its.queue_len) = (Some(host.to_owned()), Some(reading.runs as u64));
+            its.mean_tick_seconds = reading.mean_tick_seconds;
         }
     }
     counters

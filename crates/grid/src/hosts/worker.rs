@@ -8,7 +8,7 @@ use bytes::Bytes;
 use futures_util::FutureExt as _;
 use futures_util::future::{BoxFuture, OptionFuture};
 use quorate_actor::persistence::PersistenceError;
-use tokio::time::sleep;
+use tokio::time::{Instant, sleep};
 use tracing::{error, info, warn};
 
 use super::messages::{Order, Page, Route, ToHost};
@@ -122,13 +122,13 @@ impl Worker {
                     }
                 }
             }
-            self.post.send(part.work()).await;
+            self.work(&mut part).await;
             // If either of these fails, the part is the only copy of its states, and so it must not end.
             match part.take_snapshot().and_then(|image| image.map(|image| self.store(image)).transpose()) {
                 Ok(None) => {}
                 Ok(started) => {
                     saving = started;
-                    self.post.send(part.work()).await;
+                    self.work(&mut part).await;
                 }
                 Err(problem) => error!("no more snapshots are stored, and signals will soon wait: {problem}"),
             }
@@ -142,6 +142,13 @@ impl Worker {
                 }
             }
         }
+    }
+
+    async fn work(&self, part: &mut Part) {
+        let start = Instant::now();
+        let frames = part.work();
+        part.charge(start.elapsed());
+        self.post.send(frames).await;
     }
 
     fn store(&self, image: Vec<u8>) -> Result<Saving, String> {

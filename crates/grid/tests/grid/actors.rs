@@ -4,12 +4,13 @@ use std::sync::{Arc, Condvar, Mutex};
 use std::time::Duration;
 
 use fastrand::Rng;
+use futures_util::FutureExt as _;
 use quorate_actor::System;
 use quorate_grid::actors::{Actors, Monitor, StartError};
 use quorate_grid::flow::Failed;
-use quorate_grid::picture::Counters;
+use quorate_grid::picture::{Counters, Picture};
 use quorate_grid::{Builder, Contact, Port, Runner, Signals, StaticSystem};
-use tokio::time::timeout;
+use tokio::time::{advance, timeout};
 
 use crate::random::{Case, list};
 
@@ -43,7 +44,9 @@ async fn compare_with_the_reference(seed: u64) {
     assert_eq!(monitor.counts(), reference.counts(), "seed {seed}");
     let mut counters = Counters::new(case.system.schema(), reference.counts());
     monitor.loads().iter().for_each(|load| counters.systems.get_mut(&load.path).unwrap().queue_len = Some(0));
-    assert_eq!(monitor.counters(), counters, "seed {seed}");
+    let mut monitored = monitor.counters();
+    monitored.systems.values_mut().for_each(|its| its.mean_tick_seconds = None);
+    assert_eq!(monitored, counters, "seed {seed}");
 }
 
 /// `GRID_SEEDS=20000` makes a long run.
@@ -211,4 +214,23 @@ async fn a_system_that_shares_a_state_is_not_detached() {
     assert_eq!(refusal("/outer"), "/outer can't be detached: it shares the state /total with a system around it");
     assert_eq!(refusal("/other"), "there is no system /other to detach");
     assert_eq!(runner.detach_all().start(&System::new()).unwrap().2.loads().len(), 1);
+}
+
+#[tokio::test(start_paused = true)]
+async fn the_tick_time_is_the_time_worked_divided_by_the_ticks() {
+    // The first poll moves the clock.
+    let (system, input, _) = line(|name, _| {
+        if name == "second" {
+            advance(Duration::from_secs(3)).now_or_never();
+        }
+    });
+    let (_, monitor) = run(Actors::new(&system).detach("/second"), vec![Signals::of(input, 0..4)]).await.unwrap();
+    let counters = monitor.counters();
+    // A run has one tick for each of the three contacts of `second`. The outermost system only waits meanwhile.
+    let times = ["/", "/first", "/second"].map(|path| counters.systems[path].mean_tick_seconds);
+    assert_eq!(times, [Some(0.0), None, Some(1.0)]);
+    let metrics = counters.prometheus("line");
+    assert!(metrics.contains("quorate_grid_mean_tick_seconds{grid=\"line\",system=\"/second\"} 1\n"), "{metrics}");
+    let picture = Picture::new(system.schema(), "/", 1).unwrap().with_counters(&counters).dot();
+    assert!(picture.contains("1.0 s per tick"), "{picture}");
 }

@@ -94,7 +94,8 @@ async fn the_counters_of_all_hosts_are_those_of_the_reference_and_follow_a_move(
         let (mut all, other) = (a.counters(), b.counters());
         all.contacts.extend(other.contacts);
         all.systems.extend(other.systems);
-        all == expected
+        // Nobody knows how long a tick takes.
+        all.systems.values_mut().all(|its| its.mean_tick_seconds.take().is_some()) && all == expected
     })
     .await;
     assert!(!a.counters().contacts.contains_key("/adder/in"));
