@@ -139,6 +139,28 @@ where
     }
 }
 
+/// Passes each signal on as it is.
+pub(crate) fn pass<T: Value>() -> Blueprint {
+    Box::new(|wiring| Box::new(Pass::<T> { from: wiring.source(), to: wiring.target(0) }))
+}
+
+struct Pass<T> {
+    from: Arc<Slots<T>>,
+    to: Arc<Slots<T>>,
+}
+
+impl<T: Value> Link for Pass<T> {
+    fn fire(&self, owner: &mut Owner, slot: u32, turn: Turn, next: &mut Vec<Signal>) {
+        let value = turn.value(&self.from, owner, slot);
+        next.push(self.to.put(owner, value));
+    }
+
+    fn fire_batch(&self, owner: &mut Owner) {
+        let (from, to) = self.from.batches(owner, &self.to);
+        to.append(from);
+    }
+}
+
 /// Makes no signal.
 pub(crate) fn sink<C: Cell, T: Value>(step: impl Fn(&mut C::State, T) + Send + Sync + 'static) -> Blueprint {
     let step = Arc::new(step);

@@ -3,7 +3,6 @@
 use std::{fmt, mem};
 
 use crate::engine::{Alone, Machine, Run, Surroundings};
-use crate::schema::ROOT;
 use crate::signals::{FOREIGN_PORT, Port, Signals};
 use crate::slots::Signal;
 use crate::system::StaticSystem;
@@ -19,10 +18,20 @@ use crate::value::{Error, Value};
 pub struct Runner {
     pub(crate) machine: Machine,
     run: Run,
-    /// For each input, its links if they form a pipeline.
-    pipelines: Vec<Option<Vec<usize>>>,
+    /// One for each contact. Only those of inputs are used.
+    ways: Vec<Way>,
     is_busy: bool,
 }
+
+/// The links that take the signals of an input in batches, which costs a tenth of taking them tick by tick.
+enum Way {
+    Pipeline(Vec<usize>),
+    /// It may be empty.
+    Head(Vec<usize>),
+}
+
+/// Fewer signals in a row go through a head tick by tick, because a batch costs an allocation.
+const AHEAD_MIN: usize = 4;
 
 impl Runner {
     /// A runner whose states have their initial values.
@@ -32,18 +41,30 @@ impl Runner {
 
     pub(crate) fn on(machine: Machine) -> Self {
         let (system, schema) = (machine.system(), machine.system().schema());
-        let pipeline = |contact| schema.writer(contact).is_none().then(|| system.pipeline(contact))?;
-        let pipelines = (0..schema.contacts.len()).map(pipeline).collect();
-        Self { machine, run: Run::default(), pipelines, is_busy: false }
+        let way = |contact| match schema.writer(contact) {
+            Some(_) => Way::Head(Vec::new()),
+            None => system.pipeline(contact).map_or_else(|| Way::Head(system.head(contact)), Way::Pipeline),
+        };
+        let ways = (0..schema.contacts.len()).map(way).collect();
+        Self { machine, run: Run::default(), ways, is_busy: false }
     }
 
     /// Runs these signals in order, and returns all outputs in order. Many at a time cost less than one each.
     pub fn run(&mut self, inputs: Signals) -> Signals {
         let mut outputs = Signals::new();
-        for (contact, count) in self.load(inputs) {
-            match &self.pipelines[contact as usize] {
-                Some(pipeline) => self.machine.pour(pipeline, count, &mut outputs),
-                None => (0..count).for_each(|_| self.run_next(contact, &mut Alone, &mut outputs)),
+        for (contact, mut count) in self.load(inputs) {
+            while count > 0 {
+                let (ticks, (from, runs)) = match &self.ways[contact as usize] {
+                    Way::Pipeline(links) => {
+                        self.machine.pour(links, count, &mut outputs);
+                        break;
+                    }
+                    Way::Head(links) if !links.is_empty() && count >= AHEAD_MIN => {
+                        (links.len(), self.machine.pour_ahead(links, &mut count))
+                    }
+                    Way::Head(_) => (0, (contact, mem::take(&mut count))),
+                };
+                (0..runs).for_each(|_| self.run_next(from, ticks, &mut Alone, &mut outputs));
             }
         }
         self.unload(outputs)
@@ -75,7 +96,7 @@ impl Runner {
     pub fn trace<T: Value>(&mut self, input: Port<T>, value: T) -> (Signals, Trace) {
         let (mut outputs, mut trace) = (Signals::new(), Trace::default());
         self.load(Signals::of(input, [value]));
-        self.run_next(input.contact, &mut trace, &mut outputs);
+        self.run_next(input.contact, 0, &mut trace, &mut outputs);
         (self.unload(outputs), trace)
     }
 
@@ -91,8 +112,8 @@ impl Runner {
     }
 
     #[inline]
-    fn run_next(&mut self, contact: u32, surroundings: &mut impl Surroundings, outputs: &mut Signals) {
-        self.run.begin(ROOT, self.machine.admit(contact));
+    fn run_next(&mut self, contact: u32, ticks: usize, surroundings: &mut impl Surroundings, outputs: &mut Signals) {
+        self.run.begin_after(ticks, self.machine.admit(contact));
         self.run.advance(&mut self.machine, surroundings);
         self.run.outputs().for_each(|signal| self.machine.gather(signal, outputs));
     }

@@ -106,6 +106,9 @@ pub(crate) trait AnySlots: Any + Send + Sync {
     /// Moves a signal's value to the batch.
     fn gather(&self, owner: &mut Owner, slot: u32);
     fn batch_len(&self, owner: &Owner) -> usize;
+    fn reserve_batch(&self, owner: &mut Owner, count: usize);
+    /// Like [`load`](Self::load), with the values of the batch.
+    fn load_batch(&self, owner: &mut Owner);
     /// Takes the batch out.
     fn unload(&self, owner: &mut Owner) -> Box<dyn Column>;
     fn discard(&self, owner: &mut Owner, slot: u32);
@@ -139,6 +142,15 @@ impl<T: Value> AnySlots for Slots<T> {
 
     fn batch_len(&self, owner: &Owner) -> usize {
         owner.ro(&self.cell).batch.len()
+    }
+
+    fn reserve_batch(&self, owner: &mut Owner, count: usize) {
+        owner.rw(&self.cell).batch.reserve(count);
+    }
+
+    fn load_batch(&self, owner: &mut Owner) {
+        let Values { arriving, batch, .. } = owner.rw(&self.cell);
+        *arriving = mem::take(batch).into_iter();
     }
 
     fn unload(&self, owner: &mut Owner) -> Box<dyn Column> {

@@ -6,7 +6,7 @@ use std::sync::Arc;
 
 use crate::codec::Codecs;
 use crate::link::{AnyState, Blueprint};
-use crate::schema::{LinkKind, Role, Schema, type_name};
+use crate::schema::{LinkKind, ROOT, Role, Schema, type_name};
 use crate::signals::{Port, Signals};
 use crate::slots::{AnySlots, Owner};
 use crate::value::Value;
@@ -138,21 +138,41 @@ impl StaticSystem {
     ///
     /// Sending many signals through a pipeline link by link has the same effect as sending one after the other.
     pub(crate) fn pipeline(&self, input: usize) -> Option<Vec<usize>> {
+        let (line, links) = (self.line(input), &self.schema().links);
+        let end = links[*line.last()?].to[0];
+        self.0.junctions[end].reader.is_none().then_some(line)
+    }
+
+    /// The *head* of this input: the first links of its line, while they use no state and stay within the outermost
+    /// system. Nothing that a run does further on can change what they make, so they may work ahead.
+    pub(crate) fn head(&self, input: usize) -> Vec<usize> {
+        let is_free = |link: &usize| {
+            let link = &self.schema().links[*link];
+            link.state.is_none() && self.0.junctions[link.to[0]].reader == Some(ROOT)
+        };
+        self.line(input).into_iter().take_while(is_free).collect()
+    }
+
+    /// The links from this input on, as far as they could be the beginning of a pipeline.
+    fn line(&self, input: usize) -> Vec<usize> {
         let Built { schema, junctions, limits, .. } = &*self.0;
-        let (mut pipeline, mut contact) = (Vec::<usize>::new(), input);
-        while junctions[contact].reader.is_some() {
-            let [position] = junctions[contact].links[..] else { return None };
-            let link = &schema.links[position];
-            let shares_state = link.state.is_some() && pipeline.iter().any(|it| schema.links[*it].state == link.state);
-            let is_simple = matches!(link.kind, LinkKind::Map | LinkKind::Delay) && !shares_state;
-            if !is_simple || pipeline.contains(&position) {
-                return None;
+        let (mut line, mut contact) = (Vec::<usize>::new(), input);
+        while let [position] = junctions[contact].links[..]
+            && let link = &schema.links[position]
+            && let (LinkKind::Map | LinkKind::Delay, Some(&to)) = (&link.kind, link.to.first())
+        {
+            let earlier = || line.iter().map(|it| &schema.links[*it]);
+            let shares_state = link.state.is_some() && earlier().any(|it| it.state == link.state);
+            let is_cycle = to == contact || earlier().any(|it| it.from == to);
+            // A way into an inner system takes a tick too.
+            let is_within_limits = 2 * (line.len() + 1) < limits.ticks_max && limits.signals_max > 0;
+            if shares_state || is_cycle || !is_within_limits {
+                break;
             }
-            pipeline.push(position);
-            contact = *link.to.first()?;
+            line.push(position);
+            contact = to;
         }
-        // A way into an inner system takes a tick too.
-        (2 * pipeline.len() < limits.ticks_max && limits.signals_max > 0).then_some(pipeline)
+        line
     }
 }
 

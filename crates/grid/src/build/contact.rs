@@ -69,7 +69,7 @@ impl<'b, T: Value> Contact<'b, T> {
 
     /// Passes each signal on to `target`. Like every link, this takes a tick.
     pub fn to(self, target: Self) {
-        self.link_to("to", LinkKind::Map, Some(target), None, pass::<T>());
+        self.link_to("to", LinkKind::Map, Some(target), None, link::pass::<T>());
     }
 
     /// Passes each signal on to the input of an inner system, and returns the output.
@@ -80,12 +80,12 @@ impl<'b, T: Value> Contact<'b, T> {
 
     /// Passes each signal on unchanged, one tick later.
     pub fn delay(self) -> Self {
-        self.link("delay", LinkKind::Delay, None, pass::<T>())
+        self.link("delay", LinkKind::Delay, None, link::pass::<T>())
     }
 
     /// Passes each signal on to an earlier contact, one tick later. Each cycle needs this or a [`delay`](Self::delay).
     pub fn feed_back(self, target: Self) {
-        self.link_to("feed_back", LinkKind::Delay, Some(target), None, pass::<T>());
+        self.link_to("feed_back", LinkKind::Delay, Some(target), None, link::pass::<T>());
     }
 
     /// Makes one signal of each.
@@ -180,7 +180,7 @@ impl<'b, T: Value> Contact<'b, T> {
     /// runs.
     pub fn nested<U: Value>(self, start: Self, stop: Contact<'b, U>) -> Contact<'b, U> {
         let kind = LinkKind::Nested { stops: stop.position_in(self.builder).into_iter().collect() };
-        self.link_to("nested", kind, Some(start), None, pass::<T>());
+        self.link_to("nested", kind, Some(start), None, link::pass::<T>());
         stop
     }
 
@@ -234,10 +234,6 @@ impl<'b, T: Value> Contact<'b, T> {
 
 /// The state that a link uses, without its type.
 type Uses<'b> = State<'b, ()>;
-
-fn pass<T: Value>() -> Blueprint {
-    link::flat_map::<(), T, _>(|(), value| [value])
-}
 
 impl<T> Clone for Contact<'_, T> {
     fn clone(&self) -> Self {

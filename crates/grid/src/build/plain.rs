@@ -32,7 +32,7 @@ impl<'b, T: Value> Contact<'b, T> {
         let merged = self.builder.unnamed_contact();
         // A link from a foreign contact would be a fault of that contact's builder, and this one would never know.
         for from in [self, other].into_iter().filter(|from| from.position_in(self.builder).is_some()) {
-            from.link_to("merge", LinkKind::Map, Some(merged), None, link::flat_map::<(), T, _>(|(), value| [value]));
+            from.link_to("merge", LinkKind::Map, Some(merged), None, link::pass::<T>());
         }
         merged
     }

@@ -16,7 +16,6 @@ pub(crate) use self::run::{Alone, Progress, Run, Surroundings};
 #[cfg(feature = "actors")]
 pub(crate) use self::stage::{Call, Stage};
 use crate::link::{AnyState, Link, Wiring};
-use crate::schema::UNHANDLED;
 use crate::signals::Signals;
 use crate::slots::{AnySlots, Owner, Signal};
 use crate::system::StaticSystem;
@@ -94,20 +93,35 @@ impl Machine {
 
     /// Sends the next `count` loaded values through a [pipeline](StaticSystem::pipeline), and gathers what comes out.
     pub(crate) fn pour(&mut self, pipeline: &[usize], mut count: usize, list: &mut Signals) {
-        let links = &self.system.schema().links;
-        let (input, output) = (links[pipeline[0]].from, pipeline.last().map_or(UNHANDLED, |last| links[*last].to[0]));
-        let before = self.slots[output].batch_len(&self.owner);
         while count > 0 {
-            self.slots[input].admit_batch(&mut self.owner, count.min(BATCH_LEN));
-            count -= count.min(BATCH_LEN);
-            for &link in pipeline {
-                self.counts[links[link].from] += self.slots[links[link].from].batch_len(&self.owner) as u64;
-                self.links[link].fire_batch(&mut self.owner);
-            }
+            let (output, made) = self.send_batch(pipeline, &mut count);
+            // If the rest is like this batch, the outputs need not be copied again as they grow.
+            self.slots[output as usize].reserve_batch(&mut self.owner, made * count.div_ceil(BATCH_LEN));
+            self.counts[output as usize] += made as u64;
+            list.note(output, made);
         }
-        let made = self.slots[output].batch_len(&self.owner) - before;
-        self.counts[output] += made as u64;
-        list.note(output as u32, made);
+    }
+
+    /// Sends some of the next `count` loaded values through a [head](StaticSystem::head), and takes them off `count`.
+    /// Returns the contact at its end, and how many values must now be [admitted](Self::admit) there.
+    pub(crate) fn pour_ahead(&mut self, head: &[usize], count: &mut usize) -> (u32, usize) {
+        let (end, made) = self.send_batch(head, count);
+        self.slots[end as usize].load_batch(&mut self.owner);
+        (end, made)
+    }
+
+    /// Returns the contact at the end of the line, and by how many values its batch has grown.
+    fn send_batch(&mut self, line: &[usize], count: &mut usize) -> (u32, usize) {
+        let (links, len) = (&self.system.schema().links, BATCH_LEN.min(*count));
+        let (input, end) = (links[line[0]].from, links[line[line.len() - 1]].to[0]);
+        let before = self.slots[end].batch_len(&self.owner);
+        self.slots[input].admit_batch(&mut self.owner, len);
+        *count -= len;
+        for &link in line {
+            self.counts[links[link].from] += self.slots[links[link].from].batch_len(&self.owner) as u64;
+            self.links[link].fire_batch(&mut self.owner);
+        }
+        (end as u32, self.slots[end].batch_len(&self.owner) - before)
     }
 
     /// The value of a signal as `Debug` prints it.

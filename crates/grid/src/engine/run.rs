@@ -125,6 +125,12 @@ impl Run {
         self.enter(system, None).signals.push(signal);
     }
 
+    /// Begins with a signal that has taken so many ticks through the [head](crate::StaticSystem::head) of its input.
+    pub(crate) fn begin_after(&mut self, ticks: usize, signal: Signal) {
+        self.begin(ROOT, signal);
+        self.frames[0].tick = ticks;
+    }
+
     fn enter(&mut self, system: usize, nested_by: Option<usize>) -> &mut Frame {
         if self.depth == self.frames.len() {
             self.frames.push(Frame::default());

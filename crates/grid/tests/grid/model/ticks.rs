@@ -1,6 +1,6 @@
 //! When a signal is handled, and in which order.
 
-use quorate_grid::{Builder, Contact, Runner, Signals};
+use quorate_grid::{Builder, Contact, Limits, Runner, Signals};
 
 use super::Running;
 
@@ -220,6 +220,33 @@ fn many_signals_at_once_equal_one_after_the_other() {
         let outputs = together.runner.run(list);
         assert!(expected.len() > 900);
         assert_eq!(together.lines(&outputs), singly.lines(&expected));
+        assert_eq!(together.runner.counts(), singly.runner.counts());
+    }
+}
+
+#[test]
+fn links_that_work_ahead_change_no_output_and_no_limit() {
+    // It counts down in a cycle that leads back into the first links, so the limit falls on the larger numbers.
+    let countdown = |ticks_max| {
+        let system = Builder::new("test");
+        system.limits(Limits { ticks_max, ..Limits::default() });
+        let [again, done] = ["again", "done"].map(|name| system.contact::<u32>(name));
+        let head = system.input::<u32>("in").filter(|it| it % 7 != 0).map(|it| it % 9 + 1);
+        let count = |seen: &mut u32, it| {
+            *seen += 1;
+            (*seen, it)
+        };
+        let counted = head.map(|it| it - 1).map_with(system.state("seen", 0), count);
+        counted.map(|(_, it)| it).switch().when(|it| *it == 0, done).otherwise(again);
+        again.feed_back(head);
+        done.discard();
+        counted.to(system.output("out"));
+        Running::new(system)
+    };
+    for ticks_max in [0, 3, 5, 20, 21, 22, 23, 24, 100] {
+        let (mut together, mut singly) = (countdown(ticks_max), countdown(ticks_max));
+        let expected = Vec::from_iter((0..600_u32).flat_map(|it| singly.send("/in", it)));
+        assert_eq!(together.send_all("/in", 0..600_u32), expected, "{ticks_max} ticks");
         assert_eq!(together.runner.counts(), singly.runner.counts());
     }
 }
