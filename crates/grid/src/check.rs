@@ -52,6 +52,8 @@ pub enum Problem {
     Unmarked,
     #[error("only an input or an output can cross between hosts")]
     CrossesInside,
+    #[error("only an input that crosses between hosts can have a key")]
+    NeedlessKey,
     #[error("a verb was given this contact or state, which belongs to a different builder")]
     Foreign,
 }
@@ -143,6 +145,9 @@ impl Findings<'_> {
                 (true, false) if marked.contains(&contact.system) => self.add(&contact.path, Problem::Unmarked),
                 (false, true) => self.add(&contact.path, Problem::CrossesInside),
                 _ => {}
+            }
+            if contact.is_keyed && !(contact.crosses && contact.role == Role::Input) {
+                self.add(&contact.path, Problem::NeedlessKey);
             }
         }
     }

@@ -13,7 +13,11 @@ use crate::slots::{AnySlots, Owner, Signal};
 pub(crate) struct Codecs {
     pub(crate) contacts: BTreeMap<usize, NewCoder>,
     pub(crate) states: BTreeMap<usize, StateCodec>,
+    pub(crate) keys: BTreeMap<usize, Key>,
 }
+
+/// The hash of the key of the value in a slot.
+pub(crate) type Key = Box<dyn Fn(&Arc<dyn AnySlots>, &Owner, u32) -> u64 + Send + Sync>;
 
 pub(crate) type NewCoder = fn(&Arc<dyn AnySlots>) -> Box<dyn Coder>;
 

@@ -14,6 +14,7 @@
 //! | use all cores | [`ParallelRunner`] | |
 //! | run inner systems as actors, with streams and async links | `actors`, `flow` | `actors` |
 //! | spread a system over hosts | `hosts` | `hosts` |
+//! | check and plan a deployment without its code | `deployment` | `deployment` |
 //! | look at it | [`picture`], [`Runner::trace`], [`schema`] | |
 
 #[cfg(feature = "actors")]
@@ -21,6 +22,8 @@ pub mod actors;
 mod build;
 mod check;
 mod codec;
+#[cfg(feature = "deployment")]
+pub mod deployment;
 mod engine;
 #[cfg(feature = "actors")]
 pub mod flow;

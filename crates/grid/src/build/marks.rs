@@ -1,10 +1,13 @@
 //! Marks what may leave its process.
 
+use std::hash::{BuildHasher as _, BuildHasherDefault, DefaultHasher, Hash};
+
 use serde::Serialize;
 use serde::de::DeserializeOwned;
 
 use super::{Contact, State};
-use crate::codec::{NewCoder, StateCodec, protobuf_coder, serde_coder};
+use crate::codec::{Key, NewCoder, StateCodec, protobuf_coder, serde_coder};
+use crate::slots::Slots;
 use crate::value::Value;
 
 impl<T: Value> Contact<'_, T> {
@@ -27,6 +30,20 @@ impl<T: Value> Contact<'_, T> {
         T: prost::Message + Default,
     {
         self.crosses_with(protobuf_coder::<T>)
+    }
+
+    /// Gives the signals on this input a key. If its subsystem has several instances, a descriptor can then
+    /// [spread them by key](crate::deployment::Spread::Key). The input must also [cross](Self::crosses).
+    #[must_use]
+    pub fn keyed_by<K: Hash>(self, key: impl Fn(&T) -> K + Send + Sync + 'static) -> Self {
+        let hash: Key = Box::new(move |slots, owner, slot| {
+            // Unlike `RandomState`, this gives the same hash in each process.
+            BuildHasherDefault::<DefaultHasher>::new().hash_one(key(Slots::<T>::of(slots).get(owner, slot)))
+        });
+        let draft = &mut *self.builder.0.borrow_mut();
+        draft.schema.contacts[self.position].is_keyed = true;
+        draft.code.codecs.keys.insert(self.position, hash);
+        self
     }
 
     fn crosses_with(self, coder: NewCoder) -> Self {

@@ -68,6 +68,8 @@ pub(super) struct Channel {
     /// The items since the last chunk.
     draft: Vec<u8>,
     draft_count: u64,
+    /// What a caller says as [`Data::is_closing`].
+    pub(super) is_closing: bool,
     session: Option<Session>,
 }
 
@@ -91,6 +93,10 @@ struct Session {
     /// What the last frame has said.
     granted: u64,
     released: u64,
+    progress: Progress,
+    is_closing: bool,
+    /// What their last frame has said.
+    is_caller_closing: bool,
     is_due: bool,
     is_ping_due: bool,
 }
@@ -126,7 +132,34 @@ impl Channel {
         let numbers = writes.iter().map(|it| (*it as u32, number(&schema.contacts[*it].path))).collect();
         let readable = reads.iter().map(|it| (schema.contacts[*it].path.clone(), *it as u32)).collect();
         let [ours, theirs] = ends.map(str::to_owned);
-        Self { ledger, ours, theirs, numbers, readable, draft: Vec::new(), draft_count: 0, session: None }
+        Self {
+            ledger,
+            ours,
+            theirs,
+            numbers,
+            readable,
+            draft: Vec::new(),
+            draft_count: 0,
+            is_closing: false,
+            session: None,
+        }
+    }
+
+    /// An empty one to a different instance of the same subsystem. It has the same numbers of contacts.
+    fn sibling(&self, theirs: String, lineage: Lineage) -> Self {
+        let ledger = Ledger { contacts: self.contacts(), ..Ledger::new(lineage) };
+        let (ours, numbers, readable) = (self.ours.clone(), self.numbers.clone(), self.readable.clone());
+        Self {
+            ledger,
+            ours,
+            theirs,
+            numbers,
+            readable,
+            draft: Vec::new(),
+            draft_count: 0,
+            is_closing: false,
+            session: None,
+        }
     }
 
     /// Forgets all items, and counts both directions from `first` on.
@@ -158,6 +191,10 @@ impl Channel {
         self.session.as_ref().is_some_and(|session| session.id == id)
     }
 
+    pub(super) fn is_caller_closing(&self) -> bool {
+        self.session.as_ref().is_some_and(|session| session.is_caller_closing)
+    }
+
     /// Whether more items would be sent soon.
     pub(super) fn has_room(&self) -> bool {
         self.session.as_ref().is_some_and(|session| session.unsent_bytes + self.draft.len() < WINDOW_BYTES)
@@ -174,7 +211,8 @@ impl Channel {
         session.frames_received += 1;
         session.unread.extend_from_slice(&data.bytes);
         session.credit = session.credit.max(data.credit);
-        session.is_due |= data.is_ping;
+        session.is_due |= data.is_ping || (data.is_closing && !session.is_caller_closing);
+        session.is_caller_closing = data.is_closing;
         true
     }
 
@@ -197,6 +235,24 @@ impl Channel {
         self.draft_count += 1;
         self.ledger.written += 1;
         self.draft.len() - before
+    }
+
+    /// Adds an item that a [sibling](Self::sibling) has written.
+    pub(super) fn write_again(&mut self, item: &[u8]) {
+        self.draft.extend_from_slice(item);
+        self.draft_count += 1;
+        self.ledger.written += 1;
+    }
+
+    /// The calls whose answers have not been read.
+    pub(super) fn unanswered(&mut self) -> Vec<Bytes> {
+        self.seal();
+        let mut items = Vec::new();
+        for Chunk { first, end, mut bytes } in self.ledger.kept.iter().cloned() {
+            let all = (first..end).map(|number| (number, bytes.split_to(first_len(&bytes).unwrap_or(0))));
+            items.extend(all.filter(|(number, _)| *number >= self.ledger.read).map(|(_, item)| item));
+        }
+        items
     }
 
     /// Whether a whole item has arrived.
@@ -241,12 +297,17 @@ impl Channel {
         let is_starved =
             awaited > WINDOW_BYTES / 2 && session.bytes_read + session.unread.len() as u64 == session.granted;
         session.is_due |= credit > session.granted + if is_starved { 0 } else { WINDOW_BYTES as u64 / 2 };
+        let is_closing = self.is_closing;
+        session.is_due |=
+            session.is_closing != is_closing || (session.is_caller_closing && session.progress != progress);
         loop {
             let (bytes, is_ping) = (session.next_piece(), mem::take(&mut session.is_ping_due));
             if !(mem::take(&mut session.is_due) | is_ping) && bytes.is_empty() {
                 return;
             }
-            let body = Body::Data(Data { number: session.frames_sent, bytes, credit, released, progress, is_ping });
+            let number = session.frames_sent;
+            let body = Body::Data(Data { number, bytes, credit, released, progress, is_closing, is_ping });
+            (session.progress, session.is_closing) = (progress, is_closing);
             (session.frames_sent, session.granted, session.released) = (session.frames_sent + 1, credit, released);
             let (from, to) = (self.ours.clone(), (self.theirs.clone(), session.to));
             outbox.push((session.node.clone(), Frame { from, to, session: session.id, body }));
@@ -279,6 +340,16 @@ impl Caller {
     pub(super) fn new(channel: Channel, generation: Generation) -> Self {
         let id = SessionId { caller: generation, ..SessionId::default() };
         Self { channel, id, route: None, needs_session: true, silent_ticks: 0, callee: None }
+    }
+
+    /// How many sessions it has tried.
+    pub(super) fn tries(&self) -> u64 {
+        self.id.attempt
+    }
+
+    /// One for a new series of calls to this instance. A callee ignores old sessions, so it counts on from this one's.
+    pub(super) fn successor(&self, instance: String, lineage: Lineage) -> Self {
+        Self { id: self.id, ..Self::new(self.channel.sibling(instance, lineage), self.id.caller) }
     }
 
     pub(super) fn route(&mut self, route: Option<&Route>) {
@@ -314,6 +385,11 @@ impl Caller {
     pub(super) fn is_settled(&self) -> bool {
         self.channel.is_in(self.id)
             && self.callee.is_some_and(|it| it.is_settled && it.read >= self.channel.ledger.written)
+    }
+
+    /// Whether all our calls are covered by snapshots, also further in.
+    pub(super) fn is_saved(&self) -> bool {
+        self.callee.is_some_and(|it| it.is_saved && it.read >= self.channel.ledger.written)
     }
 
     pub(super) fn receive(&mut self, frame: Frame) {

@@ -10,12 +10,12 @@ use tokio::sync::{mpsc, watch};
 use tokio::time::Instant;
 use tracing::{Instrument as _, info_span};
 
-use super::descriptor::Descriptor;
-use super::layout::describe;
-use super::messages::{Held, Order, Phase, Registration, ToHost};
+use super::handshake::hosts_in;
+use super::messages::{Held, Introduction, Order, Orders, Phase, Registration, ToHost};
 use super::orders::Situation;
-use super::post::{Letter, Post, TICK, ticks};
+use super::post::{Letter, Post, ticks};
 use super::worker::Worker;
+use crate::deployment::{BuildId, Descriptor, subsystem_of};
 
 /// How often a registration is repeated when nothing changes.
 const REGISTER_EVERY: Duration = Duration::from_millis(500);
@@ -32,14 +32,14 @@ pub(super) enum Command {
 pub(super) struct Control {
     post: Arc<Post>,
     membership: Membership,
-    /// The kind that the members of this deployment have.
-    kind: String,
     me: Registration,
     /// What was last sent, and when.
     published: (watch::Sender<Registration>, Instant),
     /// The hosts of the view by node, the coordinator first.
     nodes: Vec<String>,
     others: BTreeMap<String, Registration>,
+    /// The build with which each instance was last seen to run.
+    last_builds: BTreeMap<String, BuildId>,
     starts: Vec<Start>,
     started: Instant,
 }
@@ -51,11 +51,16 @@ struct Start {
 }
 
 impl Control {
-    pub(super) fn new(post: Arc<Post>, membership: Membership, kind: String, name: String) -> Self {
+    pub(super) fn new(post: Arc<Post>, membership: Membership, name: String, descriptor: Option<Descriptor>) -> Self {
         let (node, since, now) = (post.remote.node().to_string(), membership.view().epoch, Instant::now());
-        let me = Registration { node, name, since, ..Registration::default() };
-        let (published, (nodes, others, starts)) = ((watch::Sender::new(me.clone()), now), Default::default());
-        Self { post, membership, kind, me, published, nodes, others, starts, started: now }
+        let path = |subsystem| post.layout.path(subsystem).to_owned();
+        let callees = post.layout.subsystems.iter().map(|it| (path(*it), post.layout.callees(*it).map(path).collect()));
+        let (build, callees) = (post.build, callees.collect());
+        post.guidance.send_modify(|guidance| guidance.descriptor.clone_from(&descriptor));
+        let me = Registration { node, name, build, callees, since, descriptor, ..Registration::default() };
+        let (published, (nodes, others, last_builds, starts)) =
+            ((watch::Sender::new(me.clone()), now), Default::default());
+        Self { post, membership, me, published, nodes, others, last_builds, starts, started: now }
     }
 
     pub(super) fn registration(&self) -> watch::Receiver<Registration> {
@@ -70,6 +75,7 @@ impl Control {
             self.enter(&view);
             self.me.routers.clone_from(&guidance.borrow_and_update().routers);
             self.review_starts();
+            self.note_builds();
             self.coordinate();
             self.obey();
             self.publish();
@@ -86,16 +92,21 @@ impl Control {
     fn enter(&mut self, view: &View) {
         if view.epoch != self.me.view {
             self.me.view = view.epoch;
-            self.me.orders.clear();
-            self.nodes = view.natives().filter(|it| it.kinds.contains(&self.kind)).map(|it| it.node.clone()).collect();
+            self.me.orders = Orders::default();
+            self.nodes = hosts_in(view, &self.post.layout.schema().name).map(|(node, _)| node.clone()).collect();
             self.others.retain(|_, other| other.view >= view.epoch);
         }
     }
 
     fn handle(&mut self, command: Command) {
         match command {
-            Command::Message(ToHost::Register(other)) => self.hear(other),
-            Command::Message(ToHost::Describe(reply)) => reply.send(describe(self.post.layout.schema())),
+            Command::Message(ToHost::Register(other)) => self.hear(*other),
+            Command::Message(ToHost::Introduce(reply)) => {
+                reply.send(Introduction {
+                    schema: self.post.layout.schema().clone(),
+                    descriptor: self.me.descriptor.clone(),
+                });
+            }
             Command::Message(ToHost::Fetch { path, generation, offset, reply }) => {
                 match self.starts.iter_mut().find(|it| it.held.path == path && it.held.generation == generation) {
                     Some(start) => {
@@ -132,13 +143,15 @@ impl Control {
     fn adopt(&mut self, descriptor: &Descriptor) {
         if self.me.descriptor.as_ref().is_none_or(|ours| ours.version < descriptor.version) {
             self.me.descriptor = Some(descriptor.clone());
-            let every_ticks = descriptor.snapshot_every_ms.map(|ms| ms.div_ceil(TICK.as_millis() as u64));
-            self.post.guidance.send_modify(|guidance| guidance.snapshot_every_ticks = every_ticks);
+            self.post.guidance.send_modify(|guidance| guidance.descriptor = Some(descriptor.clone()));
         }
     }
 
-    /// Ends the starts that have failed, were replaced, or wait for a host that is gone.
+    /// Ends the starts that have failed, were replaced, are not needed, or wait for a host that is gone.
     fn review_starts(&mut self) {
+        let is_needless = |held: &Held| self.coordinator().is_some_and(|it| it.orders.ends(held));
+        let needless = Vec::from_iter(self.me.held.iter().filter(|held| is_needless(held)).cloned());
+        self.starts.retain(|start| !needless.contains(&start.held));
         self.starts.retain_mut(|Start { held, order, task }| {
             let newest = self.me.routers.get(&held.path).map(|route| route.generation);
             if held.phase == Phase::Starting && newest == Some(held.generation) {
@@ -158,25 +171,36 @@ impl Control {
         Some(registration).filter(|it| it.view == self.me.view)
     }
 
+    fn coordinator(&self) -> Option<&Registration> {
+        self.current(self.nodes.first()?)
+    }
+
+    fn note_builds(&mut self) {
+        for host in self.others.values().chain([&self.me]) {
+            let is_routed = |it: &&Held| self.me.routers.get(&it.path).is_some_and(|to| to.generation == it.generation);
+            self.last_builds.extend(host.held.iter().filter(is_routed).map(|held| (held.path.clone(), host.build)));
+        }
+    }
+
     fn coordinate(&mut self) {
         let Some(descriptor) = self.me.descriptor.as_ref().filter(|_| self.nodes.first() == Some(&self.me.node)) else {
             return;
         };
         let Some(hosts) = self.nodes.iter().map(|node| self.current(node)).collect::<Option<Vec<_>>>() else { return };
         let is_overdue = self.started.elapsed() > START_PATIENCE;
-        let situation = Situation { coordinator: &self.me, hosts: &hosts, descriptor, is_overdue };
-        let order = |path: &str| Some((path.to_owned(), situation.next_order(path)?));
-        let orders: Vec<_> = self.post.layout.paths().filter_map(order).collect();
-        self.me.orders.extend(orders);
+        let (coordinator, last_builds) = (&self.me, &self.last_builds);
+        self.me.orders = Situation { coordinator, hosts: &hosts, descriptor, last_builds, is_overdue }.decide();
     }
 
     fn obey(&mut self) {
-        let Some(coordinator) = self.nodes.first().and_then(|node| self.current(node)) else { return };
+        let Some(coordinator) = self.coordinator() else { return };
         let is_new = |path: &str, order: &Order| self.me.obeyed.get(path) < Some(&order.to.generation);
-        let orders = coordinator.orders.iter().filter(|(path, it)| it.to.node == self.me.node && is_new(path, it));
+        let orders =
+            coordinator.orders.starts.iter().filter(|(path, it)| it.to.node == self.me.node && is_new(path, it));
         for (path, order) in Vec::from_iter(orders.map(|(path, order)| (path.clone(), order.clone()))) {
-            let Some(subsystem) = self.post.layout.schema().system(&path) else { continue };
-            let (worker, span) = (Worker::new(&self.post, subsystem, order.clone()), info_span!("subsystem", path));
+            let Some(subsystem) = self.post.layout.subsystem(subsystem_of(&path)) else { continue };
+            let (worker, span) =
+                (Worker::new(&self.post, subsystem, &path, order.clone()), info_span!("subsystem", path));
             let task = self.post.remote.system().spawn_task(worker.run().instrument(span)).into();
             let held = Held { path: path.clone(), generation: order.to.generation, phase: Phase::Starting };
             self.me.obeyed.insert(path, held.generation);
@@ -196,6 +220,6 @@ impl Control {
 
     /// A registration that is lost is repeated soon.
     fn register_with(&self, node: &str) {
-        let _ = self.post.host_at(node).try_tell(ToHost::Register(self.published.0.borrow().clone()));
+        let _ = self.post.host_at(node).try_tell(ToHost::Register(self.published.0.borrow().clone().into()));
     }
 }

@@ -9,8 +9,8 @@ use std::time::Duration;
 use tokio::time::sleep;
 use tracing::{error, info};
 
-use super::descriptor::Descriptor;
 use super::host::Host;
+use crate::deployment::Descriptor;
 
 /// The pause between two reads of the file.
 const READ_EVERY: Duration = Duration::from_millis(250);

@@ -18,11 +18,11 @@ const WINDOW: usize = 8_192;
 
 pub(super) fn open(post: &Arc<Post>, generation: Generation) -> (Inlet, Outlet) {
     let (layout, tasks) = (&post.layout, post.remote.system().clone());
-    let (inlet, outlet, feed) = boundary(&layout.system, WINDOW, move |task| drop(tasks.spawn_task(task)));
+    let (inlet, outlet, feed) = boundary(&post.system, WINDOW, move |task| drop(tasks.spawn_task(task)));
     let (ledger, ends) = (Ledger::new((generation, 0)), [GATEWAY, layout.path(ROOT)]);
     let channel = Channel::new(layout.schema(), ledger, ends, &layout.inputs(ROOT), &layout.outputs(ROOT));
     // It runs no link, and only holds values.
-    let machine = Machine::new(&layout.system, &layout.system.initial_states());
+    let machine = Machine::new(&post.system, &post.system.initial_states());
     let (items, caller) = (Items::new(&machine), Caller::new(channel, generation));
     let gateway = Gateway { post: post.clone(), generation, feed, machine, items, caller, batches: VecDeque::new() };
     post.remote.system().spawn_task(gateway.run(post.inbox(GATEWAY, generation)));
@@ -45,8 +45,7 @@ impl Gateway {
         let (mut guidance, mut ticks, mut letters) = (self.post.guidance.subscribe(), ticks(), Vec::new());
         let mut has_drained = false;
         guidance.mark_changed();
-        // Until a snapshot covers the last call, a death would need it again.
-        while !has_drained || self.caller.channel.ledger.oldest < self.caller.channel.ledger.written {
+        while !self.is_closed() {
             tokio::select! {
                 biased;
                 _ = guidance.changed() => {
@@ -72,11 +71,18 @@ impl Gateway {
                 }
             }
             self.deliver();
+            self.caller.channel.is_closing = has_drained && self.batches.is_empty();
             let mut outbox = Outbox::new();
             self.caller.flush(&mut outbox);
             self.post.send(outbox).await;
         }
         self.feed.end();
+    }
+
+    /// Until snapshots cover the last call, a death would need it again.
+    fn is_closed(&self) -> bool {
+        let channel = &self.caller.channel;
+        channel.is_closing && (channel.ledger.written == 0 || self.caller.is_saved())
     }
 
     fn call(&mut self, batch: Signals) {

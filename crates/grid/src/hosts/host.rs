@@ -10,18 +10,17 @@ use quorate_actor::persistence::Journal;
 use quorate_actor::remote::{Name, Packet, Remote, Serving};
 use quorate_actor::{Delivery, SendError, Task};
 use tokio::sync::{mpsc, watch};
-use tokio::time::{Instant, sleep, timeout};
+use tokio::time::timeout;
 
 use super::control::{Command, Control};
-use super::descriptor::Descriptor;
-use super::gateway;
-use super::layout::{Layout, check, describe, first_difference, hash};
-use super::messages::{Body, Frame, GATEWAY, Generation, Registration, Route, ToHost};
-use super::plan::Plan;
-use super::post::{FRAMES, Guidance, HOST, Letter, Post, TICK};
-use super::readings;
+use super::handshake::{Refusal, hosts_in, kind, meet_other_builds};
+use super::messages::{Body, Frame, GATEWAY, Generation, Registration, Route};
+use super::post::{FRAMES, Guidance, HOST, Letter, Post};
+use super::{gateway, readings};
+use crate::deployment::{Descriptor, Plan, check};
 use crate::flow::{Inlet, Outlet};
 use crate::picture::Counters;
+use crate::schema::ROOT;
 use crate::system::StaticSystem;
 
 /// How many messages may wait for the host. One that is dropped is repeated.
@@ -32,7 +31,7 @@ const LEAVE_PATIENCE: Duration = Duration::from_secs(30);
 
 /// One process of a deployment. See the [module](super) for an example.
 ///
-/// Call [`leave`](Self::leave) before the process ends. Dropping it is like a crash.
+/// Call [`leave`](Self::leave) or [`stop`](Self::stop) before the process ends. Dropping it is like a crash.
 pub struct Host {
     post: Arc<Post>,
     membership: Membership,
@@ -60,12 +59,13 @@ pub enum HostError {
     /// The descriptor was refused, and nothing has changed. The text has a line for each reason.
     #[error("the descriptor can't be applied:\n{0}")]
     Descriptor(String),
-    /// A running host has a system of the same name and a different shape. This host has left again.
+    /// A running host has a system of the same name and a different build, and no rolling change allows both. This
+    /// host has left again.
     #[error("the host at {node} runs a different system: {difference}")]
     Differs {
         /// The address of that host.
         node: String,
-        /// The first difference.
+        /// The first difference, and in further lines what stands in the way of a rolling change.
         difference: String,
     },
     /// The node has a host already.
@@ -95,46 +95,43 @@ impl HostBuilder {
     /// If a host of a different build is listed but does not answer, it waits until that one is evicted, for up to the
     /// `join_timeout` of its settings.
     pub async fn start(self, remote: &Remote, provider: impl Provider) -> Result<Host, HostError> {
-        let post = Post::new(Layout::new(&self.system).map_err(HostError::System)?, remote, self.journal);
+        let post = Post::new(self.system, remote, self.journal);
+        check_marks(&post).map_err(HostError::System)?;
         let (commands, received) = mpsc::channel(COMMANDS_MAX);
         let serving = serve(&post, commands.clone()).ok_or(HostError::Twice)?;
-        let (schema, description) = (self.system.schema(), describe(self.system.schema()));
-        let family = format!("grid:{}:", schema.name);
-        let kind = format!("{family}{:016x}", hash(&description));
-        let membership = Membership::start(remote.clone(), provider, self.settings, vec![kind.clone()]).await?;
-        let differs = |it: &String| it.starts_with(&family) && *it != kind;
-        if let Some((node, theirs)) = other_build(&post, &membership, differs, self.settings.join_timeout).await {
-            let difference = theirs.map_or_else(|problem| problem, |it| first_difference(&description, &it));
-            // If this fails, the others evict it.
-            drop(membership.leave().await);
-            return Err(HostError::Differs { node, difference });
-        }
-        let control = Control::new(post.clone(), membership.clone(), kind, self.name);
+        let membership = Membership::start(remote.clone(), provider, self.settings, vec![kind(&post.layout)]).await?;
+        let descriptor = match meet_other_builds(&post, &membership, self.settings.join_timeout).await {
+            Ok(descriptor) => descriptor,
+            Err(Refusal { node, reason }) => {
+                // If this fails, the others evict it.
+                drop(membership.leave().await);
+                return Err(HostError::Differs { node, difference: reason });
+            }
+        };
+        let control = Control::new(post.clone(), membership.clone(), self.name, descriptor);
         let registration = control.registration();
         let task = remote.system().spawn_task(control.run(received)).into();
         Ok(Host { post, membership, commands, registration, _running: (task, serving) })
     }
 }
 
-/// A host of a different build, with its description or why it has given none in time.
-///
-/// After all hosts of the last build have stopped, the view still lists them. Only a member can evict them, so this one
-/// has to stay and wait for that.
-async fn other_build(
-    post: &Post,
-    membership: &Membership,
-    differs: impl Fn(&String) -> bool,
-    patience: Duration,
-) -> Option<(String, Result<Vec<String>, String>)> {
-    let began = Instant::now();
-    loop {
-        let node = membership.view().natives().find(|it| it.kinds.iter().any(&differs))?.node.clone();
-        let theirs = post.host_at(&node).ask(ToHost::Describe).await.map_err(|error| error.to_string());
-        if theirs.is_ok() || began.elapsed() >= patience {
-            return Some((node, theirs));
-        }
-        sleep(TICK).await;
+/// The error has a line for each reason why the system can't be deployed.
+fn check_marks(Post { system, layout, .. }: &Post) -> Result<(), String> {
+    if !layout.subsystems.contains(&ROOT) {
+        return Err("/: its inputs and outputs must be marked with `crosses`".into());
     }
+    let (schema, mut problems) = (system.schema(), Vec::new());
+    for (position, state) in schema.states.iter().enumerate() {
+        if !system.0.code.codecs.states.contains_key(&position) {
+            problems.push(format!("{}: this state must be marked with `portable`", state.path));
+        }
+        let users = schema.links.iter().filter(|link| link.state == Some(position));
+        if let Some(link) = { users }.find(|link| layout.around(link.system) != layout.around(state.system)) {
+            let user = &schema.systems[link.system].path;
+            problems.push(format!("{}: {user} shares this state, but may run on a different host", state.path));
+        }
+    }
+    if problems.is_empty() { Ok(()) } else { Err(problems.join("\n")) }
 }
 
 fn serve(post: &Arc<Post>, commands: mpsc::Sender<Command>) -> Option<[Serving; 2]> {
@@ -190,9 +187,19 @@ impl Host {
     }
 
     fn check(&self, descriptor: &Descriptor) -> Result<(), HostError> {
-        check(self.post.layout.schema(), descriptor).map_err(HostError::Descriptor)?;
+        check(&self.post.layout, descriptor).map_err(HostError::Descriptor)?;
         if descriptor.snapshot_every_ms.is_some() && self.post.journal.is_none() {
             return Err(HostError::Descriptor("it asks for snapshots, but this host has no journal".into()));
+        }
+        // The subsystem may have states in a build that this host knows nothing about.
+        let (view, current) = (self.membership.view(), self.descriptor());
+        let is_mixed = hosts_in(&view, &self.post.layout.schema().name).any(|(_, build)| build != self.post.build);
+        let is_spread = |descriptor: &Descriptor, path| descriptor.instances_of(path).nth(1).is_some();
+        let is_newly_spread =
+            |path| is_spread(descriptor, path) && current.as_ref().is_some_and(|it| !is_spread(it, path));
+        if let Some(path) = descriptor.places.keys().find(|path| is_mixed && is_newly_spread(path)) {
+            let problem = "it can't get its second instance while hosts of different builds run";
+            return Err(HostError::Descriptor(format!("{path}: {problem}")));
         }
         Ok(())
     }
@@ -215,13 +222,16 @@ impl Host {
         self.registration.borrow().descriptor.clone()
     }
 
-    /// Its routers: for each subsystem that has been started, the node on which it last was.
+    /// Its routers: for each instance of a subsystem that has been started, the node on which it last was.
     pub fn routers(&self) -> BTreeMap<String, String> {
         let routers = self.registration.borrow().routers.clone().into_iter();
         routers.filter(|(path, _)| path != GATEWAY).map(|(path, route)| (path, route.node)).collect()
     }
 
     /// Opens the deployment for signals. They wait until all subsystems run.
+    ///
+    /// To *close* it, drop the inlets and read the outlet to its end. With snapshots, that end comes when every
+    /// subsystem has stored one that covers all signals.
     ///
     /// Signals need one order, so a deployment has one inlet at a time. Opening it again, on any host, fails the last.
     pub fn open(&self) -> (Inlet, Outlet) {
@@ -252,6 +262,17 @@ impl Host {
         let paths = |_| HostError::NotTaken(self.registration.borrow().held.iter().map(|it| it.path.clone()).collect());
         timeout(LEAVE_PATIENCE, emptied).await.map_err(paths)??;
         Ok(self.membership.leave().await?)
+    }
+
+    /// Ends its subsystems without moving them, and leaves. This is for stopping all hosts, since the last one can't
+    /// [leave](Self::leave).
+    ///
+    /// [Close](Self::open) the deployment first. With snapshots, nothing is lost then, and nothing is run again at the
+    /// next start. To hosts that go on, this is like a death that they notice immediately.
+    pub async fn stop(self) -> Result<(), HostError> {
+        let membership = self.membership.clone();
+        drop(self);
+        Ok(membership.leave().await?)
     }
 
     async fn until(&self, holds: impl FnMut(&Registration) -> bool) {

@@ -81,6 +81,7 @@ impl Items {
     }
 
     /// Makes the signals of an item, which comes without its length. `contacts` has ours for each of the sender's.
+    /// Signals on an output that only the sender's build has are dropped: no link of ours would read them.
     pub(super) fn read(
         &self,
         machine: &mut Machine,
@@ -89,16 +90,16 @@ impl Items {
         made: &mut Vec<Signal>,
     ) {
         while !item.is_empty() {
-            let Some((number, value, rest)) = split_signal(item) else {
+            let next = split_signal(item).and_then(|(number, value, rest)| Some((*contacts.get(number)?, value, rest)));
+            let Some((contact, value, rest)) = next else {
                 return made.push(error_at(machine, UNHANDLED as u32, "a host has sent a damaged item".into()));
             };
-            let contact = contacts.get(number).copied().flatten();
-            let coder = contact.and_then(|contact| self.coders[contact as usize].as_ref());
-            let signal =
-                coder.ok_or("this build has no such contact".into()).and_then(|it| it.read(&mut machine.owner, value));
-            made.push(signal.unwrap_or_else(|problem| {
-                error_at(machine, contact.unwrap_or(UNHANDLED as u32), format!("a signal can't be decoded: {problem}"))
-            }));
+            if let Some((contact, coder)) = contact.and_then(|it| Some((it, self.coders[it as usize].as_ref()?))) {
+                let signal = coder.read(&mut machine.owner, value);
+                made.push(
+                    signal.unwrap_or_else(|it| error_at(machine, contact, format!("a signal can't be decoded: {it}"))),
+                );
+            }
             item = rest;
         }
     }

@@ -7,7 +7,8 @@ use quorate_actor::Reply;
 use quorate_actor::remote::Protocol;
 use serde::{Deserialize, Serialize};
 
-use super::descriptor::Descriptor;
+use crate::deployment::{BuildId, Descriptor};
+use crate::schema::Schema;
 
 /// In place of a subsystem's path: the process that has opened the deployment.
 pub(super) const GATEWAY: &str = "$gateway";
@@ -27,7 +28,7 @@ pub(super) struct Route {
     pub(super) node: String,
 }
 
-/// One router for each subsystem, by its path.
+/// One router for each instance of a subsystem, by its name. That of the first instance is the path.
 pub(super) type Routers = BTreeMap<String, Route>;
 
 /// Names one series of calls. The same number in the same lineage is always the same call.
@@ -65,7 +66,7 @@ pub(super) enum Body {
 }
 
 /// How far a callee has come.
-#[derive(Clone, Copy, Debug, Default, Serialize, Deserialize)]
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
 pub(super) struct Progress {
     /// How many calls it has taken.
     pub(super) read: u64,
@@ -73,6 +74,8 @@ pub(super) struct Progress {
     pub(super) is_settled: bool,
     /// Whether a subsystem further in has run calls that this one has yet to make again.
     pub(super) is_replaying: bool,
+    /// Whether its snapshot and all those further in cover these calls. Always true without snapshots.
+    pub(super) is_saved: bool,
 }
 
 /// The caller begins a session.
@@ -99,6 +102,8 @@ pub(super) struct Data {
     pub(super) released: u64,
     /// Only that of a callee means something.
     pub(super) progress: Progress,
+    /// From a caller: the deployment is being closed, so the callee must store a snapshot now, and report that.
+    pub(super) is_closing: bool,
     /// Whether the receiver must answer, even with nothing.
     pub(super) is_ping: bool,
 }
@@ -107,9 +112,9 @@ pub(super) struct Data {
 #[derive(Protocol)]
 #[protocol(name = "quorate.grid.Host")]
 pub(super) enum ToHost {
-    Register(Registration),
-    /// Asks for the description of the system.
-    Describe(Reply<Vec<String>>),
+    Register(Box<Registration>),
+    /// From a host that has just joined, and has seen a different build in the view.
+    Introduce(Reply<Introduction>),
     /// Stops a subsystem, and asks for a page of its image. `None` if the host has no such start.
     Fetch {
         path: String,
@@ -117,6 +122,12 @@ pub(super) enum ToHost {
         offset: usize,
         reply: Reply<Option<Page>>,
     },
+}
+
+#[derive(Serialize, Deserialize)]
+pub(super) struct Introduction {
+    pub(super) schema: Schema,
+    pub(super) descriptor: Option<Descriptor>,
 }
 
 #[derive(Serialize, Deserialize)]
@@ -130,6 +141,9 @@ pub(super) struct Page {
 pub(super) struct Registration {
     pub(super) node: String,
     pub(super) name: String,
+    pub(super) build: BuildId,
+    /// The subsystems of that build, each with those that it calls.
+    pub(super) callees: BTreeMap<String, Vec<String>>,
     /// The epoch of the view in which its process first joined.
     pub(super) since: u64,
     /// The epoch of its view. It obeys no order from an earlier one.
@@ -142,13 +156,29 @@ pub(super) struct Registration {
     /// For each subsystem, the last order that it has obeyed.
     pub(super) obeyed: BTreeMap<String, Generation>,
     pub(super) routers: Routers,
-    /// If it is the coordinator of its view: the last order for each subsystem.
-    pub(super) orders: BTreeMap<String, Order>,
+    /// Empty unless it is the coordinator of its view.
+    pub(super) orders: Orders,
+}
+
+/// What a coordinator has ordered in its view, by the name of the instance.
+#[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
+pub(super) struct Orders {
+    /// The last one for each.
+    pub(super) starts: BTreeMap<String, Order>,
+    /// The starts up to this generation are no longer needed.
+    pub(super) ends: BTreeMap<String, Generation>,
+}
+
+impl Orders {
+    pub(super) fn ends(&self, held: &Held) -> bool {
+        self.ends.get(&held.path) >= Some(&held.generation)
+    }
 }
 
 /// A start of a subsystem on a host.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub(super) struct Held {
+    /// The name of the instance.
     pub(super) path: String,
     pub(super) generation: Generation,
     pub(super) phase: Phase,

@@ -61,25 +61,21 @@
 //!
 //! `docs/internals/grid-hosts.md` in the repository describes the protocols.
 
+mod callee;
 mod channel;
 mod control;
-mod descriptor;
 mod follow;
 mod gateway;
+mod handshake;
 mod host;
 mod items;
-mod layout;
 mod messages;
 mod orders;
 mod part;
-mod plan;
 mod post;
 mod readings;
 mod snapshots;
-mod text;
 mod worker;
 
-pub use self::descriptor::{Descriptor, OnDeath, Place};
 pub use self::host::{Host, HostBuilder, HostError};
-pub use self::plan::{Plan, PlanError, Rollout, StateChange, SubsystemChange};
-pub use self::text::ParseError;
+pub use crate::deployment::{BuildId, Descriptor, OnDeath, Plan, Spread};

@@ -1,38 +1,75 @@
-//! What the coordinator decides: which host starts which subsystem next. It is pure.
+//! What the coordinator decides: which host starts which subsystem next, and which starts end. It is pure.
 //!
 //! The coordinator of a view is its first host. It decides only when it has the registration of every host from that
 //! view. By then none obeys an earlier coordinator, so it knows all that was ordered before and needs no memory.
 
-use super::descriptor::{Descriptor, OnDeath};
-use super::messages::{Generation, Held, Order, Phase, Registration, Route};
+use std::collections::{BTreeMap, BTreeSet};
+
+use super::messages::{Generation, Held, Order, Orders, Phase, Registration, Route};
+use crate::deployment::{BuildId, Descriptor, OnDeath, subsystem_of};
 
 pub(super) struct Situation<'a> {
     pub(super) coordinator: &'a Registration,
     /// With the coordinator.
     pub(super) hosts: &'a [&'a Registration],
     pub(super) descriptor: &'a Descriptor,
+    /// The build with which each instance was last seen to run.
+    pub(super) last_builds: &'a BTreeMap<String, BuildId>,
     /// Whether a host that was never seen has had its time to come.
     pub(super) is_overdue: bool,
 }
 
 impl Situation<'_> {
-    /// The next order for a subsystem, if it needs one.
-    pub(super) fn next_order(&self, path: &str) -> Option<Order> {
-        let last = self.coordinator.orders.get(path);
-        if last.is_some_and(|last| self.hosts.iter().all(|host| host.obeyed.get(path) != Some(&last.to.generation))) {
+    /// All orders of this view. The subsystems that are needed depend on the builds of their callers, so it goes from
+    /// the outside in.
+    pub(super) fn decide(&self) -> Orders {
+        let (mut orders, mut needed, mut paths) = (self.coordinator.orders.clone(), BTreeSet::new(), vec!["/"]);
+        while let Some(path) = paths.pop() {
+            let Some(place) = self.descriptor.place_of(path).filter(|_| !needed.contains(path)) else { continue };
+            for (name, host) in self.descriptor.instances_of(path) {
+                orders.starts.extend(self.next_order(&name, host, place.on_death).map(|order| (name.clone(), order)));
+                needed.insert(name);
+            }
+            paths.extend(self.callees(path, orders.starts.get(path)));
+        }
+        for held in self.hosts.iter().flat_map(|host| &host.held).filter(|held| !needed.contains(&held.path)) {
+            let last = orders.ends.entry(held.path.clone()).or_default();
+            *last = held.generation.max(*last);
+        }
+        orders
+    }
+
+    /// What a subsystem calls in the builds of the hosts that have it, or are about to. While there is none, any build
+    /// may come next.
+    fn callees(&self, path: &str, order: Option<&Order>) -> Vec<&str> {
+        let has_it = |host: &Registration| {
+            let is_ordered = |it: &Order| it.to.node == host.node && host.obeyed.get(path) < Some(&it.to.generation);
+            host.held.iter().any(|held| held.path == path) || order.is_some_and(is_ordered)
+        };
+        let is_nowhere = !self.hosts.iter().any(|host| has_it(host));
+        let hosts = self.hosts.iter().filter(|host| is_nowhere || has_it(host));
+        hosts.filter_map(|host| host.callees.get(path)).flatten().map(String::as_str).collect()
+    }
+
+    /// The next order for an instance whose place is on the host of this name, if it needs one.
+    fn next_order(&self, name: &str, place: &str, on_death: OnDeath) -> Option<Order> {
+        let last = self.coordinator.orders.starts.get(name);
+        if last.is_some_and(|last| self.hosts.iter().all(|host| host.obeyed.get(name) != Some(&last.to.generation))) {
             return None;
         }
-        let (place, holder) = (self.descriptor.place_of(path)?, self.holder(path));
-        let placed = self.staying().filter(|host| host.name == place.host).max_by_key(|host| host.since);
+        let holder = self.holder(name);
+        let placed = self.able(name).filter(|host| host.name == place).max_by_key(|host| host.since);
+        // Its host is there, but has a build without this subsystem.
+        let is_unable = self.hosts.iter().any(|host| host.name == place && !host.is_leaving);
+        let is_given_up = self.is_overdue || self.coordinator.routers.contains_key(name);
         let to = match holder {
-            None if place.on_death == OnDeath::Wait => placed?,
-            None if self.is_overdue || self.coordinator.routers.contains_key(path) => {
-                placed.or_else(|| self.substitute())?
+            None if is_unable || (on_death != OnDeath::Wait && is_given_up) => {
+                placed.or_else(|| self.substitute(name))?
             }
             None => placed?,
             Some((_, Held { phase: Phase::Starting, .. })) => return None,
             Some((host, held)) => {
-                let to = placed.or_else(|| self.substitute().filter(|_| host.is_leaving)).unwrap_or(host);
+                let to = placed.or_else(|| self.substitute(name).filter(|_| host.is_leaving)).unwrap_or(host);
                 // One that is leaving has lost its successor, and needs a new start even to stay.
                 (to.node != host.node || held.phase == Phase::Leaving).then_some(to)?
             }
@@ -44,18 +81,29 @@ impl Situation<'_> {
         })
     }
 
-    /// The newest start of a subsystem, unless a later one has run on a host that is gone.
-    fn holder(&self, path: &str) -> Option<(&Registration, &Held)> {
-        let newest = self.coordinator.routers.get(path).map(|route| route.generation);
+    /// The newest start of an instance, unless it has to end, or a later one has run on a host that is gone.
+    fn holder(&self, name: &str) -> Option<(&Registration, &Held)> {
+        let newest = self.coordinator.routers.get(name).map(|route| route.generation);
+        let counts = |it: &Held| it.path == name && Some(it.generation) >= newest && !self.coordinator.orders.ends(it);
         let all = self.hosts.iter().flat_map(|host| host.held.iter().map(move |held| (*host, held)));
-        all.filter(|(_, it)| it.path == path && Some(it.generation) >= newest).max_by_key(|(_, it)| it.generation)
+        all.filter(|(_, it)| counts(it)).max_by_key(|(_, it)| it.generation)
     }
 
-    fn staying(&self) -> impl Iterator<Item = &Registration> {
-        self.hosts.iter().copied().filter(|host| !host.is_leaving)
+    /// The hosts that can take an instance. One that was frozen through a restart of all others may come back with a
+    /// build that has passed no handshake, so a build must be listed, or be that of the youngest host.
+    fn able(&self, name: &str) -> impl Iterator<Item = &Registration> {
+        let youngest = self.hosts.iter().max_by_key(|host| host.since).map(|host| host.build);
+        let is_allowed = move |build| Some(build) == youngest || self.descriptor.builds.contains(&build);
+        let has_it = move |host: &Registration| host.callees.contains_key(subsystem_of(name));
+        self.hosts.iter().copied().filter(move |host| !host.is_leaving && is_allowed(host.build) && has_it(host))
     }
 
-    fn substitute(&self) -> Option<&Registration> {
-        self.staying().filter(|host| self.descriptor.names(&host.name)).min_by_key(|host| host.held.len())
+    /// A host of the same build if there is one. Never one of an earlier build, which would drop the new states.
+    fn substitute(&self, name: &str) -> Option<&Registration> {
+        let last = self.last_builds.get(name);
+        let rank = |build: &BuildId| self.descriptor.builds.iter().position(|it| it == build);
+        let may_stand_in =
+            |host: &&Registration| self.descriptor.names(&host.name) && rank(&host.build) >= last.and_then(rank);
+        self.able(name).filter(may_stand_in).min_by_key(|host| (Some(&host.build) != last, host.held.len()))
     }
 }

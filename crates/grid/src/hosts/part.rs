@@ -4,7 +4,7 @@
 //! its own, with the same numbers. That is all that recovery needs: it starts from an [`Image`], its caller sends the
 //! calls since then again, and both neighbours skip what they have already.
 
-use std::collections::{BTreeMap, VecDeque};
+use std::collections::BTreeMap;
 use std::iter::once;
 use std::mem;
 use std::sync::Arc;
@@ -13,15 +13,17 @@ use std::time::Duration;
 use bytes::Bytes;
 use serde::{Deserialize, Serialize};
 
+use super::callee::Callee;
 use super::channel::{Caller, Channel, Ledger, Outbox};
 use super::items::{Items, error_at};
-use super::layout::Layout;
 use super::messages::{Body, Frame, GATEWAY, Generation, Lineage, Open, Progress, Route, Routers, SessionId};
 use super::readings::Reading;
 use crate::codec::from_message_pack;
+use crate::deployment::{Layout, Place, Spread, shape};
 use crate::engine::{Machine, Stage};
 use crate::link::AnyState;
 use crate::schema::UNHANDLED;
+use crate::system::StaticSystem;
 
 /// How many runs may be under way. At a million per second, that covers a round trip of four milliseconds.
 const RUNS_MAX: usize = 4_096;
@@ -40,6 +42,8 @@ const FORMAT: u32 = 1;
 pub(super) struct Image {
     format: u32,
     generation: Generation,
+    /// See [`Part::shape`].
+    shape: u64,
     /// Whether a start that is handed this image has to store it before it takes calls.
     needs_storing: bool,
     /// By path, each with its type.
@@ -71,6 +75,9 @@ pub(super) struct Part {
     layout: Arc<Layout>,
     subsystem: usize,
     generation: Generation,
+    /// The [`shape`] of the subsystem in the build that has made its last calls, and in this build.
+    shape: u64,
+    own_shape: u64,
     states: Vec<AnyState>,
     stage: Stage,
     items: Items,
@@ -80,19 +87,11 @@ pub(super) struct Part {
     /// That request, until it is answered.
     opening: Option<(Route, Open)>,
     callees: Vec<Callee>,
-    last_lineage: u64,
     /// How many runs may be under way, by the size of the last ones.
     runs_max: usize,
     saves: Saves,
     is_leaving: bool,
     outbox: Outbox,
-}
-
-struct Callee {
-    subsystem: usize,
-    caller: Caller,
-    /// The stage's numbers of the calls without an answer.
-    waiting: VecDeque<u32>,
 }
 
 #[derive(Default)]
@@ -103,8 +102,8 @@ struct Saves {
     /// The bytes since the last image, and those before it that are not stored yet.
     bytes: usize,
     bytes_under_way: usize,
-    /// What each channel had read in the image that is being stored.
-    under_way: Option<Vec<(Lineage, u64)>>,
+    /// What each channel had read in the image that is being stored, by the name of its other end.
+    under_way: Option<BTreeMap<String, (Lineage, u64)>>,
     /// No image has been taken since [`require`](Self::require) was called.
     is_uncovered: bool,
     /// None has been stored since. No caller is let in meanwhile.
@@ -121,12 +120,13 @@ impl Saves {
 impl Part {
     /// A state that the image has under the same path and type is carried over. The error is for one that can't be read.
     pub(super) fn new(
-        layout: Arc<Layout>,
-        subsystem: usize,
+        (system, layout): (&StaticSystem, Arc<Layout>),
+        (subsystem, instance): (usize, &str),
         generation: Generation,
         image: Option<Image>,
     ) -> Result<Self, String> {
-        let (mut image, schema, system) = (image.unwrap_or_default(), layout.schema(), &layout.system);
+        let (schema, own_shape) = (layout.schema(), shape(&layout, subsystem));
+        let mut image = image.unwrap_or_else(|| Image { shape: own_shape, ..Image::default() });
         let mut states = system.initial_states();
         for position in layout.states(subsystem) {
             let state = &schema.states[position];
@@ -136,15 +136,16 @@ impl Part {
                     read.map_err(|problem| format!("can't decode the state {}: {problem}", state.path))?;
             }
         }
-        let (path, machine) = (layout.path(subsystem), Machine::new(system, &states));
+        let machine = Machine::new(system, &states);
         let callee = |callee: usize| {
             let theirs = layout.path(callee);
             let ledger = image.downstream.remove(theirs).unwrap_or_else(|| Ledger::new((generation, 0)));
-            let channel = Channel::new(schema, ledger, [path, theirs], &layout.inputs(callee), &layout.outputs(callee));
-            Callee { subsystem: callee, caller: Caller::new(channel, generation), waiting: VecDeque::new() }
+            let channel =
+                Channel::new(schema, ledger, [instance, theirs], &layout.inputs(callee), &layout.outputs(callee));
+            Callee::new(callee, channel, generation)
         };
         let callees = layout.callees(subsystem).map(callee).collect();
-        let ends = [path, layout.caller(subsystem).map_or(GATEWAY, |caller| layout.path(caller))];
+        let ends = [instance, layout.caller(subsystem).map_or(GATEWAY, |caller| layout.path(caller))];
         Ok(Self {
             upstream: Channel::new(schema, image.upstream, ends, &layout.outputs(subsystem), &layout.inputs(subsystem)),
             items: Items::new(&machine),
@@ -152,11 +153,12 @@ impl Part {
             layout,
             subsystem,
             generation,
+            shape: image.shape,
+            own_shape,
             states,
             callees,
             newest_session: SessionId::default(),
             opening: None,
-            last_lineage: 0,
             saves: Saves { is_uncovered: image.needs_storing, is_required: image.needs_storing, ..Saves::default() },
             runs_max: 1,
             is_leaving: false,
@@ -164,8 +166,19 @@ impl Part {
         })
     }
 
-    pub(super) fn configure(&mut self, routers: &Routers, snapshot_every_ticks: Option<u64>) {
-        self.callees.iter_mut().for_each(|it| it.caller.route(routers.get(&it.caller.channel.theirs)));
+    pub(super) fn configure<'a>(
+        &mut self,
+        routers: &Routers,
+        place_of: impl Fn(&str) -> Option<&'a Place>,
+        snapshot_every_ticks: Option<u64>,
+    ) {
+        for callee in &mut self.callees {
+            // The descriptor may have been checked by a host of a different build.
+            let place = place_of(self.layout.path(callee.subsystem));
+            let place = place.filter(|it| it.hosts.len() > 1 && self.layout.why_single(callee.subsystem).is_none());
+            let (instances, spread) = place.map_or((1, Spread::default()), |it| (it.hosts.len(), it.spread));
+            callee.configure(routers, instances, spread);
+        }
         self.saves.every_ticks = snapshot_every_ticks;
     }
 
@@ -191,12 +204,13 @@ impl Part {
     pub(super) fn tick(&mut self) {
         self.saves.ticks += 1;
         self.upstream.announce_release();
-        self.callees.iter_mut().for_each(|callee| callee.caller.tick());
+        self.callees.iter_mut().flat_map(Callee::callers_mut).for_each(Caller::tick);
     }
 
     pub(super) fn receive(&mut self, node: String, frame: Frame) {
-        if let Some(callee) = self.callees.iter_mut().find(|it| it.caller.channel.theirs == frame.from) {
-            return callee.caller.receive(frame);
+        let mut callers = self.callees.iter_mut().flat_map(Callee::callers_mut);
+        if let Some(caller) = callers.find(|it| it.channel.theirs == frame.from) {
+            return caller.receive(frame);
         }
         let (caller, session) = (Route { generation: frame.session.caller, node }, frame.session);
         match frame.body {
@@ -223,27 +237,26 @@ impl Part {
             self.saves.require();
         }
         self.upstream.flush(self.progress(), &mut self.outbox);
-        self.callees.iter_mut().for_each(|callee| callee.caller.flush(&mut self.outbox));
+        for caller in self.callees.iter_mut().flat_map(Callee::callers_mut) {
+            caller.channel.is_closing = self.upstream.is_caller_closing();
+            caller.flush(&mut self.outbox);
+        }
         mem::take(&mut self.outbox)
     }
 
     /// Takes answers and calls, and runs them. Returns whether there were any.
     fn turn(&mut self) -> bool {
-        let (mut bytes, mut signals) = (0, Vec::new());
-        for Callee { caller, waiting, .. } in &mut self.callees {
-            while let Some(call) = waiting.pop_front_if(|_| caller.channel.has_item()) {
-                self.stage.answer(call, |machine, made| bytes += caller.channel.read(&self.items, machine, made));
-            }
-        }
+        let mut bytes: usize = self.callees.iter_mut().map(|callee| callee.answer(&self.items, &mut self.stage)).sum();
+        let mut signals = Vec::new();
         let room = if self.admits() { self.runs_max.saturating_sub(self.stage.len()) } else { 0 };
         for _ in 0..room {
             if !self.upstream.has_item() {
                 break;
             }
             bytes += self.upstream.read(&self.items, &mut self.stage.machine, &mut signals);
-            let damaged =
-                || error_at(&mut self.stage.machine, UNHANDLED as u32, "a host has sent an empty call".into());
-            let signal = signals.drain(..).next().unwrap_or_else(damaged);
+            let problem = "a signal has come for an input that this build does not have";
+            let unknown = || error_at(&mut self.stage.machine, UNHANDLED as u32, problem.into());
+            let signal = signals.drain(..).next().unwrap_or_else(unknown);
             self.stage.admit(signal);
         }
         if bytes == 0 {
@@ -252,9 +265,7 @@ impl Part {
         self.stage.work();
         for call in self.stage.take_calls() {
             let callee = self.callees.iter_mut().find(|it| it.subsystem == call.system);
-            let Callee { caller, waiting, .. } = callee.expect("only callees are detached");
-            bytes += caller.channel.write(&self.items, &mut self.stage.machine, once(call.signal));
-            waiting.push_back(call.number);
+            bytes += callee.expect("only callees are detached").call(&self.items, &mut self.stage.machine, call);
         }
         let before = self.stage.len();
         self.stage.take_finished(|machine, outputs| bytes += self.upstream.write(&self.items, machine, outputs));
@@ -268,49 +279,58 @@ impl Part {
     fn admits(&self) -> bool {
         let is_far_ahead = self.saves.bytes + self.saves.bytes_under_way > 2 * UNSAVED_BYTES_MAX;
         let is_held = self.is_leaving || self.is_snapshot_due() || is_far_ahead;
-        !is_held && self.upstream.has_room() && self.callees.iter().all(|callee| callee.caller.channel.has_room())
+        !is_held && self.upstream.has_room() && self.callers().all(|caller| caller.channel.has_room())
     }
 
     fn progress(&self) -> Progress {
-        let callers = || self.callees.iter().map(|callee| &callee.caller);
-        let is_settled = self.is_idle() && callers().all(Caller::is_settled);
-        Progress { read: self.upstream.ledger.read, is_settled, is_replaying: callers().any(Caller::is_replaying) }
+        let Ledger { read, released, .. } = self.upstream.ledger;
+        let is_saved = || read == released && !self.saves.is_required && self.callers().all(Caller::is_saved);
+        Progress {
+            read,
+            is_settled: self.is_idle() && self.callers().all(Caller::is_settled),
+            is_replaying: self.callers().any(Caller::is_replaying),
+            is_saved: self.saves.every_ticks.is_none() || is_saved(),
+        }
     }
 
     /// A caller is let in only when all callees have been reached. So no signal enters before all subsystems exist.
     fn answer_opening(&mut self) {
-        let has_met_all = |callees: &[Callee]| callees.iter().all(|callee| callee.caller.has_met());
-        let Some((_, open)) = self.opening.as_ref().filter(|_| !self.is_leaving && has_met_all(&self.callees)) else {
-            return;
-        };
+        let has_met_all = |part: &Self| part.callers().all(Caller::has_met);
+        let Some((_, open)) = self.opening.as_ref().filter(|_| !self.is_leaving && has_met_all(self)) else { return };
         let ours = &self.upstream.ledger;
-        if open.lineage != ours.lineage || open.oldest > ours.read || ours.oldest > open.read {
+        // If not, one of the two ends has lost its memory.
+        let is_sequel = open.lineage == ours.lineage && open.oldest <= ours.read && ours.oldest <= open.read;
+        if !is_sequel || self.shape != self.own_shape {
             // Until then a callee may seem to be ahead, though it only waits for calls that we still have.
             if !self.progress().is_settled {
                 return;
             }
-            self.change_caller(open.lineage, open.oldest);
+            if !is_sequel {
+                self.upstream.restart(open.lineage, open.oldest);
+            }
+            self.break_with_past();
         }
-        let is_stored = !self.saves.is_required || self.saves.every_ticks.is_none();
-        let Some((caller, open)) = self.opening.take_if(|_| is_stored && has_met_all(&self.callees)) else { return };
+        let is_ready = has_met_all(self) && (!self.saves.is_required || self.saves.every_ticks.is_none());
+        let Some((caller, open)) = self.opening.take_if(|_| is_ready) else { return };
         let opened = Body::Opened { progress: self.progress(), contacts: self.upstream.contacts() };
         self.outbox.push(self.upstream.frame(&caller, self.newest_session, opened));
         self.upstream.begin_session(self.newest_session, caller, open.read, &open.contacts);
     }
 
-    /// The calls that come now are not the sequel to those that it has had: one of the two ends has lost its memory.
-    fn change_caller(&mut self, lineage: Lineage, first: u64) {
-        self.upstream.restart(lineage, first);
+    /// It gets different calls from now on, or has different links. So its own calls won't repeat any earlier ones.
+    fn break_with_past(&mut self) {
+        self.shape = self.own_shape;
         self.saves.require();
-        // These would take our next calls for the ones that they have had, and give the old answers.
-        for callee in self.callees.iter_mut().filter(|callee| callee.caller.is_replaying()) {
-            self.last_lineage += 1;
-            callee.caller.restart((self.generation, self.last_lineage));
-        }
+        self.callees.iter_mut().for_each(Callee::give_up_replay);
     }
 
+    fn callers(&self) -> impl Iterator<Item = &Caller> {
+        self.callees.iter().flat_map(Callee::callers)
+    }
+
+    /// Those that are part of its image.
     fn channels(&mut self) -> impl Iterator<Item = &mut Channel> {
-        once(&mut self.upstream).chain(self.callees.iter_mut().map(|callee| &mut callee.caller.channel))
+        once(&mut self.upstream).chain(self.callees.iter_mut().filter_map(Callee::lasting_channel))
     }
 
     fn is_snapshot_due(&self) -> bool {
@@ -318,7 +338,9 @@ impl Part {
             return false;
         };
         let Ledger { read, released, .. } = self.upstream.ledger;
-        is_uncovered || bytes > UNSAVED_BYTES_MAX || (read > released && ticks >= every)
+        is_uncovered
+            || bytes > UNSAVED_BYTES_MAX
+            || (read > released && (ticks >= every || self.upstream.is_caller_closing()))
     }
 
     /// The snapshot to store, if it is time for one.
@@ -326,7 +348,7 @@ impl Part {
         if self.is_leaving || !self.is_idle() || !self.is_snapshot_due() {
             return Ok(None);
         }
-        let positions = self.channels().map(|channel| (channel.ledger.lineage, channel.ledger.read)).collect();
+        let positions = self.channels().map(|it| (it.theirs.clone(), (it.ledger.lineage, it.ledger.read))).collect();
         let saves = &mut self.saves;
         (saves.under_way, saves.ticks, saves.is_uncovered) = (Some(positions), 0, false);
         saves.bytes_under_way = mem::take(&mut saves.bytes);
@@ -337,7 +359,9 @@ impl Part {
     pub(super) fn saved(&mut self) {
         let positions = self.saves.under_way.take().unwrap_or_default();
         (self.saves.is_required, self.saves.bytes_under_way) = (self.saves.is_uncovered, 0);
-        for (channel, (_, read)) in self.channels().zip(positions).filter(|(it, (of, _))| it.ledger.lineage == *of) {
+        for channel in self.channels() {
+            let position = positions.get(&channel.theirs).filter(|(lineage, _)| *lineage == channel.ledger.lineage);
+            let Some(&(_, read)) = position else { continue };
             channel.ledger.released = channel.ledger.released.max(read.min(channel.ledger.read));
             channel.announce_release();
         }
@@ -348,12 +372,13 @@ impl Part {
         let mut image = Image {
             format: FORMAT,
             generation: self.generation,
+            shape: self.shape,
             needs_storing: self.saves.is_required,
             ..Image::default()
         };
         for position in self.layout.states(self.subsystem) {
             let state = &self.layout.schema().states[position];
-            let bytes = (self.layout.system.0.code.codecs.states[&position].write)(&self.states[position]);
+            let bytes = (self.stage.machine.system().0.code.codecs.states[&position].write)(&self.states[position]);
             let bytes = bytes.map_err(|problem| format!("can't encode the state {}: {problem}", state.path))?;
             image.states.insert(state.path.clone(), (state.type_name.clone(), bytes.into()));
         }

@@ -11,10 +11,11 @@ use tokio::sync::{mpsc, watch};
 use tokio::time::{Interval, MissedTickBehavior, interval};
 
 use super::channel::Outbox;
-use super::layout::Layout;
 use super::messages::{Frame, Generation, Page, Route, Routers, ToHost};
 use super::readings::Reading;
+use crate::deployment::{BuildId, Descriptor, Layout};
 use crate::lock;
+use crate::system::StaticSystem;
 
 /// The names under which a node takes messages for its host, and frames.
 pub(super) const HOST: &str = "$grid/host";
@@ -27,7 +28,9 @@ pub(super) const TICK: Duration = Duration::from_millis(100);
 pub(super) const LETTERS_MAX: usize = 4_096;
 
 pub(super) struct Post {
+    pub(super) system: StaticSystem,
     pub(super) layout: Arc<Layout>,
+    pub(super) build: BuildId,
     pub(super) remote: Remote,
     pub(super) journal: Option<Arc<dyn Journal>>,
     pub(super) guidance: watch::Sender<Guidance>,
@@ -40,8 +43,14 @@ pub(super) struct Post {
 #[derive(Clone, Default, PartialEq, Eq)]
 pub(super) struct Guidance {
     pub(super) routers: Routers,
-    pub(super) snapshot_every_ticks: Option<u64>,
+    pub(super) descriptor: Option<Descriptor>,
     pub(super) has_stopped: bool,
+}
+
+impl Guidance {
+    pub(super) fn snapshot_every_ticks(&self) -> Option<u64> {
+        Some(self.descriptor.as_ref()?.snapshot_every_ms?.div_ceil(TICK.as_millis() as u64))
+    }
 }
 
 pub(super) enum Letter {
@@ -59,9 +68,10 @@ pub(super) struct Inbox {
 }
 
 impl Post {
-    pub(super) fn new(layout: Layout, remote: &Remote, journal: Option<Arc<dyn Journal>>) -> Arc<Self> {
+    pub(super) fn new(system: StaticSystem, remote: &Remote, journal: Option<Arc<dyn Journal>>) -> Arc<Self> {
+        let (layout, build) = (Arc::new(Layout::new(system.schema())), BuildId::of(system.schema()));
         let (guidance, inboxes, readings) = Default::default();
-        Arc::new(Self { layout: Arc::new(layout), remote: remote.clone(), journal, guidance, inboxes, readings })
+        Arc::new(Self { system, layout, build, remote: remote.clone(), journal, guidance, inboxes, readings })
     }
 
     pub(super) fn inbox(self: &Arc<Self>, path: &str, generation: Generation) -> Inbox {
@@ -70,9 +80,13 @@ impl Post {
         Inbox { post: self.clone(), key, letters }
     }
 
-    /// Of two starts of one subsystem, the later comes last.
+    /// For each instance, that of its latest start.
     pub(super) fn readings(&self) -> Vec<Reading> {
-        lock(&self.readings).values().cloned().collect()
+        let readings = lock(&self.readings);
+        BTreeMap::from_iter(readings.iter().map(|((name, _), reading)| (name, reading)))
+            .into_values()
+            .cloned()
+            .collect()
     }
 
     /// A letter for a start that is not here, or has no room, is dropped. Its sender tries again.

@@ -1,8 +1,6 @@
 //! The numbers that the subsystems of a host have reported, and the counters that they add up to. It is pure.
 
-use std::collections::BTreeMap;
-
-use super::layout::Layout;
+use crate::deployment::Layout;
 use crate::picture::Counters;
 use crate::schema::ROOT;
 
@@ -16,13 +14,13 @@ pub(super) struct Reading {
     pub(super) mean_tick_seconds: Option<f64>,
 }
 
-/// Of several readings of one subsystem, the last counts.
+/// The instances of one subsystem add up.
 pub(super) fn counters(layout: &Layout, host: &str, readings: &[Reading]) -> Counters {
-    let (schema, here) = (layout.schema(), BTreeMap::from_iter(readings.iter().map(|it| (it.subsystem, it))));
-    let total = |contact| here.values().map(|reading| reading.counts[contact]).sum();
+    let (schema, of) = (layout.schema(), |subsystem| readings.iter().filter(move |it| it.subsystem == subsystem));
+    let total = |contact| readings.iter().map(|reading| reading.counts[contact]).sum();
     let mut counters = Counters::new(schema, &Vec::from_iter((0..schema.contacts.len()).map(total)));
     // Zeros for the rest would contradict the hosts that run it. A signal is counted where it is read.
-    let is_elsewhere = |system| !here.contains_key(&layout.around(system));
+    let is_elsewhere = |system| of(layout.around(system)).next().is_none();
     for (position, contact) in schema.contacts.iter().enumerate() {
         if is_elsewhere(schema.reader(position).unwrap_or(ROOT)) {
             counters.contacts.remove(&contact.path);
@@ -31,9 +29,10 @@ pub(super) fn counters(layout: &Layout, host: &str, readings: &[Reading]) -> Cou
     for (position, system) in schema.systems.iter().enumerate() {
         if is_elsewhere(position) {
             counters.systems.remove(&system.path);
-        } else if let (Some(reading), Some(its)) = (here.get(&position), counters.systems.get_mut(&system.path)) {
-            (its.host, its.queue_len) = (Some(host.to_owned()), Some(reading.runs as u64));
-            its.mean_tick_seconds = reading.mean_tick_seconds;
+        } else if let Some(its) = counters.systems.get_mut(&system.path).filter(|_| of(position).next().is_some()) {
+            (its.host, its.queue_len) = (Some(host.to_owned()), Some(of(position).map(|it| it.runs as u64).sum()));
+            let times = Vec::from_iter(of(position).filter_map(|it| it.mean_tick_seconds));
+            its.mean_tick_seconds = (!times.is_empty()).then(|| times.iter().sum::<f64>() / times.len() as f64);
         }
     }
     counters

@@ -13,7 +13,7 @@ use tracing::{error, info, warn};
 
 use super::messages::{Order, Page, Route, ToHost};
 use super::part::{Image, Part};
-use super::post::{Guidance, Inbox, LETTERS_MAX, Letter, Post, TICK, ticks};
+use super::post::{Inbox, LETTERS_MAX, Letter, Post, TICK, ticks};
 use super::snapshots::Snapshots;
 
 /// How many bytes of an image one answer carries. It fits the default limit of a message.
@@ -27,17 +27,25 @@ type Saving = BoxFuture<'static, Result<(), String>>;
 pub(super) struct Worker {
     post: Arc<Post>,
     subsystem: usize,
+    /// The name of the instance.
+    name: String,
     order: Order,
     inbox: Inbox,
     snapshots: Option<Snapshots>,
 }
 
 impl Worker {
-    pub(super) fn new(post: &Arc<Post>, subsystem: usize, order: Order) -> Self {
-        let (path, generation) = (post.layout.path(subsystem), order.to.generation);
-        let stream = format!("$grid/{}{path}", post.layout.schema().name);
+    pub(super) fn new(post: &Arc<Post>, subsystem: usize, name: &str, order: Order) -> Self {
+        let (stream, generation) = (format!("$grid/{}{name}", post.layout.schema().name), order.to.generation);
         let snapshots = post.journal.clone().map(|journal| Snapshots::new(journal, stream, generation));
-        Self { post: post.clone(), subsystem, order, inbox: post.inbox(path, generation), snapshots }
+        Self {
+            post: post.clone(),
+            subsystem,
+            name: name.to_owned(),
+            order,
+            inbox: post.inbox(name, generation),
+            snapshots,
+        }
     }
 
     /// Ends only after a failure. The host then starts the subsystem again.
@@ -53,7 +61,7 @@ impl Worker {
     async fn start_and_serve(mut self) -> Result<(), String> {
         let moved = OptionFuture::from(self.order.from.as_ref().map(|from| self.fetch(from))).await.flatten();
         let mut stored = None;
-        if self.post.guidance.borrow().snapshot_every_ticks.is_some() {
+        if self.post.guidance.borrow().snapshot_every_ticks().is_some() {
             let snapshots = self.snapshots()?;
             stored = patiently(|| snapshots.load()).await?;
         }
@@ -61,13 +69,9 @@ impl Worker {
         let image = Image::newest(moved?, stored.map_err(|problem| format!("can't read its snapshot: {problem}"))?);
         let (layout, generation) = (self.post.layout.clone(), self.order.to.generation);
         info!(has_image = image.is_some(), "the subsystem starts");
-        let part = Part::new(layout, self.subsystem, generation, image)?;
-        self.post.register_here(self.path(), generation);
+        let part = Part::new((&self.post.system, layout), (self.subsystem, &self.name), generation, image)?;
+        self.post.register_here(&self.name, generation);
         self.serve(part).await
-    }
-
-    fn path(&self) -> &str {
-        self.post.layout.path(self.subsystem)
     }
 
     fn snapshots(&self) -> Result<Snapshots, String> {
@@ -78,7 +82,7 @@ impl Worker {
     async fn fetch(&self, from: &Route) -> Option<Vec<u8>> {
         let (host, generation, mut image) = (self.post.host_at(&from.node), from.generation, Vec::new());
         loop {
-            let (path, offset) = (self.path().to_owned(), image.len());
+            let (path, offset) = (self.name.clone(), image.len());
             let Ok(page) = host.ask(|reply| ToHost::Fetch { path, generation, offset, reply }).await else {
                 sleep(TICK).await;
                 continue;
@@ -100,8 +104,9 @@ impl Worker {
                 biased;
                 changed = guidance.changed() => {
                     changed.map_err(|error| error.to_string())?;
-                    let Guidance { routers, snapshot_every_ticks, .. } = &*guidance.borrow();
-                    part.configure(routers, *snapshot_every_ticks);
+                    let guidance = guidance.borrow();
+                    let place_of = |path: &str| guidance.descriptor.as_ref()?.place_of(path);
+                    part.configure(&guidance.routers, place_of, guidance.snapshot_every_ticks());
                 }
                 Some(outcome) = OptionFuture::from(saving.as_mut()) => {
                     saving = None;

@@ -3,7 +3,7 @@
 use std::path::Path;
 use std::time::Duration;
 
-use quorate_grid::hosts::{Descriptor, OnDeath, Plan};
+use quorate_grid::deployment::{BuildId, Descriptor, OnDeath, Plan, Spread};
 use quorate_grid::schema::Schema;
 use quorate_grid::{Builder, Contact};
 
@@ -21,8 +21,14 @@ fn play(path: &Path) {
                 current = (build(words), Some(descriptor.unwrap()));
                 return None;
             }
-            "plan" => Plan::new((&current.0, current.1.as_ref()), (&build(words), &descriptor.unwrap()))
-                .map_or_else(|error| error.to_string(), |plan| plan.to_string()),
+            "plan" => {
+                let (schema, mut descriptor) = (build(words), descriptor.unwrap());
+                if words.starts_with("rolling") {
+                    descriptor.builds = [&current.0, &schema].map(BuildId::of).into();
+                }
+                let plan = Plan::new((&current.0, current.1.as_ref()), (&schema, &descriptor));
+                plan.map_or_else(|error| error.to_string(), |plan| plan.to_string())
+            }
             _ => panic!("unknown command {verb}"),
         };
         Some(output)
@@ -37,20 +43,32 @@ fn written(descriptor: &Descriptor) -> String {
 }
 
 /// A chain with an inner system for each word, which has a state. It is a subsystem, unless marked with `:local`.
-/// After `:text` the state has a different type. `renamed` also changes the name of the whole.
+/// After `:text` the state has a different type, and after `:pure` there is none. `:wider` adds an input, and
+/// `:handled` a handler of errors to the system around it. `renamed` also changes the name of the whole.
 fn build(words: &str) -> Schema {
     let system = Builder::new(if words.contains("renamed") { "renamed" } else { "chain" });
     let mut last = system.input::<u64>("in").crosses();
-    for word in words.split_whitespace().filter(|word| *word != "renamed") {
+    for word in words.split_whitespace().filter(|word| !["renamed", "rolling"].contains(word)) {
         let (name, mark) = word.split_once(':').unwrap_or((word, ""));
-        last = last.through(system.inner(name, |system| {
+        if mark == "handled" {
+            system.errors().discard();
+        }
+        let (input, output, other) = system.inner(name, |system| {
             let (input, output): (Contact<u64>, Contact<u64>) = (system.input("in"), system.output("out"));
             match mark {
                 "text" => input.map_with(system.state("seen", String::new()).portable(), |_, it| it).to(output),
+                "pure" => input.to(output),
                 _ => input.map_with(system.state("seen", 0_u64).portable(), |_, it| it).to(output),
             };
-            if mark == "local" { (input, output) } else { (input.crosses(), output.crosses()) }
-        }));
+            if mark == "wider" {
+                let more = system.input("more").crosses();
+                more.to(output);
+                return (more, output.crosses(), Some(input.crosses()));
+            }
+            if mark == "local" { (input, output, None) } else { (input.crosses(), output.crosses(), None) }
+        });
+        other.into_iter().for_each(|other| _ = last.to(other));
+        last = last.through((input, output));
     }
     last.discard();
     system.build().unwrap().schema().clone()
@@ -63,6 +81,7 @@ fn any_descriptor_is_read_as_it_was_written() {
     for number in [0, 1, 999, 1_000, 90_000, 3_600_000, i64::MAX as u64, u64::MAX].repeat(40) {
         let mut name = || String::from_iter((0..rng.usize(..8)).map(|_| letters[rng.usize(..letters.len())]));
         let descriptor = Descriptor::new(number, &name(), OnDeath::Wait).place(&name(), &name(), OnDeath::Move);
+        let descriptor = descriptor.instances(&name(), [name(), name()], Spread::Key, OnDeath::Move);
         written(&descriptor.spare(&name()).spare(&name()).snapshots(Duration::from_millis(number)));
     }
 }

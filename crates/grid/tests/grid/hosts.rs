@@ -162,7 +162,12 @@ async fn a_different_system_is_refused_with_the_first_difference() {
         error.to_string(),
         format!(
             "the host at {} runs a different system: where this host has the contact /inner/in (Input of u32 that \
-             crosses), that one has the contact /inner/in (Input of u64 that crosses)",
+             crosses), that one has the contact /inner/in (Input of u64 that crosses)\n\
+             The two can't work together:\n\
+             /: /in changes from u64 to u32\n\
+             /: /out changes from u64 to u32\n\
+             /inner: /inner/in changes from u64 to u32\n\
+             /inner: /inner/out changes from u64 to u32",
             first.node()
         )
     );

@@ -1,15 +1,20 @@
 //! A descriptor as people write it. What hosts send each other is its serde form, which has different keys.
 
-use std::collections::{BTreeMap, BTreeSet};
+use std::collections::BTreeMap;
 use std::fmt::{self, Write as _};
 
 use quorate_hcl::Kind;
 use quorate_hcl::syntax::{Item, Key, Node, Shape};
 
-use super::descriptor::{Descriptor, OnDeath, Place};
+use super::builds::BuildId;
+use super::descriptor::{Descriptor, OnDeath, Place, Spread};
 
 /// The units of a duration in milliseconds, the largest first.
 const UNITS: [(&str, u64); 4] = [("h", 3_600_000), ("m", 60_000), ("s", 1_000), ("ms", 1)];
+
+const ON_DEATH: [(&str, OnDeath); 3] =
+    [("wait", OnDeath::Wait), ("move", OnDeath::Move), ("restore", OnDeath::Restore)];
+const SPREAD: [(&str, Spread); 2] = [("round_robin", Spread::RoundRobin), ("key", Spread::Key)];
 
 /// The first mistake in the text of a [`Descriptor`].
 #[derive(Clone, Debug, PartialEq, Eq, thiserror::Error)]
@@ -26,33 +31,41 @@ impl Descriptor {
     /// Reads HCL, or JSON if the text begins with `{`. `Display` writes HCL that gives the same descriptor.
     ///
     /// ```
-    /// # use quorate_grid::hosts::Descriptor;
+    /// # use quorate_grid::deployment::Descriptor;
     /// let descriptor = Descriptor::parse(r#"
     ///     version        = 2
     ///     snapshot_every = "1s"        # Optional. A whole number of ms, s, m or h.
     ///     spares         = ["reserve"] # Optional.
+    ///     builds         = ["07c3f9a1d2e4b586", "e1b0c44298fc1c14"] # Only for a rolling change.
     ///
     ///     place "/"        { host = "front" on_death = "wait" }
     ///     place "/counter" { host = "big"   on_death = "restore" } # Or "move".
+    ///     place "/parser" {
+    ///       hosts    = ["front", "big"]
+    ///       spread   = "key" # Optional. The default is "round_robin".
+    ///       on_death = "move"
+    ///     }
     /// "#)?;
-    /// assert_eq!(descriptor.places["/counter"].host, "big");
+    /// assert_eq!(descriptor.places["/counter"].hosts, ["big"]);
     /// assert_eq!(Descriptor::parse(&descriptor.to_string())?, descriptor);
     ///
     /// Descriptor::parse(r#"{"version": 1, "place": {"/": {"host": "front", "on_death": "wait"}}}"#)?;
-    /// # Ok::<(), quorate_grid::hosts::ParseError>(())
+    /// # Ok::<(), quorate_grid::deployment::ParseError>(())
     /// ```
     ///
     /// # Errors
     /// For a key that is unknown, repeated or missing, and for a bad value. Whether the descriptor fits a system is
-    /// checked when it is [planned](super::Host::plan) or [applied](super::Host::apply).
+    /// checked when it is [planned](super::Plan::new) or applied.
     pub fn parse(text: &str) -> Result<Self, ParseError> {
         let items = quorate_hcl::parse_syntax(text).map_err(|error| mistake(error.line, error.problem))?;
         let (blocks, others): (Vec<_>, Vec<_>) = items.iter().partition(|item| item.key.name == "place");
-        let [version, every, spares, _] = attributes(others, ["version", "snapshot_every", "spares", "place"])?;
+        let [version, every, spares, builds, _] =
+            attributes(others, ["version", "snapshot_every", "spares", "builds", "place"])?;
         Ok(Self {
             version: read_version(version.ok_or_else(|| mistake(1, "`version` is missing"))?)?,
             snapshot_every_ms: every.map(read_milliseconds).transpose()?,
-            spares: spares.map(read_spares).transpose()?.unwrap_or_default(),
+            spares: spares.map(|it| read_list(it, "spares", read_host)).transpose()?.unwrap_or_default(),
+            builds: builds.map(|it| read_list(it, "builds", read_build)).transpose()?.unwrap_or_default(),
             places: read_places(&blocks)?,
         })
     }
@@ -111,9 +124,23 @@ fn read_milliseconds(node: &Node) -> Result<u64, ParseError> {
     UNITS.iter().find_map(read).ok_or_else(|| unexpected(node, rule))
 }
 
-fn read_spares(node: &Node) -> Result<BTreeSet<String>, ParseError> {
-    let Shape::List(hosts) = &node.shape else { return Err(unexpected(node, "`spares` must be a list")) };
-    hosts.iter().map(read_host).collect()
+fn read_list<T, L: FromIterator<T>>(
+    node: &Node,
+    key: &str,
+    read: fn(&Node) -> Result<T, ParseError>,
+) -> Result<L, ParseError> {
+    let Shape::List(items) = &node.shape else { return Err(unexpected(node, &format!("`{key}` must be a list"))) };
+    items.iter().map(read).collect()
+}
+
+fn read_word<T: Copy>(node: &Node, words: &[(&str, T)], rule: &str) -> Result<T, ParseError> {
+    let known = words.iter().find(|(word, _)| text_of(node) == Some(word));
+    known.map(|(_, meaning)| *meaning).ok_or_else(|| unexpected(node, rule))
+}
+
+fn read_build(node: &Node) -> Result<BuildId, ParseError> {
+    let build = text_of(node).and_then(|text| text.parse().ok());
+    build.ok_or_else(|| unexpected(node, "a build must be a string of 16 hexadecimal digits"))
 }
 
 fn read_host(node: &Node) -> Result<String, ParseError> {
@@ -144,21 +171,27 @@ fn read_place(path: &Key, body: &Node) -> Result<Place, ParseError> {
     let Shape::Object(items) = &body.shape else {
         return Err(unexpected(body, "`place` needs a path and a block, as in place \"/counter\" { }"));
     };
-    let [host, on_death] = attributes(items, ["host", "on_death"])?;
+    let [host, hosts, spread, on_death] = attributes(items, ["host", "hosts", "spread", "on_death"])?;
     let missing = |key| mistake(path.place.line, format!("`{key}` is missing in the place of {:?}", path.name));
-    let (host, on_death) = (host.ok_or_else(|| missing("host"))?, on_death.ok_or_else(|| missing("on_death"))?);
-    let known = [OnDeath::Wait, OnDeath::Move, OnDeath::Restore].into_iter();
-    let known = { known }.find(|it| text_of(on_death) == Some(word_for(*it)));
-    let rule = "`on_death` must be \"wait\", \"move\" or \"restore\"";
-    Ok(Place { host: read_host(host)?, on_death: known.ok_or_else(|| unexpected(on_death, rule))? })
+    let hosts = match (host, hosts) {
+        (Some(host), None) => vec![read_host(host)?],
+        (None, Some(hosts)) => read_list(hosts, "hosts", read_host)?,
+        (Some(_), Some(hosts)) => return Err(mistake(hosts.place.line, "give either `host` or `hosts`")),
+        (None, None) => return Err(missing("host")),
+    };
+    let spread = spread.map(|it| read_word(it, &SPREAD, "`spread` must be \"round_robin\" or \"key\""));
+    let on_death = on_death.ok_or_else(|| missing("on_death"))?;
+    let on_death = read_word(on_death, &ON_DEATH, "`on_death` must be \"wait\", \"move\" or \"restore\"")?;
+    Ok(Place { hosts, spread: spread.transpose()?.unwrap_or_default(), on_death })
 }
 
-fn word_for(on_death: OnDeath) -> &'static str {
-    match on_death {
-        OnDeath::Wait => "wait",
-        OnDeath::Move => "move",
-        OnDeath::Restore => "restore",
-    }
+fn word_for<T: PartialEq>(meaning: T, words: &[(&'static str, T)]) -> &'static str {
+    words.iter().find(|(_, it)| *it == meaning).expect("each variant has a word").0
+}
+
+/// A list of strings in HCL.
+pub(super) fn list(items: impl IntoIterator<Item = impl ToString>) -> String {
+    format!("[{}]", Vec::from_iter(items.into_iter().map(|it| Quoted(&it.to_string()).to_string())).join(", "))
 }
 
 /// The HCL that [`parse`](Descriptor::parse) reads.
@@ -171,12 +204,21 @@ impl fmt::Display for Descriptor {
             writeln!(f, "snapshot_every = \"{}{unit}\"", every / ms)?;
         }
         if !self.spares.is_empty() {
-            let spares = Vec::from_iter(self.spares.iter().map(|host| Quoted(host).to_string()));
-            writeln!(f, "spares = [{}]", spares.join(", "))?;
+            writeln!(f, "spares = {}", list(&self.spares))?;
         }
-        self.places.iter().try_for_each(|(path, Place { host, on_death })| {
-            let (path, host, on_death) = (Quoted(path), Quoted(host), word_for(*on_death));
-            writeln!(f, "\nplace {path} {{\n  host     = {host}\n  on_death = \"{on_death}\"\n}}")
+        if !self.builds.is_empty() {
+            writeln!(f, "builds = {}", list(&self.builds))?;
+        }
+        self.places.iter().try_for_each(|(path, Place { hosts, spread, on_death })| {
+            writeln!(f, "\nplace {} {{", Quoted(path))?;
+            match &hosts[..] {
+                [host] => writeln!(f, "  host     = {}", Quoted(host))?,
+                _ => writeln!(f, "  hosts    = {}", list(hosts))?,
+            }
+            if *spread != Spread::default() {
+                writeln!(f, "  spread   = \"{}\"", word_for(*spread, &SPREAD))?;
+            }
+            writeln!(f, "  on_death = \"{}\"\n}}", word_for(*on_death, &ON_DEATH))
         })
     }
 }

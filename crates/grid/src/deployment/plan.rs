@@ -1,19 +1,22 @@
-//! What a new descriptor or a new build would do to a deployment. It is pure.
+//! What a new descriptor or a new build would do to a deployment.
 
 use std::collections::BTreeMap;
 use std::fmt;
 
+use super::builds::{BuildId, obstacles};
 use super::descriptor::Descriptor;
-use super::layout::{around, check, describe, subsystems};
+use super::fit::check;
+use super::layout::Layout;
+use super::text::list;
 use crate::schema::Schema;
 
 /// What a change would do to each subsystem and each state. `Display` writes it for people.
 ///
-/// [`Host::plan`](super::Host::plan) makes one for a new descriptor. For a new build, store the [`Schema`] of the
+/// `Host::plan` makes one for a new descriptor. For a new build, store the [`Schema`] of the
 /// running one, and call [`Plan::new`].
 ///
 /// ```
-/// # use quorate_grid::{Builder, hosts::{Descriptor, OnDeath, Plan, SubsystemChange}};
+/// # use quorate_grid::{Builder, deployment::{Descriptor, OnDeath, Plan, SubsystemChange}};
 /// # let system = Builder::new("sink");
 /// # system.input::<u32>("in").crosses().discard();
 /// # let system = system.build()?;
@@ -27,14 +30,16 @@ use crate::schema::Schema;
 /// # What it can't know
 /// - Its hosts are those of the descriptors. It assumes that they are alive, and that no other stands in for one.
 /// - A schema has no closures, and only the names of types. If a state's type keeps its name but can't read its old
-///   encoding, its subsystem does not start.
+///   encoding, its subsystem does not start. A signal that can't be read becomes an error.
 /// - It does not read the journal. A state that it calls new or lost is still restored if an old snapshot has it.
 #[derive(Clone, Debug, PartialEq, Eq)]
 #[non_exhaustive]
 pub struct Plan {
     /// How the change takes place.
     pub rollout: Rollout,
-    /// By path, those of both builds.
+    /// Why it takes a [restart](Rollout::Restart). Empty for any other rollout.
+    pub obstacles: Vec<String>,
+    /// By path, those of both builds. Each [instance](Descriptor::instances) has its own entry.
     pub subsystems: BTreeMap<String, SubsystemChange>,
     /// By path, those of both builds.
     pub states: BTreeMap<String, StateChange>,
@@ -48,8 +53,15 @@ pub enum Rollout {
     First,
     /// The schema is the same. Apply the descriptor while the system runs.
     Live,
-    /// The schemas differ, and such hosts can't work together. Stop all hosts, start the new build, and apply the
-    /// descriptor. States come from the last snapshots; stopping a host does not store one.
+    /// The schemas differ, but their hosts can work together. Apply the descriptor, which lists both
+    /// [builds](Descriptor::builds), and then replace the hosts one by one while the system runs. Each subsystem
+    /// changes its build between two signals, when it moves to a new host.
+    ///
+    /// Links, states, outputs and whole subsystems may be added and removed. A subsystem that both builds have must
+    /// keep its inputs, the types on its boundary, the subsystem around it, and the handlers of errors outside it.
+    Rolling,
+    /// Hosts of the two builds can't work together. Close the deployment, which stores all snapshots. Then stop all
+    /// hosts, start the new build, and apply the descriptor.
     Restart,
 }
 
@@ -87,10 +99,10 @@ pub enum StateChange {
 /// The new descriptor would be refused. The text has a line for each reason.
 #[derive(Clone, Debug, PartialEq, Eq, thiserror::Error)]
 #[error("the descriptor can't be applied:\n{0}")]
-pub struct PlanError(pub(super) String);
+pub struct PlanError(pub(crate) String);
 
 /// A build with its descriptor.
-type Deployment<'a> = (&'a Schema, &'a Descriptor);
+type Deployment<'a> = (&'a Layout, &'a Descriptor);
 
 impl Plan {
     /// Compares a build and its descriptor, if it has one yet, with new ones.
@@ -98,16 +110,10 @@ impl Plan {
     /// # Errors
     /// If the new descriptor does not fit the new schema, or it would replace a running one without a higher version.
     pub fn new(current: (&Schema, Option<&Descriptor>), new: (&Schema, &Descriptor)) -> Result<Self, PlanError> {
+        let layouts = (Layout::new(current.0), Layout::new(new.0));
+        let (current, new) = (current.1.map(|descriptor| (&layouts.0, descriptor)), (&layouts.1, new.1));
         check(new.0, new.1).map_err(PlanError)?;
-        let current = current.1.map(|descriptor| (current.0, descriptor));
-        let rollout = match current {
-            None => Rollout::First,
-            Some((schema, _)) if schema.name != new.0.name || describe(schema) != describe(new.0) => Rollout::Restart,
-            Some((_, descriptor)) if descriptor != new.1 && descriptor.version >= new.1.version => {
-                return Err(PlanError(format!("its version must be higher than {}", descriptor.version)));
-            }
-            Some(_) => Rollout::Live,
-        };
+        let (rollout, obstacles) = current.map_or(Ok((Rollout::First, Vec::new())), |current| rollout(current, new))?;
         let mut subsystems: BTreeMap<_, _> = hosts(new).map(|(path, to)| (path, SubsystemChange::New(to))).collect();
         for (path, from) in current.into_iter().flat_map(hosts) {
             let change = match subsystems.remove(&path) {
@@ -117,39 +123,61 @@ impl Plan {
             };
             subsystems.insert(path, change);
         }
-        let mut states: BTreeMap<_, _> = new.0.states.iter().map(|it| (it.path.clone(), StateChange::New)).collect();
+        let mut states: BTreeMap<_, _> =
+            new.0.schema().states.iter().map(|it| (it.path.clone(), StateChange::New)).collect();
         if let Some(current) = current {
-            for (position, state) in current.0.states.iter().enumerate() {
-                let loss = (rollout == Rollout::Restart).then(|| loss_in_restart(position, current, new)).flatten();
+            for (position, state) in current.0.schema().states.iter().enumerate() {
+                let loss = loss(position, current.0, new.0);
+                let loss = loss.or_else(|| lack_of_snapshots(current.1, new.1).filter(|_| rollout == Rollout::Restart));
                 states.insert(state.path.clone(), loss.map_or(StateChange::CarriedOver, StateChange::Lost));
             }
         }
-        Ok(Self { rollout, subsystems, states })
+        Ok(Self { rollout, obstacles, subsystems, states })
     }
 }
 
-/// The path and the host of each subsystem that has a place.
-fn hosts((schema, descriptor): Deployment<'_>) -> impl Iterator<Item = (String, String)> {
-    let paths = subsystems(schema).into_iter().map(|subsystem| &schema.systems[subsystem].path);
-    paths.filter_map(|path| Some((path.clone(), descriptor.place_of(path)?.host.clone())))
+/// With the reasons for a restart.
+fn rollout(current: Deployment<'_>, new: Deployment<'_>) -> Result<(Rollout, Vec<String>), PlanError> {
+    let (builds, mut obstacles) = ([current.0, new.0].map(|it| BuildId::of(it.schema())), obstacles(current.0, new.0));
+    if builds[0] != builds[1] && obstacles.is_empty() {
+        if builds.iter().all(|build| new.1.builds.contains(build)) {
+            // The old hosts have to follow it too.
+            obstacles.extend(check(current.0, new.1).err().iter().flat_map(|text| text.lines().map(str::to_owned)));
+        } else {
+            obstacles.push(format!("for a rolling change, add this to the descriptor: builds = {}", list(builds)));
+        }
+    }
+    if !obstacles.is_empty() {
+        Ok((Rollout::Restart, obstacles))
+    } else if current.1 != new.1 && current.1.version >= new.1.version {
+        Err(PlanError(format!("its version must be higher than {}", current.1.version)))
+    } else {
+        Ok((if builds[0] == builds[1] { Rollout::Live } else { Rollout::Rolling }, obstacles))
+    }
 }
 
-/// Why the new build won't find a state. Snapshots are stored by the names of the system and the subsystem.
-fn loss_in_restart(state: usize, current: Deployment<'_>, new: Deployment<'_>) -> Option<String> {
-    let before = &current.0.states[state];
-    let Some(after) = new.0.states.iter().find(|it| it.path == before.path) else {
+/// The name and the host of each instance that has a place.
+fn hosts((layout, descriptor): Deployment<'_>) -> impl Iterator<Item = (String, String)> {
+    layout.paths().flat_map(|path| descriptor.instances_of(path)).map(|(name, host)| (name, host.to_owned()))
+}
+
+/// Why the new build won't find a state. It moves and is stored under the names of the system and the subsystem.
+fn loss(state: usize, current: &Layout, new: &Layout) -> Option<String> {
+    let before = &current.schema().states[state];
+    let Some(after) = new.schema().states.iter().find(|it| it.path == before.path) else {
         return Some("the new build does not have it".into());
     };
-    let subsystem = |schema: &Schema, system| schema.systems[around(schema, &subsystems(schema), system)].path.clone();
     let compared = [
-        ("its type", before.type_name.clone(), after.type_name.clone()),
-        ("its subsystem", subsystem(current.0, before.system), subsystem(new.0, after.system)),
-        ("the name of the system", current.0.name.clone(), new.0.name.clone()),
+        ("its type", before.type_name.as_str(), after.type_name.as_str()),
+        ("its subsystem", current.path(current.around(before.system)), new.path(new.around(after.system))),
+        ("the name of the system", &current.schema().name, &new.schema().name),
     ];
-    if let Some((what, from, to)) = compared.into_iter().find(|(_, from, to)| from != to) {
-        return Some(format!("{what} changes from {from} to {to}"));
-    }
-    let without = [("current", current.1), ("new", new.1)].into_iter().find(|(_, it)| it.snapshot_every_ms.is_none());
+    let (what, from, to) = compared.into_iter().find(|(_, from, to)| from != to)?;
+    Some(format!("{what} changes from {from} to {to}"))
+}
+
+fn lack_of_snapshots(current: &Descriptor, new: &Descriptor) -> Option<String> {
+    let without = [("current", current), ("new", new)].into_iter().find(|(_, it)| it.snapshot_every_ms.is_none());
     without.map(|(which, _)| format!("the {which} descriptor has no snapshots"))
 }
 
@@ -158,12 +186,13 @@ impl fmt::Display for Plan {
         f.write_str(match self.rollout {
             Rollout::First => "Nothing runs yet. If the descriptor asks for snapshots, any that exist are restored.\n",
             Rollout::Live => "The schema is the same, so the descriptor can be applied while the system runs.\n",
+            Rollout::Rolling => "Apply the descriptor, and then replace the hosts one by one while the system runs.\n",
             Rollout::Restart => {
-                "The schemas differ, so old and new hosts can't work together.\n\
-                 Stop ALL hosts, start the new build, and apply the descriptor.\n\
-                 Signals under way are lost, and so is what a state has had since its last snapshot.\n"
+                "Close the deployment, stop ALL hosts, start the new build, and apply the descriptor.\n\
+                 Old and new hosts can't work together:\n"
             }
         })?;
+        self.obstacles.iter().try_for_each(|obstacle| writeln!(f, "  {obstacle}"))?;
         for (path, change) in &self.subsystems {
             match change {
                 SubsystemChange::Stays(host) => writeln!(f, "subsystem {path} stays on {host}"),

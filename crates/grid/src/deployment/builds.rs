@@ -1,0 +1,139 @@
+//! What tells two builds of a system apart, and whether their hosts can work together.
+
+#![cfg_attr(not(feature = "hosts"), expect(dead_code, reason = "only hosts compare builds in detail"))]
+
+use std::collections::BTreeMap;
+use std::fmt;
+use std::str::FromStr;
+
+use serde::{Deserialize, Serialize};
+
+use super::layout::Layout;
+use crate::schema::{Role, Schema};
+
+/// A hash of the contacts, states and links of a system, written as 16 hexadecimal digits.
+///
+/// It does not cover closures, or the fields of types. If a closure changes what it sends to a different subsystem,
+/// change the [label](crate::Contact::labelled) of its link too. Then hosts know that the two builds can't repeat each
+/// other's work after a death.
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize, Deserialize)]
+#[serde(into = "String", try_from = "String")]
+pub struct BuildId(u64);
+
+/// This text is not a [`BuildId`].
+#[derive(Clone, Debug, PartialEq, Eq, thiserror::Error)]
+#[error("a build is named by 16 hexadecimal digits, not by {0:?}")]
+pub struct NotABuildId(String);
+
+impl BuildId {
+    /// The build with this schema.
+    pub fn of(schema: &Schema) -> Self {
+        Self(hash(&describe(schema, |_| true)))
+    }
+}
+
+impl fmt::Display for BuildId {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        write!(f, "{:016x}", self.0)
+    }
+}
+
+impl FromStr for BuildId {
+    type Err = NotABuildId;
+
+    fn from_str(text: &str) -> Result<Self, NotABuildId> {
+        let is_valid = text.len() == 16 && text.bytes().all(|it| it.is_ascii_hexdigit());
+        u64::from_str_radix(text, 16).ok().filter(|_| is_valid).map(Self).ok_or_else(|| NotABuildId(text.to_owned()))
+    }
+}
+
+impl TryFrom<String> for BuildId {
+    type Error = NotABuildId;
+
+    fn try_from(text: String) -> Result<Self, NotABuildId> {
+        text.parse()
+    }
+}
+
+impl From<BuildId> for String {
+    fn from(build: BuildId) -> Self {
+        build.to_string()
+    }
+}
+
+/// One line for each item of these systems.
+fn describe(schema: &Schema, counts: impl Fn(usize) -> bool) -> Vec<String> {
+    let contacts = schema.contacts.iter().filter(|it| counts(it.system)).map(|it| {
+        let crosses = if it.crosses { " that crosses" } else { "" };
+        let key = if it.is_keyed { " with a key" } else { "" };
+        format!("the contact {} ({:?} of {}{crosses}{key})", it.path, it.role, it.type_name)
+    });
+    let states = schema.states.iter().filter(|it| counts(it.system));
+    let states = states.map(|it| format!("the state {} ({})", it.path, it.type_name));
+    let links = schema.links.iter().filter(|it| counts(it.system)).map(|it| {
+        let state = it.state.map(|state| format!(" with {}", schema.states[state].path)).unwrap_or_default();
+        format!("the link {} from {} to [{}]{state}", it.label, schema.way(&[it.from]), schema.way(&it.to))
+    });
+    contacts.chain(states).chain(links).collect()
+}
+
+/// FNV-1a. It only has to notice mistakes.
+fn hash(description: &[String]) -> u64 {
+    let bytes = description.iter().flat_map(|line| line.bytes().chain([b'\n']));
+    bytes.fold(0xcbf2_9ce4_8422_2325, |hash, byte| (hash ^ u64::from(byte)).wrapping_mul(0x100_0000_01b3))
+}
+
+/// A hash of what runs in one subsystem.
+pub(crate) fn shape(layout: &Layout, subsystem: usize) -> u64 {
+    hash(&describe(layout.schema(), |system| layout.around(system) == subsystem))
+}
+
+pub(crate) fn first_difference(ours: &Schema, theirs: &Schema) -> String {
+    let [ours, theirs] = [ours, theirs].map(|schema| describe(schema, |_| true));
+    let same = ours.iter().zip(&theirs).take_while(|(ours, theirs)| ours == theirs).count();
+    let [ours, theirs] = [&ours, &theirs].map(|lines| lines.get(same).map_or("nothing", String::as_str));
+    format!("where this host has {ours}, that one has {theirs}")
+}
+
+/// Why a subsystem of one build can't call a subsystem of the other. Whatever lies behind a boundary may differ.
+pub(crate) fn obstacles(old: &Layout, new: &Layout) -> Vec<String> {
+    let mut obstacles = Vec::new();
+    if old.schema().name != new.schema().name {
+        obstacles.push(format!("the name of the system changes from {} to {}", old.schema().name, new.schema().name));
+    }
+    for (before, after) in old.subsystems.iter().filter_map(|it| Some((*it, new.subsystem(old.path(*it))?))) {
+        let path = old.path(before);
+        if let (Some(from), Some(to)) = (old.caller(before), new.caller(after))
+            && old.path(from) != new.path(to)
+        {
+            obstacles.push(format!(
+                "{path}: the subsystem around it changes from {} to {}",
+                old.path(from),
+                new.path(to)
+            ));
+        }
+        let (before, mut after) = (boundary(old, before), boundary(new, after));
+        for (contact, (role, from)) in before {
+            obstacles.extend(match after.remove(contact) {
+                Some((same, _)) if same != role => Some(format!("{path}: the role of {contact} changes")),
+                Some((_, to)) => (from != to).then(|| format!("{path}: {contact} changes from {from} to {to}")),
+                None => (role != Role::Output).then(|| format!("{path}: {} {contact} is removed", noun(role))),
+            });
+        }
+        // A caller that does not know an output has no link from it, so it can drop those signals.
+        let added = after.into_iter().filter(|(_, (role, _))| *role != Role::Output);
+        obstacles.extend(added.map(|(contact, (role, _))| format!("{path}: {} {contact} is added", noun(role))));
+    }
+    obstacles
+}
+
+/// The role and the type of each contact that calls and answers can be on.
+fn boundary(layout: &Layout, subsystem: usize) -> BTreeMap<&str, (Role, &str)> {
+    let contacts = [layout.inputs(subsystem), layout.outputs(subsystem)].concat();
+    let contacts = contacts.into_iter().map(|it| &layout.schema().contacts[it]);
+    contacts.map(|it| (it.path.as_str(), (it.role, it.type_name.as_str()))).collect()
+}
+
+fn noun(role: Role) -> &'static str {
+    if role == Role::Errors { "the handler of its errors" } else { "the input" }
+}

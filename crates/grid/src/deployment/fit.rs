@@ -1,0 +1,48 @@
+//! Whether a descriptor fits a system.
+
+use super::builds::BuildId;
+use super::descriptor::{Descriptor, INSTANCES_MAX, OnDeath, Spread};
+use super::layout::Layout;
+use crate::schema::Role;
+
+/// The error has a line for each reason why the descriptor does not fit.
+pub(crate) fn check(layout: &Layout, descriptor: &Descriptor) -> Result<(), String> {
+    let (build, mut problems) = (BuildId::of(layout.schema()), Vec::new());
+    if !descriptor.builds.is_empty() && !descriptor.builds.contains(&build) {
+        problems.push(format!("`builds` does not list the build {build}"));
+    }
+    // A path that this build lacks may be for one of the others.
+    if descriptor.builds.iter().all(|it| *it == build) {
+        let unknown = descriptor.places.keys().filter(|path| layout.subsystem(path).is_none());
+        problems.extend(unknown.map(|path| match layout.schema().system(path) {
+            Some(_) => format!("{path}: to have a place, its inputs and outputs must be marked with `crosses`"),
+            None => format!("{path}: there is no such system; there are {}", Vec::from_iter(layout.paths()).join(", ")),
+        }));
+    }
+    for &subsystem in &layout.subsystems {
+        let problem = problem_with(layout, subsystem, descriptor);
+        problems.extend(problem.map(|problem| format!("{}: {problem}", layout.path(subsystem))));
+    }
+    if problems.is_empty() { Ok(()) } else { Err(problems.join("\n")) }
+}
+
+fn problem_with(layout: &Layout, subsystem: usize, descriptor: &Descriptor) -> Option<String> {
+    let Some(place) = descriptor.place_of(layout.path(subsystem)) else { return Some("it has no place".into()) };
+    if !(1..=INSTANCES_MAX).contains(&place.hosts.len()) {
+        return Some(format!("it has {} hosts, and must have 1 to {INSTANCES_MAX}", place.hosts.len()));
+    }
+    if let Some(reason) = layout.why_single(subsystem).filter(|_| place.hosts.len() > 1) {
+        return Some(format!("it can't have several instances, because {reason}"));
+    }
+    let mut inputs = layout.schema().contacts.iter().filter(|it| it.system == subsystem && it.role == Role::Input);
+    if let Some(input) = inputs.find(|it| place.spread == Spread::Key && !it.is_keyed) {
+        return Some(format!("to be spread by key, its input {} must be marked with `keyed_by`", input.path));
+    }
+    match (place.on_death, descriptor.snapshot_every_ms) {
+        (OnDeath::Restore, None) => Some("`restore` needs snapshots".into()),
+        (OnDeath::Move, Some(_)) if layout.states(subsystem).next().is_some() => {
+            Some("`move` would lose the states in its snapshots; use `restore`".into())
+        }
+        _ => None,
+    }
+}

@@ -1,0 +1,77 @@
+//! How a system divides into subsystems.
+
+use crate::schema::{ROOT, Role, Schema, UNHANDLED};
+
+pub(crate) struct Layout {
+    schema: Schema,
+    /// The systems whose boundaries cross. Each comes before those in it.
+    pub(crate) subsystems: Vec<usize>,
+}
+
+impl Layout {
+    pub(crate) fn new(schema: &Schema) -> Self {
+        let crosses = |it: &usize| schema.contacts.iter().any(|contact| contact.system == *it && contact.crosses);
+        Self { schema: schema.clone(), subsystems: (0..schema.systems.len()).filter(crosses).collect() }
+    }
+
+    pub(crate) fn schema(&self) -> &Schema {
+        &self.schema
+    }
+
+    pub(crate) fn path(&self, subsystem: usize) -> &str {
+        &self.schema.systems[subsystem].path
+    }
+
+    pub(crate) fn paths(&self) -> impl Iterator<Item = &str> {
+        self.subsystems.iter().map(|subsystem| self.path(*subsystem))
+    }
+
+    /// The subsystem with this path.
+    pub(crate) fn subsystem(&self, path: &str) -> Option<usize> {
+        self.subsystems.iter().copied().find(|it| self.path(*it) == path)
+    }
+
+    /// The subsystem that a system runs in.
+    pub(crate) fn around(&self, system: usize) -> usize {
+        self.schema.outwards(system).find(|it| self.subsystems.contains(it)).unwrap_or(ROOT)
+    }
+
+    /// The subsystem that calls this one.
+    pub(crate) fn caller(&self, subsystem: usize) -> Option<usize> {
+        self.schema.systems[subsystem].parent.map(|parent| self.around(parent))
+    }
+
+    pub(crate) fn callees(&self, subsystem: usize) -> impl Iterator<Item = usize> {
+        self.subsystems.iter().copied().filter(move |it| self.caller(*it) == Some(subsystem))
+    }
+
+    pub(crate) fn states(&self, subsystem: usize) -> impl Iterator<Item = usize> {
+        (0..self.schema.states.len()).filter(move |it| self.around(self.schema.states[*it].system) == subsystem)
+    }
+
+    /// Why a subsystem can't have several instances. Those of a subsystem in it would have several callers.
+    pub(crate) fn why_single(&self, subsystem: usize) -> Option<String> {
+        let state = self.states(subsystem).map(|it| format!("it has the state {}", self.schema.states[it].path));
+        let callee = self.callees(subsystem).map(|it| format!("it has the subsystem {} in it", self.path(it)));
+        (subsystem == ROOT).then(|| "it is the outermost".to_owned()).or_else(|| state.chain(callee).next())
+    }
+
+    /// The contacts that a call to a subsystem can be on. One that could not be encoded is an error.
+    pub(crate) fn inputs(&self, subsystem: usize) -> Vec<usize> {
+        self.contacts(|system, role| system == subsystem && role == Role::Input)
+    }
+
+    /// The contacts that the signals of an answer can be on.
+    pub(crate) fn outputs(&self, subsystem: usize) -> Vec<usize> {
+        let outer: Vec<_> = self.schema.outwards(subsystem).skip(1).collect();
+        self.contacts(|system, role| match role {
+            Role::Errors => outer.contains(&system),
+            _ => system == subsystem && role == Role::Output,
+        })
+    }
+
+    fn contacts(&self, counts: impl Fn(usize, Role) -> bool) -> Vec<usize> {
+        let contacts = self.schema.contacts.iter().enumerate();
+        contacts.filter(|(at, it)| *at == UNHANDLED || counts(it.system, it.role)).map(|(at, _)| at).collect()
+    }
+}

@@ -1,0 +1,23 @@
+//! How a system is spread over hosts, as plain data. Needs the feature `deployment`, which `hosts` includes.
+//!
+//! All of this needs only a [`Schema`](crate::schema::Schema), so a tool can check and plan a deployment whose code it
+//! does not have. A [`Descriptor`] says which host runs which subsystem. A [`Plan`] says what a new one, or a new
+//! [build](BuildId), would change.
+
+mod builds;
+mod descriptor;
+mod fit;
+mod layout;
+mod plan;
+mod text;
+
+pub use self::builds::{BuildId, NotABuildId};
+#[cfg(feature = "hosts")]
+pub(crate) use self::builds::{first_difference, obstacles, shape};
+#[cfg(feature = "hosts")]
+pub(crate) use self::descriptor::instance_name;
+pub use self::descriptor::{Descriptor, INSTANCES_MAX, OnDeath, Place, Spread, subsystem_of};
+pub use self::plan::{Plan, PlanError, Rollout, StateChange, SubsystemChange};
+pub use self::text::ParseError;
+#[cfg(feature = "hosts")]
+pub(crate) use self::{fit::check, layout::Layout};

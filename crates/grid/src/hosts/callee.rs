@@ -1,0 +1,131 @@
+//! The calls from a subsystem to one of those in it, which may have several instances. It is pure.
+//!
+//! With one instance, the channel is part of the caller's image. With several, it is not: after a death the same call
+//! might go to a different instance. That does no harm, because instances have no states and can answer any call. So
+//! the caller begins a new lineage with each, whenever it starts or their number changes.
+
+use std::collections::VecDeque;
+use std::iter::once;
+use std::mem;
+
+use super::channel::{Caller, Channel};
+use super::items::Items;
+use super::messages::{Generation, Lineage, Routers};
+use crate::deployment::{Spread, instance_name};
+use crate::engine::{Call, Machine, Stage};
+
+pub(super) struct Callee {
+    pub(super) subsystem: usize,
+    /// One for each instance, and never empty.
+    lanes: Vec<Lane>,
+    spread: Spread,
+    /// How many calls have been dealt out.
+    dealt: u64,
+    last_lineage: Lineage,
+}
+
+struct Lane {
+    caller: Caller,
+    /// The calls without an answer, the oldest first.
+    waiting: VecDeque<Waiting>,
+}
+
+#[derive(Clone, Copy)]
+struct Waiting {
+    /// The stage's number of the call.
+    number: u32,
+    key: Option<u64>,
+}
+
+impl Callee {
+    /// With one instance, at the other end of this channel. `generation` is that of the caller.
+    pub(super) fn new(subsystem: usize, channel: Channel, generation: Generation) -> Self {
+        let lanes = vec![Lane { caller: Caller::new(channel, generation), waiting: VecDeque::new() }];
+        Self { subsystem, lanes, spread: Spread::default(), dealt: 0, last_lineage: (generation, 0) }
+    }
+
+    pub(super) fn configure(&mut self, routers: &Routers, instances: usize, spread: Spread) {
+        self.spread = spread;
+        if instances != self.lanes.len() {
+            self.deal_again(instances);
+        }
+        self.callers_mut().for_each(|caller| caller.route(routers.get(&caller.channel.theirs)));
+    }
+
+    /// Replaces all lanes, and gives the new ones the calls that have no answer yet.
+    fn deal_again(&mut self, instances: usize) {
+        let (lineage, old) = (self.next_lineage(), mem::take(&mut self.lanes));
+        let (path, newest) =
+            (&old[0].caller.channel.theirs, old.iter().map(|it| &it.caller).max_by_key(|it| it.tries()));
+        let caller = |number| newest.map(|it| it.successor(instance_name(path, number), lineage));
+        self.lanes =
+            (0..instances).filter_map(caller).map(|caller| Lane { caller, waiting: VecDeque::new() }).collect();
+        for Lane { mut caller, waiting } in old {
+            for (call, item) in waiting.into_iter().zip(caller.channel.unanswered()) {
+                self.deal(call).write_again(&item);
+            }
+        }
+    }
+
+    fn next_lineage(&mut self) -> Lineage {
+        self.last_lineage.1 += 1;
+        self.last_lineage
+    }
+
+    /// Chooses an instance for a call, and returns the channel to it.
+    fn deal(&mut self, call: Waiting) -> &mut Channel {
+        let lot = call.key.filter(|_| self.spread == Spread::Key).unwrap_or(self.dealt);
+        let position = if self.is_spread() { lot % self.lanes.len() as u64 } else { 0 };
+        self.dealt += 1;
+        let lane = &mut self.lanes[position as usize];
+        lane.waiting.push_back(call);
+        &mut lane.caller.channel
+    }
+
+    fn is_spread(&self) -> bool {
+        self.lanes.len() > 1
+    }
+
+    /// Writes a call. Returns its size.
+    pub(super) fn call(&mut self, items: &Items, machine: &mut Machine, call: Call) -> usize {
+        let key = machine.system().0.code.codecs.keys.get(&(call.signal.contact as usize));
+        let key = key.map(|key| key(&machine.slots[call.signal.contact as usize], &machine.owner, call.signal.slot));
+        self.deal(Waiting { number: call.number, key }).write(items, machine, once(call.signal))
+    }
+
+    /// Gives the stage the answers that have arrived. Returns their size.
+    pub(super) fn answer(&mut self, items: &Items, stage: &mut Stage) -> usize {
+        let (mut bytes, is_spread) = (0, self.is_spread());
+        for Lane { caller: Caller { channel, .. }, waiting } in &mut self.lanes {
+            while let Some(call) = waiting.pop_front_if(|_| channel.has_item()) {
+                stage.answer(call.number, |machine, made| bytes += channel.read(items, machine, made));
+            }
+            if is_spread {
+                channel.ledger.released = channel.ledger.read;
+            }
+        }
+        bytes
+    }
+
+    /// Begins a new series of calls if the callee is ahead. It would take the next calls for those that it has had, and
+    /// give the old answers. No call may be under way.
+    pub(super) fn give_up_replay(&mut self) {
+        if self.callers().any(Caller::is_replaying) {
+            let lineage = self.next_lineage();
+            self.callers_mut().for_each(|caller| caller.restart(lineage));
+        }
+    }
+
+    pub(super) fn callers(&self) -> impl Iterator<Item = &Caller> {
+        self.lanes.iter().map(|lane| &lane.caller)
+    }
+
+    pub(super) fn callers_mut(&mut self) -> impl Iterator<Item = &mut Caller> {
+        self.lanes.iter_mut().map(|lane| &mut lane.caller)
+    }
+
+    /// The channel that is part of the caller's image.
+    pub(super) fn lasting_channel(&mut self) -> Option<&mut Channel> {
+        if let [only] = &mut self.lanes[..] { Some(&mut only.caller.channel) } else { None }
+    }
+}

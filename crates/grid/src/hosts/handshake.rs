@@ -1,0 +1,96 @@
+//! Whether a host that has just joined may work with those of other builds.
+
+use std::collections::BTreeMap;
+use std::time::Duration;
+
+use futures_util::StreamExt as _;
+use futures_util::stream::FuturesUnordered;
+use quorate_actor::cluster::membership::{Membership, View};
+use tokio::time::{Instant, sleep};
+
+use super::messages::{Introduction, ToHost};
+use super::post::{Post, TICK};
+use crate::deployment::{BuildId, Descriptor, Layout, check, first_difference, obstacles};
+
+/// A host of a different build, and why this one can't work with it.
+pub(super) struct Refusal {
+    pub(super) node: String,
+    pub(super) reason: String,
+}
+
+/// The kind of a host among the members of a cluster.
+pub(super) fn kind(layout: &Layout) -> String {
+    format!("grid:{}:{}", layout.schema().name, BuildId::of(layout.schema()))
+}
+
+/// The node and the build of each host of this system.
+pub(super) fn hosts_in<'a>(view: &'a View, system: &'a str) -> impl Iterator<Item = (&'a String, BuildId)> {
+    let build = move |kind: &String| kind.strip_prefix("grid:")?.strip_prefix(system)?.strip_prefix(':')?.parse().ok();
+    view.natives().filter_map(move |member| Some((&member.node, member.kinds.iter().find_map(build)?)))
+}
+
+/// Returns when all other builds in the view are allowed, with the descriptor that allows them.
+///
+/// After all hosts of the last build have stopped, the view still lists them. Only a member can evict them, so this one
+/// has to stay and wait for that.
+pub(super) async fn meet_other_builds(
+    post: &Post,
+    membership: &Membership,
+    patience: Duration,
+) -> Result<Option<Descriptor>, Refusal> {
+    let (began, mut heard) = (Instant::now(), Heard::default());
+    loop {
+        let view = membership.view();
+        let hosts =
+            Vec::from_iter(hosts_in(&view, &post.layout.schema().name).filter(|it| **it.0 != **post.remote.node()));
+        let others = Vec::from_iter(hosts.iter().copied().filter(|(_, build)| *build != post.build));
+        // Those of this build are asked too, since a host that has just started may lack the descriptor.
+        let ask = async |&(node, build): &(&String, BuildId)| (build, post.host_at(node).ask(ToHost::Introduce).await);
+        let mut answers = FuturesUnordered::from_iter(hosts.iter().map(ask));
+        let (node, reason) = loop {
+            let objection = |&(node, build): &(&String, BuildId)| Some((node.clone(), heard.objection(post, build)?));
+            let objections = Vec::from_iter(others.iter().filter_map(objection));
+            // A known reason counts before a silent host.
+            let Some(worst) = objections.into_iter().max_by_key(|(_, reason)| reason.is_some()) else {
+                return Ok(heard.descriptor);
+            };
+            match answers.next().await {
+                Some((build, Ok(introduction))) => heard.add(build, introduction),
+                Some(_) => {}
+                None => break worst,
+            }
+        };
+        if reason.is_some() || began.elapsed() >= patience {
+            return Err(Refusal { node, reason: reason.unwrap_or_else(|| "it does not answer".into()) });
+        }
+        sleep(TICK).await;
+    }
+}
+
+/// What the other hosts have said.
+#[derive(Default)]
+struct Heard {
+    layouts: BTreeMap<BuildId, Layout>,
+    /// The newest.
+    descriptor: Option<Descriptor>,
+}
+
+impl Heard {
+    fn add(&mut self, build: BuildId, Introduction { schema, descriptor }: Introduction) {
+        self.layouts.entry(build).or_insert_with(|| Layout::new(&schema));
+        self.descriptor = self.descriptor.take().into_iter().chain(descriptor).max_by_key(|it| it.version);
+    }
+
+    /// `None` if this host may work with that build. `Some(None)` if no host of that build has answered.
+    fn objection(&self, post: &Post, build: BuildId) -> Option<Option<String>> {
+        let Some(theirs) = self.layouts.get(&build) else { return Some(None) };
+        let (ours, obstacles) = (post.build, obstacles(theirs, &post.layout));
+        let allowing = self.descriptor.as_ref().filter(|it| it.builds.contains(&ours) && it.builds.contains(&build));
+        let advice = match allowing {
+            _ if !obstacles.is_empty() => format!("The two can't work together:\n{}", obstacles.join("\n")),
+            None => format!("For a rolling change, apply a descriptor with builds = [\"{build}\", \"{ours}\"] first"),
+            Some(it) => format!("The descriptor does not fit this build:\n{}", check(&post.layout, it).err()?),
+        };
+        Some(Some(format!("{}\n{advice}", first_difference(post.layout.schema(), theirs.schema()))))
+    }
+}
