@@ -57,8 +57,10 @@ pub struct Limits {
     /// own. It must exceed the longest way through the system, times the rounds of its cycles.
     pub ticks_max: usize,
     /// How many signals one tick may have, and how many outputs one run: 10,000,000 by default. Each takes about 20
-    /// bytes besides its value. A run's last tick can bring its outputs to twice as many. On actors and hosts, the answers
-    /// of inner systems count only when all of one tick have come.
+    /// bytes besides its value. A run's last tick can bring its outputs to twice as many.
+    ///
+    /// It holds for each run, and actors and hosts have many under way. Between hosts with snapshots, an inner system
+    /// also keeps the bytes of all its answers to a run until that run has ended. No limit covers those.
     pub signals_max: usize,
 }
 

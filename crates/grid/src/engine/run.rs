@@ -168,6 +168,12 @@ impl Run {
             .sum()
     }
 
+    /// For each frame, the numbers of the calls of its tick, in their order.
+    #[cfg(feature = "actors")]
+    pub(super) fn calls(&self) -> impl Iterator<Item = impl Iterator<Item = u32>> {
+        self.frames[..self.depth].iter().map(|frame| frame.calls.iter().map(|(call, _)| *call))
+    }
+
     /// All that it may still touch.
     pub(crate) fn reach(&self, machine: &Machine, reach: &Reach) -> Resources {
         let mut all = 0;
@@ -355,7 +361,7 @@ impl Run {
 }
 
 #[cold]
-fn discard(machine: &mut Machine, signals: &mut Vec<Signal>) {
+pub(super) fn discard(machine: &mut Machine, signals: &mut Vec<Signal>) {
     for signal in signals.drain(..) {
         machine.slots[signal.contact as usize].discard(&mut machine.owner, signal.slot);
     }

@@ -11,7 +11,7 @@ use std::time::Duration;
 
 use super::Machine;
 use super::reach::{Reach, Resources};
-use super::run::{Progress, Run, Surroundings};
+use super::run::{Progress, Run, Surroundings, discard};
 use crate::slots::Signal;
 
 pub(crate) struct Stage {
@@ -24,6 +24,8 @@ pub(crate) struct Stage {
     spare: Vec<Run>,
     calls: Calls,
     effort: Effort,
+    /// How many signals the answers since the last [`trim`](Self::trim) have had.
+    untrimmed: usize,
 }
 
 #[derive(Default)]
@@ -80,7 +82,7 @@ impl Stage {
         let detached: Vec<_> = detached.iter().copied().filter(|system| *system != top).collect();
         let reach = Reach::new(machine.system().schema(), top, &detached);
         let (runs, spare, calls, effort) = Default::default();
-        Self { machine, top, reach, runs, spare, calls, effort }
+        Self { machine, top, reach, runs, spare, calls, effort, untrimmed: 0 }
     }
 
     /// How many runs have been admitted, and not taken by [`take_finished`](Self::take_finished).
@@ -126,6 +128,28 @@ impl Stage {
         let answer = &mut self.calls.answers[call as usize];
         make(&mut self.machine, &mut answer.outputs);
         answer.is_known = true;
+        self.untrimmed += answer.outputs.len();
+        // A trim looks at each run and each call, so it waits for at least as many signals.
+        if self.untrimmed > self.machine.system.0.limits.signals_max.max(self.runs.len() + self.calls.answers.len()) {
+            self.trim();
+        }
+    }
+
+    /// Drops each answer that has too many signals before it in its tick. Such a tick is abandoned when it ends, and its
+    /// error depends only on its first signals. Until then, the others must not pile up.
+    #[cold]
+    fn trim(&mut self) {
+        self.untrimmed = 0;
+        for calls in self.runs.iter().flat_map(|admitted| admitted.run.calls()) {
+            let mut before = 0;
+            for call in calls {
+                let outputs = &mut self.calls.answers[call as usize].outputs;
+                if before > self.machine.system.0.limits.signals_max {
+                    discard(&mut self.machine, &mut std::mem::take(outputs));
+                }
+                before += outputs.len();
+            }
+        }
     }
 
     /// Hands over the outputs of each run that has finished and has no unfinished one before it. `take` must take the
@@ -203,5 +227,40 @@ impl Surroundings for InOrder<'_> {
         answer.is_known = false;
         next.append(&mut answer.outputs);
         self.calls.free.push(call);
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+    use crate::schema::ROOT;
+    use crate::{Builder, Signals};
+
+    /// It used to wake for each answer, and look through all its calls each time.
+    #[test]
+    fn a_run_with_many_calls_sleeps_until_the_last_answer() {
+        let system = Builder::new("wide");
+        let inner = system.inner("inner", |system| {
+            let (input, output) = (system.input::<u32>("in"), system.output("out"));
+            input.to(output);
+            (input, output)
+        });
+        let input = system.input::<u32>("in");
+        input.flat_map(|count| 0..count).through(inner).discard();
+        let input = input.port();
+        let system = system.build().unwrap();
+        let detached = [system.schema().system("/inner").unwrap()];
+        let mut stage = Stage::new(Machine::new(&system, &system.initial_states()), ROOT, &detached);
+        let (contact, _) = stage.machine.load(Signals::of(input, [10]))[0];
+        let signal = stage.machine.admit(contact);
+        stage.admit(signal);
+        stage.work();
+        let calls = stage.take_calls();
+        for call in &calls {
+            assert!(matches!(stage.runs[0].awaits, Some(Awaited::Answer(number)) if number == calls[9].number));
+            stage.answer(call.number, |_, _| ());
+            stage.work();
+        }
+        assert!(stage.runs[0].awaits.is_none());
     }
 }

@@ -1,5 +1,6 @@
 //! The runner on actors. On a paused clock, a time-out fires only when every task waits, so it proves a standstill.
 
+use std::sync::atomic::{AtomicUsize, Ordering::Relaxed};
 use std::sync::{Arc, Condvar, Mutex};
 use std::time::Duration;
 
@@ -9,10 +10,10 @@ use quorate_actor::System;
 use quorate_grid::actors::{Actors, Monitor, StartError};
 use quorate_grid::flow::Failed;
 use quorate_grid::picture::{Counters, Picture};
-use quorate_grid::{Builder, Contact, Port, Runner, Signals, StaticSystem};
+use quorate_grid::{Builder, Contact, Limits, Port, Runner, Signals, StaticSystem};
 use tokio::time::{advance, timeout};
 
-use crate::random::{Case, list};
+use crate::random::{Case, list, seeds};
 
 pub(crate) const FOR_EVER: Duration = Duration::from_secs(1_000_000);
 
@@ -49,21 +50,16 @@ async fn compare_with_the_reference(seed: u64) {
     assert_eq!(monitored, counters, "seed {seed}");
 }
 
-/// `GRID_SEEDS=20000` makes a long run.
-fn seeds() -> u64 {
-    std::env::var("GRID_SEEDS").map_or(300, |seeds| seeds.parse().unwrap())
-}
-
 #[tokio::test(start_paused = true)]
 async fn random_systems_give_the_outputs_and_counts_of_the_reference() {
-    for seed in 0..seeds() {
+    for seed in 0..seeds(300) {
         compare_with_the_reference(seed).await;
     }
 }
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 3)]
 async fn so_they_do_on_several_threads() {
-    for seed in seeds()..seeds() * 4 / 3 {
+    for seed in seeds(300)..seeds(300) * 4 / 3 {
         compare_with_the_reference(seed).await;
     }
 }
@@ -149,6 +145,30 @@ async fn one_run_may_make_more_calls_than_a_window() {
     drop(inlet);
     assert_eq!(outlet.collect().await.unwrap().on(output), Vec::from_iter(0..100));
     assert_eq!(*most.lock().unwrap(), (2, 98));
+}
+
+/// A tick used to keep all its answers until the last had come, which can be the square of the limit.
+#[tokio::test(start_paused = true)]
+async fn the_answers_of_one_tick_do_not_pile_up_beyond_the_limit() {
+    let (system, most) = (Builder::new("square"), Arc::new(AtomicUsize::new(0)));
+    system.limits(Limits { signals_max: 100, ..Limits::default() });
+    let (input, noted) = (system.input::<Arc<()>>("in"), most.clone());
+    let inner = system.inner("inner", |system| {
+        let (input, output) = (system.input::<Arc<()>>("in"), system.output("out"));
+        let multiply = move |value| {
+            noted.fetch_max(Arc::strong_count(&value), Relaxed);
+            vec![value; 100]
+        };
+        input.flat_map(multiply).to(output);
+        (input, output)
+    });
+    input.flat_map(|value| vec![value; 100]).through(inner).discard();
+    let (input, value) = (input.port(), Arc::new(()));
+    let (system, signals) = (system.build().unwrap(), || Signals::of(input, [value.clone()]));
+    let (outputs, _) = run(Actors::new(&system).detach_all().window(2), vec![signals()]).await.unwrap();
+    assert!(most.load(Relaxed) <= 700, "{most:?} values at once");
+    assert_eq!(outputs.errors(), Runner::new(&system).run(signals()).errors());
+    assert_eq!(Arc::strong_count(&value), 1);
 }
 
 #[tokio::test(start_paused = true)]

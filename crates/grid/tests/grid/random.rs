@@ -63,6 +63,11 @@ impl Case {
     }
 }
 
+/// How many seeds a property is tried with. `GRID_SEEDS=20000` makes a long run.
+pub(crate) fn seeds(usual: u64) -> u64 {
+    std::env::var("GRID_SEEDS").map_or(usual, |seeds| seeds.parse().unwrap())
+}
+
 pub(crate) fn list(signals: &[(Port<Item>, Item)]) -> Signals {
     let mut list = Signals::new();
     signals.iter().for_each(|(port, item)| list.push(*port, *item));
@@ -102,6 +107,8 @@ struct Scope<'b> {
     path: String,
     /// The states that it may use, each with the length of its owner's path.
     states: Vec<(State<'b, u32>, usize)>,
+    /// Whether it is a subsystem, which can have a host of its own.
+    crosses: bool,
 }
 
 struct Wirer<'b> {
@@ -130,10 +137,25 @@ impl<'b> Wirer<'b> {
 
     fn input(&mut self) -> Contact<'b, Item> {
         let input = self.builder.input(&self.name("in"));
+        let input = self.marked(input);
+        let input = if self.scopes.last().unwrap().crosses { input.keyed_by(|item| item.0 % 5) } else { input };
         if let Some(probe) = self.probe.clone().filter(|_| self.scopes.len() == 1) {
             input.for_each(move |_| probe());
         }
         input
+    }
+
+    fn output(&mut self) -> Contact<'b, Item> {
+        let output = self.builder.output(&self.name("out"));
+        self.marked(output)
+    }
+
+    fn marked(&self, contact: Contact<'b, Item>) -> Contact<'b, Item> {
+        if self.scopes.last().unwrap().crosses { contact.crosses() } else { contact }
+    }
+
+    fn has_states(&self) -> bool {
+        !self.scopes.last().unwrap().states.is_empty()
     }
 
     fn state(&mut self) -> State<'b, u32> {
@@ -147,15 +169,17 @@ impl<'b> Wirer<'b> {
     }
 
     fn enter(&mut self, path: &str, mut states: Vec<(State<'b, u32>, usize)>, own: usize) {
-        states.extend((0..own).map(|_| (self.builder.state(&self.name("state"), self.rng.u32(..)), path.len())));
-        self.scopes.push(Scope { path: path.to_owned(), states });
+        let crosses = path.is_empty() || states.is_empty() && !self.one_in(5);
+        let state = |_| (self.builder.state(&self.name("state"), self.rng.u32(..)).portable(), path.len());
+        states.extend((0..own).map(state));
+        self.scopes.push(Scope { path: path.to_owned(), states, crosses });
     }
 
     /// Lines without branches, which may have states in common.
     fn pipelines(&mut self) -> Vec<Contact<'b, Item>> {
         self.enter("", Vec::new(), 4);
         let inputs = Vec::from_iter(self.inputs().iter().map(|_| self.input()));
-        let output = self.builder.output("out");
+        let output = self.output();
         for input in &inputs {
             (0..self.rng.usize(..6)).fold(*input, |contact, _| self.simple(contact)).to(output);
         }
@@ -169,7 +193,7 @@ impl<'b> Wirer<'b> {
         loads: Vec<usize>,
         shared: Vec<(State<'b, u32>, usize)>,
     ) -> (Vec<Contact<'b, Item>>, Vec<End<'b>>) {
-        let own = self.rng.usize(1..=3);
+        let own = if !path.is_empty() && self.one_in(3) { 0 } else { self.rng.usize(1..=3) };
         self.enter(path, shared, own);
         let input = |load| End { contact: self.input(), load };
         let mut open: Vec<_> = loads.into_iter().map(input).collect();
@@ -186,7 +210,9 @@ impl<'b> Wirer<'b> {
                     let other = self.pick(&mut open, &mut used);
                     open.extend(self.inner(&[from, other]));
                 }
-                3 if !open.is_empty() => from.contact.update(self.state(), |state, item| _ = stir(state, item)),
+                3 if !open.is_empty() && self.has_states() => {
+                    from.contact.update(self.state(), |state, item| _ = stir(state, item))
+                }
                 _ => open.push(self.step(from)),
             }
         }
@@ -208,7 +234,7 @@ impl<'b> Wirer<'b> {
     }
 
     fn outputs(&mut self, open: Vec<End<'b>>) -> Vec<End<'b>> {
-        let output = |_| End { contact: self.builder.output(&self.name("out")), load: 0 };
+        let output = |_| End { contact: self.output(), load: 0 };
         let count = open.len().min(3);
         let mut outputs: Vec<_> = (0..count).map(output).collect();
         for (position, end) in open.into_iter().enumerate() {
@@ -222,13 +248,14 @@ impl<'b> Wirer<'b> {
     fn handler(&mut self) -> End<'b> {
         let digest = |text: String| text.bytes().map(u32::from).fold(0, mix);
         let errors = self.builder.errors().map(move |error| (digest(error.to_string()), 0));
-        End { contact: if self.one_in(3) { errors } else { errors.map_with(self.state(), stir) }, load: 1 }
+        let is_plain = self.one_in(3) || !self.has_states();
+        End { contact: if is_plain { errors } else { errors.map_with(self.state(), stir) }, load: 1 }
     }
 
     /// A link that can be part of a pipeline.
     fn simple(&mut self, from: Contact<'b, Item>) -> Contact<'b, Item> {
         let salt = self.rng.u32(..);
-        match self.rng.u8(..8) {
+        match self.rng.u8(..if self.has_states() { 8 } else { 4 }) {
             0 | 1 => from.map(move |(number, rounds)| (mix(number, salt), rounds)),
             2 => from.filter(move |item| !mix(item.0, salt).is_multiple_of(4)),
             3 => from.delay(),
@@ -246,7 +273,7 @@ impl<'b> Wirer<'b> {
         let risk = move |item: Item| if mix(item.0, salt).is_multiple_of(4) { Err(item.0) } else { Ok(item) };
         match self.rng.u8(..16) {
             0 if is_light => End { contact: contact.flat_map(spread), load: 2 * load },
-            1 if is_light => {
+            1 if is_light && self.has_states() => {
                 let contact = contact.flat_map_with(self.state(), move |state, item| spread(stir(state, item)));
                 End { contact, load: 2 * load }
             }
