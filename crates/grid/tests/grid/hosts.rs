@@ -31,7 +31,7 @@ fn host(name: &str, system: &StaticSystem) -> HostBuilder {
 }
 
 /// From `/in` through the subsystem `/inner` to `/out`.
-fn around<T, U>(wire: impl for<'b> FnOnce(Contact<'b, T>) -> Contact<'b, U>) -> StaticSystem
+pub(crate) fn around<T, U>(wire: impl for<'b> FnOnce(Contact<'b, T>) -> Contact<'b, U>) -> StaticSystem
 where
     T: Value + Serialize + DeserializeOwned,
     U: Value + Serialize + DeserializeOwned,
@@ -46,7 +46,7 @@ where
     system.build().unwrap()
 }
 
-fn add(numbers: Contact<'_, u64>) -> Contact<'_, u64> {
+pub(crate) fn add(numbers: Contact<'_, u64>) -> Contact<'_, u64> {
     numbers.map_with(numbers.builder().state("sum", 0).portable(), |sum, number| {
         *sum += number;
         *sum
