@@ -25,6 +25,9 @@ const SILENT_TICKS_MAX: u32 = 15;
 /// The caller pings after so many ticks without a frame.
 const PING_TICKS: u32 = 3;
 
+/// The highest number at which a series of calls may begin. No real one gets there, and none overflows from there.
+pub(super) const FIRST_ITEM_MAX: u64 = 1 << 62;
+
 /// Frames, each with the node that it goes to.
 pub(super) type Outbox = Vec<(String, Frame)>;
 
@@ -46,6 +49,15 @@ pub(super) struct Ledger {
 impl Ledger {
     pub(super) fn new(lineage: Lineage) -> Self {
         Self { lineage, ..Self::default() }
+    }
+
+    /// Whether one that was decoded can be used: its numbers can grow, and each chunk has the items that it claims.
+    pub(super) fn is_sound(&self) -> bool {
+        let is_whole = |Chunk { first, end, bytes }: &Chunk| {
+            let rest = (*first..*end).try_fold(&bytes[..], |rest, _| rest.get(first_len(rest)?..));
+            rest.is_some_and(<[u8]>::is_empty)
+        };
+        self.read.max(self.written) <= 2 * FIRST_ITEM_MAX && self.kept.iter().all(is_whole)
     }
 }
 

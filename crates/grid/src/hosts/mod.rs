@@ -65,6 +65,7 @@ mod callee;
 mod channel;
 mod control;
 mod follow;
+mod fuzzing;
 mod gateway;
 mod handshake;
 mod host;
@@ -77,5 +78,7 @@ mod readings;
 mod snapshots;
 mod worker;
 
+#[doc(hidden)]
+pub use self::fuzzing::check_bytes;
 pub use self::host::{Host, HostBuilder, HostError};
 pub use crate::deployment::{BuildId, Descriptor, OnDeath, Plan, Spread};

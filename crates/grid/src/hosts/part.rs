@@ -14,7 +14,7 @@ use bytes::Bytes;
 use serde::{Deserialize, Serialize};
 
 use super::callee::Callee;
-use super::channel::{Caller, Channel, Ledger, Outbox};
+use super::channel::{Caller, Channel, FIRST_ITEM_MAX, Ledger, Outbox};
 use super::items::{Items, error_at};
 use super::messages::{Body, Frame, GATEWAY, Generation, Lineage, Open, Progress, Route, Routers, SessionId};
 use super::readings::Reading;
@@ -56,10 +56,11 @@ pub(super) struct Image {
 impl Image {
     pub(super) fn decode(bytes: &[u8]) -> Result<Self, String> {
         let image: Self = from_message_pack(bytes)?;
-        let format = image.format;
-        (format == FORMAT)
-            .then_some(image)
-            .ok_or_else(|| format!("it has format {format}; this release reads {FORMAT}"))
+        if image.format != FORMAT {
+            return Err(format!("it has format {}; this release reads {FORMAT}", image.format));
+        }
+        let is_sound = once(&image.upstream).chain(image.downstream.values()).all(Ledger::is_sound);
+        if is_sound { Ok(image) } else { Err("its calls and answers are damaged".into()) }
     }
 
     /// The image that a start goes on from. That of a move is the newer, unless a later start has stored a snapshot.
@@ -215,7 +216,7 @@ impl Part {
         let (caller, session) = (Route { generation: frame.session.caller, node }, frame.session);
         match frame.body {
             _ if frame.from != self.upstream.theirs || session < self.newest_session => {}
-            Body::Open(open) if session > self.newest_session => {
+            Body::Open(open) if session > self.newest_session && open.oldest <= FIRST_ITEM_MAX => {
                 self.upstream.end_session();
                 (self.newest_session, self.opening) = (session, Some((caller, open)));
             }
