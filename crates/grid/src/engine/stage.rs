@@ -135,8 +135,8 @@ impl Stage {
         }
     }
 
-    /// Drops each answer that has too many signals before it in its tick. Such a tick is abandoned when it ends, and its
-    /// error depends only on its first signals. Until then, the others must not pile up.
+    /// Drops each answer that has too many signals before it in its tick. Such a tick is abandoned when it ends, and
+    /// its error depends only on its first signals. Until then, the others must not pile up.
     #[cold]
     fn trim(&mut self) {
         self.untrimmed = 0;

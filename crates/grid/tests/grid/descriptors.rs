@@ -67,7 +67,7 @@ fn build(words: &str) -> Schema {
             }
             if mark == "local" { (input, output, None) } else { (input.crosses(), output.crosses(), None) }
         });
-        other.into_iter().for_each(|other| _ = last.to(other));
+        other.into_iter().for_each(|other| last.to(other));
         last = last.through((input, output));
     }
     last.discard();
