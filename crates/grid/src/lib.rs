@@ -14,6 +14,7 @@
 //! | use all cores | [`ParallelRunner`] | |
 //! | run inner systems as actors, with streams and async links | `actors`, `flow` | `actors` |
 //! | spread a system over hosts | `hosts` | `hosts` |
+//! | run the hosts in a Quorate cluster | `hosts::Host::follow_kv` | `consul` |
 //! | check and plan a deployment without its code | `deployment` | `deployment` |
 //! | look at it | [`picture`], [`Runner::trace`], [`schema`] | |
 

@@ -31,15 +31,19 @@ impl Parent {
     /// Starts the parent. In a child, it runs that host instead, and returns `None` when it has left.
     pub(crate) async fn start(system: &StaticSystem) -> Outcome<Option<Self>> {
         match &Vec::from_iter(std::env::args().skip(1))[..] {
-            [] => {}
-            [name, support] => return child(name, system, support).await.map(|()| None),
-            _ => return Err("this example takes no arguments".into()),
+            [] => Self::new(system).await.map(Some),
+            [name, support] => child(name, system, support).await.map(|()| None),
+            _ => Err("this example takes no arguments".into()),
         }
+    }
+
+    /// Starts the parent of a program that reads its arguments itself. With two, it must call [`child`].
+    pub(crate) async fn new(system: &StaticSystem) -> Outcome<Self> {
         let remote = listen().await?;
         let address = remote.node().to_string();
         let support = SupportNode::new([&address]).serve(&remote)?;
         let (host, node) = join("parent", system, &address).await?;
-        Ok(Some(Self { host, node, support: (remote, support) }))
+        Ok(Self { host, node, support: (remote, support) })
     }
 
     /// Starts a host, and returns when it has joined.
@@ -76,7 +80,7 @@ impl Drop for Process {
     }
 }
 
-async fn child(name: &str, system: &StaticSystem, support: &str) -> Outcome {
+pub(crate) async fn child(name: &str, system: &StaticSystem, support: &str) -> Outcome {
     let (tell, told) = oneshot::channel();
     std::thread::spawn(move || {
         let mut tell = Some(tell);

@@ -3,12 +3,18 @@
 //! All of this needs only a [`Schema`](crate::schema::Schema), so a tool can check and plan a deployment whose code it
 //! does not have. A [`Descriptor`] says which host runs which subsystem. A [`Plan`] says what a new one, or a new
 //! [build](BuildId), would change.
+//!
+//! In a Quorate cluster, the descriptor and each host's [`Status`] are under the [`Keys`] of the deployment, and add up
+//! to an [`Overview`].
 
 mod builds;
 mod descriptor;
 mod fit;
+mod keys;
 mod layout;
+mod overview;
 mod plan;
+mod status;
 mod text;
 
 pub use self::builds::{BuildId, NotABuildId};
@@ -17,7 +23,10 @@ pub(crate) use self::builds::{first_difference, obstacles, shape};
 #[cfg(feature = "hosts")]
 pub(crate) use self::descriptor::instance_name;
 pub use self::descriptor::{Descriptor, INSTANCES_MAX, OnDeath, Place, Spread, subsystem_of};
+pub use self::keys::Keys;
+pub use self::overview::Overview;
 pub use self::plan::{Plan, PlanError, Rollout, StateChange, SubsystemChange};
+pub use self::status::{Phase, Refusal, Status};
 pub use self::text::ParseError;
 #[cfg(feature = "hosts")]
 pub(crate) use self::{fit::check, layout::Layout};

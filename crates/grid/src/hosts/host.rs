@@ -33,10 +33,10 @@ const LEAVE_PATIENCE: Duration = Duration::from_secs(30);
 ///
 /// Call [`leave`](Self::leave) or [`stop`](Self::stop) before the process ends. Dropping it is like a crash.
 pub struct Host {
-    post: Arc<Post>,
-    membership: Membership,
+    pub(super) post: Arc<Post>,
+    pub(super) membership: Membership,
     commands: mpsc::Sender<Command>,
-    registration: watch::Receiver<Registration>,
+    pub(super) registration: watch::Receiver<Registration>,
     _running: (Task, [Serving; 2]),
 }
 
@@ -44,8 +44,8 @@ pub struct Host {
 #[must_use]
 pub struct HostBuilder {
     name: String,
-    system: StaticSystem,
-    journal: Option<Arc<dyn Journal>>,
+    pub(super) system: StaticSystem,
+    pub(super) journal: Option<Arc<dyn Journal>>,
     settings: Settings,
 }
 

@@ -45,6 +45,9 @@
 //! says what a change would do, and [`Host::counters`] what the subsystems are doing. Each subsystem works in a
 //! `tracing` span named `subsystem`, at the level `INFO`, which has its `path`.
 //!
+//! With the feature `consul`, hosts run in a Quorate cluster: `Host::follow_kv` takes the descriptor from a key, and
+//! reports to `quorate grid`. `docs/operating/grid.md` describes that, and which journal is for what.
+//!
 //! # What is promised
 //!
 //! | what happens | with snapshots | without |
@@ -70,6 +73,8 @@ mod gateway;
 mod handshake;
 mod host;
 mod items;
+#[cfg(feature = "consul")]
+mod kv;
 mod messages;
 mod orders;
 mod part;

@@ -93,6 +93,36 @@ impl Counters {
         }
         self
     }
+
+    /// Joins the readings of several hosts. Where two have an item, its numbers and rates add up, its tick time is
+    /// the mean of theirs, and its hosts are listed with commas.
+    pub fn join<'a>(readings: impl IntoIterator<Item = &'a Self>) -> Self {
+        let (mut joined, mut ticks) = (Self::default(), BTreeMap::<&str, f64>::new());
+        for reading in readings {
+            for (path, its) in &reading.contacts {
+                let sum = joined.contacts.entry(path.clone()).or_default();
+                sum.total = sum.total.saturating_add(its.total);
+                sum.per_second = either_or_both(sum.per_second, its.per_second, |one, other| one + other);
+            }
+            for (path, its) in &reading.systems {
+                let (sum, timed) = (joined.systems.entry(path.clone()).or_default(), ticks.entry(path).or_default());
+                *timed += f64::from(u8::from(its.mean_tick_seconds.is_some()));
+                let mean = |mean, next| mean + (next - mean) / *timed;
+                sum.errors = sum.errors.saturating_add(its.errors);
+                sum.queue_len = either_or_both(sum.queue_len, its.queue_len, u64::saturating_add);
+                sum.mean_tick_seconds = either_or_both(sum.mean_tick_seconds, its.mean_tick_seconds, mean);
+                sum.host = either_or_both(sum.host.take(), its.host.clone(), |one, other| one + ", " + &other);
+            }
+        }
+        joined
+    }
+}
+
+fn either_or_both<T>(one: Option<T>, other: Option<T>, both: impl FnOnce(T, T) -> T) -> Option<T> {
+    match (one, other) {
+        (Some(one), Some(other)) => Some(both(one, other)),
+        (one, other) => one.or(other),
+    }
 }
 
 impl ContactCounters {

@@ -131,6 +131,12 @@ pub struct State {
 }
 
 impl Schema {
+    /// The schema as JSON, which `serde_json` reads. Let your program print it: `quorate grid plan -schema` then shows
+    /// what a new build would change, before that build runs.
+    pub fn json(&self) -> String {
+        serde_json::to_string(self).expect("a schema is plain data")
+    }
+
     /// The position of the system with this path.
     pub fn system(&self, path: &str) -> Option<usize> {
         self.systems.iter().position(|system| system.path == path)

@@ -14,3 +14,4 @@ mod random;
 mod random_hosts;
 mod recovery;
 mod regressions;
+mod store;

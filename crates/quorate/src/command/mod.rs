@@ -10,6 +10,7 @@ mod debug;
 mod event;
 mod exec;
 mod failover;
+mod grid;
 mod import;
 mod key_transactions;
 mod keygen;
@@ -68,6 +69,7 @@ pub(crate) async fn run(command: Command) -> Result<(), Failure> {
         Command::Exec(flags) => exec::exec(flags).await,
         Command::Failover(flags) => failover::run(&flags).await,
         Command::ForceLeave(flags) => agent_control::force_leave(flags).await,
+        Command::Grid(command) => grid::run(command).await,
         Command::Import(flags) => import::import(flags).await,
         Command::Info(flags) => members::info(flags).await,
         Command::Join(flags) => agent_control::join(flags).await,

@@ -33,6 +33,11 @@ impl Failure {
         Self(text.into(), code)
     }
 
+    /// The same failure with a changed message.
+    pub(super) fn reworded(self, change: impl FnOnce(&str) -> String) -> Self {
+        Self(change(&self.0), self.1)
+    }
+
     /// Prints the message, if there is one, and returns the exit code.
     pub(crate) fn report(&self) -> ExitCode {
         if !self.0.is_empty() {

@@ -10,6 +10,7 @@ mod commands;
 mod debug;
 mod failover;
 mod go_style;
+mod grid;
 mod login;
 mod operator;
 mod tls;
@@ -27,6 +28,7 @@ pub(crate) use self::commands::*;
 pub(crate) use self::debug::DebugFlags;
 pub(crate) use self::failover::*;
 pub(crate) use self::go_style::{Misuse, names};
+pub(crate) use self::grid::*;
 pub(crate) use self::login::*;
 pub(crate) use self::operator::*;
 pub(crate) use self::tls::*;
@@ -85,6 +87,9 @@ pub(crate) enum Command {
     #[command(after_help = "Example: quorate force-leave node7")]
     #[command(override_usage = "quorate force-leave [OPTIONS] NAME")]
     ForceLeave(ForceLeaveFlags),
+    /// Shows and changes the dataflows of quorate-grid that run in the cluster.
+    #[command(subcommand, after_help = "Example: quorate grid status logs")]
+    Grid(GridCommand),
     /// Copies keys, services and checks from a running Consul to the agent.
     #[command(after_help = IMPORT_HELP)]
     #[command(override_usage = "quorate import [OPTIONS] URL")]

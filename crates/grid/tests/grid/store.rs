@@ -1,0 +1,137 @@
+//! What is kept outside the hosts: the keys in Quorate's store, and snapshots in a file. `acceptance/grid-examples`
+//! runs hosts with real servers.
+
+use std::sync::Arc;
+use std::time::Duration;
+
+use quorate_actor::System;
+use quorate_actor::cluster::membership::Settings;
+use quorate_actor::cluster::providers::SupportNode;
+use quorate_actor::persistence::RedbJournal;
+use quorate_actor::remote::Remote;
+use quorate_grid::deployment::{Descriptor, Keys, OnDeath, Overview, Phase, Refusal, Status};
+use quorate_grid::hosts::Host;
+use quorate_grid::picture::{ContactCounters, Counters};
+use quorate_grid::{Builder, StaticSystem};
+use serde_json::json;
+
+fn sums() -> StaticSystem {
+    let system = Builder::new("sums");
+    let adder = system.inner("adder", |system| {
+        let (input, output) = (system.input::<u64>("in").crosses(), system.output::<u64>("out").crosses());
+        let add = |sum: &mut u64, number| {
+            *sum += number;
+            *sum
+        };
+        input.map_with(system.state("sum", 0).portable(), add).to(output);
+        (input, output)
+    });
+    system.input("in").crosses().through(adder).to(system.output("out").crosses());
+    system.build().unwrap()
+}
+
+fn apart(version: u64) -> Descriptor {
+    Descriptor::new(version, "a", OnDeath::Wait).place("/adder", "b", OnDeath::Wait)
+}
+
+fn host(name: &str, version: u64, subsystems: &[(&str, Phase)]) -> Status {
+    let subsystems = subsystems.iter().map(|(path, phase)| ((*path).to_owned(), *phase)).collect();
+    Status { name: name.into(), node: format!("{name}:1"), version: Some(version), subsystems, ..Status::default() }
+}
+
+/// The key has this text since the index 7.
+fn overview(text: impl ToString, hosts: &[Status]) -> Overview {
+    let statuses = Vec::from_iter(hosts.iter().cloned().map(Status::into_json));
+    Overview::new(Some((7, text.to_string().as_bytes())), statuses.iter().map(Vec::as_slice))
+}
+
+#[test]
+fn a_name_is_one_part_of_a_key() {
+    assert_eq!(Keys::new("a/b").host("..", "s"), "quorate-grid/a~2Fb/hosts/~../s");
+}
+
+#[test]
+fn a_deployment_is_in_place_when_each_subsystem_runs_on_its_host_alone() {
+    let (root, adder) = (("/", Phase::Running), ("/adder", Phase::Running));
+    let pending = |hosts: &[Status]| overview(apart(2), hosts).pending(Some(sums().schema())).join("\n");
+    assert_eq!(pending(&[host("a", 2, &[root]), host("b", 2, &[adder])]), "");
+    assert_eq!(pending(&[]), "no host is running");
+    assert_eq!(pending(&[host("a", 1, &[root]), host("b", 2, &[adder])]), "host a does not have version 2");
+    assert_eq!(
+        pending(&[host("a", 2, &[root, adder])]),
+        "subsystem /adder runs on a; its place is host b, which is not running"
+    );
+    assert_eq!(
+        pending(&[host("a", 2, &[root, ("/adder", Phase::Leaving)]), host("b", 2, &[adder])]),
+        "subsystem /adder is moving; its place is host b"
+    );
+    assert_eq!(
+        pending(&[host("a", 2, &[root]), host("b", 2, &[("/adder", Phase::Starting)])]),
+        "subsystem /adder is starting on b; its place is host b"
+    );
+}
+
+#[test]
+fn a_refused_descriptor_is_not_the_current_one() {
+    let refusing = |index| {
+        let (descriptor, refusal) = (Some(apart(2).to_string()), Some(Refusal::new(index, "no")));
+        [Status { descriptor, refusal, ..host("a", 2, &[]) }]
+    };
+    assert_eq!(overview(apart(9), &refusing(7)).descriptor(), Some(apart(2)));
+    assert_eq!(overview(apart(9), &refusing(7)).pending(None)[0], "host a has refused the descriptor: no");
+    assert_eq!(overview("nonsense", &refusing(7)).descriptor(), Some(apart(2)));
+    // This host has refused an earlier value of the key, and has yet to read the new one.
+    assert_eq!(overview(apart(3), &refusing(6)).descriptor(), Some(apart(3)));
+    assert_eq!(overview(apart(3), &refusing(6)).refusals().count(), 0);
+}
+
+#[test]
+fn the_counters_of_instances_add_up() {
+    let reading = |host: &str, total: u64, tick: f64| {
+        let system = json!({"errors": 1, "queue_len": 2, "mean_tick_seconds": tick, "host": host});
+        let reading = json!({"contacts": {"/p/in": {"total": total, "per_second": 1.5}}, "systems": {"/p": system}});
+        serde_json::from_value::<Counters>(reading).unwrap()
+    };
+    assert_eq!(
+        json!(Counters::join(&[reading("a", 5, 1.0), reading("b", u64::MAX, 2.0), reading("c", 1, 6.0)])),
+        json!({
+            "contacts": {"/p/in": {"total": u64::MAX, "per_second": 4.5}},
+            "systems": {"/p": {"errors": 3, "queue_len": 6, "mean_tick_seconds": 3.0, "host": "a, b, c"}},
+        })
+    );
+}
+
+#[test]
+fn a_large_status_keeps_what_matters_most() {
+    let mut status = Status { refusal: Some(Refusal::new(1, &"é".repeat(1 << 20))), ..host("a", 1, &[]) };
+    status.counters.systems.insert("/".into(), Default::default());
+    let small = status.clone();
+    status.counters.contacts.extend((0..10_000).map(|it| (format!("/contact-{it}"), ContactCounters::default())));
+    let json = status.into_json();
+    assert!(json.len() < 8 << 10);
+    assert_eq!(serde_json::from_slice::<Status>(&json).unwrap(), small);
+}
+
+#[tokio::test]
+async fn a_single_host_restarts_from_a_file() {
+    let path = format!("{}/grid-{}.redb", env!("CARGO_TARGET_TMPDIR"), std::process::id());
+    drop(std::fs::remove_file(&path));
+    let (system, long) = (sums(), Duration::from_secs(600));
+    let settings = Settings { lease: long, suspect_after: long, change_timeout: long, ..Settings::default() };
+    for expected in [5_u64, 10] {
+        // Only the file outlives a process.
+        let journal = Arc::new(RedbJournal::at(&path).await.unwrap());
+        let remote = Remote::builder(&System::new()).listen("127.0.0.1:0").start().await.unwrap();
+        let builder = Host::builder("a", &system).settings(settings).journal(journal.clone());
+        // It is its own support node. That takes its epochs from the clock, so the journal accepts the next start.
+        let host = builder.start(&remote, SupportNode::new([remote.node().to_string()])).await.unwrap();
+        host.apply(Descriptor::new(1, "a", OnDeath::Restore).snapshots(Duration::from_millis(1))).await.unwrap();
+        let (inlet, outlet) = host.open();
+        inlet.send(system.port("/in").unwrap(), 5_u64).await.unwrap();
+        drop(inlet);
+        assert_eq!(outlet.collect().await.unwrap().on::<u64>(system.port("/out").unwrap()), [expected]);
+        drop(host);
+        journal.close().await;
+    }
+    std::fs::remove_file(path).unwrap();
+}

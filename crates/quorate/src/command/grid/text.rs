@@ -1,0 +1,126 @@
+//! What `grid` prints. Names and reasons come from the store, and must not control a terminal.
+
+use std::fmt::Write as _;
+
+use quorate_grid::deployment::{Phase, Status, subsystem_of};
+use quorate_grid::schema::{Role, Schema};
+
+use super::store::Grid;
+use crate::command::output::{Failure, columns, print};
+
+/// The widest cell of a table, in characters. One long name must not push all rows off the screen.
+const CELL_CHARS_MAX: usize = 200;
+
+/// How much of a status is printed.
+#[derive(Clone, Copy, PartialEq, Eq)]
+pub(super) enum Detail {
+    Places,
+    Counters,
+}
+
+/// Prints lines.
+pub(super) fn say(text: &str) -> Result<(), Failure> {
+    print(without_escapes(text.trim_end_matches('\n')))
+}
+
+/// Writes control characters other than line breaks as `\u001b`, which means the same in JSON and HCL. So it does with
+/// those that change the direction of text.
+pub(super) fn without_escapes(text: &str) -> String {
+    let mut safe = String::with_capacity(text.len());
+    for it in text.chars() {
+        if (it.is_control() && it != '\n') || matches!(it, '\u{2028}'..='\u{202e}' | '\u{2066}'..='\u{2069}') {
+            // Writing to a String can't fail.
+            let _ = write!(safe, "\\u{:04x}", u32::from(it));
+        } else {
+            safe.push(it);
+        }
+    }
+    safe
+}
+
+/// A text that can't pass for a line of its own.
+fn one_line(text: &str) -> String {
+    without_escapes(text).replace('\n', "\\u000a")
+}
+
+pub(super) fn table(rows: Vec<Vec<String>>) -> String {
+    let cell = |text: &String| one_line(text).chars().take(CELL_CHARS_MAX).collect();
+    columns(&Vec::from_iter(rows.iter().map(|row| row.iter().map(cell).collect())), "", 2)
+}
+
+pub(super) fn indented(lines: &[String]) -> String {
+    Vec::from_iter(lines.iter().map(|line| format!("  {}", one_line(line)))).join("\n")
+}
+
+/// The version, the number of hosts, and the state.
+pub(super) fn summary(grid: &Grid) -> Vec<String> {
+    let state = match grid.pending().is_empty() {
+        true => "in place",
+        false if grid.overview.hosts.is_empty() => "stopped",
+        false => "not in place",
+    };
+    vec![or_dash(grid.overview.descriptor().map(|it| it.version)), grid.overview.hosts.len().to_string(), state.into()]
+}
+
+pub(super) fn status(grid: &Grid, detail: Detail) -> String {
+    let (hosts, pending) = (&grid.overview.hosts, grid.pending());
+    let mut parts = Vec::new();
+    if !hosts.is_empty() {
+        let heading = words(&["Host", "Node", "Build", "Version", "State"]);
+        parts.push(table([heading].into_iter().chain(hosts.iter().map(host_row)).collect()));
+    }
+    let mut rows = Vec::from_iter(hosts.iter().flat_map(|host| subsystem_rows(host, grid.schema.as_ref())));
+    if !rows.is_empty() {
+        rows.sort();
+        rows.insert(0, words(&["Subsystem", "Host", "Phase", "Signals", "Per second", "Queue", "Tick", "Errors"]));
+        if detail == Detail::Places {
+            rows.iter_mut().for_each(|row| row.truncate(3));
+        }
+        parts.push(table(rows));
+    }
+    parts.push(match grid.overview.descriptor() {
+        Some(descriptor) if pending.is_empty() => format!("Version {} is in place.", descriptor.version),
+        _ => format!("Not in place:\n{}", indented(&pending)),
+    });
+    parts.join("\n\n")
+}
+
+fn host_row(host: &Status) -> Vec<String> {
+    let state = if host.is_leaving { "leaving" } else { "alive" };
+    words(&[&host.name, &host.node, &host.build.to_string(), &or_dash(host.version), state])
+}
+
+fn subsystem_rows(host: &Status, schema: Option<&Schema>) -> Vec<Vec<String>> {
+    let row = |(name, phase): (&String, &Phase)| {
+        let phase = match phase {
+            Phase::Starting => "starting",
+            Phase::Running => "running",
+            Phase::Leaving => "leaving",
+        };
+        let path = subsystem_of(name);
+        let inputs = Vec::from_iter(inputs(schema, path).filter_map(|input| host.counters.contacts.get(input)));
+        let total = inputs.iter().map(|it| it.total).reduce(u64::saturating_add);
+        let rate = inputs.iter().filter_map(|it| it.per_second).reduce(|one, other| one + other);
+        let own = host.counters.systems.get(path);
+        let tick = own.and_then(|it| it.mean_tick_seconds).map(|seconds| format!("{:.1}µs", seconds * 1e6));
+        let (queue, errors) = (own.and_then(|it| it.queue_len), own.map(|it| it.errors));
+        let counters = [or_dash(total), or_dash(rate.map(f64::round)), or_dash(queue), or_dash(tick), or_dash(errors)];
+        [words(&[name, &host.name, phase]), counters.into()].concat()
+    };
+    host.subsystems.iter().map(row).collect()
+}
+
+/// The paths of a system's inputs.
+fn inputs<'a>(schema: Option<&'a Schema>, path: &str) -> impl Iterator<Item = &'a String> {
+    let system = schema.and_then(|schema| schema.system(path));
+    let contacts = schema.into_iter().flat_map(|schema| &schema.contacts);
+    contacts.filter(move |it| Some(it.system) == system && it.role == Role::Input).map(|it| &it.path)
+}
+
+fn words(words: &[&str]) -> Vec<String> {
+    words.iter().map(|&word| word.to_owned()).collect()
+}
+
+fn or_dash(value: Option<impl ToString>) -> String {
+    value.map_or_else(|| "-".to_owned(), |it| it.to_string())
+}
