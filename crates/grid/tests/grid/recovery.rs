@@ -12,8 +12,8 @@ use bytes::Bytes;
 use quorate_actor::Epoch;
 use quorate_actor::persistence::{Change, Head, Journal, JournalFuture, Opened};
 use quorate_grid::flow::{Inlet, Outlet};
-use quorate_grid::hosts::{Descriptor, OnDeath};
-use quorate_grid::{Builder, StaticSystem};
+use quorate_grid::hosts::{Descriptor, OnDeath, Spread};
+use quorate_grid::{Builder, Signals, StaticSystem};
 use serde::{Deserialize, Serialize, Serializer};
 use tokio::sync::oneshot;
 use tokio::time::Instant;
@@ -88,6 +88,24 @@ async fn a_snapshot_from_before_they_were_turned_off_does_not_come_back() {
     flow.settle_on(saved(3, "c")).await;
     flow.machines.kill("c");
     assert_eq!(flow.ask(1_000).await, 1_100);
+}
+
+/// With snapshots, the caller also keeps calls that have their answers.
+#[tokio::test(start_paused = true)]
+async fn only_the_calls_without_an_answer_are_dealt_to_new_instances() {
+    let system = around(|input| input.map(|number: u64| 2 * number));
+    let on = |version, hosts: &[&str]| {
+        saved(version, "a").instances("/inner", hosts.iter().copied(), Spread::RoundRobin, OnDeath::Wait)
+    };
+    let mut flow = Flow::start(&system, &["a", "b"], on(1, &["b", "b"])).await;
+    assert_eq!([flow.ask(1).await, flow.ask(2).await], [2, 4]);
+    flow.machines.kill("b");
+    flow.inlet.send_all(Signals::of(system.port("/in").unwrap(), 3..7_u64)).await.unwrap();
+    pass(SETTLE_MS).await;
+    flow.machines.apply(on(2, &["a", "a", "a"])).await;
+    drop(flow.inlet);
+    let outputs = in_time(flow.outlet.collect()).await.unwrap();
+    assert_eq!(outputs.on(system.port::<u64>("/out").unwrap()), [6, 8, 10, 12]);
 }
 
 /// A journal that never answers.
