@@ -1,4 +1,4 @@
-//! Word count, a graph with feedback and a join with state. With the feature `timely`, that does them too.
+//! Word count, a graph with feedback and a join with state. The [peers](crate::peers) do them too.
 
 use std::collections::HashMap;
 
@@ -6,7 +6,7 @@ use quorate_grid::{Builder, Runner, Signals};
 
 use crate::measure::{LIST_LEN, Line, add, compare};
 
-/// Times a job on the grid, and on timely if that is built. Each makes a checksum that ignores the order.
+/// Times a job on the grid, and on the peers that are built. Each makes a checksum that ignores the order.
 macro_rules! job {
     ($title:literal, $job:ident, $inputs:expr) => {{
         let inputs = $inputs;
@@ -16,7 +16,9 @@ macro_rules! job {
             &mut [
                 ("reference", &mut || $job(&inputs)),
                 #[cfg(feature = "timely")]
-                ("timely", &mut || crate::peer::$job(inputs.clone())),
+                ("timely", &mut || crate::peers::timely::$job(inputs.clone())),
+                #[cfg(feature = "dfir")]
+                ("DFIR", &mut || crate::peers::dfir::$job(&inputs)),
             ],
         );
     }};

@@ -5,8 +5,7 @@ mod graph;
 mod jobs;
 mod measure;
 mod parallel;
-#[cfg(feature = "timely")]
-mod peer;
+mod peers;
 
 fn main() {
     let cases: [(&str, fn()); _] =
