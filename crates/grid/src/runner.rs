@@ -23,7 +23,7 @@ pub struct Runner {
     is_busy: bool,
 }
 
-/// The links that take the signals of an input in batches, which costs a tenth of taking them tick by tick.
+/// The links that take the signals of an input in batches, which costs far less than tick by tick.
 enum Way {
     Pipeline(Vec<usize>),
     /// It may be empty.
