@@ -1,10 +1,29 @@
 //! The system that is deployed. Each of its states depends on the order of all that it has seen, so a signal that is
-//! lost, doubled or overtaken anywhere changes the outputs.
+//! lost, doubled or overtaken anywhere changes the outputs. All its builds give the same outputs.
 
 use quorate_grid::{Builder, Contact, Port, StaticSystem};
 
-/// The paths of its subsystems.
-pub(crate) const SUBSYSTEMS: [&str; 5] = ["/", "/split", "/count", "/count/hash", "/halve"];
+/// How a build differs from the first.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub(crate) enum Build {
+    First,
+    /// `/count/hash`, which calls no other subsystem, has an added state.
+    Leaves,
+    /// Also, `/count/tally` is replaced by `/count/audit` and `/halve` by `/shift`, and `/split` has a new output.
+    Callers,
+}
+
+impl Build {
+    /// The paths of the subsystems that this build or the first has.
+    pub(crate) fn subsystems(self) -> &'static [&'static str] {
+        const ALL: [&str; 8] =
+            ["/", "/split", "/count", "/count/hash", "/count/tally", "/halve", "/count/audit", "/shift"];
+        if self == Self::Callers { &ALL } else { &ALL[..6] }
+    }
+}
+
+/// The subsystems that may have several instances.
+pub(crate) const STATELESS: [&str; 3] = ["/split", "/halve", "/shift"];
 
 pub(crate) struct Graph {
     pub(crate) system: StaticSystem,
@@ -24,41 +43,57 @@ fn mix(state: &mut u64, number: u64) -> u64 {
     *state
 }
 
-fn split(system: &Builder) -> Boundary<'_> {
+/// Its calls have keys.
+fn stateless_boundary(system: &Builder) -> Boundary<'_> {
     let (input, output) = boundary(system);
-    let checked = input.try_map(|number| if number % 17 == 0 { Err("a multiple of 17") } else { Ok(number) });
-    checked.flat_map(|number| (0..number % 4).map(move |part| number * 4 + part)).to(output);
-    (input, output)
+    (input.keyed_by(|number| number % 5), output)
 }
 
-fn hash(system: &Builder) -> Boundary<'_> {
+/// With its added output.
+fn split(system: &Builder, build: Build) -> (Boundary<'_>, Option<Contact<'_, u64>>) {
+    let (input, output) = stateless_boundary(system);
+    let copy = (build == Build::Callers).then(|| system.output("copy").crosses());
+    copy.into_iter().for_each(|copy| input.to(copy));
+    let checked = input.try_map(|number| if number % 17 == 0 { Err("a multiple of 17") } else { Ok(number) });
+    checked.flat_map(|number| (0..number % 4).map(move |part| number * 4 + part)).to(output);
+    ((input, output), copy)
+}
+
+fn hash(system: &Builder, build: Build) -> Boundary<'_> {
     let (input, output) = boundary(system);
+    if build != Build::First {
+        input.map_with(system.state("added", 0).portable(), mix).discard();
+    }
     input.map_with(system.state("hash", 0).portable(), mix).to(output);
     (input, output)
 }
 
 /// It uses its state before and after a call.
-fn count(system: &Builder) -> Boundary<'_> {
+fn count(system: &Builder, build: Build) -> Boundary<'_> {
     let ((input, output), state) = (boundary(system), system.state("seen", 0).portable());
-    input.map_with(state, mix).through(system.inner("hash", hash)).map_with(state, mix).to(output);
+    let aside = if build == Build::Callers { "audit" } else { "tally" };
+    input.filter(|number| number % 9 == 0).through(system.inner(aside, |it| hash(it, Build::First))).discard();
+    input.map_with(state, mix).through(system.inner("hash", |it| hash(it, build))).map_with(state, mix).to(output);
     (input, output)
 }
 
 fn halve(system: &Builder) -> Boundary<'_> {
-    let (input, output) = boundary(system);
+    let (input, output) = stateless_boundary(system);
     input.map(|number| number / 2).to(output);
     (input, output)
 }
 
-pub(crate) fn graph() -> Graph {
+pub(crate) fn graph(build: Build) -> Graph {
     let system = Builder::new("simulated");
     let numbers = system.input::<u64>("numbers").crosses();
     let [echo, mixed] = ["echo", "mixed"].map(|name| system.output::<u64>(name).crosses());
     let (total, merged) = (system.state("total", 0).portable(), system.contact("merged"));
     numbers.to(echo);
-    numbers.through(system.inner("split", split)).through(system.inner("count", count)).to(merged);
+    let (split, copy) = system.inner("split", |it| split(it, build));
+    copy.into_iter().for_each(Contact::discard);
+    numbers.through(split).through(system.inner("count", |it| count(it, build))).to(merged);
     // A cycle through a different host.
-    let (round, halved) = system.inner("halve", halve);
+    let (round, halved) = system.inner(if build == Build::Callers { "shift" } else { "halve" }, halve);
     numbers.filter(|number| number % 50 == 0).map(|number| number % 7).to(round);
     halved.filter(|number| *number > 0).feed_back(round);
     halved.to(merged);

@@ -16,7 +16,7 @@ use clap::{Parser, ValueEnum};
 use quorate_grid::{Runner, Signals};
 use tokio::time::{sleep, timeout};
 
-use crate::graph::{Graph, graph};
+use crate::graph::{Build, Graph, graph};
 use crate::world::World;
 
 /// How many times faults happen and are mended.
@@ -77,6 +77,16 @@ impl Plan {
             .copied()
             .unwrap_or(Scenario::Snapshots)
     }
+
+    /// The build that replaces the first, in a third of the seeds. A caller whose links have changed can't repeat the
+    /// calls from before a death.
+    fn next_build(self) -> Build {
+        match self.scenario() {
+            _ if !(self.seed / 6).is_multiple_of(3) => Build::First,
+            Scenario::Snapshots => Build::Leaves,
+            _ => Build::Callers,
+        }
+    }
 }
 
 fn main() -> ExitCode {
@@ -99,13 +109,14 @@ fn main() -> ExitCode {
 }
 
 async fn run(plan: Plan) -> Result<(), String> {
-    let Graph { system, numbers, echo } = graph();
+    let Graph { system, numbers, echo } = graph(Build::First);
     let mut world = World::start(plan, &system).await?;
     let ((inlet, mut outlet), is_raging) = (world.client().open(), Cell::new(true));
     let rage = async {
         for _ in 0..ROUNDS {
             world.rage().await?;
         }
+        world.finish_rolling().await?;
         is_raging.set(false);
         Ok(())
     };

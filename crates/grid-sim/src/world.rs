@@ -11,12 +11,12 @@ use quorate_actor::remote::Remote;
 use quorate_actor_sim::network::{Damage, Wires, node_of};
 use quorate_actor_sim::scheduler::Scheduler;
 use quorate_grid::StaticSystem;
-use quorate_grid::hosts::{Descriptor, Host, OnDeath};
+use quorate_grid::hosts::{BuildId, Descriptor, Host, OnDeath, Spread};
 use tokio::sync::oneshot;
 use tokio::time::sleep;
 use tracing::{Instrument as _, info, info_span};
 
-use crate::graph::SUBSYSTEMS;
+use crate::graph::{Build, STATELESS, graph};
 use crate::journal::Flaky;
 use crate::{Plan, Scenario, Variant};
 
@@ -26,7 +26,8 @@ const CLIENT: usize = 0;
 pub(crate) struct World {
     plan: Plan,
     random: fastrand::Rng,
-    system: StaticSystem,
+    /// The first build, and the one that replaces it.
+    builds: [StaticSystem; 2],
     wires: Arc<Wires>,
     provider: Test,
     journal: Arc<Flaky>,
@@ -39,6 +40,8 @@ struct Process {
     scheduler: Arc<Scheduler>,
     system: System,
     host: Arc<Host>,
+    /// A position in the builds.
+    build: usize,
 }
 
 /// Runs a future as a task of a process, which must not die meanwhile.
@@ -53,10 +56,11 @@ impl World {
         let mut random = fastrand::Rng::with_seed(plan.seed);
         let journal = Arc::new(Flaky::new(random.u64(..), plan.variant == Variant::ForgetfulJournal));
         let (wires, hosts) = (Wires::new(random.u64(..)), random.usize(3..=5));
-        let (system, provider, processes) = (system.clone(), Test::new(), Vec::new());
-        let mut world = Self { plan, random, system, wires, provider, journal, processes, version: 0 };
+        let (builds, provider, processes) =
+            ([system.clone(), graph(plan.next_build()).system], Test::new(), Vec::new());
+        let mut world = Self { plan, random, builds, wires, provider, journal, processes, version: 0 };
         for machine in 0..=hosts {
-            let process = world.boot(machine).await?;
+            let process = world.boot(machine, 0).await?;
             world.processes.push(process);
         }
         world.rearrange().await.map(|()| world)
@@ -66,42 +70,79 @@ impl World {
         &self.processes[CLIENT].host
     }
 
-    async fn boot(&mut self, machine: usize) -> Result<Process, String> {
+    async fn boot(&mut self, machine: usize, build: usize) -> Result<Process, String> {
         let (scheduler, span) = (Scheduler::new(self.random.u64(..)), info_span!(parent: None, "machine", machine));
         let owner = scheduler.clone();
         let wrap = move |task: BoxFuture<'static, ()>| owner.clone().adopt(task.instrument(span.clone()).boxed());
         let system = System::builder().seed(self.random.u64(..)).wrap_tasks(wrap).build();
         let node = Remote::builder(&system).network(self.wires.reset(machine)).listen(node_of(machine));
-        let host = Host::builder(&name_of(machine), &self.system).journal(self.journal.clone());
+        let host = Host::builder(&name_of(machine), &self.builds[build]).journal(self.journal.clone());
         let provider = self.provider.clone();
         let host = run_in(&system, async move {
             let remote = node.start().await.map_err(|error| error.to_string())?;
             host.start(&remote, provider).await.map_err(|error| error.to_string())
         });
         let host = Arc::new(host.await?);
-        Ok(Process { scheduler, system, host })
+        Ok(Process { scheduler, system, host, build })
     }
 
     /// Applies a new random descriptor.
     async fn rearrange(&mut self) -> Result<(), String> {
         self.version += 1;
         let mut descriptor = Descriptor::new(self.version, "", OnDeath::Wait);
-        for path in SUBSYSTEMS {
+        for &path in self.plan.next_build().subsystems() {
             let on_death = match self.plan.scenario() {
                 Scenario::Snapshots if self.random.u8(..4) > 0 => OnDeath::Restore,
                 Scenario::Crashes | Scenario::Moves if self.random.bool() => OnDeath::Move,
                 _ => OnDeath::Wait,
             };
-            if path == "/" || self.random.u8(..4) > 0 {
+            if STATELESS.contains(&path) {
+                // While builds are mixed, no subsystem may get its second instance.
+                let counts = if !self.is_rolling() {
+                    1..=3
+                } else if self.plan.seed.is_multiple_of(5) {
+                    1..=1
+                } else {
+                    2..=3
+                };
+                let hosts = Vec::from_iter((0..self.random.u8(counts)).map(|_| name_of(self.any_host())));
+                let spread = if self.random.bool() { Spread::Key } else { Spread::RoundRobin };
+                descriptor = descriptor.instances(path, hosts, spread, on_death);
+            } else if path == "/" || self.random.u8(..4) > 0 {
                 descriptor = descriptor.place(path, &name_of(self.any_host()), on_death);
             }
         }
         descriptor.spares = (1..self.processes.len()).map(name_of).collect();
+        if self.is_rolling() {
+            descriptor = descriptor.allow_builds(self.builds.iter().map(|it| BuildId::of(it.schema())));
+        }
         if self.plan.scenario() == Scenario::Snapshots {
             descriptor = descriptor.snapshots(Duration::from_millis(self.random.u64(0..1_500)));
         }
         info!(?descriptor, "the operator applies");
         self.client().apply(descriptor).await.map_err(|error| error.to_string())
+    }
+
+    fn is_rolling(&self) -> bool {
+        self.plan.next_build() != Build::First
+    }
+
+    /// Subsystems of the new build need a second host of it.
+    fn can_leave(&self, machine: usize) -> bool {
+        let mut others = (1..self.processes.len()).filter(|other| *other != machine);
+        !self.is_rolling() || others.any(|other| self.processes[other].build >= self.processes[machine].build)
+    }
+
+    /// Replaces the hosts that still have the first build, one by one.
+    pub(crate) async fn finish_rolling(&mut self) -> Result<(), String> {
+        for machine in 1..self.processes.len() {
+            if self.is_rolling() && self.plan.scenario() == Scenario::Moves && self.processes[machine].build == 0 {
+                self.leave(machine).await?;
+                self.processes[machine] = self.boot(machine, 1).await?;
+                self.pause(500).await;
+            }
+        }
+        Ok(())
     }
 
     fn any_host(&mut self) -> usize {
@@ -130,7 +171,7 @@ impl World {
                 (Scenario::Snapshots | Scenario::Crashes, 2 | 3) if machine != CLIENT => {
                     killed.push(self.kill(machine))
                 }
-                (Scenario::Moves, 0..=1) if machine != CLIENT && killed.is_empty() => {
+                (Scenario::Moves, 0..=1) if machine != CLIENT && killed.is_empty() && self.can_leave(machine) => {
                     killed.push(self.leave(machine).await?);
                 }
                 _ if frozen.contains(&CLIENT) => {}
@@ -145,7 +186,9 @@ impl World {
         (0..self.processes.len()).for_each(|machine| self.provider.reconnect(&node_of(machine)));
         killed.dedup();
         for machine in killed {
-            self.processes[machine] = self.boot(machine).await?;
+            // Some go back to the first build.
+            let build = usize::from(self.random.u8(..5) > 0);
+            self.processes[machine] = self.boot(machine, build).await?;
         }
         self.pause(2_000).await;
         Ok(())
@@ -155,7 +198,7 @@ impl World {
     pub(crate) async fn restart_all(&mut self) -> Result<(), String> {
         (0..self.processes.len()).for_each(|machine| _ = self.kill(machine));
         for machine in 0..self.processes.len() {
-            self.processes[machine] = self.boot(machine).await?;
+            self.processes[machine] = self.boot(machine, 1).await?;
         }
         self.rearrange().await
     }
