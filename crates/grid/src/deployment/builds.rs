@@ -112,28 +112,43 @@ pub(crate) fn obstacles(old: &Layout, new: &Layout) -> Vec<String> {
                 new.path(to)
             ));
         }
-        let (before, mut after) = (boundary(old, before), boundary(new, after));
-        for (contact, (role, from)) in before {
-            obstacles.extend(match after.remove(contact) {
-                Some((same, _)) if same != role => Some(format!("{path}: the role of {contact} changes")),
-                Some((_, to)) => (from != to).then(|| format!("{path}: {contact} changes from {from} to {to}")),
-                None => (role != Role::Output).then(|| format!("{path}: {} {contact} is removed", noun(role))),
-            });
-        }
-        // A caller that does not know an output has no link from it, so it can drop those signals.
-        let added = after.into_iter().filter(|(_, (role, _))| *role != Role::Output);
-        obstacles.extend(added.map(|(contact, (role, _))| format!("{path}: {} {contact} is added", noun(role))));
+        let changes = changes(boundary(old, before), boundary(new, after));
+        obstacles.extend(changes.into_iter().map(|change| format!("{path}: {change}")));
     }
     obstacles
 }
 
+/// The changes to a boundary that an old and a new host can't bridge.
+fn changes(before: Boundary<'_>, after: Boundary<'_>) -> Vec<String> {
+    let (mut changes, mut outputs) = (Vec::new(), [None, None]);
+    for (side, (ours, theirs, verb)) in [(&before, &after, "removed"), (&after, &before, "added")].into_iter().enumerate() {
+        for (contact, (role, _)) in ours.iter().filter(|(contact, _)| !theirs.contains_key(*contact)) {
+            match role {
+                // A caller that does not know an output has no link from it, so it can drop those signals.
+                Role::Output => outputs[side] = Some(contact),
+                Role::Errors => changes.push(format!("the handler of its errors {contact} is {verb}")),
+                _ => changes.push(format!("the input {contact} is {verb}")),
+            }
+        }
+    }
+    if let [Some(removed), Some(added)] = outputs {
+        changes.push(format!("{removed} is removed and {added} is added; if one replaces the other, signals would be lost"));
+    }
+    for (contact, from, to) in before.iter().filter_map(|(contact, from)| Some((contact, from, after.get(contact)?))) {
+        if from.0 != to.0 {
+            changes.push(format!("the role of {contact} changes"));
+        } else if from.1 != to.1 {
+            changes.push(format!("{contact} changes from {} to {}", from.1, to.1));
+        }
+    }
+    changes
+}
+
 /// The role and the type of each contact that calls and answers can be on.
-fn boundary(layout: &Layout, subsystem: usize) -> BTreeMap<&str, (Role, &str)> {
+type Boundary<'a> = BTreeMap<&'a str, (Role, &'a str)>;
+
+fn boundary(layout: &Layout, subsystem: usize) -> Boundary<'_> {
     let contacts = [layout.inputs(subsystem), layout.outputs(subsystem)].concat();
     let contacts = contacts.into_iter().map(|it| &layout.schema().contacts[it]);
     contacts.map(|it| (it.path.as_str(), (it.role, it.type_name.as_str()))).collect()
-}
-
-fn noun(role: Role) -> &'static str {
-    if role == Role::Errors { "the handler of its errors" } else { "the input" }
 }

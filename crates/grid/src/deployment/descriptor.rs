@@ -39,7 +39,8 @@ pub struct Descriptor {
     #[serde(default)]
     pub snapshot_every_ms: Option<u64>,
     /// The builds whose hosts may run side by side during a [rolling change](super::Rollout::Rolling), the oldest
-    /// first. If it is empty, all hosts must have the same.
+    /// first. Without that, a host is refused if one of a different build is running. During the change, a subsystem
+    /// never goes to a stand-in of an earlier build; to roll back, reverse the list.
     #[serde(default)]
     pub builds: Vec<BuildId>,
 }

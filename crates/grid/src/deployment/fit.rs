@@ -19,6 +19,9 @@ pub(crate) fn check(layout: &Layout, descriptor: &Descriptor) -> Result<(), Stri
             None => format!("{path}: there is no such system; there are {}", Vec::from_iter(layout.paths()).join(", ")),
         }));
     }
+    for (path, place) in descriptor.places.iter().filter(|(_, it)| !(1..=INSTANCES_MAX).contains(&it.hosts.len())) {
+        problems.push(format!("{path}: it has {} hosts, and must have 1 to {INSTANCES_MAX}", place.hosts.len()));
+    }
     for &subsystem in &layout.subsystems {
         let problem = problem_with(layout, subsystem, descriptor);
         problems.extend(problem.map(|problem| format!("{}: {problem}", layout.path(subsystem))));
@@ -28,9 +31,6 @@ pub(crate) fn check(layout: &Layout, descriptor: &Descriptor) -> Result<(), Stri
 
 fn problem_with(layout: &Layout, subsystem: usize, descriptor: &Descriptor) -> Option<String> {
     let Some(place) = descriptor.place_of(layout.path(subsystem)) else { return Some("it has no place".into()) };
-    if !(1..=INSTANCES_MAX).contains(&place.hosts.len()) {
-        return Some(format!("it has {} hosts, and must have 1 to {INSTANCES_MAX}", place.hosts.len()));
-    }
     if let Some(reason) = layout.why_single(subsystem).filter(|_| place.hosts.len() > 1) {
         return Some(format!("it can't have several instances, because {reason}"));
     }

@@ -59,6 +59,10 @@ pub enum Rollout {
     ///
     /// Links, states, outputs and whole subsystems may be added and removed. A subsystem that both builds have must
     /// keep its inputs, the types on its boundary, the subsystem around it, and the handlers of errors outside it.
+    /// Signals on a new output are dropped until its reader has the new build too.
+    ///
+    /// If a host dies meanwhile, signals since the last snapshots may be run again by different code. The module `hosts`
+    /// says what that can do.
     Rolling,
     /// Hosts of the two builds can't work together. Close the deployment, which stores all snapshots. Then stop all
     /// hosts, start the new build, and apply the descriptor.
@@ -80,7 +84,7 @@ pub enum SubsystemChange {
     },
     /// It does not run yet, and starts on this host.
     New(String),
-    /// It runs on this host, and the new build does not have it.
+    /// It runs on this host, and the new build does not have it, or the new descriptor has fewer instances.
     Ends(String),
 }
 
@@ -141,6 +145,11 @@ fn rollout(current: Deployment<'_>, new: Deployment<'_>) -> Result<(Rollout, Vec
     let (builds, mut obstacles) = ([current.0, new.0].map(|it| BuildId::of(it.schema())), obstacles(current.0, new.0));
     if builds[0] != builds[1] && obstacles.is_empty() {
         if builds.iter().all(|build| new.1.builds.contains(build)) {
+            // Each host has to assume that a path which it lacks is for the other build.
+            let is_unknown = |path: &&String| [current.0, new.0].iter().all(|it| it.subsystem(path).is_none());
+            if let Some(path) = new.1.places.keys().find(is_unknown).filter(|_| new.1.builds.len() == 2) {
+                return Err(PlanError(format!("{path}: neither build has such a subsystem")));
+            }
             // The old hosts have to follow it too.
             obstacles.extend(check(current.0, new.1).err().iter().flat_map(|text| text.lines().map(str::to_owned)));
         } else {

@@ -55,11 +55,9 @@ impl Callee {
     /// Replaces all lanes, and gives the new ones the calls that have no answer yet.
     fn deal_again(&mut self, instances: usize) {
         let (lineage, old) = (self.next_lineage(), mem::take(&mut self.lanes));
-        let (path, newest) =
-            (&old[0].caller.channel.theirs, old.iter().map(|it| &it.caller).max_by_key(|it| it.tries()));
-        let caller = |number| newest.map(|it| it.successor(instance_name(path, number), lineage));
-        self.lanes =
-            (0..instances).filter_map(caller).map(|caller| Lane { caller, waiting: VecDeque::new() }).collect();
+        let (first, tries) = (&old[0].caller, old.iter().map(|lane| lane.caller.tries()).max().unwrap_or(0));
+        let caller = |number| first.successor(instance_name(&first.channel.theirs, number), lineage, tries);
+        self.lanes = (0..instances).map(|number| Lane { caller: caller(number), waiting: VecDeque::new() }).collect();
         for Lane { mut caller, waiting } in old {
             for (call, item) in waiting.into_iter().zip(caller.channel.unanswered()) {
                 self.deal(call).write_again(&item);
@@ -82,7 +80,7 @@ impl Callee {
         &mut lane.caller.channel
     }
 
-    fn is_spread(&self) -> bool {
+    pub(super) fn is_spread(&self) -> bool {
         self.lanes.len() > 1
     }
 

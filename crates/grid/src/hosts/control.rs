@@ -58,8 +58,8 @@ impl Control {
         let (build, callees) = (post.build, callees.collect());
         post.guidance.send_modify(|guidance| guidance.descriptor.clone_from(&descriptor));
         let me = Registration { node, name, build, callees, since, descriptor, ..Registration::default() };
-        let (published, (nodes, others, last_builds, starts)) =
-            ((watch::Sender::new(me.clone()), now), Default::default());
+        let published = (watch::Sender::new(me.clone()), now);
+        let (nodes, others, last_builds, starts) = Default::default();
         Self { post, membership, me, published, nodes, others, last_builds, starts, started: now }
     }
 

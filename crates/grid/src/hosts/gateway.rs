@@ -81,8 +81,8 @@ impl Gateway {
 
     /// Until snapshots cover the last call, a death would need it again.
     fn is_closed(&self) -> bool {
-        let channel = &self.caller.channel;
-        channel.is_closing && (channel.ledger.written == 0 || self.caller.is_saved())
+        let has_snapshots = || self.post.guidance.borrow().snapshot_every_ticks().is_some();
+        self.caller.channel.is_closing && (self.caller.is_saved() || !has_snapshots())
     }
 
     fn call(&mut self, batch: Signals) {

@@ -47,24 +47,30 @@ pub(super) async fn meet_other_builds(
         // Those of this build are asked too, since a host that has just started may lack the descriptor.
         let ask = async |&(node, build): &(&String, BuildId)| (build, post.host_at(node).ask(ToHost::Introduce).await);
         let mut answers = FuturesUnordered::from_iter(hosts.iter().map(ask));
-        let (node, reason) = loop {
-            let objection = |&(node, build): &(&String, BuildId)| Some((node.clone(), heard.objection(post, build)?));
-            let objections = Vec::from_iter(others.iter().filter_map(objection));
-            // A known reason counts before a silent host.
-            let Some(worst) = objections.into_iter().max_by_key(|(_, reason)| reason.is_some()) else {
-                return Ok(heard.descriptor);
-            };
+        while !others.iter().all(|(_, build)| heard.verdict(post, *build) == Verdict::Allowed) {
             match answers.next().await {
                 Some((build, Ok(introduction))) => heard.add(build, introduction),
                 Some(_) => {}
-                None => break worst,
+                None => break,
             }
-        };
-        if reason.is_some() || began.elapsed() >= patience {
-            return Err(Refusal { node, reason: reason.unwrap_or_else(|| "it does not answer".into()) });
         }
-        sleep(TICK).await;
+        let worst = others.iter().map(|(node, build)| (heard.verdict(post, *build), (*node).clone())).max();
+        match worst {
+            None | Some((Verdict::Allowed, _)) => return Ok(heard.descriptor),
+            Some((Verdict::Unknown, _)) if began.elapsed() < patience => sleep(TICK).await,
+            Some((Verdict::Unknown, node)) => return Err(Refusal { node, reason: "it does not answer".into() }),
+            Some((Verdict::Refused(reason), node)) => return Err(Refusal { node, reason }),
+        }
     }
+}
+
+/// Whether this host may work with a different build. The later ones are worse.
+#[derive(PartialEq, Eq, PartialOrd, Ord)]
+enum Verdict {
+    Allowed,
+    /// No host of that build has answered.
+    Unknown,
+    Refused(String),
 }
 
 /// What the other hosts have said.
@@ -81,16 +87,16 @@ impl Heard {
         self.descriptor = self.descriptor.take().into_iter().chain(descriptor).max_by_key(|it| it.version);
     }
 
-    /// `None` if this host may work with that build. `Some(None)` if no host of that build has answered.
-    fn objection(&self, post: &Post, build: BuildId) -> Option<Option<String>> {
-        let Some(theirs) = self.layouts.get(&build) else { return Some(None) };
+    fn verdict(&self, post: &Post, build: BuildId) -> Verdict {
+        let Some(theirs) = self.layouts.get(&build) else { return Verdict::Unknown };
         let (ours, obstacles) = (post.build, obstacles(theirs, &post.layout));
         let allowing = self.descriptor.as_ref().filter(|it| it.builds.contains(&ours) && it.builds.contains(&build));
-        let advice = match allowing {
+        let advice = match allowing.map(|descriptor| check(&post.layout, descriptor)) {
             _ if !obstacles.is_empty() => format!("The two can't work together:\n{}", obstacles.join("\n")),
             None => format!("For a rolling change, apply a descriptor with builds = [\"{build}\", \"{ours}\"] first"),
-            Some(it) => format!("The descriptor does not fit this build:\n{}", check(&post.layout, it).err()?),
+            Some(Err(problems)) => format!("The descriptor does not fit this build:\n{problems}"),
+            Some(Ok(())) => return Verdict::Allowed,
         };
-        Some(Some(format!("{}\n{advice}", first_difference(post.layout.schema(), theirs.schema()))))
+        Verdict::Refused(format!("{}\n{advice}", first_difference(post.layout.schema(), theirs.schema())))
     }
 }

@@ -74,7 +74,7 @@ pub(super) struct Progress {
     pub(super) is_settled: bool,
     /// Whether a subsystem further in has run calls that this one has yet to make again.
     pub(super) is_replaying: bool,
-    /// Whether its snapshot and all those further in cover these calls. Always true without snapshots.
+    /// Whether its snapshot and all those further in cover these calls. Never without snapshots.
     pub(super) is_saved: bool,
 }
 

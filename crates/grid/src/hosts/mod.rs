@@ -1,6 +1,6 @@
 //! A system that is spread over hosts, and moved while it runs. Needs the feature `hosts`.
 //!
-//! Every host runs the same [`StaticSystem`](crate::StaticSystem). A system whose inputs and outputs are marked with
+//! Every host holds the whole [`StaticSystem`](crate::StaticSystem). A system whose inputs and outputs are marked with
 //! [`crosses`](crate::Contact::crosses) is a *subsystem*: it runs on its own, with all systems in it that are not. The
 //! outermost system must be one. A [`Descriptor`] says which host runs which, and one process [opens](Host::open) the
 //! deployment to send signals. The outputs are those of the [reference runner](crate::Runner), in the same order.
@@ -47,6 +47,8 @@
 //!
 //! With the feature `consul`, hosts run in a Quorate cluster: `Host::follow_kv` takes the descriptor from a key, and
 //! reports to `quorate grid`. `docs/operating/grid.md` describes that, and which journal is for what.
+//! A subsystem without states can have [several instances](Descriptor::instances). Hosts of different builds refuse
+//! each other, except in a [rolling change](crate::deployment::Rollout::Rolling).
 //!
 //! # What is promised
 //!
@@ -56,6 +58,8 @@
 //! | a connection breaks, or a host is cut off or frozen and is waited for | the same outputs | the same outputs |
 //! | a host dies, or its subsystems are started elsewhere while it is cut off | the same outputs | Each input is answered once, in order. Its states start anew, and subsystems inside those that it ran can get a signal twice |
 //! | a host dies or is evicted while a subsystem moves from it or to it | the same outputs | as if it had died with that subsystem |
+//! | hosts leave, and return with a new build | Each signal is run once in each subsystem, by one of the two builds | the same |
+//! | a host dies during such a change | Each input is answered once, in order. Signals since the last snapshots may be run again by the other build. Subsystems that a changed one calls can get those twice. If the two builds give different results, subsystems further on can also miss as many signals, or get them twice | as any death |
 //! | a link panics | like a death of that subsystem, which is started again after a second and gets the same signal. With `panic = "abort"`, the host dies | the same |
 //! | the process that has opened the deployment dies | Its last inputs may or may not have been run, and their outputs are lost. If a host dies too, some subsystems may have run one that others have not | the same |
 //!

@@ -59,11 +59,11 @@ impl Situation<'_> {
         }
         let holder = self.holder(name);
         let placed = self.able(name).filter(|host| host.name == place).max_by_key(|host| host.since);
-        // Its host is there, but has a build without this subsystem.
-        let is_unable = self.hosts.iter().any(|host| host.name == place && !host.is_leaving);
+        // A host that is there is not waited for, even if its build lacks this subsystem.
+        let is_there = self.hosts.iter().any(|host| host.name == place && !host.is_leaving);
         let is_given_up = self.is_overdue || self.coordinator.routers.contains_key(name);
         let to = match holder {
-            None if is_unable || (on_death != OnDeath::Wait && is_given_up) => {
+            None if is_there || (on_death != OnDeath::Wait && is_given_up) => {
                 placed.or_else(|| self.substitute(name))?
             }
             None => placed?,

@@ -178,6 +178,8 @@ impl Part {
             let place = place_of(self.layout.path(callee.subsystem));
             let place = place.filter(|it| it.hosts.len() > 1 && self.layout.why_single(callee.subsystem).is_none());
             let (instances, spread) = place.map_or((1, Spread::default()), |it| (it.hosts.len(), it.spread));
+            // The last snapshot lacks this channel, and a later build may give the callee a state.
+            self.saves.is_uncovered |= callee.is_spread() && instances == 1;
             callee.configure(routers, instances, spread);
         }
         self.saves.every_ticks = snapshot_every_ticks;
@@ -290,39 +292,47 @@ impl Part {
             read,
             is_settled: self.is_idle() && self.callers().all(Caller::is_settled),
             is_replaying: self.callers().any(Caller::is_replaying),
-            is_saved: self.saves.every_ticks.is_none() || is_saved(),
+            is_saved: self.saves.every_ticks.is_some() && is_saved(),
         }
     }
 
     /// A caller is let in only when all callees have been reached. So no signal enters before all subsystems exist.
     fn answer_opening(&mut self) {
-        let has_met_all = |part: &Self| part.callers().all(Caller::has_met);
-        let Some((_, open)) = self.opening.as_ref().filter(|_| !self.is_leaving && has_met_all(self)) else { return };
-        let ours = &self.upstream.ledger;
-        // If not, one of the two ends has lost its memory.
-        let is_sequel = open.lineage == ours.lineage && open.oldest <= ours.read && ours.oldest <= open.read;
-        if !is_sequel || self.shape != self.own_shape {
-            // Until then a callee may seem to be ahead, though it only waits for calls that we still have.
-            if !self.progress().is_settled {
-                return;
-            }
-            if !is_sequel {
-                self.upstream.restart(open.lineage, open.oldest);
-            }
-            self.break_with_past();
+        if self.is_leaving || !self.has_met_all() || !self.reconcile() {
+            return;
         }
-        let is_ready = has_met_all(self) && (!self.saves.is_required || self.saves.every_ticks.is_none());
+        let is_ready = self.has_met_all() && (!self.saves.is_required || self.saves.every_ticks.is_none());
         let Some((caller, open)) = self.opening.take_if(|_| is_ready) else { return };
         let opened = Body::Opened { progress: self.progress(), contacts: self.upstream.contacts() };
         self.outbox.push(self.upstream.frame(&caller, self.newest_session, opened));
         self.upstream.begin_session(self.newest_session, caller, open.read, &open.contacts);
     }
 
-    /// It gets different calls from now on, or has different links. So its own calls won't repeat any earlier ones.
-    fn break_with_past(&mut self) {
+    fn has_met_all(&self) -> bool {
+        self.callers().all(Caller::has_met)
+    }
+
+    /// Prepares for the caller that wants a session. Returns false if there is none, or it is too early.
+    ///
+    /// If one of the two ends has lost its memory, different calls come from now on. If the build has changed this
+    /// subsystem, they have a different effect. Either way, its own calls won't repeat any earlier ones.
+    fn reconcile(&mut self) -> bool {
+        let (Some((_, open)), ours) = (&self.opening, &self.upstream.ledger) else { return false };
+        let is_sequel = open.lineage == ours.lineage && open.oldest <= ours.read && ours.oldest <= open.read;
+        if is_sequel && self.shape == self.own_shape {
+            return true;
+        }
+        // Until then a callee may seem to be ahead, though it only waits for calls that we still have.
+        if !self.progress().is_settled {
+            return false;
+        }
+        if !is_sequel {
+            self.upstream.restart(open.lineage, open.oldest);
+        }
         self.shape = self.own_shape;
         self.saves.require();
         self.callees.iter_mut().for_each(Callee::give_up_replay);
+        true
     }
 
     fn callers(&self) -> impl Iterator<Item = &Caller> {

@@ -43,8 +43,8 @@ fn written(descriptor: &Descriptor) -> String {
 }
 
 /// A chain with an inner system for each word, which has a state. It is a subsystem, unless marked with `:local`.
-/// After `:text` the state has a different type, and after `:pure` there is none. `:wider` adds an input, and
-/// `:handled` a handler of errors to the system around it. `renamed` also changes the name of the whole.
+/// After `:text` the state has a different type, and after `:pure` there is none. `:result` renames the output.
+/// `:wider` adds an input, and `:handled` a handler of errors to the system around it. `renamed` also changes the name of the whole.
 fn build(words: &str) -> Schema {
     let system = Builder::new(if words.contains("renamed") { "renamed" } else { "chain" });
     let mut last = system.input::<u64>("in").crosses();
@@ -54,7 +54,7 @@ fn build(words: &str) -> Schema {
             system.errors().discard();
         }
         let (input, output, other) = system.inner(name, |system| {
-            let (input, output): (Contact<u64>, Contact<u64>) = (system.input("in"), system.output("out"));
+            let (input, output): (Contact<u64>, Contact<u64>) = (system.input("in"), system.output(if mark == "result" { mark } else { "out" }));
             match mark {
                 "text" => input.map_with(system.state("seen", String::new()).portable(), |_, it| it).to(output),
                 "pure" => input.to(output),
