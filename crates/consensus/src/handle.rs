@@ -25,7 +25,7 @@ use crate::log::{Log, Room, command_bytes};
 use crate::metrics::ServedMetrics;
 use crate::others::Others;
 use crate::promise::Promise;
-use crate::protocol::{Command, LogId, Member, NodeId, Rpc, RpcReply};
+use crate::protocol::{Command, LogId, Member, Membership, NodeId, Rpc, RpcReply};
 use crate::raft::chores::{self, Raft};
 use crate::raft::convert;
 use crate::raft::erased::Response;
@@ -160,6 +160,12 @@ impl<A: Application> Consensus<A> {
     /// The last entry in the application's state.
     pub fn applied_now(&self) -> Option<LogId> {
         self.0.machine.last_applied()
+    }
+
+    /// The last membership that has been applied. It is as fresh as the application's state, and no leader can take it
+    /// back. That of the [status](Self::status) is neither: it is published a moment later, and may be uncommitted.
+    pub fn applied_membership(&self) -> Membership {
+        self.0.machine.membership()
     }
 
     /// How long ago this server was last sure who leads. For a follower that is when it last heard from its leader; for

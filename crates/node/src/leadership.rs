@@ -2,7 +2,7 @@
 
 use std::time::Duration;
 
-use quorate_consensus::{Member, NodeId, Role, Status};
+use quorate_consensus::{Member, Membership, NodeId, Role, Status};
 use tokio::sync::watch;
 
 use crate::handle::Handle;
@@ -90,13 +90,6 @@ impl Handle {
     pub fn status(&self) -> NodeStatus {
         let status = self.consensus().map(|consensus| (consensus.status().borrow().clone(), consensus.progress()));
         let (status, progress) = status.unwrap_or_default();
-        let server = |id: &NodeId, member: &Member| Server {
-            id: *id,
-            name: member.name.clone(),
-            address: member.address.clone(),
-            leader: status.leader == Some(*id),
-            voter: status.members.is_voter(*id),
-        };
         NodeStatus {
             id: self.id(),
             name: self.name().to_owned(),
@@ -104,11 +97,19 @@ impl Handle {
             role: status.role,
             term: status.term,
             format_newest: self.format_newest(),
-            servers: status.members.members.iter().map(|(id, member)| server(id, member)).collect(),
+            servers: servers(&status.members, status.leader),
             progress,
             fatal: status.fatal.clone(),
             disk_full: status.disk_full,
         }
+    }
+
+    /// The same with the servers of the published state. Operators stop the next server when this says that the last
+    /// one votes again, so it must show neither a vote that has been taken away, nor one that is not committed yet.
+    pub(crate) fn settled_status(&self) -> NodeStatus {
+        let status = self.status();
+        let Some(members) = self.consensus().map(|consensus| consensus.applied_membership()) else { return status };
+        NodeStatus { servers: servers(&members, status.leader().map(|leader| leader.id)), ..status }
     }
 
     /// The overall health of the servers. Only the leader knows it.
@@ -139,4 +140,15 @@ impl Handle {
             Role::Candidate | Role::Stopped => false,
         }
     }
+}
+
+fn servers(members: &Membership, leader: Option<NodeId>) -> Vec<Server> {
+    let server = |(&id, Member { name, address }): (&NodeId, &Member)| Server {
+        id,
+        name: name.clone(),
+        address: address.clone(),
+        leader: leader == Some(id),
+        voter: members.is_voter(id),
+    };
+    members.members.iter().map(server).collect()
 }

@@ -232,6 +232,11 @@ impl Machine {
         self.covers().last
     }
 
+    /// The last membership in the state.
+    pub(crate) fn membership(&self) -> Membership {
+        self.covers().membership.clone()
+    }
+
     /// The last entry that readers see, now and on each change.
     pub(crate) fn applied(&self) -> &watch::Sender<Option<LogId>> {
         &self.applied

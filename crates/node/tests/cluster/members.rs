@@ -2,7 +2,7 @@
 
 use std::time::Duration;
 
-use quorate_node::{Answer, Body, Consistency, PoolRequest, Question};
+use quorate_node::{Answer, Body, Consistency, PoolRequest, Question, Reply, StatusFreshness};
 use tokio::time::sleep;
 
 use crate::world::*;
@@ -93,4 +93,28 @@ async fn a_wiped_founder_that_begins_anew_does_not_mix_with_its_old_cluster() {
     world.mend();
     let joined = world.serve(1, Body::Pool(PoolRequest::Join(vec!["10.0.0.2".into()]))).await;
     assert!(joined.unwrap_err().to_string().contains("belongs to a different cluster"));
+}
+
+/// How many servers vote, as `operator raft list-peers` would show them at this node.
+async fn voters_listed_by(world: &World, node: u8) -> Option<usize> {
+    match world.serve(node, Body::Status(StatusFreshness::After(Consistency::Default))).await {
+        Ok(Reply::Status(status)) => Some(status.servers.iter().filter(|server| server.voter).count()),
+        _ => None,
+    }
+}
+
+#[tokio::test(start_paused = true)]
+async fn the_leader_may_die_as_soon_as_a_returning_server_is_listed_as_a_voter() {
+    for asks_leader in [false, true] {
+        let mut world = World::start().await;
+        let [leader, returning, _] = world.roles();
+        world.kill(returning);
+        until("it is removed", async || voters_listed_by(&world, leader).await == Some(2)).await;
+        world.restart(returning, |_, _| {}).await;
+        let asked = if asks_leader { leader } else { returning };
+        until("it votes again", async || voters_listed_by(&world, asked).await == Some(3)).await;
+        world.cut(leader, &SERVERS);
+        world.kill(leader);
+        until("the others go on", async || world.write(returning, "a", "1").await.is_ok()).await;
+    }
 }
