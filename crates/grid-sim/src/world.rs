@@ -70,7 +70,17 @@ impl World {
         &self.processes[CLIENT].host
     }
 
+    /// A new build is refused while the hosts that have the descriptor are evicted. A supervisor would try again.
     async fn boot(&mut self, machine: usize, build: usize) -> Result<Process, String> {
+        loop {
+            match self.try_to_boot(machine, build).await {
+                Err(problem) if problem.contains("No host has a descriptor yet") => sleep(Duration::from_secs(1)).await,
+                outcome => return outcome,
+            }
+        }
+    }
+
+    async fn try_to_boot(&mut self, machine: usize, build: usize) -> Result<Process, String> {
         let (scheduler, span) = (Scheduler::new(self.random.u64(..)), info_span!(parent: None, "machine", machine));
         let owner = scheduler.clone();
         let wrap = move |task: BoxFuture<'static, ()>| owner.clone().adopt(task.instrument(span.clone()).boxed());
@@ -82,7 +92,7 @@ impl World {
             let remote = node.start().await.map_err(|error| error.to_string())?;
             host.start(&remote, provider).await.map_err(|error| error.to_string())
         });
-        let host = Arc::new(host.await?);
+        let host = Arc::new(host.await.inspect_err(|_| scheduler.end())?);
         Ok(Process { scheduler, system, host, build })
     }
 

@@ -121,7 +121,9 @@ pub(crate) fn obstacles(old: &Layout, new: &Layout) -> Vec<String> {
 /// The changes to a boundary that an old and a new host can't bridge.
 fn changes(before: Boundary<'_>, after: Boundary<'_>) -> Vec<String> {
     let (mut changes, mut outputs) = (Vec::new(), [None, None]);
-    for (side, (ours, theirs, verb)) in [(&before, &after, "removed"), (&after, &before, "added")].into_iter().enumerate() {
+    for (side, (ours, theirs, verb)) in
+        [(&before, &after, "removed"), (&after, &before, "added")].into_iter().enumerate()
+    {
         for (contact, (role, _)) in ours.iter().filter(|(contact, _)| !theirs.contains_key(*contact)) {
             match role {
                 // A caller that does not know an output has no link from it, so it can drop those signals.
@@ -132,7 +134,9 @@ fn changes(before: Boundary<'_>, after: Boundary<'_>) -> Vec<String> {
         }
     }
     if let [Some(removed), Some(added)] = outputs {
-        changes.push(format!("{removed} is removed and {added} is added; if one replaces the other, signals would be lost"));
+        changes.push(format!(
+            "{removed} is removed and {added} is added; if one replaces the other, signals would be lost"
+        ));
     }
     for (contact, from, to) in before.iter().filter_map(|(contact, from)| Some((contact, from, after.get(contact)?))) {
         if from.0 != to.0 {

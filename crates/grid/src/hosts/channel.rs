@@ -361,7 +361,10 @@ impl Caller {
 
     /// One for a new series of calls to this instance. A callee ignores old sessions, so it counts on from `tries`.
     pub(super) fn successor(&self, instance: String, lineage: Lineage, tries: u64) -> Self {
-        Self { id: SessionId { attempt: tries, ..self.id }, ..Self::new(self.channel.sibling(instance, lineage), self.id.caller) }
+        Self {
+            id: SessionId { attempt: tries, ..self.id },
+            ..Self::new(self.channel.sibling(instance, lineage), self.id.caller)
+        }
     }
 
     pub(super) fn route(&mut self, route: Option<&Route>) {

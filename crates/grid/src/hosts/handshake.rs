@@ -93,6 +93,7 @@ impl Heard {
         let allowing = self.descriptor.as_ref().filter(|it| it.builds.contains(&ours) && it.builds.contains(&build));
         let advice = match allowing.map(|descriptor| check(&post.layout, descriptor)) {
             _ if !obstacles.is_empty() => format!("The two can't work together:\n{}", obstacles.join("\n")),
+            None if self.descriptor.is_none() => "No host has a descriptor yet that could allow both builds".into(),
             None => format!("For a rolling change, apply a descriptor with builds = [\"{build}\", \"{ours}\"] first"),
             Some(Err(problems)) => format!("The descriptor does not fit this build:\n{problems}"),
             Some(Ok(())) => return Verdict::Allowed,

@@ -54,7 +54,8 @@ fn build(words: &str) -> Schema {
             system.errors().discard();
         }
         let (input, output, other) = system.inner(name, |system| {
-            let (input, output): (Contact<u64>, Contact<u64>) = (system.input("in"), system.output(if mark == "result" { mark } else { "out" }));
+            let (input, output): (Contact<u64>, Contact<u64>) =
+                (system.input("in"), system.output(if mark == "result" { mark } else { "out" }));
             match mark {
                 "text" => input.map_with(system.state("seen", String::new()).portable(), |_, it| it).to(output),
                 "pure" => input.to(output),

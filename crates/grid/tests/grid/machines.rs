@@ -101,6 +101,13 @@ impl Machines {
         run_in(tasks, async move { host.leave().await }).await.unwrap();
         self.kill(name);
     }
+
+    pub(crate) async fn stop(&mut self, name: &str) {
+        let Process { scheduler, tasks, host } = self.processes.remove(name).unwrap();
+        run_in(&tasks, Arc::into_inner(host).unwrap().stop()).await.unwrap();
+        scheduler.end();
+        self.wires.reset(machine_of(name));
+    }
 }
 
 fn machine_of(name: &str) -> usize {

@@ -2,6 +2,7 @@
 
 mod actors;
 mod analysis;
+mod changes;
 mod descriptors;
 mod flow;
 mod hosts;

@@ -9,7 +9,7 @@ use quorate_actor::cluster::membership::Settings;
 use quorate_actor::cluster::providers::Test;
 use quorate_actor::persistence::{Journal as _, MemoryJournal};
 use quorate_actor::remote::Remote;
-use quorate_grid::deployment::{Rollout, SubsystemChange};
+use quorate_grid::deployment::{BuildId, Rollout, SubsystemChange};
 use quorate_grid::hosts::{Descriptor, Host, HostError, OnDeath};
 use quorate_grid::picture::Counters;
 use quorate_grid::{Builder, Port, Runner, Signals, StaticSystem};
@@ -120,10 +120,17 @@ async fn the_counters_of_all_hosts_are_those_of_the_reference_and_follow_a_move(
 #[tokio::test]
 async fn a_new_build_is_refused_while_the_old_one_runs() {
     let provider = Test::new();
-    let _old = start("a", &sums().0, &provider).await;
+    let running = start("a", &sums().0, &provider).await;
+    running.apply(Descriptor::new(1, "a", OnDeath::Wait)).await.unwrap();
     let remote = Remote::builder(&System::new()).start().await.unwrap();
     let new = Host::builder("b", &sums_after(1).0).settings(patient()).start(&remote, provider).await;
-    assert!(matches!(new, Err(HostError::Differs { difference, .. }) if difference.starts_with("where this host")));
+    let Err(HostError::Differs { difference, .. }) = new else { panic!("{new:?}") };
+    assert!(difference.starts_with("where this host has "), "{difference}");
+    let [old, new] = [0, 1].map(|links| BuildId::of(sums_after(links).0.schema()));
+    assert!(
+        difference.ends_with(&format!("apply a descriptor with builds = [\"{old}\", \"{new}\"] first")),
+        "{difference}"
+    );
 }
 
 /// Whether an event in the adder's stream has this number.
