@@ -249,6 +249,10 @@ impl Host {
     }
 
     /// Moves its subsystems to other hosts of the descriptor, whatever their [`OnDeath`](super::OnDeath), and leaves.
+    ///
+    /// # Errors
+    /// If they have not moved within 30 s. A subsystem needs a host whose build has it and is not an earlier one. It
+    /// also has to finish its runs, which it can't while a subsystem that it calls waits for a dead host.
     pub async fn leave(&self) -> Result<(), HostError> {
         drop(self.commands.send(Command::Leave).await);
         let emptied = async {

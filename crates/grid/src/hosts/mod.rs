@@ -47,6 +47,7 @@
 //!
 //! With the feature `consul`, hosts run in a Quorate cluster: `Host::follow_kv` takes the descriptor from a key, and
 //! reports to `quorate grid`. `docs/operating/grid.md` describes that, and which journal is for what.
+//!
 //! A subsystem without states can have [several instances](Descriptor::instances). Hosts of different builds refuse
 //! each other, except in a [rolling change](crate::deployment::Rollout::Rolling).
 //!
