@@ -102,7 +102,7 @@ class Stage:
             try:
                 if value := condition():
                     return value
-            except OSError:
+            except (OSError, ServerError):
                 pass
             time.sleep(POLL_SECONDS)
         raise ServerError(f"after {SECONDS_MAX} s, still waiting until {what}\nthe last command {self.last_command}")

@@ -94,6 +94,7 @@ def show_joins_the_counters_of_all_hosts(stage: Stage) -> None:
     stage.until("the picture has hosts and rates", has_all)
     stage.says("^digraph", "grid", "show", "logs")
     stage.says("^flowchart(?s:.*)requests", "grid", "show", "-format=mermaid", "-path=/count", "-depth=0", "logs")
+    stage.says('signals_total{grid="logs",contact="/lines"} [1-9]', "grid", "show", "-format=prometheus", "logs")
     xml.etree.ElementTree.fromstring(stage.quorate("grid", "show", "-format=svg", "logs"))
     stage.says("there is no system /nope", "grid", "show", "-path=/nope", "logs", code=1)
     stage.says("subsystem /count stays on b", "grid", "plan", "logs", "-", text=in_effect(stage))
@@ -113,6 +114,11 @@ def apply_refuses_what_hosts_would(stage: Stage) -> None:
         stage.says("host d would refuse: .* no journal", *apply, text=descriptor(4, "a"), code=1)
         apply.insert(2, f"-schema={new}")
         stage.says("(?s)stop ALL hosts.*still running", *apply, text=descriptor(4, "a"), code=1)
+    stored = f"quorate-grid/logs/builds/{build}"
+    value = stage.quorate("kv", "get", stored)
+    stage.quorate("kv", "delete", stored)
+    stage.says("its schema is not stored", *apply, text=descriptor(4, "a"), code=1)
+    stage.quorate("kv", "put", stored, "-", text=value)
     expect(stage.http(f"kv/{KEY}") == before, "nothing was written")
 
 

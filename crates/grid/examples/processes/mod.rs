@@ -1,4 +1,5 @@
-//! A deployment on one machine: this process is the support node and a host, and starts itself again for each other host.
+//! A deployment on one machine: this process is the support node and a host, and starts itself again for each other
+//! host.
 
 use std::io::{BufRead as _, BufReader, Write as _};
 use std::process::{Child, Command, Stdio};

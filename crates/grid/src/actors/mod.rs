@@ -2,9 +2,9 @@
 //! `actors`.
 //!
 //! The outermost system is one actor, and so is each *detached* inner system. Outputs and their order are those of the
-//! reference [`Runner`](crate::Runner): a run overlaps with earlier ones only where it can't touch a state or a detached
-//! system that they may still touch. So a chain of systems works like an assembly line, while systems in one cycle
-//! mostly take turns. Each crossing costs messages; detach the systems that have real work to do.
+//! reference [`Runner`](crate::Runner): a run overlaps with earlier ones only where it can't touch a state or a
+//! detached system that they may still touch. So a chain of systems works like an assembly line, while systems in one
+//! cycle mostly take turns. Each crossing costs messages; detach the systems that have real work to do.
 //!
 //! ```
 //! use quorate_grid::actors::Actors;
@@ -38,8 +38,9 @@
 //! # Failures
 //!
 //! A panic in a link ends the flow with an [error](crate::flow::Failed) that has the path of the system whose actor ran
-//! the link. Nothing is restarted, since results would be wrong without the lost states. The same happens if an actor is
-//! stopped from outside, as by `System::shutdown`. To lose nothing, drop the inlets and read the outlet to its end first.
+//! the link. Nothing is restarted, since results would be wrong without the lost states. The same happens if an actor
+//! is stopped from outside, as by `System::shutdown`. To lose nothing, drop the inlets and read the outlet to its end
+//! first.
 
 mod monitor;
 mod worker;

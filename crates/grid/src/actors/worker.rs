@@ -1,8 +1,8 @@
 //! The actor of one system.
 //!
 //! Calls go inwards and answers outwards, both in order, so an answer needs no number. A caller has at most a window of
-//! calls open with each callee, and keeps the others itself. That bounds each mailbox, which is made large enough. So no
-//! actor ever waits to send, and there can be no deadlock.
+//! calls open with each callee, and keeps the others itself. That bounds each mailbox, which is made large enough. So
+//! no actor ever waits to send, and there can be no deadlock.
 
 use std::collections::VecDeque;
 use std::future::poll_fn;

@@ -1,8 +1,8 @@
 //! The calls and answers between two subsystems: numbered, kept until they are released, and sent with credit. It is
 //! pure.
 //!
-//! Each end has a [`Ledger`], which lasts through moves and is part of snapshots, and at most one session. Any loss ends
-//! the session. The caller then opens a new one, in which both ends go on from the item that the other wants.
+//! Each end has a [`Ledger`], which lasts through moves and is part of snapshots, and at most one session. Any loss
+//! ends the session. The caller then opens a new one, in which both ends go on from the item that the other wants.
 
 use std::collections::{BTreeMap, VecDeque};
 use std::mem;

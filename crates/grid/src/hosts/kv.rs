@@ -1,7 +1,7 @@
 //! A host in a Quorate cluster: it follows the descriptor in the key/value store, and reports there.
 //!
 //! A status is locked by a session that ends with the check of the host's service, and takes the key along. Each report
-//! starts from what the store has, so it also repairs a key that was deleted or restored from a backup.
+//! starts from what the store has, so it also repairs a status that was deleted or restored from a backup.
 
 use std::convert::Infallible;
 use std::fmt::Display;

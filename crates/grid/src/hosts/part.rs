@@ -1,8 +1,8 @@
 //! One start of a subsystem: a stage, with a channel to its caller and one to each of its callees. It is pure.
 //!
-//! A subsystem is deterministic, and has one caller. So the same calls lead to the same answers and to the same calls of
-//! its own, with the same numbers. That is all that recovery needs: it starts from an [`Image`], its caller sends the
-//! calls since then again, and both neighbours skip what they have already.
+//! A subsystem is deterministic, and has one caller. So the same calls lead to the same answers and to the same calls
+//! of its own, with the same numbers. That is all that recovery needs: it starts from an [`Image`], its caller sends
+//! the calls since then again, and both neighbours skip what they have already.
 
 use std::collections::BTreeMap;
 use std::iter::once;
@@ -31,7 +31,8 @@ const RUNS_MAX: usize = 4_096;
 /// How many bytes the runs under way may make, if they are like the last ones. Their number starts at one and doubles.
 const RUN_BYTES_MAX: usize = 4 << 20;
 
-/// After so many bytes of calls and answers a snapshot is due. At twice as many, no runs are admitted until it is stored.
+/// After so many bytes of calls and answers a snapshot is due. At twice as many, no runs are admitted until it is
+/// stored.
 const UNSAVED_BYTES_MAX: usize = 8 << 20;
 
 /// The format of images.
@@ -119,7 +120,8 @@ impl Saves {
 }
 
 impl Part {
-    /// A state that the image has under the same path and type is carried over. The error is for one that can't be read.
+    /// A state that the image has under the same path and type is carried over. The error is for one that can't be
+    /// read.
     pub(super) fn new(
         (system, layout): (&StaticSystem, Arc<Layout>),
         (subsystem, instance): (usize, &str),

@@ -53,7 +53,8 @@ pub struct SystemCounters {
     /// How many signals are waiting for it, or are being run by it.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub queue_len: Option<u64>,
-    /// How long its ticks have taken on average since it started, with those of the inner systems that run in its place.
+    /// How long its ticks have taken on average since it started, with those of the inner systems that run in its
+    /// place.
     ///
     /// Actors and hosts divide the time that they have worked for the system by the ticks of its finished runs. Passing
     /// signals on is work, and so is encoding them. Waiting for a signal or for a different system is not.

@@ -184,3 +184,53 @@ async fn closing_covers_the_signals_of_a_gateway_that_was_replaced() {
     assert_eq!(transduce::<u64>(&machines, []).await, [0; 0]);
     assert_eq!(sum_after_a_restart(machines, apart(1).snapshots(NEVER)).await, [3]);
 }
+
+/// Types in two modules have the same name, as they would in two builds.
+mod old {
+    #[derive(Clone, serde::Serialize, serde::Deserialize, prost::Message)]
+    pub(super) struct Order {
+        #[prost(uint64, tag = "1")]
+        pub(super) amount: u64,
+    }
+}
+
+mod new {
+    #[derive(Clone, serde::Serialize, serde::Deserialize, prost::Message)]
+    pub(super) struct Order {
+        #[serde(default)]
+        #[prost(uint64, tag = "2")]
+        pub(super) tip: u64,
+        #[prost(uint64, tag = "1")]
+        pub(super) amount: u64,
+    }
+}
+
+/// Makes an order of each number, and has `/inner` add it up.
+fn orders<T: Value>(mark: fn(Contact<'_, T>) -> Contact<'_, T>, make: fn(u64) -> T, sum: fn(T) -> u64) -> StaticSystem {
+    let system = Builder::new("test");
+    let inner = system.inner("inner", |system| {
+        let (input, output) = (mark(system.input("in")), system.output("out").crosses());
+        input.map(sum).to(output);
+        (input, output)
+    });
+    system.input("in").crosses().map(make).through(inner).to(system.output("out").crosses());
+    system.build().unwrap()
+}
+
+#[tokio::test(start_paused = true)]
+async fn a_signal_may_gain_a_field() {
+    let old_with = |mark| orders(mark, |amount| old::Order { amount }, |order| order.amount);
+    let new_with = |mark| orders(mark, |amount| new::Order { amount, tip: 100 }, |order| order.amount + order.tip);
+    for (old, new) in [
+        (old_with(|it| it.crosses()), new_with(|it| it.crosses())),
+        (old_with(|it| it.crosses_as_protobuf()), new_with(|it| it.crosses_as_protobuf())),
+    ] {
+        for (caller, callee, sum) in [(&old, &new, 7), (&new, &old, 7), (&new, &new, 107)] {
+            let mut machines = Machines::start(callee, 0, &["b"]).await;
+            machines.system = caller.clone();
+            machines.boot("a").await;
+            machines.apply(apart(1)).await;
+            assert_eq!(transduce::<u64>(&machines, [7]).await, [sum]);
+        }
+    }
+}

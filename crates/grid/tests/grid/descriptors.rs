@@ -44,7 +44,8 @@ fn written(descriptor: &Descriptor) -> String {
 
 /// A chain with an inner system for each word, which has a state. It is a subsystem, unless marked with `:local`.
 /// After `:text` the state has a different type, and after `:pure` there is none. `:result` renames the output.
-/// `:wider` adds an input, and `:handled` a handler of errors to the system around it. `renamed` also changes the name of the whole.
+/// `:wider` adds an input, and `:handled` a handler of errors to the system around it. `renamed` also changes the name
+/// of the whole.
 fn build(words: &str) -> Schema {
     let system = Builder::new(if words.contains("renamed") { "renamed" } else { "chain" });
     let mut last = system.input::<u64>("in").crosses();

@@ -60,9 +60,9 @@ async fn list(flags: &GridFlags) -> Result<(), Failure> {
 async fn show(flags: &GridShowFlags) -> Result<(), Failure> {
     let [name] = arguments(&flags.grid, ["NAME"])?;
     let format = flags.format.as_str();
-    if !["dot", "mermaid", "svg", "json", "descriptor", "schema"].contains(&format) {
+    if !["dot", "mermaid", "svg", "json", "prometheus", "descriptor", "schema"].contains(&format) {
         return Err(Failure::new(format!(
-            "-format must be dot, mermaid, svg, json, descriptor or schema, not {format:?}"
+            "-format must be dot, mermaid, svg, json, prometheus, descriptor or schema, not {format:?}"
         )));
     }
     let given = flags.schema.as_deref().map(|path| schema_in(path, name)).transpose()?;
@@ -71,6 +71,9 @@ async fn show(flags: &GridShowFlags) -> Result<(), Failure> {
     if format == "descriptor" {
         let descriptor = grid.overview.descriptor();
         return say(&descriptor.ok_or_else(|| Failure::new(format!("grid {name} has no descriptor")))?.to_string());
+    }
+    if format == "prometheus" {
+        return say(&grid.overview.counters().prometheus(name));
     }
     let schema = given.or(grid.schema).ok_or_else(|| store.lacks_schema())?;
     if format == "schema" {

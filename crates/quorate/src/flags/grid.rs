@@ -53,7 +53,7 @@ pub(crate) struct GridFlags {
 
 #[derive(Debug, Args)]
 pub(crate) struct GridShowFlags {
-    /// The picture as dot, mermaid, svg or json; or descriptor, or schema.
+    /// The picture as dot, mermaid, svg or json; or prometheus, descriptor or schema.
     #[arg(long, default_value = "dot")]
     pub(crate) format: String,
     /// The system to draw.

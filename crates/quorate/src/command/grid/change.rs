@@ -4,7 +4,7 @@ use std::collections::BTreeSet;
 use std::path::Path;
 use std::time::Duration;
 
-use quorate_grid::deployment::{Descriptor, Keys, Plan, Rollout};
+use quorate_grid::deployment::{BuildId, Descriptor, Keys, Plan, Rollout};
 use tokio::time::{sleep, timeout};
 
 use super::store::{Grid, Store, arguments, schema_in, text_in};
@@ -51,6 +51,9 @@ async fn prepare(flags: &GridPlanFlags) -> Result<Change, Failure> {
     let store = Store::open(&flags.grid.http, name).await?;
     let grid = store.read().await?;
     let new = given.as_ref().or(grid.schema.as_ref()).ok_or_else(|| store.lacks_schema())?;
+    if let Some(running) = grid.overview.build().filter(|it| grid.schema.is_none() && *it != BuildId::of(new)) {
+        return Err(Failure::new(format!("can't compare with the running build {running}: its schema is not stored")));
+    }
     let current = grid.overview.descriptor();
     let plan = Plan::new((grid.schema.as_ref().unwrap_or(new), current.as_ref()), (new, &descriptor));
     let plan = plan.map_err(|error| Failure::new(error.to_string()))?;
