@@ -3,13 +3,19 @@
 //! Hosts, membership and connections are the real ones; the network and the processors are those of the actors'
 //! simulation. Signals flow while faults happen, and the outputs must be those of the reference runner.
 //! `docs/internals/grid-hosts.md` has the scenarios.
+//!
+//! Each seed gets its own process, as in the actors' simulation. Otherwise tokio would wake the receivers of a `watch`
+//! in a different order each time.
 
 mod graph;
 mod journal;
+#[path = "../../../sim/src/randomness.rs"]
+#[expect(unreachable_pub, reason = "the simulator of Quorate has it in its library")]
+mod randomness;
 mod world;
 
 use std::cell::Cell;
-use std::process::ExitCode;
+use std::process::{Command, ExitCode};
 use std::time::Duration;
 
 use clap::{Parser, ValueEnum};
@@ -71,6 +77,16 @@ enum Scenario {
 }
 
 impl Plan {
+    fn arguments(self) -> [String; 2] {
+        let variant = self.variant.to_possible_value().expect("no variant is hidden");
+        [format!("--seed={}", self.seed), format!("--variant={}", variant.get_name())]
+    }
+
+    fn report(self, problem: &str) {
+        println!("seed {} ({:?}): {problem}", self.seed, self.scenario());
+        println!("replay: cargo run -p quorate-grid-sim --release -- {} --verbose", self.arguments().join(" "));
+    }
+
     fn scenario(self) -> Scenario {
         [Scenario::Moves, Scenario::Outages, Scenario::Crashes]
             .get(self.seed as usize % 6)
@@ -94,18 +110,36 @@ fn main() -> ExitCode {
     if verbose {
         tracing_subscriber::fmt().without_time().init();
     }
-    let mut failed = 0;
-    for plan in (seed..seed + runs).map(|seed| Plan { seed, variant }) {
+    let has_passed = if runs == 1 { run_here(Plan { seed, variant }) } else { run_children(seed, runs, variant) };
+    if has_passed { ExitCode::SUCCESS } else { ExitCode::FAILURE }
+}
+
+fn run_children(first: u64, runs: u64, variant: Variant) -> bool {
+    let passes = |seed: &u64| {
+        let plan = Plan { seed: *seed, variant };
+        match std::env::current_exe().and_then(|program| Command::new(program).args(plan.arguments()).status()) {
+            // With 1, it has said why.
+            Ok(status) if matches!(status.code(), Some(0 | 1)) => status.success(),
+            outcome => {
+                plan.report(&format!("its process has ended with {outcome:?}"));
+                false
+            }
+        }
+    };
+    let passed = (first..first + runs).filter(passes).count() as u64;
+    println!("{passed} passed, {} failed", runs - passed);
+    passed == runs
+}
+
+fn run_here(plan: Plan) -> bool {
+    randomness::seed_this_process(plan.seed);
+    // A new thread draws its hash seeds after the process was seeded.
+    let thread = std::thread::spawn(move || {
         let runtime = tokio::runtime::Builder::new_current_thread().enable_time().start_paused(true).build();
         let outcome = runtime.expect("it needs no resources").block_on(async { timeout(RUN_MAX, run(plan)).await });
-        if let Err(problem) = outcome.unwrap_or_else(|_| Err("it has not recovered".into())) {
-            println!("seed {} ({:?}): {problem}", plan.seed, plan.scenario());
-            println!("replay: cargo run -p quorate-grid-sim --release -- --seed={} --verbose", plan.seed);
-            failed += 1;
-        }
-    }
-    println!("{} passed, {failed} failed", runs - failed);
-    if failed == 0 { ExitCode::SUCCESS } else { ExitCode::FAILURE }
+        outcome.unwrap_or_else(|_| Err("it has not recovered".into()))
+    });
+    thread.join().unwrap_or_else(|_| Err("it has panicked".into())).inspect_err(|problem| plan.report(problem)).is_ok()
 }
 
 async fn run(plan: Plan) -> Result<(), String> {

@@ -21,3 +21,8 @@ fn each_broken_variant_is_noticed() {
         assert!(!has_passed && printed.contains("and the reference has"), "{variant}: {printed}");
     }
 }
+
+#[test]
+fn a_seed_gives_the_same_run() {
+    assert!(simulate(&["--seed=6", "--verbose"]) == simulate(&["--seed=6", "--verbose"]));
+}

@@ -59,8 +59,8 @@ impl Situation<'_> {
         }
         let holder = self.holder(name);
         let placed = self.able(name).filter(|host| host.name == place).max_by_key(|host| host.since);
-        // A host that is there is not waited for, even if its build lacks this subsystem.
-        let is_there = self.hosts.iter().any(|host| host.name == place && !host.is_leaving);
+        // A host that is there is not waited for, even if it is leaving, or its build lacks this subsystem.
+        let is_there = self.hosts.iter().any(|host| host.name == place);
         let is_given_up = self.is_overdue || self.coordinator.routers.contains_key(name);
         let to = match holder {
             None if is_there || (on_death != OnDeath::Wait && is_given_up) => {

@@ -137,6 +137,19 @@ async fn all_hosts_change_their_build_under_load() {
     assert_eq!(transduce::<u64>(&machines, [1]).await, [(sent + 1) * 1_000_000]);
 }
 
+#[tokio::test(start_paused = true)]
+async fn a_new_subsystem_does_not_wait_for_the_host_that_its_caller_is_leaving() {
+    let (old, new) = (sums("plain", 1), sums("scaled", 1_000));
+    let mut machines = Machines::start(&old, 0, &["b"]).await;
+    let builds = [&old, &new].map(|it| BuildId::of(it.schema()));
+    machines.host("b").apply(Descriptor::new(1, "b", OnDeath::Wait).spare("a").allow_builds(builds)).await.unwrap();
+    machines.system = new;
+    machines.boot("a").await;
+    assert_eq!(transduce::<u64>(&machines, [1]).await, [1]);
+    machines.leave("b").await;
+    assert_eq!(transduce::<u64>(&machines, [1]).await, [2_000]);
+}
+
 /// Stops all hosts, and starts ones that would add a thousand times as much if they ran a signal again.
 async fn sum_after_a_restart(mut machines: Machines, descriptor: Descriptor) -> Vec<u64> {
     machines.stop("b").await;
