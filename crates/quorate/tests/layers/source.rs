@@ -100,6 +100,11 @@ impl Modules {
     }
 }
 
+/// Whether this attribute takes a module from a different crate, where it is checked.
+fn is_borrowed(attribute: &TokenStream) -> bool {
+    attribute.to_string().starts_with("path = \"../")
+}
+
 /// Reads one file.
 struct Reader {
     path: Names,
@@ -115,7 +120,8 @@ impl Reader {
         while let Some((first, after)) = rest.split_first() {
             rest = match (first, after) {
                 (TokenTree::Punct(punct), [TokenTree::Group(attribute), item @ ..])
-                    if punct.as_char() == '#' && is_for_tests(&attribute.stream()) =>
+                    if punct.as_char() == '#'
+                        && (is_for_tests(&attribute.stream()) || is_borrowed(&attribute.stream())) =>
                 {
                     after_item(item)
                 }
