@@ -24,6 +24,10 @@ class Unanswered(Exception):
     """The agent gave no usable answer, so the outcome is unknown."""
 
 
+class Unsent(Unanswered):
+    """Nothing listened, so the request had no effect. In a history it would only excuse wrong answers."""
+
+
 @dataclass
 class Answer:
     """An answer with status 200, or one that the caller expects."""
@@ -106,7 +110,7 @@ class Client(threading.Thread):
             connection.close()
             self._avoided[agent.name] = time.monotonic() + self.dice.uniform(0, AVOIDED_SECONDS_MAX)
             self.record.refusals[type(error).__name__] += 1
-            raise Unanswered from error
+            raise (Unsent if isinstance(error, ConnectionRefusedError) else Unanswered) from error
         if answer.status != 200 and answer.status not in also:
             self.record.refusals[f"{answer.status} {text.decode(errors='replace')[:100]}"] += 1
             if 400 <= answer.status < 500 and answer.status != 429:
@@ -119,6 +123,8 @@ class Client(threading.Thread):
         called = time.monotonic()
         try:
             answer = act()
+        except Unsent:
+            raise
         except Unanswered:
             self.record.histories[subject].append(Call(self.name, called, what))
             raise

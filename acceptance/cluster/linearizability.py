@@ -5,10 +5,15 @@ The search is Wing and Gong's, with Lowe's cache: take a call that no other must
 its answer, go on from there, and go back when that leads nowhere. The same calls leading to the same state are never
 tried twice.
 
-A call whose outcome is unknown may take effect at any time after it was made, or never. In an order with as few such
-calls as possible each is followed by one whose outcome depends on it, so only such orders are tried.
+A call whose outcome is unknown may take effect at any time after it was made, or never. An outage leaves dozens of
+them, and trying each subset would never end. Three rules prevent that, and none of them loses an order:
+
+- In an order with as few such calls as possible, each is followed by one whose outcome depends on it.
+- Of those that do the same, the oldest is as good as any. Writes of values that nobody has seen all do the same.
+- A position is no better than one that was reached with only some of the same such calls.
 """
 
+import collections
 import math
 from typing import Any, NamedTuple
 
@@ -19,6 +24,7 @@ CALLS_SHOWN = 25
 
 UNKNOWN = object()
 IMPOSSIBLE = object()
+UNSEEN = object()
 
 
 class Contradiction(Exception):
@@ -82,12 +88,23 @@ def step_lock(state, what: tuple, answer):
     return (holder, ended) if answer is UNKNOWN or answer == right else IMPOSSIBLE
 
 
+def blurred(calls: list[Call]) -> list[Call]:
+    """The same history with one value for all that were neither read nor expected. No call can tell those apart."""
+    seen = {call.answer for call in calls if call.what == ("get",)}
+    seen |= {call.what[2] for call in calls if call.what[0] == "cas"}
+
+    def blur(verb: str, *values) -> tuple:
+        return (verb, UNSEEN, *values[1:]) if verb in ("put", "cas") and values[0] not in seen else (verb, *values)
+
+    return [call._replace(what=blur(*call.what)) for call in calls]
+
+
 class Search:
     """The search through one history."""
 
     def __init__(self, step, calls: list[Call]):
         self.step = step
-        calls = sorted(calls, key=lambda call: call.called)
+        calls = sorted(blurred(calls), key=lambda call: call.called)
         self.answered = [call for call in calls if call.answer is not UNKNOWN]
         self.unanswered = [call for call in calls if call.answer is UNKNOWN and call.what != ("get",)]
         # The answered calls that are not taken yet: a linked list, closed to a ring by 0. Taking one out and putting it
@@ -95,11 +112,13 @@ class Search:
         count = len(self.answered)
         self.following = [*range(1, count + 1), 0]
         self.preceding = [count, *range(count)]
+        # For the answered calls that were taken and the state after them: the sets of other calls that it took.
+        self.tried = collections.defaultdict(list)
 
     def explains(self) -> bool:
         """Whether there is an order that explains all answers."""
         state, unused, taken = None, UNKNOWN, 0
-        tried, path, steps = set(), [], 0
+        path, steps = [], 0
         candidates = self._candidates(taken)
         while self.following[0] != 0:
             steps += 1
@@ -114,9 +133,8 @@ class Search:
                 continue
             after, unused_after = self._take(number, state, unused)
             position = (taken | 1 << number, after, unused_after)
-            if after is IMPOSSIBLE or position in tried:
+            if after is IMPOSSIBLE or not self._is_new(*position):
                 continue
-            tried.add(position)
             path.append((number, state, unused, taken, candidates))
             taken, state, unused = position
             self._take_out(number)
@@ -134,11 +152,22 @@ class Search:
         while place != 0 and self.answered[place - 1].called <= first_answer:
             yield place
             place = self.following[place]
+        offered = set()
         for number, call in enumerate(self.unanswered, len(self.answered) + 1):
             if call.called > first_answer:
                 return
-            if not taken >> number & 1:
+            if not taken >> number & 1 and call.what not in offered:
+                offered.add(call.what)
                 yield number
+
+    def _is_new(self, taken: int, state, unused) -> bool:
+        """Whether a position is worth a try. If so, it is not worth a second one."""
+        unanswered, answered = divmod(taken, 2 << len(self.answered))
+        earlier = self.tried[answered, state, unused]
+        if any(fewer & unanswered == fewer for fewer in earlier):
+            return False
+        earlier.append(unanswered)
+        return True
 
     def _take(self, number: int, state, unused):
         """The state after a call. `unused` is the state before the last call, if that had no answer: then this one's

@@ -95,6 +95,13 @@ class SearchTest(unittest.TestCase):
             self.assertEqual(found, expected, "\n".join(map(str, calls)))
         self.assertGreater(min(verdicts.values()), 300, "the histories must be of both kinds")
 
+    def test_histories_with_an_outage(self):
+        for seed in range(20):
+            calls = history_with_an_outage(random.Random(seed))
+            check(step_register, calls)
+        with self.assertRaisesRegex(Contradiction, "> .* -> nobody's"):
+            check(step_register, [*calls, Call("c", 300, ("get",), 301, "nobody's")])
+
     def random_call(self, dice: random.Random, number: int) -> Call:
         """A call that may or may not fit the others."""
         called, value = dice.randrange(10), dice.choice([None, 0, 1, 2, 3, 4])
@@ -103,6 +110,24 @@ class SearchTest(unittest.TestCase):
             return Call("c", called, what)
         answer = value if what[0] == "get" else what[0] != "cas" or dice.random() < 0.6
         return Call("c", called, what, called + dice.randrange(1, 6), answer)
+
+
+def history_with_an_outage(dice: random.Random) -> list[Call]:
+    """What five clients see of a right register that at first leaves most calls unanswered, and runs few of those."""
+    calls, state, seen = [], None, [None] * 5
+    for moment in range(250):
+        client = moment % len(seen)
+        writes = [("put", moment)] * 4 + [("cas", moment, seen[client])] * 5 + [("delete",)]
+        what = dice.choice([("get",)] * 8 + writes)
+        call = Call(f"c{client}", moment - dice.uniform(0, 2), what)
+        if moment >= 100 or dice.random() < 0.2:
+            answer = state if what == ("get",) else what[0] != "cas" or state == what[2]
+            call = call._replace(answered=moment + dice.uniform(0, 2), answer=answer)
+            seen[client] = state if what == ("get",) else seen[client]
+        if call.answer is not UNKNOWN or dice.random() < 0.1:
+            state = step_register(state, what, call.answer)
+        calls.append(call)
+    return calls
 
 
 def explained_by_trying(calls: list[Call]) -> bool:
