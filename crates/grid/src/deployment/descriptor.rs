@@ -142,6 +142,13 @@ impl Descriptor {
         hosts.enumerate().map(|(number, host)| (instance_name(path, number), host.as_str()))
     }
 
+    /// A subsystem that has several instances here, and only one in `earlier`. Hosts refuse that while their builds
+    /// differ, because it may have states in a build that they know nothing about.
+    pub fn newly_spread(&self, earlier: &Self) -> Option<&str> {
+        let is_spread = |descriptor: &Self, path| descriptor.instances_of(path).nth(1).is_some();
+        self.places.keys().map(String::as_str).find(|path| is_spread(self, path) && !is_spread(earlier, path))
+    }
+
     /// Whether a host may run subsystems.
     pub fn names(&self, host: &str) -> bool {
         self.spares.contains(host) || self.places.values().flat_map(|place| &place.hosts).any(|it| it == host)

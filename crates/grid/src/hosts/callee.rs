@@ -8,7 +8,8 @@ use std::collections::VecDeque;
 use std::iter::once;
 use std::mem;
 
-use super::channel::{Caller, Channel};
+use super::caller::Caller;
+use super::channel::Channel;
 use super::items::Items;
 use super::messages::{Generation, Lineage, Routers};
 use crate::deployment::{Spread, instance_name};

@@ -2,8 +2,9 @@
 
 use std::sync::{Arc, LazyLock};
 
+use super::image::Image;
 use super::messages::{Body, Data, Frame, Generation, Open, Progress, Route, Routers, SessionId};
-use super::part::{Image, Part};
+use super::part::Part;
 use crate::build::Builder;
 use crate::codec::from_message_pack;
 use crate::deployment::{BuildId, Descriptor, Layout, OnDeath, Plan, Spread, instance_name};

@@ -4,7 +4,8 @@ use std::collections::VecDeque;
 use std::iter::once;
 use std::sync::Arc;
 
-use super::channel::{Caller, Channel, Ledger, Outbox};
+use super::caller::Caller;
+use super::channel::{Channel, Ledger, Outbox};
 use super::items::Items;
 use super::messages::{GATEWAY, Generation};
 use super::post::{Inbox, LETTERS_MAX, Letter, Post, ticks};

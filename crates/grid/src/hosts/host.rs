@@ -191,13 +191,9 @@ impl Host {
         if descriptor.snapshot_every_ms.is_some() && self.post.journal.is_none() {
             return Err(HostError::Descriptor("it asks for snapshots, but this host has no journal".into()));
         }
-        // The subsystem may have states in a build that this host knows nothing about.
-        let (view, current) = (self.membership.view(), self.descriptor());
+        let view = self.membership.view();
         let is_mixed = hosts_in(&view, &self.post.layout.schema().name).any(|(_, build)| build != self.post.build);
-        let is_spread = |descriptor: &Descriptor, path| descriptor.instances_of(path).nth(1).is_some();
-        let is_newly_spread =
-            |path| is_spread(descriptor, path) && current.as_ref().is_some_and(|it| !is_spread(it, path));
-        if let Some(path) = descriptor.places.keys().find(|path| is_mixed && is_newly_spread(path)) {
+        if let Some(path) = self.descriptor().filter(|_| is_mixed).and_then(|it| descriptor.newly_spread(&it)) {
             let problem = "it can't get its second instance while hosts of different builds run";
             return Err(HostError::Descriptor(format!("{path}: {problem}")));
         }

@@ -70,6 +70,7 @@
 //! `docs/internals/grid-hosts.md` in the repository describes the protocols.
 
 mod callee;
+mod caller;
 mod channel;
 mod control;
 mod follow;
@@ -77,6 +78,7 @@ mod fuzzing;
 mod gateway;
 mod handshake;
 mod host;
+mod image;
 mod items;
 #[cfg(feature = "consul")]
 mod kv;

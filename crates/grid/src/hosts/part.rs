@@ -10,15 +10,13 @@ use std::mem;
 use std::sync::Arc;
 use std::time::Duration;
 
-use bytes::Bytes;
-use serde::{Deserialize, Serialize};
-
 use super::callee::Callee;
-use super::channel::{Caller, Channel, FIRST_ITEM_MAX, Ledger, Outbox};
+use super::caller::Caller;
+use super::channel::{Channel, FIRST_ITEM_MAX, Ledger, Outbox};
+use super::image::Image;
 use super::items::{Items, error_at};
 use super::messages::{Body, Frame, GATEWAY, Generation, Lineage, Open, Progress, Route, Routers, SessionId};
 use super::readings::Reading;
-use crate::codec::from_message_pack;
 use crate::deployment::{Layout, Place, Spread, shape};
 use crate::engine::{Machine, Stage};
 use crate::link::AnyState;
@@ -34,44 +32,6 @@ const RUN_BYTES_MAX: usize = 4 << 20;
 /// After so many bytes of calls and answers a snapshot is due. At twice as many, no runs are admitted until it is
 /// stored.
 const UNSAVED_BYTES_MAX: usize = 8 << 20;
-
-/// The format of images.
-const FORMAT: u32 = 1;
-
-/// All that a subsystem is while no run is under way. It is what moves, and what a snapshot holds.
-#[derive(Default, Serialize, Deserialize)]
-pub(super) struct Image {
-    format: u32,
-    generation: Generation,
-    /// See [`Part::shape`].
-    shape: u64,
-    /// Whether a start that is handed this image has to store it before it takes calls.
-    needs_storing: bool,
-    /// By path, each with its type.
-    states: BTreeMap<String, (String, Bytes)>,
-    upstream: Ledger,
-    /// By the callee's path.
-    downstream: BTreeMap<String, Ledger>,
-}
-
-impl Image {
-    pub(super) fn decode(bytes: &[u8]) -> Result<Self, String> {
-        let image: Self = from_message_pack(bytes)?;
-        if image.format != FORMAT {
-            return Err(format!("it has format {}; this release reads {FORMAT}", image.format));
-        }
-        let is_sound = once(&image.upstream).chain(image.downstream.values()).all(Ledger::is_sound);
-        if is_sound { Ok(image) } else { Err("its calls and answers are damaged".into()) }
-    }
-
-    /// The image that a start goes on from. That of a move is the newer, unless a later start has stored a snapshot.
-    pub(super) fn newest(moved: Option<Self>, stored: Option<Self>) -> Option<Self> {
-        let Some(mut stored) = stored else { return moved };
-        stored.needs_storing = false;
-        once(&mut stored.upstream).chain(stored.downstream.values_mut()).for_each(|it| it.released = it.read);
-        moved.filter(|moved| moved.generation >= stored.generation).or(Some(stored))
-    }
-}
 
 pub(super) struct Part {
     layout: Arc<Layout>,
@@ -129,7 +89,7 @@ impl Part {
         image: Option<Image>,
     ) -> Result<Self, String> {
         let (schema, own_shape) = (layout.schema(), shape(&layout, subsystem));
-        let mut image = image.unwrap_or_else(|| Image { shape: own_shape, ..Image::default() });
+        let mut image = image.unwrap_or_else(|| Image::new(generation, own_shape));
         let mut states = system.initial_states();
         for position in layout.states(subsystem) {
             let state = &schema.states[position];
@@ -382,13 +342,8 @@ impl Part {
 
     /// It must be [idle](Self::is_idle).
     pub(super) fn image(&mut self) -> Result<Vec<u8>, String> {
-        let mut image = Image {
-            format: FORMAT,
-            generation: self.generation,
-            shape: self.shape,
-            needs_storing: self.saves.is_required,
-            ..Image::default()
-        };
+        let mut image = Image::new(self.generation, self.shape);
+        image.needs_storing = self.saves.is_required;
         for position in self.layout.states(self.subsystem) {
             let state = &self.layout.schema().states[position];
             let bytes = (self.stage.machine.system().0.code.codecs.states[&position].write)(&self.states[position]);
@@ -397,6 +352,6 @@ impl Part {
         }
         image.upstream = self.upstream.sealed();
         image.downstream = self.channels().skip(1).map(|channel| (channel.theirs.clone(), channel.sealed())).collect();
-        rmp_serde::to_vec_named(&image).map_err(|error| error.to_string())
+        image.encode()
     }
 }

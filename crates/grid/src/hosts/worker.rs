@@ -11,8 +11,9 @@ use quorate_actor::persistence::PersistenceError;
 use tokio::time::{Instant, sleep};
 use tracing::{error, info, warn};
 
+use super::image::Image;
 use super::messages::{Order, Page, Route, ToHost};
-use super::part::{Image, Part};
+use super::part::Part;
 use super::post::{Inbox, LETTERS_MAX, Letter, Post, TICK, ticks};
 use super::snapshots::Snapshots;
 

@@ -14,6 +14,7 @@ use quorate_grid::{Builder, Contact, Limits, Port, Runner, Signals, StaticSystem
 use tokio::time::{advance, timeout};
 
 use crate::random::{Case, list, seeds};
+use crate::regressions::square;
 
 pub(crate) const FOR_EVER: Duration = Duration::from_secs(1_000_000);
 
@@ -150,21 +151,8 @@ async fn one_run_may_make_more_calls_than_a_window() {
 /// A tick used to keep all its answers until the last had come, which can be the square of the limit.
 #[tokio::test(start_paused = true)]
 async fn the_answers_of_one_tick_do_not_pile_up_beyond_the_limit() {
-    let (system, most) = (Builder::new("square"), Arc::new(AtomicUsize::new(0)));
-    system.limits(Limits { signals_max: 100, ..Limits::default() });
-    let (input, noted) = (system.input::<Arc<()>>("in"), most.clone());
-    let inner = system.inner("inner", |system| {
-        let (input, output) = (system.input::<Arc<()>>("in"), system.output("out"));
-        let multiply = move |value| {
-            noted.fetch_max(Arc::strong_count(&value), Relaxed);
-            vec![value; 100]
-        };
-        input.flat_map(multiply).to(output);
-        (input, output)
-    });
-    input.flat_map(|value| vec![value; 100]).through(inner).discard();
-    let (input, value) = (input.port(), Arc::new(()));
-    let (system, signals) = (system.build().unwrap(), || Signals::of(input, [value.clone()]));
+    let ((system, input, most), value) = (square(), Arc::new(()));
+    let signals = || Signals::of(input, [value.clone()]);
     let (outputs, _) = run(Actors::new(&system).detach_all().window(2), vec![signals()]).await.unwrap();
     assert!(most.load(Relaxed) <= 700, "{most:?} values at once");
     assert_eq!(outputs.errors(), Runner::new(&system).run(signals()).errors());

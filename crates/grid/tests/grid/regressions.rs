@@ -3,7 +3,7 @@
 use std::sync::Arc;
 use std::sync::atomic::{AtomicUsize, Ordering::Relaxed};
 
-use quorate_grid::{Builder, Limits, Runner};
+use quorate_grid::{Builder, Limits, Port, Runner, StaticSystem};
 
 /// Each level used to go on starting runs after the deepest had been refused, which took 2^1000 steps.
 #[test]
@@ -23,9 +23,9 @@ fn a_nested_run_that_starts_itself_twice_ends() {
     assert!(outputs.errors()[0].message.starts_with("more than 1000 runs are nested"));
 }
 
-/// A tick used to keep all outputs of its inner systems, which can be the square of the limit.
-#[test]
-fn the_outputs_of_inner_systems_do_not_pile_up_beyond_the_limit() {
+/// Each signal makes 100, and each of those 100 more in an inner system; the limit is 100. The number is that of the
+/// most values that have lived at once.
+pub(crate) fn square() -> (StaticSystem, Port<Arc<()>>, Arc<AtomicUsize>) {
     let (system, most) = (Builder::new("square"), Arc::new(AtomicUsize::new(0)));
     system.limits(Limits { signals_max: 100, ..Limits::default() });
     let (input, noted) = (system.input::<Arc<()>>("in"), most.clone());
@@ -39,8 +39,15 @@ fn the_outputs_of_inner_systems_do_not_pile_up_beyond_the_limit() {
         (input, output)
     });
     input.flat_map(|value| vec![value; 100]).through(inner).discard();
-    let (input, value) = (input.port(), Arc::new(()));
-    let mut runner = Runner::new(&system.build().unwrap());
+    let input = input.port();
+    (system.build().unwrap(), input, most)
+}
+
+/// A tick used to keep all outputs of its inner systems, which can be the square of the limit.
+#[test]
+fn the_outputs_of_inner_systems_do_not_pile_up_beyond_the_limit() {
+    let ((system, input, most), value) = (square(), Arc::new(()));
+    let mut runner = Runner::new(&system);
     assert_eq!(runner.send(input, value.clone()).errors()[0].message, "a run has made more than 100 signals at once");
     assert!(most.load(Relaxed) <= 300, "{most:?} values at once");
     assert_eq!(Arc::strong_count(&value), 1);

@@ -77,10 +77,7 @@ async fn check_hosts(store: &Store, grid: &Grid, descriptor: &Descriptor) -> Res
             Plan::new((&schema, None), (&schema, descriptor)).map_err(Failure::of(&refused))?;
         }
     }
-    let current = grid.overview.descriptor().filter(|_| builds.len() > 1);
-    let is_spread = |descriptor: &Descriptor, path| descriptor.instances_of(path).nth(1).is_some();
-    let is_newly_spread = |path| is_spread(descriptor, path) && current.as_ref().is_some_and(|it| !is_spread(it, path));
-    match descriptor.places.keys().find(|path| is_newly_spread(path)) {
+    match grid.overview.descriptor().filter(|_| builds.len() > 1).and_then(|it| descriptor.newly_spread(&it)) {
         Some(path) => Err(Failure::new(format!("{path} can't get its second instance while different builds run"))),
         None => Ok(()),
     }
