@@ -62,8 +62,9 @@ def probes(do: Driver, primary: Database, one: Database, other: Database) -> Non
     assert do.symptom(one) == "Gone"
     other.run("SET sql_log_bin = 0", "REVOKE ALL, GRANT OPTION FROM quorate@'%'")
     assert do.symptom(other) == "Refusing"
-    primary.run("SET GLOBAL max_connections = 10")
-    held = []
+    # A session that was closed could free its place after all others are taken.
+    held = [primary.connect()]
+    held[0].query("SET GLOBAL max_connections = 10")
     with contextlib.suppress(pymysql.Error):
         while True:
             held.append(primary.connect())

@@ -150,6 +150,8 @@ class Database:
         """SIGSTOP: the kernel still accepts connections, and nobody answers."""
         self.is_frozen = True
         self.process.send_signal(signal.SIGSTOP)
+        # Its threads can still answer until the last of them has stopped.
+        os.waitid(os.P_PID, self.process.pid, os.WSTOPPED | os.WEXITED | os.WNOWAIT)
 
     def thaw(self) -> None:
         """SIGCONT."""

@@ -1,10 +1,12 @@
 """Failures of the servers of stage.py, and what must hold afterwards."""
 
+import contextlib
 import shutil
 import statistics
 import subprocess
 import time
 
+import pymysql
 from databases import IS_MARIADB, IS_MYSQL_8, Database, wait
 from lib.agents import raft_servers
 from server import DIE_WITH_PARENT, free_port
@@ -171,7 +173,10 @@ def appliers_blocked(stage: Stage, old: Database, *replicas: Database) -> None:
 def account_refused(stage: Stage, primary: Database, *_: Database) -> None:
     stage.begin()
     primary.run("SET sql_log_bin = 0", "ALTER USER quorate@'%' IDENTIFIED BY 'changed'")
-    primary.run(*(f"KILL {it['Id']}" for it in primary.run("SHOW PROCESSLIST") if it["User"] == "quorate"))
+    for session in (it for it in primary.run("SHOW PROCESSLIST") if it["User"] == "quorate"):
+        # It may have ended by itself.
+        with contextlib.suppress(pymysql.Error):
+            primary.run(f"KILL {session['Id']}")
     wait(lambda: stage.known() == 2, "the probes fail")
     stage.stays(primary)
     stage.count(primary)
@@ -263,8 +268,8 @@ def wiped_node(stage: Stage, old: Database, shunned: Database, wanted: Database)
     wiped.start()
     node_id = wait(lambda: (file := wiped.data / "node-id").exists() and file.read_text().strip(), "an id")
     wait(lambda: any(it["ID"] == node_id and it["Voter"] for it in raft_servers(stage.nodes)), "it votes")
-    wiped.request("POST", f"/v1/operator/raft/transfer-leader?id={node_id}")
-    wait(wiped.leads, "it leads")
+    # A transfer is given up if its target is not ready at that moment.
+    wait(lambda: wiped.request("POST", f"/v1/operator/raft/transfer-leader?id={node_id}") and wiped.leads(), "it leads")
     wait(lambda: stage.known() == 3, "it knows the topology")
     assert stage.kill(old) is wanted
     stage.count(wanted)
