@@ -18,6 +18,8 @@ from stage import FILES, HOST_TOKEN, SECONDS_MAX, Stage, expect
 KEY = "quorate-grid/logs/descriptor"
 HOSTS = ["a", "b", "c", "feed"]
 ALL_ALIVE = [rf"^{name} +127\S+ +[0-9a-f]{{16}} .* alive$" for name in HOSTS]
+PARSERS = 'place "/parse" { hosts = ["a", "b"] on_death = "restore" }'
+NEXT_BUILD = ["env", "NEXT_BUILD=1"]
 # Longer than the pause between two reports of a host.
 QUIET_SECONDS = 1.5
 
@@ -153,16 +155,33 @@ def the_store_is_not_trusted(stage: Stage) -> None:
 
 
 def changing_the_key_applies_the_change(stage: Stage) -> None:
-    stage.quorate("kv", "put", KEY, descriptor(5, "c", 'place "/parse" { hosts = ["a", "b"] on_death = "restore" }'))
+    stage.quorate("kv", "put", KEY, descriptor(5, "c", PARSERS))
     stage.until_status("^/ +c +running", r"^/parse\[1\] +b +running +[1-9]", "Version 5 is in place")
     lines_flow(stage)
+
+
+def all_hosts_roll_to_a_new_build(stage: Stage) -> None:
+    schema = stage.directory / "next.json"
+    schema.write_bytes(subprocess.run([*NEXT_BUILD, stage.program, "schema"], check=True, capture_output=True).stdout)
+    text, arguments = descriptor(6, "c", PARSERS), [f"-schema={schema}", "logs", "-"]
+    plan = stage.quorate("grid", "plan", *arguments, text=text)
+    builds = re.search(r'builds = \["\w+", "(\w+)"\]', plan)
+    expect(builds, "the plan names the line that the descriptor needs", plan)
+    stage.says("state /count/total is new", "grid", "apply", "-wait=0", *arguments, text=f"{builds[0]}\n{text}")
+    stage.until_status(*ALL_ALIVE, "Version 6 is in place")
+    for name in HOSTS[:3]:
+        stage.processes[name].send_signal(signal.SIGINT)
+        expect(stage.processes[name].wait(SECONDS_MAX) == 0, f"{name} leaves")
+        stage.start_host(name, *NEXT_BUILD)
+        stage.until_status(rf"^{name} +127\S+ +{builds[1]} .* alive$", "Version 6 is in place")
+        lines_flow(stage)
 
 
 def the_outputs_are_those_of_the_reference_runner(stage: Stage) -> None:
     stage.processes["feed"].send_signal(signal.SIGINT)
     stage.until("feed has ended", lambda: stage.processes["feed"].poll() is not None)
     expect("the hosts gave the results of the reference runner" in stage.log("feed"), "the outputs are right")
-    stage.until_status(r"\A(?![\s\S]*^feed )", "Version 5 is in place")
+    stage.until_status(r"\A(?![\s\S]*^feed )", "Version 6 is in place")
 
 
 def idle_hosts_write_nothing(stage: Stage) -> None:
@@ -177,9 +196,9 @@ def idle_hosts_write_nothing(stage: Stage) -> None:
 def the_servers_lose_all_and_their_index_falls(stage: Stage) -> None:
     stage.start_new_cluster()
     stage.until_status(*ALL_ALIVE[:3], "there is no descriptor in the store")
-    stage.until("the hosts keep version 5", lambda: in_effect(stage).startswith("version = 5"))
-    stage.apply(descriptor(6, "b"))
-    stage.until("watch has seen it", lambda: "Version 6 is in place" in stage.log("watch"))
+    stage.until("the hosts keep version 6", lambda: in_effect(stage).startswith("version = 6"))
+    stage.apply(descriptor(7, "b"))
+    stage.until("watch has seen it", lambda: "Version 7 is in place" in stage.log("watch"))
     stage.processes["watch"].send_signal(signal.SIGINT)
     expect(stage.processes["watch"].wait(SECONDS_MAX) == 0, "watch ends with 0")
 
@@ -193,6 +212,7 @@ STEPS = [
     a_host_is_killed_and_the_agent_of_another,
     the_store_is_not_trusted,
     changing_the_key_applies_the_change,
+    all_hosts_roll_to_a_new_build,
     the_outputs_are_those_of_the_reference_runner,
     idle_hosts_write_nothing,
     the_servers_lose_all_and_their_index_falls,

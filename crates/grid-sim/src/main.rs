@@ -19,6 +19,7 @@ use std::process::{Command, ExitCode};
 use std::time::Duration;
 
 use clap::{Parser, ValueEnum};
+use quorate_grid::hosts::Sabotage;
 use quorate_grid::{Runner, Signals};
 use tokio::time::{sleep, timeout};
 
@@ -55,6 +56,26 @@ enum Variant {
     ForgetfulJournal,
     /// A host that should leave dies.
     AbruptLeave,
+    /// A new session also sends what the other end has had.
+    ResendsAll,
+    /// A new session leaves out what was written before it.
+    ResendsNothing,
+    /// Signals are released before a snapshot covers them.
+    ReleasesEarly,
+    /// A caller that has lost its memory is taken for the one that it was.
+    IgnoresLineage,
+}
+
+impl Variant {
+    fn sabotage(self) -> Option<Sabotage> {
+        match self {
+            Self::Intact | Self::ForgetfulJournal | Self::AbruptLeave => None,
+            Self::ResendsAll => Some(Sabotage::ResendsAll),
+            Self::ResendsNothing => Some(Sabotage::ResendsNothing),
+            Self::ReleasesEarly => Some(Sabotage::ReleasesEarly),
+            Self::IgnoresLineage => Some(Sabotage::IgnoresLineage),
+        }
+    }
 }
 
 #[derive(Clone, Copy)]
@@ -133,6 +154,7 @@ fn run_children(first: u64, runs: u64, variant: Variant) -> bool {
 
 fn run_here(plan: Plan) -> bool {
     randomness::seed_this_process(plan.seed);
+    plan.variant.sabotage().into_iter().for_each(Sabotage::commit);
     // A new thread draws its hash seeds after the process was seeded.
     let thread = std::thread::spawn(move || {
         let runtime = tokio::runtime::Builder::new_current_thread().enable_time().start_paused(true).build();

@@ -16,9 +16,12 @@ fn the_outputs_are_those_of_the_reference() {
 
 #[test]
 fn each_broken_variant_is_noticed() {
-    for variant in ["forgetful-journal", "abrupt-leave"] {
-        let (has_passed, printed) = simulate(&["--runs=12", "--variant", variant]);
-        assert!(!has_passed && printed.contains("and the reference has"), "{variant}: {printed}");
+    let wrong =
+        ["forgetful-journal", "abrupt-leave", "resends-all", "releases-early"].map(|it| (it, "the reference has"));
+    let stuck = ["resends-nothing", "ignores-lineage"].map(|it| (it, "it has not recovered"));
+    for (variant, symptom) in wrong.into_iter().chain(stuck) {
+        let mut runs = (1..=12).map(|seed| simulate(&[&format!("--seed={seed}"), "--variant", variant]));
+        assert!(runs.any(|(has_passed, printed)| !has_passed && printed.contains(symptom)), "{variant}");
     }
 }
 

@@ -13,6 +13,8 @@
 //! | `quorate 127.0.0.1:8500 NAME` | as the host of this name in a Quorate cluster; see `docs/operating/grid.md` |
 //! | `quorate 127.0.0.1:8500 feed` | the same, and it sends lines until it is interrupted |
 //! | `schema` | nowhere: it prints the schema for `quorate grid plan -schema` |
+//!
+//! With `NEXT_BUILD=1` in its environment it is a different build, which has one more state.
 
 #[path = "../processes/mod.rs"]
 #[allow(dead_code, reason = "other examples use the rest")]

@@ -47,6 +47,10 @@ fn count(system: &Builder) -> (Contact<'_, Request>, Contact<'_, Sample>) {
             (count.0 == SAMPLE_LEN).then(|| Sample { last: request, failures: std::mem::take(count).1 })
         })
         .to(samples);
+    // It stands for a change of the code, so that one program can show a rolling change.
+    if std::env::var_os("NEXT_BUILD").is_some() {
+        requests.update(system.state("total", 0_u64).portable(), |total, _| *total += 1);
+    }
     (requests, samples)
 }
 

@@ -15,11 +15,15 @@ impl<T: Value> Contact<'_, T> {
     /// and outputs of a system cross, or none does.
     ///
     /// Fields are written with their names. So a build may add one, if it has a `#[serde(default)]`.
+    ///
+    /// As in JSON, `Some(None)` and `Some(())` would arrive as `None`. A host refuses those types, but can't see them in
+    /// the fields of yours. Use an enum or a `bool`.
     #[must_use]
     pub fn crosses(self) -> Self
     where
         T: Serialize + DeserializeOwned,
     {
+        self.builder.0.borrow_mut().schema.contacts[self.position].is_protobuf = false;
         self.crosses_with(serde_coder::<T>)
     }
 
@@ -29,6 +33,7 @@ impl<T: Value> Contact<'_, T> {
     where
         T: prost::Message + Default,
     {
+        self.builder.0.borrow_mut().schema.contacts[self.position].is_protobuf = true;
         self.crosses_with(protobuf_coder::<T>)
     }
 
@@ -58,7 +63,11 @@ impl<S: Serialize + DeserializeOwned + Send + 'static> State<'_, S> {
     /// Lets it move between [hosts](crate::hosts) and be part of snapshots. All states of a deployed system need this.
     ///
     /// It must decode from what it encodes, and may be nested 128 levels deep at most. That is not checked when it is
-    /// stored: a subsystem whose state can't be decoded does not start again.
+    /// stored: a subsystem whose state can't be decoded does not start again. What [`crosses`](Contact::crosses) says
+    /// about options holds here too.
+    ///
+    /// **A link must not depend on the order of a `HashMap` or `HashSet`.** That is different after a death, when the
+    /// link has to repeat its signals exactly; some would be lost and others doubled. Sort them, or use a `BTreeMap`.
     #[must_use]
     pub fn portable(self) -> Self {
         self.builder.0.borrow_mut().code.codecs.states.insert(self.position, StateCodec::of::<S>());

@@ -170,6 +170,7 @@ impl Builder {
             role,
             type_name: type_name::<T>(),
             crosses: false,
+            is_protobuf: false,
             is_keyed: false,
         });
         draft.code.contacts.push((TypeId::of::<T>(), |owner, contact| Arc::new(Slots::<T>::new(owner, contact))));

@@ -9,13 +9,13 @@ use std::str::FromStr;
 use serde::{Deserialize, Serialize};
 
 use super::layout::Layout;
-use crate::schema::{Role, Schema};
+use crate::schema::{Contact, Role, Schema};
 
 /// A hash of the contacts, states and links of a system, written as 16 hexadecimal digits.
 ///
-/// It does not cover closures, or the fields of types. If a closure changes what it sends to a different subsystem,
-/// change the [label](crate::Contact::labelled) of its link too. Then hosts know that the two builds can't repeat each
-/// other's work after a death.
+/// It does not cover closures, [limits](crate::Limits), or the fields of types. If a closure changes what it sends to a
+/// different subsystem, change the [label](crate::Contact::labelled) of its link too. Then hosts know that the two
+/// builds can't repeat each other's work after a death.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize, Deserialize)]
 #[serde(into = "String", try_from = "String")]
 pub struct BuildId(u64);
@@ -66,15 +66,20 @@ fn describe(schema: &Schema, counts: impl Fn(usize) -> bool) -> Vec<String> {
     let contacts = schema.contacts.iter().filter(|it| counts(it.system)).map(|it| {
         let crosses = if it.crosses { " that crosses" } else { "" };
         let key = if it.is_keyed { " with a key" } else { "" };
-        format!("the contact {} ({:?} of {}{crosses}{key})", it.path, it.role, it.type_name)
+        format!("the contact {} ({:?} of {}{crosses}{key})", it.path, it.role, values_of(it))
     });
     let states = schema.states.iter().filter(|it| counts(it.system));
     let states = states.map(|it| format!("the state {} ({})", it.path, it.type_name));
     let links = schema.links.iter().filter(|it| counts(it.system)).map(|it| {
         let state = it.state.map(|state| format!(" with {}", schema.states[state].path)).unwrap_or_default();
-        format!("the link {} from {} to [{}]{state}", it.label, schema.way(&[it.from]), schema.way(&it.to))
+        let stops: String = it.stops().iter().map(|stop| format!(" until {}", schema.contacts[*stop].path)).collect();
+        format!("the link {} from {} to [{}]{state}{stops}", it.label, schema.way(&[it.from]), schema.way(&it.to))
     });
     contacts.chain(states).chain(links).collect()
+}
+
+fn values_of(contact: &Contact) -> String {
+    format!("{}{}", contact.type_name, if contact.is_protobuf { " as Protocol Buffers" } else { "" })
 }
 
 /// FNV-1a. It only has to notice mistakes.
@@ -148,11 +153,11 @@ fn changes(before: Boundary<'_>, after: Boundary<'_>) -> Vec<String> {
     changes
 }
 
-/// The role and the type of each contact that calls and answers can be on.
-type Boundary<'a> = BTreeMap<&'a str, (Role, &'a str)>;
+/// The role and the values of each contact that calls and answers can be on.
+type Boundary<'a> = BTreeMap<&'a str, (Role, String)>;
 
 fn boundary(layout: &Layout, subsystem: usize) -> Boundary<'_> {
     let contacts = [layout.inputs(subsystem), layout.outputs(subsystem)].concat();
     let contacts = contacts.into_iter().map(|it| &layout.schema().contacts[it]);
-    contacts.map(|it| (it.path.as_str(), (it.role, it.type_name.as_str()))).collect()
+    contacts.map(|it| (it.path.as_str(), (it.role, values_of(it)))).collect()
 }

@@ -12,6 +12,8 @@ use serde::{Deserialize, Serialize};
 
 use super::items::{ITEM_BYTES_MAX, Items, LENGTH_BYTES, first_len};
 use super::messages::{Body, Data, Frame, Generation, Lineage, Progress, Route, SessionId};
+#[cfg(feature = "sabotage")]
+use super::sabotage::Sabotage;
 use crate::engine::Machine;
 use crate::schema::Schema;
 use crate::slots::Signal;
@@ -161,6 +163,12 @@ impl Channel {
     }
 
     pub(super) fn begin_session(&mut self, id: SessionId, to: Route, wanted: u64, contacts: &[String]) {
+        #[cfg(feature = "sabotage")]
+        let wanted = match () {
+            () if Sabotage::ResendsAll.is_on() => 0,
+            () if Sabotage::ResendsNothing.is_on() => self.ledger.written,
+            () => wanted,
+        };
         self.seal();
         let contacts = contacts.iter().map(|path| self.readable.get(path).copied()).collect();
         let (Route { node, generation: to }, window) = (to, WINDOW_BYTES as u64);

@@ -116,6 +116,8 @@ impl Control {
                     None => reply.send(None),
                 }
             }
+            Command::Apply(descriptor)
+                if self.me.descriptor.as_ref().is_some_and(|it| it.version >= descriptor.version) => {}
             Command::Apply(descriptor) => self.adopt(&descriptor),
             Command::Leave => self.me.is_leaving = true,
         }
@@ -140,8 +142,10 @@ impl Control {
         }
     }
 
+    /// Of two with one version the text decides, because signals hang while a caller and the coordinator disagree.
     fn adopt(&mut self, descriptor: &Descriptor) {
-        if self.me.descriptor.as_ref().is_none_or(|ours| ours.version < descriptor.version) {
+        let rank = |it: &Descriptor| (it.version, it.to_string());
+        if self.me.descriptor.as_ref().is_none_or(|ours| ours != descriptor && rank(ours) < rank(descriptor)) {
             self.me.descriptor = Some(descriptor.clone());
             self.post.guidance.send_modify(|guidance| guidance.descriptor = Some(descriptor.clone()));
         }

@@ -53,7 +53,7 @@ pub struct HostBuilder {
 #[derive(Debug, thiserror::Error)]
 #[non_exhaustive]
 pub enum HostError {
-    /// The system lacks marks. The text has a line for each.
+    /// The system lacks marks, or has a type that can't be encoded without loss. The text has a line for each.
     #[error("the system can't be deployed:\n{0}")]
     System(String),
     /// The descriptor was refused, and nothing has changed. The text has a line for each reason.
@@ -131,6 +131,12 @@ fn check_marks(Post { system, layout, .. }: &Post) -> Result<(), String> {
             problems.push(format!("{}: {user} shares this state, but may run on a different host", state.path));
         }
     }
+    let contacts = schema.contacts.iter().filter(|it| it.crosses).map(|it| (&it.path, &it.type_name));
+    for (path, type_name) in contacts.chain(schema.states.iter().map(|it| (&it.path, &it.type_name))) {
+        if ["Option<()>", "Option<Option<"].iter().any(|ambiguous| type_name.contains(ambiguous)) {
+            problems.push(format!("{path}: a `Some` in {type_name} could arrive as `None`; use an enum or a `bool`"));
+        }
+    }
     if problems.is_empty() { Ok(()) } else { Err(problems.join("\n")) }
 }
 
@@ -162,7 +168,7 @@ impl Host {
     /// Gives all hosts a new descriptor. It returns when this one has it; the subsystems start and move afterwards.
     ///
     /// Hosts keep it in memory only. After all have stopped, apply it again. Apply from one place at a time: of two
-    /// different descriptors with one version, either may count.
+    /// different descriptors with one version, all hosts will agree on either.
     ///
     /// # Errors
     /// If it does not fit the system, or this host has a different one whose version is at least as high.

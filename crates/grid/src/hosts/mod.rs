@@ -64,7 +64,8 @@
 //! | a link panics | like a death of that subsystem, which is started again after a second and gets the same signal. With `panic = "abort"`, the host dies | the same |
 //! | the process that has opened the deployment dies | Its last inputs may or may not have been run, and their outputs are lost. If a host dies too, some subsystems may have run one that others have not | the same |
 //!
-//! Signals are run again after a death, so what a closure does outside its states can happen twice. A value that can't
+//! Signals are run again after a death. So what a closure does outside its states can happen twice, and it has to give
+//! the same results again: it must not depend on the time, on chance, or on the order of a `HashMap`. A value that can't
 //! be encoded or decoded becomes an [`Error`](crate::Error) among the outputs.
 //!
 //! `docs/internals/grid-hosts.md` in the repository describes the protocols.
@@ -87,10 +88,15 @@ mod orders;
 mod part;
 mod post;
 mod readings;
+#[cfg(feature = "sabotage")]
+mod sabotage;
 mod snapshots;
 mod worker;
 
 #[doc(hidden)]
 pub use self::fuzzing::check_bytes;
 pub use self::host::{Host, HostBuilder, HostError};
+#[cfg(feature = "sabotage")]
+#[doc(hidden)]
+pub use self::sabotage::Sabotage;
 pub use crate::deployment::{BuildId, Descriptor, OnDeath, Plan, Spread};

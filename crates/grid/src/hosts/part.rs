@@ -17,6 +17,8 @@ use super::image::Image;
 use super::items::{Items, error_at};
 use super::messages::{Body, Frame, GATEWAY, Generation, Lineage, Open, Progress, Route, Routers, SessionId};
 use super::readings::Reading;
+#[cfg(feature = "sabotage")]
+use super::sabotage::Sabotage;
 use crate::deployment::{Layout, Place, Spread, shape};
 use crate::engine::{Machine, Stage};
 use crate::link::AnyState;
@@ -28,6 +30,12 @@ const RUNS_MAX: usize = 4_096;
 
 /// How many bytes the runs under way may make, if they are like the last ones. Their number starts at one and doubles.
 const RUN_BYTES_MAX: usize = 4 << 20;
+
+/// How long one turn should take. Frames, a move and all other tasks of the thread wait for its end.
+const TURN: Duration = Duration::from_millis(25);
+
+/// For how many ticks no image is taken after a state could not be encoded. Signals may mend the state meanwhile.
+const ENCODING_PAUSE_TICKS: u32 = 10;
 
 /// After so many bytes of calls and answers a snapshot is due. At twice as many, no runs are admitted until it is
 /// stored.
@@ -49,9 +57,13 @@ pub(super) struct Part {
     /// That request, until it is answered.
     opening: Option<(Route, Open)>,
     callees: Vec<Callee>,
-    /// How many runs may be under way, by the size of the last ones.
+    /// How many runs may be under way, by the size and the speed of the last ones.
     runs_max: usize,
+    /// How often a run has begun, called or ended in the last turn.
+    steps: usize,
     saves: Saves,
+    /// What is left of [`ENCODING_PAUSE_TICKS`].
+    pause_ticks: u32,
     is_leaving: bool,
     outbox: Outbox,
 }
@@ -80,8 +92,7 @@ impl Saves {
 }
 
 impl Part {
-    /// A state that the image has under the same path and type is carried over. The error is for one that can't be
-    /// read.
+    /// The error is for a state that can't be read.
     pub(super) fn new(
         (system, layout): (&StaticSystem, Arc<Layout>),
         (subsystem, instance): (usize, &str),
@@ -90,15 +101,7 @@ impl Part {
     ) -> Result<Self, String> {
         let (schema, own_shape) = (layout.schema(), shape(&layout, subsystem));
         let mut image = image.unwrap_or_else(|| Image::new(generation, own_shape));
-        let mut states = system.initial_states();
-        for position in layout.states(subsystem) {
-            let state = &schema.states[position];
-            if let Some((_, bytes)) = image.states.get(&state.path).filter(|(name, _)| *name == state.type_name) {
-                let read = (system.0.code.codecs.states[&position].read)(bytes);
-                states[position] =
-                    read.map_err(|problem| format!("can't decode the state {}: {problem}", state.path))?;
-            }
-        }
+        let states = image.restore(system, layout.states(subsystem))?;
         let machine = Machine::new(system, &states);
         let callee = |callee: usize| {
             let theirs = layout.path(callee);
@@ -124,6 +127,8 @@ impl Part {
             opening: None,
             saves: Saves { is_uncovered: image.needs_storing, is_required: image.needs_storing, ..Saves::default() },
             runs_max: 1,
+            steps: 0,
+            pause_ticks: 0,
             is_leaving: false,
             outbox: Outbox::new(),
         })
@@ -147,9 +152,15 @@ impl Part {
         self.saves.every_ticks = snapshot_every_ticks;
     }
 
-    /// It takes no more calls.
-    pub(super) fn leave(&mut self) {
-        self.is_leaving = true;
+    /// It takes no more calls, unless its image can't be encoded at present. Returns whether it leaves.
+    pub(super) fn leave(&mut self) -> bool {
+        self.is_leaving = self.pause_ticks == 0;
+        self.is_leaving
+    }
+
+    /// Whether it has more [`work`](Self::work) even if no frame comes.
+    pub(super) fn has_backlog(&self) -> bool {
+        self.upstream.has_item() && self.room() > 0
     }
 
     pub(super) fn is_idle(&self) -> bool {
@@ -164,10 +175,15 @@ impl Part {
     /// Notes how long [`work`](Self::work) has just taken.
     pub(super) fn charge(&mut self, time: Duration) {
         self.stage.charge(time);
+        if self.steps > 0 {
+            // The cast saturates if no time has passed.
+            self.runs_max = self.runs_max.min((self.steps as f64 * TURN.div_duration_f64(time)) as usize).max(1);
+        }
     }
 
     pub(super) fn tick(&mut self) {
         self.saves.ticks += 1;
+        self.pause_ticks = self.pause_ticks.saturating_sub(1);
         self.upstream.announce_release();
         self.callees.iter_mut().flat_map(Callee::callers_mut).for_each(Caller::tick);
     }
@@ -191,15 +207,19 @@ impl Part {
         }
     }
 
-    /// Does all that it can, and returns the frames to send.
+    /// Takes one turn, and returns the frames to send.
     pub(super) fn work(&mut self) -> Outbox {
         self.answer_opening();
-        while self.turn() {}
+        self.turn();
         self.answer_opening();
         if self.saves.every_ticks.is_none() {
             self.channels().for_each(|channel| channel.ledger.released = channel.ledger.read);
             self.saves.bytes = 0;
             self.saves.require();
+        }
+        #[cfg(feature = "sabotage")]
+        if Sabotage::ReleasesEarly.is_on() {
+            self.channels().for_each(|channel| channel.ledger.released = channel.ledger.read);
         }
         self.upstream.flush(self.progress(), &mut self.outbox);
         for caller in self.callees.iter_mut().flat_map(Callee::callers_mut) {
@@ -209,12 +229,12 @@ impl Part {
         mem::take(&mut self.outbox)
     }
 
-    /// Takes answers and calls, and runs them. Returns whether there were any.
-    fn turn(&mut self) -> bool {
+    /// Takes answers and calls, and runs them.
+    fn turn(&mut self) {
+        self.steps = 0;
         let mut bytes: usize = self.callees.iter_mut().map(|callee| callee.answer(&self.items, &mut self.stage)).sum();
         let mut signals = Vec::new();
-        let room = if self.admits() { self.runs_max.saturating_sub(self.stage.len()) } else { 0 };
-        for _ in 0..room {
+        for _ in 0..self.room() {
             if !self.upstream.has_item() {
                 break;
             }
@@ -223,28 +243,32 @@ impl Part {
             let unknown = || error_at(&mut self.stage.machine, UNHANDLED as u32, problem.into());
             let signal = signals.drain(..).next().unwrap_or_else(unknown);
             self.stage.admit(signal);
+            self.steps += 1;
         }
         if bytes == 0 {
-            return false;
+            return;
         }
         self.stage.work();
         for call in self.stage.take_calls() {
             let callee = self.callees.iter_mut().find(|it| it.subsystem == call.system);
             bytes += callee.expect("only callees are detached").call(&self.items, &mut self.stage.machine, call);
+            self.steps += 1;
         }
         let before = self.stage.len();
         self.stage.take_finished(|machine, outputs| bytes += self.upstream.write(&self.items, machine, outputs));
         if let finished @ 1.. = before - self.stage.len() {
             self.runs_max = (RUN_BYTES_MAX * finished / bytes).min(self.runs_max + finished).clamp(1, RUNS_MAX);
+            self.steps += finished;
         }
         self.saves.bytes += bytes;
-        true
     }
 
-    fn admits(&self) -> bool {
+    /// How many more runs it admits now.
+    fn room(&self) -> usize {
         let is_far_ahead = self.saves.bytes + self.saves.bytes_under_way > 2 * UNSAVED_BYTES_MAX;
         let is_held = self.is_leaving || self.is_snapshot_due() || is_far_ahead;
-        !is_held && self.upstream.has_room() && self.callers().all(|caller| caller.channel.has_room())
+        let has_room = self.upstream.has_room() && self.callers().all(|caller| caller.channel.has_room());
+        if has_room && !is_held { self.runs_max.saturating_sub(self.stage.len()) } else { 0 }
     }
 
     fn progress(&self) -> Progress {
@@ -281,6 +305,9 @@ impl Part {
     fn reconcile(&mut self) -> bool {
         let (Some((_, open)), ours) = (&self.opening, &self.upstream.ledger) else { return false };
         let is_sequel = open.lineage == ours.lineage && open.oldest <= ours.read && ours.oldest <= open.read;
+        #[cfg(feature = "sabotage")]
+        let is_sequel =
+            is_sequel || (Sabotage::IgnoresLineage.is_on() && open.lineage != ours.lineage && ours.read > 0);
         if is_sequel && self.shape == self.own_shape {
             return true;
         }
@@ -311,9 +338,8 @@ impl Part {
             return false;
         };
         let Ledger { read, released, .. } = self.upstream.ledger;
-        is_uncovered
-            || bytes > UNSAVED_BYTES_MAX
-            || (read > released && (ticks >= every || self.upstream.is_caller_closing()))
+        let is_time = read > released && (ticks >= every || self.upstream.is_caller_closing());
+        self.pause_ticks == 0 && (is_uncovered || bytes > UNSAVED_BYTES_MAX || is_time)
     }
 
     /// The snapshot to store, if it is time for one.
@@ -321,11 +347,12 @@ impl Part {
         if self.is_leaving || !self.is_idle() || !self.is_snapshot_due() {
             return Ok(None);
         }
+        let image = self.image()?;
         let positions = self.channels().map(|it| (it.theirs.clone(), (it.ledger.lineage, it.ledger.read))).collect();
         let saves = &mut self.saves;
         (saves.under_way, saves.ticks, saves.is_uncovered) = (Some(positions), 0, false);
         saves.bytes_under_way = mem::take(&mut saves.bytes);
-        self.image().map(Some)
+        Ok(Some(image))
     }
 
     /// That snapshot is stored, so the neighbours may drop what it covers.
@@ -340,16 +367,15 @@ impl Part {
         }
     }
 
-    /// It must be [idle](Self::is_idle).
+    /// It must be [idle](Self::is_idle). After an error it is the only copy of its states, and so it stays.
     pub(super) fn image(&mut self) -> Result<Vec<u8>, String> {
+        self.encode().inspect_err(|_| (self.is_leaving, self.pause_ticks) = (false, ENCODING_PAUSE_TICKS))
+    }
+
+    fn encode(&mut self) -> Result<Vec<u8>, String> {
         let mut image = Image::new(self.generation, self.shape);
         image.needs_storing = self.saves.is_required;
-        for position in self.layout.states(self.subsystem) {
-            let state = &self.layout.schema().states[position];
-            let bytes = (self.stage.machine.system().0.code.codecs.states[&position].write)(&self.states[position]);
-            let bytes = bytes.map_err(|problem| format!("can't encode the state {}: {problem}", state.path))?;
-            image.states.insert(state.path.clone(), (state.type_name.clone(), bytes.into()));
-        }
+        image.keep(self.stage.machine.system(), self.layout.states(self.subsystem), &self.states)?;
         image.upstream = self.upstream.sealed();
         image.downstream = self.channels().skip(1).map(|channel| (channel.theirs.clone(), channel.sealed())).collect();
         image.encode()

@@ -1,5 +1,6 @@
 //! The task of one start of a subsystem: it gets its image, runs its [`Part`], and hands its image on.
 
+use std::future::ready;
 use std::panic::AssertUnwindSafe;
 use std::sync::Arc;
 use std::time::Duration;
@@ -8,6 +9,7 @@ use bytes::Bytes;
 use futures_util::FutureExt as _;
 use futures_util::future::{BoxFuture, OptionFuture};
 use quorate_actor::persistence::PersistenceError;
+use tokio::task::yield_now;
 use tokio::time::{Instant, sleep};
 use tracing::{error, info, warn};
 
@@ -22,6 +24,9 @@ const PAGE_BYTES: usize = 1 << 20;
 
 /// The pause before a subsystem that has failed is started again, and before a journal is tried again.
 const FAILURE_PAUSE: Duration = Duration::from_secs(1);
+
+/// How often a start tries to read its snapshot. The coordinator can't place its subsystem anew until it gives up.
+const LOAD_TRIES_MAX: usize = 5;
 
 type Saving = BoxFuture<'static, Result<(), String>>;
 
@@ -64,7 +69,7 @@ impl Worker {
         let mut stored = None;
         if self.post.guidance.borrow().snapshot_every_ticks().is_some() {
             let snapshots = self.snapshots()?;
-            stored = patiently(|| snapshots.load()).await?;
+            stored = patiently(LOAD_TRIES_MAX, || snapshots.load()).await?;
         }
         let [moved, stored] = [moved, stored].map(|bytes| bytes.as_deref().map(Image::decode).transpose());
         let image = Image::newest(moved?, stored.map_err(|problem| format!("can't read its snapshot: {problem}"))?);
@@ -118,14 +123,13 @@ impl Worker {
                     self.inbox.report(part.reading());
                 }
                 _ = self.inbox.letters.recv_many(&mut letters, LETTERS_MAX) => {}
+                () = ready(()), if part.has_backlog() => {}
             }
             for letter in letters.drain(..) {
                 match letter {
                     Letter::Frame(node, frame) => part.receive(node, frame),
-                    Letter::Fetch(offset, reply) => {
-                        part.leave();
-                        fetch = Some((offset, reply));
-                    }
+                    // One that gets no answer asks again.
+                    Letter::Fetch(offset, reply) => fetch = part.leave().then_some((offset, reply)),
                 }
             }
             self.work(&mut part).await;
@@ -136,7 +140,7 @@ impl Worker {
                     saving = started;
                     self.work(&mut part).await;
                 }
-                Err(problem) => error!("no more snapshots are stored, and signals will soon wait: {problem}"),
+                Err(problem) => error!("can't take a snapshot; if that lasts, signals will wait: {problem}"),
             }
             if let Some((offset, reply)) = fetch.take_if(|_| part.is_idle()) {
                 match part.image().map(Bytes::from) {
@@ -144,7 +148,7 @@ impl Worker {
                         reply.send(Some(page_of(&image, offset)));
                         return self.hand_over(image).await;
                     }
-                    Err(problem) => error!("the subsystem can't move, and signals wait: {problem}"),
+                    Err(problem) => error!("the subsystem can't move yet: {problem}"),
                 }
             }
         }
@@ -155,11 +159,14 @@ impl Worker {
         let frames = part.work();
         part.charge(start.elapsed());
         self.post.send(frames).await;
+        if part.has_backlog() {
+            yield_now().await;
+        }
     }
 
     fn store(&self, image: Vec<u8>) -> Result<Saving, String> {
         let snapshots = self.snapshots()?;
-        Ok(Box::pin(async move { patiently(|| snapshots.save(&image)).await }))
+        Ok(Box::pin(async move { patiently(usize::MAX, || snapshots.save(&image)).await }))
     }
 
     /// Keeps the image until a later start runs. If that one dies first, the next gets it.
@@ -179,11 +186,11 @@ fn page_of(image: &Bytes, offset: usize) -> Page {
 }
 
 /// Tries until the journal answers, unless it refuses.
-async fn patiently<T, F>(call: impl Fn() -> F) -> Result<T, String>
+async fn patiently<T, F>(tries_max: usize, call: impl Fn() -> F) -> Result<T, String>
 where
     F: Future<Output = Result<T, PersistenceError>>,
 {
-    loop {
+    for _ in 1..tries_max {
         match call().await {
             // A write whose answer was lost can arrive late, and then the next one is in conflict.
             Err(error @ (PersistenceError::Storage(_) | PersistenceError::Conflict { .. })) => warn!("{error}"),
@@ -191,4 +198,5 @@ where
         }
         sleep(FAILURE_PAUSE).await;
     }
+    call().await.map_err(|error| error.to_string())
 }

@@ -57,6 +57,9 @@ pub struct Contact {
     pub type_name: String,
     /// Whether its signals may cross between hosts.
     pub crosses: bool,
+    /// Whether they cross as Protocol Buffers, and not as MessagePack.
+    #[serde(default)]
+    pub is_protobuf: bool,
     /// Whether its values have a key, by which they can be spread over the instances of its system.
     #[serde(default)]
     pub is_keyed: bool,

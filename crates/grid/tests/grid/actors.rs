@@ -1,6 +1,6 @@
 //! The runner on actors. On a paused clock, a time-out fires only when every task waits, so it proves a standstill.
 
-use std::sync::atomic::{AtomicUsize, Ordering::Relaxed};
+use std::sync::atomic::Ordering::Relaxed;
 use std::sync::{Arc, Condvar, Mutex};
 use std::time::Duration;
 
@@ -10,7 +10,7 @@ use quorate_actor::System;
 use quorate_grid::actors::{Actors, Monitor, StartError};
 use quorate_grid::flow::Failed;
 use quorate_grid::picture::{Counters, Picture};
-use quorate_grid::{Builder, Contact, Limits, Port, Runner, Signals, StaticSystem};
+use quorate_grid::{Builder, Contact, Port, Runner, Signals, StaticSystem};
 use tokio::time::{advance, timeout};
 
 use crate::random::{Case, list, seeds};

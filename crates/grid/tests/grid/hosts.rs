@@ -126,6 +126,15 @@ async fn a_system_that_lacks_marks_is_refused() {
 }
 
 #[tokio::test]
+async fn a_type_whose_some_would_become_none_is_refused() {
+    let system = around(|input| {
+        let latch = input.builder().state("latch", None).portable();
+        input.with_latest(latch, input.map(|_: u64| ())).map(|(number, _)| number)
+    });
+    assert!(refusal(host("a", &system)).await.contains("/inner/latch: a `Some` in Option<()> could arrive as `None`"));
+}
+
+#[tokio::test]
 async fn bad_settings_are_refused() {
     assert_eq!(
         refusal(host("a", &around(add)).settings(Settings { lease: Duration::ZERO, ..patient() })).await,

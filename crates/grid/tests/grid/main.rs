@@ -1,4 +1,4 @@
-//! All tests of the grid, in one program so that they are linked once.
+//! The tests of the grid, in one program so that they are linked once.
 
 mod actors;
 mod analysis;

@@ -1,5 +1,6 @@
 //! Plans, followed files and counters of hosts on real sockets. No live host is evicted if the machine stalls.
 
+use std::sync::atomic::{AtomicUsize, Ordering::Relaxed};
 use std::sync::{Arc, Mutex};
 use std::time::Duration;
 use std::{fs, io};
@@ -15,6 +16,8 @@ use quorate_grid::picture::Counters;
 use quorate_grid::{Builder, Port, Runner, Signals, StaticSystem};
 use tokio::time::{sleep, timeout};
 use tracing::instrument::WithSubscriber as _;
+
+use crate::hosts::around;
 
 const LONG: Duration = Duration::from_secs(600);
 
@@ -185,6 +188,46 @@ impl io::Write for Log {
     fn flush(&mut self) -> io::Result<()> {
         Ok(())
     }
+}
+
+/// A subsystem used to run all calls that had arrived in one go. Its host then missed heartbeats, and was evicted.
+#[tokio::test]
+async fn slow_links_leave_their_thread_to_other_tasks() {
+    let calls = Arc::new(AtomicUsize::new(0));
+    let counted = calls.clone();
+    let system = around(move |input| {
+        let counted = counted.clone();
+        input.inspect(move |_: &u64| {
+            counted.fetch_add(1, Relaxed);
+            std::thread::sleep(Duration::from_millis(1));
+        })
+    });
+    let host = start("a", &system, &Test::new()).await;
+    host.apply(Descriptor::new(1, "a", OnDeath::Wait)).await.unwrap();
+    let (inlet, _outlet) = host.open();
+    inlet.send_all(Signals::of(system.port("/in").unwrap(), 0..1_000_u64)).await.unwrap();
+    let mut seen = 0;
+    while seen < 1_000 {
+        tokio::task::yield_now().await;
+        let before = std::mem::replace(&mut seen, calls.load(Relaxed));
+        // A slow machine only makes it fewer.
+        assert!(seen - before <= 250, "{} links in a row", seen - before);
+    }
+}
+
+#[test]
+fn the_format_of_values_and_the_stops_of_a_nested_run_are_part_of_a_build() {
+    let build = |is_protobuf: bool, stop: usize| {
+        let system = Builder::new("test");
+        let (input, start) = (system.input::<u64>("in"), system.contact("start"));
+        let input = if is_protobuf { input.crosses_as_protobuf() } else { input.crosses() };
+        let (stops, output) = ([start.delay(), start.delay()], system.output("out").crosses());
+        stops.iter().for_each(|stop| stop.to(output));
+        input.nested_until(start, [stops[stop].into()]);
+        BuildId::of(system.build().unwrap().schema())
+    };
+    assert_ne!(build(false, 0), build(true, 0));
+    assert_ne!(build(false, 0), build(false, 1));
 }
 
 #[tokio::test]

@@ -10,10 +10,10 @@ use std::time::Duration;
 
 use bytes::Bytes;
 use quorate_actor::Epoch;
-use quorate_actor::persistence::{Change, Head, Journal, JournalFuture, Opened};
+use quorate_actor::persistence::{Change, Head, Journal, JournalFuture, Opened, PersistenceError};
 use quorate_grid::flow::{Inlet, Outlet};
 use quorate_grid::hosts::{Descriptor, OnDeath, Spread};
-use quorate_grid::{Builder, Signals, StaticSystem};
+use quorate_grid::{Builder, Contact, Runner, Signals, StaticSystem};
 use serde::{Deserialize, Serialize, Serializer};
 use tokio::sync::oneshot;
 use tokio::time::Instant;
@@ -125,6 +125,33 @@ impl Journal for Silent {
     }
 }
 
+/// A journal that is out of reach.
+struct Failing;
+
+impl Journal for Failing {
+    fn open<'a>(&'a self, _: &'a str, _: Epoch) -> JournalFuture<'a, Opened> {
+        Box::pin(async { Err(PersistenceError::Storage("permission denied".into())) })
+    }
+
+    fn write<'a>(&'a self, _: &'a str, _: Epoch, _: u64, _: Change) -> JournalFuture<'a, Head> {
+        unreachable!("no stream is open")
+    }
+
+    fn read<'a>(&'a self, _: &'a str, _: u64) -> JournalFuture<'a, Vec<Vec<u8>>> {
+        unreachable!("no stream is open")
+    }
+}
+
+#[tokio::test(start_paused = true)]
+async fn a_move_to_a_host_that_cannot_read_the_journal_can_be_taken_back() {
+    let mut flow = Flow::start(&around(add), &["a", "c"], saved(1, "c")).await;
+    flow.machines.boot_with("b", Some(Arc::new(Failing))).await;
+    assert_eq!(flow.ask(1).await, 1);
+    flow.settle_on(saved(2, "b")).await;
+    flow.settle_on(saved(3, "c")).await;
+    assert_eq!(flow.ask(10).await, 11);
+}
+
 #[tokio::test(start_paused = true)]
 async fn a_move_hands_on_the_duty_to_store_a_snapshot() {
     let mut flow = Flow::start(&around(add), &["a", "c"], plain(1, "b")).await;
@@ -179,11 +206,50 @@ async fn a_state_that_cannot_be_encoded_stays_where_it_is() {
     assert_eq!(flow.ask(1).await, 1);
     flow.settle_on(saved(2, "b")).await;
     assert_eq!(flow.ask(10).await, 11);
+
+    // Once it is mended, snapshots are stored again.
+    IS_BROKEN.store(false, Relaxed);
+    drop(flow.inlet);
+    in_time(flow.outlet.collect()).await.unwrap();
+    (flow.inlet, flow.outlet) = flow.machines.host("a").open();
+
+    IS_BROKEN.store(true, Relaxed);
     flow.settle_on(saved(3, "c")).await;
+    assert_eq!(flow.ask(100).await, 111);
     assert!(flow.machines.runs_on("/inner", "b"));
     IS_BROKEN.store(false, Relaxed);
-    assert_eq!(flow.ask(100).await, 111);
+    pass(SETTLE_MS).await;
     assert!(flow.machines.runs_on("/inner", "c"));
+    assert_eq!(flow.ask(1_000).await, 1_111);
+}
+
+#[tokio::test(start_paused = true)]
+async fn the_states_of_joins_move() {
+    let system = around(|input: Contact<'_, u64>| {
+        let (system, tens) = (input.builder(), input.filter(|number| number % 10 == 0));
+        let lists = input.collect_until(system.state("list", Vec::new()).portable(), tens, 9);
+        let both = input.combine_latest(system.state("both", (None, Some(Vec::new()))).portable(), lists);
+        let with_ten = both.with_latest(system.state("ten", None).portable(), tens);
+        with_ten.map(|((last, list), ten)| last + list.iter().sum::<u64>() + ten.unwrap_or(0))
+    });
+    let (input, output) = (system.port("/in").unwrap(), system.port::<u64>("/out").unwrap());
+    let mut flow = Flow::start(&system, &["a", "b", "c"], plain(1, "b")).await;
+    let mut reference = Runner::new(&system);
+    for (version, (number, host)) in (2..).zip([(1_u64, "c"), (2, "b"), (10, "c"), (3, "b"), (20, "c")]) {
+        flow.inlet.send(input, number).await.unwrap();
+        let outputs = in_time(flow.outlet.recv()).await.unwrap().unwrap();
+        assert_eq!(outputs.on(output), reference.send(input, number).on(output));
+        flow.settle_on(plain(version, host)).await;
+    }
+}
+
+#[tokio::test(start_paused = true)]
+async fn hosts_agree_on_one_of_two_descriptors_with_the_same_version() {
+    let machines = Machines::start(&around(add), 0, &["a", "b"]).await;
+    let [a, b] = ["a", "b"].map(|name| machines.host(name));
+    _ = tokio::join!(a.apply(plain(1, "a")), b.apply(plain(1, "b")));
+    pass(SETTLE_MS).await;
+    assert_eq!(a.descriptor().unwrap(), b.descriptor().unwrap());
 }
 
 /// All calls that had arrived used to be run at once, whatever the size of their answers.

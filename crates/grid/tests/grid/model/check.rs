@@ -152,9 +152,9 @@ fn a_contact_or_state_of_a_different_builder() {
         |own, foreign| own.save_to(foreign.builder().state("theirs", 0)),
         |own, foreign| own.switch().otherwise(foreign),
         |own, foreign| own.merge(foreign).discard(),
-        |own, foreign| own.collect_until("list", foreign, 9).discard(),
-        |own, foreign| own.with_latest("latest", foreign).discard(),
-        |own, foreign| own.combine_latest("latest", foreign).discard(),
+        |own, foreign| own.collect_until(own.builder().state("list", Vec::new()), foreign, 9).discard(),
+        |own, foreign| own.with_latest(own.builder().state("latest", None), foreign).discard(),
+        |own, foreign| own.combine_latest(own.builder().state("latest", (None, None)), foreign).discard(),
         |own, foreign| own.nested_until(own.builder().output("start"), [foreign.into()]),
     ];
     for verb in verbs {

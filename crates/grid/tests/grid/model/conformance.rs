@@ -139,9 +139,9 @@ fn both_ends_of_a_gap_are_orphans() {
 fn a_formula_follows_its_sources() {
     let system = Builder::new("test");
     let [a, b, c] = ["a", "b", "c"].map(|name| system.input::<i32>(name));
-    let sum = a.combine_latest("terms", b).map(|(a, b)| a + b);
+    let sum = a.combine_latest(system.state("terms", (None, None)), b).map(|(a, b)| a + b);
     sum.to(system.output("sum"));
-    sum.combine_latest("factors", c).map(|(sum, c)| sum * c).to(system.output("product"));
+    sum.combine_latest(system.state("factors", (None, None)), c).map(|(sum, c)| sum * c).to(system.output("product"));
     let mut running = Running::new(system);
     assert_eq!(running.send("/a", 4), NOTHING);
     assert_eq!(running.send("/b", 3), ["/sum 7"]);

@@ -73,7 +73,10 @@ fn transitions_are_made_only_by_a_change() {
 #[test]
 fn collect_until_ends_a_list_at_a_trigger_or_when_it_is_full() {
     let system = Builder::new("test");
-    system.input::<i32>("in").collect_until("list", system.input::<()>("flush"), 3).to(system.output("out"));
+    system
+        .input::<i32>("in")
+        .collect_until(system.state("list", Vec::new()), system.input::<()>("flush"), 3)
+        .to(system.output("out"));
     let mut running = Running::new(system);
     assert_eq!(running.send_all("/in", 1..=5), ["/out [1, 2, 3]"]);
     assert_eq!(running.trace("/flush", ()), ["0 /flush ()", "1 /#1 [4, 5]", "2 /out [4, 5]"]);
@@ -83,7 +86,10 @@ fn collect_until_ends_a_list_at_a_trigger_or_when_it_is_full() {
 #[test]
 fn with_latest_is_driven_by_its_own_side() {
     let system = Builder::new("test");
-    system.input::<i32>("in").with_latest("unit", system.input::<char>("units")).to(system.output("out"));
+    system
+        .input::<i32>("in")
+        .with_latest(system.state("unit", None), system.input::<char>("units"))
+        .to(system.output("out"));
     let mut running = Running::new(system);
     assert_eq!(running.send("/in", 1), ["/out (1, None)"]);
     assert_eq!(running.send_all("/units", ['m', 's']), NOTHING);
@@ -94,7 +100,10 @@ fn with_latest_is_driven_by_its_own_side() {
 fn combine_latest_makes_a_pair_for_each_side_of_a_diamond() {
     let system = Builder::new("test");
     let input = system.input::<i32>("in");
-    input.map(|it| it * 10).combine_latest("both", input.map(|it| -it)).to(system.output("out"));
+    input
+        .map(|it| it * 10)
+        .combine_latest(system.state("both", (None, None)), input.map(|it| -it))
+        .to(system.output("out"));
     assert_eq!(Running::new(system).send_all("/in", [1, 2]), ["/out (10, -1)", "/out (20, -1)", "/out (20, -2)"]);
 }
 

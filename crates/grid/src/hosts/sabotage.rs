@@ -1,0 +1,29 @@
+//! Ways to break the protocol on purpose, so that the simulator can prove that it would notice.
+
+use std::sync::OnceLock;
+
+static CHOSEN: OnceLock<Sabotage> = OnceLock::new();
+
+/// A rule that all hosts of this process break.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub enum Sabotage {
+    /// A new session also sends the items that the other end has had.
+    ResendsAll,
+    /// A new session leaves out the items that were written before it.
+    ResendsNothing,
+    /// Items are released before a snapshot covers them.
+    ReleasesEarly,
+    /// A caller that has lost its memory is taken for the one that it was.
+    IgnoresLineage,
+}
+
+impl Sabotage {
+    /// Breaks it from now on. Only the first call counts.
+    pub fn commit(self) {
+        CHOSEN.get_or_init(|| self);
+    }
+
+    pub(super) fn is_on(self) -> bool {
+        CHOSEN.get() == Some(&self)
+    }
+}
