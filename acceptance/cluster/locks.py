@@ -3,7 +3,7 @@
 import json
 import time
 
-from clients import PAUSE_SECONDS, Client, Unanswered
+from clients import PAUSE_SECONDS, Client, Unanswered, Unsent
 from linearizability import UNKNOWN, Call
 
 LOCKS = 4
@@ -75,9 +75,11 @@ class Locks(Client):
             try:
                 answer = self.ask(self.agent(), "PUT", f"/v1/session/destroy/{session}").json()
                 answered = time.monotonic()
+            except Unsent:
+                called = None
             except Unanswered:
                 pass
-            for lock in touched:
+            for lock in touched if called else ():
                 self.record.histories[lock].append(Call(self.name, called, ("end", session), answered, answer))
             if answer is not UNKNOWN or self.stopping.wait(5 * PAUSE_SECONDS):
                 return

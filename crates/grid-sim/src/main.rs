@@ -154,7 +154,8 @@ fn run_children(first: u64, runs: u64, variant: Variant) -> bool {
 
 fn run_here(plan: Plan) -> bool {
     randomness::seed_this_process(plan.seed);
-    plan.variant.sabotage().into_iter().for_each(Sabotage::commit);
+    let hurry = (plan.seed % 7 == 3).then_some(Sabotage::Hurries);
+    plan.variant.sabotage().or(hurry).into_iter().for_each(Sabotage::commit);
     // A new thread draws its hash seeds after the process was seeded.
     let thread = std::thread::spawn(move || {
         let runtime = tokio::runtime::Builder::new_current_thread().enable_time().start_paused(true).build();

@@ -56,6 +56,8 @@ pub enum Problem {
     NeedlessKey,
     #[error("a verb was given this contact or state, which belongs to a different builder")]
     Foreign,
+    #[error("limits hold for all systems, so only the outermost may set them")]
+    LimitsInside,
 }
 
 /// Finds all faults, except those that only the builder sees.

@@ -6,11 +6,12 @@ use std::sync::{Arc, Mutex};
 use crate::flow::{Feed, Queued};
 use crate::lock;
 use crate::picture::Counters;
+use crate::schema::ROOT;
 use crate::system::StaticSystem;
 
 /// Shows what a flow on actors is doing. It is cheap to clone, does not keep the flow open, and works after its end.
 ///
-/// Each actor reports after each message. So the numbers fit together exactly only while the flow is
+/// Each actor reports whenever it has worked. So the numbers fit together exactly only while the flow is
 /// [quiescent](crate::flow::Inlet::quiescent).
 #[derive(Clone)]
 pub struct Monitor {
@@ -40,6 +41,8 @@ pub(super) struct Report {
     pub(super) counts: Vec<u64>,
     pub(super) mean_tick_seconds: Option<f64>,
     pub(super) load: Load,
+    /// For each system that it calls, the calls without an answer.
+    pub(super) queues: Vec<(usize, usize)>,
 }
 
 impl Monitor {
@@ -47,7 +50,8 @@ impl Monitor {
         let schema = system.schema();
         let gauge = |top: &usize| {
             let load = Load { path: schema.systems[*top].path.clone(), ..Load::default() };
-            let report = Report { counts: vec![0; schema.contacts.len()], mean_tick_seconds: None, load };
+            let report =
+                Report { counts: vec![0; schema.contacts.len()], mean_tick_seconds: None, load, queues: Vec::new() };
             (*top, Arc::new(Mutex::new(report)))
         };
         Self { feed, system: system.clone(), gauges: tops.iter().map(gauge).collect() }
@@ -66,14 +70,21 @@ impl Monitor {
         all
     }
 
-    /// The counts by path, for [pictures and metrics](crate::picture). A system that has an actor has its
-    /// [runs](Load::runs) as its queue length, and a [tick time](crate::picture::SystemCounters::mean_tick_seconds).
+    /// The counts by path, for [pictures and metrics](crate::picture). A system that has an actor also has a
+    /// [queue length](crate::picture::SystemCounters::queue_len) and a
+    /// [tick time](crate::picture::SystemCounters::mean_tick_seconds).
     pub fn counters(&self) -> Counters {
-        let mut counters = Counters::new(self.system.schema(), &self.counts());
+        let schema = self.system.schema();
+        // Only its caller knows all that waits for a system.
+        let (mut counters, mut queues) = (Counters::new(schema, &self.counts()), vec![(ROOT, self.queued().running)]);
         for (_, gauge) in self.gauges.iter() {
-            let Report { load, mean_tick_seconds, .. } = &*lock(gauge);
-            let its = counters.systems.entry(load.path.clone()).or_default();
-            (its.queue_len, its.mean_tick_seconds) = (Some(load.runs as u64), *mean_tick_seconds);
+            let report = lock(gauge);
+            counters.systems.entry(report.load.path.clone()).or_default().mean_tick_seconds = report.mean_tick_seconds;
+            queues.extend(&report.queues);
+        }
+        for (top, _) in self.gauges.iter() {
+            let len = queues.iter().find(|(system, _)| system == top).map_or(0, |(_, len)| *len as u64);
+            counters.systems.entry(schema.systems[*top].path.clone()).or_default().queue_len = Some(len);
         }
         counters
     }

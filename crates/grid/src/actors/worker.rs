@@ -13,11 +13,12 @@ use std::{iter, mem};
 use quorate_actor::{
     Actor, Address, Context, Directive, Failure, Mailbox, Overflow, Props, SendError, SpawnError, Strategy, System,
 };
+use tokio::task::yield_now;
 use tokio::time::Instant;
 use tracing::Span;
 
 use super::monitor::Gauge;
-use crate::engine::{Call, Machine, Stage};
+use crate::engine::{Call, Machine, Stage, TURN};
 use crate::flow::{Feed, batch_max};
 use crate::link::AnyState;
 use crate::lock;
@@ -132,20 +133,25 @@ impl Actor for Worker {
     type Message = Message;
 
     async fn receive(&mut self, cx: &mut Context<Self>, message: Message) -> Result<(), Failure> {
-        self.span.clone().in_scope(|| self.handle(&cx.address(), message))?;
+        let (span, own, mut start) = (self.span.clone(), cx.address(), Instant::now());
+        match message {
+            Message::Calls(caller, signals) => self.admit(caller, signals),
+            Message::Answers(system, answers) => self.take_answers(system, answers),
+        }
+        while span.in_scope(|| self.turn(&own, start))? {
+            // Unlike `step_aside`, this also lets timers fire and sockets be read.
+            yield_now().await;
+            start = Instant::now();
+        }
         step_aside().await;
         Ok(())
     }
 }
 
 impl Worker {
-    fn handle(&mut self, own: &Address<Message>, message: Message) -> Result<(), SendError> {
-        let start = Instant::now();
-        match message {
-            Message::Calls(caller, signals) => self.admit(caller, signals),
-            Message::Answers(system, answers) => self.take_answers(system, answers),
-        }
-        self.stage.work();
+    /// Works for a [`TURN`] at most. Returns whether that was too short.
+    fn turn(&mut self, own: &Address<Message>, start: Instant) -> Result<bool, SendError> {
+        let is_cut_short = self.stage.work(|| start.elapsed() > TURN).is_some();
         self.send_calls(own)?;
         let finished = self.take_finished();
         self.stage.charge(start.elapsed());
@@ -157,7 +163,7 @@ impl Worker {
                 Caller::Actor(address) => tell(address, Message::Answers(self.top, answers))?,
             }
         }
-        Ok(())
+        Ok(is_cut_short)
     }
 
     fn admit(&mut self, caller: Caller, signals: Signals) {
@@ -221,6 +227,8 @@ impl Worker {
         report.load.runs = self.stage.len();
         report.load.calls_sent = self.callees.iter().map(|callee| callee.sent.len()).sum();
         report.load.calls_waiting = self.callees.iter().map(|callee| callee.waiting.len()).sum();
+        report.queues.clear();
+        report.queues.extend(self.callees.iter().map(|it| (it.system, it.sent.len() + it.waiting.len())));
     }
 }
 

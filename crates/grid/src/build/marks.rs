@@ -70,7 +70,9 @@ impl<S: Serialize + DeserializeOwned + Send + 'static> State<'_, S> {
     /// link has to repeat its signals exactly; some would be lost and others doubled. Sort them, or use a `BTreeMap`.
     #[must_use]
     pub fn portable(self) -> Self {
-        self.builder.0.borrow_mut().code.codecs.states.insert(self.position, StateCodec::of::<S>());
+        let draft = &mut *self.builder.0.borrow_mut();
+        draft.schema.states[self.position].is_portable = true;
+        draft.code.codecs.states.insert(self.position, StateCodec::of::<S>());
         self
     }
 }

@@ -106,7 +106,13 @@ impl Builder {
     /// A state with its initial value. Only this system's links may use it, unless it is [shared](State::shared_with).
     pub fn state<S: Clone + Send + Sync + 'static>(&self, name: &str, initial: S) -> State<'_, S> {
         let (path, draft) = (self.path_of(name), &mut *self.0.borrow_mut());
-        let state = schema::State { path, system: draft.current, type_name: type_name::<S>(), shared_with: Vec::new() };
+        let state = schema::State {
+            path,
+            system: draft.current,
+            type_name: type_name::<S>(),
+            shared_with: Vec::new(),
+            is_portable: false,
+        };
         draft.schema.states.push(state);
         draft.code.states.push(Box::new(move || Arc::new(Mutex::new(initial.clone()))));
         State { builder: self, position: draft.schema.states.len() - 1, value: PhantomData }
@@ -128,9 +134,14 @@ impl Builder {
         boundary
     }
 
-    /// Sets the limits of all runs, in this system and in the inner ones.
+    /// Sets the limits of all runs, in all systems. Only the outermost may do that.
     pub fn limits(&self, limits: Limits) {
-        self.0.borrow_mut().limits = limits;
+        let draft = &mut *self.0.borrow_mut();
+        draft.limits = limits;
+        if draft.current != ROOT {
+            let path = draft.schema.systems[draft.current].path.clone();
+            draft.faults.push(Fault { path, problem: Problem::LimitsInside });
+        }
     }
 
     /// Checks the system.

@@ -1,12 +1,38 @@
-//! Whether a descriptor fits a system.
+//! Whether a system can be deployed, and whether a descriptor fits it.
 
 use super::builds::BuildId;
 use super::descriptor::{Descriptor, INSTANCES_MAX, OnDeath, Spread};
 use super::layout::Layout;
-use crate::schema::Role;
+use crate::schema::{ROOT, Role};
+
+/// The error has a line for each reason why the system can't be deployed.
+pub(crate) fn check_marks(layout: &Layout) -> Result<(), String> {
+    if !layout.subsystems.contains(&ROOT) {
+        return Err("/: its inputs and outputs must be marked with `crosses`".into());
+    }
+    let (schema, mut problems) = (layout.schema(), Vec::new());
+    for (position, state) in schema.states.iter().enumerate() {
+        if !state.is_portable {
+            problems.push(format!("{}: this state must be marked with `portable`", state.path));
+        }
+        let users = schema.links.iter().filter(|link| link.state == Some(position));
+        if let Some(link) = { users }.find(|link| layout.around(link.system) != layout.around(state.system)) {
+            let user = &schema.systems[link.system].path;
+            problems.push(format!("{}: {user} shares this state, but may run on a different host", state.path));
+        }
+    }
+    let contacts = schema.contacts.iter().filter(|it| it.crosses).map(|it| (&it.path, &it.type_name));
+    for (path, type_name) in contacts.chain(schema.states.iter().map(|it| (&it.path, &it.type_name))) {
+        if ["Option<()>", "Option<Option<"].iter().any(|ambiguous| type_name.contains(ambiguous)) {
+            problems.push(format!("{path}: a `Some` in {type_name} could arrive as `None`; use an enum or a `bool`"));
+        }
+    }
+    if problems.is_empty() { Ok(()) } else { Err(problems.join("\n")) }
+}
 
 /// The error has a line for each reason why the descriptor does not fit.
 pub(crate) fn check(layout: &Layout, descriptor: &Descriptor) -> Result<(), String> {
+    check_marks(layout)?;
     let (build, mut problems) = (BuildId::of(layout.schema()), Vec::new());
     if !descriptor.builds.is_empty() && !descriptor.builds.contains(&build) {
         problems.push(format!("`builds` does not list the build {build}"));

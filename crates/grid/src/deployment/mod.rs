@@ -29,4 +29,7 @@ pub use self::plan::{Plan, PlanError, Rollout, StateChange, SubsystemChange};
 pub use self::status::{Phase, Refusal, Status};
 pub use self::text::ParseError;
 #[cfg(feature = "hosts")]
-pub(crate) use self::{fit::check, layout::Layout};
+pub(crate) use self::{
+    fit::{check, check_marks},
+    layout::Layout,
+};

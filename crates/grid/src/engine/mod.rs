@@ -14,7 +14,7 @@ use std::sync::Arc;
 pub(crate) use self::reach::{Reach, Resources};
 pub(crate) use self::run::{Alone, Progress, Run, Surroundings};
 #[cfg(feature = "actors")]
-pub(crate) use self::stage::{Call, Stage};
+pub(crate) use self::stage::{Call, Stage, TURN};
 use crate::link::{AnyState, Link, Wiring};
 use crate::signals::Signals;
 use crate::slots::{AnySlots, Owner, Signal};

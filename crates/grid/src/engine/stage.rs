@@ -14,6 +14,12 @@ use super::reach::{Reach, Resources};
 use super::run::{Progress, Run, Surroundings, discard};
 use crate::slots::Signal;
 
+/// While so many calls have no answer, no run goes on. Each could add as many as its limits allow.
+const UNANSWERED_MAX: usize = 1 << 16;
+
+/// How long an owner lets its stage [work](Stage::work) before the other tasks of its thread get their turn.
+pub(crate) const TURN: Duration = Duration::from_millis(5);
+
 pub(crate) struct Stage {
     pub(crate) machine: Machine,
     /// The system in which its runs begin.
@@ -67,6 +73,7 @@ struct Calls {
     free: Vec<u32>,
     /// Those that the stage's owner has not taken yet.
     new: Vec<Call>,
+    unanswered: usize,
 }
 
 #[derive(Default)]
@@ -97,10 +104,14 @@ impl Stage {
         self.runs.push_back(Admitted { run, reach: Resources::MAX, awaits: Some(Awaited::Turn(0)) });
     }
 
-    /// Lets each run go as far as it can.
-    pub(crate) fn work(&mut self) {
-        let mut blocked = 0;
+    /// Lets each run go as far as it can. If it has stopped because it was late, it returns how many have gone on, and
+    /// must be called again.
+    pub(crate) fn work(&mut self, is_late: impl Fn() -> bool) -> Option<usize> {
+        let (mut blocked, mut gone_on) = (0, 0_usize);
         for admitted in &mut self.runs {
+            if self.calls.unanswered >= UNANSWERED_MAX {
+                break;
+            }
             let may_go_on = match admitted.awaits {
                 Some(Awaited::Turn(needed)) => needed & blocked == 0,
                 Some(Awaited::Answer(call)) => self.calls.answers[call as usize].is_known,
@@ -113,9 +124,15 @@ impl Stage {
                     Progress::Paused => (order.awaits, admitted.run.reach(&self.machine, &self.reach)),
                     Progress::Finished => (None, 0),
                 };
+                gone_on += 1;
+                // Reading a clock costs as much as a short run.
+                if (gone_on.is_power_of_two() || gone_on.is_multiple_of(32)) && is_late() {
+                    return Some(gone_on);
+                }
             }
             blocked |= admitted.reach;
         }
+        None
     }
 
     /// Takes the new calls. Those for one system are in the order in which it must run them.
@@ -128,6 +145,7 @@ impl Stage {
         let answer = &mut self.calls.answers[call as usize];
         make(&mut self.machine, &mut answer.outputs);
         answer.is_known = true;
+        self.calls.unanswered -= 1;
         self.untrimmed += answer.outputs.len();
         // A trim looks at each run and each call, so it waits for at least as many signals.
         if self.untrimmed > self.machine.system.0.limits.signals_max.max(self.runs.len() + self.calls.answers.len()) {
@@ -208,7 +226,8 @@ impl Surroundings for InOrder<'_> {
         if !self.may_use(self.reach.used_by_call(system)) {
             return None;
         }
-        let Calls { answers, free, new } = self.calls;
+        let Calls { answers, free, new, unanswered } = self.calls;
+        *unanswered += 1;
         let number = free.pop().unwrap_or_else(|| {
             answers.push(Answer::default());
             answers.len() as u32 - 1
@@ -254,12 +273,12 @@ mod tests {
         let (contact, _) = stage.machine.load(Signals::of(input, [10]))[0];
         let signal = stage.machine.admit(contact);
         stage.admit(signal);
-        stage.work();
+        stage.work(|| false);
         let calls = stage.take_calls();
         for call in &calls {
             assert!(matches!(stage.runs[0].awaits, Some(Awaited::Answer(number)) if number == calls[9].number));
             stage.answer(call.number, |_, _| ());
-            stage.work();
+            stage.work(|| false);
         }
         assert!(stage.runs[0].awaits.is_none());
     }

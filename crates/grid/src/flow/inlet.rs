@@ -3,6 +3,7 @@
 use std::fmt;
 use std::pin::pin;
 use std::sync::Arc;
+use std::task::Poll;
 use std::time::Duration;
 
 use futures_util::{Stream, StreamExt as _, stream};
@@ -72,7 +73,8 @@ impl Inlet {
 
     /// Sends one of these values after each `period`, until there are no more. With `0..`, it counts ticks for ever.
     ///
-    /// Time during which the system was full is not made up for by a burst.
+    /// Each value is taken at its time, so it may be a reading of a clock. Time during which the system was full is not
+    /// made up for by a burst.
     ///
     /// # Panics
     /// If `period` is zero.
@@ -84,8 +86,12 @@ impl Inlet {
     ) -> Result<(), Failed> {
         let mut timer = interval_at(Instant::now() + period, period);
         timer.set_missed_tick_behavior(MissedTickBehavior::Delay);
-        let ticks = stream::poll_fn(|task| timer.poll_tick(task).map(Some));
-        self.send_stream(input, stream::iter(values).zip(ticks).map(|(value, _)| value)).await
+        let mut values = values.into_iter();
+        let timely = stream::poll_fn(|task| match values.size_hint() {
+            (_, Some(0)) => Poll::Ready(None),
+            _ => timer.poll_tick(task).map(|_| values.next()),
+        });
+        self.send_stream(input, timely).await
     }
 
     /// Waits until all that any inlet has sent so far has been run, and its outputs are ready in the outlet or in their

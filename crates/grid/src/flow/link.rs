@@ -7,6 +7,7 @@ use std::time::Duration;
 
 use futures_util::future::BoxFuture;
 use futures_util::{FutureExt as _, Stream, StreamExt as _, stream};
+use serde::{Deserialize, Serialize};
 
 use super::inlet::Inlet;
 use super::outlet::{Outlet, Output, Reader};
@@ -36,6 +37,16 @@ impl Default for LinkOptions {
     }
 }
 
+/// A call of an [async link](Outlet::link) has failed, or has taken too long.
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize, thiserror::Error)]
+#[error("{error}")]
+pub struct CallError<T> {
+    /// What the function was called with, so that the system can try again or tell who has asked.
+    pub value: T,
+    /// It has the path of the output.
+    pub error: Error,
+}
+
 type Call<T, U> = Box<dyn FnMut(T) -> BoxFuture<'static, Result<U, String>> + Send>;
 
 /// An [async link](Outlet::link) that does not lead anywhere yet.
@@ -50,11 +61,11 @@ pub struct AsyncLink<'a, T, U> {
 impl Outlet {
     /// Takes one output away from the outlet, and calls an async function with each of its values.
     ///
-    /// Each value has one result. An error of the function, or a time-out, becomes an [`Error`] with the output's path.
+    /// Each value has one result. An error of the function, or a time-out, becomes a [`CallError`].
     /// A panic ends the flow.
     ///
     /// ```
-    /// # use quorate_grid::{Builder, Error, actors::Actors, flow::LinkOptions};
+    /// # use quorate_grid::{Builder, actors::Actors, flow::{CallError, LinkOptions}};
     /// # #[tokio::main(flavor = "current_thread")]
     /// # async fn main() -> Result<(), Box<dyn std::error::Error>> {
     /// async fn look_up(id: u32) -> std::io::Result<String> {
@@ -63,7 +74,7 @@ impl Outlet {
     ///
     /// let system = Builder::new("greeter");
     /// let (ids, wanted) = (system.input("ids"), system.output("wanted"));
-    /// let (found, greetings) = (system.input::<Result<String, Error>>("found"), system.output("greetings"));
+    /// let (found, greetings) = (system.input::<Result<String, CallError<u32>>>("found"), system.output("greetings"));
     /// ids.to(wanted);
     /// found.try_map(|name| name.map(|name| format!("hello, {name}"))).to(greetings);
     /// let (ids, wanted, found, greetings) = (ids.port(), wanted.port(), found.port(), greetings.port());
@@ -102,7 +113,7 @@ impl<T: Value, U: Value> AsyncLink<'_, T, U> {
     ///
     /// # Panics
     /// If the inlet or a port is not of this flow, or the output has been taken before.
-    pub fn back_to(self, inlet: &Inlet, input: Port<Result<U, Error>>) {
+    pub fn back_to(self, inlet: &Inlet, input: Port<Result<U, CallError<T>>>) {
         assert!(Arc::ptr_eq(&inlet.0, &self.outlet.0.shared), "the inlet is one of a different flow");
         assert!(inlet.0.system.takes(&Signals::of(input, [])), "{FOREIGN_PORT}");
         self.start(None, input);
@@ -112,7 +123,7 @@ impl<T: Value, U: Value> AsyncLink<'_, T, U> {
     ///
     /// # Panics
     /// If the port is not an output of this system, or has been taken before.
-    pub fn onwards(self) -> Output<Result<U, Error>> {
+    pub fn onwards(self) -> Output<Result<U, CallError<T>>> {
         let shared = self.outlet.0.shared.clone();
         let reader = Reader { lane: shared.change(|queues| queues.add_lane(Taker::Reader, None)), shared };
         // The lane has nothing else, so any port will do.
@@ -121,16 +132,16 @@ impl<T: Value, U: Value> AsyncLink<'_, T, U> {
         Output::new(reader, port)
     }
 
-    fn start(self, target: Option<usize>, port: Port<Result<U, Error>>) {
+    fn start(self, target: Option<usize>, port: Port<Result<U, CallError<T>>>) {
         let Self { outlet, output, options, mut call } = self;
         let (shared, path) = (outlet.0.shared.clone(), outlet.0.shared.path_of(output));
         let lane = shared.tap(output, Taker::Link { path: path.clone(), backlog_max: options.backlog_max });
         let mut task = Task { shared: shared.clone(), path: path.clone(), failure: Some("was cancelled".into()) };
         let calls = values(shared.clone(), lane, target, output).map(move |(epoch, value)| {
             let (path, timeout) = (path.clone(), options.timeout);
-            tokio::time::timeout(timeout, call(value)).map(move |result| {
+            tokio::time::timeout(timeout, call(value.clone())).map(move |result| {
                 let result = result.unwrap_or_else(|_| Err(format!("no result within {timeout:?}")));
-                (epoch, result.map_err(|message| Error { path, message }))
+                (epoch, result.map_err(|message| CallError { value, error: Error { path, message } }))
             })
         });
         let results = match options.is_ordered {

@@ -32,7 +32,7 @@ use std::sync::Arc;
 use futures_util::future::BoxFuture;
 
 pub use self::inlet::Inlet;
-pub use self::link::{AsyncLink, LinkOptions};
+pub use self::link::{AsyncLink, CallError, LinkOptions};
 pub use self::outlet::{Outlet, Output};
 pub(crate) use self::queues::batch_max;
 pub use self::queues::{Failed, Queued};

@@ -82,6 +82,8 @@ impl Outlet {
 
     /// Takes one output away from the outlet, and makes it a stream. That includes its values that are waiting here.
     ///
+    /// [Errors](Signals::errors) still come out here, even when all outputs are taken. So go on reading the outlet.
+    ///
     /// ```
     /// # use futures_util::TryStreamExt;
     /// # use quorate_grid::{Builder, actors::Actors};
@@ -95,8 +97,9 @@ impl Outlet {
     /// let (inlet, mut outlet, _) = Actors::new(&system.build()?).start(&quorate_actor::System::new())?;
     /// let lengths = outlet.stream(lengths);
     /// let send = async move { inlet.send_stream(words, futures_util::stream::iter(["one", "three"])).await };
-    /// let ((), lengths) = tokio::try_join!(send, lengths.try_collect::<Vec<_>>())?;
+    /// let ((), lengths, rest) = tokio::try_join!(send, lengths.try_collect::<Vec<_>>(), outlet.collect())?;
     /// assert_eq!(lengths, [3, 5]);
+    /// assert!(rest.errors().is_empty());
     /// # Ok(())
     /// # }
     /// ```

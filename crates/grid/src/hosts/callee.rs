@@ -92,6 +92,10 @@ impl Callee {
         self.deal(Waiting { number: call.number, key }).write(items, machine, once(call.signal))
     }
 
+    pub(super) fn has_answer(&self) -> bool {
+        self.lanes.iter().any(|lane| !lane.waiting.is_empty() && lane.caller.channel.has_item())
+    }
+
     /// Gives the stage the answers that have arrived. Returns their size.
     pub(super) fn answer(&mut self, items: &Items, stage: &mut Stage) -> usize {
         let (mut bytes, is_spread) = (0, self.is_spread());

@@ -5,6 +5,7 @@
 //! ends the session. The caller then opens a new one, in which both ends go on from the item that the other wants.
 
 use std::collections::{BTreeMap, VecDeque};
+use std::iter::successors;
 use std::mem;
 
 use bytes::{Buf as _, Bytes, BytesMut};
@@ -253,6 +254,12 @@ impl Channel {
     /// Whether a whole item has arrived.
     pub(super) fn has_item(&self) -> bool {
         self.session.as_ref().is_some_and(|it| first_len(&it.unread).is_some_and(|len| len <= it.unread.len()))
+    }
+
+    /// How many whole items have arrived, and were not read.
+    pub(super) fn items_len(&self) -> usize {
+        let unread = self.session.as_ref().map(|session| &session.unread[..]);
+        successors(unread, |rest| rest.get(first_len(rest)?..)).skip(1).count()
     }
 
     /// Makes the signals of the next item, if there [is one](Self::has_item). Returns its size.

@@ -198,7 +198,7 @@ impl Subject {
     }
 
     fn work(&mut self) {
-        for (_, frame) in self.part.work() {
+        for (_, frame) in self.part.work(|| false) {
             if let Some(instance) = (0..INSTANCES).find(|it| instance_name(LEAF, *it) == frame.to.0) {
                 self.callees[instance] = frame.session;
             }

@@ -17,10 +17,9 @@ use super::handshake::{Refusal, hosts_in, kind, meet_other_builds};
 use super::messages::{Body, Frame, GATEWAY, Generation, Registration, Route};
 use super::post::{FRAMES, Guidance, HOST, Letter, Post};
 use super::{gateway, readings};
-use crate::deployment::{Descriptor, Plan, check};
+use crate::deployment::{Descriptor, Plan, check, check_marks};
 use crate::flow::{Inlet, Outlet};
 use crate::picture::Counters;
-use crate::schema::ROOT;
 use crate::system::StaticSystem;
 
 /// How many messages may wait for the host. One that is dropped is repeated.
@@ -96,7 +95,7 @@ impl HostBuilder {
     /// `join_timeout` of its settings.
     pub async fn start(self, remote: &Remote, provider: impl Provider) -> Result<Host, HostError> {
         let post = Post::new(self.system, remote, self.journal);
-        check_marks(&post).map_err(HostError::System)?;
+        check_marks(&post.layout).map_err(HostError::System)?;
         let (commands, received) = mpsc::channel(COMMANDS_MAX);
         let serving = serve(&post, commands.clone()).ok_or(HostError::Twice)?;
         let membership = Membership::start(remote.clone(), provider, self.settings, vec![kind(&post.layout)]).await?;
@@ -113,31 +112,6 @@ impl HostBuilder {
         let task = remote.system().spawn_task(control.run(received)).into();
         Ok(Host { post, membership, commands, registration, _running: (task, serving) })
     }
-}
-
-/// The error has a line for each reason why the system can't be deployed.
-fn check_marks(Post { system, layout, .. }: &Post) -> Result<(), String> {
-    if !layout.subsystems.contains(&ROOT) {
-        return Err("/: its inputs and outputs must be marked with `crosses`".into());
-    }
-    let (schema, mut problems) = (system.schema(), Vec::new());
-    for (position, state) in schema.states.iter().enumerate() {
-        if !system.0.code.codecs.states.contains_key(&position) {
-            problems.push(format!("{}: this state must be marked with `portable`", state.path));
-        }
-        let users = schema.links.iter().filter(|link| link.state == Some(position));
-        if let Some(link) = { users }.find(|link| layout.around(link.system) != layout.around(state.system)) {
-            let user = &schema.systems[link.system].path;
-            problems.push(format!("{}: {user} shares this state, but may run on a different host", state.path));
-        }
-    }
-    let contacts = schema.contacts.iter().filter(|it| it.crosses).map(|it| (&it.path, &it.type_name));
-    for (path, type_name) in contacts.chain(schema.states.iter().map(|it| (&it.path, &it.type_name))) {
-        if ["Option<()>", "Option<Option<"].iter().any(|ambiguous| type_name.contains(ambiguous)) {
-            problems.push(format!("{path}: a `Some` in {type_name} could arrive as `None`; use an enum or a `bool`"));
-        }
-    }
-    if problems.is_empty() { Ok(()) } else { Err(problems.join("\n")) }
 }
 
 fn serve(post: &Arc<Post>, commands: mpsc::Sender<Command>) -> Option<[Serving; 2]> {
@@ -206,8 +180,8 @@ impl Host {
         Ok(())
     }
 
-    /// The numbers of the subsystems on this host. Each has the host's name, its runs under way as queue length, and a
-    /// [tick time](crate::picture::SystemCounters::mean_tick_seconds).
+    /// The numbers of the subsystems on this host. Each has the host's name, a queue length of the signals that have
+    /// arrived and are not answered, and a [tick time](crate::picture::SystemCounters::mean_tick_seconds).
     ///
     /// A signal is counted where it is read, so the output of a subsystem is counted by the one around it. Contacts and
     /// systems that belong to other hosts are left out: join the maps of all hosts to see the whole system.

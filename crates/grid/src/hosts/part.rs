@@ -31,8 +31,8 @@ const RUNS_MAX: usize = 4_096;
 /// How many bytes the runs under way may make, if they are like the last ones. Their number starts at one and doubles.
 const RUN_BYTES_MAX: usize = 4 << 20;
 
-/// How long one turn should take. Frames, a move and all other tasks of the thread wait for its end.
-const TURN: Duration = Duration::from_millis(25);
+/// If links are slow, the runs under way must be done after so many turns. A move and a snapshot wait for them.
+const TURNS_MAX: usize = 16;
 
 /// For how many ticks no image is taken after a state could not be encoded. Signals may mend the state meanwhile.
 const ENCODING_PAUSE_TICKS: u32 = 10;
@@ -59,8 +59,8 @@ pub(super) struct Part {
     callees: Vec<Callee>,
     /// How many runs may be under way, by the size and the speed of the last ones.
     runs_max: usize,
-    /// How often a run has begun, called or ended in the last turn.
-    steps: usize,
+    /// Whether the last turn has ended before its work did.
+    is_cut_short: bool,
     saves: Saves,
     /// What is left of [`ENCODING_PAUSE_TICKS`].
     pause_ticks: u32,
@@ -127,7 +127,7 @@ impl Part {
             opening: None,
             saves: Saves { is_uncovered: image.needs_storing, is_required: image.needs_storing, ..Saves::default() },
             runs_max: 1,
-            steps: 0,
+            is_cut_short: false,
             pause_ticks: 0,
             is_leaving: false,
             outbox: Outbox::new(),
@@ -160,7 +160,10 @@ impl Part {
 
     /// Whether it has more [`work`](Self::work) even if no frame comes.
     pub(super) fn has_backlog(&self) -> bool {
-        self.upstream.has_item() && self.room() > 0
+        // After a restore, answers are here before their calls are made again.
+        self.is_cut_short
+            || self.callees.iter().any(Callee::has_answer)
+            || (self.upstream.has_item() && self.room() > 0)
     }
 
     pub(super) fn is_idle(&self) -> bool {
@@ -169,16 +172,17 @@ impl Part {
 
     pub(super) fn reading(&self) -> Reading {
         let (counts, mean_tick_seconds) = (self.stage.machine.counts().to_vec(), self.stage.mean_tick_seconds());
-        Reading { subsystem: self.subsystem, counts, runs: self.stage.len(), mean_tick_seconds }
+        Reading {
+            subsystem: self.subsystem,
+            counts,
+            queue_len: self.stage.len() + self.upstream.items_len(),
+            mean_tick_seconds,
+        }
     }
 
     /// Notes how long [`work`](Self::work) has just taken.
     pub(super) fn charge(&mut self, time: Duration) {
         self.stage.charge(time);
-        if self.steps > 0 {
-            // The cast saturates if no time has passed.
-            self.runs_max = self.runs_max.min((self.steps as f64 * TURN.div_duration_f64(time)) as usize).max(1);
-        }
     }
 
     pub(super) fn tick(&mut self) {
@@ -207,10 +211,10 @@ impl Part {
         }
     }
 
-    /// Takes one turn, and returns the frames to send.
-    pub(super) fn work(&mut self) -> Outbox {
+    /// Works until there is nothing to do for the stage, or it is late. Returns the frames to send.
+    pub(super) fn work(&mut self, is_late: impl Fn() -> bool) -> Outbox {
         self.answer_opening();
-        self.turn();
+        self.turn(is_late);
         self.answer_opening();
         if self.saves.every_ticks.is_none() {
             self.channels().for_each(|channel| channel.ledger.released = channel.ledger.read);
@@ -230,8 +234,7 @@ impl Part {
     }
 
     /// Takes answers and calls, and runs them.
-    fn turn(&mut self) {
-        self.steps = 0;
+    fn turn(&mut self, is_late: impl Fn() -> bool) {
         let mut bytes: usize = self.callees.iter_mut().map(|callee| callee.answer(&self.items, &mut self.stage)).sum();
         let mut signals = Vec::new();
         for _ in 0..self.room() {
@@ -243,23 +246,26 @@ impl Part {
             let unknown = || error_at(&mut self.stage.machine, UNHANDLED as u32, problem.into());
             let signal = signals.drain(..).next().unwrap_or_else(unknown);
             self.stage.admit(signal);
-            self.steps += 1;
         }
-        if bytes == 0 {
+        if bytes == 0 && !self.is_cut_short {
             return;
         }
-        self.stage.work();
+        #[cfg(feature = "sabotage")]
+        let is_late = || is_late() || Sabotage::Hurries.is_on();
+        let gone_on = self.stage.work(is_late);
+        self.is_cut_short = gone_on.is_some();
         for call in self.stage.take_calls() {
             let callee = self.callees.iter_mut().find(|it| it.subsystem == call.system);
             bytes += callee.expect("only callees are detached").call(&self.items, &mut self.stage.machine, call);
-            self.steps += 1;
         }
         let before = self.stage.len();
         self.stage.take_finished(|machine, outputs| bytes += self.upstream.write(&self.items, machine, outputs));
         if let finished @ 1.. = before - self.stage.len() {
-            self.runs_max = (RUN_BYTES_MAX * finished / bytes).min(self.runs_max + finished).clamp(1, RUNS_MAX);
-            self.steps += finished;
+            // It grows only while it is used, or the first burst after a quiet time would be let in at once.
+            let grown = (self.runs_max + finished).min(2 * before).max(self.runs_max);
+            self.runs_max = (RUN_BYTES_MAX * finished / bytes).min(grown).clamp(1, RUNS_MAX);
         }
+        self.runs_max = gone_on.map_or(self.runs_max, |runs| self.runs_max.min(TURNS_MAX * runs));
         self.saves.bytes += bytes;
     }
 

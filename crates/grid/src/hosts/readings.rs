@@ -10,7 +10,8 @@ pub(super) struct Reading {
     pub(super) subsystem: usize,
     /// For each contact of the schema.
     pub(super) counts: Vec<u64>,
-    pub(super) runs: usize,
+    /// The calls that it runs, and those that have arrived and wait.
+    pub(super) queue_len: usize,
     pub(super) mean_tick_seconds: Option<f64>,
 }
 
@@ -30,7 +31,7 @@ pub(super) fn counters(layout: &Layout, host: &str, readings: &[Reading]) -> Cou
         if is_elsewhere(position) {
             counters.systems.remove(&system.path);
         } else if let Some(its) = counters.systems.get_mut(&system.path).filter(|_| of(position).next().is_some()) {
-            (its.host, its.queue_len) = (Some(host.to_owned()), Some(of(position).map(|it| it.runs as u64).sum()));
+            (its.host, its.queue_len) = (Some(host.to_owned()), Some(of(position).map(|it| it.queue_len as u64).sum()));
             let times = Vec::from_iter(of(position).filter_map(|it| it.mean_tick_seconds));
             its.mean_tick_seconds = (!times.is_empty()).then(|| times.iter().sum::<f64>() / times.len() as f64);
         }

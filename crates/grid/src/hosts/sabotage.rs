@@ -15,6 +15,8 @@ pub enum Sabotage {
     ReleasesEarly,
     /// A caller that has lost its memory is taken for the one that it was.
     IgnoresLineage,
+    /// Each turn ends after one run. That must do no harm, and would never happen on a simulated clock.
+    Hurries,
 }
 
 impl Sabotage {

@@ -18,6 +18,7 @@ use super::messages::{Order, Page, Route, ToHost};
 use super::part::Part;
 use super::post::{Inbox, LETTERS_MAX, Letter, Post, TICK, ticks};
 use super::snapshots::Snapshots;
+use crate::engine::TURN;
 
 /// How many bytes of an image one answer carries. It fits the default limit of a message.
 const PAGE_BYTES: usize = 1 << 20;
@@ -156,7 +157,7 @@ impl Worker {
 
     async fn work(&self, part: &mut Part) {
         let start = Instant::now();
-        let frames = part.work();
+        let frames = part.work(|| start.elapsed() > TURN);
         part.charge(start.elapsed());
         self.post.send(frames).await;
         if part.has_backlog() {

@@ -131,6 +131,9 @@ pub struct State {
     pub type_name: String,
     /// The paths of the inner systems that may use it too.
     pub shared_with: Vec<String>,
+    /// Whether it can move between hosts.
+    #[serde(default)]
+    pub is_portable: bool,
 }
 
 impl Schema {

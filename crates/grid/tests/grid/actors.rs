@@ -148,6 +148,42 @@ async fn one_run_may_make_more_calls_than_a_window() {
     assert_eq!(*most.lock().unwrap(), (2, 98));
 }
 
+/// All runs of a window used to spread at once.
+#[tokio::test(start_paused = true)]
+async fn runs_with_a_wide_fan_out_wait_for_the_system_behind_it() {
+    let (system, most) = (Builder::new("wide"), Arc::new(Mutex::new(0)));
+    let (input, noted) = (system.input::<Arc<()>>("in"), most.clone());
+    let inner = system.inner("inner", |system| {
+        let (input, output) = (system.input::<Arc<()>>("in"), system.output::<()>("out"));
+        let note = move |value| {
+            let most = &mut *noted.lock().unwrap();
+            *most = Arc::strong_count(&value).max(*most);
+            None
+        };
+        input.filter_map(note).to(output);
+        (input, output)
+    });
+    input.flat_map(|value| vec![value; 20_000]).through(inner).discard();
+    let signals = Signals::of(input.port(), std::iter::repeat_n(Arc::new(()), 10));
+    run(Actors::new(&system.build().unwrap()).detach_all(), vec![signals]).await.unwrap();
+    assert!(*most.lock().unwrap() < 90_000, "{most:?} values at once");
+}
+
+#[tokio::test(start_paused = true)]
+async fn a_queue_is_counted_for_the_system_that_it_waits_for() {
+    let (watched, most) = (Arc::new(Mutex::new(None::<Monitor>)), Arc::new(Mutex::new(None)));
+    let (monitor, noted) = (watched.clone(), most.clone());
+    let (system, input, _) = line(move |_, _| {
+        let counters = monitor.lock().unwrap().as_ref().unwrap().counters();
+        noted.lock().unwrap().get_or_insert(["/", "/first", "/second"].map(|path| counters.systems[path].queue_len));
+    });
+    let (inlet, _outlet, monitor) = Actors::new(&system).detach_all().start(&System::new()).unwrap();
+    *watched.lock().unwrap() = Some(monitor);
+    inlet.send_all(Signals::of(input, 0..10)).await.unwrap();
+    inlet.quiescent().await.unwrap();
+    assert_eq!(*most.lock().unwrap(), Some([10, 10, 0].map(Some)));
+}
+
 /// A tick used to keep all its answers until the last had come, which can be the square of the limit.
 #[tokio::test(start_paused = true)]
 async fn the_answers_of_one_tick_do_not_pile_up_beyond_the_limit() {

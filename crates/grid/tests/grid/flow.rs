@@ -6,8 +6,8 @@ use std::time::Duration;
 use futures_util::{StreamExt as _, TryStreamExt as _, stream};
 use quorate_actor::System;
 use quorate_grid::actors::{Actors, Monitor};
-use quorate_grid::flow::{Inlet, LinkOptions, Outlet};
-use quorate_grid::{Builder, Error, Port, Signals};
+use quorate_grid::flow::{CallError, Inlet, LinkOptions, Outlet};
+use quorate_grid::{Builder, Port, Signals};
 use tokio::sync::mpsc;
 use tokio::time::{Instant, sleep, timeout};
 
@@ -17,14 +17,14 @@ use crate::actors::FOR_EVER;
 struct Ports {
     input: Port<u64>,
     asked: Port<u64>,
-    back: Port<Result<u64, Error>>,
+    back: Port<Result<u64, CallError<u64>>>,
     done: Port<u64>,
 }
 
 fn start(window: usize) -> (Inlet, Outlet, Monitor, Ports) {
     let system = Builder::new("asks");
     let (input, asked) = (system.input("in"), system.output("asked"));
-    let (back, done) = (system.input::<Result<u64, Error>>("back"), system.output("done"));
+    let (back, done) = (system.input::<Result<u64, CallError<u64>>>("back"), system.output("done"));
     input.to(asked);
     let results = back.try_map(|result| result);
     results.to(done);
@@ -46,7 +46,8 @@ async fn results_of_slow(options: LinkOptions, values: &[u64]) -> (Vec<Result<u6
     let results = outlet.link(ports.asked, options, slow).onwards();
     inlet.send_all(Signals::of(ports.input, values.to_vec())).await.unwrap();
     drop(inlet);
-    let results = results.map(|result| result.unwrap().map_err(|error| error.to_string())).collect().await;
+    let results =
+        results.map(|result| result.unwrap().map_err(|error| format!("{} at {error}", error.value))).collect().await;
     (results, began.elapsed().as_secs())
 }
 
@@ -60,7 +61,7 @@ async fn a_link_keeps_its_concurrency_and_its_order() {
 
 #[tokio::test(start_paused = true)]
 async fn errors_and_time_outs_of_a_link_are_values() {
-    let expected = vec![Err("/asked: no result within 30s".into()), Err("/asked: bad luck".into()), Ok(1)];
+    let expected = vec![Err("99 at /asked: no result within 30s".into()), Err("13 at /asked: bad luck".into()), Ok(1)];
     assert_eq!(results_of_slow(LinkOptions::default(), &[99, 13, 1]).await, (expected, 30));
 }
 
@@ -156,6 +157,15 @@ async fn a_timer_sends_after_each_period() {
     let ticks = outlet.stream(ports.asked).map_ok(|tick| (tick, began.elapsed().as_secs()));
     let send = async move { inlet.send_every(ports.input, Duration::from_secs(10), 0..3).await };
     assert_eq!(tokio::try_join!(send, ticks.try_collect::<Vec<_>>()).unwrap().1, [(0, 10), (1, 20), (2, 30)]);
+}
+
+#[tokio::test(start_paused = true)]
+async fn a_timer_takes_each_value_at_its_time() {
+    let ((inlet, outlet, _, ports), began) = (start(8), Instant::now());
+    let clock = std::iter::repeat_with(|| began.elapsed().as_secs()).take(3);
+    inlet.send_every(ports.input, Duration::from_secs(10), clock).await.unwrap();
+    drop(inlet);
+    assert_eq!(outlet.collect().await.unwrap().on(ports.asked), [10, 20, 30]);
 }
 
 #[tokio::test(start_paused = true)]

@@ -10,14 +10,15 @@ use quorate_actor::cluster::membership::Settings;
 use quorate_actor::cluster::providers::Test;
 use quorate_actor::persistence::{Journal as _, MemoryJournal};
 use quorate_actor::remote::Remote;
-use quorate_grid::deployment::{BuildId, Rollout, SubsystemChange};
+use quorate_grid::actors::Actors;
+use quorate_grid::deployment::{BuildId, Plan, Rollout, SubsystemChange};
 use quorate_grid::hosts::{Descriptor, Host, HostError, OnDeath};
 use quorate_grid::picture::Counters;
 use quorate_grid::{Builder, Port, Runner, Signals, StaticSystem};
 use tokio::time::{sleep, timeout};
 use tracing::instrument::WithSubscriber as _;
 
-use crate::hosts::around;
+use crate::hosts::{add, around};
 
 const LONG: Duration = Duration::from_secs(600);
 
@@ -190,29 +191,42 @@ impl io::Write for Log {
     }
 }
 
-/// A subsystem used to run all calls that had arrived in one go. Its host then missed heartbeats, and was evicted.
+/// All calls that had arrived used to be run in one go. A host then missed heartbeats, and was evicted.
 #[tokio::test]
 async fn slow_links_leave_their_thread_to_other_tasks() {
     let calls = Arc::new(AtomicUsize::new(0));
     let counted = calls.clone();
-    let system = around(move |input| {
-        let counted = counted.clone();
+    let system = around(|input| {
         input.inspect(move |_: &u64| {
             counted.fetch_add(1, Relaxed);
-            std::thread::sleep(Duration::from_millis(1));
+            std::thread::sleep(Duration::from_millis(2));
         })
     });
     let host = start("a", &system, &Test::new()).await;
     host.apply(Descriptor::new(1, "a", OnDeath::Wait)).await.unwrap();
-    let (inlet, _outlet) = host.open();
-    inlet.send_all(Signals::of(system.port("/in").unwrap(), 0..1_000_u64)).await.unwrap();
-    let mut seen = 0;
-    while seen < 1_000 {
-        tokio::task::yield_now().await;
-        let before = std::mem::replace(&mut seen, calls.load(Relaxed));
-        // A slow machine only makes it fewer.
-        assert!(seen - before <= 250, "{} links in a row", seen - before);
+    let (inlet, outlet, _) = Actors::new(&system).detach_all().start(&System::new()).unwrap();
+    let mut longest_queue = 0;
+    for (inlet, _outlet) in [host.open(), (inlet, outlet)] {
+        calls.store(0, Relaxed);
+        inlet.send_all(Signals::of(system.port("/in").unwrap(), 0..400_u64)).await.unwrap();
+        let mut seen = 0;
+        while seen < 400 {
+            tokio::task::yield_now().await;
+            let before = std::mem::replace(&mut seen, calls.load(Relaxed));
+            // A slow machine only makes it fewer.
+            assert!(seen - before <= 40, "{} links in a row", seen - before);
+            let queue = host.counters().systems.get("/inner").and_then(|it| it.queue_len);
+            longest_queue = longest_queue.max(queue.unwrap_or(0));
+        }
     }
+    assert!(longest_queue > 0);
+}
+
+#[test]
+fn a_plan_refuses_a_build_that_no_host_could_start() {
+    let unmarked = around::<u64, _>(|input| input.read(input.builder().state("seen", 0_u64)));
+    let plan = Plan::new((around(add).schema(), None), (unmarked.schema(), &Descriptor::new(1, "a", OnDeath::Wait)));
+    assert!(plan.unwrap_err().to_string().ends_with("/inner/seen: this state must be marked with `portable`"));
 }
 
 #[test]

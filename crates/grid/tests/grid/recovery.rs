@@ -252,6 +252,31 @@ async fn hosts_agree_on_one_of_two_descriptors_with_the_same_version() {
     assert_eq!(a.descriptor().unwrap(), b.descriptor().unwrap());
 }
 
+/// Nothing wakes it for those answers: they have come before it makes their calls again.
+#[tokio::test(start_paused = true)]
+async fn a_restored_caller_does_not_wait_for_answers_that_it_has() {
+    let system = around(|input: Contact<'_, u64>| {
+        let sum = input.builder().state("sum", 0).portable();
+        let leaf = input.builder().inner("leaf", |system| {
+            let (input, output) = (system.input::<u64>("in").crosses(), system.output("out").crosses());
+            input.to(output);
+            (input, output)
+        });
+        // A state on both sides of the call allows one run at a time.
+        let added = input.map_with(sum, |sum, number| *sum + number).through(leaf);
+        added.map_with(sum, std::mem::replace)
+    });
+    let descriptor = saved(1, "b").place("/inner/leaf", "a", OnDeath::Wait);
+    let mut flow = Flow::start(&system, &["a", "b"], descriptor).await;
+    flow.inlet.send_all(Signals::of(system.port("/in").unwrap(), [1_u64; 1_000])).await.unwrap();
+    in_time(flow.inlet.quiescent()).await.unwrap();
+    while flow.outlet.try_recv().is_some() {}
+    flow.machines.kill("b");
+    let killed = Instant::now();
+    assert_eq!(flow.ask(1).await, 1_000);
+    assert!(killed.elapsed() < Duration::from_secs(15), "{:?}", killed.elapsed());
+}
+
 /// All calls that had arrived used to be run at once, whatever the size of their answers.
 #[tokio::test(start_paused = true)]
 async fn large_answers_are_not_made_long_before_they_can_be_sent() {

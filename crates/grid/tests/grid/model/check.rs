@@ -166,6 +166,14 @@ fn a_contact_or_state_of_a_different_builder() {
 }
 
 #[test]
+fn limits_that_an_inner_system_sets() {
+    let system = Builder::new("test");
+    wire(&system);
+    system.inner("inner", |system| system.limits(quorate_grid::Limits::default()));
+    assert_eq!(faults(system), ["/inner: limits hold for all systems, so only the outermost may set them"]);
+}
+
+#[test]
 fn all_faults_are_reported_at_once() {
     let system = Builder::new("test");
     wire(&system).1.discard();
