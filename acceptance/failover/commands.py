@@ -273,7 +273,8 @@ def forget_and_elect(do: Operator, top: Database, a: Database, b: Database) -> N
     assert do("raft-leader")[0].startswith(leader.address)
     do.prints("raft-leader-hostname", leader.name)
     wait(lambda: do.attempt("raft-health").stdout == "healthy\n", "it is healthy")
-    wait(lambda: do.attempt(f"raft-elect-leader -hostname {other.name}").returncode == 0 or other.leads(), "it is elected")
+    elect = f"raft-elect-leader -hostname {other.name}"
+    wait(lambda: do.attempt(elect).returncode == 0 or other.leads(), "the other is elected")
     wait(lambda: other.leads() and do.stage.known() == 3, "the other leads")
 
 

@@ -59,9 +59,9 @@ pub struct Limits {
     /// How many signals one tick may have, and how many outputs one run: 10,000,000 by default. Each takes about 20
     /// bytes besides its value. A run's last tick can bring its outputs to twice as many.
     ///
-    /// It holds for each run, and actors and hosts have many under way. They let none go on while 65,536 signals wait
-    /// for inner systems. Between hosts with snapshots, an inner system
-    /// also keeps the bytes of all its answers to a run until that run has ended. No limit covers those.
+    /// It holds for each run. Actors and hosts have many under way, but only the oldest goes on while 65,536 signals wait
+    /// for inner systems. Between hosts with snapshots, an inner system also keeps the bytes of all its answers to a run
+    /// until that run has ended. No limit covers those.
     pub signals_max: usize,
 }
 

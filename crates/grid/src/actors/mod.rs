@@ -33,8 +33,8 @@
 //! ```
 //!
 //! Links run on the threads of the actors' runtime, so they must not block. To wait for something, use an
-//! [async link](crate::flow::Outlet::link). After 5 ms of work, an actor lets other tasks go first, though never in the
-//! middle of a run. Each works in a `tracing` span named `system`, at the level `DEBUG`.
+//! [async link](crate::flow::Outlet::link). After 5 ms of work, an actor lets other tasks go first, though it may
+//! finish up to eight runs before that. Each works in a `tracing` span named `system`, at the level `DEBUG`.
 //!
 //! # Failures
 //!

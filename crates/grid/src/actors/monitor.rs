@@ -75,8 +75,9 @@ impl Monitor {
     /// [tick time](crate::picture::SystemCounters::mean_tick_seconds).
     pub fn counters(&self) -> Counters {
         let schema = self.system.schema();
+        let Queued { inputs, running, .. } = self.queued();
         // Only its caller knows all that waits for a system.
-        let (mut counters, mut queues) = (Counters::new(schema, &self.counts()), vec![(ROOT, self.queued().running)]);
+        let (mut counters, mut queues) = (Counters::new(schema, &self.counts()), vec![(ROOT, inputs + running)]);
         for (_, gauge) in self.gauges.iter() {
             let report = lock(gauge);
             counters.systems.entry(report.load.path.clone()).or_default().mean_tick_seconds = report.mean_tick_seconds;

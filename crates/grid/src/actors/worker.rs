@@ -149,7 +149,7 @@ impl Actor for Worker {
 }
 
 impl Worker {
-    /// Works for a [`TURN`] at most. Returns whether that was too short.
+    /// Works for about a [`TURN`]. Returns whether that was too short.
     fn turn(&mut self, own: &Address<Message>, start: Instant) -> Result<bool, SendError> {
         let is_cut_short = self.stage.work(|| start.elapsed() > TURN).is_some();
         self.send_calls(own)?;

@@ -14,7 +14,7 @@ use super::reach::{Reach, Resources};
 use super::run::{Progress, Run, Surroundings, discard};
 use crate::slots::Signal;
 
-/// While so many calls have no answer, no run goes on. Each could add as many as its limits allow.
+/// While so many calls have no answer, only the oldest run goes on. Each could add as many as its limits allow.
 const UNANSWERED_MAX: usize = 1 << 16;
 
 /// How long an owner lets its stage [work](Stage::work) before the other tasks of its thread get their turn.
@@ -107,9 +107,9 @@ impl Stage {
     /// Lets each run go as far as it can. If it has stopped because it was late, it returns how many have gone on, and
     /// must be called again.
     pub(crate) fn work(&mut self, is_late: impl Fn() -> bool) -> Option<usize> {
-        let (mut blocked, mut gone_on) = (0, 0_usize);
+        let (mut blocked, mut gone_on, mut is_oldest) = (0, 0_usize, true);
         for admitted in &mut self.runs {
-            if self.calls.unanswered >= UNANSWERED_MAX {
+            if self.calls.unanswered >= UNANSWERED_MAX && !is_oldest {
                 break;
             }
             let may_go_on = match admitted.awaits {
@@ -126,11 +126,12 @@ impl Stage {
                 };
                 gone_on += 1;
                 // Reading a clock costs as much as a short run.
-                if (gone_on.is_power_of_two() || gone_on.is_multiple_of(32)) && is_late() {
+                if (gone_on.is_power_of_two() || gone_on.is_multiple_of(8)) && is_late() {
                     return Some(gone_on);
                 }
             }
             blocked |= admitted.reach;
+            is_oldest &= admitted.awaits.is_none();
         }
         None
     }

@@ -74,7 +74,7 @@ impl Inlet {
     /// Sends one of these values after each `period`, until there are no more. With `0..`, it counts ticks for ever.
     ///
     /// Each value is taken at its time, so it may be a reading of a clock. Time during which the system was full is not
-    /// made up for by a burst.
+    /// made up for by a burst. Unless the values know their number, their end is noticed after one more period.
     ///
     /// # Panics
     /// If `period` is zero.

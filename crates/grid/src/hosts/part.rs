@@ -265,7 +265,10 @@ impl Part {
             let grown = (self.runs_max + finished).min(2 * before).max(self.runs_max);
             self.runs_max = (RUN_BYTES_MAX * finished / bytes).min(grown).clamp(1, RUNS_MAX);
         }
-        self.runs_max = gone_on.map_or(self.runs_max, |runs| self.runs_max.min(TURNS_MAX * runs));
+        if let Some(runs) = gone_on {
+            // By half at most, because a turn is also late if the thread was kept waiting.
+            self.runs_max = (TURNS_MAX * runs).clamp(self.runs_max / 2, self.runs_max);
+        }
         self.saves.bytes += bytes;
     }
 
