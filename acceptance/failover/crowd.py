@@ -140,6 +140,8 @@ def measure(stage: Stage, crowd: list[Simulated]) -> None:
     """Prints the numbers, and checks those that don't depend on the machine."""
     primaries = crowd[::CLUSTER_SIZE]
     settings = {"database": {"user": "quorate", "password": "quorate"}, "api": {"port": API_PORT}}
+    # One thread answers for all. If it fell behind by a time-out, all would log in anew, and it would never catch up.
+    settings["probe_timeout"] = "15s"
     stage.start_nodes(seeds=[it.key for it in crowd[1::CLUSTER_SIZE]], recover_primaries=["*"], **settings)
     wait(lambda: all(it.writes for it in primaries) and all(it.probes for it in crowd), "all servers are watched")
     published = lambda: stage.living().request("GET", "/v1/kv/mysql/master/?keys")[1].count(b"/hostname")  # noqa: E731
