@@ -274,7 +274,8 @@ def forget_and_elect(do: Operator, top: Database, a: Database, b: Database) -> N
     do.prints("raft-leader-hostname", leader.name)
     wait(lambda: do.attempt("raft-health").stdout == "healthy\n", "it is healthy")
     elect = f"raft-elect-leader -hostname {other.name}"
-    wait(lambda: do.attempt(elect).returncode == 0 or other.leads(), "the other is elected")
+    ended = wait(lambda: "can't lead" not in (it := do.attempt(elect)).stderr and it, "the other is ready to lead")
+    assert ended.returncode == 0, ended.stderr
     wait(lambda: other.leads() and do.stage.known() == 3, "the other leads")
 
 

@@ -156,7 +156,7 @@ def measure(stage: Stage, crowd: list[Simulated]) -> None:
         print(f"{'leader' if node is leader else 'follower'}: {share:.1%} of a core, {megabytes(pid):.0f} MB")
     assert min(rates) > 0 and abs(statistics.median(rates) - OBSERVERS) < 0.5
     assert len(stage.api("GET", "all-instances")) == SERVERS
-    wait(lambda: stage.api("GET", "replication-analysis")["Details"] == [], "no server has a problem")
+    assert stage.api("GET", "replication-analysis")["Details"] == []
 
 
 def main() -> None:
