@@ -5,7 +5,7 @@
 use std::mem;
 use std::sync::{Arc, Mutex};
 
-use super::{Contact, State};
+use super::{Builder, Contact, State};
 use crate::link;
 use crate::schema::LinkKind;
 use crate::value::Value;
@@ -27,7 +27,7 @@ impl<'b, T: Value> Contact<'b, T> {
         trigger: Contact<'b, U>,
         len_max: usize,
     ) -> Contact<'b, Vec<T>> {
-        let join = Join::new(self, list);
+        let join = Join::new(self.builder, list);
         join.side("collect", self, move |list, value| {
             list.push(value);
             (list.len() >= len_max).then(|| mem::take(list))
@@ -72,7 +72,7 @@ impl<'b, T: Value> Contact<'b, T> {
         latest: State<'b, (Option<T>, Option<U>)>,
         other: Contact<'b, U>,
     ) -> Contact<'b, (T, U)> {
-        let join = Join::new(self, latest);
+        let join = Join::new(self.builder, latest);
         join.side("combine_latest", self, |(left, right), value| {
             *left = Some(value);
             left.clone().zip(right.clone())
@@ -92,8 +92,8 @@ struct Join<'b, S, U> {
 }
 
 impl<'b, S: Value, U: Value> Join<'b, S, U> {
-    fn new<T>(beside: Contact<'b, T>, state: State<'b, S>) -> Self {
-        Self { state, joined: beside.builder.unnamed_contact() }
+    fn new(builder: &'b Builder, state: State<'b, S>) -> Self {
+        Self { state, joined: builder.unnamed_contact() }
     }
 
     fn side<T: Value>(

@@ -23,8 +23,7 @@ impl<T: Value> Contact<'_, T> {
     where
         T: Serialize + DeserializeOwned,
     {
-        self.builder.0.borrow_mut().schema.contacts[self.position].is_protobuf = false;
-        self.crosses_with(serde_coder::<T>)
+        self.crosses_with(serde_coder::<T>, false)
     }
 
     /// Like [`crosses`](Self::crosses), as Protocol Buffers.
@@ -33,8 +32,7 @@ impl<T: Value> Contact<'_, T> {
     where
         T: prost::Message + Default,
     {
-        self.builder.0.borrow_mut().schema.contacts[self.position].is_protobuf = true;
-        self.crosses_with(protobuf_coder::<T>)
+        self.crosses_with(protobuf_coder::<T>, true)
     }
 
     /// Gives the signals on this input a key. If its subsystem has several instances, a descriptor can then
@@ -51,9 +49,10 @@ impl<T: Value> Contact<'_, T> {
         self
     }
 
-    fn crosses_with(self, coder: NewCoder) -> Self {
+    fn crosses_with(self, coder: NewCoder, is_protobuf: bool) -> Self {
         let draft = &mut *self.builder.0.borrow_mut();
         draft.schema.contacts[self.position].crosses = true;
+        draft.schema.contacts[self.position].is_protobuf = is_protobuf;
         draft.code.codecs.contacts.insert(self.position, coder);
         self
     }

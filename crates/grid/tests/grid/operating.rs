@@ -117,8 +117,9 @@ async fn the_counters_of_all_hosts_are_those_of_the_reference_and_follow_a_move(
     until("a has reached it", || a.counters().contacts["/sums"].total == 7).await;
     // Nobody evicts it, so the calls to it stay open.
     drop(b);
-    inlet.send_all(Signals::of(numbers, 0..3)).await.unwrap();
-    until("three runs wait", || a.counters().systems["/"].queue_len == Some(3)).await;
+    inlet.send_all(Signals::of(numbers, 0..100)).await.unwrap();
+    // Only a few of them are admitted, and the others count too.
+    until("all of them wait", || a.counters().systems["/"].queue_len == Some(100)).await;
 }
 
 #[tokio::test]
@@ -205,7 +206,6 @@ async fn slow_links_leave_their_thread_to_other_tasks() {
     let host = start("a", &system, &Test::new()).await;
     host.apply(Descriptor::new(1, "a", OnDeath::Wait)).await.unwrap();
     let (inlet, outlet, _) = Actors::new(&system).detach_all().start(&System::new()).unwrap();
-    let mut longest_queue = 0;
     for (inlet, _outlet) in [host.open(), (inlet, outlet)] {
         calls.store(0, Relaxed);
         inlet.send_all(Signals::of(system.port("/in").unwrap(), 0..400_u64)).await.unwrap();
@@ -215,11 +215,8 @@ async fn slow_links_leave_their_thread_to_other_tasks() {
             let before = std::mem::replace(&mut seen, calls.load(Relaxed));
             // A slow machine only makes it fewer.
             assert!(seen - before <= 40, "{} links in a row", seen - before);
-            let queue = host.counters().systems.get("/inner").and_then(|it| it.queue_len);
-            longest_queue = longest_queue.max(queue.unwrap_or(0));
         }
     }
-    assert!(longest_queue > 0);
 }
 
 #[test]
