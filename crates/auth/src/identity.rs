@@ -2,7 +2,7 @@
 
 use std::collections::BTreeMap;
 
-use quorate_filter::{Budget, Filter, JWT_IDENTITY, SERVICE_ACCOUNT_IDENTITY, Schema};
+use quorate_filter::{Budget, Filter, JWT_IDENTITY, Place, SERVICE_ACCOUNT_IDENTITY, Schema, Select};
 use serde_json::{Value, json};
 
 use crate::settings::JwtSettings;
@@ -44,19 +44,31 @@ impl Identity {
     /// patterns take milliseconds to compile.
     ///
     /// In Consul's filter language a missing value matches every pattern, so a token without an email address would
-    /// pass `value.email matches "@example.com$"`. Here a selector must also hold if missing claims count as empty.
+    /// pass `value.email matches "@example.com$"`. Here a selector must also hold if missing claims are compared as
+    /// empty. They are missing all the same: `"email" not in value` holds.
     pub fn matches(&self, selector: &str) -> Result<bool, String> {
         let filter = Filter::parse(selector, self.schema).map_err(|error| error.reason().to_owned())?;
-        let holds = |fields| {
-            let holds = filter.matches(fields, &mut Budget::of(SELECTOR_STEPS_MAX));
-            holds.map_err(|_| format!("the selector takes more than {SELECTOR_STEPS_MAX} steps"))
-        };
-        Ok(holds(&self.fields)? && holds(&self.completed)?)
+        let budget = || Budget::of(SELECTOR_STEPS_MAX);
+        let too_long = |_| format!("the selector takes more than {SELECTOR_STEPS_MAX} steps");
+        let holds = filter.matches(&self.fields, &mut budget()).map_err(too_long)?;
+        if !holds || self.completed == self.fields {
+            return Ok(holds);
+        }
+        filter.matches(&MissingAsEmpty(self), &mut budget()).map_err(too_long)
     }
 
     /// A field that is a single value, such as `value.team`.
     pub fn variable(&self, name: &str) -> Option<&str> {
         let (group, field) = name.split_once('.')?;
         self.completed[group][field].as_str()
+    }
+}
+
+/// The claims of a token, with those that it lacks compared as empty.
+struct MissingAsEmpty<'a>(&'a Identity);
+
+impl Select for MissingAsEmpty<'_> {
+    fn field(&self, name: &'static str) -> Place<'_> {
+        Place::WithDefaults(&self.0.fields[name], &self.0.completed[name])
     }
 }

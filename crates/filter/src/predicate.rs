@@ -126,6 +126,7 @@ fn of_key<'a>(place: &'a Place<'_>, key: &str) -> Option<Place<'a>> {
         Place::TextMap(map) => map.get(key).map(|text| Place::Text(text)),
         Place::Map(map) => map.record(key).map(Place::Made),
         Place::Json(value) => value.get(key).map(Place::Json),
+        Place::WithDefaults(value, defaults) => value.get(key).or_else(|| defaults.get(key)).map(Place::Json),
         _ => None,
     }
 }

@@ -56,7 +56,7 @@ async fn the_token_of_a_discovered_issuer_must_name_it_and_expire() {
 async fn selectors_see_mapped_claims_and_a_missing_one_matches_no_pattern() {
     let method = World::new().jwt(json!({
         "ClaimMappings": { "/a~1b/0/team": "team", "level": "level", "email": "email" },
-        "ListClaimMappings": { "groups": "groups", "level": "levels" },
+        "ListClaimMappings": { "groups": "groups", "level": "levels", "roles": "roles" },
     }));
     let claims = json!({ "iat": NOW_S, "a/b": [{ "team": "Web" }], "level": 2.9, "groups": ["ops", true, ""] });
     let identity = method.verify(&Signer(1).sign(&claims)).await.unwrap();
@@ -67,6 +67,12 @@ async fn selectors_see_mapped_claims_and_a_missing_one_matches_no_pattern() {
         (r#"value.email != """#, false),
         ("email in value", false),
         ("email not in value or value.team == Web", true),
+        (r#""email" not in value"#, true),
+        (r#"not (value contains "email") and "team" in value"#, true),
+        (r#""email" not in value or value.email matches "@example.com$""#, true),
+        (r#""team" not in value"#, false),
+        ("roles not in list and list.roles is empty and admin not in list.roles", true),
+        ("value.email != root", true),
     ] {
         assert_eq!(identity.matches(selector), Ok(holds), "{selector}");
     }
@@ -74,6 +80,14 @@ async fn selectors_see_mapped_claims_and_a_missing_one_matches_no_pattern() {
         interpolate("A-${ value.team }${value.email}-$${x}", |name| identity.variable(name)).unwrap(),
         "A-web-${x}"
     );
+}
+
+#[tokio::test]
+async fn a_token_without_any_mapped_claim_has_empty_maps() {
+    let method = World::new().jwt(json!({ "ClaimMappings": { "a": "a" }, "ListClaimMappings": { "b": "b" } }));
+    let identity = method.verify(&Signer(1).sign(&json!({ "iat": NOW_S }))).await.unwrap();
+    assert_eq!(identity.matches("value is empty and list is empty"), Ok(true));
+    assert_eq!(identity.matches("value is not empty"), Ok(false));
 }
 
 #[test]
