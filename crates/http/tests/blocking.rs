@@ -51,6 +51,75 @@ async fn a_key_wakes_its_own_watchers_only() {
 }
 
 #[tokio::test]
+async fn the_list_of_services_wakes_for_every_change_of_an_instance() {
+    let running = start(settings()).await;
+    let instance = |node: &str, id: &str, port: u16| {
+        let service = format!(r#"{{"ID":"{id}","Service":"web","Port":{port}}}"#);
+        format!(r#"{{"Node":"{node}","Address":"10.0.0.2","NodeMeta":{{"rack":"{node}"}},"Service":{service}}}"#)
+    };
+    put(&running, "/v1/catalog/register", &instance("a", "w1", 80)).await;
+    put(&running, "/v1/catalog/register", &instance("b", "w1", 80)).await;
+    let mut of_other_rack = park(&running, "/v1/catalog/services?node-meta=rack:b").await;
+    for (route, body) in [
+        ("register", instance("a", "w2", 80)),
+        ("register", instance("a", "w2", 81)),
+        ("deregister", r#"{"Node":"a","ServiceID":"w2"}"#.to_owned()),
+    ] {
+        let before = get(&running, "/v1/catalog/services").await;
+        let mut parked = Vec::new();
+        for query in ["", "?node-meta=rack:a", "?filter=ServiceName==web"] {
+            parked.push(park(&running, &format!("/v1/catalog/services{query}")).await);
+        }
+        put(&running, &format!("/v1/catalog/{route}"), &body).await;
+        for client in &mut parked {
+            assert!(client.answer(false).await.index() > before.index(), "{route} {body}");
+        }
+        assert_eq!(get(&running, "/v1/catalog/services").await.text(), before.text());
+    }
+    let mut of_all = park(&running, "/v1/catalog/services").await;
+    put(&running, "/v1/catalog/register", &instance("a", "w1", 80)).await;
+    put(&running, "/v1/catalog/register", r#"{"Node":"a","SkipNodeUpdate":true,"Check":{"Name":"c"}}"#).await;
+    assert!(of_all.is_quiet(QUIET).await && of_other_rack.is_quiet(QUIET).await);
+}
+
+#[tokio::test]
+async fn a_list_of_names_wakes_for_a_new_value() {
+    let running = start(settings()).await;
+    put(&running, "/v1/kv/config/shop/greeting", "1").await;
+    let mut names = park(&running, "/v1/kv/config/?keys").await;
+    let mut directories = park(&running, "/v1/kv/config/?keys&separator=/").await;
+    put(&running, "/v1/kv/configs", "1").await;
+    assert!(names.is_quiet(QUIET).await);
+    put(&running, "/v1/kv/config/shop/greeting", "2").await;
+    assert_eq!(names.answer(false).await.text(), r#"["config/shop/greeting"]"#);
+    assert_eq!(directories.answer(false).await.text(), r#"["config/shop/"]"#);
+}
+
+#[tokio::test]
+async fn an_empty_prefix_wakes_for_its_neighbours_and_has_the_index_of_all_keys() {
+    let running = start(settings()).await;
+    put(&running, "/v1/kv/config/shop/greeting", "1").await;
+    let path = "/v1/kv/config/shop,default/?recurse";
+    let first = get(&running, path).await.index();
+    let mut empty = [park(&running, path).await, park(&running, "/v1/kv/config/application/prod/?keys").await];
+    let mut of_missing_key = park(&running, "/v1/kv/config/shop/missing").await;
+    let mut of_full_prefix = park(&running, "/v1/kv/config/shop/?recurse").await;
+
+    put(&running, "/v1/kv/locks/a", "1").await;
+    assert!(empty[0].is_quiet(QUIET).await && empty[1].is_quiet(QUIET).await, "a distant key wakes nobody");
+    // Spring never replaces the index of an empty prefix, and must get past it from now on.
+    let again = get(&running, &format!("{path}&index={first}&wait=60s")).await;
+    assert_eq!(again.index(), get(&running, "/v1/kv/locks/a").await.index());
+
+    put(&running, "/v1/kv/config/other/greeting", "1").await;
+    for client in &mut empty {
+        let answer = client.answer(false).await;
+        assert!(answer.status == "404 Not Found" && answer.index() > again.index(), "{answer:?}");
+    }
+    assert!(of_missing_key.is_quiet(QUIET).await && of_full_prefix.is_quiet(QUIET).await);
+}
+
+#[tokio::test]
 async fn an_answer_that_was_waited_for_is_sorted_only_for_who_asked() {
     let running = start(settings()).await;
     let register = |node: &str| format!(r#"{{"Node":"{node}","Address":"10.0.0.2"}}"#);

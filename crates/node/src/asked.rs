@@ -27,7 +27,7 @@ impl Asked {
 
     /// What a waiting caller watches: the question's topics, and its own rights.
     pub(crate) fn topics(&self, state: &State) -> Vec<Topic> {
-        let mut topics = self.question.topics(state);
+        let mut topics = self.question.watched_topics(state);
         let of_rights: Vec<Topic> = self.rights.topics().filter(|topic| !topics.contains(topic)).collect();
         topics.extend(of_rights);
         topics

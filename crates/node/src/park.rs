@@ -24,6 +24,9 @@ const LINGER: Duration = Duration::from_secs(2);
 /// asked for.
 pub(crate) async fn join(node: &Handle, client: Option<IpAddr>, asked: Asked, wait: Wait) -> Result<Joined, Refusal> {
     if let Some(entry) = node.parked().find(&asked) {
+        if asked.question.has_moved_unwatched(&node.published(), wait.seen) {
+            return Ok(Joined::OldAndUnknown);
+        }
         return Ok(enter(node, client, entry, wait, None)?.unwrap_or(Joined::OldAndUnknown));
     }
     let evaluated = evaluation::ready(node, asked).await?;

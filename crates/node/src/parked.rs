@@ -6,7 +6,8 @@
 //!
 //! **What is news.** An entry knows at which indices its content was certainly the same as now ([`Unchanged`]).
 //! - A waiter with one of these indices has exactly this content, so only different content is news. A change that
-//!   touches the question without changing its answer (a filter hides it) wakes nobody.
+//!   touches the question without changing its answer (a filter hides it) wakes nobody. The content includes the
+//!   answer's signal, which stands for changes that programs wait for although the answer doesn't show them.
 //! - A waiter with any other past index may have different content and is answered immediately.
 //! - A waiter with a *newer* index has an answer from a server that is ahead of this one, and nobody here knows its
 //!   content. It is answered as soon as the question's index is larger than its own, whatever the content is then.

@@ -1,6 +1,7 @@
 //! Answers a question on a given state.
 
 use std::collections::{BTreeMap, BTreeSet};
+use std::hash::{DefaultHasher, Hash as _, Hasher as _};
 use std::sync::Arc;
 
 use quorate_filter::{self as schema, Filter, FilterError, OverBudget, Schema};
@@ -178,13 +179,22 @@ impl Evaluator {
     /// The answer on this state, as far as the caller may see it.
     pub(crate) fn evaluate(&self, state: &State, datacenter: &str, rights: &Rights) -> Result<Indexed, TooCostly> {
         let screen = Screen::new(rights);
-        let answer = self.answer(state, datacenter, &screen)?;
-        Ok(Indexed::new(self.question.index(state), answer).filtered(screen.is_filtered()))
+        let mut evaluation = Evaluation {
+            state,
+            datacenter,
+            screen: &screen,
+            filter: self.filter.run(),
+            room: Room(INSTANCES_BYTES_MAX),
+            selected: DefaultHasher::new(),
+        };
+        let answer = self.answer(&mut evaluation)?;
+        let index = self.question.index(state);
+        let signal = self.question.signal(state, rights, index).unwrap_or_else(|| evaluation.selected.finish());
+        Ok(Indexed::new(index, answer).filtered(screen.is_filtered()).with_signal(signal))
     }
 
-    fn answer(&self, state: &State, datacenter: &str, screen: &Screen<'_>) -> Result<Answer, TooCostly> {
-        let mut evaluation =
-            Evaluation { state, datacenter, screen, filter: self.filter.run(), room: Room(INSTANCES_BYTES_MAX) };
+    fn answer(&self, evaluation: &mut Evaluation<'_>) -> Result<Answer, TooCostly> {
+        let (state, datacenter, screen) = (evaluation.state, evaluation.datacenter, evaluation.screen);
         Ok(match &self.question {
             Question::Key(key) => Answer::Key(state.key(key.as_bytes()).filter(|_| screen.key(key)).cloned()),
             Question::Keys(prefix) => {
@@ -249,6 +259,8 @@ struct Evaluation<'a> {
     screen: &'a Screen<'a>,
     filter: Run<'a>,
     room: Room,
+    /// The versions of the instances that a list of services was selected from.
+    selected: DefaultHasher,
 }
 
 /// How many more bytes a list of instances may have.
@@ -312,6 +324,7 @@ impl<'a> Evaluation<'a> {
                 false => self.screen.instance(node, service),
             };
             if is_shown && self.filter.passes(&selection::instance(node, service, self.datacenter))? {
+                (&service.node, &service.id, service.stamp).hash(&mut self.selected);
                 let tags = services.entry((*service.name).into()).or_default();
                 tags.extend(service.tags.iter().map(|tag| (**tag).into()));
             }

@@ -18,6 +18,8 @@ pub struct Indexed {
     pub answer: Answer,
     /// Whether to report that entries were left out, because the caller may not read them.
     pub is_filtered: bool,
+    /// Changes with what the answer doesn't show, but its waiters must be woken for.
+    signal: u64,
     fingerprint: OnceLock<u64>,
     /// Counts the answer as memory held for clients.
     _charge: Option<Charge>,
@@ -30,12 +32,17 @@ const ENTRY_BYTES: usize = 96;
 impl Indexed {
     /// An answer with its index.
     pub fn new(index: Index, answer: Answer) -> Self {
-        Self { index, answer, is_filtered: false, fingerprint: OnceLock::new(), _charge: None }
+        Self { index, answer, is_filtered: false, signal: 0, fingerprint: OnceLock::new(), _charge: None }
     }
 
     /// The same answer, which says whether entries were left out.
     pub(crate) fn filtered(self, is_filtered: bool) -> Self {
         Self { is_filtered, ..self }
+    }
+
+    /// The same answer, which counts as different whenever this number is.
+    pub(crate) fn with_signal(self, signal: u64) -> Self {
+        Self { signal, ..self }
     }
 
     /// Roughly how much memory it takes.
@@ -55,6 +62,7 @@ impl Indexed {
         *self.fingerprint.get_or_init(|| {
             let mut hasher = DefaultHasher::new();
             self.answer.hash_content(&mut hasher);
+            self.signal.hash(&mut hasher);
             hasher.finish()
         })
     }

@@ -5,12 +5,14 @@
 //! until one of them is touched. An answer contains the state's own entries, which are shared and never change; the
 //! layers above decide how clients see them.
 //!
-//! The index of an answer is that of the last change to anything the question depends on.
+//! The index of an answer is that of the last change to anything the question depends on. For a few questions that is
+//! more than the answer shows, because programs use them as signals (`signals`).
 
 mod acl;
 mod evaluate;
 mod indexed;
 mod select;
+mod signals;
 mod summarize;
 mod summary;
 
@@ -261,9 +263,12 @@ impl Question {
     pub(crate) fn topics(&self, state: &State) -> Vec<Topic> {
         match self {
             Self::Key(key) => vec![Topic::Key(key.clone())],
+            Self::Keys(_) | Self::KeyNames { .. } if self.empty_prefix(state).is_some() => {
+                vec![Topic::KeysUnder("".into())]
+            }
             Self::Keys(prefix) | Self::KeyNames { prefix, .. } => vec![Topic::KeysUnder(prefix.clone())],
             Self::Nodes { .. } => vec![Topic::Nodes],
-            Self::Services { meta, filter } if meta.is_empty() && filter.is_empty() => vec![Topic::Services],
+            Self::Services { meta, filter } if meta.is_empty() && filter.is_empty() => vec![Topic::Instances],
             Self::Services { .. } => vec![Topic::Instances, Topic::Nodes],
             Self::Instances { service, .. } => vec![Topic::service(service)],
             Self::NodeServices { node, .. } => match state.node_by_name_or_id_prefix(node) {
