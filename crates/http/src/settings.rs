@@ -47,6 +47,8 @@ pub struct Terms {
     pub allowed_origins: Vec<Origin>,
     /// How long requests in flight may take to finish when the server stops.
     pub drain_timeout: Duration,
+    /// The agent's other settings, as `DebugConfig` of `agent/self` shows them.
+    pub debug_config: BTreeMap<&'static str, serde_json::Value>,
 }
 
 impl Default for Terms {
@@ -68,6 +70,7 @@ impl Default for Terms {
             write_networks: Vec::new(),
             allowed_origins: Vec::new(),
             drain_timeout: Duration::from_secs(5),
+            debug_config: BTreeMap::new(),
         }
     }
 }
@@ -93,8 +96,6 @@ pub struct Settings {
     pub server_port: u16,
     /// The gossip port, as shown in `agent/members`.
     pub gossip_port: u16,
-    /// The HTTP port, as shown in `agent/self`.
-    pub http_port: u16,
     /// The data directory, as shown in `agent/self`; empty if everything is in memory.
     pub data_directory: String,
     /// Whether all JSON is indented, as in Consul's development mode.
@@ -133,7 +134,6 @@ impl Default for Settings {
             advertise_address: "127.0.0.1".into(),
             server_port: 8300,
             gossip_port: 8301,
-            http_port: 8500,
             data_directory: String::new(),
             pretty_always: false,
             body_bytes_max: 4 * 1024 * 1024,

@@ -67,7 +67,6 @@ fn debug_config(
         ("DevMode", json!(settings.pretty_always)),
         // Whether there are pprof routes. Consul's `debug` command does not start without this key.
         ("EnableDebug", json!(false)),
-        ("HTTPPort", json!(settings.http_port)),
         ("KVMaxValueSize", json!(terms.kv_value_bytes_max)),
         ("MaxQueryTime", json!(go_text(terms.wait_max))),
         ("NodeID", json!(settings.node_id)),
@@ -82,7 +81,7 @@ fn debug_config(
         ("TxnMaxReqLen", json!(terms.txn_body_bytes_max)),
         ("Version", json!(settings.consul_version)),
     ];
-    entries.into_iter().map(|(name, value)| (name.into(), value)).collect()
+    terms.debug_config.clone().into_iter().chain(entries).map(|(name, value)| (name.into(), value)).collect()
 }
 
 async fn version(call: Call) -> Result<Outcome, Refused> {

@@ -1,5 +1,7 @@
 //! Converts the settings to those of each part of a server.
 
+mod debug_config;
+
 use std::path::PathBuf;
 use std::sync::Arc;
 use std::time::Duration;
@@ -122,7 +124,6 @@ pub(super) fn http_settings(settings: &Settings, id: NodeId, file_limit: Option<
         advertise_address: addresses.advertise.to_string(),
         server_port: addresses.nodes.port(),
         gossip_port: addresses.gossip.port(),
-        http_port: addresses.http.first().map_or(0, |address| address.port()),
         data_directory: match &settings.mode {
             Mode::Dev => String::new(),
             Mode::Disk(path) => path.display().to_string(),
@@ -156,5 +157,6 @@ pub(super) fn terms(settings: &Settings) -> quorate_http::Terms {
         write_networks: settings.http.write_networks.clone(),
         allowed_origins: settings.http.allowed_origins.clone(),
         drain_timeout: settings.drain,
+        debug_config: debug_config::of_agent(settings),
     }
 }
