@@ -155,7 +155,7 @@ impl Handle {
         }
     }
 
-    /// Adds subjects to a client agent's view, as a server knows them now.
+    /// Adds the subjects that a client agent's view lacks, as a server knows them now.
     pub async fn complete(
         &self,
         mut view: View,
@@ -164,12 +164,14 @@ impl Handle {
     ) -> Result<View, Refusal> {
         let rights = view.rights.as_ref().ok_or_else(Refusal::unknown_token)?;
         if let Some(parts) = &mut view.parts {
-            let learnt = subjects.into_iter().map(async |subject| {
-                let sight = Sight { rights: rights.clone(), subject };
+            let sights = subjects.into_iter().map(|subject| Sight { rights: rights.clone(), subject });
+            // A subject may have seemed unknown only because the caller's token had to be confirmed first.
+            let learnt = sights.filter(|sight| parts.get(sight).is_none()).map(async |sight| {
                 let part = learn(self, &sight, consistency).await?;
                 Ok::<_, Refusal>((sight.subject, part))
             });
-            parts.added.extend(futures_util::future::try_join_all(learnt).await?);
+            let learnt = futures_util::future::try_join_all(learnt).await?;
+            parts.added.extend(learnt);
         }
         Ok(view)
     }
