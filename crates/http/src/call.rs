@@ -6,7 +6,7 @@ use std::borrow::Cow;
 use std::sync::Arc;
 
 use futures_util::future::BoxFuture;
-use hyper::header::{AUTHORIZATION, HeaderName};
+use hyper::header::{AUTHORIZATION, HeaderName, HeaderValue};
 use quorate_base::account::Charge;
 use quorate_node as node;
 use quorate_node::{Access, AgentToken, Caller, Consistency, Resource, Rights, Served};
@@ -42,6 +42,19 @@ const TOKEN: HeaderName = HeaderName::from_static("x-consul-token");
 const NAMESPACE: HeaderName = HeaderName::from_static("x-consul-namespace");
 const PARTITION: HeaderName = HeaderName::from_static("x-consul-partition");
 
+/// The token in an `Authorization` header. Other schemes are meant for proxies, and have none.
+fn bearer_token(header: &[u8]) -> &[u8] {
+    let (scheme, token) = header.split_at(header.iter().position(u8::is_ascii_whitespace).unwrap_or(header.len()));
+    if scheme.eq_ignore_ascii_case(b"bearer") {
+        token.trim_ascii()
+    } else if scheme.is_ascii() {
+        &[]
+    } else {
+        // Nobody can say what it was meant to be.
+        header
+    }
+}
+
 impl Call {
     /// The rest of the path, decoded. The escapes were checked earlier.
     pub(crate) fn rest(&self) -> Cow<'_, [u8]> {
@@ -75,21 +88,19 @@ impl Call {
         reply::json(encode::json(value, self.pretty()))
     }
 
-    /// A header as text; empty if absent.
-    fn header(&self, name: HeaderName) -> &str {
-        self.head.headers.get(name).and_then(|value| value.to_str().ok()).unwrap_or("")
+    /// The first value of a header that is not empty; empty if there is none.
+    fn header(&self, name: HeaderName) -> &[u8] {
+        let mut values = self.head.headers.get_all(name).into_iter();
+        values.find(|value| !value.is_empty()).map_or(&[], HeaderValue::as_bytes)
     }
 
-    /// The token that the client sent. As in Consul, one in the query comes before one in a header.
+    /// The token that the client sent. As in Consul, one in the query comes before one in a header. One that can't be
+    /// read is unknown, never absent: that would give the client the agent's default token.
     fn token(&self) -> Cow<'_, str> {
-        match (self.parameters.first("token"), self.header(TOKEN)) {
-            (in_query, _) if !in_query.is_empty() => in_query,
-            (_, "") => match self.header(AUTHORIZATION).split_once(' ') {
-                Some((scheme, token)) if scheme.eq_ignore_ascii_case("bearer") => token.trim().into(),
-                _ => "".into(),
-            },
-            (_, in_header) => in_header.into(),
-        }
+        String::from_utf8_lossy(match (self.parameters.first_bytes("token"), self.header(TOKEN)) {
+            ([], []) => bearer_token(self.header(AUTHORIZATION)),
+            ([], token) | (token, _) => token,
+        })
     }
 
     /// Who is asking. A request without a token gets the agent's default one.

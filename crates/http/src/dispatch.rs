@@ -101,16 +101,19 @@ async fn answer_without_headers(server: Arc<Shared>, peer: Peer, request: Reques
     }
 }
 
-/// Checks the right to what the agent answers about itself. All other rights are checked where the request is carried out.
+/// Checks the rights that nobody checks later. All others are checked where the request is carried out.
 async fn check_own_right(call: &Call, route: &Route, place: usize) -> Result<(), Refused> {
-    match (call.server.node.acl(), route.verbs[place].needs) {
-        (None, _) if route.is_about_acls => Err(Refusal::AclsDisabled.into()),
-        // Boxed, so that other requests don't pay for this future's size.
-        (Some(_), Needs::Own(resource, access)) => {
-            Ok(Box::pin(call.rights()).await?.require(resource, access, &*call.server.settings.node_name)?)
-        }
-        _ => Ok(()),
+    let node = &call.server.node;
+    if route.is_about_acls && node.acl().is_none() {
+        return Err(Refusal::AclsDisabled.into());
     }
+    // Boxed, so that other requests don't pay for the size of these futures.
+    let (rights, resource, access) = match route.verbs[place].needs {
+        Needs::Own(resource, access) => (Box::pin(call.rights()).await?, resource, access),
+        Needs::Cluster(resource, access) => (Box::pin(node.cluster_rights(&call.caller())).await?, resource, access),
+        Needs::Nothing | Needs::To(..) | Needs::Sees(_) => return Ok(()),
+    };
+    Ok(rights.require(resource, access, &*call.server.settings.node_name)?)
 }
 
 /// A request that has passed all checks before its route.

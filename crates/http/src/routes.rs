@@ -74,6 +74,9 @@ pub enum Needs {
     Sees(Resource),
     /// This one, for the agent's own name. It is checked before the handler, which asks nobody who would refuse.
     Own(Resource, Access),
+    /// The same for what concerns the whole cluster. A client agent has the servers decide, even if it doesn't enforce
+    /// ACLs itself.
+    Cluster(Resource, Access),
 }
 
 /// What a route does for a method, and the right that the client needs.

@@ -9,12 +9,10 @@ use std::time::Duration;
 
 use bytes::Bytes;
 use futures_util::future::BoxFuture;
-use quorate_consensus::{Member, NodeId, Outcome, ProposeError, TransportError};
-use quorate_state::Operation;
+use quorate_consensus::{Member, NodeId, ProposeError, TransportError};
 use tokio::time::{Instant, timeout, timeout_at};
 
 use crate::caller::Caller;
-use crate::certificates::AuthorityRequest;
 use crate::error::{ReadError, Refusal};
 use crate::freshness::Consistency;
 use crate::handle::{Handle, LEADER_WAIT_FOR_OTHERS};
@@ -23,7 +21,8 @@ use crate::lost_leader::is_from_lost_server;
 use crate::message;
 use crate::peers::{Fault, Peers};
 use crate::question::LONG_BYTES;
-use crate::request::{Archive, Ask, Body, Proposal, Reply, Request, Wait};
+use crate::request::{Archive, Ask, Body, Reply, Request, Wait};
+use crate::retry::{Effect, Retry, is_write};
 use crate::served::{Waiting, unexpected_reply};
 
 /// A server that has not replied after this long is probed for liveness.
@@ -39,10 +38,9 @@ pub(crate) fn server_to_ask(node: &Handle, request: &Request, refusal: &Refusal)
     if matches!(&request.body, Body::Propose(proposal) if proposal.term.is_some()) {
         return None;
     }
-    match refusal {
-        Refusal::NotRead(ReadError::NotLeader { leader }) => Some(leader.clone()),
-        Refusal::NotWritten(ProposeError::NotLeader { leader: Some(leader) }) => Some(leader.clone()),
-        _ => None,
+    match Retry::after(refusal) {
+        Retry::At(leader) => Some(leader),
+        Retry::Elsewhere | Retry::OutcomeUnknown | Retry::Never => None,
     }
 }
 
@@ -114,11 +112,9 @@ impl Forwarded {
             // While no server responds, a read should not wait for a connection. A write should: it may have just gone
             // through.
             let is_lost = self.node.leaderless_since().is_some() && !is_write(&self.request.body);
-            let give_up = (is_lost && until.is_none()).then(|| match self.request.body {
-                Body::Ask(_) | Body::Explain(..) | Body::Execute(..) | Body::Resolve if was_lost => {
-                    self.node.patience(started).min(started + self.node.read_wait())
-                }
-                _ => self.node.patience(started),
+            let give_up = (is_lost && until.is_none()).then(|| match Effect::of(&self.request.body) {
+                Effect::Query if was_lost => self.node.patience(started).min(started + self.node.read_wait()),
+                Effect::Query | Effect::Idempotent | Effect::Write => self.node.patience(started),
             });
             let sent = match give_up {
                 Some(give_up) => timeout_at(give_up, self.send()).await.unwrap_or_else(|_| Err(unreachable(false))),
@@ -134,7 +130,11 @@ impl Forwarded {
                 }
                 Err(failure) => failure,
             };
-            let Some(next) = next_server(&refusal) else { return Err(refusal) };
+            let next = match Retry::after(&refusal) {
+                Retry::At(leader) => Some(leader),
+                Retry::Elsewhere => None,
+                Retry::OutcomeUnknown | Retry::Never => return Err(refusal),
+            };
             self.node.contact_lost();
             if fault != Fault::Unreachable && until.is_some() && sent_at.elapsed() >= self.node.leader_wait() {
                 // The query was parked on a server that was up until a moment ago.
@@ -160,10 +160,10 @@ impl Forwarded {
     /// cause.
     fn is_hopeless(&self, started: Instant, failures: usize) -> bool {
         const MINORITY_MAX: usize = 2;
-        matches!(
-            &self.request.body,
-            Body::Ask(Ask { wait: None, .. }) | Body::Explain(..) | Body::Execute(..) | Body::Resolve
-        ) && failures > MINORITY_MAX
+        let waits = matches!(&self.request.body, Body::Ask(Ask { wait: Some(_), .. }));
+        Effect::of(&self.request.body) == Effect::Query
+            && !waits
+            && failures > MINORITY_MAX
             && started.elapsed() + LEADER_WAIT_FOR_OTHERS >= self.node.read_wait()
     }
 
@@ -181,15 +181,8 @@ impl Forwarded {
             Ok(server) => self.send_to(&server).await,
             Err(failure) => Err(failure),
         };
-        let has_failed = |failure: &Failure| {
-            next_server(&failure.refusal).is_some()
-                || matches!(
-                    failure.refusal,
-                    Refusal::NotWritten(ProposeError::Timeout { .. } | ProposeError::LeadershipLost)
-                )
-        };
         let fault = match &sent {
-            Err(failure) if has_failed(failure) => Some(failure.fault),
+            Err(failure) if Retry::after(&failure.refusal) != Retry::Never => Some(failure.fault),
             // Nothing changes on that server, so the next wait should go elsewhere.
             Ok(Reply::Answered(answered)) if self.wait().is_some() && is_from_lost_server(answered.freshness) => {
                 Some(Fault::Refused)
@@ -258,11 +251,13 @@ impl Failure {
     fn of(error: &TransportError, is_write: bool, started: Instant) -> Self {
         match error {
             TransportError::Unreachable(_) => unreachable(is_write),
-            _ if is_write => {
+            TransportError::Failed(_) | TransportError::Refused(_) if is_write => {
                 let waited_ms = started.elapsed().as_millis() as u64;
                 Self { refusal: ProposeError::Timeout { waited_ms }.into(), fault: Fault::Silent }
             }
-            _ => Self { refusal: ReadError::NoLeader.into(), fault: Fault::Silent },
+            TransportError::Failed(_) | TransportError::Refused(_) => {
+                Self { refusal: ReadError::NoLeader.into(), fault: Fault::Silent }
+            }
         }
     }
 
@@ -282,18 +277,6 @@ fn unreachable(is_write: bool) -> Failure {
 fn read(answer: &[u8]) -> Result<Reply, Failure> {
     let reply = message::decode_reply(answer).unwrap_or_else(|error| Err(Refusal::Other(error.to_string())));
     reply.map_err(Failure::answered)
-}
-
-/// What to do after a refusal: `None` if it is final. Otherwise a different server may answer; the inner value names
-/// it, if known.
-fn next_server(refusal: &Refusal) -> Option<Option<Server>> {
-    match refusal {
-        Refusal::NotRead(ReadError::NotLeader { leader }) => Some(Some(leader.clone())),
-        Refusal::NotWritten(ProposeError::NotLeader { leader }) => Some(leader.clone()),
-        Refusal::NotRead(ReadError::NoLeader | ReadError::Stopped(_))
-        | Refusal::NotWritten(ProposeError::Stopped { outcome: Outcome::Unchanged, .. }) => Some(None),
-        _ => None,
-    }
 }
 
 impl Handle {
@@ -399,12 +382,6 @@ impl Handle {
             if request.caller.is_itself() {
                 request.caller = Caller::anonymous();
             }
-            // Even while ACLs are off: these would outlast switching them on.
-            if let Body::Propose(Proposal { operation: Operation::SetAuthority(..) | Operation::Acl(_), .. }) =
-                request.body
-            {
-                return Err(Refusal::denied("only servers may propose this"));
-            }
         }
         Ok((request, format))
     }
@@ -417,21 +394,6 @@ pub enum Asker {
     Server,
     /// A client agent, at this address.
     Client(std::net::IpAddr),
-}
-
-/// Whether it matters if a request is carried out twice.
-fn is_write(body: &Body) -> bool {
-    match body {
-        Body::Propose(_)
-        | Body::Govern(_)
-        | Body::Authority(AuthorityRequest::Rotate)
-        | Body::Acl(_)
-        | Body::Login(_)
-        | Body::Control(_)
-        | Body::Logout => true,
-        Body::Txn(txn) => txn.writes,
-        _ => false,
-    }
 }
 
 #[cfg(test)]

@@ -61,6 +61,7 @@ mod question;
 mod reads;
 mod request;
 mod restore;
+mod retry;
 mod rights;
 #[cfg(feature = "sabotage")]
 mod sabotage;

@@ -68,7 +68,7 @@ impl Handle {
     async fn serve_now(&self, caller: &Caller, body: &Body) -> Result<Reply, Refusal> {
         let rights = self.admit(caller, body).await?;
         Ok(match body {
-            Body::Propose(Proposal { operation, term }) => match self.without_effect(operation).await? {
+            Body::Propose(Proposal { operation, term }) => match self.without_effect(&rights, operation).await? {
                 Some(response) => Reply::Written(response),
                 None => Reply::Written(self.commit(operation, *term).await?),
             },

@@ -3,13 +3,14 @@
 
 mod running;
 
-use std::io::Read as _;
+use std::io::{Read as _, Write as _};
+use std::net::TcpStream;
 use std::os::unix::fs::PermissionsExt as _;
 use std::path::Path;
 
 use quorate_http::Needs;
 use quorate_node::{Access, Resource};
-use running::{Agent, RUNNING, Scratch, wait_until};
+use running::{Agent, RUNNING, Scratch, free_port, wait_until};
 use serde_json::{Value, json};
 
 const MANAGEMENT: &str = "5ec2e700-0000-4000-8000-00000000000a";
@@ -70,7 +71,11 @@ struct Filled {
 
 impl Filled {
     fn start() -> Self {
-        let agent = Agent::start_in_memory(&[&format!("-node={NAME}"), &configuration("")]);
+        Self::start_with(&[])
+    }
+
+    fn start_with(flags: &[&str]) -> Self {
+        let agent = Agent::start_in_memory(&[&[&*format!("-node={NAME}"), &configuration("")], flags].concat());
         manage(&agent, "PUT", "/v1/agent/service/register", Self::service());
         wait_until("the service is in the catalog", || {
             manage(&agent, "GET", &format!("/v1/health/checks/{NAME}"), Value::Null)[0].is_object()
@@ -135,7 +140,7 @@ fn each_route_holds_to_the_right_that_it_states() {
         let send = |token: &str| ask(agent, token, method, &target, &body.to_string());
         let without = |resource, access| send(&token(agent, &number.to_string(), &all_but(resource, access)));
         match needs {
-            Needs::To(resource, access) | Needs::Own(resource, access) => {
+            Needs::To(resource, access) | Needs::Own(resource, access) | Needs::Cluster(resource, access) => {
                 let (status, text) = without(resource, access);
                 // A transaction reports its steps. The name of a query is not given away.
                 assert_eq!(status, if pattern == "/v1/txn" { 409 } else { 403 }, "{method} {target}: {text}");
@@ -161,6 +166,72 @@ fn each_route_holds_to_the_right_that_it_states() {
 }
 
 #[test]
+fn a_client_agent_with_laxer_acls_opens_nothing_of_the_cluster() {
+    let port = free_port();
+    let filled = Filled::start_with(&[&format!("-serf-lan-port={port}")]);
+    let scratch = Scratch::new("acl-lax-client");
+    // Without an `acl` block, and with one that allows by default.
+    for (name, acl) in [("plain", "-hcl=server = false"), ("lax", "-hcl=acl { enabled = true }")] {
+        let (node, data) = (format!("-node={name}"), format!("-data-dir={}", scratch.path(name)));
+        let client = Agent::start(&["-bind=127.0.0.1", &node, &data, &format!("-retry-join=127.0.0.1:{port}"), acl]);
+        let configuration = |token| ask(&client, token, "GET", "/v1/operator/raft/configuration", "").0;
+        wait_until("it has found the server", || configuration(MANAGEMENT) == 200);
+        for (method, pattern, needs) in quorate_http::routes() {
+            let is_about_acls = pattern.starts_with("/v1/acl/");
+            // These follow the agent's own configuration, as in Consul.
+            let is_local = match pattern {
+                "/v1/agent/force-leave/" => name == "lax",
+                "/v1/event/list" => true,
+                _ => pattern.starts_with("/v1/agent/") || pattern.starts_with("/v1/acl/templated-"),
+            };
+            if is_local || needs == Needs::Nothing {
+                continue;
+            }
+            let (target, body) = filled.request(pattern);
+            let (status, text) = ask(&client, "", method, &target, &body.to_string());
+            let is_closed = match needs {
+                Needs::Sees(_) => text.matches(NAME).count() <= usize::from(pattern.ends_with("execute")),
+                _ if is_about_acls && name == "plain" => status == 401,
+                _ if pattern == "/v1/txn" => status == 409,
+                // The agent finds what is wrong with some requests before it asks a server.
+                _ => status == 403 || is_about_acls && status == 400,
+            };
+            assert!(is_closed, "{name}: {method} {target}: {status} {text}");
+        }
+    }
+    assert_eq!(manage(&filled.agent, "GET", &format!("/v1/kv/{NAME}?raw"), Value::Null), NAME, "nothing was changed");
+}
+
+#[test]
+fn a_token_that_cannot_be_read_does_not_get_the_default_token() {
+    let agent = Agent::start_in_memory(&[&configuration("")]);
+    manage(&agent, "PUT", "/v1/agent/token/default", json!({ "Token": MANAGEMENT }));
+    let status = |query: &str, headers: &[u8]| {
+        let mut stream = TcpStream::connect(agent.address()).unwrap();
+        let line = format!("GET /v1/kv/a{query} HTTP/1.1\r\nHost: a\r\nConnection: close\r\n");
+        stream.write_all(&[line.as_bytes(), headers, b"\r\n\r\n"].concat()).unwrap();
+        let mut answer = String::new();
+        stream.read_to_string(&mut answer).unwrap();
+        answer[9..12].to_owned()
+    };
+    for absent in [&b"X-Consul-Token: "[..], b"Authorization: Basic dTpw", b"Authorization: Bearer "] {
+        assert_eq!(status("", absent), "404", "{}", absent.escape_ascii());
+    }
+    for unreadable in [
+        &b"X-Consul-Token: \xef\xbb\xbfsecret"[..],
+        b"X-Consul-Token: s\xe9cret",
+        b"X-Consul-Token: \r\nX-Consul-Token: secret",
+        b"Authorization: Bearer \xef\xbb\xbfsecret",
+        b"Authorization: Bearer \xc2\xa0",
+        b"Authorization: Bearer\tsecret",
+        b"Authorization: \xef\xbb\xbfBearer secret",
+    ] {
+        assert_eq!(status("", unreadable), "403", "{}", unreadable.escape_ascii());
+    }
+    assert_eq!(status("?token=%ff", b"Accept: */*"), "403");
+}
+
+#[test]
 fn secrets_stay_out_of_logs_metrics_errors_and_the_lists_of_readers() {
     let agent = Agent::start_in_memory(&["-log-level=TRACE", &configuration("")]);
     let reader = token(&agent, "reader", &all_but(Resource::Acl, Access::Write));
@@ -182,6 +253,29 @@ fn secrets_stay_out_of_logs_metrics_errors_and_the_lists_of_readers() {
     manage(&agent, "PUT", "/v1/agent/service/deregister/web", Value::Null);
     seen += &agent.log_up_to("Deregistering service");
     assert!(seen.contains("hidden") && !seen.contains(MANAGEMENT) && !seen.contains(&reader), "{seen}");
+}
+
+#[test]
+fn the_debug_config_has_the_settings_in_force() {
+    let dns = free_port();
+    let flags = [&*format!("-dns-port={dns}"), "-domain=example", "-hcl=enable_local_script_checks = true"];
+    let agent = Filled::start_with(&flags).agent;
+    let shown = &manage(&agent, "GET", "/v1/agent/self", Value::Null)["DebugConfig"];
+    for (name, expected) in [
+        ("DNSPort", json!(dns)),
+        ("DNSAddrs", json!([format!("tcp://127.0.0.1:{dns}"), format!("udp://127.0.0.1:{dns}")])),
+        ("DNSDomain", json!("example")),
+        ("HTTPAddrs", json!([format!("tcp://{}", agent.address())])),
+        ("HTTPSPort", json!(-1)),
+        ("GRPCPort", json!(-1)),
+        ("ConnectEnabled", json!(false)),
+        ("BindAddr", json!("127.0.0.1")),
+        ("EnableLocalScriptChecks", json!(true)),
+        ("EnableRemoteScriptChecks", json!(false)),
+    ] {
+        assert_eq!(shown[name], expected, "{name}");
+    }
+    assert_eq!(shown["ACLResolverSettings"]["ACLDefaultPolicy"], "deny");
 }
 
 #[test]

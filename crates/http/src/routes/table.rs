@@ -5,7 +5,7 @@ use hyper::Method;
 use quorate_node::Access::{Read, Write};
 use quorate_node::Resource::{Acl, Agent, Event, Key, Keyring, Mesh, Node, Operator, Query, Service, Session};
 
-use super::Needs::{self, Nothing, Own, Sees, To};
+use super::Needs::{self, Cluster, Nothing, Own, Sees, To};
 use super::acl::{login, own, read, write};
 use super::mesh::{self, NO_MESH, NO_PEERING};
 use super::{
@@ -86,10 +86,10 @@ const SERVED: &[Entry] = &[
             delete(To(Keyring, Write), keyring::REMOVE),
         ],
     ),
-    ("/v1/operator/raft/configuration", &[get(Own(Operator, Read), raft::CONFIGURATION)]),
-    ("/v1/operator/raft/peer", &[delete(Own(Operator, Write), raft::REMOVE)]),
+    ("/v1/operator/raft/configuration", &[get(Cluster(Operator, Read), raft::CONFIGURATION)]),
+    ("/v1/operator/raft/peer", &[delete(Cluster(Operator, Write), raft::REMOVE)]),
     // These two are newer than 1.13.
-    ("/v1/operator/raft/transfer-leader", &[post(Own(Operator, Write), raft::TRANSFER)]),
+    ("/v1/operator/raft/transfer-leader", &[post(Cluster(Operator, Write), raft::TRANSFER)]),
     ("/v1/operator/usage", &[get(To(Operator, Read), summary::USAGE)]),
     ("/v1/query", &[get(Sees(Query), query::LIST), post(To(Query, Write), query::CREATE)]),
     (
@@ -108,7 +108,7 @@ const SERVED: &[Entry] = &[
     ("/v1/session/list", &[get(Sees(Session), session::LIST)]),
     ("/v1/session/node/", &[get(Sees(Session), session::NODE)]),
     ("/v1/session/renew/", &[put(To(Session, Write), session::RENEW)]),
-    ("/v1/snapshot", &[get(To(Acl, Write), snapshot::GET), put(Own(Acl, Write), snapshot::PUT)]),
+    ("/v1/snapshot", &[get(To(Acl, Write), snapshot::GET), put(Cluster(Acl, Write), snapshot::PUT)]),
     ("/v1/status/leader", &[get(Nothing, status::LEADER)]),
     // Our own, for proxies and orchestration.
     ("/v1/status/leader-check", &[get(Nothing, status::LEADER_CHECK)]),
@@ -233,8 +233,8 @@ const MESH: &[Entry] = &[
     ("/v1/peering/token", &[post(Nothing, NO_PEERING)]),
     ("/v1/peerings", &[get(Nothing, NO_PEERING)]),
     // Newer than 1.13.
-    ("/v1/exported-services", &[get(Own(Mesh, Read), mesh::SHARED_SERVICES)]),
-    ("/v1/imported-services", &[get(Own(Mesh, Read), mesh::SHARED_SERVICES)]),
+    ("/v1/exported-services", &[get(Cluster(Mesh, Read), mesh::SHARED_SERVICES)]),
+    ("/v1/imported-services", &[get(Cluster(Mesh, Read), mesh::SHARED_SERVICES)]),
     ("/v1/internal/service-virtual-ip", &[put(Nothing, NO_MESH)]),
 ];
 

@@ -10,8 +10,9 @@ use crate::caller::Caller;
 use crate::client::Client;
 use crate::error::Refusal;
 use crate::forward::Forwarded;
+use crate::freshness::Consistency;
 use crate::handle::Handle;
-use crate::request::{Body, Reply, Request};
+use crate::request::{Body, Reply, Request, StatusFreshness};
 use crate::rights::{ACLS_TAG, AclConfig, Bearer, DefaultPolicy, DownPolicy, Held, Holder, Rights, Source};
 use crate::served::unexpected_reply;
 
@@ -63,6 +64,20 @@ impl Handle {
             }
             (rights, _) => rights,
         }
+    }
+
+    /// The rights of a caller for what concerns the whole cluster. On a client agent the servers decide, whatever its own
+    /// configuration says about ACLs.
+    pub async fn cluster_rights(&self, caller: &Caller) -> Result<Rights, Refusal> {
+        if self.is_server() {
+            return self.rights(caller).await;
+        }
+        if self.server_to_ask().is_none() {
+            // Until this agent has found a server, it can't know whether they enforce ACLs.
+            let status = Request::local(Body::Status(StatusFreshness::After(Consistency::STALE)));
+            Forwarded::new(self.clone(), status, None).waiting().await?;
+        }
+        self.rights_by_servers(caller).await
     }
 
     /// The rights that the servers give a caller now, by their own default policy. No cache and no `down_policy` applies.

@@ -1,5 +1,6 @@
 //! Access control: finds the [`Rights`](crate::Rights) of a caller (`resolve`, `lookup`), decides whether they cover a request
-//! (`needs`), and carries out changes to tokens, policies and roles (`write`) and logins (`login`) at the leader.
+//! (`admission`, `needs`), and carries out changes to tokens, policies and roles (`write`) and logins (`login`) at the
+//! leader.
 //!
 //! **Invariants**
 //! - Whatever reads or writes the state is decided by a server, on a state that is as fresh as the request asks for. A
@@ -7,6 +8,7 @@
 //! - An answer is screened while it is computed, and its caller's rights are part of the key under which it is shared.
 //! - A question that waits also watches its caller's rights.
 
+mod admission;
 mod login;
 mod lookup;
 mod needs;

@@ -2,121 +2,31 @@
 //!
 //! A write needs the right to what it names and to what it would replace. Consul skips the second in a few places: for
 //! checks, for services in transactions, and for a node that is renamed by its id. We don't.
+//!
+//! No match here has a wildcard arm: a new kind of request doesn't compile until it says what it needs.
+
+#![deny(clippy::wildcard_enum_match_arm)]
 
 use quorate_state::{
-    CatalogVerb, Changes, Check, Command, Deregistration, KeyOperation, KeyVerb, Node, Operation, PreparedQuery,
-    Registration, Response, SERVER_SERVICE, Service, SessionId, State, TxnError, TxnOperation,
+    CatalogVerb, Check, Deregistration, KeyOperation, KeyVerb, Node, Operation, PreparedQuery, Registration,
+    SERVER_SERVICE, Service, SessionId, State, TxnError, TxnOperation,
 };
 use uuid::Uuid;
 
-use crate::caller::Caller;
 use crate::certificates::AuthorityRequest;
-use crate::error::{ProposeError, ReadError, Refusal};
-use crate::freshness::Consistency;
+use crate::error::Refusal;
 use crate::handle::Handle;
 use crate::pool::{KeyRequest, PoolRequest};
 use crate::question::{AclQuestion, Question, SummaryQuestion};
-use crate::request::{AclRequest, Body, Proposal};
+use crate::request::Body;
 use crate::rights::Access::{List, Read, Write};
 use crate::rights::{Resource, Rights};
 
 type Decision = Result<(), Refusal>;
 
-/// Whose knowledge of the caller's token decides about a request.
-enum Judge {
-    /// Nobody's: the token is not even looked at.
-    Nobody,
-    /// This agent's.
-    Agent,
-    /// That of a server, although this agent carries out the request: it acts on the whole cluster.
-    ServerFromAfar,
-    /// That of a server whose state is this fresh.
-    Server(Consistency),
-    /// The leader's.
-    Leader,
-}
-
-fn judge(body: &Body) -> Judge {
-    match body {
-        Body::Status(_) | Body::Counts | Body::Datacenters | Body::Position(_) | Body::Resolve => Judge::Nobody,
-        Body::Acl(AclRequest::Bootstrap(_)) | Body::Login(_) | Body::Logout => Judge::Nobody,
-        // No token is enough: see `is_for_servers`.
-        Body::Control(_) => Judge::Nobody,
-        // The query's own token may stand in for the caller's.
-        Body::Execute(..) => Judge::Nobody,
-        // Roots are public, and an intro token is checked while it is answered.
-        Body::Authority(AuthorityRequest::Roots | AuthorityRequest::Introduce(..)) => Judge::Nobody,
-        Body::Authority(AuthorityRequest::Rotate | AuthorityRequest::Sign(_)) => Judge::Leader,
-        Body::Pool(PoolRequest::Keys { .. }) | Body::Fire(_) => Judge::ServerFromAfar,
-        Body::Pool(_) | Body::Events(_) => Judge::Agent,
-        Body::Ask(ask) => Judge::Server(ask.consistency),
-        Body::Txn(txn) if !txn.writes => Judge::Server(txn.consistency),
-        Body::Save(consistency) | Body::Explain(_, consistency) => Judge::Server(*consistency),
-        Body::ReportCoordinate(_) => Judge::Server(Consistency::STALE),
-        Body::Propose(_) | Body::Txn(_) | Body::RenewSession(_) | Body::Govern(_) | Body::Servers | Body::Acl(_) => {
-            Judge::Leader
-        }
-    }
-}
-
-/// Whether only a server itself may ask this, even while ACLs are off.
-fn is_for_servers(body: &Body) -> bool {
-    matches!(body, Body::Control(_) | Body::Propose(Proposal { operation: Operation::Documents(_), .. }))
-}
-
 impl Handle {
-    /// The caller's rights, if they cover a request. If a different node has to decide, the error names it.
-    pub(crate) async fn admit(&self, caller: &Caller, body: &Body) -> Result<Rights, Refusal> {
-        if is_for_servers(body) && !(caller.is_itself() && self.is_server()) {
-            return Err(Refusal::denied("only servers may ask this"));
-        }
-        let rights = match judge(body) {
-            _ if caller.is_itself() => return Ok(Rights::all(caller.clone())),
-            // Whatever this agent's own configuration says about ACLs.
-            Judge::ServerFromAfar if !self.is_server() => self.rights_by_servers(caller).await?,
-            _ if self.acl().is_none() => return Ok(Rights::all(caller.clone())),
-            Judge::Nobody => return Ok(Rights::all(caller.clone())),
-            Judge::Agent | Judge::ServerFromAfar => self.rights(caller).await?,
-            Judge::Server(consistency) => {
-                self.ready(consistency).await?;
-                self.rights_in_state(caller).await?
-            }
-            Judge::Leader => {
-                let led = if let Body::Acl(_) = body { self.lead_for_acls().await } else { self.lead_now().await };
-                led.map_err(|error| if let Body::Propose(_) = body { not_written(error) } else { error.into() })?;
-                self.rights_in_state(caller).await?
-            }
-        };
-        self.check_body(&rights, body)?;
-        Ok(rights)
-    }
-
-    /// Makes sure that this server leads. Even to be forwarded, ACL requests need the format that is active once the
-    /// ACL system is set up.
-    pub(crate) async fn lead_for_acls(&self) -> Result<(), ReadError> {
-        let led = self.lead_now().await;
-        if self.is_server() {
-            self.acls_set_up().await;
-        }
-        led
-    }
-
-    /// The response to an operation that needs no right because it names something that doesn't exist. Without this,
-    /// anybody could write to the log.
-    pub(crate) async fn without_effect(&self, operation: &Operation) -> Result<Option<Response>, Refusal> {
-        if self.acl().is_none() || !names_nothing(operation, &self.published()) {
-            return Ok(None);
-        }
-        // A leader that was deposed may only not know about it.
-        self.ready(Consistency::Consistent).await.map_err(not_written)?;
-        let mut state = State::clone(&self.published());
-        Ok(names_nothing(operation, &state).then(|| {
-            let command = Command { now_ms: 0, operation: operation.clone() };
-            state.apply(state.index() + 1, command, &mut Changes::default())
-        }))
-    }
-
-    fn check_body(&self, rights: &Rights, body: &Body) -> Decision {
+    /// Whether rights cover a request.
+    pub(super) fn check_body(&self, rights: &Rights, body: &Body) -> Decision {
         let state = self.published();
         let check = Needs { rights, state: &state };
         match body {
@@ -132,11 +42,17 @@ impl Handle {
             Body::Servers => rights.require(Resource::Operator, Read, ""),
             Body::ReportCoordinate(report) => check.node(&report.node),
             Body::Pool(request) => check_pool(rights, request, self.name()),
+            // It would reach the log without a single right to write.
+            Body::Txn(txn) if txn.writes && txn.is_understood() && !txn.operations.iter().any(writes) => {
+                Err(Refusal::denied("a transaction that only reads can't be sent as a write"))
+            }
             // These are checked step by step, or screened, while they are answered.
             Body::Txn(_) | Body::Events(_) | Body::Explain(..) | Body::Execute(..) => Ok(()),
             Body::Status(_) | Body::Counts | Body::Datacenters | Body::Position(_) | Body::Resolve => Ok(()),
-            Body::Login(_) | Body::Logout | Body::Control(_) => Ok(()),
+            Body::Login(_) | Body::Logout => Ok(()),
             Body::Authority(AuthorityRequest::Roots | AuthorityRequest::Introduce(..)) => Ok(()),
+            // No rule grants this.
+            Body::Control(_) => Err(Refusal::denied_without_reason()),
         }
     }
 
@@ -159,12 +75,32 @@ impl Handle {
                 Some(name) if !rights.allows(Resource::Acl, Write, "") => {
                     rights.require(Resource::Query, Read, name).map_err(|_| Refusal::denied_without_reason())
                 }
-                _ => Ok(()),
+                Some(_) | None => Ok(()),
             },
             Question::Acl(_) if self.acl().is_none() => Err(Refusal::AclsDisabled),
             Question::Acl(AclQuestion::OwnToken) => Ok(()),
             Question::Acl(_) => rights.require(Resource::Acl, Read, ""),
-            _ => Ok(()),
+            Question::Keys(_)
+            | Question::KeyNames { .. }
+            | Question::Nodes { .. }
+            | Question::Services { .. }
+            | Question::Instances { .. }
+            | Question::NodeServices { .. }
+            | Question::NodeChecks { .. }
+            | Question::ServiceChecks { .. }
+            | Question::ChecksIn { .. }
+            | Question::Health(_)
+            | Question::Summary(SummaryQuestion::Nodes(_) | SummaryQuestion::Node(_) | SummaryQuestion::Services(_))
+            | Question::NodeEntries(_)
+            | Question::Session(_)
+            | Question::NodeSessions(_)
+            | Question::Sessions
+            | Question::Coordinates(_)
+            | Question::NodesAt(_)
+            | Question::InstancesAt(_)
+            | Question::Queries => Ok(()),
+            // The answer is only an index, and every answer has one.
+            Question::NodeChange(_) => Ok(()),
         }
     }
 
@@ -180,7 +116,8 @@ impl Handle {
     }
 }
 
-fn names_nothing(operation: &Operation, state: &State) -> bool {
+/// Whether an operation needs no right on this state, because it can't change anything.
+pub(super) fn is_void(operation: &Operation, state: &State) -> bool {
     match operation {
         Operation::SessionDestroy(id) => state.session(*id).is_none(),
         Operation::QueryDelete(id) => state.query(*id).is_none(),
@@ -189,16 +126,56 @@ fn names_nothing(operation: &Operation, state: &State) -> bool {
         Operation::QueryCreate(query) => {
             query.acl_name().is_none() && query.session.is_none_or(|id| state.session(id).is_none())
         }
-        _ => false,
+        Operation::Register(registration) => {
+            // The state refuses a check of an unknown service.
+            let is_refused = |check: &Check| {
+                !check.service_id.is_empty() && state.service_on(&registration.node.name, &check.service_id).is_none()
+            };
+            registration.service.is_none()
+                && registration.checks.iter().all(is_refused)
+                && keeps_node(registration, state)
+        }
+        Operation::UpdateCoordinates(updates) => updates.is_empty(),
+        Operation::Key(_)
+        | Operation::Txn(_)
+        | Operation::SessionCreate(_)
+        | Operation::Deregister(_)
+        | Operation::Reap(_)
+        | Operation::Restore(_)
+        | Operation::ActivateFormat(_)
+        | Operation::SetAutopilot(..)
+        | Operation::SetAuthority(_)
+        | Operation::Acl(_)
+        | Operation::Documents(_) => false,
     }
 }
 
-/// The error of a write that only the leader may decide about. It must say that nothing was written.
-fn not_written(error: ReadError) -> Refusal {
-    match error {
-        ReadError::NotLeader { leader } => ProposeError::NotLeader { leader: Some(leader) }.into(),
-        ReadError::NoLeader => ProposeError::NotLeader { leader: None }.into(),
-        error => error.into(),
+/// Whether a registration's node exists, and stays as it is.
+fn keeps_node(Registration { node, skip_node_update, .. }: &Registration, state: &State) -> bool {
+    state.node(&node.name).is_some_and(|old| *skip_node_update || **old == Node { stamp: old.stamp, ..node.clone() })
+}
+
+/// Whether a step of a transaction can change anything.
+fn writes(step: &TxnOperation) -> bool {
+    match step {
+        TxnOperation::Key(KeyOperation { verb, .. }) => match verb {
+            KeyVerb::Set(_)
+            | KeyVerb::Cas(..)
+            | KeyVerb::Lock(..)
+            | KeyVerb::Unlock(..)
+            | KeyVerb::Delete
+            | KeyVerb::DeleteCas(_)
+            | KeyVerb::DeleteTree => true,
+            KeyVerb::Get
+            | KeyVerb::GetOrEmpty
+            | KeyVerb::GetTree
+            | KeyVerb::CheckIndex(_)
+            | KeyVerb::CheckSession(_)
+            | KeyVerb::CheckNotExists => false,
+        },
+        TxnOperation::Node(verb, _) | TxnOperation::Service(verb, _) | TxnOperation::Check(verb, _) => {
+            *verb != CatalogVerb::Get
+        }
     }
 }
 
@@ -221,13 +198,13 @@ pub fn proxy_destination(service: &Service) -> Option<String> {
 }
 
 /// Decides about writes, whose needs may depend on what they replace.
-struct Needs<'a> {
-    rights: &'a Rights,
-    state: &'a State,
+pub(super) struct Needs<'a> {
+    pub(super) rights: &'a Rights,
+    pub(super) state: &'a State,
 }
 
 impl Needs<'_> {
-    fn operation(&self, operation: &Operation) -> Decision {
+    pub(super) fn operation(&self, operation: &Operation) -> Decision {
         match operation {
             Operation::Key(operation) => self.key(operation),
             Operation::SessionCreate(session) => {
@@ -243,13 +220,13 @@ impl Needs<'_> {
             Operation::QueryUpdate(query) => self.query(query).and_then(|()| self.stored_query(query.id)),
             Operation::QueryDelete(id) => self.stored_query(*id),
             Operation::Restore(_) => self.rights.require(Resource::Acl, Write, ""),
-            // Clients have requests of their own for transactions and ACLs, which are checked more closely.
+            // No rule grants these.
             Operation::Txn(_)
             | Operation::Acl(_)
             | Operation::Reap(_)
             | Operation::ActivateFormat(_)
             | Operation::Documents(_)
-            | Operation::SetAuthority(_) => Err(Refusal::denied("only servers may propose this")),
+            | Operation::SetAuthority(_) => Err(Refusal::denied_without_reason()),
         }
     }
 
@@ -259,6 +236,9 @@ impl Needs<'_> {
             | TxnOperation::Node(CatalogVerb::Get, _)
             | TxnOperation::Service(CatalogVerb::Get, _)
             | TxnOperation::Check(CatalogVerb::Get, _) => Ok(()),
+            TxnOperation::Key(KeyOperation { key, verb: KeyVerb::CheckIndex(_) | KeyVerb::CheckSession(_) }) => {
+                self.rights.require(Resource::Key, Read, key.as_bytes())
+            }
             TxnOperation::Key(operation) => self.key(operation),
             TxnOperation::Node(_, node) => self.node_with_id(node),
             TxnOperation::Service(_, service) => self.service(&service.node, service),
@@ -271,14 +251,14 @@ impl Needs<'_> {
         }
     }
 
+    /// Outside a transaction, even a verb that only reads goes through the log, and so needs the right to write.
     fn key(&self, KeyOperation { key, verb }: &KeyOperation) -> Decision {
         let key = key.as_bytes();
-        match verb {
-            KeyVerb::DeleteTree if self.rights.allows_all_under(Resource::Key, Write, key) => Ok(()),
-            KeyVerb::DeleteTree => Err(self.rights.lacks(Resource::Key, Write, key)),
-            KeyVerb::CheckIndex(_) | KeyVerb::CheckSession(_) => self.rights.require(Resource::Key, Read, key),
-            _ => self.rights.require(Resource::Key, Write, key),
+        if *verb == KeyVerb::DeleteTree {
+            let is_allowed = self.rights.allows_all_under(Resource::Key, Write, key);
+            return if is_allowed { Ok(()) } else { Err(self.rights.lacks(Resource::Key, Write, key)) };
         }
+        self.rights.require(Resource::Key, Write, key)
     }
 
     fn session(&self, id: SessionId) -> Decision {
@@ -320,7 +300,7 @@ impl Needs<'_> {
             Some(old) if !self.rights.allows(Resource::Service, Write, &old.name) => {
                 Err(Refusal::denied_without_reason())
             }
-            _ => Ok(()),
+            Some(_) | None => Ok(()),
         }
     }
 
@@ -336,27 +316,27 @@ impl Needs<'_> {
         let id = if check.id.is_empty() { &check.name } else { &check.id };
         match self.state.check(node, id) {
             Some(old) if old.service_id != check.service_id => self.owner_of(old, &old.service_name),
-            _ => Ok(()),
+            Some(_) | None => Ok(()),
         }
     }
 
-    fn register(&self, Registration { node, skip_node_update, service, checks }: &Registration) -> Decision {
+    fn register(&self, registration: &Registration) -> Decision {
+        let Registration { node, skip_node_update: _, service, checks } = registration;
         // Consul looks at the service first, except for that of the servers.
         if let Some(service) = service.as_ref().filter(|service| service.name != SERVER_SERVICE) {
             self.rights.require(Resource::Service, Write, &service.name)?;
         }
-        let is_same = |old: &Node| *old == Node { stamp: old.stamp, ..node.clone() };
-        if !self.state.node(&node.name).is_some_and(|old| *skip_node_update || is_same(old)) {
+        if !keeps_node(registration, self.state) {
             self.node_with_id(node)?;
         }
         service.iter().try_for_each(|service| self.service(&node.name, service))?;
         for check in checks {
             let is_with_it = service.as_ref().is_some_and(|service| service.id == check.service_id);
-            match self.state.service_on(&node.name, &check.service_id) {
-                _ if check.service_id.is_empty() => self.node(&node.name)?,
-                Some(owner) if !is_with_it => self.rights.require(Resource::Service, Write, &owner.name)?,
-                // The state refuses a check of an unknown service.
-                _ => {}
+            // A service that comes with the check was checked above. The state refuses a check of an unknown one.
+            if check.service_id.is_empty() {
+                self.node(&node.name)?;
+            } else if let Some(owner) = self.state.service_on(&node.name, &check.service_id).filter(|_| !is_with_it) {
+                self.rights.require(Resource::Service, Write, &owner.name)?;
             }
             self.replaced_check(&node.name, check)?;
         }

@@ -6,7 +6,8 @@ use std::time::Duration;
 use quorate_base::memory_network::Weather;
 use quorate_node::*;
 use quorate_state::{
-    AclEntry, AclId, AclOperation, Grants, Link, Node, Operation, Policy, Registration, Service, Token,
+    AclEntry, AclId, AclOperation, Check, FORMAT_NEWEST, Grants, KeyOperation, KeyVerb, Link, Node, Operation, Policy,
+    Registration, Response, Service, Token, TxnOperation,
 };
 use tokio::time::sleep;
 
@@ -262,7 +263,7 @@ async fn a_client_agent_has_no_rights_of_its_own() {
     // Not even a management token may skip the checks of the leader.
     let operation = Operation::Acl(AclOperation::Create(AclEntry::Policy(Policy::default().into())));
     let reply = serve(&world, CLIENTS[0], &management(), Body::Propose(Proposal { operation, term: None })).await;
-    assert_eq!(reply.unwrap_err().to_string(), "Permission denied: only servers may propose this");
+    assert_eq!(reply.unwrap_err().to_string(), "Permission denied: only servers may ask this");
 }
 
 #[tokio::test(start_paused = true)]
@@ -311,6 +312,58 @@ async fn nobody_writes_to_the_log_by_naming_what_does_not_exist() {
         assert!(matches!(reply, Ok(Reply::Written(_))), "{reply:?}");
     }
     assert_eq!(proposals(), before);
+}
+
+#[tokio::test(start_paused = true)]
+async fn nobody_writes_to_the_log_without_a_right_to_write() {
+    let world = closed(DownPolicy::Deny).await;
+    let reader = Holder::new(&world, READS_KEYS).await.caller;
+    let node = Node { name: "host".into(), address: "10.1.0.1".into(), ..Node::default() };
+    let same = Registration { node, ..Registration::default() };
+    world.propose(1, Operation::Register(same.clone().into())).await;
+    sleep(MOMENT).await;
+    let before = world.proposals_at(world.leader());
+
+    let bare = Registration { node: Node { name: "host".into(), ..Node::default() }, ..Registration::default() };
+    let skipping = Registration { skip_node_update: true, ..bare };
+    let orphan = Check { id: "c".into(), service_id: "unknown".into(), ..Check::default() };
+    let propose = async |operation| serve(&world, 4, &reader, Body::Propose(Proposal { operation, term: None })).await;
+    for operation in [
+        Operation::Register(same.into()),
+        Operation::Register(skipping.clone().into()),
+        Operation::UpdateCoordinates(Vec::new()),
+    ] {
+        let reply = propose(operation).await;
+        assert!(matches!(reply, Ok(Reply::Written(Response::Done))), "{reply:?}");
+    }
+    let reply = propose(Operation::Register(Registration { checks: vec![orphan], ..skipping }.into())).await;
+    assert!(matches!(reply, Ok(Reply::Written(Response::Refused(_)))), "{reply:?}");
+
+    let key = |verb| KeyOperation { key: "a".into(), verb };
+    assert!(matches!(propose(Operation::Key(key(KeyVerb::CheckIndex(1)))).await, Err(Refusal::Denied(_))));
+    for operations in [Vec::new(), vec![TxnOperation::Key(key(KeyVerb::GetOrEmpty))]] {
+        let txn = Body::Txn(Txn { operations, writes: true, ..Txn::default() });
+        assert!(matches!(serve(&world, 4, &reader, txn).await, Err(Refusal::Denied(_))));
+    }
+    assert_eq!(world.proposals_at(world.leader()), before);
+}
+
+#[tokio::test(start_paused = true)]
+async fn a_list_of_names_wakes_for_the_values_that_its_token_may_read() {
+    let world = closed(DownPolicy::ExtendCache).await;
+    let holder = Holder::new(&world, r#"key "a/shown" { policy = "read" }"#).await;
+    let write_both = async |value| {
+        for key in ["a/hidden", "a/shown"] {
+            sleep(MOMENT).await;
+            world.write(world.leader(), key, value).await.unwrap();
+        }
+    };
+    write_both("1").await;
+    let names = now(Question::KeyNames { prefix: "a/".into(), separator: [].into() }, Consistency::Default);
+    let seen = ask(&world, 4, &holder.caller, names.clone()).await.unwrap().answer.index;
+    let ((answered, waited), ()) =
+        tokio::join!(timed(ask(&world, 4, &holder.caller, newer(names, seen, LONG))), write_both("2"));
+    assert!(answered.unwrap().answer.index > seen && (2 * MOMENT..3 * MOMENT).contains(&waited), "{waited:?}");
 }
 
 #[tokio::test(start_paused = true)]
@@ -378,9 +431,38 @@ async fn a_lasting_request_learns_that_its_right_is_gone() {
 }
 
 #[tokio::test(start_paused = true)]
-async fn a_client_agent_cannot_replace_the_authority_while_acls_are_off() {
+async fn a_client_agent_cannot_propose_internal_commands_while_acls_are_off() {
     let world = World::start().await;
-    let proposal = Proposal { operation: Operation::SetAuthority(Box::default()), term: None };
-    let reply = serve(&world, CLIENTS[0], &Caller::anonymous(), Body::Propose(proposal)).await;
-    assert_eq!(reply.unwrap_err().to_string(), "Permission denied: only servers may propose this");
+    let leader = world.leader();
+    for operation in [
+        Operation::ActivateFormat(FORMAT_NEWEST),
+        Operation::Reap(u64::MAX),
+        Operation::Txn(Vec::new()),
+        Operation::Acl(AclOperation::Expire),
+        Operation::SetAuthority(Box::default()),
+        Operation::Documents(Box::default()),
+    ] {
+        // The agent skips its own check, and claims to be a server.
+        let request = Request::by(Caller::itself(), Body::Propose(Proposal { operation, term: None }));
+        let bytes = message::encode_request(&request, FORMAT_NEWEST).unwrap();
+        let reply = world.node(leader).serve_bytes(&bytes, Asker::Client(ip(CLIENTS[0]))).await;
+        let refusal = message::decode_reply(&reply).unwrap().expect_err(&format!("{request:?}"));
+        assert_eq!(refusal.to_string(), "Permission denied: only servers may ask this");
+    }
+}
+
+#[tokio::test(start_paused = true)]
+async fn dns_keeps_its_view_when_the_token_expires_during_an_outage() {
+    let world = closed(DownPolicy::ExtendCache).await;
+    let (node, caller) = (world.node(CLIENTS[0]), management());
+    // The steps that DNS takes when it can't answer immediately.
+    let look_up = async || {
+        let view = node.view(&caller, Consistency::STALE).await?;
+        node.complete(view, Consistency::STALE, vec![Subject::service("web")]).await
+    };
+    look_up().await.unwrap();
+    SERVERS.into_iter().for_each(|server| world.kill(server));
+    sleep(TTL).await;
+    assert!(node.view_now(&caller, Consistency::STALE).unwrap().about_service("web").is_none(), "it has expired");
+    assert!(look_up().await.unwrap().about_service("web").is_some());
 }
