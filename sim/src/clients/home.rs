@@ -1,9 +1,11 @@
 //! The node to which the clients' sessions belong. No agent looks after it.
 
+use quorate_node::{Body, Caller, Proposal, Reply};
 use quorate_state::{FORMAT_NEWEST, Node, Operation, Registration, Response};
+use tokio::time::timeout;
 
 use super::Router;
-use super::router::Write;
+use super::router::{PATIENCE, Write, serve_by};
 
 /// Its name.
 pub(super) const HOME: &str = "home";
@@ -17,10 +19,16 @@ pub async fn register_home(mut router: Router) {
     }
 }
 
-/// Activates the newest format, whether or not all servers can read it. No client should.
+/// Has a server activate the newest format, whether or not all servers can read it. No server should.
 pub async fn activate_format(mut router: Router) {
-    let operation = Operation::ActivateFormat(FORMAT_NEWEST);
-    while !router.accounts.stopped() && router.write(operation.clone()).await != Write::Answered(Response::Done) {
+    let body = Body::Propose(Proposal { operation: Operation::ActivateFormat(FORMAT_NEWEST), term: None });
+    while !router.accounts.stopped() {
+        if let Some(node) = router.pick()
+            && let Ok(reply) = timeout(PATIENCE, serve_by(&node, Caller::itself(), body.clone())).await
+            && matches!(reply, Some(Ok(Reply::Written(Response::Done))))
+        {
+            return;
+        }
         router.pause(50).await;
     }
 }
