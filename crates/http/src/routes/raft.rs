@@ -20,6 +20,7 @@ const PROTOCOL_VERSION: &str = "3";
 
 async fn configuration(call: Call) -> Result<Outcome, Refused> {
     let options = call.options()?;
+    call.server.node.require_operator_read(&call.caller(), options.consistency).await?;
     let status = cluster_status(&call, options.consistency).await?;
     let servers = status.servers.iter().map(|server| api::RaftServer {
         id: server.id.to_string().into(),

@@ -86,7 +86,7 @@ const SERVED: &[Entry] = &[
             delete(To(Keyring, Write), keyring::REMOVE),
         ],
     ),
-    ("/v1/operator/raft/configuration", &[get(Cluster(Operator, Read), raft::CONFIGURATION)]),
+    ("/v1/operator/raft/configuration", &[get(To(Operator, Read), raft::CONFIGURATION)]),
     ("/v1/operator/raft/peer", &[delete(Cluster(Operator, Write), raft::REMOVE)]),
     // These two are newer than 1.13.
     ("/v1/operator/raft/transfer-leader", &[post(Cluster(Operator, Write), raft::TRANSFER)]),

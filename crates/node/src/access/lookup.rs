@@ -12,8 +12,11 @@ use crate::error::Refusal;
 use crate::forward::Forwarded;
 use crate::freshness::Consistency;
 use crate::handle::Handle;
-use crate::request::{Body, Reply, Request, StatusFreshness};
-use crate::rights::{ACLS_TAG, AclConfig, Bearer, DefaultPolicy, DownPolicy, Held, Holder, Rights, Source};
+use crate::question::Question;
+use crate::request::{Ask, Body, Reply, Request, StatusFreshness};
+use crate::rights::{
+    ACLS_TAG, Access, AclConfig, Bearer, DefaultPolicy, DownPolicy, Held, Holder, Resource, Rights, Source,
+};
 use crate::served::unexpected_reply;
 
 impl Handle {
@@ -72,19 +75,43 @@ impl Handle {
         if self.is_server() {
             return self.rights(caller).await;
         }
+        self.find_server().await?;
+        self.rights_by_servers(caller).await
+    }
+
+    /// Requires `operator:read` in the same way, on a state of this consistency. With a stale one that works without a
+    /// leader, which is when operators need it most.
+    pub async fn require_operator_read(&self, caller: &Caller, consistency: Consistency) -> Result<(), Refusal> {
+        if self.is_server() {
+            return self.rights(caller).await?.require(Resource::Operator, Access::Read, "");
+        }
+        self.find_server().await?;
+        if self.is_cluster_closed() {
+            // This question needs just that right, and servers of all releases know it.
+            let ask = Ask { question: Question::Autopilot, consistency, wait: None, near: None };
+            Forwarded::new(self.clone(), Request::by(caller.clone(), Body::Ask(ask)), None).waiting().await?;
+        }
+        Ok(())
+    }
+
+    /// Waits until this client agent has found a server. Before that, it can't know whether they enforce ACLs.
+    async fn find_server(&self) -> Result<(), Refusal> {
         if self.server_to_ask().is_none() {
-            // Until this agent has found a server, it can't know whether they enforce ACLs.
             let status = Request::local(Body::Status(StatusFreshness::After(Consistency::STALE)));
             Forwarded::new(self.clone(), status, None).waiting().await?;
         }
-        self.rights_by_servers(caller).await
+        Ok(())
+    }
+
+    /// Whether any member enforces ACLs.
+    fn is_cluster_closed(&self) -> bool {
+        self.acl().is_some()
+            || self.gossip().is_some_and(|gossip| gossip.members().iter().any(|it| it.has_tag(ACLS_TAG, "1")))
     }
 
     /// The rights that the servers give a caller now, by their own default policy. No cache and no `down_policy` applies.
     pub(super) async fn rights_by_servers(&self, caller: &Caller) -> Result<Rights, Refusal> {
-        let is_closed = self.acl().is_some()
-            || self.gossip().is_some_and(|gossip| gossip.members().iter().any(|it| it.has_tag(ACLS_TAG, "1")));
-        let holder = if is_closed { self.ask_for_holder(caller).await? } else { None };
+        let holder = if self.is_cluster_closed() { self.ask_for_holder(caller).await? } else { None };
         let Some(holder) = holder else { return Ok(Rights::all(caller.clone())) };
         let default = if holder.allows_by_default { DefaultPolicy::Allow } else { DefaultPolicy::Deny };
         let (there, is_long) = (self.clone(), holder.bytes() > SHORT_RULES_BYTES_MAX);

@@ -287,6 +287,19 @@ async fn a_client_agent_without_acls_is_no_way_around_the_servers() {
 }
 
 #[tokio::test(start_paused = true)]
+async fn the_last_server_still_decides_who_may_see_the_membership() {
+    let world = closed(DownPolicy::Allow).await;
+    let [leader, follower, last] = world.roles();
+    ask(&world, last, &management(), keys()).await.unwrap();
+    world.kill(leader);
+    world.kill(follower);
+    sleep(TTL).await;
+    let decide = async |caller| world.node(CLIENTS[0]).require_operator_read(&caller, Consistency::STALE).await;
+    assert_eq!(decide(management()).await, Ok(()));
+    assert!(matches!(decide(Caller::anonymous()).await, Err(Refusal::Denied(_))));
+}
+
+#[tokio::test(start_paused = true)]
 async fn a_server_needs_no_token_to_leave() {
     let world = closed(DownPolicy::Deny).await;
     let [leader, follower, _] = world.roles();
