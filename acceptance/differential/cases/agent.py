@@ -37,6 +37,15 @@ def self_for_clients(both):
 
 
 @case
+def settings_for_clients(both):
+    names = ["BindAddr", "ClientAddrs", "ConnectEnabled", "DNSDomain", "DNSOnlyPassing", "GRPCAddrs", "GRPCPort"]
+    names += ["HTTPSAddrs", "HTTPSPort", "EnableLocalScriptChecks", "EnableRemoteScriptChecks", "SerfPortWAN"]
+    both.get("/v1/agent/self", select=lambda body: {name: body["DebugConfig"].get(name) for name in names})
+    names = ["DNSAddrs", "DNSPort", "HTTPAddrs", "HTTPPort", "Bootstrap", "BootstrapExpect", "RPCBindAddr"]
+    both.get("/v1/agent/self", select=lambda body: {name: body["DebugConfig"].get(name) for name in names}, shape=True)
+
+
+@case
 def own_statistics(both):
     both.get("/v1/agent/self", select=lambda body: "quorate" in body["Stats"])
 

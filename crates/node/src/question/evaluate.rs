@@ -259,7 +259,7 @@ struct Evaluation<'a> {
     screen: &'a Screen<'a>,
     filter: Run<'a>,
     room: Room,
-    /// The versions of the instances that a list of services was selected from.
+    /// The versions of the instances that a list of services was selected from, and of their nodes.
     selected: DefaultHasher,
 }
 
@@ -324,7 +324,7 @@ impl<'a> Evaluation<'a> {
                 false => self.screen.instance(node, service),
             };
             if is_shown && self.filter.passes(&selection::instance(node, service, self.datacenter))? {
-                (&service.node, &service.id, service.stamp).hash(&mut self.selected);
+                (&service.node, &service.id, service.stamp, node.stamp).hash(&mut self.selected);
                 let tags = services.entry((*service.name).into()).or_default();
                 tags.extend(service.tags.iter().map(|tag| (**tag).into()));
             }
