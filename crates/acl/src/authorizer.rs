@@ -32,7 +32,7 @@ impl Authorizer {
         rules.inherit(Resource::Peering, Resource::Operator, identity);
         rules.inherit(Resource::Intention, Resource::Service, |level| match level {
             Level::Grant(_) => Level::Grant(Access::Read),
-            Level::Deny => Level::Deny,
+            Level::Capitalized(_) | Level::Deny => Level::Deny,
         });
         Self { rules, default }
     }

@@ -6,9 +6,11 @@
 //! service "web" { policy = "write"  intentions = "read" }
 //! ```
 //!
-//! Keywords may have any case, but levels are in lower case. A repeated attribute replaces the earlier one, but every
-//! block counts, also under a repeated key in JSON: losing one could lose a `deny`. For the same reason a policy that
-//! can't be read must never just be skipped.
+//! A repeated attribute replaces the earlier one, but every block counts, also under a repeated key in JSON: losing one
+//! could lose a `deny`. For the same reason a policy that can't be read must never just be skipped.
+//!
+//! Keywords and levels may have any case. A grant with capitals counts only where it does in Consul, so that a restored
+//! token gains nothing: `key "a" { policy = "Read" }` does, `acl = "Write"` does not. `Deny` always counts.
 
 use quorate_hcl::Kind;
 use quorate_hcl::syntax::{Item, Key, Node, Place, Shape};
@@ -67,6 +69,9 @@ pub enum Problem {
     /// A warning: `node { policy = "read" }`. As in Consul, that is a rule for the name `policy`.
     #[error("this rule has no name; one for all names looks like key_prefix \"\" {{ policy = \"read\" }}")]
     NoName,
+    /// A warning: `operator = "Read"`. As in Consul, that grants nothing.
+    #[error("with capitals, this level has no effect; write {0:?}")]
+    Capitalized(&'static str),
 }
 
 /// Reads the text of a policy, up to its first mistake. An empty text has no rules.
@@ -102,11 +107,13 @@ fn subject(key: &str) -> Option<(Resource, Scope)> {
 impl Parsed {
     /// Reads `operator = "read"`.
     fn read_attribute(&mut self, resource: Resource, entry: Entry<'_>) -> Result<(), Error> {
-        let table = self.rules.table_mut(resource);
-        *table = Table::default();
-        if let Some(level) = entry.level(resource)? {
-            table.add(Scope::Prefix, b"", level);
+        let mut table = Table::default();
+        match entry.level(resource)? {
+            Some(Level::Capitalized(access)) => self.warn(entry.node.place, Problem::Capitalized(access.word())),
+            Some(level) => table.add(Scope::Prefix, b"", level),
+            None => {}
         }
+        *self.rules.table_mut(resource) = table;
         Ok(())
     }
 
@@ -209,14 +216,15 @@ impl<'a> Entry<'a> {
             Shape::Literal(Kind::Null) => "",
             _ => return Err(self.expected("a string")),
         };
-        match word {
-            "" => Ok(None),
-            "read" => Ok(Some(Level::Grant(Access::Read))),
-            "list" if resource == Resource::Key => Ok(Some(Level::Grant(Access::List))),
-            "write" => Ok(Some(Level::Grant(Access::Write))),
-            "deny" => Ok(Some(Level::Deny)),
-            _ => Err(Error { place: self.node.place, problem: Problem::Level(excerpt(word)) }),
-        }
+        let access = match &*word.to_ascii_lowercase() {
+            "" => return Ok(None),
+            "deny" => return Ok(Some(Level::Deny)),
+            "read" => Access::Read,
+            "list" if resource == Resource::Key => Access::List,
+            "write" => Access::Write,
+            _ => return Err(Error { place: self.node.place, problem: Problem::Level(excerpt(word)) }),
+        };
+        Ok(Some(if word == access.word() { Level::Grant(access) } else { Level::Capitalized(access) }))
     }
 
     fn expected(self, expected: &'static str) -> Error {

@@ -104,12 +104,14 @@ impl Access {
 /// What a rule says. Of two rules for the same thing, the greater one counts.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
 pub(crate) enum Level {
+    /// A grant that is not in lower case, such as `Read`. As in Consul, it yields to every other rule for the same thing.
+    Capitalized(Access),
     Grant(Access),
     Deny,
 }
 
 impl Level {
     pub(crate) fn allows(self, wanted: Access) -> bool {
-        matches!(self, Self::Grant(granted) if granted >= wanted)
+        matches!(self, Self::Grant(granted) | Self::Capitalized(granted) if granted >= wanted)
     }
 }

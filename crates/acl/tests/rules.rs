@@ -51,11 +51,25 @@ fn sentinel_is_refused() {
     assert_eq!(error.to_string(), "1:28: sentinel is not supported");
 }
 
-/// Consul accepts these levels but honours them only at times. Honouring them always would grant more than it does.
+/// Consul lets any rule in lower case override such a `Deny`, and ignores it for resources without names.
 #[test]
-fn levels_in_capitals_are_refused() {
-    for text in [r#"acl = "WRITE""#, r#"key "a" { policy = "Read" }"#] {
-        assert!(matches!(parse(text).unwrap_err().problem, Problem::Level(_)), "{text}");
+fn a_deny_with_capitals_always_counts() {
+    let both = token([r#"key "a" { policy = "Deny" } acl = "DENY""#, r#"key "a" { policy = "read" } acl = "read""#]);
+    assert!(!both.allows(Resource::Key, Access::Read, "a") && !both.allows(Resource::Acl, Access::Read, ""));
+}
+
+#[test]
+fn a_grant_that_its_capitals_make_useless_is_reported() {
+    let warnings = parse(r#"key "a" { policy = "Read" } acl = "WRITE""#).unwrap().warnings;
+    let warnings: Vec<_> = warnings.iter().map(ToString::to_string).collect();
+    assert_eq!(warnings, [r#"1:35: with capitals, this level has no effect; write "write""#]);
+}
+
+/// Consul refuses it.
+#[test]
+fn a_byte_order_mark_is_skipped() {
+    for text in ["\u{feff}operator = \"read\"\r\n", "\u{feff}{\"operator\": \"read\"}"] {
+        assert!(token([text]).allows(Resource::Operator, Access::Read, ""), "{text}");
     }
 }
 

@@ -46,8 +46,9 @@ pub fn parse_json(text: &str) -> Result<Object, Error> {
 }
 
 /// Parses HCL 1 or JSON for readers with their own rules for repeated keys. JSON may have trailing commas, as it may
-/// for HCL's own library.
+/// for HCL's own library. A byte order mark is skipped: such texts also arrive over the API, straight from a file.
 pub fn parse_syntax(text: &str) -> Result<Vec<syntax::Item>, Error> {
+    let text = text.strip_prefix('\u{feff}').unwrap_or(text);
     if is_json(text) { json::parse(text, TrailingComma::Allowed) } else { hcl::parse(text) }
 }
 
