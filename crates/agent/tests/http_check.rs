@@ -151,6 +151,41 @@ async fn headers_that_go_reads_are_read() {
 }
 
 #[tokio::test]
+async fn heads_that_go_reads_are_read() {
+    let with_headers = |headers: String| &*format!("HTTP/1.1 200 OK\r\n{headers}\r\nok").leak();
+    let answers = [
+        ("HTTP/1.1 200 OK\nContent-Length: 2\n\nok", "200 OK"),
+        ("HTTP/1.1   200  OK\r\n\r\nok", "200  OK"),
+        ("HTTP/1.1 200\r\n\r\nok", "200"),
+        ("HTTP/1.1 200 Хорошо\r\n\r\nok", "200 Хорошо"),
+        ("HTTP/1.1 200 O\0K\r\r\n\r\nok", "200 O K"),
+        ("HTTP/2.0 200 OK\r\n\r\nok", "200 OK"),
+        ("HTTP/1.0 200 OK\r\nTransfer-Encoding: chunked\r\n\r\nok", "200 OK"),
+        ("HTTP/1.1 100 Continue\r\n\r\nHTTP/1.1  103\r\nLink: </a>\r\n\r\nHTTP/1.1 200 OK\r\n\r\nok", "200 OK"),
+        ("HTTP/1.1 200 OK\r\nContent-Length: 2\r\ncontent-length:2 \r\n\r\nok and more", "200 OK"),
+        (with_headers("Set-Cookie: a=b\r\n".repeat(5000)), "200 OK"),
+        (with_headers(format!("X: {}\r\n", "y".repeat(1 << 20))), "200 OK"),
+    ];
+    for (number, (answer, status)) in answers.into_iter().enumerate() {
+        let server = Server::start(Box::leak(Box::new([("/", answer)]))).await;
+        let url = format!("http://{}/", server.address);
+        let result = run(json!({"HTTP": url})).await;
+        assert_eq!(
+            (result.status, result.output),
+            (Passing, format!("HTTP GET {url}: {status} Output: ok")),
+            "{number}"
+        );
+    }
+}
+
+/// Servers made of `nc` and `printf` do that.
+#[tokio::test]
+async fn an_answer_may_arrive_before_the_request_is_sent() {
+    let answer = quorate_agent::run::read_http_answer(OK.into()).await;
+    assert_eq!(answer, Ok((200, "ok".to_owned())));
+}
+
+#[tokio::test]
 async fn an_empty_body_has_a_length_where_servers_ask_for_one() {
     let server = Server::start(&[("/", OK)]).await;
     for (method, body, length) in [

@@ -17,11 +17,7 @@ use tokio::io::{AsyncRead, AsyncWrite};
 use super::body::{Body, BodyMode};
 use super::dial;
 use super::output::Tail;
-
-/// The maximum number of headers in an answer. Some frameworks send more than hyper's default of 100.
-const HEADERS_MAX: usize = 2048;
-/// The most bytes of an answer's head, headers included.
-const HEAD_BYTES_MAX: usize = 256 << 10;
+use super::response_head::{Lenient, MALFORMED};
 
 /// Polls a connection until the work is done.
 pub(super) async fn while_connected<T>(connection: impl Future, work: impl Future<Output = T>) -> T {
@@ -63,14 +59,8 @@ pub(super) async fn http1(
     mode: impl FnOnce(&Response<()>) -> BodyMode,
 ) -> Result<(), hyper::Error> {
     let mut builder = http1::Builder::new();
-    builder.max_headers(HEADERS_MAX).max_header_size(HEAD_BYTES_MAX);
-    // Go's client accepts such headers, and a check is about the status. A connection has only one answer, so a header
-    // that others read differently can't hide a second one.
-    builder
-        .allow_obsolete_multiline_headers_in_responses(true)
-        .allow_spaces_after_header_name_in_responses(true)
-        .ignore_invalid_headers_in_responses(true);
-    let (mut sender, connection) = builder.handshake(TokioIo::new(stream)).await?;
+    builder.ignore_invalid_headers_in_responses(true);
+    let (mut sender, connection) = builder.handshake(TokioIo::new(Lenient::new(stream))).await?;
     while_connected(connection, async {
         let (head, body) = sender.send_request(request).await?.into_parts();
         let head = received.head.insert(Response::from_parts(head, ()));
@@ -94,11 +84,8 @@ async fn read(mut from: Incoming, to: &mut Body) -> Result<(), hyper::Error> {
 
 /// Why an exchange failed, in the words of Go's libraries.
 pub(super) fn words(error: &hyper::Error) -> String {
-    if error.is_parse_too_large() {
-        return format!("net/http: server response headers exceeded {HEAD_BYTES_MAX} bytes; aborted");
-    }
     if error.is_parse() {
-        return "net/http: HTTP/1.x transport connection broken: malformed HTTP response".to_owned();
+        return MALFORMED.to_owned();
     }
     match io_error(error) {
         Some(error) => dial::words(error),

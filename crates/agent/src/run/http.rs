@@ -9,8 +9,7 @@ mod hop;
 use std::borrow::Cow;
 use std::time::Duration;
 
-use hyper::ext::ReasonPhrase;
-use hyper::header::{CONTENT_ENCODING, LOCATION};
+use hyper::header::{CONTENT_ENCODING, HeaderValue, LOCATION};
 use hyper::{Method, Response, StatusCode};
 use quorate_state::CheckStatus;
 use tokio::time::{Instant, timeout_at};
@@ -19,6 +18,7 @@ use self::hop::Hop;
 use super::body::BodyMode;
 use super::exchange::{self, Received};
 use super::output::Tail;
+use super::response_head::STATUS_HEADER;
 use super::tls::{Alpn, NO_TLS, TlsConfigs};
 use super::url::{self, Url};
 use super::{critical, dial};
@@ -38,7 +38,7 @@ pub(super) async fn run(tls: &TlsConfigs, check: &Http, timeout: Duration, bytes
         Ok((answer, tail)) => {
             let status = answer.status();
             let url = url::shown(&check.url);
-            let what = format!("{} {url}: {} {}", check.method, status.as_str(), reason(&answer));
+            let what = format!("{} {url}: {}", check.method, status_text(&answer));
             RunResult {
                 status: match status {
                     StatusCode::TOO_MANY_REQUESTS => CheckStatus::Warning,
@@ -63,13 +63,9 @@ impl Sender {
     }
 }
 
-/// The reason phrase of an answer.
-fn reason(answer: &Response<()>) -> Cow<'_, str> {
-    match answer.extensions().get::<ReasonPhrase>() {
-        Some(own) => String::from_utf8_lossy(own.as_bytes()),
-        // hyper drops the usual ones.
-        None => answer.status().canonical_reason().unwrap_or_default().into(),
-    }
+/// The status of an answer with its reason phrase, as they were sent.
+fn status_text(answer: &Response<()>) -> Cow<'_, str> {
+    String::from_utf8_lossy(answer.headers().get(STATUS_HEADER).map_or(&[], HeaderValue::as_bytes))
 }
 
 /// The method as it begins Go's errors: `Get`.
@@ -116,12 +112,19 @@ async fn follow(
 fn location(check: &Http, head: &Response<()>) -> Option<String> {
     let leads_on = check.follow_redirects && matches!(head.status().as_u16(), 301..=303 | 307 | 308);
     let location = head.headers().get(LOCATION).filter(|_| leads_on)?;
-    Some(String::from_utf8_lossy(location.as_bytes()).into_owned()).filter(|location| !location.is_empty())
+    // Bytes that are not UTF-8 go back to the server as they came.
+    let mut text = String::new();
+    for chunk in location.as_bytes().utf8_chunks() {
+        text.push_str(chunk.valid());
+        text.extend(chunk.invalid().iter().map(|byte| format!("%{byte:02X}")));
+    }
+    Some(text).filter(|location| !location.is_empty())
 }
 
 /// What to do with the body that follows a head.
 fn body_mode(hop: &Hop<'_>, head: &Response<()>) -> BodyMode {
-    let is_packed = || head.headers().get(CONTENT_ENCODING).is_some_and(|value| value.as_bytes() == b"gzip");
+    let is_packed =
+        || head.headers().get(CONTENT_ENCODING).is_some_and(|value| value.as_bytes().eq_ignore_ascii_case(b"gzip"));
     match location(hop.check, head) {
         Some(_) => BodyMode::Nothing,
         None if hop.accepts_gzip() && is_packed() => BodyMode::Unpacked,

@@ -16,6 +16,7 @@ mod http;
 mod orphans;
 mod os_service;
 mod output;
+mod response_head;
 mod running;
 mod script;
 mod tcp;
