@@ -4,7 +4,7 @@ import http.server
 import threading
 
 import consul
-from conftest import eventually
+from conftest import beyond_consul_1_13, eventually
 
 
 def checks_of(client, service):
@@ -112,7 +112,11 @@ def test_maintenance_hides_a_service(client, name):
 def test_what_does_not_exist_is_an_error(client):
     # Calls that have nothing else to return are true or false.
     assert not client.agent.check.ttl_pass("no-such-check")
-    assert not client.agent.service.deregister("no-such-service")
+
+
+@beyond_consul_1_13
+def test_an_unknown_service_counts_as_deregistered(client):
+    assert client.agent.service.deregister("no-such-service")
 
 
 def test_reload(client):

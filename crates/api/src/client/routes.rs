@@ -212,7 +212,8 @@ impl Client {
 
     /// Removes a service with its checks. The status of the error is 404 if the agent has no such service.
     pub async fn agent_service_deregister(&self, id: &str) -> Result<(), Error> {
-        self.write(Method::PUT, Target::new("/v1/agent/service/deregister/").path(id), None).await.map(drop)
+        let target = Target::new("/v1/agent/service/deregister/").path(id).parameter("must-exist", "");
+        self.write(Method::PUT, target, None).await.map(drop)
     }
 
     /// Sets the status of a TTL check and restarts its time. The status of the error is 404 if the agent has no such

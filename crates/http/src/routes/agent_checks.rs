@@ -8,7 +8,7 @@ use quorate_api as api;
 use quorate_filter::HEALTH_CHECKS;
 use quorate_state::CheckStatus;
 
-use super::agent_services::{agent, done};
+use super::agent_services::{agent, deregistered, done};
 use super::filtering::{Filtering, is_long, own_answer};
 use super::{Action, HandlerFuture};
 use crate::call::{Call, DECODE_FAILED};
@@ -82,8 +82,7 @@ async fn register(mut call: Call) -> Result<Outcome, Refused> {
 
 async fn deregister(call: Call) -> Result<Outcome, Refused> {
     call.refuse_namespace()?;
-    agent(&call).await?.deregister_check(&call.rest_text()).await?;
-    Ok(done())
+    deregistered(&call, agent(&call).await?.deregister_check(&call.rest_text()).await)
 }
 
 async fn set_status(call: Call, status: CheckStatus) -> Result<Outcome, Refused> {

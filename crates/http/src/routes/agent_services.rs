@@ -210,7 +210,20 @@ async fn register(mut call: Call) -> Result<Outcome, Refused> {
 
 async fn deregister(call: Call) -> Result<Outcome, Refused> {
     call.refuse_namespace()?;
-    agent(&call).await?.deregister_service(&call.rest_text()).await?;
+    deregistered(&call, agent(&call).await?.deregister_service(&call.rest_text()).await)
+}
+
+/// The answer to a deregistration. An unknown id is an error only with ACLs, as in every release of Consul, or with
+/// `?must-exist`. Otherwise Consul answered 200 up to 1.10, and programs of that time fail on a 404, while newer ones take
+/// either answer for "it is gone".
+pub(super) fn deregistered(call: &Call, outcome: Result<(), AgentError>) -> Result<Outcome, Refused> {
+    let must_exist = call.server.node.acl().is_some() || call.parameters.has("must-exist");
+    match outcome {
+        Err(AgentError::UnknownService(id) | AgentError::UnknownCheck(id)) if !must_exist && !id.is_empty() => {
+            tracing::warn!(id, "nothing to deregister: this agent has no service or check with this ID");
+        }
+        outcome => outcome?,
+    }
     Ok(done())
 }
 
