@@ -12,7 +12,7 @@ use std::path::Path;
 use std::{fmt, io};
 
 use base64::Engine as _;
-use base64::engine::general_purpose::STANDARD;
+use base64::engine::general_purpose::{GeneralPurpose, PAD, STANDARD};
 use quorate_base::Disk;
 
 use quorate_base::text_file;
@@ -26,6 +26,10 @@ pub const FILE: &str = "local.keyring";
 
 /// The maximum number of bytes of the file that are read. [`KEYS_MAX`] of the longest keys take 1 KB.
 const FILE_BYTES_MAX: usize = 16 << 10;
+
+/// Base64 as Go reads it: the unused bits of the last character need not be zero, as in a key that was typed by hand.
+const LENIENT: GeneralPurpose =
+    GeneralPurpose::new(&base64::alphabet::STANDARD, PAD.with_decode_allow_trailing_bits(true));
 
 /// A key for AES-GCM.
 #[derive(Clone, PartialEq, Eq)]
@@ -46,9 +50,11 @@ impl Key {
         key.map_err(|_| KeyringError::KeyLength(bytes.len()))
     }
 
-    /// Reads the form used in configurations, commands and files.
+    /// Reads the form used in configurations, commands and files. White space and a byte order mark are ignored: keys
+    /// are often pasted, or read from a file by a template.
     pub fn from_base64(text: &str) -> Result<Self, KeyringError> {
-        Self::new(&STANDARD.decode(text).map_err(|_| KeyringError::NotBase64)?)
+        let text = text.replace(|c: char| c.is_whitespace() || c == '\u{feff}', "");
+        Self::new(&LENIENT.decode(text).map_err(|_| KeyringError::NotBase64)?)
     }
 
     /// The form used in configurations, commands and files.

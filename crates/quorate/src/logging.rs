@@ -20,6 +20,7 @@ use tracing_subscriber::util::SubscriberInitExt as _;
 use tracing_subscriber::{Registry, reload};
 
 use crate::config::settings::LogSettings;
+use crate::printable;
 
 mod file;
 mod followers;
@@ -216,7 +217,8 @@ impl Entry<'_> {
 
     fn text(&self) -> String {
         let level = format!("[{}]", self.level);
-        let mut line = format!("{} {level:7} {}: {}", self.time, module(self.target), self.fields.message);
+        let message = printable::line(&self.fields.message);
+        let mut line = format!("{} {level:7} {}: {message}", self.time, module(self.target));
         for (position, (name, value)) in self.fields.others.iter().enumerate() {
             let before = if position == 0 { ": " } else { " " };
             let value = match value {
@@ -287,7 +289,7 @@ impl Visit for Fields {
 
 /// Whether a value can stand in a line without quotes.
 fn is_plain(text: &str) -> bool {
-    !text.is_empty() && !text.contains(|c: char| c.is_control() || matches!(c, ' ' | '"' | '='))
+    !text.is_empty() && !text.contains(|c: char| printable::needs_escape(c) || matches!(c, ' ' | '\t' | '"' | '='))
 }
 
 /// Our crates, and what Consul calls the same parts.
@@ -340,6 +342,14 @@ mod tests {
         let fields = Fields { message: "m".to_owned(), others };
         let line = Entry { fields, ..entry("T", Level::INFO, "quorate_base::disk") }.line(false);
         assert_eq!(line, "T [INFO]  agent: m: a=\"x\\r\\u{1b}[2K\" b=\"\\u{9b}1m\" c=\"\\u{7f}\"\n");
+    }
+
+    #[test]
+    fn messages_can_neither_forge_lines_nor_control_a_terminal() {
+        let message = "joined: a\nT [ERROR] agent: b\u{1b}[2K".to_owned();
+        let fields = Fields { message, others: vec![("node", "a\u{2028}b".into())] };
+        let line = Entry { fields, ..entry("T", Level::INFO, "quorate") }.line(false);
+        assert_eq!(line, "T [INFO]  agent: joined: a\\nT [ERROR] agent: b\\u{1b}[2K: node=\"a\\u{2028}b\"\n");
     }
 
     #[test]

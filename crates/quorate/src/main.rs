@@ -14,8 +14,10 @@ mod child;
 mod command;
 mod config;
 mod flags;
+mod input;
 mod key_path;
 mod logging;
+mod printable;
 mod remote_exec;
 mod version;
 mod watch;
@@ -51,15 +53,16 @@ fn run() -> Result<(), Failure> {
     match flags::parse(arguments).map_err(|misuse| misuse.under(program)) {
         Ok(Command::Agent(flags)) => start_agent(flags),
         Ok(command) => ask(command),
-        Err(Misuse::Help(help)) => command::print(help),
-        Err(Misuse::NoCommand { text, code }) => Err(Failure::with_code(text, code)),
-        Err(Misuse::Mistake(line)) => Err(Failure::new(line)),
+        Err(Misuse::Help(help)) => command::print_block(help),
+        Err(Misuse::NoCommand { text, code }) => Err(Failure::with_code(text, code).multiline()),
+        Err(Misuse::Mistake(line)) => Err(Failure::new(line).multiline()),
     }
 }
 
 /// Reads the configuration, starts logging, and runs the agent until it is stopped.
 fn start_agent(flags: Sources) -> Result<(), Failure> {
-    let configuration = config::read(flags, &Machine::this()).map_err(|mistakes| Failure::new(mistakes.to_string()))?;
+    let configuration =
+        config::read(flags, &Machine::this()).map_err(|mistakes| Failure::new(mistakes.to_string()).multiline())?;
     let log = logging::start(&configuration.settings.log).map_err(not_run)?;
     for warning in &configuration.settings.warnings {
         tracing::warn!("{warning}");
@@ -71,7 +74,7 @@ fn start_agent(flags: Sources) -> Result<(), Failure> {
 
 /// One line that says why the agent does not run.
 fn not_run(problem: impl std::fmt::Display) -> Failure {
-    Failure::new(format!("==> {problem}"))
+    Failure::new(format!("==> {problem}")).multiline()
 }
 
 /// Runs a command that talks to an agent, or works alone.

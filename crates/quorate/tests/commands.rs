@@ -2,7 +2,9 @@
 
 mod running;
 
+use std::ffi::OsStr;
 use std::io::{BufReader, ErrorKind, Write as _};
+use std::os::unix::ffi::OsStrExt as _;
 use std::os::unix::fs::PermissionsExt as _;
 use std::path::Path;
 use std::process::{Command, Stdio};
@@ -344,4 +346,111 @@ fn a_watch_runs_its_command_once_for_each_change() {
         (failing.status.code(), text(&failing.stderr).as_str()),
         (Some(1), "Error executing handler: exit status 3\n")
     );
+}
+
+/// A text as editors on Windows and PowerShell save it.
+fn saved_on_windows(text: &str) -> [Vec<u8>; 2] {
+    let text = format!("\u{feff}{}\r\n", text.replace('\n', "\r\n"));
+    [text.as_bytes().to_vec(), text.encode_utf16().flat_map(u16::to_le_bytes).collect()]
+}
+
+#[test]
+fn files_from_windows_are_read() {
+    let (scratch, secret) = (Scratch::new("windows"), "6e2f7a52-9d4b-4c1e-8a37-0b5c1d2e3f40");
+    let acl = format!(
+        r#"-hcl=acl {{ enabled = true default_policy = "deny" tokens {{ initial_management = "{secret}" }} }}"#
+    );
+    let agent = Agent::start_in_memory(&[&acl]);
+    let (token, file) = (format!("-token-file={}", scratch.path("token")), scratch.path("s.json"));
+    std::fs::write(scratch.path("token"), secret).unwrap();
+    wait_until("the token exists", || agent.outcome(&["acl", "token", "read", &token, "-self"]).0 == Some(0));
+    for encoding in 0..2 {
+        let saved = |text: &str| saved_on_windows(text)[encoding].clone();
+        std::fs::write(scratch.path("token"), saved(secret)).unwrap();
+        assert_eq!(agent.tell(&["kv", "import", &token, "-"], &saved("[\n{\"key\":\"café\"}]")), "Imported: café\n");
+        agent.tell(&["kv", "put", &token, "-base64", "k", "-"], &saved("YQ=="));
+        assert_eq!(agent.tell(&["kv", "get", &token, "k"], b""), "a\n");
+        // A value is data, not text.
+        agent.tell(&["kv", "put", &token, "k", "-"], &saved("a"));
+        let stored =
+            agent.spawn(&["kv", "get", &token, "k"], Stdio::piped(), Stdio::null()).wait_with_output().unwrap();
+        assert_eq!(stored.stdout, [saved("a"), b"\n".to_vec()].concat());
+        let (name, rules) = (format!("-name=p{encoding}"), "key \"é\" {\n  policy = \"Read\"\n}");
+        let policy = agent.tell(&["acl", "policy", "create", &token, &name, "-rules=-"], &saved(rules));
+        assert!(policy.contains("Rules:\nkey \"é\" {\r\n"), "{policy}");
+        std::fs::write(&file, saved(r#"{"service": {"name": "web"}}"#)).unwrap();
+        assert_eq!(agent.tell(&["services", "register", &token, &file], b""), "Registered service: web\n");
+    }
+    // With ACLs, no release of Consul has deregistered an unknown id without an error.
+    let answer = agent.ask("PUT", &format!("/v1/agent/service/deregister/none?token={secret}"), "");
+    assert!(answer.starts_with("HTTP/1.1 404"), "{answer}");
+}
+
+#[test]
+fn text_that_is_not_unicode_is_refused() {
+    let (scratch, agent) = (Scratch::new("latin"), Agent::start_in_memory(&[]));
+    std::fs::write(scratch.path("keys"), b"[{\"key\":\"a\"},\n{\"key\":\"caf\xe9\"}]").unwrap();
+    let refused = "Error! Cannot read the data: line 2 is not UTF-8; save the text as UTF-8\n";
+    assert_eq!(
+        agent.outcome(&["kv", "import", &format!("@{}", scratch.path("keys"))]),
+        (Some(1), String::new(), refused.into())
+    );
+    assert!(agent.outcome(&["kv", "import", &scratch.path("keys")]).2.contains(", write @"));
+    let mut import = Command::new(QUORATE);
+    import.args(["kv", "import"]).arg(OsStr::from_bytes(b"-prefix=caf\xe9")).arg(r#"[{"key":"a"}]"#);
+    let said = text(&import.env("CONSUL_HTTP_ADDR", agent.address()).output().unwrap().stderr);
+    assert_eq!(said, "invalid value \"caf\\xE9\" for flag -prefix: it is not UTF-8\n");
+    assert_eq!(agent.tell(&["kv", "get", "-keys"], b""), "");
+}
+
+#[test]
+fn a_file_numbers_the_checks_of_a_service_as_consul_does() {
+    let (scratch, agent) = (Scratch::new("numbers"), Agent::start_in_memory(&[]));
+    let service = r#"service { name = "web" weights { passing = 3 }
+        check { name = "single" ttl = "1m" token = "t" } checks = [{ name = "listed" ttl = "1m" }] }"#;
+    agent.tell(&["services", "register", &scratch.file("web.hcl", service)], b"");
+    let checks = agent.ask("GET", "/v1/agent/checks", "");
+    for check in [r#""CheckID":"service:web:1","Name":"listed""#, r#""CheckID":"service:web:2","Name":"single""#] {
+        assert!(checks.replace([' ', '\n'], "").contains(check), "{checks}");
+    }
+    let service = agent.ask("GET", "/v1/agent/service/web", "").replace([' ', '\n'], "");
+    assert!(service.contains(r#""Weights":{"Passing":3,"Warning":1}"#), "{service}");
+}
+
+#[test]
+fn without_acls_an_unknown_id_counts_as_deregistered() {
+    let agent = Agent::start_in_memory(&[]);
+    for kind in ["service", "check"] {
+        for (id, status) in [("none", "HTTP/1.1 200"), ("none?must-exist", "HTTP/1.1 404"), ("", "HTTP/1.1 404")] {
+            let answer = agent.ask("PUT", &format!("/v1/agent/{kind}/deregister/{id}"), "");
+            assert!(answer.starts_with(status), "{kind} {id}: {answer}");
+        }
+        agent.log_up_to("nothing to deregister");
+    }
+}
+
+#[test]
+fn names_can_neither_forge_lines_nor_control_a_terminal() {
+    const NAME: &str = "a\nforged\u{1b}[2K";
+    let agent = Agent::start_in_memory(&[&format!("-node={NAME}")]);
+    agent.tell(&["maint", "-enable", &format!("-reason={NAME}")], b"");
+    agent.tell(&["services", "register", &format!("-name={NAME}"), "-id=s"], b"");
+    let imported = agent.tell(&["kv", "import", &serde_json::json!([{"key": NAME}]).to_string()], b"");
+    assert_eq!(imported, "Imported: a\\nforged\\u{1b}[2K\n");
+    for line in [
+        "members",
+        "maint",
+        "catalog nodes",
+        "catalog services",
+        "operator raft list-peers",
+        "operator autopilot state",
+        "kv get -keys",
+    ] {
+        let mut output = String::new();
+        wait_until(line, || {
+            output = agent.outcome(&line.split(' ').collect::<Vec<_>>()).1;
+            output.contains("forged")
+        });
+        assert!(output.contains(r"a\nforged\u{1b}[2K") && !output.contains("\nforged"), "{line}: {output}");
+    }
 }

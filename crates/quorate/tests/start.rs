@@ -191,7 +191,7 @@ fn a_file_that_was_cut_off_starts_nothing() {
     let data = scratch.0.join("data");
     let data_flag = format!("-data-dir={}", data.display());
     let whole = "{\"server\": true, \"bootstrap_expect\": 1, \"ports\": {\"dns\": -1}}\n";
-    for length in 0..whole.len() - 1 {
+    for length in 1..whole.len() - 1 {
         let file = scratch.file("agent.json", &whole[..length]);
         let output =
             run(QUORATE, &["agent", "-server", "-bootstrap-expect=1", &data_flag, &format!("-config-file={file}")]);
@@ -204,7 +204,13 @@ fn a_file_that_was_cut_off_starts_nothing() {
         let output = run(QUORATE, &["validate", &file]);
         (output.status.code(), text(&output.stderr))
     };
-    assert_eq!(checked("blank.json", " \n").0, Some(1));
+    // Templates leave empty files.
+    for content in ["", " \n", "\u{feff}"] {
+        let file = scratch.file("blank.json", content);
+        let output = run(QUORATE, &["validate", "-dev", &file]);
+        let skipped = format!("{file}: skipped, because it is empty\n");
+        assert_eq!((output.status.code(), text(&output.stderr)), (Some(0), skipped));
+    }
     // An empty text of HCL has no keys, in Consul as well.
     for content in ["", "\n", "# nothing\n"] {
         let (_, said) = checked("empty.hcl", content);

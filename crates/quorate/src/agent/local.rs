@@ -78,7 +78,7 @@ pub(super) fn agent_settings(settings: &Settings, node: &Handle) -> AgentSetting
 /// The socket of the Docker engine that `DOCKER_HOST` names, as for Docker's own clients. Only sockets are supported:
 /// with any other address, checks report that they can't reach Docker.
 fn docker_socket() -> Option<PathBuf> {
-    let host = std::env::var("DOCKER_HOST").ok().filter(|host| !host.is_empty())?;
+    let host = crate::input::variable("DOCKER_HOST")?;
     let socket = host.strip_prefix("unix://");
     if socket.is_none() {
         warn!(DOCKER_HOST = host, "checks can reach Docker only through a Unix socket; use unix:///path");

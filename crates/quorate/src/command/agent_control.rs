@@ -5,17 +5,19 @@ use std::collections::BTreeMap;
 use serde::Deserialize;
 
 use super::connect::{client, get, put, query};
-use super::output::{Failure, no_arguments, note, print, write};
+use super::output::{Failure, no_arguments, note, note_block, print, print_block, write};
 use crate::child::Shutdown;
 use crate::flags::{BareFlags, ForceLeaveFlags, JoinFlags, MaintFlags, MonitorFlags};
+use crate::printable;
 
 /// Makes the agent reload its configuration. Quorate's agents answer with the changes that need a restart, Consul's
 /// with nothing.
 pub(super) async fn reload(flags: BareFlags) -> Result<(), Failure> {
-    let answer = put(&client(&flags.http, None).await?, "/v1/agent/reload", &[], Vec::new(), "Error reloading").await?;
+    let answer = put(&client(&flags.http, None).await?, "/v1/agent/reload", &[], Vec::new(), "Error reloading").await;
+    let answer = answer.map_err(Failure::multiline)?;
     print("Configuration reload triggered")?;
     if !answer.is_empty() {
-        note(String::from_utf8_lossy(&answer));
+        note_block(String::from_utf8_lossy(&answer));
     }
     Ok(())
 }
@@ -111,10 +113,11 @@ async fn print_maintenance(flags: &MaintFlags) -> Result<(), Failure> {
     let checks: BTreeMap<String, Check> =
         get(&client, "/v1/agent/checks", &[], &query(&flags.http), "Error getting checks").await?;
     for check in checks.values() {
+        let reason = printable::line(&check.notes);
         if check.check_id == "_node_maintenance" {
-            print(format!("Node:\n  Name:   {}\n  Reason: {}\n", check.node, check.notes))?;
+            print_block(format!("Node:\n  Name:   {}\n  Reason: {reason}\n", printable::line(&check.node)))?;
         } else if check.check_id.starts_with("_service_maintenance:") {
-            print(format!("Service:\n  ID:     {}\n  Reason: {}\n", check.service_id, check.notes))?;
+            print_block(format!("Service:\n  ID:     {}\n  Reason: {reason}\n", printable::line(&check.service_id)))?;
         }
     }
     Ok(())
@@ -144,5 +147,5 @@ async fn print_log(flags: &MonitorFlags) -> Result<(), Failure> {
     while let Ok(Some(chunk)) = lines.chunk().await {
         write(&[&chunk])?;
     }
-    Err(Failure::new(REMOTE_ENDED))
+    Err(Failure::new(REMOTE_ENDED).multiline())
 }

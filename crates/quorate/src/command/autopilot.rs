@@ -6,8 +6,9 @@ use quorate_api::client::Query;
 use quorate_api::{AutopilotConfiguration, AutopilotServer, AutopilotState};
 
 use super::connect::{client, query};
-use super::output::{Failure, columns, print};
+use super::output::{Failure, columns, print, print_block, print_raw};
 use crate::flags::{AutopilotCommand, AutopilotGetFlags, AutopilotSetFlags, AutopilotStateFlags};
+use crate::printable;
 
 const NO_CONFIGURATION: &str = "Error querying Autopilot configuration";
 /// The exit code for an unhealthy cluster, which a script check reads as critical.
@@ -70,8 +71,8 @@ async fn health(flags: &AutopilotGetFlags) -> Result<(), Failure> {
     let mut rows: Vec<_> = state.servers.values().map(row).collect();
     rows.sort();
     rows.insert(0, ["Node", "Address", "Status", "Healthy", "LastContact"].map(str::to_owned).to_vec());
-    print(format!("Healthy: {}\nFailure Tolerance: {}\n", state.healthy, state.failure_tolerance))?;
-    print(columns(&rows, "", 2))?;
+    print_block(format!("Healthy: {}\nFailure Tolerance: {}\n", state.healthy, state.failure_tolerance))?;
+    print_block(columns(&rows, "", 2))?;
     if state.healthy { Ok(()) } else { Err(Failure::silent(UNHEALTHY)) }
 }
 
@@ -82,14 +83,14 @@ async fn state(flags: AutopilotStateFlags) -> Result<(), Failure> {
     match flags.format.as_str() {
         "pretty" => {
             let state = client.autopilot_state(&query(&flags.http)).await.map_err(Failure::of(failed))?;
-            print(described(&state))
+            print_block(described(&state))
         }
         // The agent can indent it, too.
         "json" => {
             let path = "/v1/operator/autopilot/state";
             let answer = client.raw_get(path, &[("pretty", "")], &query(&flags.http)).await;
             let answer = answer.and_then(|answer| answer.success()).map_err(Failure::of(failed))?;
-            print(answer.trim_ascii_end())
+            print_raw(answer.trim_ascii_end())
         }
         other => Err(Failure::new(format!("Unknown format: {other}"))),
     }
@@ -125,7 +126,7 @@ fn describe(server: &AutopilotServer<'_>, text: &mut String) {
     ];
     for (name, value) in lines {
         // Writing to a String can't fail.
-        let _ = writeln!(text, "      {:<16} {value}", format!("{name}:"));
+        let _ = writeln!(text, "      {:<16} {}", format!("{name}:"), printable::line(&value));
     }
     if !server.meta.is_empty() {
         text.push_str("      Meta\n");

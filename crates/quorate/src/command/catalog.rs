@@ -7,7 +7,7 @@ use quorate_api::client::Query;
 use serde_json::{Map, Value};
 
 use super::connect::{client, get, query};
-use super::output::{Failure, columns, no_arguments, note, print};
+use super::output::{Failure, columns, no_arguments, note, print, print_block};
 use crate::flags::{BareFlags, CatalogNodesFlags, CatalogServicesFlags};
 
 /// How many characters of an ID are shown without `-detailed`.
@@ -40,7 +40,7 @@ pub(super) async fn nodes(flags: CatalogNodesFlags) -> Result<(), Failure> {
     let is_detailed = flags.detailed.unwrap_or(false);
     let mut rows = vec![heading(is_detailed)];
     rows.extend(nodes.iter().map(|node| row(node, is_detailed)));
-    print(columns(&rows, "", 2))
+    print_block(columns(&rows, "", 2))
 }
 
 /// The nodes of a service's instances. An instance has the fields of its node as well; only the metadata has a
@@ -106,5 +106,5 @@ pub(super) async fn services(flags: CatalogServicesFlags) -> Result<(), Failure>
             vec![name, tags.join(",")]
         })
         .collect();
-    print(columns(&rows, "", 6).trim())
+    print_block(columns(&rows, "", 6).trim())
 }

@@ -2,7 +2,7 @@
 
 use clap::Command;
 
-use super::output::{Failure, print};
+use super::output::{Failure, print_raw};
 use crate::flags::{CompletionFlags, FAILOVER_COMMANDS, names, tree};
 
 /// zsh can run completions for bash, but only after its own completion system is loaded. Startup files usually load it.
@@ -14,9 +14,9 @@ pub(super) fn completion(flags: &CompletionFlags) -> Result<(), Failure> {
     let mut rows = Vec::new();
     collect(&tree(), "", &mut rows);
     match flags.arguments.iter().map(String::as_str).collect::<Vec<_>>()[..] {
-        ["bash"] => print(bash(&rows)),
-        ["zsh"] => print(format!("{ZSH_COMPLETION}\n{}", bash(&rows))),
-        ["fish"] => print(fish(&rows)),
+        ["bash"] => print_raw(bash(&rows)),
+        ["zsh"] => print_raw(format!("{ZSH_COMPLETION}\n{}", bash(&rows))),
+        ["fish"] => print_raw(fish(&rows)),
         [other] => Err(Failure::new(format!("there is no completion for {other:?}, only for bash, zsh and fish"))),
         _ => Err(Failure::new("name one shell: bash, zsh or fish")),
     }

@@ -9,6 +9,7 @@ use tokio::time::timeout;
 
 use super::output::{Failure, note};
 use crate::flags::{HttpFlags, TenantFlags, TlsFlags, go_bool};
+use crate::input;
 
 /// How long an agent may take to answer before the next one is tried.
 const ANSWER_TIMEOUT: Duration = Duration::from_secs(1);
@@ -16,9 +17,8 @@ const ANSWER_TIMEOUT: Duration = Duration::from_secs(1);
 /// A client of the agent that flags and environment name. Flags take precedence. If they name several agents, it is the
 /// first one that answers.
 pub(super) async fn client(flags: &HttpFlags, tenant: Option<&TenantFlags>) -> Result<Client, Failure> {
-    let environment = |name: &str| std::env::var(name).ok().filter(|value| !value.is_empty());
     let connected = async {
-        let (addresses, settings, tls) = resolve(flags, tenant, environment)?;
+        let (addresses, settings, tls) = resolve(flags, tenant, input::variable)?;
         let connect = |address| Client::with_tls(address, settings.clone(), &tls).map_err(|error| error.to_string());
         first_that_answers(addresses.into_iter().map(connect).collect::<Result<_, _>>()?).await
     };
@@ -79,7 +79,7 @@ fn resolve(
     tenant: Option<&TenantFlags>,
     environment: impl Fn(&str) -> Option<String>,
 ) -> Result<(Vec<Address>, ClientSettings, TlsSettings), String> {
-    let given = |flag: Option<&String>, name: &str| flag.cloned().or_else(|| environment(name));
+    let given = |flag: Option<&String>, name: &str| given(flag, name, &environment);
     let text = given(flags.http_addr.as_ref(), "CONSUL_HTTP_ADDR").unwrap_or_default();
     let listed = text.split(',').map(str::trim).filter(|address| !address.is_empty());
     let mut addresses: Vec<Address> =
@@ -93,12 +93,17 @@ fn resolve(
     }
     let tls = tls(&flags.tls, &environment)?;
     let mut token = given(flags.token.as_ref(), "CONSUL_HTTP_TOKEN").unwrap_or_default();
-    if let Some(path) = given(flags.token_file.as_ref(), "CONSUL_HTTP_TOKEN_FILE").filter(|path| !path.is_empty()) {
-        let content = std::fs::read_to_string(&path);
+    // Only here does an empty flag switch the variable off.
+    let token_file = flags.token_file.clone().or_else(|| given(None, "CONSUL_HTTP_TOKEN_FILE"));
+    if let Some(path) = token_file.filter(|path| !path.is_empty()) {
+        let content = input::read(&path);
         let content = content.map_err(|error| format!("Error loading token file: open {path}: {error}"))?;
         if !content.trim().is_empty() {
             token = content.trim().to_owned();
         }
+    }
+    if token.contains(char::is_control) {
+        return Err("the token has several lines or a control character; give only its secret ID".to_owned());
     }
     let basic_auth = environment("CONSUL_HTTP_AUTH").map(|auth| {
         let (user, password) = auth.split_once(':').unwrap_or((&auth, ""));
@@ -106,7 +111,7 @@ fn resolve(
     });
     let settings = ClientSettings {
         token,
-        datacenter: flags.datacenter.clone().unwrap_or_default(),
+        datacenter: input::trim(flags.datacenter.as_deref().unwrap_or_default()).to_owned(),
         namespace: given(tenant.and_then(|tenant| tenant.namespace.as_ref()), "CONSUL_NAMESPACE").unwrap_or_default(),
         partition: given(tenant.and_then(|tenant| tenant.partition.as_ref()), "CONSUL_PARTITION").unwrap_or_default(),
         basic_auth,
@@ -115,9 +120,16 @@ fn resolve(
     Ok((addresses, settings, tls))
 }
 
+/// The trimmed value of a flag, or else of a variable. An empty flag, which a script with an unset variable passes,
+/// counts as missing, as in Consul.
+fn given(flag: Option<&String>, name: &str, environment: &impl Fn(&str) -> Option<String>) -> Option<String> {
+    let filled = |text: &String| Some(input::trim(text).to_owned()).filter(|text| !text.is_empty());
+    flag.and_then(filled).or_else(|| filled(&environment(name)?))
+}
+
 /// The value of a boolean variable. One that can't be parsed is ignored with a warning, as in Consul.
 fn switch(name: &str, environment: &impl Fn(&str) -> Option<String>) -> Option<bool> {
-    let value = environment(name)?;
+    let value = given(None, name, environment)?;
     let read = go_bool(&value).ok();
     if read.is_none() {
         note(format_args!("[WARN] could not parse {name}: {value:?} is neither true nor false"));
@@ -127,8 +139,7 @@ fn switch(name: &str, environment: &impl Fn(&str) -> Option<String>) -> Option<b
 
 /// The settings for TLS, which apply if the address asks for it.
 fn tls(flags: &TlsFlags, environment: &impl Fn(&str) -> Option<String>) -> Result<TlsSettings, String> {
-    let given =
-        |flag: &Option<String>, name: &str| flag.clone().or_else(|| environment(name)).filter(|text| !text.is_empty());
+    let given = |flag: &Option<String>, name: &str| given(flag.as_ref(), name, environment);
     let is_verified = switch("CONSUL_HTTP_SSL_VERIFY", environment).unwrap_or(true);
     Ok(TlsSettings {
         authority_file: given(&flags.ca_file, "CONSUL_CACERT").map(Into::into),
@@ -176,6 +187,15 @@ mod tests {
         assert_eq!((address.host_and_port(), settings.token.as_str()), ("b:2", "s"));
         assert_eq!(settings.datacenter, "d");
         assert_eq!(resolved(&[], &[]).unwrap().0, Address::default());
+    }
+
+    #[test]
+    fn empty_flags_and_white_space_do_not_count() {
+        let environment =
+            [("CONSUL_HTTP_ADDR", "a:1"), ("CONSUL_HTTP_TOKEN", "\u{feff}t\r"), ("CONSUL_HTTP_SSL", "true ")];
+        let (address, settings, _) = resolved(&["-http-addr=", "-token=", "-datacenter=d\n"], &environment).unwrap();
+        assert_eq!((address.host_and_port(), address.is_tls()), ("a:1", true));
+        assert_eq!((&*settings.token, &*settings.datacenter), ("t", "d"));
     }
 
     #[tokio::test]

@@ -15,10 +15,11 @@ use tokio::time::{Instant, sleep, sleep_until};
 use self::results::{News, Results};
 use super::connect::client;
 use super::event::check_filters;
-use super::output::{Failure, data, print};
+use super::output::{Failure, data, print, print_block, text};
 use super::session::{renew, ttl, while_it_lives};
 use crate::child::Shutdown;
 use crate::flags::ExecFlags;
+use crate::printable;
 use crate::remote_exec::{EVENT, JOB, Job, Order};
 
 /// The exit code if the command failed somewhere, or did not end in time.
@@ -55,7 +56,7 @@ pub(super) async fn exec(flags: ExecFlags) -> Result<(), Failure> {
 
 /// What the arguments say to run.
 fn job(flags: &ExecFlags) -> Result<Job, Failure> {
-    let words: Vec<String> = flags.arguments.iter().map(|word| word.to_string_lossy().into_owned()).collect();
+    let words: Vec<String> = flags.arguments.iter().cloned().map(text).collect::<Result<_, _>>()?;
     let is_for_shell = flags.shell.unwrap_or(true);
     let job = Job { wait: flags.wait.0, ..Job::default() };
     match words.join(" ").as_str() {
@@ -158,7 +159,7 @@ impl Exec {
             News::Acknowledged(node) if is_verbose => print(titled(&node, "acknowledged")),
             News::Acknowledged(_) => Ok(()),
             News::Output { node, key } => match value(&key).await? {
-                output if !output.is_empty() => print(indented(&node, &String::from_utf8_lossy(&output))),
+                output if !output.is_empty() => print_block(indented(&node, &String::from_utf8_lossy(&output))),
                 _ if is_verbose => print(titled(&node, "heartbeat received")),
                 _ => Ok(()),
             },
@@ -178,6 +179,7 @@ fn titled(node: &str, text: &str) -> String {
 
 /// What a node has printed.
 fn indented(node: &str, text: &str) -> String {
+    let node = printable::line(node);
     let lines: String = text.split('\n').map(|line| format!("    {node}: {line}\n")).collect();
     lines.trim_end().to_owned()
 }

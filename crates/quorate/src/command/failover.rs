@@ -7,14 +7,15 @@ mod route;
 use serde_json::Value;
 
 use self::endpoint::Endpoint;
-use super::output::{Failure, print};
+use super::output::{Failure, print, print_block, print_raw};
 use crate::config::suggestions::nearest_of;
 use crate::flags::{FAILOVER_COMMANDS, FailoverCommand, FailoverFlags, Form, Verb, failover_help};
+use crate::{input, printable};
 
 /// Runs one command.
 pub(super) async fn run(flags: &FailoverFlags) -> Result<(), Failure> {
     if flags.command == ["help"] {
-        return print(failover_help());
+        return print_block(failover_help());
     }
     let command = command(&flags.command).map_err(Failure::new)?;
     let route = route::fill(command, flags).map_err(Failure::new)?;
@@ -25,13 +26,16 @@ pub(super) async fn run(flags: &FailoverFlags) -> Result<(), Failure> {
     let answer = ask(&api, command.verb, &route).await.map_err(Failure::new)?;
     let has_failed = answer["Code"] == "ERROR";
     match command.form {
-        Form::Raw if has_failed => print(answer.to_string()).and(Err(Failure::silent(1))),
+        Form::Raw if has_failed => print_raw(answer.to_string()).and(Err(Failure::silent(1))),
         _ if has_failed => {
             if !answer["Details"].is_null() {
-                print(answer["Details"].to_string())?;
+                print_raw(answer["Details"].to_string())?;
             }
-            Err(Failure::new(forms::text(&answer["Message"])))
+            Err(Failure::new(printable::line(&forms::text(&answer["Message"]))))
         }
+        form @ (Form::Raw | Form::Json) => forms::lines(form, &answer).into_iter().try_for_each(print_raw),
+        // The drawing of a topology is one text.
+        Form::Text => forms::lines(Form::Text, &answer).into_iter().try_for_each(print_block),
         form => forms::lines(form, &answer).into_iter().try_for_each(print),
     }
 }
@@ -62,6 +66,5 @@ fn command(words: &[String]) -> Result<&'static FailoverCommand, String> {
 
 /// The value of a flag, or else that of a variable. An empty one counts as missing.
 fn given(flag: Option<&String>, variable: &str) -> Option<String> {
-    let is_given = |value: &String| !value.is_empty();
-    flag.cloned().filter(is_given).or_else(|| std::env::var(variable).ok().filter(is_given))
+    flag.cloned().filter(|value| !value.is_empty()).or_else(|| input::variable(variable))
 }

@@ -21,7 +21,7 @@ use serde::Deserialize;
 use self::summary::Summary;
 use super::connect::{client, get};
 use super::kv::without_slash;
-use super::output::{Failure, note, print};
+use super::output::{Failure, note, print_block};
 use super::progress::Progress;
 use crate::flags::{HttpFlags, ImportFlags};
 
@@ -47,7 +47,7 @@ pub(super) async fn import(mut flags: ImportFlags) -> Result<(), Failure> {
     }
     let mut summary = Summary::default();
     let copied = transfer.run(&flags, &mut summary).await;
-    print(summary.text(&transfer))?;
+    print_block(summary.text(&transfer))?;
     if let Err(failure) = copied {
         note(failure);
         return Err(Failure::new("The copy is incomplete. What was copied so far stays; run the same command again."));

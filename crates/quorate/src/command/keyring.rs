@@ -73,16 +73,16 @@ async fn list(
     keys: for<'a> fn(&'a Keyring<'static>) -> &'a BTreeMap<Cow<'static, str>, usize>,
 ) -> Result<(), Failure> {
     for keyring in client.keyring(relay_factor).await.map_err(Failure::of("error"))? {
-        print(described(&keyring, keys(&keyring)))?;
+        described(&keyring, keys(&keyring)).iter().try_for_each(print)?;
     }
     Ok(())
 }
 
 /// The keys of a pool, each with how many members have it.
-fn described(keyring: &Keyring<'_>, keys: &BTreeMap<Cow<'_, str>, usize>) -> String {
+fn described(keyring: &Keyring<'_>, keys: &BTreeMap<Cow<'_, str>, usize>) -> Vec<String> {
     let pool = if keyring.wan { "WAN".to_owned() } else { format!("{} (LAN)", keyring.datacenter) };
     let segment = if keyring.segment.is_empty() { String::new() } else { format!(" [{}]", keyring.segment) };
-    let messages = keyring.messages.iter().map(|(member, text)| format!("\n  ===> {member}: {text}"));
-    let keys = keys.iter().map(|(key, members)| format!("\n  {key} [{members}/{}]", keyring.num_nodes));
-    format!("\n{pool}{segment}:{}", messages.chain(keys).collect::<String>())
+    let messages = keyring.messages.iter().map(|(member, text)| format!("  ===> {member}: {text}"));
+    let keys = keys.iter().map(|(key, members)| format!("  {key} [{members}/{}]", keyring.num_nodes));
+    [String::new(), format!("{pool}{segment}:")].into_iter().chain(messages).chain(keys).collect()
 }

@@ -4,10 +4,12 @@ use base64::Engine as _;
 use base64::engine::general_purpose::STANDARD;
 use quorate_api::KvPair;
 use quorate_api::client::{Delete, PutCondition, Write};
+use quorate_base::text_file;
 
 use super::connect::{client, query};
-use super::output::{Failure, at_most_one, columns, data, print, text};
+use super::output::{Failure, at_most_one, columns, data, print, print_raw, text};
 use crate::flags::{KvDeleteFlags, KvGetFlags, KvPutFlags};
+use crate::printable;
 
 /// Prints the value of a key, or the keys under a prefix.
 pub(super) async fn get(flags: KvGetFlags) -> Result<(), Failure> {
@@ -28,15 +30,15 @@ pub(super) async fn get(flags: KvGetFlags) -> Result<(), Failure> {
     if !recurse {
         let pair = client.kv_get(&key, &query).await.map_err(Failure::of(failed))?.value;
         let pair = pair.ok_or_else(|| Failure::new(format!("Error! No key exists at: {key}")))?;
-        return print(if is_detailed { details(&pair, is_base64) } else { value(&pair, is_base64) });
+        return print_raw(if is_detailed { details(&pair, is_base64) } else { value(&pair, is_base64) });
     }
     let pairs = client.kv_list(&key, &query).await.map_err(Failure::of(failed))?.value;
     for (position, pair) in pairs.iter().enumerate() {
         if !is_detailed {
-            print([pair.key.as_bytes(), b":", &value(pair, is_base64)].concat())?;
+            print_raw([printable::line(&pair.key).as_bytes(), b":", &value(pair, is_base64)].concat())?;
             continue;
         }
-        print(details(pair, is_base64))?;
+        print_raw(details(pair, is_base64))?;
         if position + 1 < pairs.len() {
             print("")?;
         }
@@ -48,9 +50,7 @@ pub(super) async fn get(flags: KvGetFlags) -> Result<(), Failure> {
 pub(super) async fn put(flags: KvPutFlags) -> Result<(), Failure> {
     let (key, value) = key_and_data(flags.arguments)?;
     let value = match flags.base64.unwrap_or(false) {
-        true => quorate_api::kv::decode_base64(&value).map_err(|offset| {
-            Failure::new(format!("Error! Cannot base 64 decode data: illegal base64 data at input byte {offset}"))
-        })?,
+        true => from_base64(&value)?,
         false => value,
     };
     let (acquire, release) = (flags.acquire.unwrap_or(false), flags.release.unwrap_or(false));
@@ -85,6 +85,13 @@ pub(super) async fn put(flags: KvPutFlags) -> Result<(), Failure> {
         true => print(format!("Success! {success}: {key}")),
         false => Err(Failure::new(refused)),
     }
+}
+
+fn from_base64(data: &[u8]) -> Result<Vec<u8>, Failure> {
+    let failed = "Error! Cannot base 64 decode data";
+    let text = text_file::decode(data).map_err(Failure::of(failed))?;
+    let illegal = |offset| Failure::new(format!("{failed}: illegal base64 data at input byte {offset}"));
+    quorate_api::kv::decode_base64(text.trim_end().as_bytes()).map_err(illegal)
 }
 
 /// Deletes a key, or all keys under a prefix.

@@ -4,6 +4,7 @@
 //! import cleans them like paths and turns `a//b` into `a/b`.
 
 use std::io::IsTerminal as _;
+use std::path::Path;
 
 use base64::Engine as _;
 use base64::engine::general_purpose::STANDARD;
@@ -14,9 +15,10 @@ use serde::{Deserialize, Serialize};
 use super::connect::{client, query};
 use super::key_transactions::{OPERATIONS_MAX, run};
 use super::kv::key_of;
-use super::output::{Failure, data, go_json, print, write};
+use super::output::{Failure, go_json, note, print, print_raw, text_data, write};
 use super::progress::Progress;
 use crate::flags::{KvExportFlags, KvImportFlags};
+use crate::printable;
 
 /// A key in an export.
 #[derive(Serialize)]
@@ -67,7 +69,12 @@ pub(super) async fn export(flags: KvExportFlags) -> Result<(), Failure> {
         value: STANDARD.encode(pair.value_bytes()),
     });
     let exported: Vec<Exported> = exported.collect();
-    print(go_json(&exported, "\t").map_err(Failure::of("Error exporting KV data"))?)
+    for Exported { key, .. } in exported.iter().filter(|exported| exported.key.contains(char::REPLACEMENT_CHARACTER)) {
+        note(format_args!(
+            "[WARN] the name of the key {key:?} may not be UTF-8; an import would create a different key"
+        ));
+    }
+    print_raw(go_json(&exported, "\t").map_err(Failure::of("Error exporting KV data"))?)
 }
 
 /// On a terminal, up to this many keys are listed. For more, there is a counter instead.
@@ -83,9 +90,13 @@ pub(super) async fn import(flags: KvImportFlags) -> Result<(), Failure> {
             return Err(Failure::new(format!("Error! Too many arguments (expected 1, got {count})")));
         }
         (Some(empty), None) if empty.is_empty() => return Err(Failure::new("Error! Empty DATA argument")),
+        (Some(file), None) if file != "-" && Path::new(&file).is_file() => {
+            let file = file.display();
+            return Err(Failure::new(format!("Cannot unmarshal data: to import the file {file}, write @{file}")));
+        }
         (Some(argument), None) => argument,
     };
-    let mut keys = from_json(&data(argument)?)?;
+    let mut keys = from_json(text_data(argument)?.as_bytes())?;
     keys.iter_mut().for_each(|key| key.key = prefixed(&flags.prefix, &key.key));
     let client = client(&flags.http, Some(&flags.tenant)).await?;
     let total = keys.len();
@@ -100,15 +111,16 @@ pub(super) async fn import(flags: KvImportFlags) -> Result<(), Failure> {
         let outcome = run(&client, batch).await.map_err(Failure::of("Error! Failed writing data"))?;
         imported += outcome.pairs.len();
         if is_listed {
-            let lines: String = outcome.pairs.iter().map(|pair| format!("Imported: {}\n", pair.key)).collect();
+            let keys = outcome.pairs.iter().map(|pair| printable::line(&pair.key));
+            let lines: String = keys.map(|key| format!("Imported: {key}\n")).collect();
             write(&[lines.as_bytes()])?;
         }
         if !outcome.refused.is_empty() {
             let line = |(operation, reason): &(TxnKv, String)| {
-                format!("Error! Failed writing data for key {}: {reason}", operation.key)
+                printable::line(&format!("Error! Failed writing data for key {}: {reason}", operation.key)).into_owned()
             };
             drop(progress);
-            return Err(Failure::new(outcome.refused.iter().map(line).collect::<Vec<_>>().join("\n")));
+            return Err(Failure::new(outcome.refused.iter().map(line).collect::<Vec<_>>().join("\n")).multiline());
         }
         if is_counted {
             progress.show(format_args!("Imported {imported} of {total} keys"));
@@ -124,6 +136,10 @@ fn from_json(json: &[u8]) -> Result<Vec<TxnKv>, Failure> {
     // The decoder below ignores anything after the first value.
     serde_json::from_slice::<IgnoredAny>(json).map_err(Failure::of(failed))?;
     let entries: Option<Vec<Imported>> = go_json::from_slice(json).map_err(Failure::of(failed))?;
+    // It also turns half of a surrogate pair into U+FFFD. Python writes bytes that are not UTF-8 that way.
+    if entries.iter().flatten().any(|entry| entry.key.contains(char::REPLACEMENT_CHARACTER)) {
+        serde_json::from_slice::<serde_json::Value>(json).map_err(Failure::of(failed))?;
+    }
     let decode = |entry: Imported| {
         entry.check_tenant()?;
         let Imported { key, flags, value, .. } = entry;
@@ -180,7 +196,7 @@ mod tests {
     fn damaged_exports_are_refused_before_anything_is_written() {
         let refused = from_json(br#"[{"key":"a","value":"YQ=="},{"key":"b","value":"!"}]"#).unwrap_err();
         assert_eq!(refused.to_string(), "Error base 64 decoding value for key b: illegal base64 data at input byte 0");
-        for damaged in [&b"{}"[..], b"[] []", b"[", br#"[{"key":1}]"#] {
+        for damaged in [&b"{}"[..], b"[] []", b"[", br#"[{"key":1}]"#, br#"[{"key":"caf\udce9"}]"#] {
             assert!(from_json(damaged).unwrap_err().to_string().starts_with("Cannot unmarshal data: "));
         }
         for tenant in ["namespace", "partition"] {

@@ -23,7 +23,7 @@ use quorate_api::client::Client;
 
 use self::holding::{Holding, HoldingError};
 use super::connect::client;
-use super::output::{Failure, note, print};
+use super::output::{Failure, note, print, text};
 use super::session::{renew, ttl, while_it_lives};
 use crate::child::{Script, Shutdown, failure};
 use crate::flags::LockFlags;
@@ -87,7 +87,7 @@ impl Job {
             return Err(Failure::new("Number for 'monitor-retry' must be >= 0"));
         }
         let words = flags.arguments.split_off(1);
-        let prefix = cleaned(&flags.arguments.remove(0).to_string_lossy());
+        let prefix = cleaned(&text(flags.arguments.remove(0))?);
         if prefix.is_empty() && flags.n > 1 {
             return Err(Failure::new("Lock setup failed: a semaphore needs a prefix for its keys"));
         }

@@ -13,6 +13,7 @@ use serde::de::IgnoredAny;
 use super::acl::routes::Routes;
 use super::output::{Failure, require};
 use crate::flags::{LoginFlags, LogoutFlags};
+use crate::input;
 
 const NO_AWS: &str = "Quorate has no auth method of type aws-iam, so the -aws flags don't work. Use a JWT instead.";
 
@@ -49,7 +50,7 @@ fn no_arguments(arguments: &[String]) -> Result<(), Failure> {
 async fn with_bearer_token(routes: &Routes, flags: &LoginFlags) -> Result<Token, Failure> {
     let path = &flags.bearer_token_file;
     require(path, "Missing required '-bearer-token-file' flag")?;
-    let bearer_token = std::fs::read_to_string(path).map_err(Failure::of(&format!("open {path}")))?.trim().to_owned();
+    let bearer_token = input::read(path).map_err(Failure::of(&format!("open {path}")))?.trim().to_owned();
     require(&bearer_token, &format!("No bearer token found in {path}"))?;
     let login = Login { auth_method: flags.method.clone(), bearer_token, meta: flags.meta.iter().cloned().collect() };
     routes.post("acl/login", &login).await.map_err(Failure::of("Error logging in"))

@@ -6,7 +6,7 @@ use regex::Regex;
 use serde::Deserialize;
 
 use super::connect::{client, get, query};
-use super::output::{Failure, columns, print};
+use super::output::{Failure, columns, print, print_block};
 use crate::flags::{BareFlags, MembersFlags};
 
 /// The exit code if no member matches.
@@ -53,7 +53,7 @@ pub(super) async fn members(flags: MembersFlags) -> Result<(), Failure> {
     };
     let mut rows: Vec<Vec<String>> = vec![heading.iter().map(|name| (*name).to_owned()).collect()];
     rows.extend(members.iter().map(|member| if is_detailed { member.details() } else { member.summary() }));
-    print(columns(&rows, "", 2))
+    print_block(columns(&rows, "", 2))
 }
 
 impl Member {

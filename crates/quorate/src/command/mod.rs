@@ -34,7 +34,7 @@ mod validate;
 mod version;
 mod watch;
 
-pub(crate) use self::output::{Failure, print};
+pub(crate) use self::output::{Failure, print_block};
 use crate::flags::{
     CatalogCommand, Command, KvCommand, OperatorCommand, RaftCommand, ServicesCommand, SnapshotCommand, TlsCaCommand,
     TlsCertCommand, TlsCommand, UsageCommand,
@@ -67,9 +67,9 @@ pub(crate) async fn run(command: Command) -> Result<(), Failure> {
         Command::Debug(flags) => debug::debug(flags).await,
         Command::Event(flags) => event::event(flags).await,
         Command::Exec(flags) => exec::exec(flags).await,
-        Command::Failover(flags) => failover::run(&flags).await,
+        Command::Failover(flags) => failover::run(&flags).await.map_err(Failure::multiline),
         Command::ForceLeave(flags) => agent_control::force_leave(flags).await,
-        Command::Grid(command) => grid::run(command).await,
+        Command::Grid(command) => grid::run(command).await.map_err(Failure::multiline),
         Command::Import(flags) => import::import(flags).await,
         Command::Info(flags) => members::info(flags).await,
         Command::Join(flags) => agent_control::join(flags).await,

@@ -5,7 +5,7 @@ use std::path::Path;
 use quorate_api::client::RaftMember;
 
 use super::connect::{client, query};
-use super::output::{Failure, columns, print};
+use super::output::{Failure, columns, print, print_block};
 use crate::agent::Recovery;
 use crate::flags::{ListPeersFlags, RecoverFlags, RemovePeerFlags, TransferLeaderFlags};
 
@@ -22,7 +22,7 @@ pub(super) async fn list_peers(flags: &ListPeersFlags) -> Result<(), Failure> {
         cells.map(str::to_owned).to_vec()
     });
     let rows: Vec<Vec<String>> = std::iter::once(heading).chain(servers).collect();
-    print(columns(&rows, "", 2))
+    print_block(columns(&rows, "", 2))
 }
 
 /// Removes a server from the Raft cluster.
@@ -61,10 +61,10 @@ pub(super) fn recover(flags: &RecoverFlags) -> Result<(), Failure> {
     }
     let recovery =
         Recovery::new(Path::new(&flags.data_dir)).map_err(|error| Failure::new(format!("{failed}: {error:#}")))?;
-    print(recovery.plan.to_string())?;
+    print_block(recovery.plan.to_string())?;
     if !flags.yes.unwrap_or(false) {
-        return print("\nNothing has changed yet. To do this, run the command again with -yes.");
+        return print_block("\nNothing has changed yet. To do this, run the command again with -yes.");
     }
     recovery.apply().map_err(|error| Failure::new(format!("{failed}: {error:#}")))?;
-    print("\nDone. Start this server; then add others, with empty data directories.")
+    print_block("\nDone. Start this server; then add others, with empty data directories.")
 }

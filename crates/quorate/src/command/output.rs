@@ -3,64 +3,92 @@
 //! Nothing here panics when nobody reads the output or the disk is full: a command that holds a lock must live to
 //! release it. SIGPIPE is ignored for the same reason. A command whose reader is gone cleans up and exits silently,
 //! with the code that SIGPIPE would have caused.
+//!
+//! Everything is [escaped](printable), except what goes through [`print_raw`] and [`write`].
 
-use std::ffi::OsString;
+use std::ffi::{OsStr, OsString};
 use std::fmt::Display;
 use std::io::{self, Write};
+use std::os::unix::ffi::OsStrExt as _;
+use std::path::Path;
 use std::process::ExitCode;
 
+use quorate_base::text_file;
 use serde::Serialize;
+
+use crate::printable;
 
 /// The exit code of a program that SIGPIPE ended, as shells show it: 128 plus the signal's number.
 const PIPE_CLOSED: u8 = 128 + 13;
 
 /// Why a command failed: the message for standard error, and the exit code.
 #[derive(Clone, Debug, PartialEq, Eq)]
-pub(crate) struct Failure(String, u8);
+pub(crate) struct Failure {
+    text: String,
+    code: u8,
+    is_multiline: bool,
+}
 
 impl Failure {
     pub(crate) fn new(text: impl Into<String>) -> Self {
-        Self(text.into(), 1)
+        Self::with_code(text, 1)
     }
 
     /// A failure without a message.
     pub(super) fn silent(code: u8) -> Self {
-        Self(String::new(), code)
+        Self::with_code("", code)
     }
 
     /// A failure with an exit code other than 1.
     pub(crate) fn with_code(text: impl Into<String>, code: u8) -> Self {
-        Self(text.into(), code)
+        Self { text: text.into(), code, is_multiline: false }
+    }
+
+    /// The same failure, whose message keeps its line breaks.
+    pub(crate) fn multiline(self) -> Self {
+        Self { is_multiline: true, ..self }
     }
 
     /// The same failure with a changed message.
     pub(super) fn reworded(self, change: impl FnOnce(&str) -> String) -> Self {
-        Self(change(&self.0), self.1)
+        Self { text: change(&self.text), ..self }
     }
 
     /// Prints the message, if there is one, and returns the exit code.
     pub(crate) fn report(&self) -> ExitCode {
-        if !self.0.is_empty() {
-            note(&self.0);
+        if self.is_multiline && !self.text.is_empty() {
+            note_block(&self.text);
+        } else if !self.text.is_empty() {
+            note(&self.text);
         }
-        ExitCode::from(self.1)
+        ExitCode::from(self.code)
     }
 
     /// For `map_err`: what failed, followed by the error.
     pub(crate) fn of<E: Display>(what: &str) -> impl FnOnce(E) -> Self {
-        move |error| Self(format!("{what}: {error}"), 1)
+        move |error| Self::new(format!("{what}: {error}"))
     }
 }
 
 impl Display for Failure {
     fn fmt(&self, f: &mut std::fmt::Formatter<'_>) -> std::fmt::Result {
-        f.write_str(&self.0)
+        f.write_str(&self.text)
     }
 }
 
-/// Prints a line.
-pub(crate) fn print(line: impl AsRef<[u8]>) -> Result<(), Failure> {
-    write(&[line.as_ref(), b"\n"])
+/// Prints one line.
+pub(crate) fn print(line: impl AsRef<str>) -> Result<(), Failure> {
+    print_raw(printable::line(line.as_ref()).as_bytes())
+}
+
+/// Prints several lines. Names in them must have gone through [`columns`] or [`printable::line`].
+pub(crate) fn print_block(text: impl AsRef<str>) -> Result<(), Failure> {
+    print_raw(printable::block(text.as_ref()))
+}
+
+/// Prints data for programs, such as a value or JSON, and a line end.
+pub(super) fn print_raw(data: impl AsRef<[u8]>) -> Result<(), Failure> {
+    write(&[data.as_ref(), b"\n"])
 }
 
 /// Prints bytes as they are.
@@ -73,9 +101,14 @@ pub(super) fn write(parts: &[&[u8]]) -> Result<(), Failure> {
     })
 }
 
-/// Prints a line to standard error. Write errors are ignored.
+/// Prints one line to standard error.
 pub(super) fn note(line: impl Display) {
-    let _ = writeln!(io::stderr().lock(), "{line}");
+    note_block(printable::line(&line.to_string()));
+}
+
+/// Prints several lines to standard error. Write errors are ignored.
+pub(super) fn note_block(text: impl AsRef<str>) {
+    let _ = writeln!(io::stderr().lock(), "{}", printable::block(text.as_ref()));
 }
 
 /// The argument of a command that takes one at most.
@@ -117,17 +150,22 @@ pub(super) fn data(argument: OsString) -> Result<Vec<u8>, Failure> {
     load(argument).map_err(|problem| Failure::new(format!("Error! {problem}")))
 }
 
-/// The same for text. The caller says what the error belongs to.
+/// The same, decoded as text.
+pub(super) fn text_data(argument: OsString) -> Result<String, Failure> {
+    text_file::decode(&data(argument)?).map_err(Failure::of("Error! Cannot read the data"))
+}
+
+/// The same with a plain error. The caller says what the error belongs to.
 pub(super) fn load_text(argument: &str) -> Result<String, String> {
-    String::from_utf8(load(argument.into())?).map_err(|_| format!("{argument} is not UTF-8"))
+    text_file::decode(&load(argument.into())?).map_err(|error| format!("{argument}: {error}"))
 }
 
 fn load(argument: OsString) -> Result<Vec<u8>, String> {
     let bytes = argument.into_encoded_bytes();
     match bytes.split_first() {
         Some((b'@', path)) => {
-            let path = String::from_utf8_lossy(path).into_owned();
-            std::fs::read(&path).map_err(|error| format!("Failed to read file: open {path}: {error}"))
+            let path = Path::new(OsStr::from_bytes(path));
+            std::fs::read(path).map_err(|error| format!("Failed to read file: open {}: {error}", path.display()))
         }
         Some((b'-', [])) => {
             let mut data = Vec::new();
@@ -155,6 +193,7 @@ pub(super) fn go_json(value: &impl Serialize, indent: &str) -> Result<String, se
 
 /// Aligns rows in columns, `gap` spaces apart. The last column is not padded.
 pub(super) fn columns(rows: &[Vec<String>], indent: &str, gap: usize) -> String {
+    let rows: Vec<Vec<_>> = rows.iter().map(|row| row.iter().map(|cell| printable::line(cell)).collect()).collect();
     let widths: Vec<usize> = (0..rows.iter().map(Vec::len).max().unwrap_or(0))
         .map(|column| rows.iter().filter_map(|row| row.get(column)).map(|cell| cell.chars().count()).max().unwrap_or(0))
         .collect();

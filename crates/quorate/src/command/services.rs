@@ -3,7 +3,6 @@
 use std::collections::BTreeMap;
 use std::path::PathBuf;
 
-use quorate_hcl::{Kind, Object, Value as Tree};
 use serde_json::{Map, Value, json};
 
 use super::connect::{client, put};
@@ -54,7 +53,8 @@ pub(super) async fn deregister(flags: ServicesDeregisterFlags) -> Result<(), Fai
     let client = client(&flags.http, Some(&flags.tenant)).await?;
     for (id, name) in services {
         let path = format!("/v1/agent/service/deregister/{id}");
-        put(&client, &path, &[], Vec::new(), &format!("Error deregistering service {name:?}")).await?;
+        put(&client, &path, &[("must-exist", "")], Vec::new(), &format!("Error deregistering service {name:?}"))
+            .await?;
         print(format!("Deregistered service: {id}"))?;
     }
     Ok(())
@@ -96,14 +96,20 @@ fn of_files(paths: &[PathBuf]) -> Result<Vec<Map<String, Value>>, Failure> {
         let mut skipped = Vec::new();
         let definitions = definitions_of(path, &mut skipped).map_err(Failure::of("Error"))?;
         skipped.iter().for_each(note);
+        for other in definitions.iter().filter(|definition| definition.kind != DefinitionKind::Service) {
+            let (file, line, kind) = (other.file.display(), other.line, other.kind.name());
+            note(format_args!("{file}:{line}: skipped, because this {kind} is not part of a service"));
+        }
         let of_file = definitions.iter().filter(|definition| definition.kind == DefinitionKind::Service);
         services.extend(of_file.map(as_body));
     }
     Ok(services)
 }
 
+/// The API numbers `Check` before `Checks`, and a file the other way round. So this starts from the agent's own reading
+/// of the file.
 fn as_body(service: &Definition) -> Map<String, Value> {
-    object(&service.values, Place::Block)
+    service.json().as_object().map(|values| object(values, Place::Block)).unwrap_or_default()
 }
 
 /// Where a key is: this decides whether its name is part of the format or chosen by the user.
@@ -117,9 +123,9 @@ enum Place {
     Own,
 }
 
-fn object(values: &Object, place: Place) -> Map<String, Value> {
-    let member = |member: &quorate_hcl::Member| {
-        let inner = match (place, member.key.as_str()) {
+fn object(values: &Map<String, Value>, place: Place) -> Map<String, Value> {
+    let member = |(key, given): (&String, &Value)| {
+        let inner = match (place, key.as_str()) {
             (Place::Own, _) => Place::Own,
             (Place::Names, _) => Place::Block,
             (_, "meta" | "header" | "config") => Place::Own,
@@ -128,23 +134,19 @@ fn object(values: &Object, place: Place) -> Map<String, Value> {
             _ => Place::Block,
         };
         let key = match place {
-            Place::Block | Place::Check => api_key(&member.key, place),
-            Place::Names | Place::Own => member.key.clone(),
+            Place::Block | Place::Check => api_key(key, place),
+            Place::Names | Place::Own => key.clone(),
         };
-        (key, value(&member.value, inner))
+        (key, value(given, inner))
     };
-    values.members.iter().filter(|member| member.value.kind != Kind::Null).map(member).collect()
+    values.iter().filter(|(_, given)| !given.is_null()).map(member).collect()
 }
 
-fn value(tree: &Tree, place: Place) -> Value {
-    match &tree.kind {
-        Kind::Object(values) => Value::Object(object(values, place)),
-        Kind::List(list) => list.iter().map(|one| value(one, place)).collect(),
-        Kind::Null => Value::Null,
-        Kind::Bool(is) => (*is).into(),
-        Kind::Integer(number) => (*number).into(),
-        Kind::Float(number) => (*number).into(),
-        Kind::Text(text) => text.as_str().into(),
+fn value(given: &Value, place: Place) -> Value {
+    match given {
+        Value::Object(values) => Value::Object(object(values, place)),
+        Value::Array(list) => list.iter().map(|one| value(one, place)).collect(),
+        other => other.clone(),
     }
 }
 

@@ -7,7 +7,7 @@ use quorate_node::archive::{Kind, Meta as ArchiveMeta, Next};
 use quorate_state::Record;
 use serde::Serialize;
 
-use super::output::{Failure, columns, print};
+use super::output::{Failure, columns, print_block, print_raw};
 use super::snapshot::{cannot_open, file_of, listed, read_archive};
 use crate::flags::SnapshotInspectFlags;
 
@@ -60,13 +60,13 @@ pub(super) fn inspect(flags: &SnapshotInspectFlags) -> Result<(), Failure> {
     let contents = tally.contents();
     match flags.format.as_str() {
         "pretty" => {
-            print(pretty(&contents))?;
+            print_block(pretty(&contents))?;
             if !left_out.is_empty() {
-                print(format!("\n Not restored by Quorate yet: {}", listed(&left_out)))?;
+                print_block(format!("\n Not restored by Quorate yet: {}", listed(&left_out)))?;
             }
             Ok(())
         }
-        "json" => print(serde_json::to_vec_pretty(&contents).map_err(Failure::of("Failed to marshal"))?),
+        "json" => print_raw(serde_json::to_vec_pretty(&contents).map_err(Failure::of("Failed to marshal"))?),
         other => Err(Failure::new(format!("Error outputting enhanced snapshot data: Unknown format: {other}"))),
     }
 }

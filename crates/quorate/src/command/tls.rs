@@ -14,7 +14,7 @@ use std::path::Path;
 
 use self::certificate::{Authority, Created, Purpose, Subject};
 use super::connect::client;
-use super::output::{Failure, print};
+use super::output::{Failure, print, print_block};
 use crate::flags::{HttpFlags, TlsCaCreateFlags, TlsCertCreateFlags};
 
 /// What Consul puts into the names of files for -domain.
@@ -54,7 +54,7 @@ pub(super) async fn print_roots(flags: &HttpFlags) -> Result<(), Failure> {
     if roots.is_empty() {
         return Err(Failure::of(failed)("there are none until the first client agent has asked for a certificate"));
     }
-    print(roots.iter().map(|root| root.root_cert.trim_end()).collect::<Vec<_>>().join("\n"))
+    print_block(roots.iter().map(|root| root.root_cert.trim_end()).collect::<Vec<_>>().join("\n"))
 }
 
 /// Replaces the root of the built-in authority.
@@ -90,7 +90,7 @@ pub(super) fn create_certificate(flags: TlsCertCreateFlags) -> Result<(), Failur
     };
     let (certificate, key) = (read(&authority_file, "CA")?, read(&key_file, "CA key")?);
     if kind == "server" {
-        print(SERVER_WARNING)?;
+        print_block(SERVER_WARNING)?;
     }
     print(format!("==> Using {authority_file} and {key_file}"))?;
     let authority = Authority::from_pem(&certificate, &key);

@@ -6,7 +6,7 @@ use std::collections::BTreeMap;
 use quorate_api::ServiceUsage;
 
 use super::connect::{client, query};
-use super::output::{Failure, columns, print};
+use super::output::{Failure, columns, print_block};
 use crate::flags::UsageFlags;
 
 /// The counts, by datacenter.
@@ -32,7 +32,7 @@ pub(super) async fn instances(flags: &UsageFlags) -> Result<(), Failure> {
     if !only_billable {
         parts.push(table(in_mesh(&counts)));
     }
-    print(parts.join("\n\n"))
+    print_block(parts.join("\n\n"))
 }
 
 /// A table whose first column has the datacenter.

@@ -12,7 +12,7 @@ pub(super) fn validate(flags: ValidateFlags) -> Result<(), Failure> {
         return Err(Failure::new("Must specify at least one config file or directory"));
     }
     // Each mistake begins a line, so that editors find its place.
-    let failed = |mistakes: String| Failure::new(format!("Config validation failed:\n{mistakes}"));
+    let failed = |mistakes: String| Failure::new(format!("Config validation failed:\n{mistakes}")).multiline();
     let (quiet, agent) = agent_flags(flags);
     let read = config::read_for(Purpose::Validate, agent, &Machine::this());
     let read = read.map_err(|mistakes| failed(mistakes.to_string()))?;

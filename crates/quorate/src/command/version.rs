@@ -4,7 +4,7 @@ use serde::Serialize;
 use serde_json::Serializer;
 use serde_json::ser::PrettyFormatter;
 
-use super::output::{Failure, print};
+use super::output::{Failure, print_block, print_raw};
 use crate::flags::VersionFlags;
 use crate::version::{CONSUL_API, QUORATE};
 
@@ -36,7 +36,7 @@ pub(super) fn version(flags: &VersionFlags) -> Result<(), Failure> {
     match flags.format.as_str() {
         "pretty" => {
             let Protocols { default, min, max } = RPC;
-            print(format!(
+            print_block(format!(
                 "Consul v{CONSUL_API}\nQuorate v{QUORATE}\nProtocol {default} spoken by default, understands {min} to {max} \
                  (agent will automatically use protocol >{default} when speaking to compatible agents)\n"
             ))
@@ -48,7 +48,7 @@ pub(super) fn version(flags: &VersionFlags) -> Result<(), Failure> {
             let formatter = PrettyFormatter::with_indent(b"   ");
             let written = version.serialize(&mut Serializer::with_formatter(&mut json, formatter));
             written.map_err(Failure::of("Failed to marshal version info"))?;
-            print(json)
+            print_raw(json)
         }
         other => Err(Failure::new(format!("Unknown format: {other}"))),
     }

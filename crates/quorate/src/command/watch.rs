@@ -8,7 +8,7 @@ use quorate_agent::run::{Guard, Running};
 use quorate_api::client::Client;
 
 use super::connect::{client, query};
-use super::output::{Failure, note, print};
+use super::output::{Failure, note, print_raw};
 use crate::child::{Script, Shutdown, end_beside, failure};
 use crate::flags::WatchFlags;
 use crate::watch::json_text::indented;
@@ -53,7 +53,7 @@ async fn run(mut plan: Plan, client: &Client, script: Option<&Script>) -> Result
     client.status_leader().await.map_err(Failure::of(QUERY_FAILED))?;
     let Some(script) = script else {
         let news = plan.next().await.map_err(Failure::of(QUERY_FAILED))?;
-        return print(indented(&news.json));
+        return print_raw(indented(&news.json));
     };
     let guard = Arc::new(Guard::default());
     loop {

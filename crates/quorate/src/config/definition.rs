@@ -69,7 +69,8 @@ impl std::fmt::Debug for Definition {
 }
 
 impl Definition {
-    pub(super) fn json(&self) -> serde_json::Value {
+    /// Its values as the agent takes them.
+    pub(crate) fn json(&self) -> serde_json::Value {
         let mut values = self.values.clone();
         if self.kind == DefinitionKind::Service {
             join_checks(&mut values);

@@ -190,8 +190,9 @@ impl Definition {
     fn take_unknown_statuses(&mut self, warnings: &mut Vec<Finding>) {
         let file = self.file.clone();
         for check in self.check_values() {
-            check.members.retain(|member| {
-                let (true, Tree::Text(status)) = (member.key == "status", &member.value.kind) else { return true };
+            check.members.retain_mut(|member| {
+                let (true, Tree::Text(status)) = (member.key == "status", &mut member.value.kind) else { return true };
+                *status = status.trim().to_ascii_lowercase();
                 let is_known = status.is_empty() || CheckStatus::from_word(status).is_some();
                 if !is_known {
                     let problem = format_args!(

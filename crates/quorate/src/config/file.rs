@@ -6,6 +6,8 @@
 
 use std::path::{Path, PathBuf};
 
+use quorate_base::text_file::{self, EncodingError};
+
 use super::findings::{Finding, Findings};
 use super::layer::{self, Layer};
 
@@ -77,35 +79,38 @@ fn read_file(path: &Path, format: Format, findings: &mut Findings) -> Option<Lay
         findings.warnings.push(Finding::new(text));
         return None;
     };
-    let read = std::fs::read(path).map_err(|error| unreadable(path, &error));
-    let layer = read.and_then(|bytes| parse(path, format, text(path, &bytes)?));
-    layer.map_err(|mistake| findings.add_unreadable(mistake)).ok()
+    let text = text(path).map_err(|mistake| findings.add_unreadable(mistake)).ok()?;
+    if format == Format::Json && text.trim().is_empty() {
+        // A template with nothing to say leaves such a file, but so does a full disk.
+        findings.warnings.push(Finding::new(format!("{}: skipped, because it is empty", path.display())));
+        return None;
+    }
+    parse(path, format, &text).map_err(|mistake| findings.add_unreadable(mistake)).ok()
 }
 
 /// The values of a JSON file that is not in our own terms.
 pub(super) fn read_json(path: &Path) -> Result<quorate_hcl::Object, Finding> {
-    let bytes = std::fs::read(path).map_err(|error| unreadable(path, &error))?;
-    quorate_hcl::parse_json(text(path, &bytes)?).map_err(|error| malformed(path, &error))
+    quorate_hcl::parse_json(&text(path)?).map_err(|error| malformed(path, &error))
 }
 
 fn malformed(path: &Path, error: &quorate_hcl::Error) -> Finding {
     Finding::of_file(path, error.line, format!("{}:{error}", path.display()))
 }
 
-/// The text of a file, which is UTF-8. Windows editors prepend a byte order mark.
-fn text<'a>(path: &Path, bytes: &'a [u8]) -> Result<&'a str, Finding> {
-    let text = std::str::from_utf8(bytes).map_err(|error| {
-        let before = bytes.get(..error.valid_up_to()).unwrap_or_default();
-        let line = 1 + before.iter().filter(|byte| **byte == b'\n').count();
-        Finding::of_file(path, line, format!("{}:{line}: the text is not UTF-8 there", path.display()))
-    })?;
-    Ok(text.strip_prefix('\u{feff}').unwrap_or(text))
+fn text(path: &Path) -> Result<String, Finding> {
+    let bytes = std::fs::read(path).map_err(|error| unreadable(path, &error))?;
+    text_file::decode(&bytes).map_err(|EncodingError { line }| {
+        Finding::of_file(
+            path,
+            line,
+            format!("{}:{line}: the text is not UTF-8 there; save it as UTF-8", path.display()),
+        )
+    })
 }
 
 /// What a text of a file says.
 pub(super) fn parse(path: &Path, format: Format, text: &str) -> Result<Layer, Finding> {
     let values = match format {
-        // Only HCL accepts an empty file: a truncated JSON file must not start an agent with default settings.
         Format::Json => quorate_hcl::parse_json(text),
         Format::Hcl | Format::ByName => quorate_hcl::parse_hcl(text),
     };

@@ -7,6 +7,7 @@
 //! - [`definitions`], [`watches`]: what those mean, all together;
 //! - [`template`]: addresses that depend on the machine;
 //! - [`merge`]: Consul's rules for values that are given more than once;
+//! - [`normalize`]: white space, case and empty strings that make no difference;
 //! - [`introduced`]: the part that a client agent gets from the servers;
 //! - [`orchestrator`]: the part that comes from a configuration file of orchestrator;
 //! - [`settings`]: what all of it means, checked, with nothing started yet;
@@ -24,6 +25,7 @@ mod kind;
 mod layer;
 pub(crate) mod merge;
 pub(crate) mod network;
+mod normalize;
 mod orchestrator;
 pub(crate) mod settings;
 mod shape;
@@ -114,7 +116,8 @@ pub(crate) fn read_for(
         findings.append(std::mem::take(&mut layer.findings));
     }
     let entries = |layers: Vec<layer::Layer>| layers.into_iter().map(|layer| layer.entries).collect();
-    let own = merge::merge(entries(files), sources.entries, entries(fragments));
+    let mut own = merge::merge(entries(files), sources.entries, entries(fragments));
+    normalize::apply(&mut own, &mut findings);
     let mut merged = introduced::add_to(own, &mut findings);
     orchestrator::add_to(&mut merged, &mut findings);
     network::expand_templates(&mut merged, machine, &mut findings);

@@ -14,6 +14,7 @@ use quorate_hcl::{Kind as Tree, Member, Object, Value};
 use super::findings::{Finding, Findings};
 use super::kind::{Field, Kind};
 use super::suggestions;
+use crate::input::trim;
 
 /// Checks a value of a file. `path` is how messages name it.
 pub(crate) fn checked(file: &Arc<PathBuf>, path: &str, kind: Kind, value: Value, findings: &mut Findings) -> Value {
@@ -64,8 +65,8 @@ impl Checker<'_> {
             (Kind::Int, tree @ Tree::Integer(_)) => tree,
             (Kind::Float, tree @ (Tree::Integer(_) | Tree::Float(_))) => tree,
             (Kind::Text, tree @ Tree::Text(_)) => tree,
-            (Kind::Duration, Tree::Text(text)) => match GoDuration::parse(&text) {
-                Ok(_) => Tree::Text(text),
+            (Kind::Duration, Tree::Text(text)) => match GoDuration::parse(text.trim()) {
+                Ok(_) => Tree::Text(text.trim().to_owned()),
                 Err(problem) => self.mistake(line, format_args!("{path:?}: {problem}")),
             },
             (Kind::List, Tree::List(list)) => self.list(path, Kind::Text, list),
@@ -116,7 +117,11 @@ impl Checker<'_> {
             };
             let (is_alias, path) = (field.name != key, format!("{path}.{}", field.name));
             given.add(self.file, &path, &member, self.findings);
-            let value = self.value(&path, field.kind, member.value);
+            let mut value = self.value(&path, field.kind, member.value);
+            // Templates read tokens from files, line end included.
+            if let ("token", Tree::Text(token)) = (field.name, &mut value.kind) {
+                *token = trim(token).to_owned();
+            }
             let member = Member { key: field.name.to_owned(), line: member.line, earlier_line: None, value };
             match checked.iter_mut().find(|(_, known)| known.key == member.key) {
                 Some(known) if known.0 || !is_alias => *known = (is_alias, member),

@@ -141,7 +141,7 @@ fn a_file_that_is_not_text_is_reported_with_the_line() {
     let flags = Sources { is_dev: true, config_paths: vec![path.clone()], ..Sources::default() };
     let error = load(flags, &machine()).unwrap_err();
     std::fs::remove_file(&path).unwrap();
-    assert_eq!(error.0, [format!("{}:2: the text is not UTF-8 there", path.display())]);
+    assert_eq!(error.0, [format!("{}:2: the text is not UTF-8 there; save it as UTF-8", path.display())]);
 }
 
 #[test]

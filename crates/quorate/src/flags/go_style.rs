@@ -2,6 +2,8 @@
 
 use std::any::TypeId;
 use std::ffi::{OsStr, OsString};
+use std::os::unix::ffi::OsStrExt as _;
+use std::path::PathBuf;
 
 use clap::error::{ContextKind, ContextValue};
 
@@ -119,10 +121,11 @@ fn flag(argument: &OsStr) -> Result<Option<Flag>, Misuse> {
         return Err(Misuse::Mistake(format!("bad flag syntax: {text}")));
     }
     let (name, value) = match body.split_once('=') {
-        Some((name, value)) => (name, Some(OsString::from(value))),
+        // The value keeps its bytes, so that one that is not UTF-8 is refused instead of garbled.
+        Some((name, _)) => (name, argument.as_bytes().splitn(2, |byte| *byte == b'=').nth(1).map(OsStr::from_bytes)),
         None => (body, None),
     };
-    Ok(Some(Flag { name: name.to_owned(), value }))
+    Ok(Some(Flag { name: name.to_owned(), value: value.map(OsStr::to_owned) }))
 }
 
 impl<'a> Rewriter<'a> {
@@ -183,6 +186,9 @@ impl<'a> Rewriter<'a> {
         };
         if is_switch && go_bool(&value.to_string_lossy()).is_err() {
             return Err(Misuse::Mistake(format!("invalid boolean value {value:?} for -{name}: parse error")));
+        }
+        if value.to_str().is_none() && known.get_value_parser().type_id() != TypeId::of::<PathBuf>() {
+            return Err(Misuse::Mistake(format!("invalid value {value:?} for flag -{name}: it is not UTF-8")));
         }
         let mut rewritten = OsString::from(format!("--{name}="));
         rewritten.push(value);

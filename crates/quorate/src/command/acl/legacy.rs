@@ -6,7 +6,7 @@ use quorate_api::acl::Token;
 use quorate_hcl::syntax::Key;
 
 use super::routes::{Routes, TOKEN};
-use crate::command::output::{Failure, load_text, print};
+use crate::command::output::{Failure, load_text, print_block};
 use crate::flags::{HttpFlags, TranslateFlags};
 
 /// The resources whose rules have a name.
@@ -29,7 +29,7 @@ pub(super) async fn translate_rules(flags: TranslateFlags) -> Result<(), Failure
         (_, true) => rules_by_secret(&flags.http, &given).await,
         _ => Ok(given),
     };
-    print(translate(&rules.map_err(Failure::new)?).map_err(Failure::of("Error translating rules"))?.trim_end())
+    print_block(translate(&rules.map_err(Failure::new)?).map_err(Failure::of("Error translating rules"))?.trim_end())
 }
 
 /// The rules of the legacy token whose accessor has this prefix.
@@ -40,6 +40,10 @@ pub(super) async fn rules_by_accessor(flags: &HttpFlags, prefix: &str) -> Result
 
 /// The rules of the legacy token with this secret.
 pub(super) async fn rules_by_secret(flags: &HttpFlags, secret: &str) -> Result<String, String> {
+    // The token of the environment would take its place.
+    if secret.trim().is_empty() {
+        return Err("Error reading token: the secret is empty".to_owned());
+    }
     let flags = HttpFlags { token: Some(secret.trim().to_owned()), token_file: Some(String::new()), ..flags.clone() };
     rules_at(&Routes::at(&flags).await.map_err(|failure| failure.to_string())?, "self").await
 }

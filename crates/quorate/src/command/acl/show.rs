@@ -6,8 +6,9 @@ use quorate_api::acl::{Link, NodeIdentity, ServiceIdentity, TemplatedPolicy};
 use quorate_api::kv::decode_base64;
 use serde::Serialize;
 
-use crate::command::output::{Failure, go_json, print};
+use crate::command::output::{Failure, go_json, print_block, print_raw};
 use crate::flags::ShowFlags;
+use crate::printable;
 
 /// One level of indentation in the format for people.
 const INDENT: &str = "   ";
@@ -39,7 +40,7 @@ impl Printer {
     }
 
     pub(super) fn one<T: Show>(&self, entry: &T) -> Result<(), Failure> {
-        if self.is_json { print_json(&entry.json()) } else { print(self.pretty(entry)) }
+        if self.is_json { print_json(&entry.json()) } else { print_block(self.pretty(entry)) }
     }
 
     pub(super) fn list<T: Show>(&self, entries: &[T]) -> Result<(), Failure> {
@@ -47,7 +48,7 @@ impl Printer {
             return print_json(&entries.iter().map(Show::json).collect::<Vec<_>>());
         }
         let pages: Vec<String> = entries.iter().map(|entry| self.pretty(entry)).collect();
-        if pages.is_empty() { Ok(()) } else { print(pages.join(T::SEPARATOR)) }
+        if pages.is_empty() { Ok(()) } else { print_block(pages.join(T::SEPARATOR)) }
     }
 
     fn pretty(&self, entry: &impl Show) -> String {
@@ -59,7 +60,7 @@ impl Printer {
 }
 
 fn print_json(value: &impl Serialize) -> Result<(), Failure> {
-    print(go_json(value, "    ").map_err(Failure::of("Error writing JSON"))?)
+    print_raw(go_json(value, "    ").map_err(Failure::of("Error writing JSON"))?)
 }
 
 /// The text of one entry: labelled fields, then lists.
@@ -81,7 +82,12 @@ impl Page {
 
     pub(super) fn line(&mut self, line: impl Display) {
         // Writing to a string can't fail.
-        let _ = writeln!(self.text, "{}{line}", self.indent);
+        let _ = writeln!(self.text, "{}{}", self.indent, printable::line(&line.to_string()));
+    }
+
+    /// Writes each line of a text.
+    pub(super) fn lines(&mut self, text: &str) {
+        text.split('\n').for_each(|line| self.line(line.trim_end_matches('\r')));
     }
 
     pub(super) fn field(&mut self, label: &str, value: impl Display) {

@@ -63,7 +63,7 @@ impl Show for Template {
         page.field("Description", &self.description);
         page.field("Variables", if self.schema.is_empty() { "none" } else { "name (required)" });
         if page.has_meta && !self.schema.is_empty() {
-            page.line(format_args!("Schema:\n{}", self.schema));
+            page.lines(&format!("Schema:\n{}", self.schema));
         }
         page.block("Rules", self.template.trim_start());
     }

@@ -148,10 +148,10 @@ impl Show for ExpandedToken {
         let role_of = |link: &Link| self.expanded_roles.iter().flatten().find(|role| role.id == link.id);
         tree.heading(0, "Roles", &token.roles);
         token.roles.iter().filter_map(role_of).for_each(|role| tree.role(role));
-        page.line(LAYERS);
-        page.line(format_args!("Resolved By Agent: {:?}\n", self.resolved_by_agent));
-        page.line(format_args!("Default Policy: {}\n\tDescription: {DEFAULT_POLICY}\n", self.agent_default_policy));
-        page.line(format_args!("Down Policy: {}\n\tDescription: {DOWN_POLICY}\n", self.agent_down_policy));
+        page.lines(LAYERS);
+        page.lines(&format!("Resolved By Agent: {:?}\n", self.resolved_by_agent));
+        page.lines(&format!("Default Policy: {}\n\tDescription: {DEFAULT_POLICY}\n", self.agent_default_policy));
+        page.lines(&format!("Down Policy: {}\n\tDescription: {DOWN_POLICY}\n", self.agent_down_policy));
     }
 
     fn json(&self) -> impl Serialize {
@@ -193,20 +193,19 @@ struct Tree<'a> {
 }
 
 impl Tree<'_> {
-    /// Writes each line of a text at this depth.
-    fn lines(&mut self, depth: usize, text: &str) {
-        text.split('\n').for_each(|line| self.page.line(format_args!("{}{line}", "\t".repeat(depth))));
+    fn line(&mut self, depth: usize, line: &str) {
+        self.page.line(format_args!("{}{line}", "\t".repeat(depth)));
     }
 
     fn heading<T>(&mut self, depth: usize, label: &str, items: &[T]) {
         if !items.is_empty() {
-            self.lines(depth, &format!("{label}:"));
+            self.line(depth, &format!("{label}:"));
         }
     }
 
     fn rules(&mut self, depth: usize, rules: &str) {
-        self.lines(depth, "Rules:");
-        self.lines(depth + 1, rules);
+        self.line(depth, "Rules:");
+        rules.split('\n').for_each(|line| self.line(depth + 1, line.trim_end_matches('\r')));
         self.page.line("");
     }
 
@@ -214,8 +213,9 @@ impl Tree<'_> {
         self.heading(depth, "Policies", links);
         let policies = self.policies;
         for policy in links.iter().filter_map(|link| policies.iter().find(|policy| policy.id == link.id)) {
-            self.lines(depth + 1, &format!("Policy Name: {}", policy.name));
-            self.lines(depth + 2, &format!("ID: {}\nDescription: {}", policy.id, policy.description));
+            self.line(depth + 1, &format!("Policy Name: {}", policy.name));
+            self.line(depth + 2, &format!("ID: {}", policy.id));
+            self.line(depth + 2, &format!("Description: {}", policy.description));
             self.rules(depth + 2, &policy.rules);
         }
     }
@@ -229,17 +229,17 @@ impl Tree<'_> {
     ) {
         self.heading(depth, "Service Identities", services);
         for identity in services {
-            self.lines(depth + 1, &format!("Name: {}", service_line(identity)));
+            self.line(depth + 1, &format!("Name: {}", service_line(identity)));
             self.synthetic(depth + 2, "service", Template::SERVICE, &identity.service_name);
         }
         self.heading(depth, "Node Identities", nodes);
         for identity in nodes {
-            self.lines(depth + 1, &format!("Name: {}", node_line(identity)));
+            self.line(depth + 1, &format!("Name: {}", node_line(identity)));
             self.synthetic(depth + 2, "node", Template::NODE, &identity.node_name);
         }
         self.heading(depth, "Templated Policies", templates);
         for policy in templates {
-            self.lines(depth + 1, &format!("Name: {}", template_line(policy)));
+            self.line(depth + 1, &format!("Name: {}", template_line(policy)));
             if let Some(template) = Template::named(&policy.template_name) {
                 let name = policy.template_variables.as_ref().map_or("", |variables| &variables.name);
                 self.rules(depth + 2, template.rules(name).trim_start());
@@ -249,13 +249,14 @@ impl Tree<'_> {
 
     /// The rules that an identity stands for.
     fn synthetic(&mut self, depth: usize, kind: &str, template: Template, name: &str) {
-        self.lines(depth, &format!("Description: synthetic policy for {kind} identity {name:?}"));
+        self.line(depth, &format!("Description: synthetic policy for {kind} identity {name:?}"));
         self.rules(depth, template.rules(name).trim_start());
     }
 
     fn role(&mut self, role: &Role) {
-        self.lines(1, &format!("Role Name: {}", role.name));
-        self.lines(2, &format!("ID: {}\nDescription: {}", role.id, role.description));
+        self.line(1, &format!("Role Name: {}", role.name));
+        self.line(2, &format!("ID: {}", role.id));
+        self.line(2, &format!("Description: {}", role.description));
         self.policies(2, &role.policies);
         self.identities(2, &role.service_identities, &role.node_identities, &role.templated_policies);
     }

@@ -6,7 +6,7 @@ use quorate_grid::deployment::{Phase, Status, subsystem_of};
 use quorate_grid::schema::{Role, Schema};
 
 use super::store::Grid;
-use crate::command::output::{Failure, columns, print};
+use crate::command::output::{Failure, columns, print_block};
 
 /// The widest cell of a table, in characters. One long name must not push all rows off the screen.
 const CELL_CHARS_MAX: usize = 200;
@@ -20,7 +20,7 @@ pub(super) enum Detail {
 
 /// Prints lines.
 pub(super) fn say(text: &str) -> Result<(), Failure> {
-    print(without_escapes(text.trim_end_matches('\n')))
+    print_block(without_escapes(text.trim_end_matches('\n')))
 }
 
 /// Writes control characters other than line breaks as `\u001b`, which means the same in JSON and HCL. So it does with

@@ -4,6 +4,7 @@ use std::fmt::{self, Display, Write as _};
 
 use super::Transfer;
 use crate::command::output::columns;
+use crate::printable;
 
 /// How many names of a kind the summary lists.
 const LISTED_MAX: usize = 10;
@@ -135,7 +136,7 @@ fn section(text: &mut String, heading: &str, lines: impl IntoIterator<Item = Opt
         let _ = write!(text, "\n\n{heading}:");
     }
     for line in lines {
-        let _ = write!(text, "\n  {line}");
+        let _ = write!(text, "\n  {}", printable::line(&line));
     }
 }
 

@@ -17,8 +17,9 @@ use tokio::net::{TcpListener, TcpStream};
 use tokio::time::timeout;
 
 use crate::command::acl::routes::Routes;
-use crate::command::output::{Failure, note};
+use crate::command::output::{Failure, note_block};
 use crate::flags::LoginFlags;
+use crate::printable;
 
 const CALLBACK_PATH: &str = "/oidc/callback";
 /// How long a person has to log in. Servers forget a login after this time.
@@ -46,7 +47,10 @@ pub(super) async fn login(routes: &Routes, flags: &LoginFlags) -> Result<Token, 
     let answer = routes.post("acl/oidc/auth-url", &request).await;
     let OidcAuthUrl { auth_url } = answer.map_err(Failure::of("Error fetching the auth URL"))?;
     let state = parameter(&auth_url, "state").ok_or_else(|| Failure::new("The server's auth URL has no state"))?;
-    note(format_args!("Complete the login in your browser. If none opens, visit:\n\n    {auth_url}\n"));
+    note_block(format!(
+        "Complete the login in your browser. If none opens, visit:\n\n    {}\n",
+        printable::line(&auth_url)
+    ));
     open_browser(&auth_url);
     let back = timeout(LOGIN_TIMEOUT, callback(&listener, &state)).await;
     let (browser, target) =

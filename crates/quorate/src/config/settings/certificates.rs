@@ -9,6 +9,7 @@ use serde_json::{Map, Value};
 
 use super::{AclSettings, ClusterSettings, Resolver};
 use crate::config::{introduced, network};
+use crate::input;
 
 const ASKS_WITH_TOKEN: &str = "auto_encrypt.tls";
 const ASKS_WITH_INTRO_TOKEN: &str = "auto_config.enabled";
@@ -159,7 +160,7 @@ impl Resolver<'_> {
     fn intro_token(&self) -> Credential {
         const FILE: &str = "auto_config.intro_token_file";
         let given = |path| self.text(path).filter(|text| !text.is_empty());
-        let from_environment = std::env::var(INTRO_TOKEN_VARIABLE).ok().filter(|token| !token.is_empty());
+        let from_environment = input::variable(INTRO_TOKEN_VARIABLE).map(|token| input::trim(&token).to_owned());
         let token = from_environment.or(given("auto_config.intro_token").map(str::to_owned));
         match (&token, given(FILE)) {
             (None, Some(file)) => return Credential::IntroTokenFile(PathBuf::from(file)),

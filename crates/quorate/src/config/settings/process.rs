@@ -173,7 +173,7 @@ fn level_by_name(name: &str) -> Option<tracing::Level> {
         "TRACE" => Some(tracing::Level::TRACE),
         "DEBUG" => Some(tracing::Level::DEBUG),
         "INFO" => Some(tracing::Level::INFO),
-        "WARN" => Some(tracing::Level::WARN),
+        "WARN" | "WARNING" => Some(tracing::Level::WARN),
         "ERR" | "ERROR" => Some(tracing::Level::ERROR),
         _ => None,
     }

@@ -52,7 +52,7 @@ impl<'a> Block<'_, 'a> {
     /// The meaning of the word that is given.
     pub(super) fn choice<T: Copy>(self, key: &str, choices: &[(&str, T)]) -> Option<T> {
         let given = self.text(key)?;
-        let found = choices.iter().find(|(word, _)| *word == given);
+        let found = choices.iter().find(|(word, _)| word.eq_ignore_ascii_case(given));
         if found.is_none() {
             let words: Vec<&str> = choices.iter().map(|(word, _)| *word).collect();
             self.mistake(key, format_args!("{given:?}: it must be one of {}", words.join(", ")));
@@ -100,7 +100,7 @@ impl<'a> Block<'_, 'a> {
         let Some(name) = text.strip_prefix("${").and_then(|rest| rest.strip_suffix('}')) else {
             return text.to_owned();
         };
-        std::env::var(name).ok().filter(|value| !value.is_empty()).unwrap_or_else(|| {
+        crate::input::variable(name).unwrap_or_else(|| {
             self.mistake(key, format_args!("the variable {name} of the environment is missing or empty"));
             String::new()
         })

@@ -3,6 +3,7 @@
 use std::time::Duration;
 
 use quorate_base::duration::GoDuration;
+use quorate_base::text_file;
 use quorate_mysql::{Account, ClientCertificate, LabelSources, Naming, ReplicaSearch, Settings, Tls, TlsMode};
 use regex::Regex;
 
@@ -47,8 +48,17 @@ impl Block<'_, '_> {
     fn own_account(self) -> Account {
         const FILE: &str = "database.credentials_file";
         const PASSWORD: &str = "database.password";
-        let file = self.file(FILE).map(|bytes| String::from_utf8_lossy(&bytes).into_owned());
-        let in_file = |name| client_option(file.as_deref()?, name);
+        // Comments may be in any encoding, so only the options that are used must be readable.
+        let decode =
+            |bytes: Vec<u8>| text_file::decode(&bytes).unwrap_or_else(|_| String::from_utf8_lossy(&bytes).into());
+        let file = self.file(FILE).map(decode);
+        let in_file = |name| {
+            let value = client_option(file.as_deref()?, name)?;
+            if value.contains(char::REPLACEMENT_CHARACTER) {
+                self.mistake(FILE, format_args!("the {name} in it is not UTF-8; save the file as UTF-8"));
+            }
+            Some(value)
+        };
         let user = self.text("database.user").or_else(|| in_file("user"));
         if user.is_none() && self.0.is_clean() {
             self.mistake("database.user", "it is missing: the account with which database servers are watched");
