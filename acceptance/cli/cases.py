@@ -323,7 +323,8 @@ AGENT = [
     case("services deregister -id={id}"),
     case("services register -name={id} -port=5 -tag=a -meta=a=b -address=10.0.0.1"),
     case("services deregister -id={id}"),
-    case("services deregister -id={id}"),
+    # Quorate's server reports an unknown id only if it is asked to, which Consul's program does not do.
+    case("services deregister -id={id}", own_server=True),
     case("services register {dir}/nothing", errors=SAID),
     case("services register", errors=FIRST_LINE),
     case("services deregister", errors=FIRST_LINE),

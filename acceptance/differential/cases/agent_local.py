@@ -267,10 +267,11 @@ def services_are_filtered(both):
 def services_are_deregistered(both):
     register(both, Name="web", Checks=[{"TTL": "1m"}, {"TTL": "1m"}])
     both.get("/v1/health/service/web", until=lambda found: len(found) == 1 and len(found[0]["Checks"]) == 3)
-    for service in ["none", "", "we%2Fird", "consul", "quo%22te", "web?ns=x"]:
-        both.put(f"/v1/agent/service/deregister/{service}")
+    for service in ["none", "", "we%2Fird", "consul", "quo%22te"]:
+        both.put(f"/v1/agent/service/deregister/{service}?must-exist")
+    both.put("/v1/agent/service/deregister/web?ns=x")
     both.put("/v1/agent/service/deregister/web")
-    both.put("/v1/agent/service/deregister/web")
+    both.put("/v1/agent/service/deregister/web?must-exist")
     both.get("/v1/agent/services")
     both.get("/v1/agent/checks")
     both.get("/v1/health/service/web", until=lambda found: found == [])
@@ -324,12 +325,19 @@ def checks_that_are_invalid(both):
 
 
 @case
+def unknown_ids_are_deregistered(both):
+    both.put("/v1/agent/service/deregister/none")
+    both.put("/v1/agent/check/deregister/none")
+
+
+@case
 def checks_are_deregistered(both):
     both.put(CHECK, {"Name": "a", "TTL": "1m"})
-    for check in ["none", "", "serfHealth", "a?ns=x", "quo%22te"]:
-        both.put(f"/v1/agent/check/deregister/{check}")
+    for check in ["none", "", "serfHealth", "quo%22te"]:
+        both.put(f"/v1/agent/check/deregister/{check}?must-exist")
+    both.put("/v1/agent/check/deregister/a?ns=x")
     both.put("/v1/agent/check/deregister/a")
-    both.put("/v1/agent/check/deregister/a")
+    both.put("/v1/agent/check/deregister/a?must-exist")
     both.get("/v1/agent/checks")
     both.get(f"/v1/health/node/{both.own_node()}", until=synced([], []), select=lambda body: len(body))
 
@@ -555,8 +563,8 @@ def tokens_that_nobody_needs(both):
     both.put("/v1/agent/maintenance?enable=true&token=t", headers=header)
     both.put("/v1/agent/maintenance?enable=false&token=t", headers=header)
     both.put("/v1/agent/check/deregister/c?token=t", headers=header)
-    both.put("/v1/agent/service/deregister/web?token=t", headers=header)
-    both.put("/v1/agent/service/deregister/web?token=t", headers=header)
+    both.put("/v1/agent/service/deregister/web?token=t&must-exist", headers=header)
+    both.put("/v1/agent/service/deregister/web?token=t&must-exist", headers=header)
     both.get("/v1/agent/checks")
 
 
