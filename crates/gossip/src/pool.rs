@@ -120,6 +120,8 @@ pub struct Pool {
     departure: Option<Departure>,
     /// When to reap next, if any member is gone.
     next_reaping: Option<Duration>,
+    /// When to try a failed member again, if there is any.
+    next_reconnect: Option<Duration>,
     search: Search,
     counters: Counters,
     effects: VecDeque<Effect>,
@@ -162,6 +164,7 @@ impl Pool {
             vivaldi: Vivaldi::new(),
             departure: None,
             next_reaping: None,
+            next_reconnect: None,
             search: Search::new(saved.members, &mut random, now),
             counters: Counters::default(),
             effects: VecDeque::new(),
@@ -183,13 +186,20 @@ impl Pool {
         self.settle(now);
         self.end_queries(now);
         self.reap(now);
+        self.reconnect(now);
         self.search_if_due(now);
         self.settle(now);
     }
 
     /// When [`tick`](Self::tick) should be called. Any other call may change it.
     pub fn deadline(&self) -> Option<Duration> {
-        let own = [self.next_query_end(), self.next_step_of_leaving(), self.next_reaping, self.search.due()];
+        let own = [
+            self.next_query_end(),
+            self.next_step_of_leaving(),
+            self.next_reaping,
+            self.next_reconnect,
+            self.search.due(),
+        ];
         own.into_iter().flatten().chain(self.swim.deadline()).min()
     }
 

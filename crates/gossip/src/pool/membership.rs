@@ -66,6 +66,7 @@ impl Pool {
         let member = entry.member.clone();
         self.counters.failed += 1;
         self.plan_reaping(now);
+        self.plan_reconnect(now);
         self.report(Report::Failed(member));
     }
 

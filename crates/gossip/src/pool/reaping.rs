@@ -1,8 +1,9 @@
 //! Reconnecting to members that have failed, and forgetting those that have been gone for long.
 //!
-//! After a partition, neither side would begin to talk to the other. So each member tries one that has failed from time
-//! to time.
+//! After a partition, neither side would begin to talk to the other. So the members try those that have failed, every
+//! two seconds in a small pool.
 
+use std::cmp::Reverse;
 use std::time::Duration;
 
 use quorate_base::duration::GoDuration;
@@ -13,8 +14,15 @@ use super::member::Member;
 use crate::swim::Effect;
 use crate::wire::serf::Status;
 
-/// The reaping interval. Serf retries failed members at the same rate.
+/// The reaping interval, and the longest pause between two attempts to reconnect. Serf always pauses that long.
 const EVERY: Duration = Duration::from_secs(30);
+/// The pause between two attempts to reconnect, for each [`MEMBERS_PER_PAUSE`] members. An attempt sends the whole list
+/// of members, so the load stays the same as the pool grows.
+const RECONNECT_PAUSE: Duration = Duration::from_secs(2);
+const MEMBERS_PER_PAUSE: usize = 256;
+/// Every other attempt goes to one of this many members that failed last. A pool may remember hundreds of machines that
+/// are gone for good.
+const LATEST_FAILURES: usize = 8;
 
 impl Pool {
     /// Schedules reaping, now that a member is gone.
@@ -37,9 +45,6 @@ impl Pool {
         if !remembered.is_empty() || !self.intents.is_empty() {
             self.plan_reaping(now);
         }
-        if self.departure.is_none() {
-            self.reconnect(&remembered);
-        }
     }
 
     fn remembered_for(&self, member: &Member) -> Duration {
@@ -51,13 +56,31 @@ impl Pool {
         }
     }
 
+    /// Schedules an attempt to reconnect, now that a member has failed.
+    pub(super) fn plan_reconnect(&mut self, now: Duration) {
+        let times = u32::try_from(self.members.len().div_ceil(MEMBERS_PER_PAUSE)).unwrap_or(u32::MAX);
+        self.next_reconnect.get_or_insert(now + RECONNECT_PAUSE.saturating_mul(times).min(EVERY));
+    }
+
     /// All members together try each failed one about once.
-    fn reconnect(&mut self, gone: &[Member]) {
-        let failed: Vec<&Member> = gone.iter().filter(|member| member.status == Status::Failed).collect();
+    pub(super) fn reconnect(&mut self, now: Duration) {
+        if self.next_reconnect.take_if(|at| *at <= now).is_none() || self.departure.is_some() {
+            return;
+        }
+        let members = self.members.values().map(|entry| &entry.member);
+        let mut failed: Vec<&Member> = members.filter(|member| member.status == Status::Failed).collect();
+        if failed.is_empty() {
+            return;
+        }
         if self.random.below(self.swim.present()) < failed.len() {
+            if self.random.below(2) == 0 {
+                failed.sort_by_key(|member| Reverse(member.since));
+                failed.truncate(LATEST_FAILURES);
+            }
             let member = failed[self.random.below(failed.len())];
             let (with, node) = (member.address(), member.name().clone());
             self.effects.push_back(Effect::Exchange { with, node });
         }
+        self.plan_reconnect(now);
     }
 }
