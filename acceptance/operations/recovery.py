@@ -1,5 +1,6 @@
-"""`operator raft recover`, by the steps of docs/operating/clusters.md, "A lost majority"."""
+"""`operator raft recover` and `peers.json`, by the steps of docs/operating/clusters.md, "A lost majority"."""
 
+import json
 import pathlib
 import re
 
@@ -53,4 +54,43 @@ def lost_majority(stage: Stage) -> Checks:
     yield "the client agent stays with the recovered cluster", writes(client, "last") and reads(survivor, "last")
 
 
-STORIES = [lost_majority]
+def peers_json(stage: Stage) -> Checks:
+    """Consul's runbook for an outage, with two of five servers left. Later the other three turn up."""
+    servers = stage.servers(5)
+    client = stage.client("c1")
+    left, lost = servers[3:], servers[:3]
+    require(lambda: writes(client, "before") and reads(left[0], "before", "stale"), "a survivor had the key")
+    for server in servers:
+        server.kill()
+    peers = [
+        {"id": (server.data / "node-id").read_text().strip(), "address": f"{server.address}:8300", "non_voter": False}
+        for server in left
+    ]
+    file = left[0].data / "raft/peers.json"
+    file.write_text(json.dumps(peers[1:]))
+    before = files(left[0])
+    left[0].start()
+    left[0].wait_for_end()
+    is_refused = left[0].process.returncode == 1 and logs(left[0], "is not listed")
+    yield "a wrong list is refused, and nothing changes", is_refused and files(left[0]) == before
+
+    for server in left:
+        (server.data / "raft/peers.json").write_text(json.dumps(peers, indent=2))
+        peers.reverse()
+        start(server)
+    yield "the two form the cluster", eventually(lambda: have_formed(left))
+    yield "the file is gone, as the log says", not file.exists() and logs(left[0], "deleted peers.json file after successful")
+    yield "both have the data", all(eventually(lambda: reads(server, "before", "stale")) for server in left)  # noqa: B023
+    yield "the client agent writes without a restart", eventually(lambda: writes(client, "after"))
+    left.append(stage.start("s6", server=True, retry_join=[left[0].address]))
+    yield "a new server votes", eventually(lambda: have_formed(left))
+    left[0].stop()
+    start(left[0])
+    yield "a recovered server restarts", eventually(lambda: reads(left[0], "after", "stale"))
+    for server in lost:
+        start(server)
+    yield "the old servers are refused", all(logs(server, "different cluster") for server in lost)
+    yield "the cluster goes on without them", eventually(lambda: writes(client, "last") and have_formed(left))
+
+
+STORIES = [lost_majority, peers_json]

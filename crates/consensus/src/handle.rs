@@ -2,6 +2,7 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::marker::PhantomData;
+use std::sync::atomic::AtomicBool;
 use std::sync::{Arc, Mutex, PoisonError};
 use std::time::Duration;
 
@@ -74,6 +75,8 @@ pub(crate) struct Server {
     pub(crate) candidates: Candidates,
     pub(crate) transfer: Transfer,
     pub(crate) removal: Arc<Removal>,
+    /// Whether the log has reported that this server can't follow the recovered cluster.
+    pub(crate) has_diverged: AtomicBool,
     pub(crate) others: Others,
     #[cfg(feature = "sabotage")]
     pub(crate) intentions: crate::intentions::Intentions,
@@ -175,6 +178,21 @@ impl<A: Application> Consensus<A> {
             return Some(Duration::ZERO);
         }
         self.0.promise.contact().map(|at| at.elapsed())
+    }
+
+    /// The leader to report, and how long it has been silent. On a leader, that is the time since a majority confirmed
+    /// it. [`Status::leader`] stays the same until a new term begins, and without a majority none does. So this names no
+    /// leader that has been silent for an election time-out.
+    pub fn live_leader(&self) -> (Option<NodeId>, Duration) {
+        let (role, leader) = {
+            let status = self.0.status.borrow();
+            (status.role, status.leader)
+        };
+        let silence = match role {
+            Role::Leader => self.unconfirmed_for(),
+            _ => self.since_contact().unwrap_or(Duration::MAX),
+        };
+        (leader.filter(|_| silence < Duration::from_millis(self.0.config.election_ms_max)), silence)
     }
 
     /// How old a follower's state may be: the time since it last had all that its leader had committed.

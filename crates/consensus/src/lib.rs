@@ -5,6 +5,7 @@ mod application;
 mod candidates;
 mod codec;
 mod config;
+mod epoch;
 mod error;
 #[cfg(test)]
 mod frozen;
@@ -23,6 +24,7 @@ mod protocol;
 mod pulse;
 mod raft;
 mod read;
+mod recovered;
 pub mod recovery;
 mod removal;
 mod serve;

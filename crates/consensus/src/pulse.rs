@@ -64,7 +64,7 @@ impl Server {
     /// A silent leader is either gone or no longer talking to this server.
     async fn listen_to_leader(&self, silent_beats: u64) {
         let is_removed = self.is_removed();
-        self.raft.runtime_config().elect(!is_removed);
+        self.raft.runtime_config().elect(!is_removed && !self.awaits_first_leader());
         if silent_beats == 0 || !silent_beats.is_multiple_of(missed_after(&self.config)) || is_removed {
             return;
         }

@@ -8,6 +8,10 @@
 //!
 //! [`plan`] changes nothing. [`apply`] adds a vote for a new term and an entry with the new membership, as a leader of
 //! that term would have. After a crash between the two, there is just a vote, and both can be done again.
+//!
+//! [`reconfigure`] continues with several servers instead.
+
+mod reconfigure;
 
 use std::fmt;
 use std::io;
@@ -22,6 +26,8 @@ use crate::metrics::LogMetrics;
 use crate::protocol::{Entry, LogId, Member, Membership, NodeId, Payload, Vote};
 use crate::snapshot::SnapshotStore;
 use crate::start::{check_log_matches_snapshot, lock, log_config};
+
+pub use reconfigure::{Peer, reconfigure};
 
 /// What a recovery would do. Its text is for the operator.
 #[derive(Clone, Debug, PartialEq, Eq)]
@@ -132,7 +138,8 @@ fn written(write: impl FnOnce(crate::log::Completion)) -> Result<(), RecoveryErr
     result.map_err(RecoveryError::Unwritable)
 }
 
-fn read(config: &Config, host: &Host) -> Result<Plan, RecoveryError> {
+/// The log, and the newest membership in it or in the snapshot.
+fn read_directory(config: &Config, host: &Host) -> Result<(LogSummary, Membership), RecoveryError> {
     let (store, snapshot) = SnapshotStore::open(host.clone(), &config.directory)?;
     let snapshot = snapshot.map(|snapshot| {
         let meta = snapshot.meta();
@@ -143,10 +150,14 @@ fn read(config: &Config, host: &Host) -> Result<Plan, RecoveryError> {
     let covered = snapshot.as_ref().map(|meta| meta.last);
     check_log_matches_snapshot(&config.directory, covered, log).map_err(StartError::from)?;
     let newest = newest.map(|(_, membership)| membership).or(snapshot.map(|meta| meta.membership.clone()));
+    Ok((log, newest.unwrap_or_default()))
+}
+
+fn read(config: &Config, host: &Host) -> Result<Plan, RecoveryError> {
+    let (log, Membership { mut members, .. }) = read_directory(config, host)?;
     let LogSummary { last: Some(last), committed, vote, .. } = log else {
         return Err(RecoveryError::Empty(config.directory.display().to_string()));
     };
-    let mut members = newest.unwrap_or_default().members;
     let member = members.remove(&config.id).ok_or(RecoveryError::Stranger(config.id))?;
     let term = vote.map_or(0, |vote| vote.term).max(last.term);
     Ok(Plan { id: config.id, member, last, committed, term, dropped: members.into_iter().collect() })

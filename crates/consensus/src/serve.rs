@@ -50,6 +50,8 @@ impl Server {
         if let Rpc::Heartbeat(request) | Rpc::AppendEntries(request) = &rpc
             && request.vote.term >= self.current_vote().term
         {
+            let ids = request.previous.into_iter().chain(request.entries.iter().map(|entry| entry.id));
+            self.check_history(request.vote, ids)?;
             self.lag.hear(request.vote.term, request.committed, self.machine.last_applied());
         }
         match rpc {
@@ -207,6 +209,7 @@ impl Server {
         if identity.last.term > vote.term {
             return Err(malformed("the snapshot is newer than its leader's term"));
         }
+        self.check_history(vote, [identity.last])?;
         // openraft sees only the whole snapshot, but each chunk is a sign of life.
         let heartbeat = AppendEntries { vote, previous: None, entries: Vec::new(), committed: None };
         if let AppendReply::HigherVote(vote) = self.take_heartbeat(heartbeat).await? {

@@ -31,6 +31,7 @@ use crate::raft::replay::replay;
 use crate::raft::state_machine::{Machine, Restored, StateMachine};
 use crate::raft::storage::LogStorage;
 use crate::raft::type_config::RaftId;
+use crate::recovered::hold_first_election;
 use crate::snapshot::SnapshotStore;
 use crate::status::{Removal, Status};
 use crate::succession::replace_lost_leaders;
@@ -119,6 +120,7 @@ async fn start_on(
         candidates: Candidates::default(),
         transfer: Transfer::default(),
         removal,
+        has_diverged: false.into(),
         others,
         #[cfg(feature = "sabotage")]
         intentions: Default::default(),
@@ -160,6 +162,7 @@ async fn read_directory(
 fn watch_cluster(server: &Arc<Server>) {
     let heartbeat = Duration::from_millis(server.config.heartbeat_ms);
     server.host.spawn(replace_lost_leaders(Arc::downgrade(server), server.stop.subscribe()));
+    server.host.spawn(hold_first_election(Arc::downgrade(server), server.stop.subscribe()));
     server.host.spawn(pulse::listen(Arc::downgrade(server), heartbeat, server.stop.subscribe()));
 }
 

@@ -245,3 +245,83 @@ async fn a_cluster_continues_from_one_disk() {
         assert_eq!(cluster.ledger(position), cluster.ledger(left));
     }
 }
+
+/// Five servers, all stopped. The last of the three that are left has an acknowledged write that the other two lack.
+/// Returns them with the ledger of that server.
+async fn three_of_five_left() -> (Cluster, [usize; 3], Vec<bytes::Bytes>) {
+    let mut cluster = Cluster::formed(5, |_| {}).await;
+    let leader = cluster.leader().await;
+    let index = cluster.write("everywhere").await;
+    let left: [usize; 3] = cluster.others(leader).take(3).collect::<Vec<_>>().try_into().unwrap();
+    for position in &left[..2] {
+        cluster.applied(*position, index).await;
+        cluster.stop(*position).await;
+    }
+    for number in 0..5 {
+        let index = cluster.write(&format!("late {number}")).await;
+        cluster.applied(left[2], index).await;
+    }
+    let expected = cluster.ledger(left[2]).into_values().collect();
+    for position in 0..5 {
+        cluster.stop(position).await;
+    }
+    (cluster, left, expected)
+}
+
+fn reconfigure(cluster: &Cluster, position: usize, listed: &[usize]) -> Result<(), recovery::RecoveryError> {
+    let peer = || recovery::Peer { address: String::new(), is_voter: true };
+    let peers = listed.iter().map(|position| (cluster.ids[*position], peer())).collect();
+    let earlier_recoveries = |count| {
+        assert_eq!(count, 0);
+        Ok(())
+    };
+    recovery::reconfigure(&peers, &settings(cluster, position), &cluster.host(position), earlier_recoveries)
+}
+
+#[tokio::test(start_paused = true)]
+async fn several_servers_continue_with_the_longest_log_wherever_a_crash_interrupts_them() {
+    for changes in 0.. {
+        let (mut cluster, left, mut expected) = three_of_five_left().await;
+        // A first attempt with a wrong list must not make this log look longer.
+        reconfigure(&cluster, left[0], &left[..2]).unwrap();
+        let disk = cluster.disks[left[0]].clone();
+        disk.set_seed(changes);
+        disk.cut_power_after(changes);
+        let done = reconfigure(&cluster, left[0], &left).is_ok();
+        disk.crash();
+        for position in left {
+            reconfigure(&cluster, position, &left).unwrap();
+            cluster.restart(position).await;
+            tokio::time::sleep(ms(4_000)).await;
+        }
+        assert_eq!(cluster.leader().await, left[2]);
+        let index = cluster.write("together").await;
+        expected.push("together".into());
+        for position in left {
+            cluster.applied(position, index).await;
+            assert_eq!(cluster.ledger(position).into_values().collect::<Vec<_>>(), expected);
+        }
+        if done {
+            assert!(changes > 3);
+            break;
+        }
+    }
+}
+
+#[tokio::test(start_paused = true)]
+async fn a_server_that_misses_the_first_election_does_not_mix_its_history_with_the_new_one() {
+    let (mut cluster, left, expected) = three_of_five_left().await;
+    for position in left {
+        reconfigure(&cluster, position, &left).unwrap();
+    }
+    cluster.restart(left[0]).await;
+    cluster.restart(left[1]).await;
+    for number in 0..10 {
+        cluster.write(&format!("new {number}")).await;
+    }
+    cluster.restart(left[2]).await;
+    tokio::time::sleep(ms(5_000)).await;
+    cluster.write("still a majority").await;
+    assert_eq!(cluster.ledger(left[2]).into_values().collect::<Vec<_>>(), expected);
+    assert_eq!(cluster.server(left[2]).status().borrow().fatal, None);
+}

@@ -24,6 +24,7 @@ mod local;
 mod measure;
 mod notify;
 mod open_files;
+mod peers_file;
 mod preflight;
 mod recovery;
 mod registration;

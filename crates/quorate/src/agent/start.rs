@@ -30,7 +30,7 @@ use super::tokens::Tokens;
 use super::watches::Watches;
 use super::{
     Askers, banner, certificates, cluster, data_directory, events, failover, files, lease, listening, local, measure,
-    open_files, preflight, reload, telemetry,
+    open_files, peers_file, preflight, reload, telemetry,
 };
 use crate::config::settings::Mode;
 use crate::config::{Configuration, Purpose, Settings};
@@ -217,6 +217,9 @@ async fn start_node(
     let has_log = data_directory::has_log(host, directory)?;
     let config = node_config(settings, id, raft_directory(directory), tokens.in_use.clone(), metrics.clone());
     let config = Config { issuing: certificates::issuing(settings, host)?, ..config };
+    if let Some(consensus) = &config.consensus {
+        peers_file::recover(host, directory, consensus)?;
+    }
     let cluster = cluster::config(settings, id, host, directory, metrics, tls)?;
     let (node, cluster) = quorate_node::start_cluster(config, cluster, Vec::new(), host).await?;
     if has_log {
