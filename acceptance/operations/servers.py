@@ -1,8 +1,10 @@
 """`operator raft` and `operator autopilot`, and what a new leader does about the dead one."""
 
+import contextlib
+import http.client
 import json
 
-from lib.agents import Agent, have_formed, leader_of, raft_servers
+from lib.agents import HTTP_PORT, Agent, have_formed, leader_of, raft_servers
 from stage import Checks, Stage, eventually, health, require, status, writes
 
 
@@ -82,8 +84,11 @@ def autopilot(stage: Stage) -> Checks:
     stage.output(client, "operator", "autopilot", "set-config", "-cleanup-dead-servers=true", "-max-trailing-logs=777")
     changed = configuration(follower) - before
     yield "set-config changes only what it names", changed == {"CleanupDeadServers = true", "MaxTrailingLogs = 777"}
-    yield "autopilot now removes the dead server", eventually(lambda: have_formed(servers))
-    yield "the other two are healthy", eventually(lambda: autopilot_state(stage, client) == (True, 0, []))
+    warned = lambda: any("keeps its vote" in server.log.read_text(errors="replace") for server in servers)  # noqa: E731
+    yield "the dead server keeps its vote", eventually(warned) and eventually(lambda: have_formed([*servers, dead]))
+    servers.append(stage.start("s4", server=True, retry_join=[follower.address]))
+    yield "autopilot removes it once a replacement votes", eventually(lambda: have_formed(servers))
+    yield "the three are healthy", eventually(lambda: autopilot_state(stage, client) == (True, 1, []))
     yield "health succeeds", eventually(lambda: stage.command(client, "operator", "autopilot", "health")[0] == 0)
 
 
@@ -113,4 +118,35 @@ def dead_leader(stage: Stage) -> Checks:
     yield "its serfHealth passes after a restart", eventually(lambda: health(survivor, dead) == "passing")
 
 
-STORIES = [raft_peers, autopilot, dead_leader]
+def leader_reports(agent: Agent) -> tuple:
+    """Whom an agent names as the leader, and whether a stale read says that there is one."""
+    connection = http.client.HTTPConnection(agent.address, HTTP_PORT, timeout=10)
+    with contextlib.closing(connection):
+        connection.request("GET", "/v1/catalog/nodes?stale")
+        is_known = connection.getresponse().getheader("X-Consul-KnownLeader")
+    peers = (agent.get("/v1/operator/raft/configuration?stale") or {}).get("Servers", [])
+    return agent.get("/v1/status/leader"), is_known, [peer["Leader"] for peer in peers].count(True)
+
+
+def no_leader(stage: Stage) -> Checks:
+    """Only one server knows how many to expect. Nobody names a leader before there is one, or after it has died."""
+    first = stage.start("s1", server=True, bootstrap_expect=3)
+    client = stage.start("c1", retry_join=[first.address])
+    is_empty = lambda agent: (agent.get("/v1/status/leader"), agent.get("/v1/status/peers")) == ("", [])  # noqa: E731
+    yield "status is empty before the first leader", is_empty(first) and eventually(lambda: is_empty(client))
+    servers = [first, *(stage.start(name, server=True, retry_join=[first.address]) for name in ["s2", "s3"])]
+    yield "servers without bootstrap_expect count", eventually(lambda: have_formed(servers))
+    last = followers_of(servers)[0]
+    for agent in [last, client]:
+        names_leader = lambda: leader_reports(agent) == (f"{leader_of(servers).address}:8300", "true", 1)  # noqa: B023, E731
+        yield f"{agent.name} names the leader", eventually(names_leader)
+    for server in servers:
+        if server is not last:
+            server.kill()
+    for agent in [last, client]:
+        yield f"{agent.name} names no dead leader", eventually(lambda: leader_reports(agent) == ("", "false", 0))  # noqa: B023
+    yield "nor does info", "leader_addr = \n" in stage.output(last, "info")
+    yield "the peers are still listed", len(last.get("/v1/status/peers")) == 3
+
+
+STORIES = [raft_peers, autopilot, dead_leader, no_leader]

@@ -183,6 +183,8 @@ impl Forwarded {
         };
         let fault = match &sent {
             Err(failure) if Retry::after(&failure.refusal) != Retry::Never => Some(failure.fault),
+            // That server may be the one that is cut off.
+            Ok(Reply::Status(status)) if status.leader().is_none() => Some(Fault::Refused),
             // Nothing changes on that server, so the next wait should go elsewhere.
             Ok(Reply::Answered(answered)) if self.wait().is_some() && is_from_lost_server(answered.freshness) => {
                 Some(Fault::Refused)

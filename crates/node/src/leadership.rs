@@ -90,6 +90,7 @@ impl Handle {
     pub fn status(&self) -> NodeStatus {
         let status = self.consensus().map(|consensus| (consensus.status().borrow().clone(), consensus.progress()));
         let (status, progress) = status.unwrap_or_default();
+        let leader = self.consensus().and_then(|consensus| consensus.live_leader().0);
         NodeStatus {
             id: self.id(),
             name: self.name().to_owned(),
@@ -97,7 +98,7 @@ impl Handle {
             role: status.role,
             term: status.term,
             format_newest: self.format_newest(),
-            servers: servers(&status.members, status.leader),
+            servers: servers(&status.members, leader),
             progress,
             fatal: status.fatal.clone(),
             disk_full: status.disk_full,
@@ -107,9 +108,10 @@ impl Handle {
     /// The same with the servers of the published state. Operators stop the next server when this says that the last
     /// one votes again, so it must show neither a vote that has been taken away, nor one that is not committed yet.
     pub(crate) fn settled_status(&self) -> NodeStatus {
-        let status = self.status();
-        let Some(members) = self.consensus().map(|consensus| consensus.applied_membership()) else { return status };
-        NodeStatus { servers: servers(&members, status.leader().map(|leader| leader.id)), ..status }
+        let Some(consensus) = self.consensus() else { return self.status() };
+        // The leader has just confirmed this read, even if its heartbeats are late.
+        let leader = consensus.status().borrow().leader;
+        NodeStatus { servers: servers(&consensus.applied_membership(), leader), ..self.status() }
     }
 
     /// The overall health of the servers. Only the leader knows it.

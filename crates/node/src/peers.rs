@@ -48,6 +48,11 @@ pub trait Peers: Send + Sync + 'static {
     /// A server for a client agent to ask. The choice is sticky as long as that server responds.
     fn server(&self) -> Option<(NodeId, Member)>;
 
+    /// The servers that have proved to have a different name or address than the Raft configuration says.
+    fn moved(&self) -> Vec<(NodeId, Member)> {
+        Vec::new()
+    }
+
     /// The newest format that all servers can read, for a client agent. Servers know that from their state.
     fn format(&self) -> Format;
 

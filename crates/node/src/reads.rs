@@ -18,6 +18,7 @@ use crate::members::servers;
 use crate::positions::Sent;
 use crate::request::{Body, Reply, Request};
 use crate::served::unexpected_reply;
+use crate::status::Status;
 
 /// How long a read waits for a server that is behind, because its disk is full or slow or it was just started. Then the
 /// leader answers.
@@ -66,15 +67,27 @@ impl Handle {
     /// waiting for, and so is a server that can elect itself.
     async fn despair(&self, consensus: &Consensus<Replicated>) {
         const LOOK: Duration = Duration::from_millis(50);
-        let needs_nobody = || {
-            let members = consensus.status().borrow().members.clone();
-            let founds_alone = |gossip| servers(gossip).iter().any(|it| it.id == self.id() && it.expected == 1);
-            members.is_sole_voter(self.id()) || members.members.is_empty() && self.gossip().is_none_or(founds_alone)
-        };
         tokio::time::sleep(self.read_wait()).await;
-        while consensus.status().borrow().role == Role::Leader || self.is_in_touch() || needs_nobody() {
+        while consensus.status().borrow().role == Role::Leader || self.is_in_touch() || self.can_lead_alone(consensus) {
             tokio::time::sleep(LOOK).await;
         }
+    }
+
+    /// Whether this server needs no other to become the leader.
+    fn can_lead_alone(&self, consensus: &Consensus<Replicated>) -> bool {
+        let members = consensus.status().borrow().members.clone();
+        let founds_alone = |gossip| servers(gossip).iter().any(|it| it.id == self.id() && it.expected == 1);
+        members.is_sole_voter(self.id()) || members.members.is_empty() && self.gossip().is_none_or(founds_alone)
+    }
+
+    /// The status, as fresh as a read of this consistency. A stale one needs no leader: operators ask for it to see
+    /// whether there is one, and whose votes are missing. Only a server that is about to elect itself waits for that.
+    pub(crate) async fn status_after(&self, consistency: Consistency) -> Result<Status, ReadError> {
+        let needs_others = self.consensus().is_some_and(|consensus| !self.can_lead_alone(consensus));
+        if consistency != Consistency::STALE || !needs_others {
+            self.ready(consistency).await?;
+        }
+        Ok(if matches!(consistency, Consistency::Stale(_)) { self.status() } else { self.settled_status() })
     }
 
     /// Waits until this server's state has everything that was committed before the call.
@@ -242,16 +255,10 @@ pub(crate) fn freshness_within(consensus: &Consensus<Replicated>, age_max: Optio
 }
 
 fn freshness(consensus: &Consensus<Replicated>) -> Freshness {
-    let status = consensus.status();
-    let status = status.borrow();
-    let last_contact = match status.role {
-        Role::Leader => consensus.unconfirmed_for(),
-        _ => consensus.since_contact().unwrap_or(Duration::MAX).max(consensus.age()),
-    };
-    Freshness {
-        known_leader: status.leader.is_some(),
-        last_contact_ms: u64::try_from(last_contact.as_millis()).unwrap_or(u64::MAX),
-    }
+    let (leader, silence) = consensus.live_leader();
+    let leads = consensus.status().borrow().role == Role::Leader;
+    let age = if leads { silence } else { silence.max(consensus.age()) };
+    Freshness { known_leader: leader.is_some(), last_contact_ms: u64::try_from(age.as_millis()).unwrap_or(u64::MAX) }
 }
 
 impl From<quorate_consensus::ReadError> for ReadError {

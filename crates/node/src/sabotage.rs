@@ -26,6 +26,8 @@ pub struct Sabotage {
     pub commits_old_terms: bool,
     /// A leader answers reads alone for as long as it believes that it leads.
     pub trusts_leaders: bool,
+    /// The leader removes a failed voter without waiting for a replacement.
+    pub removes_failed_voters: bool,
     /// This server receives different values from those that were written.
     pub alters_entries_at: Option<NodeId>,
 }

@@ -88,10 +88,7 @@ impl Handle {
             }
             Body::Status(StatusFreshness::Local) => Reply::Status(Box::new(self.status())),
             Body::Status(StatusFreshness::After(consistency)) => {
-                self.ready(*consistency).await?;
-                // Without a leader, a stale read is the only way to see whose votes are missing.
-                let is_stale = matches!(consistency, Consistency::Stale(_));
-                Reply::Status(Box::new(if is_stale { self.status() } else { self.settled_status() }))
+                Reply::Status(Box::new(self.status_after(*consistency).await?))
             }
             Body::Counts => {
                 self.ready(Consistency::STALE).await?;

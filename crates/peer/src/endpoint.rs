@@ -66,6 +66,12 @@ impl Endpoint {
         self.links.to(to).open(to, Instant::now() + CONNECTION_WAIT).await.map(drop)
     }
 
+    /// Checks that a node is at this address, with a connection of its own that ends after the greetings. Calls to that
+    /// node still go where they went before.
+    pub async fn handshake(&self, with: &Target) -> Result<(), CallError> {
+        Ok(self.links.dialler().dial(with).await.map(drop)?)
+    }
+
     /// Sends a request and returns the answer. Dropping the future cancels the call.
     pub async fn call(&self, to: &Target, call: Call) -> Result<Bytes, CallError> {
         let timing = self.local.metrics.calls.begin(call.is_urgent);

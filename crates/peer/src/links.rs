@@ -45,6 +45,11 @@ impl Links {
         link
     }
 
+    /// Opens connections that belong to no link.
+    pub(crate) fn dialler(&self) -> &Dialler {
+        &self.dialler
+    }
+
     /// Closes the current connections to new calls. Each link reconnects with this node's current identity.
     pub(crate) fn replace_connections(&self) {
         let links: Vec<_> = self.by_id.lock().unwrap_or_else(PoisonError::into_inner).values().cloned().collect();

@@ -13,8 +13,7 @@ fn every_server_measures_the_health_of_the_cluster_and_no_client_agent_does() {
         let (node, data) = (format!("-node={name}"), format!("-data-dir={}", scratch.path(name)));
         Agent::start(&[&["-bind=127.0.0.1", &node, &data], flags].concat())
     };
-    // Removing the dead server would make the cluster healthy again.
-    let autopilot = "-hcl=autopilot { cleanup_dead_servers = false server_stabilization_time = \"1s\" }";
+    let autopilot = "-hcl=autopilot { server_stabilization_time = \"1s\" }";
     let server = |name: &str, flag: &str| start(name, &["-server", "-bootstrap-expect=3", autopilot, flag]);
     let port = free_port();
     let join = format!("-retry-join=127.0.0.1:{port}");

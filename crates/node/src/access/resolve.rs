@@ -156,7 +156,7 @@ impl Handle {
     pub(crate) async fn holder(&self, caller: &Caller) -> Result<Holder, Refusal> {
         // Without a leader, this server's state is the best there is, unless tokens must not outlive an outage.
         let may_be_stale = self.acl().is_some_and(|config| config.down_policy != DownPolicy::Deny)
-            && self.server_to_ask().is_none()
+            && self.consensus().is_some_and(|consensus| consensus.live_leader().0.is_none())
             && self.shown().has_caught_up()
             && self.published().token_by_secret(&caller.digest()).is_some();
         if !may_be_stale {

@@ -23,14 +23,14 @@ impl Choice {
         let mut avoided = self.0.lock().unwrap_or_else(PoisonError::into_inner);
         let now = Instant::now();
         avoided.retain(|_, (_, until)| *until > now);
-        let there = servers.iter().filter(|server| server.presence != Presence::Left && server.cluster.is_some());
+        let there = servers.iter().filter(|server| server.presence != Presence::Left);
         // Each client prefers the servers in an order of its own. That spreads the load, and only a few clients move
         // when a server comes or goes. Servers that gossip considers down are tried last: gossip may be wrong, or slow
         // to notice a recovery. If all have failed, each is retried in turn, starting with those known to be reachable:
-        // they may have a leader by now.
+        // they may have a leader by now. A server without a cluster comes last: it can only say that there is no leader.
         there.min_by_key(|server| {
             let is_lost = server.presence != Presence::Alive;
-            (is_lost, avoided.get(&server.id).copied(), preference(client, server.id))
+            (server.cluster.is_none(), is_lost, avoided.get(&server.id).copied(), preference(client, server.id))
         })
     }
 

@@ -1,18 +1,41 @@
-//! Detects immediately that the leader's process is gone, so that the others needn't wait for a time-out.
+//! The connections that elections depend on.
 //!
-//! Each server keeps a connection to the leader. When it ends and the leader's address refuses a new one, consensus is
-//! notified. Its reaction is safe even on a false alarm.
+//! Each server keeps a connection to every other, and replaces it when it falls silent. A connection that was open
+//! during a partition would otherwise stay useless after it, until TCP's backoff ends, and the next election would wait
+//! for that.
+//!
+//! When the connection to the leader ends and its address refuses a new one, consensus is notified, so that the others
+//! needn't wait for a time-out. Its reaction is safe even on a false alarm.
 
 use std::sync::Arc;
 use std::time::Duration;
 
-use quorate_peer::Reach;
+use quorate_peer::{Monitor, Reach, Target};
 
 use super::ways::Ways;
-use crate::handle::Handle;
+use crate::handle::{Handle, WeakHandle};
 
-/// After this much silence, the connection to the leader is re-established. Elections don't depend on it.
+/// After this much silence, the connection to a server is replaced.
 const SILENCE: Duration = Duration::from_secs(1);
+
+/// Keeps a connection to each other server of the cluster. Ends with the node.
+pub(super) async fn stay_connected(node: WeakHandle, ways: Arc<Ways>) {
+    let mut monitors: Vec<(Target, Monitor)> = Vec::new();
+    while let Some(status) = node.upgrade().and_then(|node| Some(node.consensus()?.status().borrow().clone()))
+        && status.role != quorate_consensus::Role::Stopped
+    {
+        let others = status.members.members.iter().filter(|(id, _)| **id != ways.own && !status.removed);
+        let targets: Vec<Target> = others.map(|(id, member)| ways.target(*id, &member.address)).collect();
+        monitors.retain(|(target, _)| targets.contains(target));
+        for target in targets {
+            if monitors.iter().all(|(monitored, _)| *monitored != target) {
+                let monitor = ways.endpoint.monitor(&target, SILENCE);
+                monitors.push((target, monitor));
+            }
+        }
+        tokio::time::sleep(SILENCE / 2).await;
+    }
+}
 
 /// Follows each leader's connection for as long as it leads. Ends when the node has stopped.
 pub(super) async fn watch_leaders(node: Handle, ways: Arc<Ways>) {

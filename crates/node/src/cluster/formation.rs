@@ -5,6 +5,10 @@
 //! so two different groups that have a server in common never both succeed. When all founders have agreed, the first of
 //! them writes the first membership. The others would write the same, and do so if the first one is slow.
 //!
+//! As in Consul, one server that knows the number is enough: those that expect nothing count, too. And a server that
+//! bootstraps alone (`bootstrap`, or `bootstrap_expect = 1`) takes precedence over those that expect more. It asks them
+//! to agree as well, in case they are forming a cluster at this moment.
+//!
 //! Nothing is formed while the pool has a server that already belongs to a cluster: its leader will add the new ones.
 
 use std::time::Duration;
@@ -31,9 +35,14 @@ pub(crate) fn is_founder(server: Uuid, cluster: Uuid) -> bool {
     (server.as_u128() ^ cluster.as_u128()) & !SALT == 0
 }
 
-/// The founders of a new cluster, in the order of their ids.
+/// The founders of a new cluster.
 #[derive(Clone, Debug, PartialEq, Eq)]
-pub(crate) struct Founders(Vec<Server>);
+pub(crate) struct Founders {
+    /// Those that expect a number come first, and then the order is that of their ids.
+    servers: Vec<Server>,
+    /// Other new servers that must agree, because they could form a cluster without these.
+    rivals: Vec<Server>,
+}
 
 /// What a new server can do.
 #[derive(Clone, Debug, PartialEq, Eq)]
@@ -47,7 +56,7 @@ pub(crate) enum Prospect {
         /// How many there must be.
         expected: usize,
     },
-    /// Wait to be added by the leader of the named server's cluster.
+    /// Wait to be added by the leader of the named server's cluster, or of the one that it is about to form.
     Join(String),
     /// Other servers expect a different number, so no group can agree.
     Disagreement {
@@ -71,37 +80,48 @@ pub(crate) fn prospect(own: Uuid, servers: &[Server]) -> Option<Prospect> {
     if expected == 0 {
         return None;
     }
-    let mut founders: Vec<Server> = alive().filter(|server| server.expected > 0).cloned().collect();
-    if let Some(other) = founders.iter().find(|server| server.expected != expected) {
+    // Even if it does not answer now: it needs nobody, and may have formed its cluster already.
+    let is_alone = |server: &&Server| server.expected == 1 && server.presence != Presence::Left;
+    if let Some(alone) = servers.iter().find(is_alone).filter(|_| expected > 1) {
+        return Some(Prospect::Join(alone.name.clone()));
+    }
+    let (mut founders, rivals): (Vec<Server>, Vec<Server>) =
+        alive().cloned().partition(|server| [0, expected].contains(&server.expected));
+    if let Some(other) = rivals.first().filter(|_| expected > 1) {
         return Some(Prospect::Disagreement { name: other.name.clone(), expected: other.expected });
     }
     if founders.len() < expected {
         return Some(Prospect::TooFew { present: founders.len(), expected });
     }
     // The rest are added later, like any other new server.
-    founders.sort_by_key(|server| server.id);
+    founders.sort_by_key(|server| (server.expected == 0, server.id));
     founders.truncate(expected);
     // A cluster with members that are not founders was formed long ago, and this server has lost its log.
     let is_stranger = |server: &&Server| server.cluster.is_some() && !founders.iter().any(|it| it.id == server.id);
     if let Some(member) = servers.iter().find(is_stranger) {
         return Some(Prospect::Join(member.name.clone()));
     }
-    founders.iter().any(|server| server.id == own).then_some(Prospect::Form(Founders(founders)))
+    founders.iter().any(|server| server.id == own).then_some(Prospect::Form(Founders { servers: founders, rivals }))
 }
 
 impl Founders {
     pub(crate) fn servers(&self) -> &[Server] {
-        &self.0
+        &self.servers
+    }
+
+    /// The servers that must agree.
+    pub(crate) fn to_ask(&self) -> impl Iterator<Item = &Server> {
+        self.servers.iter().chain(&self.rivals)
     }
 
     /// Their ids, which is what they agree on.
     pub(crate) fn ids(&self) -> Vec<Uuid> {
-        self.0.iter().map(|server| server.id).collect()
+        self.servers.iter().map(|server| server.id).collect()
     }
 
     /// The first of them, which writes the first membership and gives the cluster its id.
     pub(crate) fn first(&self) -> Option<Uuid> {
-        self.0.first().map(|server| server.id)
+        self.servers.first().map(|server| server.id)
     }
 }
 
@@ -161,6 +181,23 @@ pub(super) mod tests {
         let servers = [server(1, 3), server(2, 3), server(3, 5)];
         assert_eq!(ask(1, &servers), Some(Prospect::Disagreement { name: "s3".into(), expected: 5 }));
         assert_eq!(ask(1, &[server(1, 0)]), None, "it only joins");
+    }
+
+    #[test]
+    fn servers_that_expect_nothing_count_as_founders() {
+        let servers = [server(1, 0), server(2, 0), server(3, 0), server(4, 3)];
+        let Some(Prospect::Form(founders)) = ask(4, &servers) else { panic!("one knows the number") };
+        assert_eq!(founders.ids(), [4, 1, 2].map(Uuid::from_u128));
+        assert_eq!(ask(4, &servers[2..]), Some(Prospect::TooFew { present: 2, expected: 3 }));
+    }
+
+    #[test]
+    fn a_server_that_bootstraps_alone_takes_precedence() {
+        let mut servers = [server(1, 3), server(2, 3), server(3, 3), server(4, 1), server(5, 0)];
+        let Some(Prospect::Form(founders)) = ask(4, &servers) else { panic!("it needs nobody") };
+        assert_eq!((founders.ids(), founders.to_ask().count()), (vec![Uuid::from_u128(4)], 4));
+        servers[3].presence = Presence::Failed;
+        assert_eq!(ask(1, &servers), Some(Prospect::Join("s4".into())));
     }
 
     #[test]

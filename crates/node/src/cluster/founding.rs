@@ -5,7 +5,7 @@ use std::sync::{Arc, Mutex, PoisonError};
 use std::time::Duration;
 
 use bytes::Bytes;
-use quorate_consensus::{BootstrapError, Member};
+use quorate_consensus::BootstrapError;
 use tokio::time::Instant;
 use tracing::{error, info, warn};
 use uuid::Uuid;
@@ -43,14 +43,14 @@ impl Founding {
         Self { own: config.id, is_id_fixed, cluster, agreement: Mutex::default(), has_formed: AtomicBool::new(false) }
     }
 
-    /// Whether this server agrees to form a cluster with these founders.
+    /// Whether this server agrees that these founders form a cluster.
     pub(super) fn agree(&self, node: &Handle, founders: &[Uuid]) -> bool {
         let mut agreement = self.agreement.lock().unwrap_or_else(PoisonError::into_inner);
         // The first founder may have lost power after the others had joined it, but before it had anything on its disk.
         let is_free = self.cluster.get().is_none_or(|cluster| {
             founders.first().is_some_and(|first| is_founder(*first, cluster)) && node.has_no_log()
         });
-        is_free && founders.contains(&self.own) && agreement.agree(founders, Instant::now())
+        is_free && agreement.agree(founders, Instant::now())
     }
 
     /// Whether this server has a part in forming a cluster: it belongs to none, or has founded one but has no log yet.
@@ -90,7 +90,7 @@ impl Founding {
     async fn form(&self, node: &Handle, ways: &Ways, founders: &Founders) -> bool {
         let ids = founders.ids();
         let Some(first) = founders.first().filter(|_| self.agree(node, &ids)) else { return false };
-        let others = founders.servers().iter().filter(|server| server.id != self.own);
+        let others = founders.to_ask().filter(|server| server.id != self.own);
         let answers = futures_util::future::join_all(others.map(|server| ask(ways, server, &ids))).await;
         if !answers.into_iter().all(|agrees| agrees) {
             return false;
@@ -114,8 +114,7 @@ impl Founding {
             error!("forming the cluster failed: {problem}");
             return false;
         }
-        let member = |server: &Server| Member { name: server.name.clone(), address: server.address.to_string() };
-        let members = founders.servers().iter().map(|server| (server.id, member(server))).collect();
+        let members = founders.servers().iter().map(|server| (server.id, server.raft_member())).collect();
         match node.form(members).await {
             Ok(()) | Err(BootstrapError::AlreadyMember) => {
                 // The log may take a moment to reflect this, and the server retries until it does.

@@ -3,10 +3,12 @@
 //!
 //! - `joining`: finds the pool;
 //! - `ways`: calls to servers; `choice`: which one a client agent asks; `incoming`: calls from other nodes;
+//! - `addresses`: where the servers are; `moves`: follows those that move;
 //! - `registrar`: callers that have no certificate yet;
-//! - `elections`: notices that the leader is gone;
+//! - `elections`: keeps the servers connected, and notices that the leader is gone;
 //! - `identity`: the cluster that a server belongs to; `formation` and `founding`: how new servers form one.
 
+mod addresses;
 mod choice;
 mod elections;
 mod formation;
@@ -14,6 +16,7 @@ mod founding;
 mod identity;
 mod incoming;
 mod joining;
+mod moves;
 mod registrar;
 mod start;
 mod ways;

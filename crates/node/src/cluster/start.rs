@@ -15,18 +15,18 @@ use quorate_peer::{Endpoint, Identity, Limits, Role, Server, Tls};
 use tokio::sync::{mpsc, watch};
 use uuid::Uuid;
 
-use super::elections;
 use super::founding::Founding;
 use super::identity::{ClusterId, KeepCluster};
 use super::incoming::Incoming;
 use super::joining::{Joining, NotJoined, join, join_once};
 use super::ways::Ways;
+use super::{elections, moves};
 use crate::config::Config;
 use crate::coordinate_tasks;
 use crate::coordinates::CoordinateConfig;
 use crate::handle::Handle;
 use crate::leader::Duty;
-use crate::members::{Own, OwnServer, Presence, Tags, follow_servers, servers};
+use crate::members::{Own, OwnServer, Presence, Tags, claims, follow_servers, servers};
 
 /// How long a new server looks for an existing cluster before it helps to form one.
 const FIRST_LOOK: Duration = Duration::from_secs(2);
@@ -110,7 +110,7 @@ pub async fn start(
         gossip,
         Arc::new(Rules { own: own.clone(), cluster: id.clone(), is_allowed: cluster.is_allowed.clone() }),
     )?;
-    let (sender, known) = watch::channel(servers(&gossip));
+    let (sender, known) = watch::channel(claims(&gossip));
     host.spawn(follow_servers(gossip.clone(), sender));
 
     let identity = Identity {
@@ -128,6 +128,8 @@ pub async fn start(
     let founding = Arc::new(Founding::new(&config, id.clone()));
     let node = Handle::start(config, duties, host.clone(), ways.clone()).await?;
 
+    host.spawn(moves::follow(node.downgrade(), ways.clone()));
+
     let mut server = None;
     if is_server {
         let handler = Incoming { node: node.clone(), cluster: id.clone(), founding: founding.clone() };
@@ -137,6 +139,7 @@ pub async fn start(
         let addresses = [&cluster.join[..], &cluster.retry_join.addresses].concat();
         host.spawn(found(founding, node.clone(), ways.clone(), gossip.clone(), addresses));
         host.spawn(coordinate_tasks::write(node.downgrade(), cluster.coordinates.clone()));
+        host.spawn(elections::stay_connected(node.downgrade(), ways.clone()));
         host.spawn(elections::watch_leaders(node.clone(), ways));
     }
     if cluster.coordinates.is_enabled {

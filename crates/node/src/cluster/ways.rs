@@ -1,7 +1,7 @@
 //! The routes to other servers: consensus and forwarded requests, over one connection to each.
 //!
-//! Gossip has the most current address of a server. Until gossip has heard of the server, its address at join time,
-//! from the membership, is the fallback.
+//! A server is called at its address in the Raft configuration, unless it has proved to be elsewhere
+//! ([`moves`](super::moves)).
 
 use std::time::Duration;
 
@@ -13,8 +13,9 @@ use quorate_state::{FORMAT_FIRST, Format};
 use tokio::sync::mpsc;
 use tokio::time::Instant;
 
+use super::addresses::Addresses;
 use super::choice::Choice;
-use crate::members::{Presence, Servers};
+use crate::members::{Presence, Servers, distinct};
 use crate::peers::{Fault, Peers};
 
 /// A consensus message.
@@ -40,6 +41,7 @@ pub(super) struct Ways {
     host: Host,
     pub(super) endpoint: Endpoint,
     pub(super) servers: Servers,
+    pub(super) addresses: Addresses,
     pub(super) own: NodeId,
     /// How long a consensus message may take.
     pub(super) rpc_timeout: Duration,
@@ -48,14 +50,12 @@ pub(super) struct Ways {
 
 impl Ways {
     pub(super) fn new(host: Host, endpoint: Endpoint, servers: Servers, own: NodeId, rpc_timeout: Duration) -> Self {
-        Self { host, endpoint, servers, own, rpc_timeout, choice: Choice::default() }
+        Self { host, endpoint, servers, addresses: Addresses::default(), own, rpc_timeout, choice: Choice::default() }
     }
 
     /// Where to find a server. `known` is its address in the membership.
     pub(super) fn target(&self, id: NodeId, known: &str) -> Target {
-        let servers = self.servers.borrow();
-        let found = servers.iter().find(|server| server.id == id && server.presence != Presence::Left);
-        let address = found.map_or_else(|| known.to_owned(), |server| server.address.to_string());
+        let address = self.addresses.get(id).map_or_else(|| known.to_owned(), |member| member.address);
         Target { id, name: None, address }
     }
 
@@ -145,12 +145,16 @@ impl Peers for Ways {
     fn server(&self) -> Option<(NodeId, Member)> {
         let servers = self.servers.borrow();
         let best = self.choice.best(self.own, &servers)?;
-        Some((best.id, Member { name: best.name.clone(), address: best.address.to_string() }))
+        Some((best.id, self.addresses.get(best.id).unwrap_or_else(|| best.raft_member())))
+    }
+
+    fn moved(&self) -> Vec<(NodeId, Member)> {
+        self.addresses.all()
     }
 
     fn format(&self) -> Format {
         let servers = self.servers.borrow();
-        let present = servers.iter().filter(|server| server.presence != Presence::Left);
+        let present = distinct(&servers).filter(|server| server.presence != Presence::Left);
         present.map(|server| server.format_newest).min().unwrap_or(FORMAT_FIRST)
     }
 

@@ -3,7 +3,12 @@
 //! The leader compares the two whenever one of them changes, and from time to time. What differs is corrected: a member
 //! that is alive has a node with a passing [`MEMBERSHIP_CHECK`], one that failed a critical one, and one that left has
 //! no node at all. Nodes that were registered from outside have no such check, and are left alone.
+//!
+//! Registering a known id under a different name renames its node, which ends the node's sessions. Two members that are
+//! alive can have the same id: an agent that restarted under a new name, until gossip notices that the old one is gone;
+//! or a copy. So the leader never takes a node from a member that is alive.
 
+use std::cmp::Reverse;
 use std::collections::{BTreeSet, HashMap};
 use std::time::Duration;
 
@@ -12,8 +17,8 @@ use quorate_consensus::BoxFuture;
 use quorate_gossip::pool as gossip;
 use quorate_gossip::wire::message::Name;
 use quorate_state::{
-    Check, CheckStatus, Deregistration, Key, MEMBERSHIP_CHECK, Node, Operation, Registration, Response, SERVER_SERVICE,
-    Service, State, Topic, Weights,
+    CatalogVerb, Check, CheckStatus, Deregistration, Key, MEMBERSHIP_CHECK, Node, Operation, Registration, Response,
+    SERVER_SERVICE, Service, State, Topic, TxnOperation, Weights,
 };
 use tokio::time::Instant;
 use tracing::{info, warn};
@@ -83,17 +88,25 @@ async fn follow(
     seen: &mut HashMap<Name, gossip::Member>,
     strangers_go: bool,
 ) {
-    let mut changed: Vec<Member> =
-        members.iter().filter(|member| seen.remove(member.name()).as_ref() != Some(member)).map(Member::from).collect();
+    let mut changed: Vec<_> =
+        members.iter().filter(|member| seen.remove(member.name()).as_ref() != Some(member)).collect();
+    changed.sort_by_key(|member| Reverse(member.since));
+    let mut changed: Vec<Member> = changed.into_iter().map(Member::from).collect();
     // The pool has forgotten the rest.
     changed.extend(seen.values().map(|member| Member { presence: Presence::Left, ..member.into() }));
     changed.retain(Member::is_agent);
     drop_superseded(&mut changed, &members);
     *seen = members.into_iter().map(|member| (member.name().clone(), member)).collect();
     let (state, own) = (leader.node().snapshot(), leader.node().registration().node.name.clone());
+    let pool = leader.node().gossip().cloned();
     // With ten thousand members this takes too long for the runtime's thread.
-    let compare = move || corrections(&state, &changed, &own, strangers_go);
-    let Some(corrections) = leader.node().host().offload(compare).await else { return };
+    let compare = move || {
+        let waiting = rivals_for_ids(&state, &changed, |name| Some(Member::from(&pool.as_ref()?.member(name)?)));
+        (corrections(&state, &changed, &waiting, &own, strangers_go), waiting)
+    };
+    let Some((corrections, waiting)) = leader.node().host().offload(compare).await else { return };
+    // They are looked at again with the next change, which may be that the other member has failed.
+    seen.retain(|name, _| !waiting.contains(&**name));
     let proposed = futures_util::stream::iter(corrections).for_each_concurrent(TOGETHER_MAX, async |correction| {
         let Correction { node, what, operations } = correction;
         let times = &leader.node().metrics().reconcile_member_time;
@@ -102,6 +115,8 @@ async fn follow(
                 Ok(Response::Refused(refusal)) => {
                     return warn!(node, %refusal, "{what}, but the catalog refuses the change");
                 }
+                // The node is gone already.
+                Ok(Response::Txn(Err(_))) => return,
                 Ok(_) => {}
                 Err(error) => {
                     return warn!(node, %error, "{what}, but the catalog could not be changed; the next attempt is in a minute");
@@ -127,6 +142,23 @@ fn drop_superseded(changed: &mut Vec<Member>, pool: &[gossip::Member]) {
     changed.retain(|member| is_alive(member) || !taken.contains(&folded(member)));
 }
 
+/// The names of the members that are alive but must not be registered, because their id belongs to a different one: the
+/// member that has the node, or else the first in this list. `pool` finds a member by its name.
+fn rivals_for_ids(state: &State, members: &[Member], pool: impl Fn(&str) -> Option<Member>) -> BTreeSet<String> {
+    let is_present = |member: &Member| matches!(member.presence, Presence::Alive | Presence::Leaving);
+    let mut taken = BTreeSet::new();
+    let must_wait = |member: &&Member| {
+        let Some(id) = member.id() else { return false };
+        let node = state.node_by_id(&id.to_string());
+        if node.is_some_and(|node| node.name.eq_ignore_ascii_case(&member.name)) {
+            return false;
+        }
+        let owner = node.and_then(|node| pool(&node.name));
+        owner.is_some_and(|owner| is_present(&owner) && owner.id() == Some(id)) || !taken.insert(id)
+    };
+    members.iter().filter(|member| is_present(member)).filter(must_wait).map(|member| member.name.clone()).collect()
+}
+
 /// A change that makes the catalog agree with the pool.
 struct Correction {
     node: String,
@@ -137,10 +169,18 @@ struct Correction {
 }
 
 /// What differs between the catalog and these members. If `strangers_go`, the list is complete, and nodes of other
-/// agents are removed. The leader's own entry is handled by a separate duty.
-fn corrections(state: &State, members: &[Member], own: &str, strangers_go: bool) -> Vec<Correction> {
+/// agents are removed. Those that are `waiting` are skipped. The leader's own entry is handled by a separate duty.
+fn corrections(
+    state: &State,
+    members: &[Member],
+    waiting: &BTreeSet<String>,
+    own: &str,
+    strangers_go: bool,
+) -> Vec<Correction> {
     let mut corrections = Vec::new();
-    for member in members.iter().filter(|member| !member.name.eq_ignore_ascii_case(own)) {
+    for member in
+        members.iter().filter(|member| !member.name.eq_ignore_ascii_case(own) && !waiting.contains(&member.name))
+    {
         corrections.extend(match member.presence {
             Presence::Alive | Presence::Leaving => join(state, member),
             Presence::Failed => fail(state, member),
@@ -193,13 +233,9 @@ fn fail(state: &State, member: &Member) -> Option<Correction> {
     if check.is_some_and(|check| check.status == CheckStatus::Critical) {
         return None;
     }
-    let registration = Registration {
-        node: (**node).clone(),
-        skip_node_update: true,
-        service: None,
-        checks: vec![membership_check(&member.name, CheckStatus::Critical)],
-    };
-    let operation = Operation::Register(Box::new(registration));
+    // A registration would bring the node back if it has been renamed meanwhile. This fails instead.
+    let check = Box::new(membership_check(&node.name, CheckStatus::Critical));
+    let operation = Operation::Txn(vec![TxnOperation::Check(CatalogVerb::Set, check)]);
     Some(Correction {
         node: member.name.clone(),
         what: "member failed, marking health critical",
@@ -295,7 +331,8 @@ mod tests {
 
     /// Makes the catalog agree with these members. Returns how many changes that took.
     fn follow(state: &mut State, members: &[Member]) -> usize {
-        let corrections = corrections(state, members, "leader", true);
+        let waiting = rivals_for_ids(state, members, |name| members.iter().find(|it| it.name == name).cloned());
+        let corrections = corrections(state, members, &waiting, "leader", true);
         let count = corrections.len();
         corrections
             .into_iter()
@@ -333,6 +370,19 @@ mod tests {
         apply(&mut state, Operation::Register(Box::new(registration)));
         assert_eq!(follow(&mut state, &[]), 1);
         assert_eq!(state.nodes().map(|node| &*node.name).collect::<Vec<_>>(), ["database"]);
+    }
+
+    #[test]
+    fn a_node_is_not_taken_from_a_member_that_is_alive() {
+        let names = |state: &State| state.nodes().map(|node| node.name.clone()).collect::<Vec<_>>();
+        let mut state = State::new();
+        let [new, old] = ["new", "old"].map(|name| member(name, Presence::Alive, "node"));
+        assert_eq!(follow(&mut state, &[new.clone(), old.clone()]), 1);
+        assert_eq!(follow(&mut state, &[old.clone(), new.clone()]), 0);
+        assert_eq!(names(&state), ["new"]);
+        // The correction for the failure comes after the one that renames the node.
+        follow(&mut state, &[old, Member { presence: Presence::Failed, ..new }]);
+        assert_eq!(names(&state), ["old"]);
     }
 
     #[test]

@@ -119,6 +119,8 @@ pub(crate) async fn run(node: Handle, consensus: Consensus<Replicated>, duties: 
         };
         let timers = node.shared().sessions.stop();
         node.host().tasks.spawn_blocking(Box::new(move || drop(timers)));
+        // It would be out of date if this server led again.
+        node.servers_health().clear();
         // Clients that were waiting at the leader are at the wrong server now.
         node.parked().nudge_all();
         info!(term, "cluster leadership lost");

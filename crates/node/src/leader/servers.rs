@@ -1,5 +1,8 @@
 //! The leader manages the servers: it adds those that gossip finds, lets them vote once they have proved stable, and
-//! removes those that have left or died. Consul calls this autopilot.
+//! removes those that have left or were replaced. Consul calls this autopilot.
+//!
+//! Unlike in Consul, a voter that has merely failed keeps its vote. It may only be cut off, and once it is back the
+//! cluster needs that vote to survive the next failure. Gossip alone never removes a server that answers Raft.
 //!
 //! Each change is a single step. Whatever a crash leaves half-done, the next leader sees in the membership and
 //! continues.
@@ -19,6 +22,8 @@ use crate::status::ServerHealth;
 
 /// How often the leader looks at the servers.
 const LOOK_INTERVAL: Duration = Duration::from_millis(500);
+/// A server that has not answered Raft for this many election time-outs no longer counts as answering.
+const SILENT_AFTER_TIMEOUTS: u32 = 2;
 
 /// Keeps the membership in line with the pool and the autopilot configuration.
 pub(super) struct KeepServers {
@@ -28,13 +33,13 @@ pub(super) struct KeepServers {
 impl Duty for KeepServers {
     fn run(&self, leader: Leader) -> BoxFuture<'_, ()> {
         Box::pin(async move {
-            let mut stable = Stable::default();
+            let mut history = History::new();
             let mut look = interval(LOOK_INTERVAL);
             let mut too_old = Vec::new();
             loop {
                 look.tick().await;
                 keep_config(&leader).await;
-                let servers = observe(&leader, &mut stable);
+                let servers = observe(&leader, &mut history);
                 *leader.node().servers_health() = servers.iter().map(|server| server.health.clone()).collect();
                 let config = autopilot(&leader);
                 let own = leader.node().id();
@@ -45,8 +50,10 @@ impl Duty for KeepServers {
                 if joining.is_ok() {
                     report_too_old(&pool, format, &mut too_old);
                 }
-                if let Some(change) = decide(&config, own, &servers, &pool, format) {
-                    make(&leader, change).await;
+                let moved = leader.node().peers().map(|peers| peers.moved()).unwrap_or_default();
+                match update(&servers, moved).or_else(|| decide(&config, own, &servers, &pool, format)) {
+                    Some(change) => make(&leader, change).await,
+                    None => history.report_failed_voters(&servers),
                 }
             }
         })
@@ -60,22 +67,55 @@ struct Observed {
     /// Whether it is permanently gone: it has left, or its disk was replaced. It must be removed before it can be added
     /// again.
     is_over: bool,
+    /// Whether gossip has lost it, and it has not answered Raft for the stabilization time.
+    is_dead: bool,
     /// How long its health has been unchanged.
     unchanged_for: Duration,
 }
 
-/// When each server's health last changed.
-#[derive(Default)]
-struct Stable(BTreeMap<NodeId, (bool, Instant, u64)>);
+/// What this leader remembers about the servers.
+struct History {
+    began: Instant,
+    servers: BTreeMap<NodeId, Remembered>,
+}
 
-impl Stable {
-    /// When the server's health last changed, by the monotonic clock and the wall clock.
-    fn since(&mut self, id: NodeId, is_healthy: bool, wall_ms: u64) -> (Instant, u64) {
-        let entry = self.0.entry(id).or_insert_with(|| (is_healthy, Instant::now(), wall_ms));
-        if entry.0 != is_healthy {
-            *entry = (is_healthy, Instant::now(), wall_ms);
+struct Remembered {
+    is_healthy: bool,
+    /// When that last changed, by the monotonic clock and the wall clock.
+    since: (Instant, u64),
+    was_in_pool: bool,
+    /// Whether the log says that it has failed.
+    is_reported: bool,
+}
+
+impl History {
+    fn new() -> Self {
+        Self { began: Instant::now(), servers: BTreeMap::new() }
+    }
+
+    fn note(&mut self, id: NodeId, is_healthy: bool, is_in_pool: bool, wall_ms: u64) -> &Remembered {
+        let since = (Instant::now(), wall_ms);
+        let new = Remembered { is_healthy, since, was_in_pool: false, is_reported: false };
+        let server = self.servers.entry(id).or_insert(new);
+        if server.is_healthy != is_healthy {
+            (server.is_healthy, server.since) = (is_healthy, since);
         }
-        (entry.1, entry.2)
+        server.was_in_pool |= is_in_pool;
+        server
+    }
+
+    /// Warns once about each dead voter that stays.
+    fn report_failed_voters(&mut self, servers: &[Observed]) {
+        for Observed { health, is_dead, .. } in servers.iter().filter(|server| server.health.voter) {
+            let Some(remembered) = self.servers.get_mut(&health.id) else { continue };
+            if !std::mem::replace(&mut remembered.is_reported, *is_dead) && *is_dead {
+                warn!(
+                    server = health.name,
+                    "a server has failed and keeps its vote; restart it, start a replacement, or remove it with \
+                     quorate force-leave"
+                );
+            }
+        }
     }
 }
 
@@ -103,14 +143,15 @@ fn pool_servers(leader: &Leader) -> Arc<[Server]> {
     leader.node().gossip().map(members::servers).unwrap_or_default()
 }
 
-fn observe(leader: &Leader, stable: &mut Stable) -> Vec<Observed> {
+fn observe(leader: &Leader, history: &mut History) -> Vec<Observed> {
     let node = leader.node();
     let pool = pool_servers(leader);
     let (status, config) = (node.status(), autopilot(leader));
     let followers = leader.consensus().followers();
     let own_log = status.progress.last_log;
     let wall_ms = node.host().wall.now_ms();
-    stable.0.retain(|id, _| status.servers.iter().any(|server| server.id == *id));
+    history.servers.retain(|id, _| status.servers.iter().any(|server| server.id == *id));
+    let silence_min = node.election_timeout() * SILENT_AFTER_TIMEOUTS;
     let observe = |server: &crate::Server| {
         let presence = pool.iter().find(|member| member.id == server.id).map(|member| member.presence);
         // Its name belongs to a different server now, which replaced it but lacks its data.
@@ -122,15 +163,21 @@ fn observe(leader: &Leader, stable: &mut Stable) -> Vec<Observed> {
             follower => follower.and_then(|follower| Some(follower.last_contact?.elapsed())),
         };
         let lag = follower.map_or(0, |follower| follower.lag);
-        let is_over = presence == Some(Presence::Left) || is_replaced || follower.is_some_and(|it| it.has_lost_log);
+        let silence = last_contact.unwrap_or_else(|| history.began.elapsed());
         let contact_max = Duration::from_nanos(config.last_contact_threshold_ns.max(0) as u64);
         // After a start, gossip takes a while to find everyone.
-        let is_alive = presence.map_or(last_contact.is_some(), |presence| presence == Presence::Alive) && !is_replaced;
+        let answers = last_contact.is_some() && silence < silence_min;
+        let is_alive = presence.map_or(answers && !is_replaced, |presence| presence == Presence::Alive);
         let is_healthy =
             is_alive && lag <= config.max_trailing_logs && last_contact.is_some_and(|contact| contact <= contact_max);
-        let (since, stable_since_ms) = stable.since(server.id, is_healthy, wall_ms);
+        let remembered = history.note(server.id, is_healthy, presence.is_some(), wall_ms);
+        let (since, stable_since_ms) = remembered.since;
+        // After `force-leave -prune`, the pool forgets a member as soon as it has left.
+        let has_left = presence.map_or(is_replaced || remembered.was_in_pool, |presence| presence == Presence::Left);
+        let is_over = has_left && silence >= silence_min || follower.is_some_and(|it| it.has_lost_log);
         Observed {
             is_over,
+            is_dead: !is_alive && silence >= stabilization_time(&config).max(silence_min),
             health: ServerHealth {
                 id: server.id,
                 name: server.name.clone(),
@@ -163,34 +210,35 @@ fn report_too_old(pool: &[Server], format: Format, reported: &mut Vec<NodeId>) {
 
 /// The next step, if there is one. New servers must be able to read this format.
 fn decide(config: &Autopilot, own: NodeId, servers: &[Observed], pool: &[Server], format: Format) -> Option<Change> {
-    moved(servers, pool)
-        .or_else(|| leavers(own, servers))
-        .or_else(|| dead(config, own, servers))
+    leavers(own, servers)
+        .or_else(|| dead(config, servers, pool))
         .or_else(|| newcomers(servers, pool, format))
         .or_else(|| promoted(config, servers))
 }
 
-fn member_of(server: &Server) -> Member {
-    Member { name: server.name.clone(), address: server.address.to_string() }
+fn stabilization_time(config: &Autopilot) -> Duration {
+    Duration::from_nanos(config.server_stabilization_time_ns.max(0) as u64)
 }
 
 fn alive(pool: &[Server]) -> impl Iterator<Item = &Server> {
     pool.iter().filter(|server| server.presence == Presence::Alive)
 }
 
-fn moved(servers: &[Observed], pool: &[Server]) -> Option<Change> {
-    alive(pool).find_map(|server| {
-        let known = servers.iter().find(|known| known.health.id == server.id)?;
-        let member = member_of(server);
+/// Records a name or address that has changed.
+fn update(servers: &[Observed], moved: Vec<(NodeId, Member)>) -> Option<Change> {
+    moved.into_iter().find_map(|(id, member)| {
+        let known = servers.iter().find(|known| known.health.id == id)?;
         let is_same = known.health.name == member.name && known.health.address == member.address;
-        (!is_same).then_some(Change::Update(server.id, member))
+        (!is_same).then_some(Change::Update(id, member))
     })
 }
 
+/// A server to add. One that takes over a name waits until its predecessor is removed.
 fn newcomers(servers: &[Observed], pool: &[Server], format: Format) -> Option<Change> {
-    let is_known = |server: &Server| servers.iter().any(|known| known.health.id == server.id);
+    let is_known =
+        |server: &Server| servers.iter().any(|known| known.health.id == server.id || known.health.name == server.name);
     let new = alive(pool).find(|server| !is_known(server) && server.format_newest >= format)?;
-    Some(Change::Add(new.id, member_of(new)))
+    Some(Change::Add(new.id, new.raft_member()))
 }
 
 fn leavers(own: NodeId, servers: &[Observed]) -> Option<Change> {
@@ -198,37 +246,46 @@ fn leavers(own: NodeId, servers: &[Observed]) -> Option<Change> {
     Some(Change::Remove(left.health.id))
 }
 
-/// A dead server to remove. Those that remain must be a majority of the old voters and of the new ones, and no fewer
-/// than configured. So a partition never makes a minority the whole cluster, and a removal never makes the cluster more
-/// fragile.
-fn dead(config: &Autopilot, own: NodeId, servers: &[Observed]) -> Option<Change> {
-    let is_dead = |server: &&Observed| {
-        let patience = Duration::from_nanos(config.server_stabilization_time_ns.max(0) as u64);
-        !server.health.alive && server.unchanged_for >= patience && server.health.id != own
-    };
+/// A dead server to remove: any that does not vote, and a voter once its replacement votes.
+fn dead(config: &Autopilot, servers: &[Observed], pool: &[Server]) -> Option<Change> {
     if !config.cleanup_dead_servers {
         return None;
     }
     let voters = servers.iter().filter(|server| server.health.voter).count();
     let healthy = servers.iter().filter(|server| server.health.voter && server.health.healthy).count();
-    let can_spare_voter = healthy > voters / 2 && voters as u64 > config.min_quorum.max(2);
-    let found = servers.iter().filter(is_dead).find(|server| !server.health.voter || can_spare_voter)?;
+    let can_spare_voter =
+        has_replacement(voters, servers, pool) && healthy > voters / 2 && voters as u64 > config.min_quorum.max(2);
+    let found = servers.iter().find(|server| server.is_dead && (!server.health.voter || can_spare_voter))?;
     Some(Change::Remove(found.health.id))
 }
 
+/// Whether one of the voters is a replacement, which may have joined before the failure or after it. It shows in their
+/// number, so that a new leader sees it too: that number is even, and more than any of them expects.
+///
+/// A removal then costs nothing, even if the server was only cut off: each majority of an even number of servers still
+/// contains a majority of those that remain.
+fn has_replacement(voters: usize, servers: &[Observed], pool: &[Server]) -> bool {
+    #[cfg(feature = "sabotage")]
+    if crate::sabotage::Sabotage::current().removes_failed_voters {
+        return true;
+    }
+    let mut members = pool.iter().filter(|member| servers.iter().any(|server| server.health.id == member.id));
+    voters.is_multiple_of(2) && members.all(|member| member.expected < voters)
+}
+
 fn promoted(config: &Autopilot, servers: &[Observed]) -> Option<Change> {
-    let patience = Duration::from_nanos(config.server_stabilization_time_ns.max(0) as u64);
-    let is_ready =
-        |server: &&Observed| !server.health.voter && server.health.healthy && server.unchanged_for >= patience;
+    let is_ready = |server: &&Observed| {
+        !server.health.voter && server.health.healthy && server.unchanged_for >= stabilization_time(config)
+    };
     servers.iter().find(is_ready).map(|server| Change::Promote(server.health.id))
 }
 
 async fn make(leader: &Leader, change: Change) {
     let what = match &change {
         Change::Add(..) => "added a server to the cluster; it votes once it has proved stable",
-        Change::Update(..) => "a server has a new name or address",
+        Change::Update(..) => "recorded the new name or address of a server",
         Change::Promote(_) => "a server votes from now on",
-        Change::Remove(_) => "removed a server from the cluster, because it has left or is dead",
+        Change::Remove(_) => "removed a server from the cluster, because it has left, or is dead and not needed",
     };
     match leader.consensus().change_membership(change.clone()).await {
         Ok(_) => info!(?change, "{what}"),
@@ -261,13 +318,14 @@ mod tests {
                 stable_since_ms: 0,
             },
             is_over: false,
+            is_dead: false,
             unchanged_for: STABLE,
         }
     }
 
     fn dead_server(number: u128) -> Observed {
         let server = known(number);
-        Observed { health: ServerHealth { healthy: false, alive: false, ..server.health }, ..server }
+        Observed { health: ServerHealth { healthy: false, alive: false, ..server.health }, is_dead: true, ..server }
     }
 
     fn in_pool(number: u128) -> Server {
@@ -308,17 +366,30 @@ mod tests {
         assert_eq!(join(4), None);
     }
 
+    /// What happens to this many healthy voters, followed by this many dead ones.
+    fn next_with(healthy: u128, dead: u128) -> Option<Change> {
+        let servers: Vec<_> = (1..=healthy).map(known).chain((healthy + 1..=healthy + dead).map(dead_server)).collect();
+        next(&servers, &Vec::from_iter(1..=healthy))
+    }
+
     #[test]
-    fn the_dead_are_removed_only_by_a_healthy_majority() {
-        let one_of_three = [known(1), known(2), dead_server(3)];
-        assert_eq!(next(&one_of_three, &[1, 2]), Some(Change::Remove(id(3))));
-        let two_of_three = [known(1), dead_server(2), dead_server(3)];
-        assert_eq!(next(&two_of_three, &[1]), None);
-        let one_of_two = [known(1), dead_server(2)];
-        assert_eq!(next(&one_of_two, &[1]), None, "one server could not tell whether it is the one that was cut off");
-        let mut just_now = dead_server(3);
-        just_now.unchanged_for = Duration::from_secs(1);
-        assert_eq!(next(&[known(1), known(2), just_now], &[1, 2]), None);
+    fn a_dead_voter_stays_until_a_replacement_votes() {
+        for (healthy, dead) in [(2, 1), (4, 1), (3, 2), (1, 1), (1, 2), (2, 2)] {
+            assert_eq!(next_with(healthy, dead), None, "{dead} dead beside {healthy}");
+        }
+        assert_eq!(next_with(3, 1), Some(Change::Remove(id(4))));
+        assert_eq!(next_with(4, 2), Some(Change::Remove(id(5))));
+        let mut replacement = known(4);
+        replacement.health.voter = false;
+        let servers = [known(1), known(2), dead_server(3), replacement];
+        assert_eq!(next(&servers, &[1, 2, 4]), Some(Change::Promote(id(4))));
+    }
+
+    #[test]
+    fn the_fourth_of_four_expected_servers_is_no_replacement() {
+        let servers = [known(1), known(2), known(3), dead_server(4)];
+        let pool = [1, 2, 3].map(|number| Server { expected: 4, ..in_pool(number) });
+        assert_eq!(dead(&Autopilot::default(), &servers, &pool), None);
     }
 
     #[test]
@@ -327,7 +398,7 @@ mod tests {
         learner.health.voter = false;
         let config = Autopilot { min_quorum: 3, ..Autopilot::default() };
         let servers = [known(1), known(2), dead_server(3), learner];
-        assert_eq!(dead(&config, id(1), &servers), Some(Change::Remove(id(4))));
+        assert_eq!(dead(&config, &servers, &[]), Some(Change::Remove(id(4))));
     }
 
     #[test]

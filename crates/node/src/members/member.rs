@@ -136,6 +136,13 @@ pub(crate) struct Server {
     pub(crate) format_newest: Format,
 }
 
+impl Server {
+    /// Its entry in the Raft configuration.
+    pub(crate) fn raft_member(&self) -> quorate_consensus::Member {
+        quorate_consensus::Member { name: self.name.clone(), address: self.address.to_string() }
+    }
+}
+
 /// What this node advertises about itself.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub(crate) struct Own {

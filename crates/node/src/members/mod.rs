@@ -5,4 +5,4 @@ mod servers;
 
 pub use member::{Member, Presence, Tags};
 pub(crate) use member::{Own, OwnServer, Server};
-pub(crate) use servers::{Servers, find as servers, follow as follow_servers};
+pub(crate) use servers::{Servers, claims, distinct, find as servers, follow as follow_servers};

@@ -13,25 +13,35 @@ use super::member::{Member, ROLE, SERVER, Server};
 /// How long to batch changes, per pool member. A large pool changes constantly, and scanning all members takes time.
 const COLLECT_PER_MEMBER: Duration = Duration::from_micros(50);
 
-/// The servers, by their ids.
+/// What members claim to be servers: see [`claims`].
 pub(crate) type Servers = watch::Receiver<Arc<[Server]>>;
 
-/// The servers among the members. A renamed server appears twice; the name it last joined under wins.
-pub(crate) fn find(gossip: &Gossip) -> Arc<[Server]> {
+/// The members that claim to be servers, by id. An id appears twice after its server was renamed, or if a claim is
+/// false. The most likely claim comes first: one that is alive, and then the latest.
+pub(crate) fn claims(gossip: &Gossip) -> Arc<[Server]> {
     let mut members = gossip.members();
     members.retain(|member| member.has_tag(ROLE, SERVER));
     members.sort_by_key(|member| (member.status != Status::Alive, Reverse(member.since)));
     let mut servers: Vec<Server> = members.iter().filter_map(|member| Member::from(member).server()).collect();
     servers.sort_by_key(|server| server.id);
-    servers.dedup_by_key(|server| server.id);
     servers.into()
+}
+
+/// The most likely claim to each id.
+pub(crate) fn distinct(claims: &[Server]) -> impl Iterator<Item = &Server> {
+    claims.chunk_by(|one, other| one.id == other.id).map(|claims| &claims[0])
+}
+
+/// The servers among the members, by id.
+pub(crate) fn find(gossip: &Gossip) -> Arc<[Server]> {
+    distinct(&claims(gossip)).cloned().collect()
 }
 
 /// Keeps the list of servers in sync with the pool. Ends with the pool.
 pub(crate) async fn follow(gossip: Gossip, servers: watch::Sender<Arc<[Server]>>) {
     let mut changes = gossip.changes();
     while changes.changed().await.is_ok() {
-        let found = find(&gossip);
+        let found = claims(&gossip);
         servers.send_if_modified(|known| {
             let is_new = **known != *found;
             if is_new {

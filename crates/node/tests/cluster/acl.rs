@@ -391,6 +391,18 @@ async fn a_server_without_a_leader_still_knows_its_tokens() {
 }
 
 #[tokio::test(start_paused = true)]
+async fn the_last_follower_still_knows_its_tokens() {
+    let world = closed(DownPolicy::ExtendCache).await;
+    let holder = Holder::new(&world, READS_AGENTS).await;
+    sleep(MOMENT).await;
+    let [leader, follower, _] = world.roles();
+    world.kill(leader);
+    world.kill(follower);
+    sleep(TTL).await;
+    assert!(holder.may_read_agent(&world, 5).await);
+}
+
+#[tokio::test(start_paused = true)]
 async fn with_down_policy_deny_a_restarted_server_accepts_no_token_that_was_deleted_meanwhile() {
     let mut world = closed(DownPolicy::Deny).await;
     let (kept, deleted) = (Holder::new(&world, READS_AGENTS).await, Holder::new(&world, READS_AGENTS).await);

@@ -2,7 +2,8 @@
 
 use std::time::Duration;
 
-use quorate_node::{Answer, Body, Consistency, PoolRequest, Question, Reply, StatusFreshness};
+use quorate_node::{Answer, Body, Consistency, Govern, PoolRequest, Question, Reply, StatusFreshness};
+use quorate_state::{Operation, Session, SessionBehavior, SessionId, Stamp};
 use tokio::time::sleep;
 
 use crate::world::*;
@@ -48,6 +49,39 @@ async fn a_renamed_server_keeps_its_vote() {
         sleep(Duration::from_millis(100)).await;
     }
     assert!(servers().iter().any(|server| server.name == "renamed"));
+}
+
+#[tokio::test(start_paused = true)]
+async fn a_renamed_client_agent_keeps_its_sessions_when_the_leader_changes() {
+    let mut world = World::start().await;
+    until("it has joined", async || checks_of(&world, "n5").await == ["passing"]).await;
+    rename(&mut world, 5, "renamed").await;
+    // The agent registers its node itself, at once.
+    until("it can write", async || world.write(5, "a", "1").await.is_ok()).await;
+    world.propose(5, Operation::Register(Box::new((*world.node(5).registration()).clone()))).await;
+    until("it is healthy", async || checks_of(&world, "renamed").await == ["passing"]).await;
+    let id = SessionId::new(uuid::Uuid::from_u128(7)).unwrap();
+    let session = Session {
+        id,
+        name: String::new(),
+        node: "renamed".into(),
+        lock_delay_ns: 0,
+        behavior: SessionBehavior::Release,
+        ttl: String::new(),
+        ttl_ms: 0,
+        node_checks: Some(vec!["serfHealth".into()]),
+        checks: Vec::new(),
+        service_checks: None,
+        stamp: Stamp::default(),
+    };
+    world.node(5).propose(Operation::SessionCreate(session)).await.unwrap();
+    world.serve(4, Body::Govern(Govern::TransferLeadership(None))).await.unwrap();
+    for _ in 0..70 {
+        sleep(Duration::from_secs(1)).await;
+        let renewed = world.serve(5, Body::RenewSession(id)).await;
+        assert!(matches!(renewed, Ok(Reply::Session(Some(_)))), "{renewed:?}");
+    }
+    assert_eq!(checks_of(&world, "n5").await, [""; 0]);
 }
 
 #[tokio::test(start_paused = true)]
@@ -109,6 +143,9 @@ async fn the_leader_may_die_as_soon_as_a_returning_server_is_listed_as_a_voter()
         let mut world = World::start().await;
         let [leader, returning, _] = world.roles();
         world.kill(returning);
+        // The leader would add it again while it seems alive.
+        until("it has failed", async || checks_of(&world, &format!("n{returning}")).await == ["critical"]).await;
+        world.serve(leader, Body::Govern(Govern::Remove(world.node(returning).id()))).await.unwrap();
         until("it is removed", async || voters_listed_by(&world, leader).await == Some(2)).await;
         world.restart(returning, |_, _| {}).await;
         let asked = if asks_leader { leader } else { returning };

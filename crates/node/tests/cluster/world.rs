@@ -15,6 +15,7 @@ use quorate_base::host::{Spawn, Task};
 use quorate_base::memory_network::Weather;
 use quorate_base::metrics::{Registry, Value};
 use quorate_base::{Host, MemoryDisk, MemoryNetwork};
+use quorate_gossip::Gossip;
 use quorate_node::*;
 use quorate_peer::{Limits, Tls, TlsSettings};
 use quorate_state::{KeyOperation, KeyValue, KeyVerb, Node, Operation, Registration, Response};
@@ -83,13 +84,13 @@ impl World {
         self.network.crash(ip(number));
     }
 
-    /// Kills a server, and starts it again with different settings.
+    /// Kills a node, and starts it again with different settings.
     pub(crate) async fn restart(&mut self, number: u8, change: impl FnOnce(&mut Config, &mut ClusterConfig)) {
         self.kill(number);
         let machine = &mut self.machines[usize::from(number) - 1];
         machine.disk.crash();
         let change = |config: &mut Config, others: &mut ClusterConfig| {
-            others.cluster = Some(NodeId::from_u128(SERVERS[0].into()));
+            others.cluster = config.consensus.is_some().then(|| NodeId::from_u128(SERVERS[0].into()));
             change(config, others);
         };
         *machine = Machine::start(&self.network, number, machine.disk.clone(), change).await;
@@ -103,6 +104,28 @@ impl World {
             others.expected = expected;
         });
         self.machines[usize::from(number) - 1] = machine.await;
+    }
+
+    /// Starts machine 6, a new server that joins through `member`.
+    pub(crate) async fn add_server(&mut self, member: u8) {
+        let machine = Machine::start(&self.network, 6, MemoryDisk::simulated(6), |new, others| {
+            new.consensus = config(1, Registry::default()).consensus;
+            others.retry_join.addresses = vec![ip(member).to_string()];
+        });
+        self.machines.push(machine.await);
+    }
+
+    /// Lets machine 100 + `server` join the pool, and then copy the tags of that server. It only gossips.
+    pub(crate) async fn claim_to_be(&self, server: u8) -> Gossip {
+        struct Anyone;
+        impl quorate_gossip::Owner for Anyone {}
+        let number = 100 + server;
+        let network = self.network.switch_on(ip(number), Arc::new(AtomicBool::new(true)));
+        let host = Host { network, ..Host::seeded(number.into()) };
+        let gossip = Gossip::start(&host, cluster(&host, number).gossip, Arc::new(Anyone)).expect("it starts");
+        gossip.join((ip(server), 8301).into()).await.expect("it joins");
+        gossip.set_tags(gossip.member(&format!("n{server}")).expect("it knows the pool").tags()).expect("they fit");
+        gossip
     }
 
     /// Fills up a machine's disk.

@@ -95,7 +95,7 @@ pub(crate) struct AutopilotGetFlags {
 
 #[derive(Debug, Args)]
 pub(crate) struct AutopilotSetFlags {
-    /// Remove dead servers from the cluster.
+    /// Remove a dead server from the cluster once its replacement votes.
     #[arg(long, value_parser = go_bool, value_name = "BOOL")]
     pub(crate) cleanup_dead_servers: Option<bool>,
     /// Stored, but without effect, as in Consul's open edition.
