@@ -18,6 +18,8 @@ from load import BLOB_BYTES
 
 # On a small disk a log file is no larger than this. What is written after a whole file needs the next one.
 LOG_FILE_BYTES = 20_000_000
+# Well past the time after which autopilot takes a server for dead.
+PARTITION_SECONDS = 3
 CLOCK_STEPS_SECONDS = [-86_400, -30, -2, 2, 30, 86_400]
 
 
@@ -75,6 +77,40 @@ def follower_cut_off(cluster: Cluster, dice: random.Random):
     follower = dice.choice(cluster.followers())
     cluster.isolate(follower)
     yield follower.name
+    cluster.network.heal()
+
+
+@fault()
+def leader_lost_after_a_partition(cluster: Cluster, dice: random.Random):
+    """A follower is cut off until gossip has given it up. The moment it is back, the leader is cut off.
+
+    Two of the three servers that the operator started are healthy and connected throughout, so writes must go on.
+    """
+    leader, follower = cluster.leader(), dice.choice(cluster.followers())
+    cluster.isolate(follower)
+    checks = lambda: leader.get(f"/v1/health/node/{follower.name}") or []  # noqa: E731
+    has_failed = lambda: any(check["Status"] == "critical" for check in checks())  # noqa: E731
+    wait_until(has_failed, WHOLE_SECONDS_MAX, f"{follower.name} had failed")
+    time.sleep(PARTITION_SECONDS)  # not waiting for anything: this is how long the fault lasts
+    leader = cluster.leader()
+    cluster.isolate(leader)
+    yield f"{follower.name}, then {leader.name}"
+    cluster.network.heal()
+
+
+@fault()
+def leaders_lost_in_turn(cluster: Cluster, dice: random.Random):
+    """One leader after the other is cut off, each soon after the one before is back."""
+    names = []
+    for _ in range(3):
+        names.append(cluster.leader().name)
+        cluster.isolate(cluster.agents[names[-1]])
+        time.sleep(dice.uniform(1.5, 4))  # long enough for TCP to back off
+        cluster.network.heal()
+        time.sleep(dice.uniform(0.2, 2))
+    names.append(cluster.leader().name)
+    cluster.isolate(cluster.agents[names[-1]])
+    yield ", ".join(names)
     cluster.network.heal()
 
 

@@ -14,6 +14,7 @@ use tokio::time::{Instant, sleep};
 
 use crate::host::Life;
 use crate::machine::{EndedServer, KeptCluster, Machine, Running, empty_disk};
+use crate::roster::Roster;
 use crate::settings;
 
 /// The maximum number of servers that a cluster grows to.
@@ -37,6 +38,8 @@ pub struct Cluster {
     /// Whether any direction is cut.
     pub(crate) is_divided: bool,
     pub(crate) network: MemoryNetwork,
+    /// The servers that the operator counts on.
+    pub(crate) roster: Roster,
     /// What servers knew when they ended.
     pub(crate) ended: Vec<EndedServer>,
     /// Its machines: the founders, then the servers that join them, then the client agents.
@@ -59,6 +62,7 @@ impl Cluster {
             weather: Weather::FAIR,
             is_divided: false,
             network: MemoryNetwork::new(seed),
+            roster: Roster::default(),
             ended: Vec::new(),
             machines: (0..servers + clients).map(|position| Machine::new(seed, position, position < servers)).collect(),
         }
@@ -144,6 +148,9 @@ impl Cluster {
     /// Makes a node stop gracefully, or even leave its cluster. Its machine is off afterwards.
     pub fn stop(&mut self, position: usize, leaves: bool) {
         self.disturb();
+        if leaves {
+            self.roster.retire(self.machines[position].id);
+        }
         let Some(Running { life, node, others }) = &mut self.machines[position].running else { return };
         let Some(mut others) = others.take() else { return };
         let (node, power) = (node.clone(), life.power());
@@ -165,6 +172,7 @@ impl Cluster {
         }
         self.lose_power(position).await;
         let machine = &mut self.machines[position];
+        self.roster.retire(machine.id);
         let id = machine.id.as_u128() + (1 << 8);
         machine.id = NodeId::from_u128(id);
         machine.disk = empty_disk(self.seed ^ id as u64);

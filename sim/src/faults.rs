@@ -1,10 +1,11 @@
 //! What can go wrong with machines and the network between them. The cluster notes when that changes, because progress
 //! is expected of it only some time later.
 
+use std::collections::BTreeSet;
 use std::time::Duration;
 
 use quorate_base::memory_network::Weather;
-use quorate_node::{Server, Status};
+use quorate_node::{NodeId, Status};
 use tokio::time::Instant;
 
 use crate::cluster::Cluster;
@@ -116,16 +117,24 @@ impl Cluster {
         !others.any(|other| self.are_connected(machine, other))
     }
 
+    /// Brings the roster up to date, given the removals that the operator has asked for since the last time.
+    pub fn follow_voters(&mut self, removals: Vec<NodeId>) {
+        removals.into_iter().for_each(|server| self.roster.allow_removal(server));
+        let statuses = self.servers().filter_map(|server| Some(server.node()?.status()));
+        if let Some(newest) = statuses.max_by_key(|status| (status.term, status.leads())).filter(Status::leads) {
+            self.roster.observe(voters(&newest));
+        }
+    }
+
     /// Whether clients can expect progress: network conditions are good, and enough servers are healthy and reach each
-    /// other. They are a majority of the voters, whichever server is asked who votes.
+    /// other. They are a majority of the [servers that count](crate::roster), whichever server is asked who votes.
     pub fn has_majority(&self) -> bool {
         let well: Vec<&Machine> = self.servers().filter(|server| server.is_well()).collect();
         let statuses: Vec<_> = self.servers().filter_map(|server| Some(server.node()?.status())).collect();
         let is_majority = |group: &[&Machine]| {
-            let is_in_group = |voter: &&Server| group.iter().any(|machine| machine.id == voter.id);
-            let voters =
-                |status: &Status| status.servers.iter().filter(|server| server.voter).cloned().collect::<Vec<_>>();
-            let mut memberships = statuses.iter().map(voters).filter(|voters| !voters.is_empty());
+            let is_in_group = |voter: &&NodeId| group.iter().any(|machine| machine.id == **voter);
+            let memberships = statuses.iter().map(voters).filter(|voters| !voters.is_empty());
+            let mut memberships = memberships.map(|voters| self.roster.servers(voters));
             let is_founded =
                 statuses.iter().any(|status| !status.servers.is_empty() && group.iter().any(|it| it.id == status.id));
             // Servers without any cluster state need all the founders.
@@ -138,6 +147,10 @@ impl Cluster {
         };
         self.weather == Weather::FAIR && subsets(&well).any(|group| is_majority(&group) && is_connected(&group))
     }
+}
+
+fn voters(status: &Status) -> BTreeSet<NodeId> {
+    status.servers.iter().filter(|server| server.voter).map(|server| server.id).collect()
 }
 
 /// All subsets of a few things.

@@ -16,6 +16,7 @@ pub mod machine;
 pub mod nemesis;
 pub mod properties;
 pub mod randomness;
+pub mod roster;
 pub mod run;
 pub mod sabotage;
 pub mod settings;

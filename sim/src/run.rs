@@ -193,6 +193,7 @@ impl Run {
             (server.status.role as u8, server.status.term, server.inside.applied).hash(&mut self.trace);
             format!("{:?}", server.inside.entries).hash(&mut self.trace);
         }
+        self.cluster.follow_voters(self.accounts.take_removals());
         self.accounts.expect_writes(!self.accounts.stopped() && self.cluster.has_majority());
         let view = View {
             servers: &servers,

@@ -15,6 +15,8 @@ pub enum Sabotage {
     OldTermCommits,
     /// Servers wait long before they replace a leader.
     PatientVoters,
+    /// Leaders remove a failed voter without waiting for a replacement.
+    HastyAutopilot,
     /// Leaders trust in a lease that never ends, and one of them steps down late.
     LongLease,
     /// One server receives different values from those that were written.
@@ -54,6 +56,7 @@ impl Sabotage {
             skips_pre_vote: self == Self::NoPreVote,
             commits_old_terms: self == Self::OldTermCommits,
             trusts_leaders: self == Self::LongLease,
+            removes_failed_voters: self == Self::HastyAutopilot,
             alters_entries_at: (self == Self::AlteredEntries).then_some(cluster.machines[0].id),
         };
         of_nodes.begin();

@@ -135,6 +135,11 @@ fn elections_that_take_too_long_are_noticed() {
 }
 
 #[test]
+fn votes_that_are_lost_to_a_short_fault_are_noticed() {
+    notices("progress", "hasty-autopilot", "3");
+}
+
+#[test]
 fn a_format_that_a_server_cannot_read_is_noticed() {
     notices("formats", "hasty-format", "3");
 }

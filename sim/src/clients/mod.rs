@@ -20,6 +20,7 @@ use std::collections::BTreeMap;
 use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
 use std::time::Duration;
 
+use quorate_node::NodeId;
 use tokio::time::Instant;
 
 pub use delays::{DelayedAttempt, measure_delays};
@@ -57,6 +58,8 @@ struct Inner {
     lock_calls: Vec<Option<LockOperation>>,
     /// The largest index that each reader has got.
     indexes: BTreeMap<String, u64>,
+    /// The servers that the operator has asked to remove.
+    removals: Vec<NodeId>,
     /// The first complaint about each property.
     complaints: BTreeMap<&'static str, String>,
 }
@@ -115,6 +118,11 @@ impl Accounts {
         if let Some(before) = before.filter(|before| *before > index) {
             self.complain("indexes", format!("{reader} went back from index {before} to {index}"));
         }
+    }
+
+    /// The servers that the operator has asked to remove since the last call.
+    pub fn take_removals(&self) -> Vec<NodeId> {
+        std::mem::take(&mut self.lock().removals)
     }
 
     /// Notes that a write has succeeded.

@@ -22,6 +22,7 @@ pub async fn interfere(mut router: Router) {
         let server = router.random().choice(servers).map(|server| server.id);
         let change = match server {
             Some(server) if router.random().u8(..4) == 0 && lost.iter().all(|lost| *lost == server) => {
+                router.accounts.lock().removals.push(server);
                 Govern::Remove(server)
             }
             to => Govern::TransferLeadership(to),

@@ -1,4 +1,5 @@
-//! Progress while faults last: whenever a majority is healthy and connected, a write succeeds within a bound.
+//! Progress while faults last: whenever a majority of the servers that the operator started is healthy and connected, a
+//! write succeeds within a bound.
 
 use std::time::Duration;
 
