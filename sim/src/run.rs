@@ -66,6 +66,10 @@ const RECOVERY: Duration = Duration::from_secs(60);
 const TIDYING: Duration = Duration::from_secs(150);
 /// How long a server may take to notice a fault from before the repair.
 const FAULTS_NOTICED: Duration = Duration::from_millis(100);
+/// One in this many runs begins with a sequence of faults that is too long for the nemesis to hit by chance.
+const SCRIPTED_EVERY: u64 = 8;
+/// How long each of those faults lasts: until gossip has given a server up, and longer than writes may stop.
+const SCRIPTED_FAULT: Duration = Duration::from_millis(4_500);
 /// The number of clients of each kind.
 const CLIENTS: u64 = 3;
 /// The number of clients that only read, where stale reads are to be found.
@@ -93,6 +97,9 @@ pub async fn run(plan: Plan) -> Result<Summary, Violation> {
     run.cluster.begin().await.map_err(|what| violation("start", what))?;
     run.directory.update(&run.cluster);
     let writers = run.spawn_clients();
+    if run.plan.servers >= 3 && run.plan.seed % SCRIPTED_EVERY == SCRIPTED_EVERY - 1 {
+        run.cut_off_minorities_in_turn().await?;
+    }
     let mut nemesis = Nemesis::new(run.plan.seed ^ 0x5eed);
     let end = Instant::now() + Duration::from_secs(run.plan.seconds);
     while Instant::now() < end {
@@ -165,6 +172,25 @@ impl Run {
             tokio::spawn(clients::watch(client as u64, (*prefix).to_owned(), self.router()));
         }
         writers
+    }
+
+    /// Cuts a minority of followers off. The moment they are back, it does the same to the leader's minority.
+    async fn cut_off_minorities_in_turn(&mut self) -> Result<(), Violation> {
+        let leads = |machine: &Machine| machine.node().is_some_and(|node| node.status().leads());
+        self.wait_until(RECOVERY, |run| run.cluster.servers().any(leads), "there is no leader").await?;
+        let mut servers: Vec<usize> = (0..self.plan.servers).collect();
+        servers.sort_by_key(|position| leads(&self.cluster.machines[*position]));
+        let size = (servers.len() - 1) / 2;
+        for minority in [&servers[..size], &servers[servers.len() - size..]] {
+            let others = (0..self.cluster.machines.len()).filter(|other| !minority.contains(other));
+            let both_ways = |other| minority.iter().flat_map(move |one| [(*one, other), (other, *one)]);
+            let cuts: Vec<_> = others.flat_map(both_ways).collect();
+            self.cluster.cut(&cuts);
+            let end = Instant::now() + SCRIPTED_FAULT;
+            self.wait_until(RECOVERY, |_| Instant::now() >= end, "the time does not pass").await?;
+            self.cluster.mend();
+        }
+        Ok(())
     }
 
     /// A router for one more client.

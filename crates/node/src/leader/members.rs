@@ -30,6 +30,8 @@ use crate::members::{Member, Presence};
 const RECONCILE_INTERVAL: Duration = Duration::from_secs(60);
 /// How long to batch changes to the pool. Members often come and go together.
 const COLLECT: Duration = Duration::from_millis(50);
+/// How often to look again at a member whose id belongs to a different one. A renamed agent renames its node itself.
+const WAITING_RETRY: Duration = Duration::from_millis(500);
 /// How long this server must have been in the pool before it treats unknown nodes as gone. After startup it discovers
 /// the others one by one.
 const ACQUAINTED_AFTER: Duration = Duration::from_secs(60);
@@ -52,7 +54,7 @@ impl Duty for FollowMembers {
             // it. If the watch limit is reached, periodic reconciliation is the fallback.
             let mut restores = leader.node().watch(&[Topic::Key(Key::from(""))]).ok();
             let mut regularly = interval(RECONCILE_INTERVAL);
-            let mut seen = HashMap::new();
+            let (mut seen, mut are_some_waiting) = (HashMap::new(), false);
             loop {
                 let strangers_go = tokio::select! {
                     changed = changes.changed() => {
@@ -63,6 +65,7 @@ impl Duty for FollowMembers {
                         changes.borrow_and_update();
                         false
                     }
+                    () = tokio::time::sleep(WAITING_RETRY), if are_some_waiting => false,
                     () = touched(&mut restores) => {
                         seen.clear();
                         true
@@ -73,7 +76,10 @@ impl Duty for FollowMembers {
                     }
                 };
                 let started = Instant::now();
-                follow(&leader, gossip.members(), &mut seen, strangers_go).await;
+                let members = gossip.members();
+                let count = members.len();
+                follow(&leader, members, &mut seen, strangers_go).await;
+                are_some_waiting = seen.len() < count;
                 leader.node().metrics().reconcile_time.record_duration(started.elapsed());
             }
         })
@@ -105,7 +111,7 @@ async fn follow(
         (corrections(&state, &changed, &waiting, &own, strangers_go), waiting)
     };
     let Some((corrections, waiting)) = leader.node().host().offload(compare).await else { return };
-    // They are looked at again with the next change, which may be that the other member has failed.
+    // So that they are looked at again.
     seen.retain(|name, _| !waiting.contains(&**name));
     let proposed = futures_util::stream::iter(corrections).for_each_concurrent(TOGETHER_MAX, async |correction| {
         let Correction { node, what, operations } = correction;
