@@ -36,6 +36,20 @@ pub(crate) fn block(text: &str) -> String {
     escaped
 }
 
+/// The same for an error. Servers report several errors as a list, so a line break stays if an item or an empty line
+/// follows.
+pub(crate) fn error(text: &str) -> String {
+    let mut escaped = String::with_capacity(text.len());
+    for (position, content) in text.split('\n').enumerate() {
+        if position > 0 {
+            let is_of_list = content.is_empty() || content.trim_start_matches('\t').starts_with("* ");
+            escaped.push_str(if is_of_list { "\n" } else { "\\n" });
+        }
+        escaped.push_str(&line(content));
+    }
+    escaped
+}
+
 #[cfg(test)]
 mod tests {
     use super::*;
@@ -45,5 +59,6 @@ mod tests {
         assert_eq!(line("é\t\\ \"😀\""), "é\t\\ \"😀\"");
         assert_eq!(line("a\r\n\u{1b}[2K\u{9b}\u{2028}\u{202e}\0"), r"a\r\n\u{1b}[2K\u{9b}\u{2028}\u{202e}\u{0}");
         assert_eq!(block("a\r\n\nb\rc\u{1b}\nd\r"), "a\r\n\nb\\rc\\u{1b}\nd\\r");
+        assert_eq!(error("2 errors:\n\n* a\nSuccess!\n\t* b\r"), "2 errors:\n\n* a\\nSuccess!\n\t* b\\r");
     }
 }

@@ -418,6 +418,14 @@ fn a_file_numbers_the_checks_of_a_service_as_consul_does() {
 }
 
 #[test]
+fn the_mistakes_of_a_service_file_have_a_line_each() {
+    let scratch = Scratch::new("lines");
+    let file = scratch.file("web.hcl", "service {\n a = 1\n b = 2\n}");
+    let said = text(&run(QUORATE, &["services", "register", &file]).stderr);
+    assert_eq!(said.lines().count(), 2, "{said}");
+}
+
+#[test]
 fn without_acls_an_unknown_id_counts_as_deregistered() {
     let agent = Agent::start_in_memory(&[]);
     for kind in ["service", "check"] {

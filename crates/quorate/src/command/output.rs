@@ -56,10 +56,10 @@ impl Failure {
 
     /// Prints the message, if there is one, and returns the exit code.
     pub(crate) fn report(&self) -> ExitCode {
-        if self.is_multiline && !self.text.is_empty() {
-            note_block(&self.text);
-        } else if !self.text.is_empty() {
-            note(&self.text);
+        match &*self.text {
+            "" => {}
+            text if self.is_multiline => note_block(text),
+            text => note_block(printable::error(text)),
         }
         ExitCode::from(self.code)
     }

@@ -94,7 +94,8 @@ fn of_files(paths: &[PathBuf]) -> Result<Vec<Map<String, Value>>, Failure> {
     let mut services = Vec::new();
     for path in paths {
         let mut skipped = Vec::new();
-        let definitions = definitions_of(path, &mut skipped).map_err(Failure::of("Error"))?;
+        let definitions =
+            definitions_of(path, &mut skipped).map_err(Failure::of("Error")).map_err(Failure::multiline)?;
         skipped.iter().for_each(note);
         for other in definitions.iter().filter(|definition| definition.kind != DefinitionKind::Service) {
             let (file, line, kind) = (other.file.display(), other.line, other.kind.name());
