@@ -5,13 +5,17 @@
 use libfuzzer_sys::fuzz_target;
 use quorate_base::framing::Framing;
 use quorate_base::framing::head::FileKind;
-use quorate_consensus::format::log::{Invalid, Place, decode, decode_header, encode};
+use quorate_consensus::format::log::{
+    Invalid, Place, decode, decode_header, decode_legacy, decode_legacy_header, encode,
+};
 
 const PLACE: Place = Place { salt: 0x5eed, offset: 4096 };
 
 fuzz_target!(|bytes: &[u8]| {
     let _ = decode(bytes, PLACE);
     let _ = decode_header(bytes);
+    let _ = decode_legacy(bytes, PLACE);
+    let _ = decode_legacy_header(bytes);
     if let Some(record) = sealed_record(bytes) {
         match decode(&record, PLACE) {
             Ok(decoded) => {

@@ -78,6 +78,10 @@ pub trait SnapshotRecords {
     fn next(&mut self) -> Result<Option<&[u8]>, SnapshotError>;
 }
 
+/// What to do about a data directory that can't be used. It may hold the only copy, so nothing is to be removed.
+pub(crate) const REMEDY: &str = "restore the data directory from a backup; or, if the other servers have a leader, move \
+                                 it aside, and this server gets the data from them";
+
 /// Why a snapshot file can't be read. Names the file, the position and what to do.
 #[derive(Debug, thiserror::Error)]
 pub enum SnapshotError {
@@ -90,10 +94,7 @@ pub enum SnapshotError {
         source: io::Error,
     },
     /// The file was changed after it was written.
-    #[error(
-        "snapshot {file} is damaged at byte {offset}: {what}; restore the data directory from a backup, or remove it \
-         so that this server rejoins the cluster"
-    )]
+    #[error("snapshot {file} is damaged at byte {offset}: {what}; {REMEDY}")]
     Damaged {
         /// The file.
         file: String,

@@ -2,7 +2,7 @@
 
 use std::io;
 
-use crate::application::{RestoreError, SnapshotError};
+use crate::application::{REMEDY, RestoreError, SnapshotError};
 use crate::protocol::{Member, NodeId};
 
 /// Whether a failed write may have changed the state.
@@ -211,6 +211,19 @@ pub enum StartError {
         /// The file system's error.
         source: io::Error,
     },
+    /// A file of an earlier release could not be rewritten.
+    #[error(
+        "{file} is from an earlier release, and converting it failed: {source}; that takes {bytes} bytes of free space; \
+         no data is lost, and the next start continues the conversion"
+    )]
+    Convert {
+        /// The file.
+        file: String,
+        /// The length of its replacement.
+        bytes: u64,
+        /// The file system's error.
+        source: io::Error,
+    },
     /// The log is damaged or incomplete.
     #[error(transparent)]
     Log(#[from] LogError),
@@ -231,7 +244,7 @@ pub enum LogError {
     /// Bytes that had been synced were changed.
     #[error(
         "log {file} is damaged at byte {offset}: {what}; the entries from there on are lost on this server, so it must \
-         not continue: restore the data directory from a backup, or remove it so that this server rejoins the cluster"
+         not continue: {REMEDY}"
     )]
     Damaged {
         /// The file.
@@ -241,20 +254,25 @@ pub enum LogError {
         /// What is wrong there.
         what: String,
     },
-    /// A file is missing from the sequence.
+    /// A record is intact, but this program does not know its content.
     #[error(
-        "log file {file} is missing; restore the data directory from a backup, or remove it so that this server rejoins \
-         the cluster"
+        "log {file} has an intact record at byte {offset} that this program does not understand; keep the data \
+         directory, and start the release that wrote it or a newer one"
     )]
+    Unknown {
+        /// The file.
+        file: String,
+        /// The position of the record.
+        offset: u64,
+    },
+    /// A file is missing from the sequence.
+    #[error("log file {file} is missing; {REMEDY}")]
     Missing {
         /// The file.
         file: String,
     },
     /// There is a gap between the snapshot and the log, or one of them is missing.
-    #[error(
-        "the log and the snapshot in {directory} do not match: {what}; restore the data directory from a backup, or \
-         remove it so that this server rejoins the cluster"
-    )]
+    #[error("the log and the snapshot in {directory} do not match: {what}; {REMEDY}")]
     Gap {
         /// The directory.
         directory: String,

@@ -4,6 +4,8 @@
 //! `fixtures/v1` was written by this crate's own code, in [`write_directory`]. Its log files lack the zeroes at their
 //! end.
 
+mod legacy;
+
 use std::io;
 use std::path::{Path, PathBuf};
 use std::sync::Arc;

@@ -152,6 +152,7 @@ async fn read_directory(
     let at_directory = |source| StartError::Io { path: config.directory.display().to_string(), source };
     // Only now is the newest snapshot known to be intact and to match the log.
     machine.store().clean().map_err(at_directory)?;
+    machine.store().convert();
     let machine = Arc::new(machine);
     let replaying = |source| StartError::Io { path: "replaying the log".to_owned(), source };
     replay(host, &log, &machine).await.map_err(replaying)?;

@@ -7,7 +7,7 @@
 //! it. The mark does not vouch for the batch itself: if that is incomplete, it counts as torn.
 //!
 //! A missing or incomplete mark vouches for nothing. A mark of a newer version vouches for something that this program
-//! can't know, so the start is refused.
+//! can't know, so the start is refused. A mark of the first release is read, and replaced after the first batch.
 
 use std::io;
 use std::path::{Path, PathBuf};
@@ -18,6 +18,7 @@ use quorate_base::{Disk, File, OpenMode};
 
 use crate::codec::{Reader, put_u64};
 use crate::error::{LogError, StartError};
+use crate::log::legacy;
 use crate::log::segment::Segment;
 
 /// The name of the file.
@@ -47,12 +48,14 @@ pub(crate) struct Mark {
     pub(crate) salt: u64,
     /// The position in the file. All earlier files are durable as a whole.
     pub(crate) offset: u64,
+    /// Whether the first release wrote it, so that no batch has been written since the conversion began.
+    pub(crate) is_legacy: bool,
 }
 
 impl Mark {
     /// The mark for `offset` in this file.
     pub(crate) fn new(segment: &Segment, offset: u64) -> Self {
-        Self { sequence: segment.sequence, salt: segment.salt, offset }
+        Self { sequence: segment.sequence, salt: segment.salt, offset, is_legacy: false }
     }
 
     fn encode(self) -> Vec<u8> {
@@ -67,14 +70,15 @@ impl Mark {
 
     /// The mark in these bytes, or `None` if there is no valid one. `Err` has the version if it is a newer one.
     fn decode(bytes: &[u8]) -> Result<Option<Self>, u32> {
-        let head = match KIND.read_head(bytes) {
-            Ok(head) => head,
+        let (fields, is_legacy) = match KIND.read_head(bytes) {
+            Ok(head) => (Some(head.fields), false),
             Err(BadHead::Version(version)) => return Err(version),
-            Err(BadHead::Foreign | BadHead::Broken(_)) => return Ok(None),
+            Err(BadHead::Foreign | BadHead::Broken(_)) => (legacy::mark_fields(bytes, KIND.magic), true),
         };
-        let mut reader = Reader::new(head.fields);
-        let mut fields = || Some(Self { sequence: reader.u64()?, salt: reader.u64()?, offset: reader.u64()? });
-        Ok(fields())
+        let decode = |mut from: Reader<'_>| {
+            Some(Self { sequence: from.u64()?, salt: from.u64()?, offset: from.u64()?, is_legacy })
+        };
+        Ok(fields.map(Reader::new).and_then(decode))
     }
 }
 
@@ -134,7 +138,7 @@ mod tests {
 
     #[test]
     fn a_mark_is_read_back_and_a_damaged_one_is_not() {
-        let mark = Mark { sequence: 7, salt: u64::MAX, offset: 4096 };
+        let mark = Mark { sequence: 7, salt: u64::MAX, offset: 4096, is_legacy: false };
         let bytes = mark.encode();
         assert_eq!((bytes.len(), Mark::decode(&bytes)), (BYTES, Ok(Some(mark))));
         for byte in 0..BYTES {

@@ -11,13 +11,16 @@
 //! - [`space::Space`] reserves room in advance, so that whatever is accepted can be written.
 //! - [`mark`] records next to the log how much of it is durable, so that a lost end is noticed.
 //! - [`recover`] reads the files at startup, and distinguishes a torn tail from damage.
+//! - [`legacy`] reads the files of the first release, and [`convert`] rewrites them.
 //!
 //! Invariants:
 //! - An entry leaves memory only when it is durable and its position is in the table.
 //! - A batch is written only after the previous one was synced.
 //! - After a failed write or sync, this process never writes again.
 
+mod convert;
 mod index;
+pub(crate) mod legacy;
 mod mark;
 mod queue;
 pub(crate) mod record;
@@ -26,6 +29,7 @@ pub(crate) mod segment;
 mod space;
 #[cfg(test)]
 mod tests;
+mod window;
 mod writer;
 
 use std::io;

@@ -18,7 +18,7 @@ use crate::protocol::{Command, Entry, LogId, Payload, Vote};
 pub(crate) const HEADER_BYTES: usize = FRAME_HEAD_BYTES + FIELDS_BYTES;
 
 /// The fields, which come before the body in a record's frame.
-const FIELDS_BYTES: usize = 24;
+pub(crate) const FIELDS_BYTES: usize = 24;
 
 /// Records begin at multiples of this.
 pub(crate) const ALIGNMENT: usize = 8;
@@ -214,7 +214,12 @@ pub fn decode(bytes: &[u8], place: Place) -> Result<Decoded, Invalid> {
         return Err(Invalid::Empty);
     }
     let frame = place.framing().read(bytes)?;
-    let mut reader = Reader::new(frame.payload);
+    decode_payload(frame.payload, frame.bytes)
+}
+
+/// Reads the fields and the body of a record whose checksum is right. `length` is that of the whole record.
+pub(crate) fn decode_payload(payload: &[u8], length: usize) -> Result<Decoded, Invalid> {
+    let mut reader = Reader::new(payload);
     let mut fields = || {
         let (kind, flags, mark, batch) = (reader.u8()?, reader.u8()?, reader.u16()?, reader.u32()?);
         Some((kind, flags, mark, batch, LogId { term: reader.u64()?, index: reader.u64()? }))
@@ -225,7 +230,7 @@ pub fn decode(bytes: &[u8], place: Place) -> Result<Decoded, Invalid> {
     }
     let id = (flags & FLAG_ID != 0).then_some(id);
     let record = content(kind, flags, id, reader.rest()).ok_or(Invalid::Content)?;
-    Ok(Decoded { record, batch_start: u64::from(batch) * ALIGNMENT as u64, length: frame.bytes })
+    Ok(Decoded { record, batch_start: u64::from(batch) * ALIGNMENT as u64, length })
 }
 
 fn content(kind: u8, flags: u8, id: Option<LogId>, body: &[u8]) -> Option<Record> {

@@ -22,19 +22,18 @@ use std::path::Path;
 use std::sync::Arc;
 
 use quorate_base::disk::write_zeroes;
-use quorate_base::{Disk, File, Host, OpenMode};
+use quorate_base::{Disk, Host, OpenMode};
 
 use crate::error::{LogError, StartError};
+use crate::log::convert::convert;
 use crate::log::index::{RUN_BYTES, Run};
 use crate::log::mark::{self, Mark, Marker};
 use crate::log::record::{self, Decoded, HEADER_BYTES as RECORD_HEADER_BYTES, Invalid, Record};
 use crate::log::segment::{self, BadHeader, HEADER_BYTES, Header, Segment};
+use crate::log::window::{Window, read_available, written_end};
 use crate::log::writer::Resume;
-use crate::log::{LogConfig, LogSummary, State};
+use crate::log::{LogConfig, LogSummary, State, legacy};
 use crate::protocol::{Entry, LogId, Membership, Payload};
-
-/// How much of a file is read at a time.
-const READ_BYTES: usize = 1 << 20;
 
 /// The first file of a new log is at most this long, so that a server that stores little takes little space.
 const FIRST_SEGMENT_BYTES: u64 = 4 << 20;
@@ -54,7 +53,8 @@ pub(crate) struct Recovered {
 }
 
 /// Reads the log in a directory. Once `accept` and the mark have approved what was found, cuts off a torn tail, removes
-/// unfinished files, and creates the first file if there is none. Until then nothing is changed.
+/// unfinished files, converts those of the first release, and creates the first file if there is none. Until then
+/// nothing is changed.
 pub(crate) fn recover(
     host: &Host,
     config: &LogConfig,
@@ -68,7 +68,8 @@ pub(crate) fn recover(
     let mut replay = Replay::new(config.tail_bytes_max);
     replay.read(segments)?;
     accept(replay.summary())?;
-    if let Some(mark) = mark::read(disk, &config.directory)? {
+    let mark = mark::read(disk, &config.directory)?;
+    if let Some(mark) = mark {
         replay.check_mark(mark, &config.directory)?;
     }
     for unfinished in names.iter().filter(|name| segment::is_unfinished(name)) {
@@ -88,7 +89,31 @@ pub(crate) fn recover(
     replay.cut_torn_tail()?;
     replay.lengthen()?;
     replay.sync()?;
+    if mark.is_some_and(|mark| mark.is_legacy) || replay.segments().any(|segment| segment.is_legacy) {
+        replay = converted(disk, config, replay)?;
+    }
     replay.finish(Marker::open(disk, &config.directory).map_err(at_directory)?)
+}
+
+/// Converts the files of the first release, and reads the log again.
+fn converted(disk: &dyn Disk, config: &LogConfig, replay: Replay) -> Result<Replay, StartError> {
+    let old: Vec<_> = replay.segments().filter(|segment| segment.is_legacy).cloned().collect();
+    // An old file takes space for as long as it is open.
+    drop(replay);
+    for segment in old {
+        let (file, bytes) = (segment.path.display().to_string(), segment.capacity);
+        match convert(disk, &config.directory, &segment) {
+            Ok(()) => tracing::info!(file, "converted a log file of an earlier release"),
+            Err(source) => return Err(StartError::Convert { file, bytes, source }),
+        }
+    }
+    let at_directory = |source| StartError::Io { path: config.directory.display().to_string(), source };
+    // Even if nothing was left to convert: the last process may have been killed right after its last rename.
+    disk.sync_directory(&config.directory).map_err(at_directory)?;
+    let names = disk.list(&config.directory).map_err(at_directory)?;
+    let mut replay = Replay::new(config.tail_bytes_max);
+    replay.read(open_segments(disk, config, &names)?)?;
+    Ok(replay)
 }
 
 /// Reads the log in a directory as [`recover`] does, without changing anything. Also returns the newest membership in
@@ -137,10 +162,12 @@ fn open_segment(disk: &dyn Disk, config: &LogConfig, name: &str, sequence: u64) 
     if read < header.len() {
         return Err(damaged(&format!("the file has only {read} bytes, less than its header")).into());
     }
-    match segment::decode_header(&header[..read]) {
+    let current = segment::decode_header(&header);
+    let is_legacy = current.is_err();
+    match current.or_else(|bad| legacy::decode_header(&header).ok_or(bad)) {
         Ok(Header { sequence: own, capacity, salt }) if own == sequence => {
             // A truncated file reads as zeroes past its end. The records and the mark show what is missing.
-            Ok(Segment { file, sequence, capacity, salt, path })
+            Ok(Segment { file, sequence, capacity, salt, path, is_legacy })
         }
         Ok(_) => Err(damaged("its header belongs to a different file").into()),
         Err(BadHeader::Damaged) => Err(damaged("the file's header").into()),
@@ -209,6 +236,11 @@ impl Replay {
             self.read_segment(segment, position + 1 == count)?;
         }
         Ok(())
+    }
+
+    /// The files that make up the log, oldest first.
+    fn segments(&self) -> impl Iterator<Item = &Arc<Segment>> {
+        self.sealed.iter().map(|(segment, _)| segment).chain(&self.active).chain(&self.next)
     }
 
     /// Checks that the log reaches the position before which it had been durable.
@@ -340,7 +372,7 @@ impl Replay {
         let at = self.end;
         let in_file = |error| io_error(segment, error);
         if invalid == Invalid::Content {
-            return Err(damaged(segment, at, "a record that this program does not understand".to_owned()).into());
+            return Err(LogError::Unknown { file: segment.path.display().to_string(), offset: at }.into());
         }
         let clean = match invalid {
             Invalid::Empty | Invalid::Short => written_end(segment, at).map_err(in_file)? == at,
@@ -485,91 +517,6 @@ fn pop_unused(segments: &mut Vec<Arc<Segment>>) -> Result<Option<Arc<Segment>>, 
     let Some(last) = segments.last() else { return Ok(None) };
     let unused = written_end(last, HEADER_BYTES).map_err(|error| io_error(last, error))? == HEADER_BYTES;
     Ok(if unused { segments.pop() } else { None })
-}
-
-/// The end of the last non-zero byte from `start` on; `start` if there is none.
-fn written_end(segment: &Segment, start: u64) -> io::Result<u64> {
-    let mut buffer = vec![0; READ_BYTES];
-    let (mut at, mut written) = (start, start);
-    while at < segment.capacity {
-        let length = buffer.len().min((segment.capacity - at) as usize);
-        let read = read_available(&*segment.file, &mut buffer[..length], at)?;
-        if let Some(end) = nonzero_end(&buffer[..read]) {
-            written = at + end as u64;
-        }
-        if read < length {
-            break;
-        }
-        at += length as u64;
-    }
-    Ok(written)
-}
-
-/// The end of the last non-zero byte. Checks 64 bytes at a time, which compiles to a few instructions.
-fn nonzero_end(bytes: &[u8]) -> Option<usize> {
-    let chunk = bytes.chunks(64).rposition(|chunk| chunk.iter().fold(0, |any, byte| any | byte) != 0)?;
-    let within = bytes[chunk * 64..].iter().take(64).rposition(|byte| *byte != 0)?;
-    Some(chunk * 64 + within + 1)
-}
-
-/// Reads until `buffer` is full or the file ends.
-fn read_available(file: &dyn File, buffer: &mut [u8], offset: u64) -> io::Result<usize> {
-    let mut done = 0;
-    while done < buffer.len() {
-        match file.read_at(&mut buffer[done..], offset + done as u64)? {
-            0 => break,
-            read => done += read,
-        }
-    }
-    Ok(done)
-}
-
-/// A sliding window over a file's records.
-struct Window<'a> {
-    segment: &'a Segment,
-    /// Where the window begins.
-    start: u64,
-    bytes: Vec<u8>,
-    read_bytes: usize,
-}
-
-impl<'a> Window<'a> {
-    fn new(segment: &'a Segment) -> Self {
-        Self { segment, start: 0, bytes: Vec::new(), read_bytes: READ_BYTES }
-    }
-
-    /// The record at `offset`.
-    fn record(&mut self, offset: u64) -> io::Result<Result<Decoded, Invalid>> {
-        let header = self.get(offset, RECORD_HEADER_BYTES as u64)?;
-        let Some(header) = header.first_chunk() else { return Ok(Err(Invalid::Short)) };
-        let length = match record::length_of(header) {
-            Ok(length) => length,
-            Err(invalid) => return Ok(Err(invalid)),
-        };
-        if offset + length > self.segment.capacity {
-            // No record extends past the end of its file, so this is not one.
-            return Ok(Err(Invalid::Checksum));
-        }
-        let place = self.segment.place(offset);
-        Ok(record::decode(self.get(offset, length)?, place))
-    }
-
-    /// `length` bytes from `offset`, or as many as there are.
-    fn get(&mut self, offset: u64, length: u64) -> io::Result<&[u8]> {
-        let end = (offset + length).min(self.segment.capacity);
-        let window_end = self.start + self.bytes.len() as u64;
-        if offset < self.start || end > window_end {
-            let wanted = (end.saturating_sub(offset) as usize).max(self.read_bytes);
-            let wanted = wanted.min(self.segment.capacity.saturating_sub(offset) as usize);
-            self.bytes.resize(wanted, 0);
-            let read = read_available(&*self.segment.file, &mut self.bytes, offset)?;
-            self.bytes.truncate(read);
-            self.start = offset;
-        }
-        let from = (offset - self.start) as usize;
-        let to = ((end - self.start) as usize).min(self.bytes.len());
-        Ok(self.bytes.get(from..to.max(from)).unwrap_or_default())
-    }
 }
 
 /// Passes the entries in `[from, to)` of a run to `take`, in order, until it returns false. The first one is always

@@ -17,8 +17,10 @@ pub(crate) const HEADER_BYTES: u64 = 64;
 /// The version of the format. A reader refuses a newer one.
 pub(crate) const VERSION: u32 = 1;
 
+pub(crate) const MAGIC: [u8; 8] = *b"QRLOG\r\n\0";
+
 /// How each log file begins. The fields fill up the header, padded with zeroes.
-const KIND: FileKind = FileKind { magic: *b"QRLOG\r\n\0", newest_version: VERSION, fields_bytes_max: FIELDS_BYTES };
+const KIND: FileKind = FileKind { magic: MAGIC, newest_version: VERSION, fields_bytes_max: FIELDS_BYTES };
 
 const FIELDS_BYTES: usize = HEADER_BYTES as usize - FileKind::head_bytes(0);
 
@@ -34,6 +36,8 @@ pub(crate) struct Segment {
     pub(crate) salt: u64,
     /// Its path.
     pub(crate) path: PathBuf,
+    /// Whether the first release wrote it. Only recovery sees such files: see [`legacy`](super::legacy).
+    pub(crate) is_legacy: bool,
 }
 
 /// A log file's header, decoded.
@@ -91,14 +95,18 @@ pub fn decode_header(bytes: &[u8]) -> Result<Header, BadHeader> {
         BadHead::Version(version) => BadHeader::Version(version),
         BadHead::Foreign | BadHead::Broken(_) => BadHeader::Damaged,
     })?;
-    let mut reader = Reader::new(head.fields);
-    let mut fields = || Some(Header { sequence: reader.u64()?, capacity: reader.u64()?, salt: reader.u64()? });
-    let header = fields().filter(|_| head.bytes as u64 == HEADER_BYTES).ok_or(BadHeader::Damaged)?;
-    let capacity = header.capacity;
-    if capacity < HEADER_BYTES || capacity > u64::from(u32::MAX) || !capacity.is_multiple_of(ALIGNMENT as u64) {
-        return Err(BadHeader::Damaged);
+    Header::from_fields(head.fields).filter(|_| head.bytes as u64 == HEADER_BYTES).ok_or(BadHeader::Damaged)
+}
+
+impl Header {
+    /// Reads the fields of a head; `None` if no file can have them.
+    pub(crate) fn from_fields(fields: &[u8]) -> Option<Self> {
+        let mut reader = Reader::new(fields);
+        let (sequence, capacity, salt) = (reader.u64()?, reader.u64()?, reader.u64()?);
+        let fits =
+            (HEADER_BYTES..=u64::from(u32::MAX)).contains(&capacity) && capacity.is_multiple_of(ALIGNMENT as u64);
+        fits.then_some(Self { sequence, capacity, salt })
     }
-    Ok(header)
 }
 
 impl Segment {
@@ -118,7 +126,7 @@ impl Segment {
             return Err(error);
         }
         let Header { sequence, capacity, salt } = header;
-        Ok(Self { file, sequence, capacity, salt, path })
+        Ok(Self { file, sequence, capacity, salt, path, is_legacy: false })
     }
 
     /// Durably renames a prepared file to its name in the log. If that fails the file is removed, so that the next

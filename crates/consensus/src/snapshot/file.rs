@@ -8,9 +8,10 @@ use std::sync::Arc;
 use quorate_base::File;
 use quorate_base::framing::stream::{Part, StreamReader, StreamWriter, Unreadable};
 
-use crate::application::{SNAPSHOT_RECORD_BYTES_MAX, SnapshotError, SnapshotRecords, SnapshotSink};
+use crate::application::{SNAPSHOT_RECORD_BYTES_MAX, SnapshotError, SnapshotRecords, SnapshotSink, SnapshotSource};
 use crate::protocol::SnapshotIdentity;
 use crate::snapshot::format::{self, SnapshotMeta};
+use crate::snapshot::legacy::LegacyReader;
 
 /// How much is written or read at a time.
 const CHUNK_BYTES: usize = 256 << 10;
@@ -26,6 +27,8 @@ pub(crate) struct SnapshotFile {
     pub(crate) meta: Arc<SnapshotMeta>,
     /// Its identity.
     pub(crate) identity: SnapshotIdentity,
+    /// Whether it has the framing of the first release.
+    pub(crate) is_legacy: bool,
 }
 
 /// Writes a snapshot to an empty file.
@@ -84,23 +87,30 @@ pub(crate) struct SnapshotReader {
     file: Arc<dyn File>,
     name: String,
     meta: Arc<SnapshotMeta>,
-    stream: StreamReader,
+    records: Records,
     /// The checksum of the whole file, once it was read to the end.
     ended: Option<u32>,
+}
+
+/// What follows the head, in either framing.
+enum Records {
+    Current(StreamReader),
+    Legacy(LegacyReader),
 }
 
 impl SnapshotReader {
     /// Opens a snapshot and reads its head.
     pub(crate) fn open(file: Arc<dyn File>, path: &Path) -> Result<Self, SnapshotError> {
         let name = path.display().to_string();
-        let mut stream = StreamReader::new(format::KIND);
-        feed(&*file, &mut stream).map_err(|source| SnapshotError::Io { file: name.clone(), source })?;
-        let meta = match stream.next_part().map_err(|unreadable| error(&name, unreadable))? {
-            Some(Part::Head { fields, .. }) => format::decode_meta(fields),
-            _ => None,
+        let (records, meta) = match read_head(&*file, &name) {
+            Ok((stream, meta)) => (Records::Current(stream), meta),
+            Err(error @ SnapshotError::Damaged { .. }) => {
+                let (reader, meta) = LegacyReader::open(file.clone(), &name)?.ok_or(error)?;
+                (Records::Legacy(reader), meta)
+            }
+            Err(error) => return Err(error),
         };
-        let meta = Arc::new(meta.ok_or_else(|| damaged(&name, 0, "the head".to_owned()))?);
-        Ok(Self { file, name, meta, stream, ended: None })
+        Ok(Self { file, name, meta: Arc::new(meta), records, ended: None })
     }
 
     pub(crate) fn meta(&self) -> Arc<SnapshotMeta> {
@@ -110,28 +120,39 @@ impl SnapshotReader {
     /// Reads to the end and returns the file, which is then known to be intact.
     pub(crate) fn verify(mut self, path: PathBuf) -> Result<SnapshotFile, SnapshotError> {
         while self.next()?.is_some() {}
-        let checksum = self.ended.unwrap_or_default();
-        let identity = SnapshotIdentity { last: self.meta.last, length: self.stream.fed_bytes(), checksum };
-        Ok(SnapshotFile { file: self.file, path, meta: self.meta, identity })
+        let (length, is_legacy) = match &self.records {
+            Records::Current(stream) => (stream.fed_bytes(), false),
+            Records::Legacy(reader) => (reader.offset(), true),
+        };
+        let identity = SnapshotIdentity { last: self.meta.last, length, checksum: self.ended.unwrap_or_default() };
+        Ok(SnapshotFile { file: self.file, path, meta: self.meta, identity, is_legacy })
     }
+}
 
-    fn feed(&mut self) -> Result<(), SnapshotError> {
-        feed(&*self.file, &mut self.stream).map_err(|source| SnapshotError::Io { file: self.name.clone(), source })
-    }
+fn read_head(file: &dyn File, name: &str) -> Result<(StreamReader, SnapshotMeta), SnapshotError> {
+    let mut stream = StreamReader::new(format::KIND);
+    let meta = match next_part(file, name, &mut stream)? {
+        Some(Part::Head { fields, .. }) => format::decode_meta(fields),
+        _ => None,
+    };
+    Ok((stream, meta.ok_or_else(|| damaged(name, 0, "the head".to_owned()))?))
+}
 
-    /// Moves on to the next record. Returns false at the end, after checking that nothing follows it.
-    fn advance(&mut self) -> Result<bool, SnapshotError> {
-        self.feed()?;
-        let cut_short = Unreadable::CutShort(self.stream.fed_bytes());
-        match self.stream.next_part().map_err(|unreadable| error(&self.name, unreadable))? {
-            Some(Part::Record(_)) => return Ok(true),
-            Some(Part::End(checksum)) => self.ended = Some(checksum),
-            Some(Part::Head { .. }) | None => return Err(error(&self.name, cut_short)),
-        }
-        self.feed()?;
-        self.stream.next_part().map_err(|unreadable| error(&self.name, unreadable))?;
-        Ok(false)
-    }
+/// Moves on to the next record. At the end it returns the checksum of the file instead, after checking that nothing
+/// follows.
+fn advance(file: &dyn File, name: &str, stream: &mut StreamReader) -> Result<Option<u32>, SnapshotError> {
+    let checksum = match next_part(file, name, stream)? {
+        Some(Part::Record(_)) => return Ok(None),
+        Some(Part::End(checksum)) => checksum,
+        Some(Part::Head { .. }) | None => return Err(error(name, Unreadable::CutShort(stream.fed_bytes()))),
+    };
+    next_part(file, name, stream)?;
+    Ok(Some(checksum))
+}
+
+fn next_part<'a>(file: &dyn File, name: &str, stream: &'a mut StreamReader) -> Result<Option<Part<'a>>, SnapshotError> {
+    feed(file, stream).map_err(|source| SnapshotError::Io { file: name.to_owned(), source })?;
+    stream.next_part().map_err(|unreadable| error(name, unreadable))
 }
 
 /// Feeds the reader from the file until it has the next part or the file ends.
@@ -172,6 +193,21 @@ impl SnapshotRecords for SnapshotReader {
         if self.ended.is_some() {
             return Ok(None);
         }
-        Ok(self.advance()?.then(|| self.stream.record()))
+        let record;
+        (self.ended, record) = match &mut self.records {
+            Records::Current(stream) => (advance(&*self.file, &self.name, stream)?, stream.record()),
+            Records::Legacy(reader) => (reader.advance()?, reader.record()),
+        };
+        Ok(self.ended.is_none().then_some(record))
+    }
+}
+
+/// A snapshot is copied record by record.
+impl SnapshotSource for SnapshotReader {
+    fn write(mut self: Box<Self>, sink: &mut dyn SnapshotSink) -> io::Result<()> {
+        while let Some(record) = self.next().map_err(io::Error::other)? {
+            sink.record(record)?;
+        }
+        Ok(())
     }
 }

@@ -11,6 +11,7 @@
 
 mod file;
 pub(crate) mod format;
+mod legacy;
 #[cfg(test)]
 mod tests;
 
@@ -101,6 +102,20 @@ impl SnapshotStore {
         Ok(())
     }
 
+    /// Rewrites a snapshot of the first release in today's framing, which all other servers can receive. The new file
+    /// replaces it in one step. If that fails, the old one stays in use, and the next start tries again. Blocking.
+    pub(crate) fn convert(&self) {
+        let Some(old) = self.current().filter(|current| current.is_legacy) else { return };
+        let reader = SnapshotReader::open(old.file, &old.path).map_err(io::Error::other);
+        let file = old.path.display();
+        match reader.and_then(|reader| self.write((*old.meta).clone(), Box::new(reader))) {
+            Ok(_) => tracing::info!(%file, "converted a snapshot of an earlier release"),
+            Err(error) => {
+                tracing::warn!(%file, %error, "converting a snapshot of an earlier release failed; it stays in use")
+            }
+        }
+    }
+
     /// Makes a snapshot that was read to its end the current one.
     pub(crate) fn set_current(&self, reader: SnapshotReader) -> Result<(), SnapshotError> {
         let path = self.directory.join(name(reader.meta().last));
@@ -127,7 +142,7 @@ impl SnapshotStore {
         match written {
             Ok((length, checksum)) => {
                 let identity = crate::protocol::SnapshotIdentity { last: meta.last, length, checksum };
-                self.keep(SnapshotFile { file, path: part, meta: Arc::new(meta), identity })
+                self.keep(SnapshotFile { file, path: part, meta: Arc::new(meta), identity, is_legacy: false })
             }
             Err(error) => {
                 self.discard(&part);

@@ -3,6 +3,7 @@
 //! Archives are written in Consul's format (`quorate_archive`). Those in Quorate's earlier format can still be read:
 //! see [`native`].
 
+mod legacy;
 mod native;
 mod save;
 

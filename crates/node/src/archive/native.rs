@@ -2,13 +2,15 @@
 //!
 //! A stream of frames (`base::framing::stream`) that begins with `QUORATE\n`. Its version is the format of the records,
 //! which `codec` describes. The fields of its head are the index (u64), the time in ms (u64) and the writer's version
-//! as text.
+//! as text. The first release framed the same content differently: see [`legacy`](super::legacy).
 
 use quorate_archive::{ArchiveError, Kind, Meta, Next};
-use quorate_base::framing::head::FileKind;
+use quorate_base::framing::Broken;
+use quorate_base::framing::head::{BadHead, FileKind};
 use quorate_base::framing::stream::{Part, StreamKind, StreamReader, Unreadable};
 use quorate_state::{AclEntry, FORMAT_FIRST, Header, Record};
 
+use super::legacy::LegacyReader;
 use crate::codec::{self, FORMAT_NEWEST, Format};
 
 /// The files of these archives.
@@ -23,7 +25,7 @@ const RECORD_BYTES_MAX: usize = 64 << 20;
 
 /// Reads such an archive as it arrives.
 pub(super) struct NativeReader {
-    stream: StreamReader,
+    stream: Stream,
     /// From the head, which comes before all records.
     format: Format,
     has_input_ended: bool,
@@ -31,7 +33,7 @@ pub(super) struct NativeReader {
 
 impl Default for NativeReader {
     fn default() -> Self {
-        Self { stream: StreamReader::new(KIND), format: Format::default(), has_input_ended: false }
+        Self { stream: Stream::Undecided(Vec::new()), format: Format::default(), has_input_ended: false }
     }
 }
 
@@ -70,6 +72,53 @@ impl NativeReader {
                 None if !self.has_input_ended => return Ok(Next::Starved),
                 None => return self.stream.finish().map(|()| Next::End).map_err(archive_error),
             }
+        }
+    }
+}
+
+/// The frames of an archive.
+enum Stream {
+    /// The bytes so far, until the whole head is there: only its checksum tells the framings apart.
+    Undecided(Vec<u8>),
+    Current(StreamReader),
+    Legacy(LegacyReader),
+}
+
+impl Stream {
+    fn feed(&mut self, bytes: &[u8]) {
+        match self {
+            Self::Current(reader) => reader.feed(bytes),
+            Self::Legacy(reader) => reader.feed(bytes),
+            Self::Undecided(fed) => {
+                fed.extend_from_slice(bytes);
+                let legacy = match KIND.file.read_head(fed) {
+                    Err(BadHead::Broken(Broken::Torn)) => return,
+                    Err(BadHead::Broken(Broken::Damaged)) => LegacyReader::recognise(&KIND, fed),
+                    Ok(_) | Err(_) => None,
+                };
+                let current = || {
+                    let mut reader = StreamReader::new(KIND);
+                    reader.feed(fed);
+                    Self::Current(reader)
+                };
+                *self = legacy.map_or_else(current, Self::Legacy);
+            }
+        }
+    }
+
+    fn next_part(&mut self) -> Result<Option<Part<'_>>, Unreadable> {
+        match self {
+            Self::Undecided(_) => Ok(None),
+            Self::Current(reader) => reader.next_part(),
+            Self::Legacy(reader) => reader.next_part(),
+        }
+    }
+
+    fn finish(&self) -> Result<(), Unreadable> {
+        match self {
+            Self::Undecided(fed) => Err(Unreadable::CutShort(fed.len() as u64)),
+            Self::Current(reader) => reader.finish(),
+            Self::Legacy(reader) => reader.finish(),
         }
     }
 }

@@ -39,7 +39,7 @@ impl Identity {
         if let Some(id) = formed.filter(|_| !has_log) {
             anyhow::bail!(
                 "{} holds no log, but {} says that server {id} was part of a cluster: its log, its vote and perhaps its \
-                 snapshots are gone; restore {} from a backup, or remove all of it so that this server starts anew",
+                 snapshots are gone; restore {} from a backup, or move all of it aside so that this server starts empty",
                 raft_directory(directory).display(),
                 formed_file(directory).display(),
                 directory.display()

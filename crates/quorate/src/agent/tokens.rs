@@ -92,5 +92,7 @@ impl Tokens {
 fn read(host: &Host, path: &Path) -> anyhow::Result<BTreeMap<String, String>> {
     let Some(text) = text_file::read(&*host.disk, path, FILE_BYTES_MAX)? else { return Ok(BTreeMap::new()) };
     // The parser's own error could quote a token.
-    serde_json::from_str(&text).ok().context("it is damaged; remove it, and set the agent's tokens again")
+    serde_json::from_str(&text)
+        .ok()
+        .context("it is damaged or from a different release; move it aside, and set the agent's tokens again")
 }
