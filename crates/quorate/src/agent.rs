@@ -12,6 +12,7 @@
 mod banner;
 mod certificates;
 mod cluster;
+mod cluster_ports;
 mod data_directory;
 mod events;
 mod failover;
@@ -135,7 +136,7 @@ async fn until_stopped(
 ) -> End {
     tokio::select! {
         reason = running.node.stopped() => End::Failed(anyhow::anyhow!("the server stopped: {reason}")),
-        problem = running.cluster.not_joined() => End::Failed(problem.into()),
+        problem = cluster::not_joined(&mut running.cluster, running.is_self_sufficient) => End::Failed(problem.into()),
         (stop, is_leaving) = signals.stop(&mut running.reloader) => {
             info!(signal = stop.name, "{}", if is_leaving { "leaving" } else { "stopping" });
             match stop.is_in_order {

@@ -5,12 +5,13 @@ use std::fmt::Display;
 use quorate_node::{DefaultPolicy, NodeId};
 
 use super::cluster::kept_keys;
+use super::cluster_ports::ClusterPorts;
 use crate::config::Settings;
 use crate::config::settings::Mode;
 use crate::version;
 
 /// The lines for a node with this id.
-pub(super) fn of(settings: &Settings, id: NodeId) -> String {
+pub(super) fn of(settings: &Settings, id: NodeId, ports: &ClusterPorts) -> String {
     let Settings { addresses, cluster, http, dns, .. } = settings;
     let sockets = http.sockets.iter().map(|socket| format!("unix://{}", socket.display()));
     let http_addresses = addresses.http.iter().map(ToString::to_string).chain(sockets);
@@ -25,6 +26,7 @@ pub(super) fn of(settings: &Settings, id: NodeId) -> String {
         Some(DefaultPolicy::Allow) => "on (default policy: allow)",
         None => "off",
     };
+    let is_open = ports.closed.is_none();
     let rows = [
         ("Version", format!("'{}' (API of Consul {})", version::QUORATE, version::CONSUL_API)),
         ("Node ID", format!("'{id}'")),
@@ -35,8 +37,8 @@ pub(super) fn of(settings: &Settings, id: NodeId) -> String {
         ("HTTPS", https),
         ("DNS", list(&dns.addresses)),
         ("Cluster Addr", addresses.advertise.to_string()),
-        ("Server Addr", list(cluster.is_server.then_some(addresses.nodes))),
-        ("Gossip Addr", addresses.gossip.to_string()),
+        ("Server Addr", list((is_open && cluster.is_server).then_some(addresses.nodes))),
+        ("Gossip Addr", list(is_open.then_some(addresses.gossip))),
         ("Gossip Encryption", is_encrypted.to_string()),
         ("TLS between nodes", settings.peers.tls.summary()),
         ("ACLs", acls.to_owned()),

@@ -11,9 +11,10 @@ use quorate_base::duration::GoDuration;
 use quorate_base::metrics::Registry;
 use quorate_gossip::keyring::{self, Keyring};
 use quorate_gossip::pool::{Config as PoolConfig, RECONNECT_TIMEOUT_TAG};
-use quorate_node::{ClusterConfig, CoordinateConfig, Joining, KeepCluster, NodeId, PoolTags};
+use quorate_node::{Cluster, ClusterConfig, CoordinateConfig, Joining, KeepCluster, NodeId, NotJoined, PoolTags};
 use quorate_peer::Tls;
 
+use super::cluster_ports::ClusterPorts;
 use super::data_directory::gossip_directory;
 use super::identity::{self, Identity};
 use crate::config::Settings;
@@ -49,6 +50,27 @@ pub(super) fn config(
         consul_version: version::CONSUL_API.to_owned(),
         tags: own_tags(settings),
     })
+}
+
+/// Adapts the configuration to a server that works without other nodes: it starts even if it reaches none.
+pub(super) fn for_ports(mut config: ClusterConfig, ports: &ClusterPorts) -> ClusterConfig {
+    if ports.is_self_sufficient {
+        config.retry_join.addresses.append(&mut config.join);
+    }
+    if ports.closed.is_some() {
+        config.retry_join.addresses.clear();
+    }
+    config
+}
+
+/// Waits until the node has given up on reaching others, if it needs them.
+pub(super) async fn not_joined(cluster: &mut Cluster, is_self_sufficient: bool) -> NotJoined {
+    let problem = cluster.not_joined().await;
+    if is_self_sufficient {
+        tracing::warn!("{problem}; this server continues on its own");
+        return std::future::pending().await;
+    }
+    problem
 }
 
 /// TLS between nodes, as the files say now.

@@ -20,6 +20,7 @@ use tokio::sync::watch;
 use tracing::{info, warn};
 
 use super::certificates::Enrolled;
+use super::cluster_ports::ClusterPorts;
 use super::data_directory::raft_directory;
 use super::files::Temporary;
 use super::identity::Identity;
@@ -50,6 +51,8 @@ pub(super) struct Running {
     pub(super) node: Handle,
     pub(super) reloader: Reloader,
     pub(super) cluster: Cluster,
+    /// Whether it is a server that works without other nodes.
+    pub(super) is_self_sufficient: bool,
     server: Server,
     agent: Agent,
     check_thread: Arc<SideThread>,
@@ -75,6 +78,7 @@ pub(super) async fn start(configuration: Configuration, program: local::Program)
     let dns_listeners = listening::listen_dns(settings)?;
     let failover = settings.failover.as_ref().map(|own| failover::Prepared::new(own, &host)).transpose()?;
     let lease = settings.lease.as_ref().map(|own| lease::Prepared::new(own, &host)).transpose()?;
+    let ports = ClusterPorts::open(settings, &host, &directory)?;
     files.extend(settings.process.pid_file.as_deref().map(files::write_pid).transpose()?);
 
     if let Mode::Disk(directory) = &settings.mode {
@@ -82,11 +86,12 @@ pub(super) async fn start(configuration: Configuration, program: local::Program)
     }
     let id = identity.keep(&host, &directory)?;
     let log = program.log.clone();
-    log.print(&banner::of(settings, id));
+    log.print(&banner::of(settings, id, &ports));
     info!(version = version::QUORATE, node = settings.node.name, %id, data = banner::data(settings), "starting");
     let metrics = Registry::new(host.wall.now_ms());
     let tokens = Tokens::load(&settings.acl, &host, &directory)?;
-    let (node, cluster) = start_node(settings, id, &directory, &host, &metrics, node_tls.clone(), &tokens).await?;
+    let (node, cluster) =
+        start_node(settings, id, &directory, &host, &metrics, (&ports, node_tls.clone()), &tokens).await?;
     if let Some(enrolled) = enrolled {
         enrolled.keep(&node, tls.clone());
     }
@@ -132,6 +137,7 @@ pub(super) async fn start(configuration: Configuration, program: local::Program)
         node,
         reloader,
         cluster,
+        is_self_sufficient: ports.is_self_sufficient,
         server,
         agent,
         check_thread,
@@ -211,7 +217,7 @@ async fn start_node(
     directory: &Path,
     host: &Host,
     metrics: &Registry,
-    tls: Arc<quorate_peer::Tls>,
+    (ports, tls): (&ClusterPorts, Arc<quorate_peer::Tls>),
     tokens: &Tokens,
 ) -> anyhow::Result<(Handle, Cluster)> {
     let has_log = data_directory::has_log(host, directory)?;
@@ -220,8 +226,15 @@ async fn start_node(
     if let Some(consensus) = &config.consensus {
         peers_file::recover(host, directory, consensus)?;
     }
-    let cluster = cluster::config(settings, id, host, directory, metrics, tls)?;
+    let cluster = cluster::for_ports(cluster::config(settings, id, host, directory, metrics, tls)?, ports);
+    let host = &Host { network: ports.network.clone(), ..host.clone() };
     let (node, cluster) = quorate_node::start_cluster(config, cluster, Vec::new(), host).await?;
+    if let Some(reason) = &ports.closed {
+        warn!(
+            "{reason}; this server runs on its own, and no other node can join it without free ports in \
+             ports.server and ports.serf_lan"
+        );
+    }
     if has_log {
         host.spawn(say_what_was_recovered(node.clone()));
     }

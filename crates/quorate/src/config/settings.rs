@@ -31,12 +31,13 @@ mod process;
 mod resolver;
 mod role;
 mod tls;
+mod tolerated;
 mod unserved;
 
 pub(crate) use self::acl::AclSettings;
 pub(crate) use self::autopilot::AutopilotSettings;
 pub(crate) use self::certificates::{CertificateSettings, IntroductionSettings};
-pub(crate) use self::cluster::ClusterSettings;
+pub(crate) use self::cluster::{ClusterSettings, PortsNeeded};
 pub(crate) use self::coordinates::CoordinateSettings;
 pub(crate) use self::dns::DnsSettings;
 pub(crate) use self::failover::{ApiSettings, ConsulSettings, FailoverSettings, LeaseSettings};
@@ -286,10 +287,13 @@ impl Resolver<'_> {
         (Addresses { nodes, gossip, advertise, http }, sockets)
     }
 
-    /// A port for other nodes, which can't do without it.
+    /// A port for other nodes; 0 if it is disabled.
     fn node_port(&self, path: &str, default: u16) -> u16 {
         if self.entry(path).and_then(|entry| entry.value.as_i64()).is_some_and(|port| port < 1) {
-            self.mistake(path, "it can't be disabled: other nodes need it");
+            if self.may_be_alone() {
+                return 0;
+            }
+            self.mistake(path, "other nodes need it; only a server on its own (-bootstrap-expect=1) can disable it");
         }
         self.port(path, default).unwrap_or(default)
     }

@@ -17,7 +17,9 @@ pub(crate) struct ClusterSettings {
     /// How many new servers form a cluster together: 1 starts one alone, 0 waits to be added to one. A server that
     /// belongs to a cluster already stays in it, whatever this says.
     pub(crate) servers_expected: usize,
-    /// Members to join at startup. If none of them can be reached, the agent stops.
+    /// Whether it needs the ports for other nodes.
+    pub(crate) ports: PortsNeeded,
+    /// Members to join at startup. If none of them can be reached, the agent stops, unless it is a cluster of its own.
     pub(crate) start_join: Vec<String>,
     /// Members to join, retried until one of them can be reached. Each is a name or an address, with or without a port,
     /// as in `start_join`.
@@ -33,6 +35,17 @@ pub(crate) struct ClusterSettings {
     pub(crate) allows_remote_exec: bool,
     /// The autopilot configuration.
     pub(crate) autopilot: AutopilotSettings,
+}
+
+/// Whether an agent needs the ports for other nodes.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub(crate) enum PortsNeeded {
+    /// It can't work without other nodes.
+    Always,
+    /// It is a server that may be a cluster of its own, and needs them once others have joined it.
+    IfJoined { is_gossip_set: bool, is_server_set: bool },
+    /// It is such a server, and one of the two ports is disabled. So neither is opened.
+    Disabled,
 }
 
 impl ClusterSettings {
@@ -57,6 +70,7 @@ impl Resolver<'_> {
         ClusterSettings {
             is_server: self.is_server(),
             servers_expected: self.servers_expected(),
+            ports: self.ports_needed(),
             start_join: self.members_to_join("start_join"),
             retry_join: self.members_to_join("retry_join"),
             retry_interval: self.nearest("retry_interval", retry_interval, RETRY_INTERVAL_MIN..=DAY).to_std(),
@@ -68,6 +82,17 @@ impl Resolver<'_> {
         }
     }
 
+    pub(super) fn ports_needed(&self) -> PortsNeeded {
+        let given = |path| self.entry(path).and_then(|entry| entry.value.as_i64());
+        match (given("ports.serf_lan"), given("ports.server")) {
+            _ if !self.may_be_alone() => PortsNeeded::Always,
+            (Some(..=0), _) | (_, Some(..=0)) => PortsNeeded::Disabled,
+            (gossip, server) => {
+                PortsNeeded::IfJoined { is_gossip_set: gossip.is_some(), is_server_set: server.is_some() }
+            }
+        }
+    }
+
     /// The members that a list names. Empty strings are ignored, as in Consul.
     pub(super) fn members_to_join(&self, path: &str) -> Vec<String> {
         let members: Vec<String> = self.texts(path).into_iter().filter(|text| !text.trim().is_empty()).collect();
@@ -75,16 +100,30 @@ impl Resolver<'_> {
             self.warn(path, "it has no effect: with -dev, the server is alone");
             return Vec::new();
         }
-        for text in &members {
-            // The text may contain secrets.
-            if text.contains("provider=") {
-                let problem = "asking a cloud for its machines is not supported; name the servers, or a DNS name that stands \
-                               for all of them";
-                self.mistake_in(path, text, problem);
-            } else if network::host_and_port(text, ANY_PORT).is_none() {
-                self.mistake_in(path, text, format_args!("{text:?} is neither an IP address nor a host name"));
-            }
+        if self.ports_needed() == PortsNeeded::Disabled && !members.is_empty() {
+            self.warn(path, "it has no effect: without ports for other nodes, the server is alone");
+            return Vec::new();
         }
-        members.into_iter().map(|text| text.trim().to_owned()).collect()
+        members.into_iter().filter(|text| self.is_member(path, text)).map(|text| text.trim().to_owned()).collect()
+    }
+
+    /// Whether a text names a member. If not, that is an error for an agent that needs others.
+    fn is_member(&self, path: &str, text: &str) -> bool {
+        // The text may contain secrets.
+        let problem = if text.contains("provider=") {
+            "asking a cloud for its machines is not supported; name the servers, or a DNS name that stands for all \
+             of them"
+                .to_owned()
+        } else if network::host_and_port(text, ANY_PORT).is_none() {
+            format!("{text:?} is neither an IP address nor a host name")
+        } else {
+            return true;
+        };
+        if self.may_be_alone() {
+            self.warn(path, format_args!("an entry is skipped: {problem}"));
+        } else {
+            self.mistake_in(path, text, problem);
+        }
+        false
     }
 }

@@ -108,7 +108,12 @@ impl Resolver<'_> {
         const PATH: &str = "advertise_reconnect_timeout";
         let given = self.given_duration(PATH).filter(|given| *given != GoDuration(0))?;
         if self.is_server() {
-            self.mistake(PATH, "only client agents have it; the servers go by their reconnect_timeout");
+            const PROBLEM: &str = "only client agents have it; the servers go by their reconnect_timeout";
+            if self.may_be_alone() {
+                self.warn(PATH, format_args!("it has no effect: {PROBLEM}"));
+                return None;
+            }
+            self.mistake(PATH, PROBLEM);
         }
         Some(self.nearest(PATH, given, seconds(1)..=*RECONNECT_TIMEOUTS.end()).to_std())
     }

@@ -2,7 +2,7 @@
 
 use std::net::SocketAddr;
 
-use super::{Addresses, DnsSettings, FailoverSettings, HttpSettings, Resolver};
+use super::{Addresses, DnsSettings, FailoverSettings, HttpSettings, PortsNeeded, Resolver};
 use crate::config::Entry;
 
 /// The key of a port, the keys of the addresses that it is opened on, and where that is.
@@ -17,9 +17,16 @@ impl Resolver<'_> {
         dns: &DnsSettings,
         failover: Option<&FailoverSettings>,
     ) {
-        let nodes: &[SocketAddr] = if self.is_server() { &[addresses.nodes] } else { &[] };
+        // A server on its own leaves a default port to whoever else wants it.
+        let (needs_gossip, needs_nodes) = match self.ports_needed() {
+            PortsNeeded::Always => (true, self.is_server()),
+            PortsNeeded::IfJoined { is_gossip_set, is_server_set } => (is_gossip_set, is_server_set),
+            PortsNeeded::Disabled => (false, false),
+        };
+        let gossip: &[SocketAddr] = if needs_gossip { &[addresses.gossip] } else { &[] };
+        let nodes: &[SocketAddr] = if needs_nodes { &[addresses.nodes] } else { &[] };
         let listeners: [Listener<'_>; 6] = [
-            ("ports.serf_lan", ["serf_lan", "bind_addr"], &[addresses.gossip]),
+            ("ports.serf_lan", ["serf_lan", "bind_addr"], gossip),
             ("ports.server", ["server", "bind_addr"], nodes),
             ("ports.dns", ["addresses.dns", "client_addr"], &dns.addresses),
             ("ports.http", ["addresses.http", "client_addr"], &addresses.http),

@@ -56,7 +56,11 @@ impl<'a> Resolver<'a> {
 
     /// Notes a mistake about the value of a key.
     pub(super) fn mistake(&self, path: &str, problem: impl Display) {
-        self.add_mistake(self.finding(path, problem));
+        if self.tolerates(path) {
+            self.warn(path, format_args!("{problem}; the value is ignored"));
+        } else {
+            self.add_mistake(self.finding(path, problem));
+        }
     }
 
     /// Notes a mistake about an element of its list or a member of its map.

@@ -18,6 +18,16 @@ impl Resolver<'_> {
         self.is_dev || self.flag("server").unwrap_or(false)
     }
 
+    /// Whether it is a server that may be a cluster of its own: it starts one alone, or may have done so earlier.
+    pub(super) fn may_be_alone(&self) -> bool {
+        let has_formed = || self.text("data_dir").is_some_and(|path| Path::new(path).join("formed").exists());
+        let starts_alone = match self.entry("bootstrap_expect").and_then(|entry| entry.value.as_i64()) {
+            None | Some(0) => self.is_on("bootstrap") || has_formed(),
+            Some(expected) => expected == 1,
+        };
+        self.is_dev || (self.is_server() && starts_alone)
+    }
+
     /// Whether it is a client agent that gets its certificate from the servers.
     pub(super) fn enrols(&self) -> bool {
         !self.is_server() && (self.is_on("auto_encrypt.tls") || self.is_on("auto_config.enabled"))
