@@ -41,13 +41,24 @@ fn run(script: &str, scratch: &Scratch) -> Output {
 
 #[test]
 fn the_tour_runs_as_one_block_and_cleans_up() {
+    take_tour(&Scratch::new("readme"), tour(), &[]);
+}
+
+#[test]
+fn the_tour_runs_on_a_directory_of_the_first_release() {
+    let scratch = Scratch::new("readme-first-release");
+    running::release::unpack("6d91b3e", &scratch.0.join("tour"));
+    let script = replaced(&tour(), "quorate members\n", "quorate kv get in-snapshot/txn/0\nquorate catalog services\n");
+    take_tour(&scratch, script, &["together", "in-log-web"]);
+}
+
+/// Runs the tour in the directory `tour`. It must print these words before its own.
+fn take_tour(scratch: &Scratch, mut script: String, first_words: &[&str]) {
     if !is_installed("curl") {
         eprintln!("curl is not installed: the tour was not tested");
         return;
     }
-    let scratch = Scratch::new("readme");
     let (http, dns, directory) = (free_port().to_string(), free_port().to_string(), scratch.path("tour"));
-    let mut script = tour();
     for (part, by) in [
         ("cargo build --release && export PATH=$PWD/target/release:$PATH", ":"),
         ("18500", &http),
@@ -65,7 +76,7 @@ fn the_tour_runs_as_one_block_and_cleans_up() {
     }
     // Any failure ends the script, and the agent with it.
     let script = format!("set -eu -o pipefail\ntrap 'kill $(jobs -p) 2>/dev/null || :; wait' EXIT\n{script}");
-    let output = run(&script, &scratch);
+    let output = run(&script, scratch);
     let (printed, errors) = (String::from_utf8_lossy(&output.stdout), String::from_utf8_lossy(&output.stderr));
     assert!(output.status.success(), "{:?}\n{script}\n{printed}\n{errors}", output.status);
     assert!(!Path::new(&directory).exists(), "the tour left its directory");
@@ -73,7 +84,7 @@ fn the_tour_runs_as_one_block_and_cleans_up() {
     // The blocking query may print at any time; everything else prints in the order of the steps.
     assert!(printed.contains("green"), "{printed}");
     let mut rest = &*printed;
-    for words in [
+    for words in first_words.iter().chain(&[
         "blue",
         "\"Node\": \"printer\"",
         "10.0.0.7",
@@ -81,7 +92,7 @@ fn the_tour_runs_as_one_block_and_cleans_up() {
         "one machine at a time",
         "Restored",
         "consul_raft_apply",
-    ] {
+    ]) {
         rest = rest.split_once(words).unwrap_or_else(|| panic!("{words:?} in this order in:\n{printed}\n{errors}")).1;
     }
 }

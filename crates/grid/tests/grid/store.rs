@@ -1,9 +1,14 @@
 //! What is kept outside the hosts: the keys in Quorate's store, and snapshots in a file. `acceptance/grid-examples`
 //! runs hosts with real servers.
 
+use std::convert::identity;
+use std::fs::File;
+use std::io::Read as _;
 use std::sync::Arc;
 use std::time::Duration;
 
+use flate2::Compression;
+use flate2::read::{GzDecoder, GzEncoder};
 use quorate_actor::System;
 use quorate_actor::cluster::membership::Settings;
 use quorate_actor::cluster::providers::SupportNode;
@@ -13,6 +18,7 @@ use quorate_grid::deployment::{Descriptor, Keys, OnDeath, Overview, Phase, Refus
 use quorate_grid::hosts::Host;
 use quorate_grid::picture::{ContactCounters, Counters};
 use quorate_grid::{Builder, StaticSystem};
+use quorate_transcript::{fixtures, frozen};
 use serde_json::json;
 
 fn sums() -> StaticSystem {
@@ -112,26 +118,51 @@ fn a_large_status_keeps_what_matters_most() {
     assert_eq!(serde_json::from_slice::<Status>(&json).unwrap(), small);
 }
 
-#[tokio::test]
-async fn a_single_host_restarts_from_a_file() {
-    let path = format!("{}/grid-{}.redb", env!("CARGO_TARGET_TMPDIR"), std::process::id());
-    drop(std::fs::remove_file(&path));
+/// Starts a host on the journal in this file, adds 5 to the sum, and returns the sum. Only the file outlives a call.
+async fn add_five(path: &str, provider: impl FnOnce(SupportNode) -> SupportNode) -> u64 {
     let (system, long) = (sums(), Duration::from_secs(600));
     let settings = Settings { lease: long, suspect_after: long, change_timeout: long, ..Settings::default() };
-    for expected in [5_u64, 10] {
-        // Only the file outlives a process.
-        let journal = Arc::new(RedbJournal::at(&path).await.unwrap());
-        let remote = Remote::builder(&System::new()).listen("127.0.0.1:0").start().await.unwrap();
-        let builder = Host::builder("a", &system).settings(settings).journal(journal.clone());
-        // It is its own support node. That takes its epochs from the clock, so the journal accepts the next start.
-        let host = builder.start(&remote, SupportNode::new([remote.node().to_string()])).await.unwrap();
-        host.apply(Descriptor::new(1, "a", OnDeath::Restore).snapshots(Duration::from_millis(1))).await.unwrap();
-        let (inlet, outlet) = host.open();
-        inlet.send(system.port("/in").unwrap(), 5_u64).await.unwrap();
-        drop(inlet);
-        assert_eq!(outlet.collect().await.unwrap().on::<u64>(system.port("/out").unwrap()), [expected]);
-        drop(host);
-        journal.close().await;
+    let journal = Arc::new(RedbJournal::at(path).await.unwrap());
+    let remote = Remote::builder(&System::new()).listen("127.0.0.1:0").start().await.unwrap();
+    let builder = Host::builder("a", &system).settings(settings).journal(journal.clone());
+    // It is its own support node. That takes its epochs from the clock, so the journal accepts the next start.
+    let host = builder.start(&remote, provider(SupportNode::new([remote.node().to_string()]))).await.unwrap();
+    host.apply(Descriptor::new(1, "a", OnDeath::Restore).snapshots(Duration::from_millis(1))).await.unwrap();
+    let (inlet, outlet) = host.open();
+    inlet.send(system.port("/in").unwrap(), 5_u64).await.unwrap();
+    drop(inlet);
+    let outputs = outlet.collect().await.unwrap();
+    let [sum] = outputs.on::<u64>(system.port("/out").unwrap())[..] else { panic!("one number gives one sum") };
+    drop(host);
+    journal.close().await;
+    sum
+}
+
+fn new_path(name: &str) -> String {
+    let path = format!("{}/grid-{name}-{}.redb", env!("CARGO_TARGET_TMPDIR"), std::process::id());
+    drop(std::fs::remove_file(&path));
+    path
+}
+
+#[tokio::test]
+async fn a_single_host_restarts_from_a_file() {
+    let path = new_path("restart");
+    assert_eq!([add_five(&path, identity).await, add_five(&path, identity).await], [5, 10]);
+    std::fs::remove_file(path).unwrap();
+}
+
+/// The libraries of release 058a797 wrote the fixture: a journal of redb, with a snapshot of format 1 in it.
+#[tokio::test]
+async fn a_host_restarts_from_a_file_of_the_first_format() {
+    let (path, fixture) = (new_path("frozen"), fixtures(env!("CARGO_MANIFEST_DIR"), 1).join("sums.redb.gz"));
+    if !fixture.exists() {
+        // Its epochs must be older than any clock.
+        add_five(&path, |provider| provider.first_epoch(1)).await;
+        let mut packed = Vec::new();
+        GzEncoder::new(File::open(&path).unwrap(), Compression::best()).read_to_end(&mut packed).unwrap();
+        frozen(&fixture, &packed);
     }
+    std::io::copy(&mut GzDecoder::new(File::open(fixture).unwrap()), &mut File::create(&path).unwrap()).unwrap();
+    assert_eq!(add_five(&path, identity).await, 10);
     std::fs::remove_file(path).unwrap();
 }

@@ -5,6 +5,7 @@
 #![allow(dead_code, reason = "each test program uses a part of it")]
 
 pub(crate) mod commands;
+pub(crate) mod release;
 pub(crate) mod requests;
 
 use std::io::{BufRead, BufReader};
@@ -55,21 +56,26 @@ impl Agent {
 
     /// Waits until it has logged each of these words.
     pub(crate) fn start_until(words: &[&str], flags: &[&str]) -> Self {
-        Self::start_with(Command::new(QUORATE), words, flags)
+        Self::start_with(Command::new(QUORATE), &ports_for_nodes(), words, flags)
+    }
+
+    /// Starts one whose ports for other nodes are not set.
+    pub(crate) fn start_on_default_ports(flags: &[&str]) -> Self {
+        Self::start_with(Command::new(QUORATE), &[], &[RUNNING], flags)
     }
 
     /// Starts one with a umask that takes no permission away.
     pub(crate) fn start_without_umask(flags: &[&str]) -> Self {
         let mut shell = Command::new("sh");
         shell.args(["-c", "umask 0; exec \"$0\" \"$@\"", QUORATE]);
-        Self::start_with(shell, &[RUNNING], flags)
+        Self::start_with(shell, &ports_for_nodes(), &[RUNNING], flags)
     }
 
-    fn start_with(mut command: Command, words: &[&str], flags: &[&str]) -> Self {
+    fn start_with(mut command: Command, ports: &[String], words: &[&str], flags: &[&str]) -> Self {
         let port = free_port();
         let mut process = command
             .args(["agent", "-log-level=INFO", "-dns-port=-1", &format!("-http-port={port}")])
-            .args(ports_for_nodes())
+            .args(ports)
             .args(flags)
             .stdout(Stdio::piped())
             .spawn()
