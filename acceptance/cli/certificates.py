@@ -4,6 +4,7 @@ import os
 import pathlib
 import subprocess
 
+import openssl_files
 import server
 
 # Both ends of every connection need a certificate, and a server's must have the right name.
@@ -33,7 +34,7 @@ def outcomes(programs: dict[str, str], directory: pathlib.Path) -> list[tuple[st
                 tried(f"OpenSSL verifies it: {what}", *verify, below=below)
     for is_consul in (True, False):
         found += served(programs, directory / "quorate", is_consul)
-    return found
+    return found + openssl_files.outcomes(programs, directory / "openssl")
 
 
 def served(programs: dict[str, str], below: pathlib.Path, is_consul: bool) -> list[tuple[str, bool]]:

@@ -95,10 +95,14 @@ impl Server {
     /// Serves one connection.
     async fn run(self: Arc<Self>, mut stream: Box<dyn Stream>, peer: IpAddr) {
         if let Some(tls) = &self.tls {
-            let Ok(Ok(secured)) = timeout(HEAD_TIMEOUT, tls.accept(stream)).await else {
-                return tracing::debug!(%peer, "a TLS handshake with the failover API failed");
+            let handshake = timeout(HEAD_TIMEOUT, tls.accept(stream)).await;
+            stream = match handshake.unwrap_or_else(|late| Err(late.into())) {
+                Ok(secured) => Box::new(secured),
+                Err(error) => {
+                    let error = quorate_tls::explain_io(&error);
+                    return tracing::debug!(%peer, %error, "a TLS handshake with the failover API failed");
+                }
             };
-            stream = Box::new(secured);
         }
         let service = service_fn(move |request| {
             let server = self.clone();

@@ -65,7 +65,10 @@ async fn begin(server: &Shared, arrival: Arrival, peer: Peer) -> Option<Stream> 
     let handshake_timeout = server.in_force().terms.handshake_timeout;
     match tokio::time::timeout(handshake_timeout, arrival.open()).await {
         Ok(Ok(stream)) => return Some(stream),
-        Ok(Err(error)) => tracing::debug!(%error, ?peer, "a connection failed before its first request"),
+        Ok(Err(error)) => {
+            let error = quorate_tls::explain_io(&error);
+            tracing::debug!(%error, ?peer, "a connection failed before its first request");
+        }
         Err(_) => tracing::debug!(?peer, "a client took too long for the TLS handshake"),
     }
     None

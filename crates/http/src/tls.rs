@@ -1,24 +1,19 @@
-//! TLS: certificates from files, and how it is spoken.
+//! HTTPS: a server's certificates, from files that can be read again.
 //!
 //! The files are read at the start and by [`Tls::replace`]; open connections keep what they started with. If the files
 //! can't be read by then, the old certificates stay in use.
-//!
-//! `ring` is the only cryptography in this workspace.
-
-mod files;
 
 use std::path::PathBuf;
 use std::sync::{Arc, PoisonError, RwLock};
 
-use rustls::crypto::{CryptoProvider, ring};
-use rustls::server::{ClientHello, ResolvesServerCert, ServerConfig, WebPkiClientVerifier};
-use rustls::sign::{CertifiedKey, SingleCertAndKey};
-use rustls::{RootCertStore, SupportedProtocolVersion};
+pub use quorate_tls::files::FileError as TlsError;
+pub use quorate_tls::{CipherSuite, TlsVersion};
+use quorate_tls::{Roots, Setup, files};
+use rustls::server::{ClientHello, ResolvesServerCert, ServerConfig};
+use rustls::sign::CertifiedKey;
 use tokio::net::TcpStream;
 use tokio_rustls::TlsAcceptor;
 use tokio_rustls::server::TlsStream;
-
-pub use self::files::{TlsError, authorities, own_certificate};
 
 /// Where the certificates are, and how TLS is spoken.
 #[derive(Clone, Debug, PartialEq, Eq)]
@@ -40,54 +35,6 @@ pub struct TlsFiles {
     pub version_min: TlsVersion,
     /// The accepted cipher suites of TLS 1.2; empty for all.
     pub cipher_suites: Vec<CipherSuite>,
-}
-
-/// A version of TLS.
-#[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub enum TlsVersion {
-    /// 1.2
-    V1_2,
-    /// 1.3
-    V1_3,
-}
-
-impl TlsVersion {
-    /// This version and all later ones.
-    pub fn and_later(self) -> Vec<&'static SupportedProtocolVersion> {
-        match self {
-            Self::V1_2 => vec![&rustls::version::TLS12, &rustls::version::TLS13],
-            Self::V1_3 => vec![&rustls::version::TLS13],
-        }
-    }
-}
-
-/// A cipher suite of TLS 1.2.
-#[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub struct CipherSuite(rustls::CipherSuite);
-
-impl CipherSuite {
-    /// The suite with this IANA name, if it is supported.
-    pub fn by_name(name: &str) -> Option<Self> {
-        // The older names of these two lack the hash.
-        let name = match name {
-            "TLS_ECDHE_ECDSA_WITH_CHACHA20_POLY1305" => "TLS_ECDHE_ECDSA_WITH_CHACHA20_POLY1305_SHA256",
-            "TLS_ECDHE_RSA_WITH_CHACHA20_POLY1305" => "TLS_ECDHE_RSA_WITH_CHACHA20_POLY1305_SHA256",
-            name => name,
-        };
-        let suites = ring::ALL_CIPHER_SUITES.iter().filter(|suite| suite.tls13().is_none());
-        suites.map(|suite| suite.suite()).find(|suite| suite.as_str() == Some(name)).map(Self)
-    }
-}
-
-/// The cryptography, with the suites of TLS 1.3 and these of TLS 1.2; with all if there are none.
-pub fn provider(suites: &[CipherSuite]) -> CryptoProvider {
-    let mut provider = ring::default_provider();
-    if !suites.is_empty() {
-        provider
-            .cipher_suites
-            .retain(|known| known.tls13().is_some() || suites.iter().any(|wanted| wanted.0 == known.suite()));
-    }
-    provider
 }
 
 /// TLS on the server's side.
@@ -153,33 +100,21 @@ impl ResolvesServerCert for Tls {
     }
 }
 
-fn read(files: &TlsFiles) -> Result<Current, TlsError> {
-    let provider = Arc::new(provider(&files.cipher_suites));
-    let (certificate, _) = own_certificate(&files.certificate_file, &files.key_file, &provider)?;
-    let expires_at = expiry(&certificate);
-    let builder = ServerConfig::builder_with_provider(provider.clone());
-    let builder = builder.with_protocol_versions(&files.version_min.and_later());
-    let builder = builder.map_err(|error| TlsError::new(&files.certificate_file, error))?;
-    let builder = if files.verify_clients {
-        let mut roots = RootCertStore::empty();
-        roots.add_parsable_certificates(authorities(
-            files.authority_file.as_deref(),
-            files.authority_directory.as_deref(),
-        )?);
-        roots.add_parsable_certificates(authorities(files.issuer_file.as_deref(), None)?);
-        let culprit = files.authority_file.as_ref().or(files.authority_directory.as_ref());
-        let verifier = WebPkiClientVerifier::builder_with_provider(Arc::new(roots), provider).build();
-        let wrong = |error| TlsError::new(culprit.unwrap_or(&files.certificate_file), error);
-        builder.with_client_cert_verifier(verifier.map_err(wrong)?)
-    } else {
-        builder.with_no_client_auth()
-    };
-    let mut config = builder.with_cert_resolver(Arc::new(SingleCertAndKey::from(certificate)));
+fn read(from: &TlsFiles) -> Result<Current, TlsError> {
+    let own = files::own_certificate(&from.certificate_file, &from.key_file)?;
+    let clients = from.verify_clients.then(|| from.client_roots()).transpose()?;
+    let setup = Setup { version_min: from.version_min, cipher_suites: from.cipher_suites.clone(), ..Setup::default() };
+    let mut config = setup.server(own.resolver(), clients.map(Arc::new));
     config.alpn_protocols = vec![b"h2".to_vec(), b"http/1.1".to_vec()];
-    Ok(Current { files: Arc::new(files.clone()), config: Arc::new(config), expires_at })
+    let expires_at = quorate_tls::expires_at(own.certificate());
+    Ok(Current { files: Arc::new(from.clone()), config: Arc::new(config), expires_at })
 }
 
-fn expiry(certificate: &CertifiedKey) -> Option<i64> {
-    let (_, certificate) = x509_parser::parse_x509_certificate(certificate.cert.first()?).ok()?;
-    Some(certificate.validity().not_after.timestamp())
+impl TlsFiles {
+    /// Reads the CAs of clients.
+    pub fn client_roots(&self) -> Result<Roots, TlsError> {
+        let mut roots = files::roots(self.authority_file.as_deref(), self.authority_directory.as_deref())?;
+        roots.append(files::roots(self.issuer_file.as_deref(), None)?);
+        Ok(roots)
+    }
 }

@@ -5,6 +5,7 @@ use std::net::SocketAddr;
 
 use quorate_base::Host;
 use quorate_base::network::Stream;
+use quorate_tls::explain_io;
 use quorate_topology::{InstanceKey, Symptom, Version};
 use rustls::pki_types::ServerName;
 use tokio::io::{AsyncReadExt, AsyncWriteExt};
@@ -131,7 +132,8 @@ impl Link {
         let name = ServerName::try_from(key.host().to_owned());
         let name = name.map_err(|_| Failure::new(Symptom::Untried, "no certificate can have this name"))?;
         // It has greeted us, so it lives, even if it hangs up now.
-        let stream = connector.connect(name, self.stream).await.map_err(|error| format!("TLS: {error}"))?;
+        let stream =
+            connector.connect(name, self.stream).await.map_err(|error| format!("TLS: {}", explain_io(&error)))?;
         Ok(Self::new(Box::new(stream), self.sequence))
     }
 

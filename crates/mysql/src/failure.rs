@@ -41,7 +41,7 @@ impl From<io::Error> for Failure {
     fn from(error: io::Error) -> Self {
         match error.kind() {
             io::ErrorKind::UnexpectedEof => Self::new(Symptom::Gone, "the connection was closed"),
-            _ => Self::new(symptom_of_io(&error), error.to_string()),
+            _ => Self::new(symptom_of_io(&error), quorate_tls::explain_io(&error)),
         }
     }
 }

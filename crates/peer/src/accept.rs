@@ -62,7 +62,7 @@ pub(crate) enum NotAccepted {
 impl From<GreetError> for NotAccepted {
     fn from(error: GreetError) -> Self {
         match error {
-            GreetError::Tls(error) => Self::Tls(error.to_string()),
+            GreetError::Tls(_) => Self::Tls(error.to_string()),
             error => Self::Failed(error),
         }
     }

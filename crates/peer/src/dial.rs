@@ -157,7 +157,7 @@ fn check_identity(found: &Identity, target: &Target) -> Result<(), DialProblem> 
 impl From<GreetError> for DialProblem {
     fn from(error: GreetError) -> Self {
         match error {
-            GreetError::Tls(error) => Self::Tls(error.to_string()),
+            GreetError::Tls(_) => Self::Tls(error.to_string()),
             GreetError::Closed => Self::NotGreeted(format!("{error}; it may not be a Quorate server")),
             error => Self::NotGreeted(error.to_string()),
         }

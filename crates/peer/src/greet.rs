@@ -10,7 +10,7 @@ use crate::wire::{GREETING_HEAD_BYTES, Greeting, GreetingHead, Malformed};
 /// Why there is no greeting.
 #[derive(Debug, thiserror::Error)]
 pub(crate) enum GreetError {
-    #[error("{0}")]
+    #[error("{}", quorate_tls::explain(.0))]
     Tls(rustls::Error),
     #[error("it closed the connection without sending anything")]
     Closed,
@@ -26,7 +26,7 @@ impl From<io::Error> for GreetError {
             return Self::Closed;
         }
         // The library wraps its errors. A certificate that the other side refuses is reported by the first read.
-        match error.get_ref().and_then(|error| error.downcast_ref::<rustls::Error>()) {
+        match quorate_tls::tls_error(&error) {
             Some(error) => Self::Tls(error.clone()),
             None => Self::Broken(error),
         }

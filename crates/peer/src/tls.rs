@@ -18,17 +18,12 @@ use std::{fmt, io};
 
 use quorate_base::network::Stream;
 use quorate_base::{Host, WallClock};
-use rustls::client::danger::{HandshakeSignatureValid, ServerCertVerified, ServerCertVerifier};
-use rustls::client::{Resumption, verify_server_cert_signed_by_trust_anchor, verify_server_name};
-use rustls::crypto::{CryptoProvider, WebPkiSupportedAlgorithms, ring, verify_tls12_signature, verify_tls13_signature};
-use rustls::pki_types::{CertificateDer, PrivateKeyDer, ServerName, UnixTime};
-use rustls::server::danger::ClientCertVerifier;
-use rustls::server::{ParsedCertificate, WebPkiClientVerifier};
-use rustls::sign::{CertifiedKey, SingleCertAndKey};
+use quorate_tls::{CipherSuite, OwnCertificate, Purpose, Refusal, Roots, Setup, TlsVersion, Trust};
+use rustls::client::Resumption;
+use rustls::pki_types::{CertificateDer, ServerName, UnixTime};
+use rustls::sign::SingleCertAndKey;
 use rustls::time_provider::TimeProvider;
-use rustls::{
-    ClientConfig, DigitallySignedStruct, RootCertStore, ServerConfig, SignatureScheme, SupportedProtocolVersion,
-};
+use rustls::{ClientConfig, ServerConfig};
 use tokio::sync::Notify;
 use tokio_rustls::{TlsAcceptor, TlsConnector};
 
@@ -38,7 +33,7 @@ pub struct TlsSettings {
     /// The certificate that this node presents. Without it, it accepts only plain connections.
     pub own: Option<OwnCertificate>,
     /// Who signs the certificates of other nodes.
-    pub authorities: Vec<CertificateDer<'static>>,
+    pub authorities: Roots,
     /// Whether other nodes must use TLS and present a certificate.
     pub verify_incoming: bool,
     /// Whether to use TLS to reach other nodes, which must present a certificate.
@@ -46,19 +41,10 @@ pub struct TlsSettings {
     /// The name that the certificates of servers must be valid for: `server.DATACENTER.DOMAIN` if
     /// `verify_server_hostname` is set. That implies `verify_outgoing`.
     pub server_name: Option<String>,
-    /// The versions of TLS that are spoken.
-    pub versions: Vec<&'static SupportedProtocolVersion>,
-    /// The cryptography, with the cipher suites that may be used.
-    pub provider: CryptoProvider,
-}
-
-/// A certificate with its key.
-#[derive(Debug)]
-pub struct OwnCertificate {
-    /// The certificate, followed by its intermediates.
-    pub chain: Vec<CertificateDer<'static>>,
-    /// Its key.
-    pub key: PrivateKeyDer<'static>,
+    /// The oldest version of TLS that is spoken.
+    pub version_min: TlsVersion,
+    /// The cipher suites of TLS 1.2; empty for all.
+    pub cipher_suites: Vec<CipherSuite>,
 }
 
 impl Default for TlsSettings {
@@ -66,12 +52,12 @@ impl Default for TlsSettings {
     fn default() -> Self {
         Self {
             own: None,
-            authorities: Vec::new(),
+            authorities: Roots::default(),
             verify_incoming: false,
             verify_outgoing: false,
             server_name: None,
-            versions: rustls::DEFAULT_VERSIONS.to_vec(),
-            provider: ring::default_provider(),
+            version_min: TlsVersion::V1_2,
+            cipher_suites: Vec::new(),
         }
     }
 }
@@ -88,9 +74,6 @@ pub enum TlsError {
     /// The name is not a DNS name.
     #[error("{0:?} is not a name that a certificate can be valid for")]
     Name(String),
-    /// The certificate, its key or an authority can't be used.
-    #[error("{0}")]
-    Unusable(String),
 }
 
 /// How TLS is used between nodes, now.
@@ -117,9 +100,7 @@ pub(crate) struct Current {
 /// A server's side of TLS.
 struct Incoming {
     certificate: Arc<SingleCertAndKey>,
-    /// Checks callers against the configured authorities; `None` if callers are not checked.
-    verifier: Option<Arc<dyn ClientCertVerifier>>,
-    /// Made of those two.
+    /// Checks callers against the configured authorities, if they are checked.
     config: Arc<ServerConfig>,
 }
 
@@ -137,10 +118,8 @@ impl Tls {
     }
 
     /// Presents a certificate that the servers have issued, on new connections and instead of a configured one.
-    pub fn present(&self, issued: &OwnCertificate) -> Result<(), TlsError> {
-        let issued = self.current().parts.resolver(issued)?;
-        *self.issued.write().unwrap_or_else(PoisonError::into_inner) = Some(issued);
-        Ok(())
+    pub fn present(&self, issued: &OwnCertificate) {
+        *self.issued.write().unwrap_or_else(PoisonError::into_inner) = Some(issued.resolver());
     }
 
     /// Waits for the next time that a server refuses this node's certificate.
@@ -179,21 +158,19 @@ impl Current {
         if authorities.is_empty() && (verify_incoming || is_outgoing) {
             return Err(TlsError::NoAuthority);
         }
-        let mut roots = RootCertStore::empty();
-        for authority in authorities {
-            roots.add(authority).map_err(unusable)?;
-        }
         if own.is_none() && verify_incoming {
             return Err(TlsError::NoCertificate);
         }
-        let parts = Parts {
-            roots: Arc::new(roots),
-            provider: Arc::new(settings.provider),
-            versions: settings.versions,
-            clock: Arc::new(Clock(wall.clone())),
-        };
-        let incoming = own.as_ref().map(|own| parts.incoming(own, verify_incoming)).transpose()?;
-        let outgoing = is_outgoing.then(|| parts.outgoing(own, server_name.clone())).transpose()?;
+        let clock = Arc::new(Clock(wall.clone()));
+        let setup =
+            Setup { version_min: settings.version_min, cipher_suites: settings.cipher_suites, clock: clock.clone() };
+        let parts = Parts { roots: Arc::new(authorities), setup, clock };
+        let incoming = own.as_ref().map(OwnCertificate::resolver).map(|certificate| Incoming {
+            config: parts.server_config(certificate.clone(), verify_incoming.then(|| parts.roots.clone())),
+            certificate,
+        });
+        let trust = if server_name.is_some() { Trust::Verified } else { Trust::AnyName };
+        let outgoing = is_outgoing.then(|| parts.client_config(own.as_ref(), trust(parts.roots.clone())));
         Ok(Self { parts, incoming, is_required: verify_incoming, outgoing, server_name })
     }
 
@@ -236,113 +213,66 @@ impl Current {
         issuers: Vec<CertificateDer<'static>>,
     ) -> io::Result<(Box<dyn Stream>, Option<String>)> {
         let Some(incoming) = &self.incoming else { return Ok((stream, None)) };
-        let config = match incoming.verifier.is_some() && !issuers.is_empty() {
-            true => self.parts.trusting(incoming, issuers).map_err(io::Error::other)?,
+        let config = match self.is_required && !issuers.is_empty() {
+            true => self.parts.trusting(incoming, issuers),
             false => incoming.config.clone(),
         };
         let stream = TlsAcceptor::from(config).accept(stream).await?;
         let chain = stream.get_ref().1.peer_certificates().unwrap_or_default();
-        let doubt = incoming.verifier.as_deref().and_then(|verifier| self.check_server(verifier, chain).err());
+        let doubt = if self.is_required { self.check_server(chain).err() } else { None };
         Ok((Box::new(stream), doubt))
     }
 
     /// Does the TLS handshake on a stream that was accepted here, without asking for a certificate.
     pub(crate) async fn accept_anybody(&self, stream: Box<dyn Stream>) -> io::Result<Box<dyn Stream>> {
         let incoming = self.incoming.as_ref().ok_or_else(|| io::Error::other(TlsError::NoCertificate))?;
-        let config = self.parts.server_config(incoming.certificate.clone(), None).map_err(io::Error::other)?;
+        let config = self.parts.server_config(incoming.certificate.clone(), None);
         Ok(Box::new(TlsAcceptor::from(config).accept(stream).await?))
     }
 
-    /// Whether a caller's certificate may be a server's. `configured` knows only the configured authorities.
-    fn check_server(&self, configured: &dyn ClientCertVerifier, chain: &[CertificateDer<'_>]) -> Result<(), String> {
+    /// Whether a caller's certificate may be a server's. Only the configured authorities count here.
+    fn check_server(&self, chain: &[CertificateDer<'_>]) -> Result<(), String> {
         let (certificate, intermediates) = chain.split_first().ok_or("it has no certificate")?;
-        let verified = configured.verify_client_cert(certificate, intermediates, self.parts.clock.now());
-        verified.map_err(|_| "its certificate was issued to a client agent")?;
-        let Some(name) = &self.server_name else { return Ok(()) };
-        let named = ParsedCertificate::try_from(certificate).and_then(|parsed| verify_server_name(&parsed, name));
-        named.map_err(|_| format!("its certificate is not valid for {}, as a server's must be", name.to_str()))
+        let verify =
+            |name| self.parts.roots.verify(certificate, intermediates, Purpose::Client, name, self.parts.clock.now());
+        match verify(self.server_name.as_ref()) {
+            Ok(()) => Ok(()),
+            Err(Refusal::WrongName { wanted, .. } | Refusal::CommonNameOnly(wanted)) if verify(None).is_ok() => {
+                Err(format!("its certificate is not valid for {wanted}, as a server's must be"))
+            }
+            Err(_) => Err("its certificate was issued to a client agent".to_owned()),
+        }
     }
-}
-
-fn unusable(error: impl fmt::Display) -> TlsError {
-    TlsError::Unusable(error.to_string())
 }
 
 /// What both directions have in common.
 struct Parts {
-    roots: Arc<RootCertStore>,
-    provider: Arc<CryptoProvider>,
-    versions: Vec<&'static SupportedProtocolVersion>,
+    /// The configured authorities.
+    roots: Arc<Roots>,
+    setup: Setup,
     clock: Arc<Clock>,
 }
 
 impl Parts {
-    /// Presents the certificate, which must contain the public half of the key. The library's own check of that refuses
-    /// X.509 version 1. A node may have such a certificate for HTTPS, and never be asked for it here.
-    fn resolver(&self, own: &OwnCertificate) -> Result<Arc<SingleCertAndKey>, TlsError> {
-        let key = self.provider.key_provider.load_private_key(own.key.clone_key()).map_err(unusable)?;
-        let certificate = own.chain.first().ok_or_else(|| unusable("there is a key, but no certificate"))?;
-        if key.public_key().is_some_and(|public| !certificate.windows(public.len()).any(|bytes| bytes == &*public)) {
-            return Err(unusable("the key does not belong to the certificate"));
-        }
-        Ok(Arc::new(CertifiedKey::new(own.chain.clone(), key).into()))
-    }
-
-    fn incoming(&self, own: &OwnCertificate, verify: bool) -> Result<Incoming, TlsError> {
-        let certificate = self.resolver(own)?;
-        let verifier = verify.then(|| self.verifier(self.roots.clone())).transpose()?;
-        Ok(Incoming { config: self.server_config(certificate.clone(), verifier.clone())?, certificate, verifier })
-    }
-
     /// A server's side that accepts callers from the configured authorities, and from these.
-    fn trusting(
-        &self,
-        incoming: &Incoming,
-        issuers: Vec<CertificateDer<'static>>,
-    ) -> Result<Arc<ServerConfig>, TlsError> {
-        let mut roots = RootCertStore::clone(&self.roots);
-        roots.add_parsable_certificates(issuers);
-        self.server_config(incoming.certificate.clone(), Some(self.verifier(Arc::new(roots))?))
+    fn trusting(&self, incoming: &Incoming, issuers: Vec<CertificateDer<'static>>) -> Arc<ServerConfig> {
+        let mut roots = Roots::clone(&self.roots);
+        roots.extend(issuers);
+        self.server_config(incoming.certificate.clone(), Some(Arc::new(roots)))
     }
 
-    fn verifier(&self, roots: Arc<RootCertStore>) -> Result<Arc<dyn ClientCertVerifier>, TlsError> {
-        WebPkiClientVerifier::builder_with_provider(roots, self.provider.clone()).build().map_err(unusable)
-    }
-
-    fn server_config(
-        &self,
-        certificate: Arc<SingleCertAndKey>,
-        verifier: Option<Arc<dyn ClientCertVerifier>>,
-    ) -> Result<Arc<ServerConfig>, TlsError> {
-        let builder = ServerConfig::builder_with_details(self.provider.clone(), self.clock.clone());
-        let builder = builder.with_protocol_versions(&self.versions).map_err(unusable)?;
-        let builder = match verifier {
-            Some(verifier) => builder.with_client_cert_verifier(verifier),
-            None => builder.with_no_client_auth(),
-        };
-        let mut config = builder.with_cert_resolver(certificate);
+    fn server_config(&self, certificate: Arc<SingleCertAndKey>, callers: Option<Arc<Roots>>) -> Arc<ServerConfig> {
+        let mut config = self.setup.server(certificate, callers);
         // Connections are long-lived, so nothing is gained by resuming old ones.
         config.send_tls13_tickets = 0;
         config.session_storage = Arc::new(rustls::server::NoServerSessionStorage {});
-        Ok(Arc::new(config))
+        Arc::new(config)
     }
 
-    fn outgoing(
-        &self,
-        own: Option<OwnCertificate>,
-        name: Option<ServerName<'static>>,
-    ) -> Result<Arc<ClientConfig>, TlsError> {
-        let algorithms = self.provider.signature_verification_algorithms;
-        let verifier = Arc::new(ServerVerifier { roots: self.roots.clone(), algorithms, name });
-        let builder = ClientConfig::builder_with_details(self.provider.clone(), self.clock.clone());
-        let builder = builder.with_protocol_versions(&self.versions).map_err(unusable)?;
-        let builder = builder.dangerous().with_custom_certificate_verifier(verifier);
-        let mut config = match own {
-            Some(own) => builder.with_client_cert_resolver(self.resolver(&own)?),
-            None => builder.with_no_client_auth(),
-        };
+    fn client_config(&self, own: Option<&OwnCertificate>, trust: Trust) -> Arc<ClientConfig> {
+        let mut config = self.setup.client(trust, own.map(|own| own.resolver() as _));
         config.resumption = Resumption::disabled();
-        Ok(Arc::new(config))
+        Arc::new(config)
     }
 }
 
@@ -364,55 +294,5 @@ impl fmt::Debug for Clock {
 impl TimeProvider for Clock {
     fn current_time(&self) -> Option<UnixTime> {
         Some(self.now())
-    }
-}
-
-/// Accepts the certificates that our authorities have signed and, if there is a name, are valid for it. The library's
-/// own verifier always wants a name.
-#[derive(Debug)]
-struct ServerVerifier {
-    roots: Arc<RootCertStore>,
-    algorithms: WebPkiSupportedAlgorithms,
-    name: Option<ServerName<'static>>,
-}
-
-impl ServerCertVerifier for ServerVerifier {
-    fn verify_server_cert(
-        &self,
-        certificate: &CertificateDer<'_>,
-        intermediates: &[CertificateDer<'_>],
-        _: &ServerName<'_>,
-        _: &[u8],
-        now: UnixTime,
-    ) -> Result<ServerCertVerified, rustls::Error> {
-        let certificate = ParsedCertificate::try_from(certificate)?;
-        let algorithms = self.algorithms.all;
-        verify_server_cert_signed_by_trust_anchor(&certificate, &self.roots, intermediates, now, algorithms)?;
-        if let Some(name) = &self.name {
-            verify_server_name(&certificate, name)?;
-        }
-        Ok(ServerCertVerified::assertion())
-    }
-
-    fn verify_tls12_signature(
-        &self,
-        message: &[u8],
-        certificate: &CertificateDer<'_>,
-        signed: &DigitallySignedStruct,
-    ) -> Result<HandshakeSignatureValid, rustls::Error> {
-        verify_tls12_signature(message, certificate, signed, &self.algorithms)
-    }
-
-    fn verify_tls13_signature(
-        &self,
-        message: &[u8],
-        certificate: &CertificateDer<'_>,
-        signed: &DigitallySignedStruct,
-    ) -> Result<HandshakeSignatureValid, rustls::Error> {
-        verify_tls13_signature(message, certificate, signed, &self.algorithms)
-    }
-
-    fn supported_verify_schemes(&self) -> Vec<SignatureScheme> {
-        self.algorithms.supported_schemes()
     }
 }

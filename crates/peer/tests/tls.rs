@@ -11,11 +11,14 @@ use futures_util::future::BoxFuture;
 use quorate_base::Host;
 use quorate_base::metrics::Registry;
 use quorate_peer::*;
+use quorate_tls::Roots;
 use rcgen::{BasicConstraints, CertificateParams, DnType, ExtendedKeyUsagePurpose, IsCa, Issuer, KeyPair};
 use rustls::pki_types::CertificateDer;
 use support::*;
 
 const SERVER_NAME: &str = "server.dc1.consul";
+const WRONG_NAME: &str = "certificate is valid for client.dc1.consul, not server.dc1.consul";
+const UNKNOWN_CA: &str = "x509: certificate signed by unknown authority; add the certificate of its CA to ca_file";
 
 /// An authority that signs certificates.
 struct Authority {
@@ -38,14 +41,14 @@ impl Authority {
         let mut params = CertificateParams::new([name.to_owned()]).unwrap();
         params.extended_key_usages = vec![ExtendedKeyUsagePurpose::ServerAuth, ExtendedKeyUsagePurpose::ClientAuth];
         let certificate = params.signed_by(&key, &self.issuer).unwrap();
-        OwnCertificate { chain: vec![certificate.der().clone()], key: key.into() }
+        OwnCertificate::new(vec![certificate.der().clone()], &key.into()).unwrap()
     }
 
     /// All that can be verified is verified.
     fn strict(&self, name: &str) -> TlsSettings {
         TlsSettings {
             own: Some(self.sign(name)),
-            authorities: vec![self.certificate.clone()],
+            authorities: Roots::from_iter([self.certificate.clone()]),
             verify_incoming: true,
             verify_outgoing: true,
             server_name: Some(SERVER_NAME.to_owned()),
@@ -96,28 +99,31 @@ async fn both_sides_verify_each_other() {
     assert!(error.ends_with(expected), "{error}");
     // And not for a server.
     let error = try_call(ours.strict(agent), ours.strict(agent), Role::Client).await.unwrap_err();
-    assert!(error.contains("TLS failed: invalid peer certificate: certificate not valid for name"), "{error}");
+    assert!(error.starts_with("TLS failed: ") && error.contains(WRONG_NAME), "{error}");
 }
 
 #[tokio::test]
 async fn strangers_are_refused() {
     let (ours, theirs) = (Authority::new("ours"), Authority::new("theirs"));
     let error = try_call(theirs.strict(SERVER_NAME), ours.strict(SERVER_NAME), Role::Server).await.unwrap_err();
-    assert_eq!(error, "TLS failed: invalid peer certificate: UnknownIssuer");
+    assert!(error.starts_with("TLS failed: ") && error.contains(UNKNOWN_CA), "{error}");
     let careless = || TlsSettings { own: Some(theirs.sign(SERVER_NAME)), ..ours.strict(SERVER_NAME) };
     let error = try_call(ours.strict(SERVER_NAME), careless(), Role::Server).await.unwrap_err();
-    assert!(error.starts_with("TLS failed: received fatal alert: "), "{error}");
+    assert!(error.starts_with("TLS failed: remote error: tls: unknown certificate authority; "), "{error}");
     let anonymous = || TlsSettings { own: None, verify_incoming: false, ..ours.strict(SERVER_NAME) };
     let error = try_call(ours.strict(SERVER_NAME), anonymous(), Role::Client).await.unwrap_err();
-    assert!(error.starts_with("TLS failed: received fatal alert: "), "{error}");
+    assert!(error.starts_with("TLS failed: remote error: tls: certificate required; "), "{error}");
 }
 
 #[tokio::test]
 async fn one_port_serves_plain_and_tls_unless_it_verifies() {
     let ours = Authority::new("ours");
     let offered = || TlsSettings { own: Some(ours.sign("any.name")), ..TlsSettings::default() };
-    let any_name =
-        || TlsSettings { authorities: vec![ours.certificate.clone()], verify_outgoing: true, ..TlsSettings::default() };
+    let any_name = || TlsSettings {
+        authorities: Roots::from_iter([ours.certificate.clone()]),
+        verify_outgoing: true,
+        ..TlsSettings::default()
+    };
     assert_eq!(try_call(offered(), TlsSettings::default(), Role::Server).await, Ok(()));
     assert_eq!(try_call(offered(), any_name(), Role::Server).await, Ok(()));
     assert_eq!(
@@ -141,7 +147,7 @@ async fn certificates_are_replaced_in_service() {
     let open = connect();
     assert!(open.call(&to, call(ECHO, "")).await.is_ok());
 
-    let broken = TlsSettings { authorities: Vec::new(), ..new.strict(SERVER_NAME) };
+    let broken = TlsSettings { authorities: Roots::default(), ..new.strict(SERVER_NAME) };
     assert_eq!(Tls::new(&Host::real(), broken).err(), Some(TlsError::NoAuthority));
 
     server_tls.replace(&tls(new.strict(SERVER_NAME)));
@@ -211,20 +217,20 @@ async fn without_a_certificate_a_node_can_enrol_and_do_nothing_else() {
 
     let client = node(Identity { role: Role::Client, ..identity(1) }, caller.clone());
     let ((), called) = tokio::join!(caller.refused(), client.call(&to, call(ECHO, "")));
-    assert!(called.unwrap_err().to_string().contains("received fatal alert: CertificateRequired"));
+    assert!(called.unwrap_err().to_string().contains("remote error: tls: certificate required"));
 
     let (_server, to) = serve_with(tls(ours.strict(SERVER_NAME)));
     assert!(problem(&to, b"please").await.to_string().contains("this server issues no certificates"));
     // The request has a secret, which only a server may see.
     let (_server, to) = serve_issuing(ours.strict("client.dc1.consul"), &issuer);
-    assert!(problem(&to, b"please").await.to_string().contains("certificate not valid for name"));
+    assert!(problem(&to, b"please").await.to_string().contains(WRONG_NAME));
 }
 
 #[tokio::test]
 async fn an_issued_certificate_is_never_a_servers_whatever_its_name() {
     let (ours, issuer) = (Authority::new("ours"), Authority::new("issuer"));
     let issued = without_certificate(&ours);
-    issued.present(&issuer.sign(SERVER_NAME)).unwrap();
+    issued.present(&issuer.sign(SERVER_NAME));
     issued.replace(&without_certificate(&ours));
     let try_call = async |to: &Target, role, tls: &Arc<Tls>| {
         let called = node(Identity { role, ..identity(1) }, tls.clone()).call(to, call(ECHO, "")).await;
@@ -239,7 +245,7 @@ async fn an_issued_certificate_is_never_a_servers_whatever_its_name() {
     }
     let impostor = TlsSettings { own: Some(issuer.sign(SERVER_NAME)), ..ours.strict(SERVER_NAME) };
     let (_server, to) = serve_issuing(impostor, &issuer);
-    assert!(try_call(&to, Role::Client, &issued).await.unwrap_err().ends_with("UnknownIssuer"));
+    assert!(try_call(&to, Role::Client, &issued).await.unwrap_err().contains(UNKNOWN_CA));
 }
 
 #[test]
@@ -253,7 +259,25 @@ fn settings_that_make_no_sense_are_refused() {
         error(TlsSettings { server_name: Some(name.clone()), ..ours.strict(SERVER_NAME) }),
         TlsError::Name(name)
     );
-    let mixed = OwnCertificate { key: ours.sign("other").key, ..ours.sign(SERVER_NAME) };
-    let mixed = TlsSettings { own: Some(mixed), ..ours.strict(SERVER_NAME) };
-    assert!(matches!(error(mixed), TlsError::Unusable(_)));
+}
+
+#[tokio::test]
+async fn all_nodes_may_share_one_certificate_that_is_its_own_ca() {
+    let shared = || {
+        let (key, mut params) =
+            (KeyPair::generate().unwrap(), CertificateParams::new([SERVER_NAME.to_owned()]).unwrap());
+        params.is_ca = IsCa::Ca(BasicConstraints::Unconstrained);
+        OwnCertificate::new(vec![params.self_signed(&key).unwrap().der().clone()], &key.into()).unwrap()
+    };
+    let settings = |own: &OwnCertificate, trusted: &OwnCertificate| TlsSettings {
+        own: Some(own.clone()),
+        authorities: Roots::from_iter([trusted.certificate().clone()]),
+        ..Authority::new("unused").strict(SERVER_NAME)
+    };
+    let (ours, theirs) = (shared(), shared());
+    assert_eq!(try_call(settings(&ours, &ours), settings(&ours, &ours), Role::Server).await, Ok(()));
+    let error = try_call(settings(&ours, &ours), settings(&theirs, &ours), Role::Server).await.unwrap_err();
+    assert!(error.contains("unknown certificate authority"), "{error}");
+    let error = try_call(settings(&theirs, &ours), settings(&ours, &ours), Role::Server).await.unwrap_err();
+    assert!(error.contains(UNKNOWN_CA), "{error}");
 }

@@ -1,4 +1,4 @@
-//! `quorate tls`: its files, and an agent that uses them.
+//! `quorate tls`: its files, and an agent that uses them. And what agents make of OpenSSL's files.
 
 mod running;
 
@@ -6,9 +6,10 @@ use std::os::unix::fs::PermissionsExt as _;
 use std::process::Command;
 use std::slice;
 
+use nix::sys::signal::Signal;
 use running::commands::{run, text};
 use running::requests::metric;
-use running::{Agent, QUORATE, Scratch, free_port};
+use running::{Agent, QUORATE, RUNNING, Scratch, free_port, wait_until};
 
 /// Runs `quorate tls` in a directory; returns exit code, output and errors.
 fn tls(scratch: &Scratch, line: &str) -> (Option<i32>, String, String) {
@@ -108,4 +109,120 @@ fn mistakes_are_refused_and_leave_no_files() {
         assert_eq!(tls(&scratch, line), (Some(1), String::new(), said.to_owned()), "{line}");
     }
     assert_eq!(std::fs::read_dir(&scratch.0).unwrap().count(), 0);
+}
+
+/// Where `crates/tls/testdata/make-files` puts its files.
+const FILES: &str = concat!(env!("CARGO_MANIFEST_DIR"), "/../tls/testdata/files");
+
+/// The settings of a node that verifies both directions with these files.
+fn verifying(ca: &str, certificate: &str, key: &str) -> String {
+    format!(
+        r#"ca_file = "{FILES}/{ca}.pem" cert_file = "{FILES}/{certificate}.pem" key_file = "{FILES}/{key}.key"
+           verify_incoming = true verify_outgoing = true bind_addr = "127.0.0.1"
+        "#
+    )
+}
+
+#[test]
+fn nodes_connect_with_a_shared_certificate_with_version_1_and_with_p521() {
+    for (ca, certificate, key) in [("shared-bare", "shared-bare", "rsa"), ("ca", "v1", "rsa"), ("ca", "p521", "p521")] {
+        let (scratch, port) = (Scratch::new(&format!("tls-{certificate}")), free_port());
+        let start = |name: &str, more: &str| {
+            let hcl = format!(
+                "{} node_name = {name:?} data_dir = {:?} {more}",
+                verifying(ca, certificate, key),
+                scratch.path(name)
+            );
+            Agent::start(&[
+                &format!("-hcl={hcl}"),
+                &format!("-serf-lan-port={}", if name == "s" { port } else { free_port() }),
+            ])
+        };
+        let server = start("s", "server = true bootstrap = true");
+        let client = start("c", &format!(r#"retry_join = ["127.0.0.1:{port}"] retry_interval = "1s""#));
+        wait_until("the client agent writes", || client.outcome(&["kv", "put", "k", certificate]).0 == Some(0));
+        assert_eq!(server.outcome(&["kv", "get", "k"]).1.trim(), certificate);
+    }
+}
+
+#[test]
+fn validate_refuses_what_other_nodes_would_and_warns_of_what_they_might() {
+    const ONE_OF_THREE: &str = "server = true bootstrap_expect = 3";
+    const NAMED: &str = "server = true bootstrap_expect = 3 verify_server_hostname = true";
+    const SOLE: &str = "server = true bootstrap_expect = 1";
+    let scratch = Scratch::new("tls-validate");
+    for (role, [ca, certificate, key], is_valid, file, words) in [
+        (NAMED, ["shared", "shared", "rsa"], true, "", ""),
+        (ONE_OF_THREE, ["ca", "v1", "rsa"], true, "", ""),
+        (NAMED, ["ca", "v1", "rsa"], false, "v1.pem", "issue it again with subjectAltName=DNS:server.dc1.consul"),
+        (NAMED, ["ca", "client", "p256"], false, "client.pem", "is valid for client.dc1.consul, not server.dc1.consul"),
+        (SOLE, ["ca", "expired", "p256"], false, "expired.pem", "it expired on 2021-01-01 at 00:00 UTC, so renew it"),
+        (SOLE, ["ca-expired", "leaf", "p256"], false, "ca-expired.pem", "it expired on 2021-01-01"),
+        (SOLE, ["ca-not-ca", "leaf", "p256"], false, "ca-not-ca.pem", "a CA needs basicConstraints=CA:TRUE"),
+        (SOLE, ["ca", "by-p256-sha1", "p256"], false, "by-p256-sha1.pem", "have it signed again with SHA-256"),
+        (SOLE, ["ca", "rsa1024", "rsa1024"], false, "rsa1024.key", "which is insecure; make a key for RSA"),
+        (SOLE, ["ca", "leaf", "encrypted"], false, "encrypted.key", "remove its passphrase"),
+        (
+            ONE_OF_THREE,
+            ["ca", "server-only", "p256"],
+            false,
+            "server-only.pem",
+            "extendedKeyUsage=serverAuth,clientAuth",
+        ),
+        (SOLE, ["ca", "server-only", "p256"], true, "server-only.pem", "extendedKeyUsage=serverAuth,clientAuth"),
+        ("", ["ca", "server-only", "p256"], false, "server-only.pem", "extendedKeyUsage=serverAuth,clientAuth"),
+        ("", ["ca", "client-only", "p256"], true, "", ""),
+        ("ports { https = 8501 }", ["ca", "client-only", "p256"], true, "client-only.pem", "HTTPS clients"),
+        (ONE_OF_THREE, ["ca", "below-middle", "p256"], false, "below-middle.pem", "those of intermediate CAs"),
+        ("", ["other", "leaf", "p256"], true, "leaf.pem", "signed by unknown authority"),
+        (ONE_OF_THREE, ["ca", "future", "p256"], true, "future.pem", "so check the clocks"),
+    ] {
+        let hcl = format!("{} {role} data_dir = {:?}", verifying(ca, certificate, key), scratch.path("data"));
+        let output = run(QUORATE, &["validate", &scratch.file("agent.hcl", &hcl)]);
+        let said = text(&output.stderr) + &text(&output.stdout);
+        assert_eq!(output.status.success(), is_valid, "{role} {certificate}: {said}");
+        assert_eq!(said.contains(FILES), !file.is_empty(), "{role} {certificate}: {said}");
+        assert!(said.contains(file) && said.contains(words), "{role} {certificate}: {said}");
+    }
+}
+
+#[test]
+fn an_expired_certificate_stops_a_reload_and_the_start_of_one_server_of_several() {
+    let scratch = Scratch::new("tls-expired");
+    let file = |certificate, servers| {
+        let role = format!("server = true bootstrap_expect = {servers} data_dir = {:?}", scratch.path("data"));
+        format!("-config-file={}", scratch.file("agent.hcl", &(verifying("ca", certificate, "p256") + &role)))
+    };
+    let refused = run(QUORATE, &["agent", &file("expired", 3)]);
+    assert!(!refused.status.success() && text(&refused.stderr).contains("so renew it"), "{refused:?}");
+    let agent = Agent::start_until(&["so renew it", RUNNING], &[&file("expired", 1)]);
+    file("leaf", 1);
+    agent.signal_and_wait(Signal::SIGHUP, "configuration reloaded");
+    file("expired", 1);
+    let (code, _, errors) = agent.outcome(&["reload"]);
+    assert!(code == Some(1) && errors.contains("so renew it"), "{errors}");
+}
+
+#[test]
+fn validate_names_the_file_for_database_servers_that_is_wrong() {
+    let scratch = Scratch::new("tls-database");
+    let validate = |ca: &str, certificate: &str, key: &str| {
+        let files =
+            format!(r#"ca_file = "{FILES}/{ca}" cert_file = "{FILES}/{certificate}" key_file = "{FILES}/{key}""#);
+        let hcl = format!(r#"failover {{ database {{ user = "u" tls = "verified" {files} }} }}"#);
+        let output = run(QUORATE, &["validate", "-dev", &scratch.file("agent.hcl", &hcl)]);
+        (output.status.success(), text(&output.stderr))
+    };
+    for (certificate, key) in [("v1.pem", "rsa.key"), ("p521.pem", "p521.key")] {
+        let (is_valid, said) = validate("ca.pem", certificate, key);
+        assert!(is_valid, "{said}");
+    }
+    for ([ca, certificate, key], words) in [
+        (["ca-expired.pem", "v1.pem", "rsa.key"], "ca-expired.pem: CA \"ca\": certificate has expired"),
+        (["ca.pem", "leaf.der", "p256.key"], "leaf.der: it contains no certificate"),
+        (["ca.pem", "v1.pem", "p256.key"], "p256.key: it is not the key of the certificate"),
+    ] {
+        let (is_valid, said) = validate(ca, certificate, key);
+        assert!(!is_valid && said.contains(words), "{said}");
+    }
 }

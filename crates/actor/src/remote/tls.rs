@@ -3,10 +3,9 @@
 use std::sync::Arc;
 use std::{fmt, io};
 
-use rustls::pki_types::pem::PemObject;
-use rustls::pki_types::{CertificateDer, PrivateKeyDer, ServerName};
-use rustls::server::WebPkiClientVerifier;
-use rustls::{ClientConfig, RootCertStore, ServerConfig};
+use quorate_tls::{OwnCertificate, Roots, Setup, TlsVersion, Trust, pem};
+use rustls::pki_types::{CertificateDer, ServerName};
+use rustls::{ClientConfig, ServerConfig};
 use tokio_rustls::{TlsAcceptor, TlsConnector};
 
 use super::network::Stream;
@@ -45,9 +44,16 @@ fn about<E: fmt::Display>(what: &'static str) -> impl Fn(E) -> TlsError {
     move |error| TlsError { what, why: error.to_string() }
 }
 
-fn certificates(pem: &[u8], what: &'static str) -> Result<Vec<CertificateDer<'static>>, TlsError> {
-    let all: Vec<_> = CertificateDer::pem_slice_iter(pem).collect::<Result<_, _>>().map_err(about(what))?;
-    if all.is_empty() { Err(about(what)("found no certificate in PEM format")) } else { Ok(all) }
+fn certificates(text: &[u8], what: &'static str) -> Result<Vec<CertificateDer<'static>>, TlsError> {
+    pem::certificates(text).map_err(|_| about(what)("found no certificate in PEM format"))
+}
+
+/// Puts the error of a handshake into words.
+fn explained(error: io::Error) -> io::Error {
+    match quorate_tls::tls_error(&error) {
+        Some(of_tls) => io::Error::new(error.kind(), quorate_tls::explain(of_tls)),
+        None => error,
+    }
 }
 
 impl Tls {
@@ -55,27 +61,12 @@ impl Tls {
     ///
     /// The certificate must be fit for both server and client authentication.
     pub fn from_pem(authorities: &[u8], chain: &[u8], key: &[u8]) -> Result<Self, TlsError> {
-        let mut roots = RootCertStore::empty();
-        for authority in certificates(authorities, "authorities")? {
-            roots.add(authority).map_err(about("authorities"))?;
-        }
-        let roots = Arc::new(roots);
+        let roots = Arc::new(Roots::from_iter(certificates(authorities, "authorities")?));
         let chain = certificates(chain, "certificate")?;
-        let key = PrivateKeyDer::from_pem_slice(key).map_err(about("key"))?;
-        let provider = Arc::new(rustls::crypto::ring::default_provider());
-        let verifier = WebPkiClientVerifier::builder_with_provider(roots.clone(), provider.clone());
-        let mut server = ServerConfig::builder_with_provider(provider.clone())
-            .with_protocol_versions(&[&rustls::version::TLS13])
-            .map_err(about("version of TLS"))?
-            .with_client_cert_verifier(verifier.build().map_err(about("authorities"))?)
-            .with_single_cert(chain.clone(), key.clone_key())
-            .map_err(about("key"))?;
-        let mut client = ClientConfig::builder_with_provider(provider)
-            .with_protocol_versions(&[&rustls::version::TLS13])
-            .map_err(about("version of TLS"))?
-            .with_root_certificates(roots)
-            .with_client_auth_cert(chain, key)
-            .map_err(about("key"))?;
+        let own = pem::private_key(key).and_then(|key| OwnCertificate::new(chain, &key)).map_err(about("key"))?;
+        let setup = Setup { version_min: TlsVersion::V1_3, ..Setup::default() };
+        let mut server = setup.server(own.resolver(), Some(roots.clone()));
+        let mut client = setup.client(Trust::Verified(roots), Some(own.resolver()));
         // gRPC, and so Proto.Actor, insists on this name. Our own wire does not look at it.
         server.alpn_protocols = vec![b"h2".to_vec()];
         client.alpn_protocols = vec![b"h2".to_vec()];
@@ -100,11 +91,11 @@ impl Tls {
             Some(name) => name.clone(),
             None => host.to_owned().try_into().map_err(|error| io::Error::new(io::ErrorKind::InvalidInput, error))?,
         };
-        Ok(Box::new(TlsConnector::from(self.client.clone()).connect(name, stream).await?))
+        Ok(Box::new(TlsConnector::from(self.client.clone()).connect(name, stream).await.map_err(explained)?))
     }
 
     pub(super) async fn accept(&self, stream: Box<dyn Stream>) -> io::Result<Box<dyn Stream>> {
-        Ok(Box::new(TlsAcceptor::from(self.server.clone()).accept(stream).await?))
+        Ok(Box::new(TlsAcceptor::from(self.server.clone()).accept(stream).await.map_err(explained)?))
     }
 }
 

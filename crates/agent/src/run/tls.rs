@@ -2,11 +2,10 @@
 
 use std::sync::{Arc, OnceLock};
 
-pub(super) use quorate_api::client::NO_TLS;
-use quorate_api::client::{AnyCertificate, tls_words, trusting};
-use rustls::crypto::ring;
+pub(super) use quorate_tls::NO_TLS;
+use quorate_tls::{Roots, Setup, Trust, describe, tls_error};
+use rustls::ClientConfig;
 use rustls::pki_types::ServerName;
-use rustls::{ClientConfig, RootCertStore};
 use tokio::net::TcpStream;
 use tokio_rustls::TlsConnector;
 use tokio_rustls::client::TlsStream;
@@ -32,7 +31,7 @@ pub(crate) struct TlsConfigs {
 impl TlsConfigs {
     fn get(&self, alpn: Alpn, skip_verify: bool) -> Arc<ClientConfig> {
         let slot = &self.made[usize::from(alpn == Alpn::Http2)][usize::from(skip_verify)];
-        let trust = || if skip_verify { Trust::Anybody } else { Trust::These(roots()) };
+        let trust = || if skip_verify { Trust::Anybody } else { Trust::Verified(roots().into()) };
         slot.get_or_init(|| Arc::new(config(alpn, trust()))).clone()
     }
 
@@ -57,32 +56,18 @@ const OFFERED: &str = "this agent offers TLS 1.2 and 1.3 with ECDHE and AES-GCM 
 
 fn words(error: &std::io::Error) -> String {
     use rustls::AlertDescription::{HandshakeFailure, InsufficientSecurity, ProtocolVersion};
-    match error.get_ref().and_then(|inner| inner.downcast_ref()) {
+    match tls_error(error) {
         Some(
             error @ (rustls::Error::PeerIncompatible(_)
             | rustls::Error::AlertReceived(HandshakeFailure | InsufficientSecurity | ProtocolVersion)),
-        ) => format!("{} ({OFFERED})", tls_words(error)),
-        Some(error) => tls_words(error),
+        ) => format!("{} ({OFFERED})", describe(error)),
+        Some(error) => describe(error),
         None => super::dial::words(error),
     }
 }
 
-/// Which certificates are accepted.
-enum Trust {
-    Anybody,
-    These(RootCertStore),
-}
-
 fn config(alpn: Alpn, trust: Trust) -> ClientConfig {
-    let provider = Arc::new(ring::default_provider());
-    let builder = ClientConfig::builder_with_provider(provider.clone());
-    // This can't fail: the provider supports all versions that are on by default.
-    let builder = builder.with_protocol_versions(rustls::DEFAULT_VERSIONS).unwrap_or_else(|_| ClientConfig::builder());
-    let builder = match trust {
-        Trust::Anybody => builder.dangerous().with_custom_certificate_verifier(Arc::new(AnyCertificate::new(provider))),
-        Trust::These(roots) => trusting(builder, provider, roots),
-    };
-    let mut config = builder.with_no_client_auth();
+    let mut config = Setup::default().client(trust, None);
     if alpn == Alpn::Http2 {
         config.alpn_protocols = vec![b"h2".to_vec()];
     }
@@ -90,19 +75,18 @@ fn config(alpn: Alpn, trust: Trust) -> ClientConfig {
 }
 
 /// The machine's root certificates.
-fn roots() -> RootCertStore {
-    let mut roots = RootCertStore::empty();
-    let found = rustls_native_certs::load_native_certs();
-    for error in &found.errors {
+fn roots() -> Roots {
+    let (roots, errors) = quorate_tls::files::machine_roots();
+    for error in errors {
         tracing::warn!(%error, "can't read some of the machine's root certificates");
     }
-    roots.add_parsable_certificates(found.certs);
     roots
 }
 
 #[cfg(test)]
 mod tests {
     use rcgen::{BasicConstraints, CertificateParams, IsCa, KeyPair};
+    use rustls::crypto::ring;
     use rustls::pki_types::pem::PemObject as _;
     use rustls::pki_types::{CertificateDer, PrivatePkcs8KeyDer};
     use rustls::sign::{CertifiedKey, Signer, SigningKey, SingleCertAndKey};
@@ -188,9 +172,8 @@ mod tests {
         let server =
             rustls::ServerConfig::builder_with_provider(provider).with_safe_default_protocol_versions().unwrap();
         let server = server.with_no_client_auth().with_single_cert(vec![of.0.clone()], key.into()).unwrap();
-        let mut roots = RootCertStore::empty();
-        roots.add(trusted.clone()).unwrap();
-        shake_hands(config(Alpn::Anything, Trust::These(roots)), server, name).await
+        let roots = Roots::from_iter([trusted.clone()]);
+        shake_hands(config(Alpn::Anything, Trust::Verified(roots.into())), server, name).await
     }
 
     /// A CA's own certificate, for `localhost`, as `openssl req -x509` makes it.

@@ -1,6 +1,6 @@
 //! Why a request failed.
 
-use super::{AddressError, tls_words};
+use super::AddressError;
 
 /// Why a request failed, and whether the server may have acted on it.
 #[derive(Debug, thiserror::Error)]
@@ -83,6 +83,5 @@ fn innermost(error: &(dyn std::error::Error + Send + Sync + 'static)) -> String 
     while let Some(source) = innermost.source() {
         innermost = source;
     }
-    let of_tls = innermost.downcast_ref::<std::io::Error>().and_then(|error| error.get_ref()?.downcast_ref());
-    of_tls.map_or_else(|| innermost.to_string(), tls_words)
+    innermost.downcast_ref().map_or_else(|| innermost.to_string(), quorate_tls::explain_io)
 }

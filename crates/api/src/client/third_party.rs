@@ -9,9 +9,6 @@ use hyper_util::client::legacy;
 use hyper_util::client::legacy::connect::HttpConnector;
 use hyper_util::rt::TokioExecutor;
 use quorate_base::Host;
-use rustls::RootCertStore;
-use rustls::pki_types::CertificateDer;
-use rustls::pki_types::pem::PemObject as _;
 
 use super::Error;
 use super::connector::Connector;
@@ -29,9 +26,8 @@ impl Authorities {
 
     /// Those in a PEM text; `None` if it has no valid certificate.
     pub fn from_pem(text: &str) -> Option<Self> {
-        let mut roots = RootCertStore::empty();
-        let (added, _) = roots.add_parsable_certificates(CertificateDer::pem_slice_iter(text.as_bytes()).flatten());
-        Tls::with_roots(roots).ok().filter(|_| added > 0).map(|tls| Self(Some(Arc::new(tls))))
+        let roots = quorate_tls::pem::certificates(text.as_bytes()).ok()?.into_iter().collect();
+        Some(Self(Some(Arc::new(Tls::with_roots(roots)))))
     }
 
     /// Those that the settings name. A server that asks gets their certificate.

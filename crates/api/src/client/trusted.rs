@@ -1,4 +1,4 @@
-//! For clients and checks that verify the server.
+//! For programs that configure rustls themselves. Quorate's own connections are set up by `quorate-tls`.
 
 use std::sync::Arc;
 
@@ -22,6 +22,9 @@ struct Trusted {
 }
 
 /// Completes a configuration that trusts these authorities.
+///
+/// It verifies by the rules of rustls, because a `RootCertStore` keeps only a part of each certificate. A client with
+/// [`TlsSettings`](super::TlsSettings) follows Go's, and so accepts X.509 version 1 and P-521 too.
 pub fn trusting(
     builder: ConfigBuilder<ClientConfig, WantsVerifier>,
     provider: Arc<CryptoProvider>,

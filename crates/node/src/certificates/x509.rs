@@ -14,7 +14,6 @@ use rcgen::{
     SignatureAlgorithm,
 };
 use rustls::pki_types::CertificateDer;
-use rustls::pki_types::pem::PemObject as _;
 use uuid::Uuid;
 use x509_parser::extensions::GeneralName;
 
@@ -96,7 +95,7 @@ impl PublicKeyData for Point<'_> {
 
 /// The first certificate in a text of PEM.
 pub(crate) fn decode(text: &str) -> Option<CertificateDer<'static>> {
-    CertificateDer::from_pem_slice(text.as_bytes()).ok()
+    quorate_tls::pem::certificates(text.as_bytes()).ok()?.into_iter().next()
 }
 
 /// When a certificate is valid, and whether it has exactly these names. `None` if it is malformed.
@@ -123,11 +122,7 @@ fn ip_address(bytes: &[u8]) -> Option<IpAddr> {
 
 #[cfg(test)]
 mod tests {
-    use std::sync::Arc;
-
-    use rustls::RootCertStore;
-    use rustls::client::WebPkiServerVerifier;
-    use rustls::client::danger::ServerCertVerifier as _;
+    use quorate_tls::{Purpose, Roots};
     use rustls::pki_types::UnixTime;
 
     use super::*;
@@ -135,16 +130,13 @@ mod tests {
     #[test]
     fn a_root_signs_for_any_name_except_that_of_servers() {
         let (root, key) = create_root(Uuid::from_u128(1), 0..9_000, "server.dc1.consul").unwrap();
-        let mut roots = RootCertStore::empty();
-        roots.add(decode(&root).unwrap()).unwrap();
-        let provider = Arc::new(rustls::crypto::ring::default_provider());
-        let verifier = WebPkiServerVerifier::builder_with_provider(roots.into(), provider).build().unwrap();
+        let roots = Roots::from_iter(decode(&root));
         for (name, is_accepted) in [("a.example", true), ("server.dc1.consul", false)] {
             let names = CertificateNames { node: "a".into(), dns_names: vec![name.into()], ip_addresses: Vec::new() };
             let applicant = Applicant { names: names.clone(), public_key: create_key().unwrap().1 };
             let certificate = decode(&sign((&root, &key), &applicant, Uuid::max(), 1_000..5_000).unwrap()).unwrap();
             let now = UnixTime::since_unix_epoch(Duration::from_secs(2));
-            let verified = verifier.verify_server_cert(&certificate, &[], &name.try_into().unwrap(), &[], now);
+            let verified = roots.verify(&certificate, &[], Purpose::Server, Some(&name.try_into().unwrap()), now);
             assert_eq!(verified.is_ok(), is_accepted, "{name}: {verified:?}");
             assert_eq!(inspect(&certificate, &names), Some((1_000..5_000, true)));
             let renamed = CertificateNames { node: "b".into(), ..names };

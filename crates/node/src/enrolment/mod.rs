@@ -16,8 +16,6 @@ use std::time::Duration;
 use quorate_base::Host;
 use quorate_peer::{OwnCertificate, Tls};
 use quorate_state::{Format, Secret};
-use rustls::pki_types::PrivateKeyDer;
-use rustls::pki_types::pem::PemObject as _;
 use tokio::time::{Instant, sleep};
 use tracing::{info, warn};
 
@@ -200,8 +198,9 @@ impl Enrolment {
     fn present(&self, own: &Secret) -> Result<(x509::Validity, bool), String> {
         let certificate = x509::decode(&own.exposed).ok_or("there is no certificate")?;
         let inspected = x509::inspect(&certificate, &self.names).ok_or("the certificate is malformed")?;
-        let key = PrivateKeyDer::from_pem_slice(own.exposed.as_bytes()).map_err(|_| "there is no key")?;
-        self.tls.present(&OwnCertificate { chain: vec![certificate], key }).map_err(|error| error.to_string())?;
+        let key = quorate_tls::pem::private_key(own.exposed.as_bytes()).map_err(|_| "there is no key")?;
+        self.tls
+            .present(&OwnCertificate::new(vec![certificate], &key).map_err(|_| "the key is not the certificate's")?);
         Ok(inspected)
     }
 

@@ -48,7 +48,8 @@ impl Closed {
         params.is_ca = IsCa::Ca(BasicConstraints::Unconstrained);
         let operator = CertifiedIssuer::self_signed(params, KeyPair::generate().unwrap()).unwrap();
         let tls = |host: &Host, own: Option<OwnCertificate>| {
-            let (authorities, server_name) = (vec![operator.der().clone()], Some(SERVER_NAME.to_owned()));
+            let (authorities, server_name) =
+                ([operator.der().clone()].into_iter().collect(), Some(SERVER_NAME.to_owned()));
             let verify_incoming = own.is_some();
             let settings = TlsSettings { own, authorities, verify_incoming, server_name, ..TlsSettings::default() };
             Arc::new(Tls::new(host, settings).unwrap())
@@ -57,7 +58,7 @@ impl Closed {
         for number in SERVERS {
             let (host, key) = (host(number), KeyPair::generate().unwrap());
             let certificate = CertificateParams::new([SERVER_NAME.to_owned()]).unwrap().signed_by(&key, &operator);
-            let own = OwnCertificate { chain: vec![certificate.unwrap().der().clone()], key: key.into() };
+            let own = OwnCertificate::new(vec![certificate.unwrap().der().clone()], &key.into()).unwrap();
             let usual = Issuing::new("consul".to_owned());
             let issuing =
                 Some(Issuing { accepts_tokens: true, lifetime: LIFETIME, root_lifetime: ROOT_LIFETIME, ..usual });

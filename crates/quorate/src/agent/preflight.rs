@@ -13,12 +13,21 @@ use super::{certificates, cluster, failover, files, lease, listening};
 use crate::config::settings::{HttpSettings, Mode, NodeTls};
 use crate::config::{ConfigError, Purpose, Settings};
 
-/// Fails with every reason why an agent with these settings would not start. Otherwise returns a warning for each thing
-/// that `validate` had no permission to check.
+/// Fails with every reason why an agent with these settings would not start. Otherwise returns warnings: about
+/// certificates, which a start also logs, and for each thing that `validate` had no permission to check.
 pub(crate) fn check(settings: &Settings, purpose: Purpose) -> Result<Vec<String>, ConfigError> {
+    let mut review = settings.review_certificates();
+    // An expired certificate must not keep a server down that needs no other node.
+    if purpose == Purpose::Start && settings.is_sole_server() {
+        review.warnings.extend(review.error.take());
+    }
+    if purpose == Purpose::Start {
+        review.warnings.iter().for_each(|warning| tracing::warn!("{warning}"));
+    }
     let checked = [
         check_http(&settings.http),
         check_node_tls(&settings.peers.tls),
+        review.error.map_or(Ok(()), |error| Err(anyhow::Error::msg(error))),
         certificates::issuing(settings, &Host::real()).map(drop),
         check_sockets(&settings.http),
         listening::zone(settings, &settings.dns).map(drop),
@@ -28,7 +37,8 @@ pub(crate) fn check(settings: &Settings, purpose: Purpose) -> Result<Vec<String>
         settings.lease.as_ref().map_or(Ok(()), |own| lease::Prepared::new(own, &Host::real()).map(drop)),
         check_data(settings),
     ];
-    judge(checked.into_iter().filter_map(Result::err), purpose)
+    review.warnings.extend(judge(checked.into_iter().filter_map(Result::err), purpose)?);
+    Ok(review.warnings)
 }
 
 /// Sorts problems into mistakes and warnings.

@@ -294,6 +294,10 @@ impl Reloader {
 
     /// Replaces the certificates of HTTPS and those between nodes: both or neither.
     async fn replace_certificates(&self, fresh: &Settings) -> Result<(), String> {
+        let settings = fresh.clone();
+        let review = apart(move || settings.review_certificates()).await?;
+        review.error.map_or(Ok(()), Err)?;
+        review.warnings.iter().for_each(|warning| warn!("{warning}"));
         let (host, files) = (self.parts.node.host().clone(), fresh.peers.tls.clone());
         let load =
             move || quorate_peer::Tls::new(&host, files.load()?).map_err(|error| format!("TLS between nodes: {error}"));

@@ -1,25 +1,19 @@
 //! Makes authorities and certificates.
 
 use std::net::IpAddr;
-use std::sync::Arc;
 use std::time::Duration;
 
 use pkcs8::der::asn1::{AnyRef, ObjectIdentifier, OctetStringRef};
 use pkcs8::der::{Decode as _, Encode as _};
 use pkcs8::spki::AlgorithmIdentifier;
 use pkcs8::{PrivateKeyInfoRef, der};
-use quorate_api::client::tls_words;
 use quorate_base::WallClock as _;
 use quorate_base::host::{Random as _, RealRandom, RealWallClock};
+use quorate_tls::{Roots, pem};
 use rcgen::{
     BasicConstraints, CertificateParams, DistinguishedName, DnType, ExtendedKeyUsagePurpose, GeneralSubtree, IsCa,
     Issuer, KeyPair, KeyUsagePurpose, NameConstraints, SanType,
 };
-use rustls::RootCertStore;
-use rustls::client::WebPkiServerVerifier;
-use rustls::client::danger::ServerCertVerifier as _;
-use rustls::crypto::ring;
-use rustls::pki_types::pem::PemObject as _;
 use rustls::pki_types::{CertificateDer, PrivateKeyDer, ServerName, UnixTime};
 use sec1::EcPrivateKey;
 
@@ -127,9 +121,9 @@ pub(super) struct Authority {
 impl Authority {
     /// Reads the certificate and the key of an authority.
     pub(super) fn from_pem(certificate: &[u8], key: &[u8]) -> Result<Self, CertificateError> {
-        let certificate = CertificateDer::from_pem_slice(certificate);
-        let certificate = certificate.map_err(|error| CertificateError::Authority(error.to_string()))?;
-        let key = PrivateKeyDer::from_pem_slice(key).map_err(|error| CertificateError::Key(error.to_string()))?;
+        let certificates = pem::certificates(certificate);
+        let certificate = certificates.map_err(|error| CertificateError::Authority(error.to_string()))?.remove(0);
+        let key = pem::private_key(key).map_err(|error| CertificateError::Key(error.to_string()))?;
         let unknown = || CertificateError::Key("only ECDSA P-256 and P-384, Ed25519 and RSA are supported".to_owned());
         let key = KeyPair::try_from(pkcs8(&key).map_err(|_| unknown())?).map_err(|_| unknown())?;
         let issuer = Issuer::from_ca_cert_der(&certificate, key);
@@ -159,15 +153,11 @@ impl Authority {
 
     /// Makes sure that clients which trust this authority accept the certificate.
     fn verify(&self, certificate: &CertificateDer<'_>, name: &str) -> Result<(), CertificateError> {
-        let refused = |error: rustls::Error| CertificateError::Verification(tls_words(&error));
-        let mut roots = RootCertStore::empty();
-        roots.add(self.certificate.clone()).map_err(refused)?;
-        let provider = Arc::new(ring::default_provider());
-        let verifier = WebPkiServerVerifier::builder_with_provider(Arc::new(roots), provider).build();
-        let verifier = verifier.map_err(|error| CertificateError::Verification(error.to_string()))?;
+        let roots = Roots::from_iter([self.certificate.clone()]);
         let server = ServerName::try_from(name).map_err(|_| CertificateError::Name(name.to_owned()))?;
-        let verified = verifier.verify_server_cert(certificate, &[], &server, &[], UnixTime::since_unix_epoch(now()));
-        verified.map(drop).map_err(refused)
+        let now = UnixTime::since_unix_epoch(now());
+        let verified = roots.verify(certificate, &[], quorate_tls::Purpose::Server, Some(&server), now);
+        verified.map_err(|refusal| CertificateError::Verification(refusal.to_string()))
     }
 }
 
@@ -212,7 +202,7 @@ mod tests {
         let created = create_authority("", 30, &[], Some("spiffe://1.consul".to_owned())).unwrap();
         let authority = Authority::from_pem(created.certificate.as_bytes(), created.key.as_bytes()).unwrap();
         let made = authority.create_certificate(&server("server.dc1.consul"), 7).unwrap();
-        let certificate = CertificateDer::from_pem_slice(made.certificate.as_bytes()).unwrap();
+        let certificate = pem::certificates(made.certificate.as_bytes()).unwrap().remove(0);
         assert!(authority.verify(&certificate, "localhost").is_ok());
         let refused = authority.verify(&certificate, "server.dc2.consul").unwrap_err().to_string();
         assert!(refused.contains("certificate is valid for server.dc1.consul, localhost, not"), "{refused}");

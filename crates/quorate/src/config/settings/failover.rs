@@ -7,6 +7,7 @@ mod api;
 mod block;
 mod consul;
 mod database;
+mod database_files;
 mod hooks;
 mod lease;
 mod policy;
@@ -47,6 +48,7 @@ impl Resolver<'_> {
         if self.is_server() || !self.is_read("server") {
             let control = block.control();
             let database = block.database(control.policy.probe_timeout_ms);
+            block.check_database_files(&database.tls);
             let lease = block.lease(&database);
             return (
                 Some(FailoverSettings { control, database, api: block.api(https), consul: block.consul() }),
@@ -62,7 +64,9 @@ impl Resolver<'_> {
             );
             return (None, None);
         }
-        (None, block.lease(&block.database(Policy::default().probe_timeout_ms)))
+        let database = block.database(Policy::default().probe_timeout_ms);
+        block.check_database_files(&database.tls);
+        (None, block.lease(&database))
     }
 }
 

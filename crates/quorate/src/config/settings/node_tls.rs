@@ -1,9 +1,11 @@
 //! TLS between nodes: `tls.internal_rpc`, falling back to `tls.defaults`.
 
+mod review;
+
 use std::path::PathBuf;
 
-use quorate_http::tls::{self, CipherSuite, TlsVersion};
-use quorate_peer::{OwnCertificate, TlsSettings};
+use quorate_peer::TlsSettings;
+use quorate_tls::{CipherSuite, TlsVersion, files};
 
 use super::Resolver;
 use super::tls::{Culprits, explained};
@@ -47,18 +49,17 @@ impl NodeTls {
 
     /// Reads the files, at the start and again at each reload. An error names the key and the file.
     pub(crate) fn load(&self) -> Result<TlsSettings, String> {
-        let provider = tls::provider(&self.cipher_suites);
-        let own = self.certificate.as_ref().map(|(certificate, key)| tls::own_certificate(certificate, key, &provider));
+        let own = self.certificate.as_ref().map(|(certificate, key)| files::own_certificate(certificate, key));
         let own = own.transpose().map_err(|error| explained(&self.culprits, &error))?;
-        let authorities = tls::authorities(self.authority_file.as_deref(), self.authority_directory.as_deref());
+        let authorities = files::roots(self.authority_file.as_deref(), self.authority_directory.as_deref());
         Ok(TlsSettings {
-            own: own.map(|(certificate, key)| OwnCertificate { chain: certificate.cert, key }),
+            own,
             authorities: authorities.map_err(|error| explained(&self.culprits, &error))?,
             verify_incoming: self.verify_incoming,
             verify_outgoing: self.verify_outgoing,
             server_name: self.server_name.clone(),
-            versions: self.version_min.and_later(),
-            provider,
+            version_min: self.version_min,
+            cipher_suites: self.cipher_suites.clone(),
         })
     }
 }
@@ -91,6 +92,8 @@ mod tests {
     use std::path::Path;
 
     use quorate_base::Host;
+    use quorate_tls::Purpose;
+    use rustls::pki_types::UnixTime;
 
     use super::*;
     use crate::config::network::Machine;
@@ -123,18 +126,23 @@ mod tests {
                internal_rpc { ca_path = "DIR/authorities" verify_server_hostname = true tls_min_version = "TLSv1_3" }"#,
         );
         let settings = tls.load().unwrap();
-        assert_eq!((settings.authorities.len(), settings.versions.len()), (2, 1));
+        assert_eq!(settings.version_min, TlsVersion::V1_3);
+        for name in ["one", "two"] {
+            let [certificate, key] = ["pem", "key"].map(|kind| directory.join(format!("{name}.{kind}")));
+            let (own, now) = (files::own_certificate(&certificate, &key).unwrap(), UnixTime::now());
+            assert_eq!(settings.authorities.verify(own.certificate(), &[], Purpose::Server, None, now), Ok(()));
+        }
         assert_eq!((settings.verify_incoming, settings.verify_outgoing), (true, true));
         assert_eq!(settings.server_name.as_deref(), Some("server.dc1.consul"));
         assert_eq!(tls.summary(), "incoming required, outgoing required, server names verified");
-        let first = settings.own.as_ref().unwrap().chain.clone();
+        let first = settings.own.as_ref().unwrap().certificate().clone();
         quorate_peer::Tls::new(&Host::real(), settings).unwrap();
 
         std::fs::copy(directory.join("two.key"), directory.join("one.key")).unwrap();
         let problem = tls.load().unwrap_err();
         assert!(problem.starts_with("-hcl:1: \"tls.defaults.key_file\": ") && problem.contains("one.key"), "{problem}");
         std::fs::copy(directory.join("two.pem"), directory.join("one.pem")).unwrap();
-        assert_ne!(tls.load().unwrap().own.unwrap().chain, first);
+        assert_ne!(tls.load().unwrap().own.unwrap().certificate(), &first);
         std::fs::remove_file(directory.join("authorities/two.pem")).unwrap();
         let problem = tls.load().unwrap_err();
         assert!(problem.starts_with("-hcl:2: \"tls.internal_rpc.ca_path\": "), "{problem}");

@@ -1,0 +1,39 @@
+//! The one TLS set-up: for connections between nodes, HTTPS, commands, checks, identity providers and databases.
+//!
+//! rustls speaks the protocol. This crate decides which certificates and keys are accepted, and it follows Go's
+//! `crypto/x509`, because people bring the files that worked with Consul. rustls's own verifier is made for the public
+//! web: it refuses X.509 version 1 and a CA's certificate as a server's, and never looks at a root's dates or limits.
+//!
+//! - [`pem`] and [`files`] read certificates and keys. Their errors name the cause and the remedy.
+//! - [`Roots::verify`] verifies a chain, and [`Setup`] makes the configurations that use it.
+//! - [`describe`] and [`explain`] put the errors of a handshake into words.
+//!
+//! Signatures are ring's wherever it has the algorithm, and RustCrypto's otherwise.
+//!
+//! **Invariant:** nothing is accepted that is signed with MD5 or SHA-1, or with an RSA key of fewer than 2,048 bits,
+//! unless verification is switched off.
+
+mod certificate;
+mod chain;
+mod constraints;
+pub mod files;
+mod key_exchange;
+mod names;
+mod own;
+pub mod pem;
+mod private_key;
+mod public_key;
+mod refusal;
+mod setup;
+#[cfg(test)]
+mod tests;
+mod verifiers;
+mod words;
+
+pub use self::certificate::{expires_at, is_self_issued};
+pub use self::chain::Roots;
+pub use self::own::{OwnCertificate, keys_match};
+pub use self::refusal::{Purpose, Refusal, Unusable};
+pub use self::setup::{CipherSuite, Setup, TlsVersion, Trust};
+pub use self::verifiers::AnyCertificate;
+pub use self::words::{NO_TLS, describe, explain, explain_io, tls_error};
