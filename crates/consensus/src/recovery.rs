@@ -63,7 +63,7 @@ impl fmt::Display for Plan {
         write!(
             f,
             "If other servers are left, use the one whose log has the highest last term, and of those the highest last \
-             entry. Remove the data directories of all others before they start again."
+             entry. Move the data directories of all others aside before they start again."
         )
     }
 }

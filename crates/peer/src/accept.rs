@@ -167,7 +167,7 @@ fn check(here: &Identity, caller: &Identity, doubt: Option<String>) -> Result<()
     {
         return Err(format!(
             "this server belongs to cluster {here}, and the calling node to cluster {there}, which was formed separately; \
-             to move a server from one to the other, stop it, delete its data directory and start it again"
+             to move a server from one to the other, stop it, move its data directory aside and start it again"
         ));
     }
     match doubt {

@@ -32,7 +32,7 @@ async fn a_server_without_a_cluster_can_talk_to_all_and_others_only_to_their_own
         try_call(cluster(7), cluster(8)).await.unwrap_err(),
         "10.0.0.2:8300: the connection was refused: this server belongs to cluster 00000000-0000-0000-0000-000000000008, \
          and the calling node to cluster 00000000-0000-0000-0000-000000000007, which was formed separately; to move a \
-         server from one to the other, stop it, delete its data directory and start it again"
+         server from one to the other, stop it, move its data directory aside and start it again"
     );
 }
 

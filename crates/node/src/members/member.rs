@@ -216,8 +216,8 @@ impl Own {
         }
         match (own, Uuid::try_parse(tag(CLUSTER)).ok()) {
             (Some(own), Some(other)) if own != other => Err(format!(
-                "server {name:?} at {address} belongs to a different cluster ({other}, not {own}); to move it here, remove its \
-                 data directory first"
+                "server {name:?} at {address} belongs to a different cluster ({other}, not {own}); to add it to this \
+                 one, move its data directory aside first"
             )),
             _ => Ok(()),
         }
