@@ -8,7 +8,7 @@ use super::cluster::kept_keys;
 use super::cluster_ports::ClusterPorts;
 use crate::config::Settings;
 use crate::config::settings::Mode;
-use crate::version;
+use crate::{printable, version};
 
 /// The lines for a node with this id.
 pub(super) fn of(settings: &Settings, id: NodeId, ports: &ClusterPorts) -> String {
@@ -44,7 +44,7 @@ pub(super) fn of(settings: &Settings, id: NodeId, ports: &ClusterPorts) -> Strin
         ("ACLs", acls.to_owned()),
         ("Data directory", data(settings)),
     ];
-    let lines = rows.iter().map(|(label, value)| format!("    {label:>17}: {value}\n"));
+    let lines = rows.iter().map(|(label, value)| format!("    {label:>17}: {}\n", printable::line(value)));
     format!(
         "==> Starting Quorate agent...\n{}\n==> Log data will now stream in as it occurs:\n\n",
         lines.collect::<String>()
