@@ -41,9 +41,9 @@ pub(super) fn apply(merged: &mut Merged, findings: &mut Findings) {
             (Kind::Text, Value::String(text)) if KEYWORDS.contains(path) => *text = trim(text).to_ascii_lowercase(),
             (Kind::Text | Kind::Duration, Value::String(text)) => *text = trim(text).to_owned(),
             (Kind::List, Value::Array(list)) if PATTERN_LISTS.contains(path) => {
-                if list.iter().any(|pattern| pattern == "") {
-                    findings.warnings.push(Finding::about(entry.origin_of(""), "an empty pattern matches everything"));
-                }
+                let has_empty = list.iter().any(|pattern| pattern == "");
+                let warning = || Finding::about(entry.origin_of(""), "an empty pattern matches everything");
+                findings.warnings.extend(has_empty.then(warning));
             }
             (Kind::List, Value::Array(_)) => normalize_list(entry, findings),
             (Kind::TextMap, Value::Object(headers)) if *path == "http_config.response_headers" => {
