@@ -50,7 +50,8 @@ class Https:
             "CONSUL_CLIENT_KEY": self.key,
         } | ({"CONSUL_HTTP_SSL_VERIFY": "false"} if name == "-" else {"CONSUL_TLS_SERVER_NAME": name})
         command = [binary, "catalog", "datacenters"]
-        return subprocess.run(command, env=environment, capture_output=True, timeout=SECONDS_MAX).stdout == b"dc1\n"
+        done = subprocess.run(command, env=environment, capture_output=True, timeout=SECONDS_MAX, check=False)
+        return done.stdout == b"dc1\n"
 
 
 def outcomes(programs: dict[str, str], directory: pathlib.Path) -> list[tuple[str, bool]]:
