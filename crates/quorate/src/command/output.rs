@@ -4,7 +4,7 @@
 //! release it. SIGPIPE is ignored for the same reason. A command whose reader is gone cleans up and exits silently,
 //! with the code that SIGPIPE would have caused.
 //!
-//! Everything is [escaped](printable), except what goes through [`print_raw`] and [`write`].
+//! Everything is [escaped](printable), except what goes through [`print_raw`] and [`write()`].
 
 use std::ffi::{OsStr, OsString};
 use std::fmt::Display;
