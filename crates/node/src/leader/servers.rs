@@ -112,7 +112,7 @@ impl History {
                 warn!(
                     server = health.name,
                     "a server has failed and keeps its vote; restart it, start a replacement, or remove it with \
-                     quorate force-leave"
+                     quorate operator raft remove-peer"
                 );
             }
         }
@@ -155,7 +155,8 @@ fn observe(leader: &Leader, history: &mut History) -> Vec<Observed> {
     let observe = |server: &crate::Server| {
         let presence = pool.iter().find(|member| member.id == server.id).map(|member| member.presence);
         // Its name belongs to a different server now, which replaced it but lacks its data.
-        let is_replaced = presence.is_none() && pool.iter().any(|member| member.name == server.name);
+        let is_replaced = presence != Some(Presence::Alive)
+            && pool.iter().any(|member| member.name == server.name && member.id != server.id);
         let follower = followers.get(&server.id);
         let last_log = if server.leader { own_log } else { follower.and_then(|follower| follower.matched) };
         let last_contact = match follower {
@@ -173,7 +174,7 @@ fn observe(leader: &Leader, history: &mut History) -> Vec<Observed> {
         let remembered = history.note(server.id, is_healthy, presence.is_some(), wall_ms);
         let (since, stable_since_ms) = remembered.since;
         // After `force-leave -prune`, the pool forgets a member as soon as it has left.
-        let has_left = presence.map_or(is_replaced || remembered.was_in_pool, |presence| presence == Presence::Left);
+        let has_left = is_replaced || presence.map_or(remembered.was_in_pool, |presence| presence == Presence::Left);
         let is_over = has_left && silence >= silence_min || follower.is_some_and(|it| it.has_lost_log);
         Observed {
             is_over,
@@ -260,7 +261,7 @@ fn dead(config: &Autopilot, servers: &[Observed], pool: &[Server]) -> Option<Cha
 }
 
 /// Whether one of the voters is a replacement, which may have joined before the failure or after it. It shows in their
-/// number, so that a new leader sees it too: that number is even, and more than any of them expects.
+/// number, so that a new leader sees it too: that number is even, and not the one that they expect.
 ///
 /// A removal then costs nothing, even if the server was only cut off: each majority of an even number of servers still
 /// contains a majority of those that remain.
@@ -270,7 +271,7 @@ fn has_replacement(voters: usize, servers: &[Observed], pool: &[Server]) -> bool
         return true;
     }
     let mut members = pool.iter().filter(|member| servers.iter().any(|server| server.health.id == member.id));
-    voters.is_multiple_of(2) && members.all(|member| member.expected < voters)
+    voters.is_multiple_of(2) && members.all(|member| member.expected != voters)
 }
 
 fn promoted(config: &Autopilot, servers: &[Observed]) -> Option<Change> {
@@ -390,6 +391,8 @@ mod tests {
         let servers = [known(1), known(2), known(3), dead_server(4)];
         let pool = [1, 2, 3].map(|number| Server { expected: 4, ..in_pool(number) });
         assert_eq!(dead(&Autopilot::default(), &servers, &pool), None);
+        let shrunk = pool.map(|member| Server { expected: 5, ..member });
+        assert_eq!(dead(&Autopilot::default(), &servers, &shrunk), Some(Change::Remove(id(4))));
     }
 
     #[test]

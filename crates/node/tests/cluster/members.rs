@@ -52,6 +52,23 @@ async fn a_renamed_server_keeps_its_vote() {
 }
 
 #[tokio::test(start_paused = true)]
+async fn a_renamed_server_is_replaced_under_its_new_name() {
+    let mut world = World::start().await;
+    let [leader, renamed, _] = world.roles();
+    rename(&mut world, renamed, "n6").await;
+    let ids_of_name = |world: &World| -> Vec<u128> {
+        let servers = world.node(leader).status().servers;
+        servers.iter().filter(|it| it.name == "n6" && it.voter).map(|it| it.id.as_u128()).collect()
+    };
+    until("the new name is recorded", async || ids_of_name(&world) == [u128::from(renamed)]).await;
+    world.kill(renamed);
+    // Gossip gives a name to a different address only after its owner has been dead for 30 s.
+    sleep(Duration::from_secs(45)).await;
+    world.add_server(leader).await;
+    until("its successor votes", async || ids_of_name(&world) == [6]).await;
+}
+
+#[tokio::test(start_paused = true)]
 async fn a_renamed_client_agent_keeps_its_sessions_when_the_leader_changes() {
     let mut world = World::start().await;
     until("it has joined", async || checks_of(&world, "n5").await == ["passing"]).await;

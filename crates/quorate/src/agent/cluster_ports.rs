@@ -15,7 +15,7 @@ use quorate_base::{Host, Network, text_file};
 use quorate_gossip::MEMBERS_FILE;
 use quorate_gossip::pool::SavedState;
 
-use super::data_directory::gossip_directory;
+use super::data_directory::{gossip_directory, has_log};
 use super::recovery::Recovery;
 use crate::config::Settings;
 use crate::config::settings::{Mode, PortsNeeded};
@@ -62,7 +62,11 @@ impl ClusterPorts {
             Ok(reserved) => Self { network: Arc::new(reserved), ..plain(true) },
             Err((address, error)) => {
                 let is_set = if address == gossip { is_gossip_set } else { is_server_set };
-                if is_set && error.kind() != io::ErrorKind::AddrNotAvailable {
+                // Without its ports, a new server would form a second cluster beside the one that it should join.
+                let is_new = !has_log(host, directory).unwrap_or(false);
+                let must_join =
+                    is_new && !(settings.cluster.start_join.is_empty() && settings.cluster.retry_join.is_empty());
+                if must_join || is_set && error.kind() != io::ErrorKind::AddrNotAvailable {
                     // The node's start fails on it, and says so.
                     return plain(true);
                 }

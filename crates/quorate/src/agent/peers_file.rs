@@ -71,10 +71,13 @@ fn parse(text: &str, own: NodeId) -> anyhow::Result<BTreeMap<NodeId, Peer>> {
     Ok(peers)
 }
 
-/// The same for all servers with this list, in whatever order it is, and different after each earlier recovery.
+/// The same for all servers with this list, in whatever order it is and whatever they have been through. A server that
+/// continues alone has nobody to agree with, and gets a different id at each recovery.
 fn cluster_id(peers: &BTreeMap<NodeId, Peer>, earlier_recoveries: u64) -> NodeId {
     let mut hash = ring::digest::Context::new(&ring::digest::SHA256);
-    hash.update(&earlier_recoveries.to_le_bytes());
+    if peers.len() == 1 {
+        hash.update(&earlier_recoveries.to_le_bytes());
+    }
     for (id, peer) in peers {
         hash.update(id.as_bytes());
         hash.update(&[peer.is_voter.into()]);
@@ -101,7 +104,14 @@ mod tests {
         let typed = "\u{feff}[\r\n{\"ID\":\"TWO\\n\",\"Address\":\"[::2]:8300\"},\r\n{\"id\":\"ONE\",\"address\":\"10.1.0.1:8300\"}]\r\n";
         let (plain, typed) = (plain.unwrap(), read(typed).unwrap());
         assert_eq!((plain.len(), &plain), (2, &typed));
-        assert_ne!(cluster_id(&plain, 0), cluster_id(&plain, 1));
+    }
+
+    #[test]
+    fn servers_agree_on_the_cluster_although_one_was_recovered_before() {
+        let both = read(r#"[{"id":"ONE","address":"a:1"},{"id":"TWO","address":"b:1"}]"#).unwrap();
+        let alone = read(r#"[{"id":"ONE","address":"a:1"}]"#).unwrap();
+        assert_eq!(cluster_id(&both, 0), cluster_id(&both, 1));
+        assert_ne!(cluster_id(&alone, 0), cluster_id(&alone, 1));
     }
 
     #[test]

@@ -28,9 +28,10 @@ const PATTERN_LISTS: &[&str] = &[
     "failover.recover_primaries",
 ];
 
-/// Whether every character of a key's value counts. A data directory with a space at its end may already hold data.
+/// Whether every character of a key's value counts. A data directory with a space at its end may already hold data. A
+/// blank gossip key is a secret that went missing, and must not pass for none; its reader skips white space itself.
 fn is_verbatim(path: &str) -> bool {
-    path == "data_dir"
+    ["data_dir", "encrypt"].contains(&path)
         || ["password", "_pattern", "claim_assertions", "bound_audiences"].iter().any(|end| path.ends_with(end))
 }
 

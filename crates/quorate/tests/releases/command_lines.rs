@@ -78,6 +78,20 @@ fn a_configured_port_that_is_taken_is_still_an_error() {
 }
 
 #[test]
+fn a_new_server_that_should_join_others_needs_its_ports() {
+    let _taken = TcpListener::bind("127.0.11.25:8301").unwrap();
+    let scratch = Scratch::new("should-join");
+    let data = format!("-data-dir={}", scratch.path("data"));
+    let flags = ["-server", "-bootstrap-expect=1", "-bind=127.0.11.25", "-retry-join=127.0.11.26", &data];
+    assert!(refusal(&flags).contains("127.0.11.25:8301"));
+}
+
+#[test]
+fn a_blank_gossip_key_is_still_refused() {
+    assert!(refusal(&["-dev", "-bind=127.0.11.27", "-encrypt= "]).contains("keygen"));
+}
+
+#[test]
 fn the_address_of_a_server_on_its_own_need_not_be_of_this_machine() {
     assert_serves(&Agent::start_in_memory(&["-bind=192.0.2.1"]));
 }
