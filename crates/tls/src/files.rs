@@ -57,7 +57,7 @@ pub fn roots(file: Option<&Path>, directory: Option<&Path>) -> Result<Roots, Fil
     let mut roots = Roots::default();
     if let Some(directory) = directory {
         roots.extend(of_directory(directory, 0)?);
-        if roots.is_empty() {
+        if roots.is_empty() && file.is_none() {
             return Err(FileError::new(directory, "there are no files in it; put the certificates of the CAs there"));
         }
     }

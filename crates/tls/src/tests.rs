@@ -227,6 +227,7 @@ fn cas_are_found_below_a_directory() {
     std::fs::create_dir_all(directory.join("below")).unwrap();
     let read = || files::roots(None, Some(&directory));
     assert!(read().unwrap_err().to_string().contains("there are no files in it"));
+    assert!(!files::roots(Some(&path("ca.pem")), Some(&directory)).unwrap().is_empty(), "the file is enough");
     for name in ["ca.pem", "ca.key"] {
         std::fs::copy(path(name), directory.join("below").join(name)).unwrap();
     }

@@ -59,7 +59,8 @@ fn explained(error: io::Error) -> io::Error {
 impl Tls {
     /// TLS 1.3 from the authorities to trust, this node's chain of certificates, and its key.
     ///
-    /// The certificate must be fit for both server and client authentication.
+    /// The certificate must be fit for both server and client authentication. Each trusted certificate that signs
+    /// others must be a CA and must not have expired.
     pub fn from_pem(authorities: &[u8], chain: &[u8], key: &[u8]) -> Result<Self, TlsError> {
         let roots = Arc::new(Roots::from_iter(certificates(authorities, "authorities")?));
         let chain = certificates(chain, "certificate")?;

@@ -143,7 +143,7 @@ mod tests {
         assert!(problem.starts_with("-hcl:1: \"tls.defaults.key_file\": ") && problem.contains("one.key"), "{problem}");
         std::fs::copy(directory.join("two.pem"), directory.join("one.pem")).unwrap();
         assert_ne!(tls.load().unwrap().own.unwrap().certificate(), &first);
-        std::fs::remove_file(directory.join("authorities/two.pem")).unwrap();
+        std::fs::remove_dir_all(directory.join("authorities")).unwrap();
         let problem = tls.load().unwrap_err();
         assert!(problem.starts_with("-hcl:2: \"tls.internal_rpc.ca_path\": "), "{problem}");
         std::fs::remove_dir_all(&directory).unwrap();
