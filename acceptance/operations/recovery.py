@@ -62,6 +62,7 @@ def peers_json(stage: Stage) -> Checks:
     require(lambda: writes(client, "before") and reads(left[0], "before", "stale"), "a survivor had the key")
     for server in servers:
         server.kill()
+    require(lambda: all(status(client, server) == "failed" for server in servers), "the client agent missed them")
     peers = [
         {"id": (server.data / "node-id").read_text().strip(), "address": f"{server.address}:8300", "non_voter": False}
         for server in left
@@ -84,6 +85,7 @@ def peers_json(stage: Stage) -> Checks:
     yield "the client agent writes without a restart", eventually(lambda: writes(client, "after"))
     left.append(stage.start("s6", server=True, retry_join=[left[0].address]))
     yield "a new server votes", eventually(lambda: have_formed(left))
+    yield "the client agent gets to know it", eventually(lambda: status(client, left[-1]) == "alive")
     left[0].stop()
     start(left[0])
     yield "a recovered server restarts", eventually(lambda: reads(left[0], "after", "stale"))
@@ -91,6 +93,7 @@ def peers_json(stage: Stage) -> Checks:
         start(server)
     yield "the old servers are refused", all(logs(server, "different cluster") for server in lost)
     yield "the cluster goes on without them", eventually(lambda: writes(client, "last") and have_formed(left))
+    yield "the client agent stays with it", reads(left[0], "last")
 
 
 STORIES = [lost_majority, peers_json]

@@ -237,6 +237,17 @@ impl Swim {
         result
     }
 
+    /// Suspects a member that answers pings, but may have restarted in a different pool under the same name and address.
+    /// To refute that, it must send its current profile. If that is not admitted, the member fails.
+    pub fn suspect(&mut self, now: Duration, node: &Name) {
+        self.wake(now);
+        if let Some(place) = self.table.find(node) {
+            let incarnation = self.table.get(place).incarnation;
+            self.hear_suspect(&Claim { incarnation, node: node.clone(), from: self.me.node.clone() });
+        }
+        self.settle();
+    }
+
     /// Announces that this member is leaving. [`Event::Departed`] follows when they know.
     pub fn leave(&mut self, now: Duration) {
         self.wake(now);

@@ -166,7 +166,7 @@ fn check(here: &Identity, caller: &Identity, doubt: Option<String>) -> Result<()
         && here != there
     {
         return Err(format!(
-            "this server belongs to cluster {here}, and the calling node to cluster {there}, which was formed separately; \
+            "the calling node belongs to a different cluster ({there}) than this server ({here}); \
              to move a server from one to the other, stop it, move its data directory aside and start it again"
         ));
     }

@@ -30,8 +30,8 @@ async fn a_server_without_a_cluster_can_talk_to_all_and_others_only_to_their_own
     }
     assert_eq!(
         try_call(cluster(7), cluster(8)).await.unwrap_err(),
-        "10.0.0.2:8300: the connection was refused: this server belongs to cluster 00000000-0000-0000-0000-000000000008, \
-         and the calling node to cluster 00000000-0000-0000-0000-000000000007, which was formed separately; to move a \
+        "10.0.0.2:8300: the connection was refused: the calling node belongs to a different cluster \
+         (00000000-0000-0000-0000-000000000007) than this server (00000000-0000-0000-0000-000000000008); to move a \
          server from one to the other, stop it, move its data directory aside and start it again"
     );
 }
@@ -60,6 +60,6 @@ async fn connections_end_when_their_sides_join_different_clusters() {
     // What was in progress continues.
     assert_eq!(tokio::join!(slow, join).0, Ok("taken".into()));
     let error = one.call(&to, call(ECHO, "")).await.unwrap_err().to_string();
-    assert!(error.contains("belongs to cluster"), "{error}");
+    assert!(error.contains("belongs to a different cluster"), "{error}");
     assert_eq!(answers.running(), 0);
 }

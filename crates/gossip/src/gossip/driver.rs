@@ -102,7 +102,9 @@ impl Driver {
                 Effect::PingByStream { to, node, sequence, timeout } => {
                     self.shared.spawn(self.shared.clone().ping(to, node, sequence, timeout));
                 }
-                Effect::Exchange { with, .. } => self.shared.spawn(self.shared.clone().exchange_regularly(with)),
+                Effect::Exchange { with, node } => {
+                    self.shared.spawn(self.shared.clone().exchange_regularly(node, with))
+                }
                 Effect::Report(report) => self.hear(report),
             }
         }

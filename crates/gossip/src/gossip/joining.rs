@@ -7,7 +7,7 @@ use tokio::time::Instant;
 
 use super::shared::Shared;
 use crate::swim::Refused;
-use crate::wire::message::Exchange;
+use crate::wire::message::{Exchange, Name};
 use crate::wire::stream::Frame;
 
 /// Why a pool was not joined.
@@ -55,9 +55,11 @@ impl Shared {
     }
 
     /// The periodic push/pull exchange.
-    pub(super) async fn exchange_regularly(self: Arc<Self>, with: SocketAddr) {
-        if let Err(error) = self.exchange(with, false).await {
-            tracing::debug!("no exchange with {with}: {error}");
+    pub(super) async fn exchange_regularly(self: Arc<Self>, node: Name, with: SocketAddr) {
+        let Err(error) = self.exchange(with, false).await else { return };
+        tracing::debug!("no exchange with {with}: {error}");
+        if matches!(error, JoinProblem::RefusesUs(_) | JoinProblem::Refused(_)) {
+            self.with_pool(|pool, now| pool.exchange_refused(now, &node));
         }
     }
 

@@ -64,6 +64,12 @@ impl Pool {
         Ok(())
     }
 
+    /// Either side has refused a periodic exchange with `node`. See [`Swim::suspect`](crate::swim::Swim::suspect).
+    pub fn exchange_refused(&mut self, now: Duration, node: &Name) {
+        self.swim.suspect(now, node);
+        self.settle(now);
+    }
+
     /// When this member first joins, it will also hear earlier events, as far as the others remember them.
     pub fn want_history(&mut self) {
         self.knows_events = true;

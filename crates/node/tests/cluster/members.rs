@@ -2,7 +2,10 @@
 
 use std::time::Duration;
 
-use quorate_node::{Answer, Body, Consistency, Govern, PoolRequest, Question, Reply, StatusFreshness};
+use quorate_gossip::pool::CLUSTER_TAG;
+use quorate_node::{
+    Answer, Body, Consistency, Govern, NodeId, PoolReply, PoolRequest, Presence, Question, Reply, StatusFreshness,
+};
 use quorate_state::{Operation, Session, SessionBehavior, SessionId, Stamp};
 use tokio::time::sleep;
 
@@ -144,6 +147,47 @@ async fn a_wiped_founder_that_begins_anew_does_not_mix_with_its_old_cluster() {
     world.mend();
     let joined = world.serve(1, Body::Pool(PoolRequest::Join(vec!["10.0.0.2".into()]))).await;
     assert!(joined.unwrap_err().to_string().contains("belongs to a different cluster"));
+}
+
+/// The clusters that the living servers name, as a client agent sees them.
+async fn clusters_seen_by(world: &World, client: u8) -> Vec<(String, String)> {
+    let reply = world.serve(client, Body::Pool(PoolRequest::Members)).await;
+    let Ok(Reply::Pool(PoolReply::Members(members, _))) = reply else { panic!("{reply:?}") };
+    let living = members.iter().filter(|member| member.presence == Presence::Alive);
+    living.filter_map(|member| Some((member.name.clone(), member.tags.get(CLUSTER_TAG)?.clone()))).collect()
+}
+
+/// Gives servers 1 and 2 a new cluster id, as a recovery does, before anybody has missed them.
+async fn recover_two_at_once(world: &mut World) -> NodeId {
+    let recovered = NodeId::from_u128(77);
+    sleep(Duration::from_secs(10)).await;
+    world.kill(2);
+    for server in [1, 2] {
+        world.restart(server, |_, others| others.cluster = Some(recovered)).await;
+    }
+    recovered
+}
+
+#[tokio::test(start_paused = true)]
+async fn client_agents_follow_servers_that_were_recovered_before_they_were_missed() {
+    let mut world = World::start().await;
+    world.kill(3);
+    let recovered = recover_two_at_once(&mut world).await.to_string();
+    sleep(Duration::from_mins(5)).await;
+    for client in CLIENTS {
+        let expected = ["n1", "n2"].map(|name| (name.to_owned(), recovered.clone()));
+        assert_eq!(clusters_seen_by(&world, client).await, expected);
+    }
+}
+
+#[tokio::test(start_paused = true)]
+async fn client_agents_give_up_servers_that_went_over_to_a_different_cluster() {
+    let mut world = World::start().await;
+    recover_two_at_once(&mut world).await;
+    sleep(Duration::from_mins(5)).await;
+    for client in CLIENTS {
+        assert_eq!(clusters_seen_by(&world, client).await, [("n3".to_owned(), NodeId::from_u128(1).to_string())]);
+    }
 }
 
 /// How many servers vote, as `operator raft list-peers` would show them at this node.
