@@ -1,4 +1,4 @@
-//! protoactor-go, which measures itself in `acceptance/protoactor`.
+//! protoactor-go, which measures itself in `testing/acceptance/protoactor`.
 
 use std::collections::BTreeMap;
 use std::process::Command;
@@ -22,7 +22,7 @@ pub fn measure(names: &[&str]) -> Result<Option<Figures>> {
         println!("\nGo is not installed, so protoactor-go is left out.");
         return Ok(None);
     }
-    let output = output_of(Command::new(repository().join("acceptance/protoactor/run")).arg("bench").args(names))?;
+    let output = output_of(Command::new(repository().join("testing/acceptance/protoactor/run")).arg("bench").args(names))?;
     let figure = |line: &str| {
         let mut words = line.split_whitespace();
         Some((words.next()?.to_owned(), words.next()?.parse().ok()?))

@@ -1,4 +1,4 @@
-//! A node that talks to Proto.Actor, and obeys commands on its standard input. `acceptance/protoactor` runs it beside a
+//! A node that talks to Proto.Actor, and obeys commands on its standard input. `testing/acceptance/protoactor` runs it beside a
 //! Go program that obeys the same ones.
 //!
 //! ```text

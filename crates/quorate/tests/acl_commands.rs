@@ -1,4 +1,4 @@
-//! What `acl` and `login` do that Consul 1.13.9 can't be compared with. `acceptance/cli` has the rest.
+//! What `acl` and `login` do that Consul 1.13.9 can't be compared with. `testing/acceptance/cli` has the rest.
 
 mod running;
 

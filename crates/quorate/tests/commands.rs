@@ -69,7 +69,7 @@ fn keys_move_from_one_server_to_another() {
 }
 
 /// An archive of Consul 1.13.9 with entries that Quorate has no place for yet.
-const CONSUL_ARCHIVE: &str = concat!(env!("CARGO_MANIFEST_DIR"), "/../archive/tests/consul-1.13.snap");
+const CONSUL_ARCHIVE: &str = concat!(env!("CARGO_MANIFEST_DIR"), "/../server/archive/tests/consul-1.13.snap");
 
 #[test]
 fn what_a_snapshot_of_consul_loses_is_printed() {

@@ -1,4 +1,4 @@
-//! `debug` against the real binary: what it saves, also when things go wrong. `acceptance/cli` compares a recording of
+//! `debug` against the real binary: what it saves, also when things go wrong. `testing/acceptance/cli` compares a recording of
 //! full length with Consul's.
 
 mod running;

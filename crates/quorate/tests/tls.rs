@@ -71,8 +71,8 @@ fn certificates_are_created_and_an_agent_serves_https_with_them() {
 #[test]
 fn agents_and_commands_take_a_version_1_certificate_but_only_with_its_key() {
     let scratch = Scratch::new("tls-v1");
-    let certificate = scratch.file("old.pem", include_str!("../../http/testdata/x509-v1.pem"));
-    let key = scratch.file("old-key.pem", include_str!("../../http/testdata/x509-v1-key.pem"));
+    let certificate = scratch.file("old.pem", include_str!("../../front/http/testdata/x509-v1.pem"));
+    let key = scratch.file("old-key.pem", include_str!("../../front/http/testdata/x509-v1-key.pem"));
     assert_eq!(tls(&scratch, "ca create").0, Some(0));
     let (authority, wrong_key) = (scratch.path("consul-agent-ca.pem"), scratch.path("consul-agent-ca-key.pem"));
     let file = |key: &str| {
@@ -111,8 +111,8 @@ fn mistakes_are_refused_and_leave_no_files() {
     assert_eq!(std::fs::read_dir(&scratch.0).unwrap().count(), 0);
 }
 
-/// Where `crates/tls/testdata/make-files` puts its files.
-const FILES: &str = concat!(env!("CARGO_MANIFEST_DIR"), "/../tls/testdata/files");
+/// Where `crates/foundation/tls/testdata/make-files` puts its files.
+const FILES: &str = concat!(env!("CARGO_MANIFEST_DIR"), "/../foundation/tls/testdata/files");
 
 /// The settings of a node that verifies both directions with these files.
 fn verifying(ca: &str, certificate: &str, key: &str) -> String {

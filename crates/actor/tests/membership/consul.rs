@@ -48,14 +48,14 @@ impl Agent {
 }
 
 #[tokio::test]
-#[ignore = "needs an agent: acceptance/actor-members/run"]
+#[ignore = "needs an agent: testing/acceptance/actor-members/run"]
 async fn the_story() {
     let agent = Agent::new("story");
     story::run(&[(); 3].map(|()| free_address()), || agent.provider()).await;
 }
 
 #[tokio::test]
-#[ignore = "needs an agent: acceptance/actor-members/run"]
+#[ignore = "needs an agent: testing/acceptance/actor-members/run"]
 async fn a_member_is_registered_as_in_proto_actor_and_again_if_the_agent_forgets_it() {
     let (agent, node) = (Agent::new("service"), Node::start(&free_address()).await);
     let member = node.join(agent.provider()).await;
@@ -80,7 +80,7 @@ async fn a_member_is_registered_as_in_proto_actor_and_again_if_the_agent_forgets
 }
 
 #[tokio::test]
-#[ignore = "needs an agent: acceptance/actor-members/run"]
+#[ignore = "needs an agent: testing/acceptance/actor-members/run"]
 async fn the_epoch_is_the_index_of_the_key_and_a_deleted_key_is_restored() {
     let (agent, node) = (Agent::new("key"), Node::start(&free_address()).await);
     let member = node.join(agent.provider()).await;
@@ -94,7 +94,7 @@ async fn the_epoch_is_the_index_of_the_key_and_a_deleted_key_is_restored() {
 }
 
 #[tokio::test]
-#[ignore = "needs an agent: acceptance/actor-members/run"]
+#[ignore = "needs an agent: testing/acceptance/actor-members/run"]
 async fn a_critical_check_does_not_drop_a_member_that_is_heard() {
     let agent = Agent::new("late");
     let (first, second) = (Node::start(&free_address()).await, Node::start(&free_address()).await);
@@ -114,7 +114,7 @@ async fn a_critical_check_does_not_drop_a_member_that_is_heard() {
 }
 
 #[tokio::test]
-#[ignore = "needs an agent: acceptance/actor-members/run"]
+#[ignore = "needs an agent: testing/acceptance/actor-members/run"]
 async fn a_service_without_our_mark_is_a_foreign_member_until_its_check_runs_out() {
     let (agent, node) = (Agent::new("foreign"), Node::start(&free_address()).await);
     let member = node.join(agent.provider()).await;

@@ -63,7 +63,7 @@ async fn a_file_has_one_journal_until_that_is_closed() {
 }
 
 #[tokio::test]
-#[ignore = "needs an agent: acceptance/actor-members/run"]
+#[ignore = "needs an agent: testing/acceptance/actor-members/run"]
 async fn the_journal_in_the_kv_store_conforms() {
     let client = Client::new(env::var("CONSUL_HTTP_ADDR").expect("CONSUL_HTTP_ADDR").parse().unwrap());
     client.kv_delete("conformance/", Delete::Recurse).await.unwrap();

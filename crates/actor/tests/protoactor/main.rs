@@ -1,5 +1,5 @@
 //! Proto.Actor's wire between nodes of ours, in both dialects, on a virtual clock and a network in memory.
-//! `acceptance/protoactor` has the real protoactor-go at the other end.
+//! `testing/acceptance/protoactor` has the real protoactor-go at the other end.
 
 mod failures;
 mod flow;

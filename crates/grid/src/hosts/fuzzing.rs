@@ -213,14 +213,14 @@ mod tests {
     use super::*;
 
     fn seed(name: &str) -> Vec<u8> {
-        fs::read(format!("{}/../../fuzz/seeds/grid/{name}", env!("CARGO_MANIFEST_DIR"))).unwrap()
+        fs::read(format!("{}/../../testing/fuzz/seeds/grid/{name}", env!("CARGO_MANIFEST_DIR"))).unwrap()
     }
 
     /// Otherwise the fuzzer would begin far from anything of interest.
     #[test]
     fn the_seeds_get_past_the_decoders() {
         if std::env::var_os("UPDATE").is_some() {
-            let path = concat!(env!("CARGO_MANIFEST_DIR"), "/../../fuzz/seeds/grid/schema");
+            let path = concat!(env!("CARGO_MANIFEST_DIR"), "/../../testing/fuzz/seeds/grid/schema");
             fs::write(path, serde_json::to_string(SYSTEM.schema()).unwrap()).unwrap();
         }
         serde_json::from_slice::<Schema>(&seed("schema")).unwrap();

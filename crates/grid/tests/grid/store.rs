@@ -1,4 +1,4 @@
-//! What is kept outside the hosts: the keys in Quorate's store, and snapshots in a file. `acceptance/grid-examples`
+//! What is kept outside the hosts: the keys in Quorate's store, and snapshots in a file. `testing/acceptance/grid-examples`
 //! runs hosts with real servers.
 
 use std::convert::identity;

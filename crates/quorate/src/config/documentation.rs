@@ -1,4 +1,4 @@
-//! The table of all keys in `docs/operating/configuration.md` is the one in [`keys`](super::keys). `acceptance/config`
+//! The table of all keys in `docs/operating/configuration.md` is the one in [`keys`](super::keys). `testing/acceptance/config`
 //! compares it with Consul.
 
 use std::path::Path;

@@ -1,4 +1,4 @@
-//! The real binary with a `failover` block. `acceptance/failover` does the same with real database servers.
+//! The real binary with a `failover` block. `testing/acceptance/failover` does the same with real database servers.
 
 mod primary;
 #[path = "../running/mod.rs"]

@@ -17,7 +17,7 @@ use std::path::{Path, PathBuf};
 use self::knots::Knot;
 use self::source::Modules;
 
-/// What each crate may depend on, by their folders, from the bottom up. Dependencies of tests do not count.
+/// What each crate may depend on, from the bottom up. Dependencies of tests do not count.
 const CRATES: &[(&str, &[&str])] = &[
     ("base", &[]),
     ("base2histogram", &[]),
@@ -138,19 +138,26 @@ fn workspace() -> PathBuf {
 
 /// The folders of all crates.
 fn crates() -> Vec<PathBuf> {
-    let below = std::fs::read_dir(workspace().join("crates")).unwrap().map(|entry| entry.unwrap().path());
-    let mut folders: Vec<PathBuf> = below.chain(["sim", "bench"].map(|name| workspace().join(name))).collect();
-    folders.retain(|folder| folder.join("Cargo.toml").exists());
+    let children = |folder: PathBuf| std::fs::read_dir(folder).unwrap().map(|entry| entry.unwrap().path());
+    let mut folders = vec![workspace().join("bench")];
+    for folder in children(workspace().join("crates")).chain([workspace().join("testing")]) {
+        if folder.join("Cargo.toml").exists() { folders.push(folder) } else { folders.extend(children(folder)) }
+    }
+    // The fuzz targets are a workspace of their own.
+    folders.retain(|folder| folder.join("Cargo.toml").exists() && !folder.ends_with("fuzz"));
     folders.sort();
     assert!(folders.len() >= CRATES.len(), "crates are missing: {folders:?}");
     folders
 }
 
+/// A crate's name without the prefix that all share.
 fn name_of(folder: &Path) -> String {
-    folder.file_name().unwrap().to_string_lossy().into_owned()
+    let manifest = std::fs::read_to_string(folder.join("Cargo.toml")).unwrap();
+    let name = manifest.lines().find_map(|line| line.strip_prefix("name = ")).unwrap().trim_matches('"');
+    name.strip_prefix("quorate-").unwrap_or(name).to_owned()
 }
 
-/// The crates of this workspace that a manifest needs outside of tests, by their folders.
+/// The crates of this workspace that a manifest needs outside of tests.
 fn own_dependencies(manifest: &str) -> impl Iterator<Item = &str> {
     let mut is_dependencies = false;
     manifest.lines().filter_map(move |line| {

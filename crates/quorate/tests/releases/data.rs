@@ -1,4 +1,4 @@
-//! The data directories and archives in `fixtures/releases`, which `acceptance/upgrade/record.py` made with the binary
+//! The data directories and archives in `fixtures/releases`, which `testing/acceptance/upgrade/record.py` made with the binary
 //! of each release.
 
 use std::collections::BTreeMap;

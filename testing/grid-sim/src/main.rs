@@ -1,0 +1,220 @@
+//! A grid on three to five hosts in one thread, driven by one seed.
+//!
+//! Hosts, membership and connections are the real ones; the network and the processors are those of the actors'
+//! simulation. Signals flow while faults happen, and the outputs must be those of the reference runner.
+//! `docs/internals/grid-hosts.md` has the scenarios.
+//!
+//! Each seed gets its own process, as in the actors' simulation. Otherwise tokio would wake the receivers of a `watch`
+//! in a different order each time.
+
+mod graph;
+mod journal;
+#[path = "../../sim/src/randomness.rs"]
+#[expect(unreachable_pub, reason = "the simulator of Quorate has it in its library")]
+mod randomness;
+mod world;
+
+use std::cell::Cell;
+use std::process::{Command, ExitCode};
+use std::time::Duration;
+
+use clap::{Parser, ValueEnum};
+use quorate_grid::hosts::Sabotage;
+use quorate_grid::{Runner, Signals};
+use tokio::time::{sleep, timeout};
+
+use crate::graph::{Build, Graph, graph};
+use crate::world::World;
+
+/// How many times faults happen and are mended.
+const ROUNDS: usize = 5;
+
+/// How long a run may take in simulated time. Repeated evictions block a host for up to a minute.
+const RUN_MAX: Duration = Duration::from_secs(240);
+
+/// Runs simulated deployments from seeds. Example: `quorate-grid-sim --seed 7 --runs 100`
+#[derive(Parser)]
+struct Arguments {
+    /// The first seed.
+    #[arg(long, default_value_t = 1)]
+    seed: u64,
+    /// How many consecutive seeds to run.
+    #[arg(long, default_value_t = 1)]
+    runs: u64,
+    /// Breaks the deployment in this way, to prove that the check notices.
+    #[arg(long, default_value = "intact")]
+    variant: Variant,
+    /// Prints the hosts' logs.
+    #[arg(long)]
+    verbose: bool,
+}
+
+#[derive(Clone, Copy, PartialEq, Eq, ValueEnum)]
+enum Variant {
+    Intact,
+    /// The journal acknowledges snapshots, and has none.
+    ForgetfulJournal,
+    /// A host that should leave dies.
+    AbruptLeave,
+    /// A new session also sends what the other end has had.
+    ResendsAll,
+    /// A new session leaves out what was written before it.
+    ResendsNothing,
+    /// Signals are released before a snapshot covers them.
+    ReleasesEarly,
+    /// A caller that has lost its memory is taken for the one that it was.
+    IgnoresLineage,
+}
+
+impl Variant {
+    fn sabotage(self) -> Option<Sabotage> {
+        match self {
+            Self::Intact | Self::ForgetfulJournal | Self::AbruptLeave => None,
+            Self::ResendsAll => Some(Sabotage::ResendsAll),
+            Self::ResendsNothing => Some(Sabotage::ResendsNothing),
+            Self::ReleasesEarly => Some(Sabotage::ReleasesEarly),
+            Self::IgnoresLineage => Some(Sabotage::IgnoresLineage),
+        }
+    }
+}
+
+#[derive(Clone, Copy)]
+struct Plan {
+    seed: u64,
+    variant: Variant,
+}
+
+/// One for each promise of the module `hosts`. Only the first has snapshots.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+enum Scenario {
+    /// Deaths, cuts, freezes and new descriptors.
+    Snapshots,
+    /// New descriptors, and hosts that leave and return.
+    Moves,
+    /// Cuts and freezes, while all subsystems wait.
+    Outages,
+    /// Like the first. States are lost, so only the echo must be whole.
+    Crashes,
+}
+
+impl Plan {
+    fn arguments(self) -> [String; 2] {
+        let variant = self.variant.to_possible_value().expect("no variant is hidden");
+        [format!("--seed={}", self.seed), format!("--variant={}", variant.get_name())]
+    }
+
+    fn report(self, problem: &str) {
+        println!("seed {} ({:?}): {problem}", self.seed, self.scenario());
+        println!("replay: cargo run -p quorate-grid-sim --release -- {} --verbose", self.arguments().join(" "));
+    }
+
+    fn scenario(self) -> Scenario {
+        [Scenario::Moves, Scenario::Outages, Scenario::Crashes]
+            .get(self.seed as usize % 6)
+            .copied()
+            .unwrap_or(Scenario::Snapshots)
+    }
+
+    /// The build that replaces the first, in a third of the seeds. A caller whose links have changed can't repeat the
+    /// calls from before a death.
+    fn next_build(self) -> Build {
+        match self.scenario() {
+            _ if !(self.seed / 6).is_multiple_of(3) => Build::First,
+            Scenario::Snapshots => Build::Leaves,
+            _ => Build::Callers,
+        }
+    }
+}
+
+fn main() -> ExitCode {
+    let Arguments { seed, runs, variant, verbose } = Arguments::parse();
+    if verbose {
+        tracing_subscriber::fmt().without_time().init();
+    }
+    let has_passed = if runs == 1 { run_here(Plan { seed, variant }) } else { run_children(seed, runs, variant) };
+    if has_passed { ExitCode::SUCCESS } else { ExitCode::FAILURE }
+}
+
+fn run_children(first: u64, runs: u64, variant: Variant) -> bool {
+    let passes = |seed: &u64| {
+        let plan = Plan { seed: *seed, variant };
+        match std::env::current_exe().and_then(|program| Command::new(program).args(plan.arguments()).status()) {
+            // With 1, it has said why.
+            Ok(status) if matches!(status.code(), Some(0 | 1)) => status.success(),
+            outcome => {
+                plan.report(&format!("its process has ended with {outcome:?}"));
+                false
+            }
+        }
+    };
+    let passed = (first..first + runs).filter(passes).count() as u64;
+    println!("{passed} passed, {} failed", runs - passed);
+    passed == runs
+}
+
+fn run_here(plan: Plan) -> bool {
+    randomness::seed_this_process(plan.seed);
+    let hurry = (plan.seed % 7 == 3).then_some(Sabotage::Hurries);
+    plan.variant.sabotage().or(hurry).into_iter().for_each(Sabotage::commit);
+    // A new thread draws its hash seeds after the process was seeded.
+    let thread = std::thread::spawn(move || {
+        let runtime = tokio::runtime::Builder::new_current_thread().enable_time().start_paused(true).build();
+        let outcome = runtime.expect("it needs no resources").block_on(async { timeout(RUN_MAX, run(plan)).await });
+        outcome.unwrap_or_else(|_| Err("it has not recovered".into()))
+    });
+    thread.join().unwrap_or_else(|_| Err("it has panicked".into())).inspect_err(|problem| plan.report(problem)).is_ok()
+}
+
+async fn run(plan: Plan) -> Result<(), String> {
+    let Graph { system, numbers, echo } = graph(Build::First);
+    let mut world = World::start(plan, &system).await?;
+    let ((inlet, mut outlet), is_raging) = (world.client().open(), Cell::new(true));
+    let rage = async {
+        for _ in 0..ROUNDS {
+            world.rage().await?;
+        }
+        world.finish_rolling().await?;
+        is_raging.set(false);
+        Ok(())
+    };
+    let send = async {
+        let (inlet, mut random, mut sent) = (inlet, fastrand::Rng::with_seed(plan.seed), 0);
+        while is_raging.get() {
+            let batch = sent..sent + random.u64(1..=5);
+            sent = batch.end;
+            inlet.send_all(Signals::of(numbers, batch)).await.map_err(|error| error.to_string())?;
+            sleep(Duration::from_millis(random.u64(..150))).await;
+        }
+        Ok(sent)
+    };
+    let receive = async {
+        let mut outputs = Signals::new();
+        while let Some(more) = outlet.recv().await.map_err(|error| error.to_string())? {
+            outputs.append(more);
+        }
+        Ok::<_, String>(outputs)
+    };
+    let ((), sent, mut outputs) = futures_util::future::try_join3(rage, send, receive).await?;
+    let mut reference = Runner::new(&system);
+    let mut expected = reference.run(Signals::of(numbers, 0..sent));
+    if plan.scenario() == Scenario::Snapshots {
+        // The flow has ended, so all that it has sent must outlast this.
+        world.restart_all().await?;
+        let ((inlet, outlet), more) = (world.client().open(), Signals::of(numbers, 1..=20));
+        expected.append(reference.run(more.clone()));
+        inlet.send_all(more).await.map_err(|error| error.to_string())?;
+        drop(inlet);
+        outputs.append(outlet.collect().await.map_err(|error| error.to_string())?);
+    }
+    if plan.scenario() == Scenario::Crashes {
+        [outputs, expected] = [outputs, expected].map(|mut all| Signals::of(echo, all.take(echo)));
+    }
+    compare(&outputs, &expected)
+}
+
+fn compare(outputs: &Signals, expected: &Signals) -> Result<(), String> {
+    let [ours, theirs] = [outputs, expected].map(|all| Vec::from_iter(all.iter().map(|it| format!("{it:?}"))));
+    let same = ours.iter().zip(&theirs).take_while(|(ours, theirs)| ours == theirs).count();
+    let differs = || format!("output {same} is {:?}, and the reference has {:?}", ours.get(same), theirs.get(same));
+    if ours == theirs { Ok(()) } else { Err(differs()) }
+}
