@@ -29,7 +29,7 @@ mod peers_file;
 mod preflight;
 mod recovery;
 mod registration;
-pub(crate) mod reload;
+mod reload;
 mod remote_exec;
 mod side_thread;
 mod signals;
@@ -48,8 +48,8 @@ pub(crate) use self::recovery::Recovery;
 pub(crate) use self::signals::hold as hold_signals;
 use self::signals::{Signals, Stop};
 use self::start::Running;
-use crate::config::Configuration;
 use crate::logging::Log;
+use quorate_config::Configuration;
 
 /// How many requests to reload may wait; any more are answered with an error.
 const RELOADS_WAITING: usize = 4;

@@ -19,8 +19,8 @@ use tracing_subscriber::layer::{Context, Layer, SubscriberExt as _};
 use tracing_subscriber::util::SubscriberInitExt as _;
 use tracing_subscriber::{Registry, reload};
 
-use crate::config::settings::LogSettings;
-use crate::printable;
+use quorate_base::printable;
+use quorate_config::settings::LogSettings;
 
 mod file;
 mod followers;
@@ -192,7 +192,7 @@ fn lost_lines(count: u64, is_json: bool) -> String {
 }
 
 /// The time as lines begin with it.
-pub(crate) fn now() -> String {
+fn now() -> String {
     let mut time = String::new();
     // Writing to a String can't fail.
     let _ = SystemTime.format_time(&mut Writer::new(&mut time));

@@ -1,16 +1,14 @@
 //! A closed agent: each route holds to the right that it states, secrets stay where they belong, and tokens outlast a
 //! restart.
 
-mod running;
-
 use std::io::{Read as _, Write as _};
 use std::net::TcpStream;
 use std::os::unix::fs::PermissionsExt as _;
 use std::path::Path;
 
+use crate::running::{Agent, RUNNING, Scratch, free_port, wait_until};
 use quorate_http::Needs;
 use quorate_node::{Access, Resource};
-use running::{Agent, RUNNING, Scratch, free_port, wait_until};
 use serde_json::{Value, json};
 
 const MANAGEMENT: &str = "5ec2e700-0000-4000-8000-00000000000a";

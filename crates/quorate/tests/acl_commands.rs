@@ -1,14 +1,12 @@
 //! What `acl` and `login` do that Consul 1.13.9 can't be compared with. `testing/acceptance/cli` has the rest.
 
-mod running;
-
 use std::io::{BufRead as _, BufReader, Read as _, Write as _};
 use std::net::TcpListener;
 use std::os::unix::fs::PermissionsExt as _;
 use std::process::{Command, Stdio};
 
-use running::requests::ask_at;
-use running::{Agent, QUORATE, Scratch, free_port, until};
+use crate::running::requests::ask_at;
+use crate::running::{Agent, QUORATE, Scratch, free_port, until};
 use serde_json::{Value, json};
 
 const SECRET: &str = "aaaaaaaa-1111-4111-8111-111111111111";

@@ -1,16 +1,14 @@
 //! Client agents that get their certificates from a server, and agents that serve only HTTPS.
 
-mod running;
-
 use std::os::unix::fs::PermissionsExt as _;
 use std::process::Command;
 
+use crate::running::commands::{run, text};
+use crate::running::{Agent, QUORATE, RUNNING, Scratch, free_port, wait_until};
 use base64::Engine as _;
 use base64::engine::general_purpose::URL_SAFE_NO_PAD;
 use quorate_api::client::{Client, ClientSettings, TlsSettings};
 use rcgen::{KeyPair, PKCS_ED25519, SigningKey as _};
-use running::commands::{run, text};
-use running::{Agent, QUORATE, RUNNING, Scratch, free_port, wait_until};
 use serde_json::json;
 
 const WAITING: &str = "this agent waits for one";

@@ -1,10 +1,8 @@
 //! Real agents that form a cluster, or fail to.
 
-mod running;
-
-use running::commands::{run, text};
-use running::requests::metric;
-use running::{Agent, Scratch, free_port, wait_until};
+use crate::running::commands::{run, text};
+use crate::running::requests::metric;
+use crate::running::{Agent, Scratch, free_port, wait_until};
 
 #[test]
 fn every_server_measures_the_health_of_the_cluster_and_no_client_agent_does() {

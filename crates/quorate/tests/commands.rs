@@ -1,7 +1,5 @@
 //! The commands of the binary, against a real agent.
 
-mod running;
-
 use std::ffi::OsStr;
 use std::io::{BufReader, ErrorKind, Write as _};
 use std::os::unix::ffi::OsStrExt as _;
@@ -10,9 +8,9 @@ use std::path::Path;
 use std::process::{Command, Stdio};
 use std::time::Duration;
 
+use crate::running::commands::{run, text};
+use crate::running::{Agent, QUORATE, Scratch, lines_up_to, runs, signal, wait_until};
 use nix::sys::signal::Signal;
-use running::commands::{run, text};
-use running::{Agent, QUORATE, Scratch, lines_up_to, runs, signal, wait_until};
 
 #[test]
 fn under_the_name_of_consul_it_does_the_same() {

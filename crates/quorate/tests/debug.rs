@@ -1,16 +1,14 @@
 //! `debug` against the real binary: what it saves, also when things go wrong. `testing/acceptance/cli` compares a recording of
 //! full length with Consul's.
 
-mod running;
-
 use std::collections::BTreeMap;
 use std::fs::{self, File};
 use std::os::unix::fs::PermissionsExt as _;
 use std::process::{Child, Stdio};
 
+use crate::running::commands::text;
+use crate::running::{Agent, Scratch, signal, wait_until};
 use nix::sys::signal::Signal;
-use running::commands::text;
-use running::{Agent, Scratch, signal, wait_until};
 
 /// Starts a long recording, and waits until each of its files has something.
 fn recording(agent: &Agent, scratch: &Scratch) -> Child {

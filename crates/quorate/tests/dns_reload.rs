@@ -1,14 +1,12 @@
 //! The settings of DNS can change while the agent runs, without its sockets being opened again; and what agents ask
 //! recursors.
 
-mod running;
-
 use std::io::{Read, Write};
 use std::net::{SocketAddr, TcpStream, UdpSocket};
 use std::path::PathBuf;
 use std::time::Duration;
 
-use running::{Agent, PATIENCE, Scratch, free_port, until};
+use crate::running::{Agent, PATIENCE, Scratch, free_port, until};
 
 const A: u16 = 1;
 const SOA: u16 = 6;

@@ -1,8 +1,6 @@
 //! `quorate import`: from one agent to another.
 
-mod running;
-
-use running::Agent;
+use crate::running::Agent;
 
 /// The rows of a summary, by kind: copied, already here, different and kept, refused.
 fn counts(summary: &str) -> Vec<(String, [u64; 4])> {

@@ -1,13 +1,11 @@
 //! The listeners of the real binary: HTTPS with its certificates, HTTP/2, Unix sockets.
 
-mod running;
-
 use std::path::Path;
 use std::process::{Command, Stdio};
 
+use crate::running::commands::{run, text};
+use crate::running::{Agent, QUORATE, Scratch, free_port};
 use nix::sys::signal::Signal;
-use running::commands::{run, text};
-use running::{Agent, QUORATE, Scratch, free_port};
 
 /// Makes certificates with openssl: for an authority, a server at 127.0.0.1 and a client.
 fn certificates(scratch: &Scratch) -> bool {

@@ -1,12 +1,10 @@
 //! The real binary as an agent: what it streams, how it leaves, and what it remembers after a restart.
 
-mod running;
-
 use std::io::{BufRead as _, Read};
 use std::time::Duration;
 
-use running::requests::metric;
-use running::{Agent, PATIENCE, RUNNING, Scratch, until, wait_until};
+use crate::running::requests::metric;
+use crate::running::{Agent, PATIENCE, RUNNING, Scratch, until, wait_until};
 
 #[test]
 fn the_log_is_followed_at_the_level_asked_for() {

@@ -1,13 +1,11 @@
 //! `quorate lock`: how locks are acquired, lost and released, and how its flags are parsed.
 
-mod running;
-
 use std::io::BufReader;
 use std::process::{Command, Stdio};
 
+use crate::running::commands::{run, text};
+use crate::running::{Agent, QUORATE, Scratch, lines_up_to, runs, signal, wait_until};
 use nix::sys::signal::Signal;
-use running::commands::{run, text};
-use running::{Agent, QUORATE, Scratch, lines_up_to, runs, signal, wait_until};
 
 #[test]
 fn a_lock_ends_its_command_when_it_is_lost() {

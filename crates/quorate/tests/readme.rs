@@ -1,11 +1,10 @@
 //! What the README promises: its transcript and its tour, run with the built binary on free ports.
 
-mod running;
-
+use crate::running;
 use std::path::Path;
 use std::process::{Command, Output, Stdio};
 
-use running::{Agent, QUORATE, Scratch, free_port};
+use crate::running::{Agent, QUORATE, Scratch, free_port};
 
 const README: &str = include_str!("../../../README.md");
 

@@ -1,10 +1,8 @@
 //! The real binary accepts what newer clients and files register with the agent, syncs it to the catalog, and remembers it.
 
-mod running;
-
 use std::time::Duration;
 
-use running::{Agent, Scratch};
+use crate::running::{Agent, Scratch};
 use serde_json::{Value, json};
 
 fn body(answer: &str) -> Value {

@@ -1,13 +1,11 @@
 //! The real binary reloads its configuration: what takes effect immediately, what waits for a restart, and what is refused.
 
-mod running;
-
 use std::io::{Read, Write};
 use std::net::{TcpStream, UdpSocket};
 use std::time::Duration;
 
+use crate::running::{Agent, PATIENCE, Scratch, until};
 use nix::sys::signal::Signal;
-use running::{Agent, PATIENCE, Scratch, until};
 
 /// A configuration file, and an agent that reads it.
 struct Configured {

@@ -1,11 +1,9 @@
 //! The real binary with services and checks: what the log says about them, and how scripts end.
 
-mod running;
-
 use std::io::BufRead;
 
+use crate::running::{Agent, Scratch, runs, until, wait_until};
 use nix::sys::signal::Signal;
-use running::{Agent, Scratch, runs, until, wait_until};
 
 /// Sends a request to the agent's own API, and waits for the lines with which it is logged, in this order.
 fn logged(agent: &Agent, log: &mut impl BufRead, (path, body): (&str, &str), lines: &[&str]) {

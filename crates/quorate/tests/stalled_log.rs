@@ -1,14 +1,12 @@
 //! The real binary with a log that nobody reads: it loses lines, and nothing else.
 
-mod running;
-
 use std::io::{BufReader, Read};
 use std::process::{Child, ChildStdout, Command, Stdio};
 use std::time::Duration;
 
+use crate::running::requests::{ask_at, metric};
+use crate::running::{PATIENCE, QUORATE, free_port, ports_for_nodes, signal, until};
 use nix::sys::signal::Signal;
-use running::requests::{ask_at, metric};
-use running::{PATIENCE, QUORATE, free_port, ports_for_nodes, signal, until};
 
 /// How many requests are made while nobody reads, and how long their paths are: too much for the pipe and the queue.
 const REQUESTS: usize = 1_500;

@@ -1,15 +1,14 @@
 //! The real binary while it starts: signals at each moment, what it prints and reports to systemd, and what it refuses.
 
-mod running;
-
+use crate::running;
 use std::io::{BufRead, BufReader, Read};
 use std::net::TcpListener;
 use std::os::unix::net::UnixDatagram;
 use std::process::{Child, Command, ExitStatus, Stdio};
 
+use crate::running::commands::{run, text};
+use crate::running::{Agent, PATIENCE, QUORATE, RUNNING, Scratch, free_port, ports_for_nodes};
 use nix::sys::signal::Signal;
-use running::commands::{run, text};
-use running::{Agent, PATIENCE, QUORATE, RUNNING, Scratch, free_port, ports_for_nodes};
 
 /// An agent that reports its state to a socket, as it does with systemd.
 struct Watched {

@@ -1,13 +1,11 @@
 //! The real binary is stopped by signals: gracefully, or immediately where it has to be.
 
-mod running;
-
 use std::io::Write;
 use std::net::TcpStream;
 use std::time::Duration;
 
+use crate::running::Agent;
 use nix::sys::signal::Signal;
-use running::Agent;
 
 #[test]
 fn a_signal_stops_it_gracefully() {

@@ -1,15 +1,13 @@
 //! `quorate tls`: its files, and an agent that uses them. And what agents make of OpenSSL's files.
 
-mod running;
-
 use std::os::unix::fs::PermissionsExt as _;
 use std::process::Command;
 use std::slice;
 
+use crate::running::commands::{run, text};
+use crate::running::requests::metric;
+use crate::running::{Agent, QUORATE, RUNNING, Scratch, free_port, wait_until};
 use nix::sys::signal::Signal;
-use running::commands::{run, text};
-use running::requests::metric;
-use running::{Agent, QUORATE, RUNNING, Scratch, free_port, wait_until};
 
 /// Runs `quorate tls` in a directory; returns exit code, output and errors.
 fn tls(scratch: &Scratch, line: &str) -> (Option<i32>, String, String) {

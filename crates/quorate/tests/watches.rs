@@ -1,13 +1,11 @@
 //! Watches in the configuration of a real agent.
 
-mod running;
-
 use std::io::{BufRead, BufReader, Read, Write};
 use std::net::TcpListener;
 use std::time::Duration;
 
+use crate::running::{Agent, Scratch, runs, until, wait_until};
 use nix::sys::signal::Signal;
-use running::{Agent, Scratch, runs, until, wait_until};
 
 /// A directory with a configuration file and what handlers write.
 struct Place(Scratch);

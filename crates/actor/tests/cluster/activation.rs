@@ -6,7 +6,7 @@ use futures_util::future::join_all;
 use quorate_actor::remote::{Format, Packet, Payload};
 use quorate_actor::{AskError, Mailbox, Overflow, SendError};
 
-use crate::members::{Count, World, counter, locate, node, until};
+use crate::cluster::members::{Count, World, counter, locate, node, until};
 
 #[tokio::test]
 async fn the_first_message_activates_an_actor_once_and_at_its_home() {

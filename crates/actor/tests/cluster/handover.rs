@@ -6,7 +6,7 @@ use std::time::Duration;
 use quorate_actor::SendError;
 use quorate_actor::cluster::{Kind, LocalAffinity};
 
-use crate::members::{Count, Counter, World, at_home_on, counter, locate, node, until};
+use crate::cluster::members::{Count, Counter, World, at_home_on, counter, locate, node, until};
 
 async fn joins_and_leaves_lose_nothing(kind: fn(&World) -> Kind<Counter>) {
     let world = World::default();

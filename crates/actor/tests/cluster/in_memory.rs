@@ -10,8 +10,8 @@ use quorate_actor::testkit::Probe;
 use quorate_actor::{Actor, Context, Failure, Props, Reply, SendError};
 use tokio::time::{Instant, sleep};
 
-use crate::members::{Count, World, at_home_on, counter, locate, until};
-use crate::network;
+use crate::cluster::members::{Count, World, at_home_on, counter, locate, until};
+use crate::remote::network;
 
 const SECOND: Duration = Duration::from_secs(1);
 

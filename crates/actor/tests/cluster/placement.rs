@@ -2,7 +2,7 @@
 
 use quorate_actor::cluster::{Cluster, LocalAffinity, Placing};
 
-use crate::members::{PATIENCE, World, at_home_on, counter, locate, node, until};
+use crate::cluster::members::{PATIENCE, World, at_home_on, counter, locate, node, until};
 
 async fn near_callers(world: &World) -> Cluster {
     world.join(world.counters().placement(LocalAffinity)).await

@@ -5,8 +5,8 @@ use std::sync::{Arc, Mutex};
 use quorate_actor::testkit::{Probe, advance};
 use quorate_actor::{DeadLetter, Envelope, SendError, Throttle};
 
-use crate::stage::Order::{Fail, Note};
-use crate::stage::{SECOND, give, hold, play};
+use crate::kernel::stage::Order::{Fail, Note};
+use crate::kernel::stage::{SECOND, give, hold, play};
 
 #[test]
 fn subscribers_get_their_type_and_what_their_predicate_accepts() {

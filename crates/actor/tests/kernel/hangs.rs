@@ -5,11 +5,11 @@ use quorate_actor::{
     Actor, Address, Context, Directive, Failure, Mailbox, Overflow, Props, Reason, Reply, SendError, Strategy,
 };
 
-use crate::stage::Order::{Fail, Note};
-use crate::stage::{SECOND, hold, play, within};
+use crate::kernel::stage::Order::{Fail, Note};
+use crate::kernel::stage::{SECOND, hold, play, within};
 
 /// Makes its child fail, and then sends it more than its mailbox holds.
-struct Feeder(Props<crate::stage::Puppet>);
+struct Feeder(Props<crate::kernel::stage::Puppet>);
 
 impl Actor for Feeder {
     type Message = Reply<Result<(), SendError>>;

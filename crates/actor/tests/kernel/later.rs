@@ -7,8 +7,8 @@ use quorate_actor::testkit::advance;
 use tokio::sync::oneshot;
 use tokio::time::sleep;
 
-use crate::stage::Order::{self, Count, Note};
-use crate::stage::{SECOND, give, hold, play, run, within};
+use crate::kernel::stage::Order::{self, Count, Note};
+use crate::kernel::stage::{SECOND, give, hold, play, run, within};
 
 /// Waits a second without blocking, and then says how many notes were taken.
 fn count_later() -> Order {

@@ -3,8 +3,8 @@
 use quorate_actor::testkit::advance;
 use quorate_actor::{Reason, SendError};
 
-use crate::stage::Order::{self, Note};
-use crate::stage::{SECOND, give, hold, play, run, within};
+use crate::kernel::stage::Order::{self, Note};
+use crate::kernel::stage::{SECOND, give, hold, play, run, within};
 
 #[test]
 fn hooks_run_in_their_order_around_the_messages() {

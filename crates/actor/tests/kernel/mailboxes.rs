@@ -3,8 +3,8 @@
 use quorate_actor::SendError::{Full, Stopped};
 use quorate_actor::{Mailbox, Overflow};
 
-use crate::stage::Order::{self, Count, Note};
-use crate::stage::{give, hold, play, within};
+use crate::kernel::stage::Order::{self, Count, Note};
+use crate::kernel::stage::{give, hold, play, within};
 
 fn tens(order: &Order) -> u8 {
     if let Note(number) = order { (number / 10) as u8 } else { 0 }
@@ -109,7 +109,7 @@ fn an_end_gets_into_a_full_mailbox_and_is_never_displaced() {
 #[test]
 fn an_actor_that_never_runs_dry_lets_others_run() {
     fn again() -> Order {
-        crate::stage::run(|_, cx| give(&cx.address(), [again()]))
+        crate::kernel::stage::run(|_, cx| give(&cx.address(), [again()]))
     }
     play(async |stage| {
         let (a, b) = (stage.puppet("a").await, stage.puppet("b").await);

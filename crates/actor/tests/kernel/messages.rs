@@ -4,8 +4,8 @@ use quorate_actor::testkit::Probe;
 use quorate_actor::{ASK_TIMEOUT, AskError, Envelope, Mailbox, Overflow, Reply, SendError};
 use tokio::time::Instant;
 
-use crate::stage::Order::{self, Count, Note};
-use crate::stage::{SECOND, give, hold, play, run, within};
+use crate::kernel::stage::Order::{self, Count, Note};
+use crate::kernel::stage::{SECOND, give, hold, play, run, within};
 
 #[test]
 fn messages_arrive_in_order_also_through_an_adapter() {

@@ -8,8 +8,8 @@ use quorate_actor::testkit::{Probe, advance};
 use quorate_actor::{Context, Envelope, Failure, SendError, SpawnError, System};
 use tracing::subscriber::DefaultGuard;
 
-use crate::stage::Order::{self, Fail, Note};
-use crate::stage::{Log, Puppet, SECOND, Stage, give, play, run, within};
+use crate::kernel::stage::Order::{self, Fail, Note};
+use crate::kernel::stage::{Log, Puppet, SECOND, Stage, give, play, run, within};
 
 /// Logs the way in and out, adds 1 to each note, drops note 0, and forgives failures.
 struct Layer(&'static str, Log);

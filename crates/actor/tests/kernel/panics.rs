@@ -2,8 +2,8 @@
 
 use quorate_actor::{Actor, Context, Directive, Failure, Mailbox, Overflow, Props, Reason, SendError, Strategy};
 
-use crate::stage::Order::{self, Count, Fail, Note};
-use crate::stage::{SECOND, give, play, run, within};
+use crate::kernel::stage::Order::{self, Count, Fail, Note};
+use crate::kernel::stage::{SECOND, give, play, run, within};
 
 /// A quirk that panics in one hook.
 macro_rules! panics_in {
@@ -145,7 +145,7 @@ fn a_killed_actor_ends_even_if_all_that_it_holds_panics() {
 #[test]
 fn a_message_that_panics_when_it_is_dropped_does_not_harm_a_sender() {
     quorate_actor::testkit::run(async |system| {
-        let stage = crate::stage::Stage { system, log: Default::default() };
+        let stage = crate::kernel::stage::Stage { system, log: Default::default() };
         let a = stage.spawn(stage.props("a").mailbox(Mailbox::bounded(1, Overflow::DropOldest))).await;
         give(&a, [bomb(), Note(1)]);
         assert_eq!(stage.seen().await, "a 1");

@@ -7,8 +7,8 @@ use quorate_actor::testkit::{Probe, settle};
 use quorate_actor::{Actor, Address, Context, Failure, Mailbox, Overflow, Pid, Props, Reply};
 use quorate_actor::{SendError, SpawnError, Strategy, System};
 
-use crate::stage::Order::{self, Count, Fail, Note};
-use crate::stage::{SECOND, Stage, directive, give, hold, play, run, within};
+use crate::kernel::stage::Order::{self, Count, Fail, Note};
+use crate::kernel::stage::{SECOND, Stage, directive, give, hold, play, run, within};
 
 async fn three(stage: &Stage) -> [Address<Order>; 3] {
     [stage.puppet("a").await, stage.puppet("b").await, stage.puppet("c").await]

@@ -4,7 +4,7 @@ use std::collections::{BTreeSet, HashSet};
 
 use quorate_actor::{Mailbox, Overflow, Reason, SendError, SpawnError, System};
 
-use crate::stage::{Order, SECOND, Stage, give, hold, play, within};
+use crate::kernel::stage::{Order, SECOND, Stage, give, hold, play, within};
 
 #[test]
 fn each_sort_of_name_finds_its_actor_until_that_ends() {

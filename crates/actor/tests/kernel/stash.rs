@@ -3,8 +3,8 @@
 use quorate_actor::testkit::Probe;
 use quorate_actor::{Actor, Address, Behavior, Context, Envelope, Failure, Props, StashFull};
 
-use crate::stage::Order::{self, Note};
-use crate::stage::{give, play, run, within};
+use crate::kernel::stage::Order::{self, Note};
+use crate::kernel::stage::{give, play, run, within};
 
 fn stash(order: Order) -> Order {
     run(|_, cx| cx.stash(order).unwrap())

@@ -6,8 +6,8 @@ use quorate_actor::testkit::{Probe, advance};
 use quorate_actor::{Address, Directive, Failure, Reason, Strategy, SupervisionEvent};
 use tokio::time::Instant;
 
-use crate::stage::Order::{self, Count, Fail, Note};
-use crate::stage::{SECOND, Stage, directive, give, hold, play};
+use crate::kernel::stage::Order::{self, Count, Fail, Note};
+use crate::kernel::stage::{SECOND, Stage, directive, give, hold, play};
 
 /// A parent with two children that have taken one note each.
 async fn family(stage: &Stage, strategy: Strategy) -> [Address<Order>; 3] {

@@ -4,7 +4,7 @@ use std::future::pending;
 
 use quorate_actor::testkit::{self, Probe};
 
-use crate::stage::SECOND;
+use crate::kernel::stage::SECOND;
 
 fn with_probe(test: impl AsyncFnOnce(Probe<u32>)) {
     testkit::run(async |system| test(Probe::named(&system, "probe").with_patience(SECOND)).await);

@@ -6,8 +6,8 @@ use quorate_actor::testkit::{Probe, advance};
 use quorate_actor::{Mailbox, Overflow, Reason};
 use tokio::time::{Instant, sleep};
 
-use crate::stage::Order::{Count, Fail, Note, Tick};
-use crate::stage::{SECOND, give, hold, play, run, within};
+use crate::kernel::stage::Order::{Count, Fail, Note, Tick};
+use crate::kernel::stage::{SECOND, give, hold, play, run, within};
 
 #[test]
 fn a_receive_timeout_fires_once_for_each_silence() {

@@ -8,8 +8,8 @@ use quorate_api::client::{Client, Delete, Query};
 use quorate_api::{CheckUpdate, HealthEntry};
 use serde_json::json;
 
-use crate::node::{Node, free_address, in_time, until, until_cluster_of};
-use crate::story;
+use crate::membership::node::{Node, free_address, in_time, until, until_cluster_of};
+use crate::membership::story;
 
 /// The agent, and a cluster name of one test's own.
 struct Agent {

@@ -3,7 +3,7 @@
 use quorate_actor::cluster::gossip::Gossip;
 use quorate_actor::cluster::providers::Test;
 
-use crate::node::{Node, free_address, in_time, until_cluster_of};
+use crate::membership::node::{Node, free_address, in_time, until_cluster_of};
 
 #[tokio::test]
 async fn values_spread_and_consensus_needs_all_members() {

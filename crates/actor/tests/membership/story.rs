@@ -6,7 +6,7 @@ use quorate_actor::cluster::gossip::Gossip;
 use quorate_actor::cluster::membership::{Evicted, Membership, Provider, Reason, Settings, TopologyChanged};
 use tokio::time::Instant;
 
-use crate::node::{Node, in_time, until, until_cluster_of};
+use crate::membership::node::{Node, in_time, until, until_cluster_of};
 
 /// Three members join at these addresses. One is killed and restarts, one is frozen and returns, and one leaves.
 pub(crate) async fn run<P: Provider>(addresses: &[String; 3], provider: impl Fn() -> P) {

@@ -6,8 +6,8 @@ use quorate_actor::remote::Remote;
 use tokio::runtime::Handle;
 use tokio::time::Instant;
 
-use crate::node::{Node, free_address, until, until_cluster_of};
-use crate::story;
+use crate::membership::node::{Node, free_address, until, until_cluster_of};
+use crate::membership::story;
 
 async fn support_node(address: &str, all: &[String]) -> (Support, Node) {
     let node = Node::start(address).await;

@@ -5,8 +5,8 @@ use std::time::Duration;
 use quorate_actor::cluster::membership::{Evicted, Reason, Settings};
 use quorate_actor::cluster::providers::Test;
 
-use crate::node::{Node, free_address, until, until_cluster_of};
-use crate::story;
+use crate::membership::node::{Node, free_address, until, until_cluster_of};
+use crate::membership::story;
 
 #[tokio::test]
 async fn the_story() {

@@ -3,7 +3,7 @@
 use quorate_actor::persistence::Persistent;
 use quorate_actor::{Actor, Context, Failure, Props, Reply, System};
 
-use crate::holders::{Fate, Flaky, Sum};
+use crate::persistence::holders::{Fate, Flaky, Sum};
 
 struct Adder(Persistent<Sum>);
 

@@ -11,7 +11,7 @@ use quorate_actor::persistence::{
 };
 use serde::{Deserialize, Serialize};
 
-use crate::conformance::{EARLIER, LATER, ZERO};
+use crate::persistence::conformance::{EARLIER, LATER, ZERO};
 
 #[derive(Debug, Default, PartialEq, Serialize, Deserialize)]
 pub(crate) struct Sum {

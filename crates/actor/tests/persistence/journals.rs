@@ -7,7 +7,7 @@ use std::{env, fs, process};
 use quorate_actor::persistence::{Change, Journal, KvJournal, MemoryJournal, PersistenceError, RedbJournal};
 use quorate_api::client::{Client, Delete, Query};
 
-use crate::conformance::{self, EARLIER, LATER, ZERO, events, fill, read_all};
+use crate::persistence::conformance::{self, EARLIER, LATER, ZERO, events, fill, read_all};
 
 /// The path of a file that is removed at the end.
 struct Scratch(PathBuf);

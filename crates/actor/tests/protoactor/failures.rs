@@ -5,7 +5,7 @@ use std::io::ErrorKind;
 use quorate_actor::remote::Block;
 use tokio::time::Instant;
 
-use crate::*;
+use crate::protoactor::*;
 
 #[test]
 fn a_node_that_is_not_there_fails_everything_and_is_dialled_again() {

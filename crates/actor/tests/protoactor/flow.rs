@@ -4,7 +4,7 @@ use quorate_actor::{Mailbox, Overflow};
 use tokio::sync::mpsc;
 use tokio::time::timeout;
 
-use crate::*;
+use crate::protoactor::*;
 
 /// Handles a message only when the test reads one.
 struct Slow(mpsc::Sender<Note>);

@@ -4,7 +4,7 @@ use quorate_actor::Envelope;
 use quorate_actor::remote::RemoteSpawnError;
 use quorate_actor::remote::protoactor::{AlreadyStarted, CallError, Pattern};
 
-use crate::*;
+use crate::protoactor::*;
 
 #[test]
 fn the_dialect_is_learned_without_a_dead_letter() {

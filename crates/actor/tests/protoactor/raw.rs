@@ -6,7 +6,7 @@ use prost::Message;
 use quorate_actor::cluster::providers::SupportNode;
 use quorate_actor::remote::Network;
 
-use crate::*;
+use crate::protoactor::*;
 
 /// A field of protobuf that has a length.
 fn field(number: u8, parts: &[&[u8]]) -> Vec<u8> {

@@ -4,7 +4,7 @@ use quorate_actor::remote::wire::{Decoder, Encoder, Frame, Goodbye, Hello, MAGIC
 use quorate_actor::remote::{Codec, Network, Packet, Stream};
 use tokio::io::{AsyncReadExt, AsyncWriteExt};
 
-use crate::*;
+use crate::remote::*;
 
 fn hello() -> Hello {
     let (from, to) = ("bad:1".into(), "b:1".into());

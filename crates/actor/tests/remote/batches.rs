@@ -9,7 +9,7 @@ use std::task::{self, Poll};
 use quorate_actor::remote::{Listener, Network, Pending, Stream};
 use tokio::io::{AsyncWrite, join, split};
 
-use crate::*;
+use crate::remote::*;
 
 /// A network, or the writing half of one of the connections that it has dialed.
 struct Counted<T> {

@@ -3,7 +3,7 @@
 use quorate_actor::Reason;
 use quorate_actor::remote::Block;
 
-use crate::*;
+use crate::remote::*;
 
 async fn next_block(events: &mut Probe<PeerEvent>) -> (String, Duration) {
     loop {

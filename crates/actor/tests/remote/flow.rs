@@ -3,7 +3,7 @@
 use quorate_actor::remote::Settings;
 use quorate_actor::{Mailbox, Overflow, Reason};
 
-use crate::*;
+use crate::remote::*;
 
 const KIB: usize = 1 << 10;
 

@@ -5,7 +5,7 @@ use serde::{Deserialize, Serialize};
 use tokio::io::AsyncReadExt;
 use tokio::time::Instant;
 
-use crate::*;
+use crate::remote::*;
 
 #[derive(Debug, Serialize, Deserialize)]
 enum Rule {

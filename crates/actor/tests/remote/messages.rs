@@ -3,7 +3,7 @@
 use quorate_actor::remote::{RemoteSpawnError, Settings, StartError};
 use quorate_actor::{AskError, Delivery, Envelope, Mailbox, Overflow};
 
-use crate::*;
+use crate::remote::*;
 
 #[test]
 fn messages_arrive_in_order_with_sender_and_headers() {

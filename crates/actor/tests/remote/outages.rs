@@ -6,7 +6,7 @@ use quorate_actor::Reason;
 use quorate_actor::router::{Relay, Routing};
 use tokio::time::Instant;
 
-use crate::*;
+use crate::remote::*;
 
 #[test]
 fn a_node_that_is_not_there_fails_an_ask_at_once_and_is_reached_later() {

@@ -3,7 +3,7 @@
 use quorate_actor::Delivery;
 use quorate_actor::remote::{Listener, Network, Pending, Stream};
 
-use crate::*;
+use crate::remote::*;
 
 /// Panics when it is to dial `trap:1`.
 struct Trapped(World);

@@ -4,7 +4,7 @@ use quorate_actor::remote::{Codec, Format, Registry, RegistryError};
 use quorate_actor::{AskError, Envelope};
 use serde::{Deserialize, Serialize};
 
-use crate::*;
+use crate::remote::*;
 
 #[derive(Clone, PartialEq, prost::Message, Protocol)]
 #[protocol(protobuf)]

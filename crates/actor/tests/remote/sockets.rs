@@ -4,7 +4,7 @@ use quorate_actor::System;
 use quorate_actor::remote::Tls;
 use rcgen::{BasicConstraints, CertificateParams, CertifiedIssuer, IsCa, KeyPair};
 
-use crate::*;
+use crate::remote::*;
 
 struct Authority(CertifiedIssuer<'static, KeyPair>);
 

@@ -2,7 +2,7 @@
 
 use quorate_actor::{Directive, Pid, Reason, Strategy};
 
-use crate::*;
+use crate::remote::*;
 
 /// The reasons that a watch reports. The watch lasts as long as the second value.
 fn watch(remote: &Remote, pid: &Pid) -> (Probe<Reason>, quorate_actor::Watch) {

@@ -11,7 +11,7 @@ use serde_json::{Value, json};
 use tokio::io::{AsyncReadExt as _, AsyncWriteExt as _};
 use tokio::net::TcpStream;
 
-use crate::members::{Member, until};
+use crate::services::members::{Member, until};
 
 #[derive(Protocol)]
 enum Work {

@@ -10,7 +10,7 @@ use quorate_actor::testkit::{self, Probe};
 use quorate_actor::{Address, AskError, Failure, SendError};
 use serde::{Deserialize, Serialize};
 
-use crate::members::Member;
+use crate::services::members::Member;
 
 #[derive(Debug, PartialEq, Serialize, Deserialize)]
 struct Short {

@@ -11,8 +11,8 @@ use quorate_actor::testkit::Probe;
 use quorate_actor::{Address, AskError, Delivery, Envelope, Pid, Route, SendError, System};
 use serde::{Deserialize, Serialize};
 
-use crate::members::{Member, until};
-use crate::pubsub::{News, listen, news, with_topics};
+use crate::services::members::{Member, until};
+use crate::services::pubsub::{News, listen, news, with_topics};
 
 const NO_ROUTE: ProduceError = ProduceError::Failed(AskError::Undelivered(SendError::NoRoute));
 const SOON: OnError = OnError::Retry(Duration::from_millis(10));

@@ -12,7 +12,7 @@ use quorate_actor::testkit::Probe;
 use quorate_actor::{Actor, Address, AskError, Context, Failure, Mailbox, Overflow, Props, Reply, SendError, System};
 use serde::{Deserialize, Serialize};
 
-use crate::members::{Member, agree, until};
+use crate::services::members::{Member, agree, until};
 
 #[derive(Clone, Copy, Debug, PartialEq, Protocol, Serialize, Deserialize)]
 pub(crate) struct News(pub(crate) u32);

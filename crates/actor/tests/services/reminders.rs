@@ -13,7 +13,7 @@ use quorate_actor::testkit::Probe;
 use quorate_actor::{Actor, Address, Context, Failure, Reply, System};
 use tokio::time::{Instant, sleep};
 
-use crate::members::Member;
+use crate::services::members::Member;
 
 const SECOND: Duration = Duration::from_secs(1);
 const DAY: Duration = Duration::from_secs(24 * 60 * 60);

@@ -6,7 +6,7 @@ use quorate_actor::remote::Protocol;
 use quorate_actor::testkit::Probe;
 use quorate_actor::{Actor, Address, AskError, Context, Epoch, Failure, Reply, SendError, System};
 
-use crate::members::{Member, until};
+use crate::services::members::{Member, until};
 
 #[derive(Protocol)]
 enum Question {

@@ -1,17 +1,13 @@
 //! Whole servers on a network and disks in memory, with a paused clock: elections, the loss of a leader, a follower
 //! left behind, restarts, transfers, memberships.
 
-#![allow(clippy::disallowed_methods, reason = "tests start their own tasks")]
-
-mod support;
-
 use std::sync::atomic::Ordering;
 use std::time::Duration;
 
+use crate::support::*;
 use bytes::Bytes;
 use quorate_base::{Disk, OpenMode};
 use quorate_consensus::*;
-use support::*;
 
 fn command(number: usize) -> Bytes {
     Bytes::from(format!("command {number} {}", "x".repeat(200)))

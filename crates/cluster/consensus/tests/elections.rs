@@ -1,15 +1,11 @@
 //! How long clients wait for a new leader, and that nothing is lost or stale meanwhile. The clock is simulated, and a
 //! message takes a millisecond.
 
-#![allow(clippy::disallowed_methods, reason = "tests start their own tasks")]
-
-mod support;
-
 use std::time::Duration;
 
+use crate::support::load::Load;
+use crate::support::*;
 use quorate_consensus::*;
-use support::load::Load;
-use support::*;
 use tokio::time::Instant;
 
 const fn ms(ms: u64) -> Duration {

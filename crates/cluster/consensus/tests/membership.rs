@@ -1,16 +1,12 @@
 //! Servers join, move, leave and come back, while clients write; and a cluster continues from a single disk.
 
-#![allow(clippy::disallowed_methods, reason = "tests start their own tasks")]
-
-mod support;
-
 use std::path::Path;
 use std::time::Duration;
 
+use crate::support::load::Load;
+use crate::support::*;
 use quorate_base::{Disk, Host, MemoryDisk};
 use quorate_consensus::*;
-use support::load::Load;
-use support::*;
 
 const fn ms(ms: u64) -> Duration {
     Duration::from_millis(ms)

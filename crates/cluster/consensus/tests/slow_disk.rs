@@ -1,15 +1,11 @@
 //! Disks that take long to sync hold up writes, but neither heartbeats nor reads. This needs the real clock, because the
 //! log has its own thread.
 
-#![allow(clippy::disallowed_methods, reason = "tests start their own tasks")]
-
-mod support;
-
 use std::time::{Duration, Instant};
 
+use crate::support::*;
 use quorate_base::memory_disk::Operation;
 use quorate_consensus::*;
-use support::*;
 
 /// Longer than the leader's lease, and several heartbeats.
 const SYNC: Duration = Duration::from_millis(400);

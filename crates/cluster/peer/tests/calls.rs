@@ -1,14 +1,12 @@
 //! Calls and streams over a network in memory, on a paused clock.
 
-mod support;
-
 use std::time::Duration;
 
+use crate::support::*;
 use bytes::Bytes;
 use futures_util::future::join_all;
 use quorate_base::MemoryNetwork;
 use quorate_peer::*;
-use support::*;
 use tokio::time::{Instant, sleep, timeout};
 
 /// Two machines, of which the second is a server.

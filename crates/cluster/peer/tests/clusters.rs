@@ -1,12 +1,10 @@
 //! Servers of different clusters refuse each other, also if one of them joined its cluster only now.
 
-mod support;
-
 use std::time::Duration;
 
+use crate::support::*;
 use quorate_base::MemoryNetwork;
 use quorate_peer::*;
-use support::*;
 use tokio::time::{Instant, sleep};
 use uuid::Uuid;
 

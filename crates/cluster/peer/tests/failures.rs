@@ -1,14 +1,13 @@
 //! Nodes that die, move, or are not who they should be.
 
-mod support;
-
+use crate::support;
 use std::io::Write;
 use std::sync::{Arc, Mutex};
 use std::time::Duration;
 
+use crate::support::*;
 use quorate_base::MemoryNetwork;
 use quorate_peer::*;
-use support::*;
 use tokio::io::{AsyncReadExt as _, AsyncWriteExt as _};
 use tokio::time::{Instant, sleep, timeout};
 

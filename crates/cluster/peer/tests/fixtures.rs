@@ -2,15 +2,13 @@
 //!
 //! `fixtures/v1` was written by this crate's own code: a file for each greeting and each frame.
 
-mod support;
-
 use std::path::PathBuf;
 
+use crate::support::*;
 use quorate_base::network::{Listener as _, Stream};
 use quorate_peer::wire::{Frame, GREETING_HEAD_BYTES, Greeting, GreetingHead, Opening, PROTOCOL};
 use quorate_peer::*;
 use quorate_transcript::{contents, fixtures, frozen};
-use support::*;
 use tokio::io::{AsyncReadExt as _, AsyncWriteExt as _};
 use uuid::Uuid;
 

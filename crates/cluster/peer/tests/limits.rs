@@ -1,13 +1,11 @@
 //! Limits hold, and client agents can't keep the servers from each other.
 
-mod support;
-
 use std::time::Duration;
 
+use crate::support::*;
 use futures_util::future::join_all;
 use quorate_base::{Host, MemoryNetwork};
 use quorate_peer::*;
-use support::*;
 use tokio::time::sleep;
 
 fn agent(host: &Host, number: u8) -> Endpoint {

@@ -1,13 +1,11 @@
 //! What an operator can see.
 
-mod support;
-
 use std::time::Duration;
 
+use crate::support::*;
 use quorate_base::MemoryNetwork;
 use quorate_base::metrics::{Registry, Value, help};
 use quorate_peer::*;
-use support::*;
 use tokio::time::{Instant, sleep, timeout};
 
 /// All metrics that are not 0, by name and labels: totals, or how often something was timed.

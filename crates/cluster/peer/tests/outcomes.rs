@@ -1,17 +1,15 @@
 //! What an error says about a request is true, whatever the network and the server do.
 
-mod support;
-
 use std::collections::BTreeMap;
 use std::sync::{Arc, Mutex};
 use std::time::Duration;
 
+use crate::support::*;
 use bytes::Bytes;
 use futures_util::future::{BoxFuture, join_all};
 use quorate_base::memory_network::Weather;
 use quorate_base::{Host, MemoryNetwork, Random};
 use quorate_peer::*;
-use support::*;
 use tokio::time::{Instant, sleep};
 
 /// How many calls each run makes.

@@ -1,12 +1,11 @@
 //! How soon a node that dies, freezes or is cut off is noticed, and how soon it is found again.
 
-mod support;
-
+use crate::support;
 use std::time::Duration;
 
+use crate::support::*;
 use quorate_base::MemoryNetwork;
 use quorate_peer::*;
-use support::*;
 use tokio::time::{Instant, sleep, timeout};
 
 /// The longest silence that these tests allow.

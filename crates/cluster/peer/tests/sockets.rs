@@ -2,8 +2,6 @@
 
 #![allow(clippy::disallowed_methods, reason = "this is about the real clock and real threads")]
 
-mod support;
-
 use std::io::{BufRead as _, BufReader};
 use std::net::SocketAddr;
 use std::process::{Command, Stdio};
@@ -11,10 +9,10 @@ use std::sync::Arc;
 use std::sync::mpsc;
 use std::time::{Duration, Instant};
 
+use crate::support::*;
 use futures_util::future::join_all;
 use quorate_base::Host;
 use quorate_peer::*;
-use support::*;
 use tokio::io::{AsyncReadExt as _, AsyncWriteExt as _};
 use tokio::net::{TcpSocket, TcpStream};
 use tokio::runtime::{Builder, Runtime};
@@ -70,7 +68,7 @@ fn server_to_be_killed() {
 #[test]
 fn a_killed_process_is_noticed_within_milliseconds() {
     let mut child = Command::new(std::env::current_exe().unwrap())
-        .args(["--exact", "server_to_be_killed", "--nocapture"])
+        .args(["--exact", "sockets::server_to_be_killed", "--nocapture"])
         .env(IS_CHILD, "")
         .stdin(Stdio::piped())
         .stdout(Stdio::piped())

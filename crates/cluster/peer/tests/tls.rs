@@ -1,11 +1,10 @@
 //! TLS over real sockets: who may talk to whom, and what the errors say.
 
-mod support;
-
 use std::net::SocketAddr;
 use std::sync::Arc;
 use std::time::Duration;
 
+use crate::support::*;
 use bytes::Bytes;
 use futures_util::future::BoxFuture;
 use quorate_base::Host;
@@ -14,7 +13,6 @@ use quorate_peer::*;
 use quorate_tls::Roots;
 use rcgen::{BasicConstraints, CertificateParams, DnType, ExtendedKeyUsagePurpose, IsCa, Issuer, KeyPair};
 use rustls::pki_types::CertificateDer;
-use support::*;
 
 const SERVER_NAME: &str = "server.dc1.consul";
 const WRONG_NAME: &str = "certificate is valid for client.dc1.consul, not server.dc1.consul";

@@ -1,13 +1,10 @@
 //! Blocking queries: what wakes them, what does not, and what that costs.
 
-#![allow(clippy::disallowed_methods, reason = "tests have a runtime of their own")]
-
-mod support;
-
+use crate::support;
 use std::time::Duration;
 
+use crate::support::{Client, Running, settings, start};
 use quorate_http::Settings;
-use support::{Client, Running, settings, start};
 use tokio::time::Instant;
 
 /// Long enough for a wrong answer to arrive.

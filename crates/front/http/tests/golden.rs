@@ -10,17 +10,13 @@
 //! ```
 //! `Date` is left out, and so is `Content-Length` after it was compared with the body. Indices are shown as `{index
 //! 1}`, `{index 2}`, ... and ids as `{id 1}`, ... in the order in which they first appear, and requests can use these
-//! names. `UPDATE=1 cargo test -p quorate-http --test golden` rewrites the answers; review the diff.
-
-#![allow(clippy::disallowed_methods, reason = "tests have a runtime of their own")]
-
-mod support;
+//! names. `UPDATE=1 cargo test -p quorate-http golden::` rewrites the answers; review the diff.
 
 use std::path::Path;
 
+use crate::support::{Answer, Client, NODE_ID, settings, start_on};
 use quorate_http::{Origin, Terms};
 use regex::{Captures, Regex};
-use support::{Answer, Client, NODE_ID, settings, start_on};
 
 /// What differs between runs, and the names that stand for it.
 #[derive(Default)]

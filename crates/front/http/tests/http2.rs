@@ -1,13 +1,11 @@
 //! HTTP/2, which needs TLS: how its connections differ from those of HTTP/1.1.
 
-#![allow(clippy::disallowed_methods, reason = "tests have a runtime of their own")]
-
-mod support;
-
+use crate::support;
 use std::net::SocketAddr;
 use std::sync::Arc;
 use std::time::Duration;
 
+use crate::support::{PATIENCE, Running, settings, start_bounded};
 use bytes::Bytes;
 use http_body_util::{BodyExt as _, Empty, Full};
 use hyper::body::Incoming;
@@ -18,7 +16,6 @@ use quorate_http::tls::{Tls, TlsFiles, TlsVersion};
 use quorate_http::{Listener, Settings, Terms};
 use rustls::pki_types::CertificateDer;
 use rustls::{ClientConfig, RootCertStore};
-use support::{PATIENCE, Running, settings, start_bounded};
 use tokio::io::AsyncReadExt as _;
 use tokio::net::{TcpListener, TcpStream};
 use tokio::task::JoinHandle;

@@ -1,13 +1,10 @@
 //! Limits: what is refused, and that nothing else is.
 
-#![allow(clippy::disallowed_methods, reason = "tests have a runtime of their own")]
-
-mod support;
-
+use crate::support;
 use std::time::Duration;
 
+use crate::support::{Client, settings, start, start_on};
 use quorate_http::{Settings, Terms};
-use support::{Client, settings, start, start_on};
 
 #[tokio::test]
 async fn values_have_a_limit() {

@@ -1,15 +1,11 @@
 //! The memory that clients make the server hold is limited, in total and per client. Past the limit they are refused,
 //! and served again once they let go of it.
 
-#![allow(clippy::disallowed_methods, reason = "tests have a runtime of their own")]
-
-mod support;
-
 use std::time::Duration;
 
+use crate::support::{Client, PATIENCE, Running, settings, start, start_bounded};
 use quorate_http::{Settings, Terms};
 use quorate_node::{Caller, Consistency};
-use support::{Client, PATIENCE, Running, settings, start, start_bounded};
 
 async fn bounded(bytes_max: usize) -> Running {
     start_bounded(settings(), Terms::default(), bytes_max).await

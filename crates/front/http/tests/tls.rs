@@ -1,19 +1,15 @@
 //! The server's certificates: which are accepted, and what the error says about the others.
 
-#![allow(clippy::disallowed_methods, reason = "tests have a runtime of their own")]
-
-mod support;
-
 use std::path::PathBuf;
 use std::sync::Arc;
 
+use crate::support::{settings, start};
 use quorate_http::Listener;
 use quorate_http::tls::{Tls, TlsFiles, TlsVersion};
 use rustls::client::danger::{HandshakeSignatureValid, ServerCertVerified, ServerCertVerifier};
 use rustls::crypto::ring;
 use rustls::pki_types::{CertificateDer, ServerName, UnixTime};
 use rustls::{ClientConfig, DigitallySignedStruct, Error, SignatureScheme};
-use support::{settings, start};
 use tokio::io::{AsyncReadExt as _, AsyncWriteExt as _};
 use tokio::net::{TcpListener, TcpStream};
 use tokio_rustls::TlsConnector;

@@ -1,17 +1,13 @@
 //! Requests as unusual clients send them: what Go's server accepts is accepted.
 
-#![allow(clippy::disallowed_methods, reason = "tests have a runtime of their own")]
-
-mod support;
-
 use std::sync::Arc;
 use std::sync::atomic::{AtomicU64, Ordering};
 use std::time::Duration;
 
+use crate::support::{Client, settings, start, start_on, start_on_host};
 use quorate_base::Host;
 use quorate_base::host::WallClock;
 use quorate_http::{Settings, Terms};
-use support::{Client, settings, start, start_on, start_on_host};
 
 #[tokio::test]
 async fn request_lines_may_have_any_byte_except_spaces_and_controls() {

@@ -6,9 +6,10 @@ use quorate_node::{DefaultPolicy, NodeId};
 
 use super::cluster::kept_keys;
 use super::cluster_ports::ClusterPorts;
-use crate::config::Settings;
-use crate::config::settings::Mode;
-use crate::{printable, version};
+use quorate_base::printable;
+use quorate_config::Settings;
+use quorate_config::settings::Mode;
+use quorate_config::version;
 
 /// The lines for a node with this id.
 pub(super) fn of(settings: &Settings, id: NodeId, ports: &ClusterPorts) -> String {

@@ -11,7 +11,7 @@ use tracing::error;
 
 use super::introducer::JwtIntroducer;
 use super::tokens::Tokens;
-use crate::config::{Settings, introduced};
+use quorate_config::{Settings, introduced};
 
 /// How this server issues certificates, if it does.
 pub(super) fn issuing(settings: &Settings, host: &Host) -> anyhow::Result<Option<Issuing>> {

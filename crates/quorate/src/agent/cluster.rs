@@ -17,9 +17,9 @@ use quorate_peer::Tls;
 use super::cluster_ports::ClusterPorts;
 use super::data_directory::gossip_directory;
 use super::identity::{self, Identity};
-use crate::config::Settings;
-use crate::config::settings::Mode;
-use crate::version;
+use quorate_config::Settings;
+use quorate_config::settings::Mode;
+use quorate_config::version;
 
 pub(super) fn config(
     settings: &Settings,

@@ -17,8 +17,8 @@ use quorate_gossip::pool::SavedState;
 
 use super::data_directory::{gossip_directory, has_log};
 use super::recovery::Recovery;
-use crate::config::Settings;
-use crate::config::settings::{Mode, PortsNeeded};
+use quorate_config::Settings;
+use quorate_config::settings::{Mode, PortsNeeded};
 
 /// Well above the size of gossip's list of members.
 const MEMBERS_BYTES_MAX: usize = 1 << 20;

@@ -7,7 +7,7 @@ use anyhow::Context as _;
 use quorate_base::Host;
 use quorate_base::disk::make_private;
 
-use crate::config::introduced;
+use quorate_config::introduced;
 
 /// Everything that an agent keeps in its data directory.
 const OWN_NAMES: [&str; 7] = ["agent", "cluster-id", "formed", "gossip", introduced::DIRECTORY, "node-id", "raft"];

@@ -8,8 +8,8 @@ use quorate_node::{Event, EventReceiver, Handle, OwnService};
 use tracing::info;
 
 use super::remote_exec::RemoteExec;
-use crate::config::Settings;
-use crate::remote_exec::EVENT;
+use quorate_config::Settings;
+use quorate_scripts::remote_exec::EVENT;
 
 pub(super) struct Receiver {
     agent: Agent,

@@ -20,7 +20,7 @@ use tracing::info;
 use self::consul::Consul;
 use super::listening::bind;
 use super::side_thread::SideThread;
-use crate::config::settings::{ApiSettings, FailoverSettings};
+use quorate_config::settings::{ApiSettings, FailoverSettings};
 
 /// Failover that has its ports, and has not contacted anybody yet.
 pub(super) struct Prepared<'a> {

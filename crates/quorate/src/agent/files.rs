@@ -8,7 +8,7 @@ use anyhow::{Context as _, bail};
 use quorate_base::host::{Random, RealRandom};
 use tokio::net::UnixListener;
 
-use crate::config::settings::SocketAccess;
+use quorate_config::settings::SocketAccess;
 
 /// A file that is removed with this.
 pub(super) struct Temporary(PathBuf);

@@ -7,8 +7,8 @@ use quorate_base::Host;
 use quorate_node::{BoxFuture, Introducer, Newcomer};
 use quorate_state::Secret;
 
-use crate::config::introduced;
-use crate::config::settings::IntroductionSettings;
+use quorate_config::introduced;
+use quorate_config::settings::IntroductionSettings;
 
 /// Admits the holders of JWTs, by the rules in this server's configuration.
 pub(super) struct JwtIntroducer {

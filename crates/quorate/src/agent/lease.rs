@@ -12,7 +12,7 @@ use quorate_node::Handle;
 use tracing::info;
 
 use super::side_thread::SideThread;
-use crate::config::settings::LeaseSettings;
+use quorate_config::settings::LeaseSettings;
 
 /// A lease that has not contacted anybody yet.
 pub(super) struct Prepared {

@@ -14,8 +14,8 @@ use tokio::net::TcpListener;
 use tracing::info;
 
 use super::files::{self, Temporary};
-use crate::config::Settings;
-use crate::config::settings::DnsSettings;
+use quorate_config::Settings;
+use quorate_config::settings::DnsSettings;
 
 /// The HTTP listeners, the HTTPS certificates, and the socket files.
 pub(super) type Listening = (Vec<Listener>, Option<Arc<Tls>>, Vec<Temporary>);

@@ -15,10 +15,10 @@ use tracing::warn;
 use super::open_files;
 use super::side_thread::SideThread;
 use super::tokens::Tokens;
-use crate::config::Settings;
-use crate::config::definitions::OF_THE_SERVER;
-use crate::config::settings::Mode;
 use crate::logging::Log;
+use quorate_config::Settings;
+use quorate_config::definitions::OF_THE_SERVER;
+use quorate_config::settings::Mode;
 
 /// What the program does when a request asks for it.
 pub(super) struct Program {
@@ -78,7 +78,7 @@ pub(super) fn agent_settings(settings: &Settings, node: &Handle) -> AgentSetting
 /// The socket of the Docker engine that `DOCKER_HOST` names, as for Docker's own clients. Only sockets are supported:
 /// with any other address, checks report that they can't reach Docker.
 fn docker_socket() -> Option<PathBuf> {
-    let host = crate::input::variable("DOCKER_HOST")?;
+    let host = quorate_config::input::variable("DOCKER_HOST")?;
     let socket = host.strip_prefix("unix://");
     if socket.is_none() {
         warn!(DOCKER_HOST = host, "checks can reach Docker only through a Unix socket; use unix:///path");

@@ -10,7 +10,7 @@ use quorate_http::tls::Tls;
 use quorate_node::{Body, Caller, ClusterHealth, Handle, Reply, Request};
 use rustix::process::{Resource, getrlimit};
 
-use crate::version;
+use quorate_config::version;
 
 /// How often a follower asks the leader about the health of the servers. Consul's autopilot uses the same interval.
 const ASK_INTERVAL: Duration = Duration::from_secs(2);

@@ -10,8 +10,8 @@ use quorate_http::tls::Tls;
 
 use super::identity::Identity;
 use super::{certificates, cluster, failover, files, lease, listening};
-use crate::config::settings::{HttpSettings, Mode, NodeTls};
-use crate::config::{ConfigError, Purpose, Settings};
+use quorate_config::settings::{HttpSettings, Mode, NodeTls};
+use quorate_config::{ConfigError, Purpose, Settings};
 
 /// Fails with every reason why an agent with these settings would not start. Otherwise returns warnings: about
 /// certificates, which a start also logs, and for each thing that `validate` had no permission to check.

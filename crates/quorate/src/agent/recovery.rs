@@ -18,7 +18,7 @@ pub(crate) struct Recovery {
     directory: PathBuf,
     config: ConsensusConfig,
     /// What it would do.
-    pub(crate) plan: Plan,
+    pub(super) plan: Plan,
 }
 
 impl Recovery {
@@ -30,9 +30,14 @@ impl Recovery {
         let plan = recovery::plan(&config, &host)?;
         Ok(Self { host, directory: directory.to_owned(), config, plan })
     }
+}
 
-    /// Does it. If that is interrupted, it can be done again.
-    pub(crate) fn apply(&self) -> anyhow::Result<()> {
+impl quorate_cli::Recovery for Recovery {
+    fn plan(&self) -> String {
+        self.plan.to_string()
+    }
+
+    fn apply(&self) -> anyhow::Result<()> {
         // This comes first: a recovered server must never be mistaken for a member of the old cluster.
         join_cluster(&self.host, &self.directory, self.config.id, self.host.random.uuid())?;
         Ok(recovery::apply(&self.plan, &self.config, &self.host)?)

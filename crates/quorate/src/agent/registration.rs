@@ -4,8 +4,8 @@
 use quorate_state::{Check, CheckStatus, MEMBERSHIP_CHECK, Node, Registration, SERVER_SERVICE, Service, Weights};
 use uuid::Uuid;
 
-use crate::config::Settings;
-use crate::version;
+use quorate_config::Settings;
+use quorate_config::version;
 
 /// A metadata key that every node has in Consul. The empty segment is the only one.
 const SEGMENT: &str = "consul-network-segment";

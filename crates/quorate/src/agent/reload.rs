@@ -22,80 +22,16 @@ use super::terms::{proposal_bytes_max, terms};
 use super::tokens::Tokens;
 use super::watches::Watches;
 use super::{failover, local, registration};
-use crate::config::definitions::Definitions;
-use crate::config::merge::Merged;
-use crate::config::network::Machine;
-use crate::config::settings::{CheckSettings, HttpSettings, Limits, ProcessSettings, TelemetrySettings};
-use crate::config::{self, Configuration, Purpose, Settings, Treatment};
-use crate::flags::{self, Command};
 use crate::logging::Log;
+use quorate_config::definitions::Definitions;
+use quorate_config::keys::{is_for_bootstrap, is_reloaded};
+use quorate_config::merge::Merged;
+use quorate_config::network::Machine;
+use quorate_config::settings::{CheckSettings, HttpSettings, Limits, ProcessSettings, TelemetrySettings};
+use quorate_config::{self as config, Configuration, Purpose, Settings, Treatment};
 
-/// Keys whose new values take effect immediately. A group stands for all its keys.
-const RELOADED: &[&str] = &[
-    "acl.tokens.agent",
-    "acl.tokens.agent_recovery",
-    "acl.tokens.config_file_service_registration",
-    "acl.tokens.default",
-    "acl.tokens.dns",
-    "alt_domain",
-    "check",
-    "check_output_max_size",
-    "check_update_interval",
-    "checks",
-    "default_query_time",
-    "discard_check_output",
-    "discovery_max_stale",
-    "dns_config.",
-    "domain",
-    "failover.api.allow_anonymous_mutations",
-    "failover.api.allow_get_mutations",
-    "failover.api.proxy_addresses",
-    "failover.api.proxy_header",
-    "failover.api.read_only",
-    "failover.api.status_path",
-    "failover.api.url_prefix",
-    "failover.api.users",
-    "http_config.allow_write_http_from",
-    "http_config.allowed_origins",
-    "http_config.block_endpoints",
-    "http_config.max_header_bytes",
-    "http_config.response_headers",
-    "leave_on_terminate",
-    "limits.http_max_conns_per_client",
-    "limits.https_handshake_timeout",
-    "limits.kv_max_value_size",
-    "limits.txn_max_ops",
-    "limits.txn_max_req_len",
-    "log_level",
-    "max_query_time",
-    "node_meta",
-    "performance.leave_drain_time",
-    "recursors",
-    "service",
-    "services",
-    "session_ttl_min",
-    "skip_leave_on_interrupt",
-    "telemetry.",
-    "tls.defaults.",
-    "tls.https.",
-    "tls.internal_rpc.",
-    "watches",
-];
-
-/// Those of them that limit how large a write may be.
+/// The reloaded keys that limit how large a write may be.
 const SIZES: &[&str] = &["limits.kv_max_value_size", "limits.txn_max_req_len"];
-
-/// Keys that apply only when a cluster is formed: not even a restart applies a new value.
-const FORMING: &[&str] = &["autopilot.", "bootstrap", "bootstrap_expect"];
-
-/// Whether a reload applies a key.
-pub(crate) fn is_reloaded(key: &str) -> bool {
-    is_among(RELOADED, key)
-}
-
-fn is_among(keys: &[&str], key: &str) -> bool {
-    keys.iter().any(|known| *known == key || (known.ends_with('.') && key.starts_with(known)))
-}
 
 /// What a reload can change, where that depends on how the agent was started.
 #[derive(Clone, Copy)]
@@ -187,7 +123,7 @@ pub(super) struct Reloader {
 
 /// Rereads all configuration sources that the agent was started with.
 pub(super) fn read() -> Result<Configuration, String> {
-    let Ok(Command::Agent(sources)) = flags::parse(std::env::args_os().skip(1)) else {
+    let Some(sources) = quorate_cli::agent_sources() else {
         return Err("the command line can't be read again".to_owned());
     };
     config::read_for(Purpose::Reload, sources, &Machine::this()).map_err(|error| error.to_string())
@@ -242,7 +178,7 @@ impl Reloader {
         let Configuration { settings, merged } = configuration;
         let changeable = self.changeable(&settings);
         let changed = changed_keys(&self.started, &merged).into_iter().filter(|key| !changeable.applies(key));
-        let (late, waiting): (Vec<_>, Vec<_>) = changed.partition(|key| is_among(FORMING, key));
+        let (late, waiting): (Vec<_>, Vec<_>) = changed.partition(|key| is_for_bootstrap(key));
         let mut applied = changed_keys(&self.accepted, &merged);
         applied.retain(|key| changeable.applies(key));
         self.accepted = merged;
@@ -333,7 +269,7 @@ impl Reloader {
 #[cfg(test)]
 mod tests {
     use super::*;
-    use crate::config::Sources;
+    use quorate_config::Sources;
 
     fn read(hcl: &str) -> Settings {
         let sources = Sources { is_dev: true, hcl: vec![hcl.to_owned()], ..Sources::default() };
@@ -371,7 +307,7 @@ mod tests {
             watches = [{ type = "nodes" args = ["cat"] }]
             acl { tokens { agent = "b" agent_recovery = "c" config_file_service_registration = "d" default = "e" dns = "f" } }
         "#;
-        for key in RELOADED {
+        for key in quorate_config::keys::RELOADED {
             let name = key.trim_end_matches('.').rsplit('.').next().unwrap();
             assert!(FRESH.contains(&format!("{name} ")), "the test lacks {key}");
         }

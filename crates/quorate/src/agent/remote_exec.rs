@@ -1,4 +1,4 @@
-//! Runs commands for `quorate exec`: see [`crate::remote_exec`] for the protocol.
+//! Runs commands for `quorate exec`: see [`quorate_scripts::remote_exec`] for the protocol.
 //!
 //! Anyone who can fire events and write keys can run anything as this agent's user, so this is opt-in. A command and
 //! its descendants are terminated when the requester's session ends, or when the agent stops or is killed.
@@ -18,8 +18,8 @@ use tokio::time::{Instant, sleep_until};
 use tracing::{info, warn};
 
 use super::files::{self, Temporary};
-use crate::child::Script;
-use crate::remote_exec::{ACK, EXIT, JOB, Job, OUTPUT, Order};
+use quorate_scripts::child::Script;
+use quorate_scripts::remote_exec::{ACK, EXIT, JOB, Job, OUTPUT, Order};
 
 /// How many commands may run at a time. More are refused.
 const COMMANDS_MAX: usize = 16;

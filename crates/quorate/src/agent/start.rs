@@ -33,9 +33,9 @@ use super::{
     Askers, banner, certificates, cluster, data_directory, events, failover, files, lease, listening, local, measure,
     open_files, peers_file, preflight, reload, telemetry,
 };
-use crate::config::settings::Mode;
-use crate::config::{Configuration, Purpose, Settings};
-use crate::version;
+use quorate_config::settings::Mode;
+use quorate_config::version;
+use quorate_config::{Configuration, Purpose, Settings};
 
 /// How much a development server may keep: the log and snapshots of some hundred thousand keys.
 const DEV_DISK_BYTES: u64 = 2 << 30;

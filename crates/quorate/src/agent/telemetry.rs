@@ -12,7 +12,7 @@ use tokio::net::UdpSocket;
 use tokio::sync::watch;
 use tracing::warn;
 
-use crate::config::settings::TelemetrySettings;
+use quorate_config::settings::TelemetrySettings;
 
 /// The maximum packet size: what fits into an Ethernet frame after the IPv6 and UDP headers.
 const PACKET_BYTES_MAX: usize = 1_432;

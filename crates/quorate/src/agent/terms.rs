@@ -15,9 +15,9 @@ use quorate_node::{AclConfig, AgentTokens, Config, ConsensusConfig, NodeId};
 use quorate_state::Autopilot;
 
 use super::{open_files, registration};
-use crate::config::Settings;
-use crate::config::settings::{AutopilotSettings, Limits, Mode};
-use crate::version;
+use quorate_config::Settings;
+use quorate_config::settings::{AutopilotSettings, Limits, Mode};
+use quorate_config::version;
 
 /// The minimum election time-out per unit of `raft_multiplier`, in milliseconds.
 const ELECTION_MS: u64 = 60;

@@ -13,7 +13,7 @@ use quorate_node::{AgentToken, AgentTokens};
 use quorate_state::Secret;
 use tokio::sync::Mutex;
 
-use crate::config::settings::AclSettings;
+use quorate_config::settings::AclSettings;
 
 const FILE: &str = "acl-tokens.json";
 /// Far more than six tokens take.

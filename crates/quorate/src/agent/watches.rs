@@ -20,9 +20,9 @@ use tokio::sync::{oneshot, watch};
 use tracing::{error, info, warn};
 
 use self::handling::Runner;
-use crate::config::Settings;
-use crate::config::watches::Watch;
-use crate::watch::Plan;
+use quorate_config::Settings;
+use quorate_config::watches::Watch;
+use quorate_scripts::watch::Plan;
 
 /// The watches that run.
 pub(super) struct Watches {

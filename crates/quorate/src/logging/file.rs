@@ -14,7 +14,7 @@ use quorate_base::WallClock as _;
 use quorate_base::host::RealWallClock;
 
 use super::queue::Place;
-use crate::config::settings::LogFileSettings;
+use quorate_config::settings::LogFileSettings;
 
 /// A log file.
 pub(super) struct LogFile {

@@ -15,7 +15,7 @@ use super::lost_lines;
 use super::queue::Queue;
 use super::stdout::Stdout;
 use super::syslog::Syslog;
-use crate::config::settings::LogSettings;
+use quorate_config::settings::LogSettings;
 
 /// How long to wait for each sink to flush on exit.
 const FLUSH_WAIT: Duration = Duration::from_secs(1);

@@ -9,7 +9,7 @@ use tracing::Level;
 
 use super::lost::Lost;
 use super::{WARNS_OF_LOSS, lost_message};
-use crate::config::settings::SyslogFacility;
+use quorate_config::settings::SyslogFacility;
 
 /// Where syslogs of Linux listen.
 const SOCKET: &str = "/dev/log";

@@ -3,7 +3,7 @@
 use std::collections::{BTreeMap, BTreeSet};
 use std::path::PathBuf;
 
-use crate::source::{Modules, Names};
+use super::source::{Modules, Names};
 
 /// Sibling modules that all import each other, directly or indirectly.
 pub(crate) struct Knot {

@@ -57,7 +57,7 @@ impl Provider {
     /// A token with these claims, which is otherwise valid for an hour.
     pub(crate) fn token(&self, claims: &Value) -> String {
         let now_s = quorate_base::Host::real().wall.now_ms() / 1_000;
-        let all = crate::with(json!({ "iss": self.url, "iat": now_s, "exp": now_s + 3_600 }), claims);
+        let all = crate::login::with(json!({ "iss": self.url, "iat": now_s, "exp": now_s + 3_600 }), claims);
         let signed = [r#"{"alg":"ES256","kid":"1"}"#, &all.to_string()].map(|it| URL_SAFE_NO_PAD.encode(it)).join(".");
         let random = SystemRandom::new();
         let key =
@@ -122,7 +122,7 @@ impl Provider {
         if let Some(token) = review["spec"]["token"].as_str() {
             let status = URL_SAFE_NO_PAD.decode(token.split('.').nth(1).unwrap()).unwrap();
             let status: Value = serde_json::from_slice(&status).unwrap();
-            return ("201 Created", crate::with(review, &json!({ "status": status })));
+            return ("201 Created", crate::login::with(review, &json!({ "status": status })));
         }
         let annotations = match request.rsplit('/').next() {
             Some("web") => json!({}),

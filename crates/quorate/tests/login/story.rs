@@ -5,9 +5,9 @@ use std::net::TcpStream;
 
 use serde_json::{Value, json};
 
-use crate::provider::{Provider, service_account_token};
+use crate::login::provider::{Provider, service_account_token};
+use crate::login::{MANAGEMENT, with};
 use crate::running::PATIENCE;
-use crate::{MANAGEMENT, with};
 
 /// Talks to one agent, and notes what it answers.
 pub(crate) struct Story<'a> {

@@ -2,8 +2,6 @@
 //!
 //! [`requests`] talks to an agent over HTTP, [`commands`] with the binary's own commands.
 
-#![allow(dead_code, reason = "each test program uses a part of it")]
-
 pub(crate) mod commands;
 pub(crate) mod release;
 pub(crate) mod requests;
@@ -199,9 +197,10 @@ pub(crate) fn lines_up_to(reader: &mut impl BufRead, words: &str) -> String {
 pub(crate) struct Scratch(pub(crate) PathBuf);
 
 impl Scratch {
-    /// Each test of a program needs a name of its own.
     pub(crate) fn new(name: &str) -> Self {
-        let path = std::env::temp_dir().join(format!("quorate-{name}-{}", std::process::id()));
+        static MADE: AtomicUsize = AtomicUsize::new(0);
+        let number = MADE.fetch_add(1, Ordering::Relaxed);
+        let path = std::env::temp_dir().join(format!("quorate-{name}-{}-{number}", std::process::id()));
         std::fs::create_dir_all(&path).unwrap();
         Self(path)
     }

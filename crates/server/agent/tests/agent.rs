@@ -1,16 +1,14 @@
 //! The whole agent: catalog, files and runs.
 
-mod support;
-
 use std::path::{Path, PathBuf};
 use std::sync::Arc;
 use std::time::Duration;
 
+use crate::support::{Memory, PATIENCE, check, runnable, service};
 use quorate_agent::{Agent, AgentError, CheckDefinition, ServiceDefinition, Settings};
 use quorate_base::{Disk, Host, MemoryDisk, OpenMode};
 use quorate_state::CheckStatus::{Critical, Passing, Warning};
 use quorate_state::{Check, CheckStatus, Node, Service};
-use support::{Memory, PATIENCE, check, runnable, service};
 
 /// Starts an agent with its files on this disk.
 fn start(

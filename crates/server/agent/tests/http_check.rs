@@ -2,18 +2,17 @@
 
 #![allow(clippy::disallowed_methods, reason = "tests have a runtime of their own")]
 
-mod support;
-
+use crate::support;
 use std::net::SocketAddr;
 use std::sync::{Arc, Mutex};
 
+use crate::support::{Memory, runnable};
 use quorate_agent::Settings;
 use quorate_agent::machine::RunResult;
 use quorate_agent::run::Runner;
 use quorate_base::Host;
 use quorate_state::CheckStatus::{Critical, Passing};
 use serde_json::{Value, json};
-use support::{Memory, runnable};
 use tokio::io::{AsyncReadExt as _, AsyncWriteExt as _};
 use tokio::net::TcpListener;
 

@@ -2,14 +2,14 @@
 
 #![allow(clippy::disallowed_methods, reason = "tests have a runtime of their own")]
 
-mod support;
-
+use crate::support;
 use std::convert::Infallible;
 use std::net::SocketAddr;
 use std::path::PathBuf;
 use std::sync::Arc;
 use std::time::{Duration, Instant};
 
+use crate::support::{Memory, closed_port, runnable};
 use bytes::Bytes;
 use http_body_util::{BodyExt as _, Full, StreamBody};
 use hyper::body::{Frame, Incoming};
@@ -24,7 +24,6 @@ use quorate_agent::run::Runner;
 use quorate_base::Host;
 use quorate_state::CheckStatus::{self, Critical, Passing, Warning};
 use rustls::pki_types::PrivatePkcs8KeyDer;
-use support::{Memory, closed_port, runnable};
 use tokio::io::{AsyncRead, AsyncWrite};
 use tokio::net::{TcpListener, UdpSocket, UnixListener};
 use tokio_rustls::TlsAcceptor;

@@ -1,9 +1,6 @@
 //! A cluster in one process: an application that counts, a network in memory that can be cut, and disks that outlive
 //! their servers.
 
-#![allow(dead_code, reason = "each test file uses a part of this")]
-#![allow(clippy::disallowed_methods, reason = "tests start their own tasks")]
-
 pub(crate) mod load;
 
 use std::collections::{BTreeMap, BTreeSet, HashSet};
@@ -332,10 +329,6 @@ impl Cluster {
 
     pub(crate) fn members(&self) -> BTreeMap<NodeId, Member> {
         self.ids.iter().map(|id| (*id, member(*id))).collect()
-    }
-
-    pub(crate) fn voters(&self) -> BTreeSet<NodeId> {
-        self.ids.iter().copied().collect()
     }
 
     pub(crate) fn server(&self, position: usize) -> &Consensus<Ledger> {

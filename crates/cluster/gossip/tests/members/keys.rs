@@ -10,8 +10,8 @@ use quorate_gossip::wire::Options;
 use quorate_gossip::wire::serf::Status;
 use tokio::time::sleep;
 
-use crate::BAD;
-use crate::machine::{Machine, event, pool, wait};
+use crate::members::BAD;
+use crate::members::machine::{Machine, event, pool, wait};
 
 fn key(byte: u8) -> Key {
     Key::new(&[byte; 32]).unwrap()

@@ -6,8 +6,8 @@ use quorate_base::duration::GoDuration;
 use quorate_gossip::pool::{Ask, Config};
 use quorate_gossip::wire::serf::{Event, Filter, Tags};
 
-use crate::report::describe;
-use crate::world::World;
+use crate::pools::report::describe;
+use crate::pools::world::World;
 
 /// Reports of this time follow each command.
 const REPORTED: Duration = Duration::from_secs(2);

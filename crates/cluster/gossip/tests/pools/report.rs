@@ -6,7 +6,7 @@ use std::fmt::Write as _;
 use quorate_gossip::pool::{Member, Report};
 use quorate_gossip::wire::serf::KeyAnswer;
 
-use crate::world::World;
+use crate::pools::world::World;
 
 /// The reports, and who made each. Equal reports of one member count how often.
 #[derive(Default)]

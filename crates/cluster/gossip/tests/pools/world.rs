@@ -8,7 +8,7 @@ use quorate_gossip::pool::{Candidate, Config, Effect, Identity, Pool, SavedState
 use quorate_gossip::wire::message::Message;
 use quorate_gossip::wire::serf::Tags;
 
-use crate::report::Reports;
+use crate::pools::report::Reports;
 
 const LATENCY: Duration = Duration::from_millis(1);
 

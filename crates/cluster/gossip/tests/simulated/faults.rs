@@ -6,8 +6,8 @@ use std::time::Duration;
 use quorate_gossip::swim::Swim;
 use quorate_gossip::wire::message::Condition;
 
-use crate::world::{Host, World, name};
-use crate::{DEATH_KNOWN_WITHIN, PAUSE_MAX};
+use crate::simulated::world::{Host, World, name};
+use crate::simulated::{DEATH_KNOWN_WITHIN, PAUSE_MAX};
 
 /// A dead member starts again after this time, with an empty memory.
 const STARTS_AGAIN_AFTER: Duration = Duration::from_secs(25);

@@ -9,10 +9,10 @@ use bytes::Bytes;
 use quorate_gossip::swim::{Config, Effect, Event, Owner, Profile, Swim, bytes_max};
 use quorate_gossip::wire::message::{Alive, Condition, Exchange, Message, NodeState};
 
-use crate::faults::{Fault, Faults};
-use crate::queue::Queue;
-use crate::random::Random;
-use crate::report::Report;
+use crate::simulated::faults::{Fault, Faults};
+use crate::simulated::queue::Queue;
+use crate::simulated::random::Random;
+use crate::simulated::report::Report;
 
 const LATENCY_MIN: Duration = Duration::from_micros(100);
 const LATENCY_MAX: Duration = Duration::from_millis(2);

@@ -8,7 +8,7 @@ use quorate_gossip::wire::message::Message;
 use quorate_gossip::wire::packet::{MESSAGE_OVERHEAD, MESSAGES_MAX, open, overhead, seal};
 use quorate_gossip::wire::{Dropped, Label, Malformed, Options, Unsendable, codec};
 
-use crate::any;
+use crate::wire::any;
 
 const NONCE: [u8; 12] = [1; 12];
 

@@ -9,7 +9,7 @@ use quorate_gossip::wire::serf::{
     decode_tags, encode_coordinate, encode_key, encode_tags,
 };
 
-use crate::any;
+use crate::wire::any;
 
 #[test]
 fn the_first_releases_had_one_tag() {

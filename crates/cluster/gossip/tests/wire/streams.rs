@@ -11,7 +11,7 @@ use quorate_gossip::wire::stream::{BYTES_MAX, Frame, ReceiveError, Turn, receive
 use quorate_gossip::wire::{Dropped, Label, Malformed, Options, Unsendable};
 use tokio::io::{AsyncRead, AsyncReadExt as _, AsyncWriteExt as _};
 
-use crate::any;
+use crate::wire::any;
 
 const NONCE: [u8; 12] = [1; 12];
 

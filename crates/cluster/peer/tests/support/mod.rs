@@ -1,7 +1,5 @@
 //! What the tests of this crate have in common: nodes, a handler, and a network of pipes.
 
-#![allow(dead_code, reason = "each test uses a part of it")]
-
 use std::io;
 use std::net::{IpAddr, SocketAddr};
 use std::sync::atomic::{AtomicBool, AtomicUsize, Ordering};

@@ -23,7 +23,7 @@ use quorate_state::{
     Weights, parse_id,
 };
 
-use crate::print;
+use crate::transcripts::print;
 
 /// A catalog, settings, and what recursors said.
 #[derive(Default)]

@@ -1,9 +1,6 @@
 //! A real server, alone in its cluster, with its HTTP interface, and a client that shows every byte. Its ports for other nodes
 //! are on a network in memory, so that they are the same in all tests.
 
-#![allow(dead_code, reason = "each test program uses a part of it")]
-#![allow(clippy::disallowed_methods, reason = "tests have a runtime of their own")]
-
 use std::net::SocketAddr;
 use std::path::PathBuf;
 use std::sync::Arc;

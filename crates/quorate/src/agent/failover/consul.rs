@@ -6,7 +6,7 @@ use quorate_api::client::{Client, Query};
 use quorate_api::{Bytes64, TxnKv, TxnOperation};
 use quorate_failover::Mirror;
 
-use crate::config::settings::ConsulSettings;
+use quorate_config::settings::ConsulSettings;
 
 /// The most datacenters that are written to at once. Consul's own advice stays far below this.
 const DATACENTERS_MAX: usize = 128;

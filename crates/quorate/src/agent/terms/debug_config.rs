@@ -9,8 +9,8 @@ use std::time::Duration;
 use quorate_base::duration::GoDuration;
 use serde_json::{Value, json};
 
-use crate::config::Settings;
-use crate::config::settings::Mode;
+use quorate_config::Settings;
+use quorate_config::settings::Mode;
 
 /// The port of a listener that is switched off.
 const NO_PORT: i32 = -1;

@@ -11,9 +11,9 @@ use quorate_agent::run::{Guard, Running, Sender, Tail, output_pipe};
 use tokio::sync::watch;
 use tracing::{debug, error};
 
-use crate::child::{Script, end_beside, failure};
-use crate::config::watches::Handler;
-use crate::watch::NewAnswer;
+use quorate_config::watches::Handler;
+use quorate_scripts::child::{Script, end_beside, failure};
+use quorate_scripts::watch::NewAnswer;
 
 /// The most of an output that is logged; Consul's bound.
 const OUTPUT_BYTES_MAX: usize = 4 << 10;

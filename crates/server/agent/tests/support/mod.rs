@@ -1,7 +1,5 @@
 //! Shared by the integration tests: definitions from JSON, and a catalog in memory.
 
-#![allow(dead_code, reason = "each test program uses a part of it")]
-
 use std::collections::BTreeMap;
 use std::net::SocketAddr;
 use std::sync::{Arc, Mutex};

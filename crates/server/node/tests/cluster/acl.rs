@@ -11,7 +11,7 @@ use quorate_state::{
 };
 use tokio::time::sleep;
 
-use crate::world::*;
+use crate::cluster::world::*;
 
 const MANAGEMENT: &str = "the-management-token";
 const TTL: Duration = Duration::from_secs(10);

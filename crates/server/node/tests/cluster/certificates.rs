@@ -12,7 +12,7 @@ use quorate_state::{FORMAT_NEWEST, Root};
 use rcgen::{BasicConstraints, CertificateParams, CertifiedIssuer, IsCa, KeyPair};
 use tokio::time::{Instant, sleep, timeout};
 
-use crate::world::{self, SERVERS, ip, until};
+use crate::cluster::world::{self, SERVERS, ip, until};
 
 const SERVER_NAME: &str = "server.dc1.consul";
 const CLIENT: u8 = 4;

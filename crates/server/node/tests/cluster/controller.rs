@@ -9,7 +9,7 @@ use quorate_node::message::{decode_reply, encode_request};
 use quorate_node::{Asker, Body, BoxFuture, Caller, Consistency, Controller, Proposal, Refusal, Reply, Request};
 use quorate_state::{DocumentChange, FORMAT_NEWEST, Operation, Response};
 
-use crate::world::*;
+use crate::cluster::world::*;
 
 const DENIED: &str = "Permission denied: only servers may ask this";
 

@@ -7,7 +7,7 @@ use quorate_node::{
 };
 use tokio::time::sleep;
 
-use crate::world::*;
+use crate::cluster::world::*;
 
 const ALL: [u8; 5] = [1, 2, 3, 4, 5];
 

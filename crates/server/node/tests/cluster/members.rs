@@ -9,7 +9,7 @@ use quorate_node::{
 use quorate_state::{Operation, Session, SessionBehavior, SessionId, Stamp};
 use tokio::time::sleep;
 
-use crate::world::*;
+use crate::cluster::world::*;
 
 async fn rename(world: &mut World, server: u8, new: &str) {
     let restarted = world.restart(server, |config, others| {

@@ -5,7 +5,7 @@ use std::time::Duration;
 use quorate_node::{Answer, Body, Consistency, Execute, Question, Reply};
 use quorate_state::{Node, Operation, PreparedQuery, Registration, Selector, Service};
 
-use crate::world::*;
+use crate::cluster::world::*;
 
 /// The nodes of the instances that the query `site` finds.
 async fn found(world: &World, by: u8) -> Vec<String> {

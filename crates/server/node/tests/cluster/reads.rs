@@ -5,7 +5,7 @@ use std::time::Duration;
 use quorate_node::{Caller, Consistency, Question};
 use tokio::time::sleep;
 
-use crate::world::*;
+use crate::cluster::world::*;
 
 const SECOND: Duration = Duration::from_secs(1);
 

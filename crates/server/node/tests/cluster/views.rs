@@ -7,7 +7,7 @@ use quorate_node::{
 };
 use quorate_state::{Deregistration, Node, Operation, Registration, Service};
 
-use crate::world::*;
+use crate::cluster::world::*;
 
 fn register(node: &str, service: &str) -> Operation {
     let node = Node { name: node.into(), address: "10.1.0.1".into(), ..Node::default() };

@@ -7,7 +7,7 @@ use quorate_base::memory_network::Weather;
 use quorate_node::{Answer, Ask, Consistency, FilterText, NodeMeta, Question};
 use quorate_state::{Check, KeyOperation, KeyVerb, Node, Operation, Registration, Service};
 
-use crate::world::*;
+use crate::cluster::world::*;
 
 const LONG: Duration = Duration::from_secs(300);
 

@@ -35,7 +35,7 @@ pub(crate) fn any() -> impl Strategy<Value = Command> {
 
 /// Commands other than restores, following a prologue that creates two nodes and two sessions with a lock each.
 pub(crate) fn lively() -> impl Strategy<Value = Vec<Command>> {
-    prop::collection::vec(at_times(lively_operation()), 1..crate::COMMANDS_MAX)
+    prop::collection::vec(at_times(lively_operation()), 1..crate::properties::COMMANDS_MAX)
         .prop_map(|commands| prologue().into_iter().chain(commands).collect())
 }
 
@@ -101,7 +101,10 @@ pub(crate) fn on_keys() -> impl Strategy<Value = Command> {
 
 /// Commands on tokens, policies, roles, auth methods and binding rules.
 pub(crate) fn on_acls() -> impl Strategy<Value = Vec<Command>> {
-    prop::collection::vec(at_times(crate::acl::operation().prop_map(Operation::Acl)), 1..2 * crate::COMMANDS_MAX)
+    prop::collection::vec(
+        at_times(crate::properties::acl::operation().prop_map(Operation::Acl)),
+        1..2 * crate::properties::COMMANDS_MAX,
+    )
 }
 
 /// The clock advances, stands still or, with a new leader, goes back.
@@ -120,7 +123,7 @@ fn lively_operation() -> impl Strategy<Value = Operation> {
         1 => index().prop_map(Operation::Reap),
         3 => prop::collection::vec(coordinate(), 0..4).prop_map(Operation::UpdateCoordinates),
         2 => (autopilot(), prop::option::of(index())).prop_map(|(autopilot, at)| Operation::SetAutopilot(autopilot, at)),
-        4 => crate::acl::operation().prop_map(Operation::Acl),
+        4 => crate::properties::acl::operation().prop_map(Operation::Acl),
         3 => query().prop_map(|query| Operation::QueryCreate(query.into())),
         2 => query().prop_map(|query| Operation::QueryUpdate(query.into())),
         1 => query().prop_map(|query| Operation::QueryDelete(query.id)),

@@ -10,8 +10,8 @@ use quorate_state::{
     TxnOperation,
 };
 
-use crate::commands::ADDRESSES;
-use crate::questions;
+use crate::properties::commands::ADDRESSES;
+use crate::properties::questions;
 
 type Law = Result<(), TestCaseError>;
 
@@ -41,7 +41,7 @@ pub(crate) fn check(commands: Vec<Command>) -> Law {
         an_index_means_a_change(&before, &after, &changes, &command.operation, &response, &what)?;
         lock_indices_only_grow(&before, &after, &changes, &what)?;
         parents_exist(&state, &what)?;
-        crate::acl::no_orphans(&state, &what)?;
+        crate::properties::acl::no_orphans(&state, &what)?;
         addresses_lead_to_their_entries(&state, &what)?;
         if !restored {
             sessions_end_with_their_checks(&state, &what)?;
@@ -229,8 +229,8 @@ fn rebuilt(state: &State) -> State {
 /// A restore brings back everything that the saved state held.
 #[test]
 fn a_restored_state_answers_like_the_saved_one() {
-    let mut runner = proptest::test_runner::TestRunner::new(crate::config());
-    let outcome = runner.run(&crate::commands::lively(), |commands| {
+    let mut runner = proptest::test_runner::TestRunner::new(crate::properties::config());
+    let outcome = runner.run(&crate::properties::commands::lively(), |commands| {
         let mut saved = State::new();
         for (position, command) in commands.into_iter().enumerate() {
             saved.apply(position as u64 + 1, command, &mut Changes::default());

@@ -1,16 +1,16 @@
-//! All questions about the names in [`crate::commands`], and their answers.
+//! All questions about the names in [`crate::properties::commands`], and their answers.
 
 use std::fmt::Debug;
 
 use quorate_state::{CheckStatus, Key, State, Topic};
 
-use crate::commands::{KEYS, NODES, SERVICES, SESSIONS, session};
+use crate::properties::commands::{KEYS, NODES, SERVICES, SESSIONS, session};
 
 /// Everything that can be waited for.
 pub(crate) fn all() -> Vec<Topic> {
     let mut topics = vec![Topic::Nodes, Topic::Services, Topic::Instances, Topic::Checks, Topic::Sessions];
     topics.extend([Topic::Coordinates, Topic::Autopilot, Topic::Queries, Topic::Tokens, Topic::Rules, Topic::Logins]);
-    topics.extend(crate::acl::IDS.map(Topic::Token));
+    topics.extend(crate::properties::acl::IDS.map(Topic::Token));
     topics.extend(KEYS.map(|key| Topic::Key(key.into())));
     topics.extend(["", "a", "a/", "c", "nothing"].map(|prefix| Topic::KeysUnder(Key::from(prefix))));
     topics.extend(CheckStatus::ALL.map(Topic::ChecksIn));

@@ -8,8 +8,8 @@ use quorate_state::{
 };
 use uuid::Uuid;
 
-use crate::arguments::{Arguments, session_id};
-use crate::print;
+use crate::transcripts::arguments::{Arguments, session_id};
+use crate::transcripts::print;
 
 /// The time at which every transcript starts.
 const START_MS: u64 = 1_000_000;

@@ -1,0 +1,4 @@
+//! All tests of this crate from outside. They are one program, because each program takes time to compile and link.
+
+mod against_go;
+mod properties;

@@ -1,0 +1,6 @@
+//! All tests of this crate from outside. They are one program, because each program takes time to compile and link.
+
+mod large;
+mod properties;
+mod sockets;
+mod transcripts;

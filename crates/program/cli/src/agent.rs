@@ -1,0 +1,26 @@
+//! What the commands need from the agent, which is wired up above this crate.
+
+use std::path::Path;
+
+use quorate_config::{ConfigError, Settings, Sources};
+
+/// The commands that run an agent or work on its files.
+pub trait Agent {
+    /// Runs an agent until it is stopped. The error is printed as it is.
+    fn run(&self, sources: Sources) -> Result<(), String>;
+
+    /// Checks whether an agent would start with these settings, and returns warnings. Changes nothing.
+    fn validate(&self, settings: &Settings) -> Result<Vec<String>, ConfigError>;
+
+    /// Finds out how the server with this data directory can continue alone. Changes nothing.
+    fn plan_recovery(&self, data_directory: &Path) -> anyhow::Result<Box<dyn Recovery>>;
+}
+
+/// The recovery of a cluster that has lost its quorum, before it has happened.
+pub trait Recovery {
+    /// What it would do, for the operator.
+    fn plan(&self) -> String;
+
+    /// Does it. If that is interrupted, it can be done again.
+    fn apply(&self) -> anyhow::Result<()>;
+}

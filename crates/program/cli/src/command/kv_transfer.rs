@@ -1,0 +1,215 @@
+//! `kv export` and `kv import`: keys as JSON, from one cluster to another.
+//!
+//! The format is Consul's, so that each can import what the other exports. Keys are taken literally, while Consul's
+//! import cleans them like paths and turns `a//b` into `a/b`.
+
+use std::io::IsTerminal as _;
+use std::path::Path;
+
+use base64::Engine as _;
+use base64::engine::general_purpose::STANDARD;
+use quorate_api::{Bytes64, TxnKv, go_json};
+use serde::de::IgnoredAny;
+use serde::{Deserialize, Serialize};
+
+use super::connect::{client, query};
+use super::key_transactions::{OPERATIONS_MAX, run};
+use super::kv::key_of;
+use super::output::{Failure, go_json, note, print, print_raw, text_data, write};
+use super::progress::Progress;
+use crate::flags::{KvExportFlags, KvImportFlags};
+use quorate_base::printable;
+
+/// A key in an export.
+#[derive(Serialize)]
+struct Exported<'a> {
+    key: &'a str,
+    flags: u64,
+    /// The value in base64.
+    value: String,
+}
+
+/// A key to import. Like Go, the decoder ignores the case of field names, so answers of the HTTP API can be imported
+/// too.
+#[derive(Default, Deserialize)]
+#[serde(default, rename = "struct { Entry } loose")]
+struct Imported {
+    key: String,
+    flags: u64,
+    value: String,
+    namespace: String,
+    partition: String,
+}
+
+impl Imported {
+    /// Refuses a key of a different namespace or partition. Only the default ones exist, where it could overwrite a key
+    /// with the same name.
+    fn check_tenant(&self) -> Result<(), Failure> {
+        for (what, name) in [("namespace", &self.namespace), ("partition", &self.partition)] {
+            if !name.is_empty() && name != "default" {
+                let key = &self.key;
+                return Err(Failure::new(format!(
+                    "Error! Key {key} is in the {what} {name:?}, but only \"default\" exists; nothing was imported"
+                )));
+            }
+        }
+        Ok(())
+    }
+}
+
+/// Prints all keys under a prefix.
+pub(super) async fn export(flags: KvExportFlags) -> Result<(), Failure> {
+    let prefix = key_of(flags.arguments)?;
+    let client = client(&flags.http, Some(&flags.tenant)).await?;
+    let pairs =
+        client.kv_list(&prefix, &query(&flags.http)).await.map_err(Failure::of("Error querying Consul agent"))?;
+    let exported = pairs.value.iter().map(|pair| Exported {
+        key: &pair.key,
+        flags: pair.flags,
+        value: STANDARD.encode(pair.value_bytes()),
+    });
+    let exported: Vec<Exported> = exported.collect();
+    for Exported { key, .. } in exported.iter().filter(|exported| exported.key.contains(char::REPLACEMENT_CHARACTER)) {
+        note(format_args!(
+            "[WARN] the name of the key {key:?} may not be UTF-8; an import would create a different key"
+        ));
+    }
+    print_raw(go_json(&exported, "\t").map_err(Failure::of("Error exporting KV data"))?)
+}
+
+/// On a terminal, up to this many keys are listed. For more, there is a counter instead.
+const LISTED_MAX: usize = 100;
+
+/// Writes keys. It stops after the first transaction with a key that the server refuses.
+pub(super) async fn import(flags: KvImportFlags) -> Result<(), Failure> {
+    let count = flags.arguments.len();
+    let mut arguments = flags.arguments.into_iter();
+    let argument = match (arguments.next(), arguments.next()) {
+        (None, _) => return Err(Failure::new("Error! Missing DATA argument")),
+        (Some(_), Some(_)) => {
+            return Err(Failure::new(format!("Error! Too many arguments (expected 1, got {count})")));
+        }
+        (Some(empty), None) if empty.is_empty() => return Err(Failure::new("Error! Empty DATA argument")),
+        (Some(file), None) if file != "-" && Path::new(&file).is_file() => {
+            let file = file.display();
+            return Err(Failure::new(format!("Cannot unmarshal data: to import the file {file}, write @{file}")));
+        }
+        (Some(argument), None) => argument,
+    };
+    let mut keys = from_json(text_data(argument)?.as_bytes())?;
+    keys.iter_mut().for_each(|key| key.key = prefixed(&flags.prefix, &key.key));
+    let client = client(&flags.http, Some(&flags.tenant)).await?;
+    let total = keys.len();
+    // Both together would mix on the screen.
+    let is_terminal = std::io::stdout().is_terminal();
+    let (is_listed, is_counted) = (!is_terminal || total <= LISTED_MAX, !is_terminal || total > LISTED_MAX);
+    let mut progress = Progress::new();
+    let mut keys = keys.into_iter().peekable();
+    let mut imported = 0;
+    while keys.peek().is_some() {
+        let batch = keys.by_ref().take(OPERATIONS_MAX).collect();
+        let outcome = run(&client, batch).await.map_err(Failure::of("Error! Failed writing data"))?;
+        imported += outcome.pairs.len();
+        if is_listed {
+            let keys = outcome.pairs.iter().map(|pair| printable::line(&pair.key));
+            let lines: String = keys.map(|key| format!("Imported: {key}\n")).collect();
+            write(&[lines.as_bytes()])?;
+        }
+        if !outcome.refused.is_empty() {
+            let line = |(operation, reason): &(TxnKv, String)| {
+                printable::line(&format!("Error! Failed writing data for key {}: {reason}", operation.key)).into_owned()
+            };
+            drop(progress);
+            return Err(Failure::new(outcome.refused.iter().map(line).collect::<Vec<_>>().join("\n")).multiline());
+        }
+        if is_counted {
+            progress.show(format_args!("Imported {imported} of {total} keys"));
+        }
+    }
+    drop(progress);
+    if is_listed { Ok(()) } else { print(format!("Imported {imported} keys")) }
+}
+
+/// Decodes an export to the operations that write its keys. Mistakes are found here, before any key is written.
+fn from_json(json: &[u8]) -> Result<Vec<TxnKv>, Failure> {
+    let failed = "Cannot unmarshal data";
+    // The decoder below ignores anything after the first value.
+    serde_json::from_slice::<IgnoredAny>(json).map_err(Failure::of(failed))?;
+    let entries: Option<Vec<Imported>> = go_json::from_slice(json).map_err(Failure::of(failed))?;
+    // It also turns half of a surrogate pair into U+FFFD. Python writes bytes that are not UTF-8 that way.
+    if entries.iter().flatten().any(|entry| entry.key.contains(char::REPLACEMENT_CHARACTER)) {
+        serde_json::from_slice::<serde_json::Value>(json).map_err(Failure::of(failed))?;
+    }
+    let decode = |entry: Imported| {
+        entry.check_tenant()?;
+        let Imported { key, flags, value, .. } = entry;
+        let value = quorate_api::kv::decode_base64(value.as_bytes()).map_err(|offset| {
+            let problem = format!("illegal base64 data at input byte {offset}");
+            Failure::new(format!("Error base 64 decoding value for key {key}: {problem}"))
+        })?;
+        Ok(TxnKv { verb: "set".to_owned(), key, value: Some(Bytes64(value.into())), flags, ..TxnKv::default() })
+    };
+    entries.into_iter().flatten().map(decode).collect()
+}
+
+/// Joins a prefix and a key with one `/`.
+fn prefixed(prefix: &str, key: &str) -> String {
+    match prefix {
+        "" => key.to_owned(),
+        _ => format!("{}/{}", prefix.trim_end_matches('/'), key.trim_start_matches('/')),
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    fn read(json: &[u8]) -> Vec<(String, Vec<u8>, u64)> {
+        let keys = from_json(json).unwrap().into_iter();
+        keys.map(|key| (key.key, key.value.unwrap().0.into_owned(), key.flags)).collect()
+    }
+
+    #[test]
+    fn what_is_exported_is_imported() {
+        let entry = |key, flags, value: &[u8]| Exported { key, flags, value: STANDARD.encode(value) };
+        let exported = [entry("a//b/", 42, b""), entry("<é&>", u64::MAX, b"\x00\xff")];
+        let json = go_json(&exported, "\t").unwrap();
+        assert!(json.contains("\"key\": \"\\u003cé\\u0026\\u003e\""), "{json}");
+        assert_eq!(
+            read(json.as_bytes()),
+            [("a//b/".to_owned(), vec![], 42), ("<é&>".to_owned(), vec![0, 0xff], u64::MAX)]
+        );
+        assert_eq!(go_json(&Vec::<Exported<'_>>::new(), "\t").unwrap(), "[]");
+    }
+
+    #[test]
+    fn what_others_export_is_imported() {
+        let json =
+            br#"[{"key":"a","flags":0,"value":null,"namespace":"default","partition":""},{"key":"b","value":"YQ=="},
+            {"LockIndex":0,"Key":"c","Flags":3,"Value":"YQ==","CreateIndex":1,"ModifyIndex":1}]"#;
+        let expected = [("a", &b""[..], 0), ("b", b"a", 0), ("c", b"a", 3)];
+        assert_eq!(read(json), expected.map(|(key, value, flags)| (key.to_owned(), value.to_vec(), flags)));
+        assert!(from_json(b"null").unwrap().is_empty());
+    }
+
+    #[test]
+    fn damaged_exports_are_refused_before_anything_is_written() {
+        let refused = from_json(br#"[{"key":"a","value":"YQ=="},{"key":"b","value":"!"}]"#).unwrap_err();
+        assert_eq!(refused.to_string(), "Error base 64 decoding value for key b: illegal base64 data at input byte 0");
+        for damaged in [&b"{}"[..], b"[] []", b"[", br#"[{"key":1}]"#, br#"[{"key":"caf\udce9"}]"#] {
+            assert!(from_json(damaged).unwrap_err().to_string().starts_with("Cannot unmarshal data: "));
+        }
+        for tenant in ["namespace", "partition"] {
+            let json = format!(r#"[{{"key":"a","value":"YQ=="}},{{"key":"a","value":"Yg==","{tenant}":"x"}}]"#);
+            let refused = from_json(json.as_bytes()).unwrap_err().to_string();
+            assert!(refused.contains(&format!("is in the {tenant} \"x\"")), "{refused}");
+        }
+    }
+
+    #[test]
+    fn prefixes_are_joined_with_one_slash() {
+        assert_eq!(prefixed("", "/a"), "/a");
+        assert_eq!(prefixed("p", "a/"), "p/a/");
+        assert_eq!(prefixed("p/", "a"), "p/a");
+    }
+}

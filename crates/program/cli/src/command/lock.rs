@@ -1,0 +1,222 @@
+//! `lock`: runs a command while it holds a lock or a slot of a semaphore, and ends the command if that is lost.
+//!
+//! The keys are those of Consul's own client, so that both programs can share locks:
+//! - a lock is the key `PREFIX/.lock`, acquired with a session;
+//! - a semaphore has a key `PREFIX/SESSION` for each contender, acquired with its session. The limit and the sessions
+//!   that hold a slot are in `PREFIX/.lock`, which is changed only by check-and-set.
+//!
+//! The session has a TTL of 15 s and is renewed every 7.5 s. If this program is killed, so is the command, and the lock
+//! is free after two TTLs. In all other cases, including a signal at any time, it releases the lock and destroys the
+//! session.
+
+mod acquiring;
+mod holding;
+mod semaphore;
+
+use std::process::{ExitStatus, Stdio};
+use std::sync::Arc;
+use std::time::Duration;
+
+use quorate_agent::run::{Guard, Running};
+use quorate_api::SessionCreate;
+use quorate_api::client::Client;
+
+use self::holding::{Holding, HoldingError};
+use super::connect::client;
+use super::output::{Failure, note, print, text};
+use super::session::{renew, ttl, while_it_lives};
+use crate::flags::LockFlags;
+use quorate_scripts::child::{Script, Shutdown, failure};
+use quorate_scripts::key_path::cleaned;
+
+/// The exit code with `-child-exit-code` if the command failed.
+const CHILD_FAILED: u8 = 2;
+
+/// Runs a command while a lock is held.
+pub(super) async fn lock(flags: LockFlags) -> Result<(), Failure> {
+    let mut shutdown = Shutdown::listen().map_err(Failure::of("Error listening to signals"))?;
+    let job = Job::new(flags).await?;
+    let mut making = std::pin::pin!(job.session());
+    let session = tokio::select! {
+        session = &mut making => session?,
+        () = shutdown.requested() => {
+            // The server may have created it already.
+            if let Some(Ok(session)) = while_it_lives(making).await {
+                let _ = while_it_lives(job.client.session_destroy(&session)).await;
+            }
+            return Err(not_acquired());
+        }
+    };
+    let outcome = tokio::select! {
+        outcome = job.run(&session, &mut shutdown) => outcome,
+        never = renew(&job.client, &session) => match never {},
+    };
+    // The session is no longer needed. If this fails, it expires by itself.
+    let _ = while_it_lives(job.client.session_destroy(&session)).await;
+    outcome
+}
+
+/// Consul's message for a lock that was not acquired because of a signal or a time-out.
+fn not_acquired() -> Failure {
+    Failure::new("Shutdown triggered or timeout during lock acquisition")
+}
+
+/// The command to run, and the lock to hold.
+struct Job {
+    flags: LockFlags,
+    client: Client,
+    prefix: String,
+    script: Script,
+    /// How long to wait for the lock; `None` waits forever.
+    patience: Option<Duration>,
+}
+
+impl Job {
+    async fn new(mut flags: LockFlags) -> Result<Self, Failure> {
+        if flags.n <= 0 {
+            return Err(Failure::new("Lock holder limit must be positive"));
+        }
+        if flags.arguments.len() < 2 {
+            return Err(Failure::new("Key prefix and child command must be specified"));
+        }
+        let wait = flags.timeout.or(flags.old_timeout).unwrap_or_default();
+        if wait.0 < 0 {
+            return Err(Failure::new("Timeout must be positive"));
+        }
+        if flags.monitor_retry < 0 {
+            return Err(Failure::new("Number for 'monitor-retry' must be >= 0"));
+        }
+        let words = flags.arguments.split_off(1);
+        let prefix = cleaned(&text(flags.arguments.remove(0))?);
+        if prefix.is_empty() && flags.n > 1 {
+            return Err(Failure::new("Lock setup failed: a semaphore needs a prefix for its keys"));
+        }
+        let script = Script::new(words, flags.shell.unwrap_or(true));
+        let client = client(&flags.http, None).await?;
+        let patience = (wait.0 > 0).then(|| wait.to_std());
+        Ok(Self { flags, client, prefix, script, patience })
+    }
+
+    fn say(&self, line: impl AsRef<str>) {
+        if self.flags.verbose.unwrap_or(false) {
+            // A closed output is not an error.
+            let _ = print(line.as_ref());
+        }
+    }
+
+    async fn session(&self) -> Result<String, Failure> {
+        let name = match self.flags.name.as_str() {
+            "" => format!("Consul lock for '{}' at '{}'", self.script.name(), self.prefix),
+            name => name.to_owned(),
+        };
+        let session = SessionCreate { name, ttl: ttl(), ..SessionCreate::default() };
+        self.client
+            .session_create(&session)
+            .await
+            .map_err(Failure::of("Lock acquisition failed: failed to create session"))
+    }
+
+    async fn run(&self, session: &str, shutdown: &mut Shutdown) -> Result<(), Failure> {
+        let holding = Holding::new(&self.client, &self.prefix, session, self.flags.n);
+        self.say(match self.flags.n {
+            1 => format!("Setting up lock at path: {}", holding.key),
+            limit => format!("Setting up semaphore (limit {limit}) at prefix: {}", self.prefix),
+        });
+        self.say("Attempting lock acquisition");
+        let mut acquiring = std::pin::pin!(holding.acquire());
+        let acquired = tokio::select! {
+            acquired = &mut acquiring => acquired.map_err(Failure::of("Lock acquisition failed")),
+            () = self.out_of_patience(shutdown) => {
+                // A write that is under way may still acquire the lock.
+                let settled = async { tokio::select! { _ = &mut acquiring => {}, () = holding.written() => {} } };
+                let _ = while_it_lives(settled).await;
+                Err(not_acquired())
+            }
+        };
+        let index = match acquired {
+            Ok(index) => index,
+            Err(failure) => {
+                let _ = while_it_lives(holding.give_up()).await;
+                return Err(failure);
+            }
+        };
+        let ended = self.run_child(&holding, index, shutdown).await;
+        if let Some(problem) = &ended.problem {
+            note(problem);
+        }
+        let given_back = while_it_lives(self.give_back(&holding)).await;
+        given_back.unwrap_or_else(|| Err(Failure::new("Lock release failed: the server does not answer")))?;
+        match ended.by_itself && ended.problem.is_some() && self.flags.child_exit_code.unwrap_or(false) {
+            true => Err(Failure::silent(CHILD_FAILED)),
+            false => Ok(()),
+        }
+    }
+
+    /// Resolves when it is time to stop waiting for the lock.
+    async fn out_of_patience(&self, shutdown: &mut Shutdown) {
+        match self.patience {
+            None => shutdown.requested().await,
+            Some(patience) => tokio::select! {
+                () = tokio::time::sleep(patience) => {}
+                () = shutdown.requested() => {}
+            },
+        }
+    }
+
+    async fn run_child(&self, holding: &Holding<'_>, index: u64, shutdown: &mut Shutdown) -> Ended {
+        self.say("Starting handler");
+        let stdin = if self.flags.pass_stdin.unwrap_or(false) { Stdio::inherit() } else { Stdio::null() };
+        let mut command = self.script.command(stdin);
+        command.env("CONSUL_LOCK_HELD", "true");
+        match Running::start(command, Some(&Arc::new(Guard::default()))) {
+            Ok(child) => self.supervise(child, holding, index, shutdown).await,
+            Err(error) => Ended { by_itself: true, problem: Some(format!("Error starting handler: {error}")) },
+        }
+    }
+
+    /// Waits until the command ends. Ends it if the lock is lost or this program is interrupted.
+    async fn supervise(&self, mut child: Running, holding: &Holding<'_>, index: u64, shutdown: &mut Shutdown) -> Ended {
+        tokio::select! {
+            status = child.wait() => {
+                self.say("Child terminated, releasing lock");
+                return Ended::new(true, status.ok());
+            }
+            () = holding.lost(index, self.flags.monitor_retry) => self.say("Lock lost, killing child"),
+            () = shutdown.requested() => self.say("Shutdown triggered, killing child"),
+        }
+        self.say(format!("Terminating child pid {}", child.id().unwrap_or_default()));
+        let status = child.end().await;
+        self.say("Child terminated");
+        Ended::new(false, status)
+    }
+
+    /// Releases the lock, and deletes its key if nobody else uses it.
+    async fn give_back(&self, holding: &Holding<'_>) -> Result<(), Failure> {
+        let released = holding.release().await;
+        holding.withdraw().await;
+        match released {
+            // A lost lock needs no release.
+            Ok(()) | Err(HoldingError::NotHeld) => {}
+            Err(error) => return Err(Failure::of("Lock release failed")(error)),
+        }
+        match holding.clean_up().await.map_err(Failure::of("Lock cleanup failed"))? {
+            true => self.say("Cleanup succeeded"),
+            false => self.say("Cleanup aborted, lock in use"),
+        }
+        Ok(())
+    }
+}
+
+/// How a command ended.
+struct Ended {
+    /// If not, this program ended it.
+    by_itself: bool,
+    problem: Option<String>,
+}
+
+impl Ended {
+    fn new(by_itself: bool, status: Option<ExitStatus>) -> Self {
+        let problem = status.and_then(failure).map(|problem| format!("Error running handler: {problem}"));
+        Self { by_itself, problem }
+    }
+}

@@ -1,0 +1,55 @@
+//! `version`.
+
+use serde::Serialize;
+use serde_json::Serializer;
+use serde_json::ser::PrettyFormatter;
+
+use super::output::{Failure, print_block, print_raw};
+use crate::flags::VersionFlags;
+use quorate_config::version::{CONSUL_API, QUORATE};
+
+#[derive(Serialize)]
+#[serde(rename_all = "PascalCase")]
+struct Version {
+    version: &'static str,
+    revision: &'static str,
+    prerelease: &'static str,
+    #[serde(rename = "RPC")]
+    rpc: Protocols,
+    quorate_version: &'static str,
+}
+
+/// The versions of the protocol between agents.
+#[derive(Serialize)]
+#[serde(rename_all = "PascalCase")]
+struct Protocols {
+    default: u8,
+    min: u8,
+    max: u8,
+}
+
+/// Consul 1.13's protocol versions, to match the API version.
+const RPC: Protocols = Protocols { default: 2, min: 2, max: 3 };
+
+/// Prints the version of the Consul API, in the line where programs look for it, and that of Quorate.
+pub(super) fn version(flags: &VersionFlags) -> Result<(), Failure> {
+    match flags.format.as_str() {
+        "pretty" => {
+            let Protocols { default, min, max } = RPC;
+            print_block(format!(
+                "Consul v{CONSUL_API}\nQuorate v{QUORATE}\nProtocol {default} spoken by default, understands {min} to {max} \
+                 (agent will automatically use protocol >{default} when speaking to compatible agents)\n"
+            ))
+        }
+        "json" => {
+            let version =
+                Version { version: CONSUL_API, revision: "", prerelease: "", rpc: RPC, quorate_version: QUORATE };
+            let mut json = Vec::new();
+            let formatter = PrettyFormatter::with_indent(b"   ");
+            let written = version.serialize(&mut Serializer::with_formatter(&mut json, formatter));
+            written.map_err(Failure::of("Failed to marshal version info"))?;
+            print_raw(json)
+        }
+        other => Err(Failure::new(format!("Unknown format: {other}"))),
+    }
+}

@@ -1,0 +1,235 @@
+//! From Go's flag syntax to clap's: every flag becomes `--name=value`, and arguments come after `--`.
+
+use std::any::TypeId;
+use std::ffi::{OsStr, OsString};
+use std::os::unix::ffi::OsStrExt as _;
+use std::path::PathBuf;
+
+use clap::error::{ContextKind, ContextValue};
+
+use super::go_bool;
+use quorate_config::suggestions::nearest_of;
+
+/// What to print instead of running a command.
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub(crate) enum Misuse {
+    /// Help, because it was asked for.
+    Help(String),
+    /// Help or a suggestion, because the command is missing or unknown; and the exit code.
+    NoCommand { text: String, code: u8 },
+    /// One line that says what is wrong.
+    Mistake(String),
+}
+
+impl Misuse {
+    /// The same text for a program with this name. The official container image of Consul looks for `consul members` in the
+    /// help to find out whether `members` is a command.
+    pub(crate) fn under(self, program: &str) -> Self {
+        // In the help, paths such as /etc/quorate are never followed by a space.
+        let renamed = |text: String| text.replace("quorate ", &format!("{program} "));
+        match self {
+            Self::Help(text) => Self::Help(renamed(text)),
+            Self::NoCommand { text, code } => Self::NoCommand { text: renamed(text), code },
+            Self::Mistake(line) => Self::Mistake(renamed(line)),
+        }
+    }
+}
+
+/// The exit code for an unknown command, in shells and in Consul.
+const UNKNOWN_COMMAND: u8 = 127;
+
+/// Commands of Consul that are not available yet.
+const MISSING_COMMANDS: &[&str] = &["config", "connect", "intention", "peering"];
+
+/// Rewrites a command line for clap. `arguments` do not include the program's name; the result does.
+pub(super) fn rewrite(
+    root: &clap::Command,
+    arguments: impl IntoIterator<Item = OsString>,
+) -> Result<Vec<OsString>, Misuse> {
+    let arguments: Vec<OsString> = arguments.into_iter().collect();
+    if arguments.iter().take_while(|argument| *argument != "--").any(|argument| is_help(argument)) {
+        return Err(help_asked_for(root, &arguments));
+    }
+    let mut rewriter = Rewriter::new(root);
+    let mut arguments = arguments.into_iter();
+    while let Some(argument) = arguments.next() {
+        if rewriter.command.has_subcommands() {
+            rewriter.subcommand(&argument)?;
+            continue;
+        }
+        match flag(&argument)? {
+            Some(flag) => rewriter.flag(flag, &mut arguments)?,
+            // Its command is a flag, as in orchestrator-client, so more flags may follow it.
+            None if rewriter.words == ["failover"] => {
+                rewriter.flag(Flag { name: "command".to_owned(), value: Some(argument) }, &mut arguments)?;
+            }
+            None => {
+                // The first argument ends the flags, as `--` does. Commands that take no arguments ignore them.
+                if rewriter.command.get_positionals().next().is_none() {
+                    break;
+                }
+                rewriter.rewritten.push("--".into());
+                rewriter.rewritten.extend((argument != "--").then_some(argument));
+                rewriter.rewritten.extend(arguments);
+                break;
+            }
+        }
+    }
+    if rewriter.command.has_subcommands() { Err(rewriter.no_command()) } else { Ok(rewriter.rewritten) }
+}
+
+fn is_help(argument: &OsStr) -> bool {
+    ["-h", "-help", "--help"].iter().any(|help| argument == *help)
+}
+
+/// The help for the command that the words before, between and after the flags name. It takes precedence over mistakes: the
+/// rest of the line may be incomplete.
+fn help_asked_for(root: &clap::Command, arguments: &[OsString]) -> Misuse {
+    let mut rewriter = Rewriter::new(root);
+    for word in arguments.iter().filter(|argument| !argument.to_string_lossy().starts_with('-')) {
+        if !rewriter.command.has_subcommands() {
+            break;
+        }
+        match rewriter.subcommand(word) {
+            Ok(()) => {}
+            Err(Misuse::NoCommand { .. }) if !rewriter.words.is_empty() => break,
+            Err(misuse) => return misuse,
+        }
+    }
+    Misuse::Help(help(rewriter.command))
+}
+
+struct Rewriter<'a> {
+    command: &'a clap::Command,
+    /// The words that led to `command`.
+    words: Vec<String>,
+    rewritten: Vec<OsString>,
+}
+
+/// A flag as it was typed.
+struct Flag {
+    name: String,
+    value: Option<OsString>,
+}
+
+/// An argument as a flag, if it is one.
+fn flag(argument: &OsStr) -> Result<Option<Flag>, Misuse> {
+    let text = argument.to_string_lossy();
+    let Some(rest) = text.strip_prefix('-').filter(|rest| !rest.is_empty() && *rest != "-") else { return Ok(None) };
+    let body = rest.strip_prefix('-').unwrap_or(rest);
+    if body.starts_with(['-', '=']) {
+        return Err(Misuse::Mistake(format!("bad flag syntax: {text}")));
+    }
+    let (name, value) = match body.split_once('=') {
+        // The value keeps its bytes, so that one that is not UTF-8 is refused instead of garbled.
+        Some((name, _)) => (name, argument.as_bytes().splitn(2, |byte| *byte == b'=').nth(1).map(OsStr::from_bytes)),
+        None => (body, None),
+    };
+    Ok(Some(Flag { name: name.to_owned(), value: value.map(OsStr::to_owned) }))
+}
+
+impl<'a> Rewriter<'a> {
+    fn new(root: &'a clap::Command) -> Self {
+        Self { command: root, words: Vec::new(), rewritten: vec![OsString::from("quorate")] }
+    }
+
+    fn subcommand(&mut self, argument: &OsStr) -> Result<(), Misuse> {
+        let word = argument.to_string_lossy();
+        if matches!(word.as_ref(), "-v" | "-version" | "--version") && self.words.is_empty() {
+            return self.subcommand(OsStr::new("version"));
+        }
+        let Some(command) = self.command.find_subcommand(word.as_ref()) else {
+            let line = [&self.words[..], &[word.to_string()]].concat().join(" ");
+            return Err(match MISSING_COMMANDS.contains(&line.as_str()) {
+                true => Misuse::Mistake(format!("\"quorate {line}\" is not available yet")),
+                false => self.unknown_command(&word),
+            });
+        };
+        self.command = command;
+        self.words.push(word.into_owned());
+        self.rewritten.push(argument.to_owned());
+        Ok(())
+    }
+
+    fn no_command(&self) -> Misuse {
+        Misuse::NoCommand { text: help(self.command), code: self.code() }
+    }
+
+    fn unknown_command(&self, word: &str) -> Misuse {
+        let above: String = self.words.iter().map(|word| format!("{word} ")).collect();
+        let known = self.command.get_subcommands().map(clap::Command::get_name);
+        let suggestion = nearest_of(word, known).map(|known| format!("; did you mean \"{above}{known}\"?"));
+        let suggestion = suggestion.unwrap_or_default();
+        let text =
+            format!("unknown command \"{above}{word}\"{suggestion}\nRun \"quorate {above}-h\" for a list of commands.");
+        Misuse::NoCommand { text, code: self.code() }
+    }
+
+    /// Consul knows `kv` and prints its help for `kv nope`, which is not the same as an unknown command.
+    fn code(&self) -> u8 {
+        if self.words.is_empty() { UNKNOWN_COMMAND } else { 1 }
+    }
+
+    fn flag(&mut self, flag: Flag, rest: &mut impl Iterator<Item = OsString>) -> Result<(), Misuse> {
+        let Flag { name, value } = flag;
+        if matches!(name.as_str(), "h" | "help") {
+            return Err(Misuse::Help(help(self.command)));
+        }
+        let Some(known) = self.command.get_arguments().find(|known| names(known).any(|known| known == name)) else {
+            return Err(self.unknown(&name));
+        };
+        let is_switch = known.get_value_parser().type_id() == TypeId::of::<bool>();
+        let value = match value {
+            Some(value) => value,
+            None if is_switch => "true".into(),
+            None => rest.next().ok_or_else(|| Misuse::Mistake(format!("flag needs an argument: -{name}")))?,
+        };
+        if is_switch && go_bool(&value.to_string_lossy()).is_err() {
+            return Err(Misuse::Mistake(format!("invalid boolean value {value:?} for -{name}: parse error")));
+        }
+        if value.to_str().is_none() && known.get_value_parser().type_id() != TypeId::of::<PathBuf>() {
+            return Err(Misuse::Mistake(format!("invalid value {value:?} for flag -{name}: it is not UTF-8")));
+        }
+        let mut rewritten = OsString::from(format!("--{name}="));
+        rewritten.push(value);
+        self.rewritten.push(rewritten);
+        Ok(())
+    }
+
+    fn unknown(&self, name: &str) -> Misuse {
+        let near = nearest_of(name, self.command.get_arguments().flat_map(names));
+        let suggestion = near.map(|known| format!("; did you mean -{known}?")).unwrap_or_default();
+        Misuse::Mistake(format!("flag provided but not defined: -{name}{suggestion}"))
+    }
+}
+
+/// The names of a flag.
+pub(crate) fn names(flag: &clap::Arg) -> impl Iterator<Item = &str> {
+    flag.get_long().into_iter().chain(flag.get_all_aliases().into_iter().flatten())
+}
+
+/// The help for a command, with flags in Go's form.
+fn help(command: &clap::Command) -> String {
+    let help = command.clone().term_width(100).render_help().to_string();
+    let lines = help.lines().map(|line| {
+        let flags = line.trim_start();
+        match flags.strip_prefix("-h, --").or_else(|| flags.strip_prefix("--")) {
+            // A switch needs no value; the spaces keep the columns aligned.
+            Some(flag) => format!("  -{}", flag.replacen(" <BOOL>", "       ", 1).replacen(" <", "=<", 1)),
+            None => line.to_owned(),
+        }
+    });
+    lines.collect::<Vec<_>>().join("\n")
+}
+
+/// The mistake that clap found, in one line.
+pub(super) fn misuse(error: &clap::Error) -> Misuse {
+    let context = |kind| match error.get(kind) {
+        Some(ContextValue::String(text)) => text.as_str(),
+        _ => "",
+    };
+    let flag = context(ContextKind::InvalidArg).split([' ', '=']).next().unwrap_or_default().trim_start_matches('-');
+    let value = context(ContextKind::InvalidValue);
+    let reason = std::error::Error::source(error).map_or_else(|| error.kind().to_string(), ToString::to_string);
+    Misuse::Mistake(format!("invalid value {value:?} for flag -{flag}: {reason}"))
+}

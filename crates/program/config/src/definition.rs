@@ -1,0 +1,145 @@
+//! A service, check or watch as a file defines it: its values with their lines, and errors that point to them.
+//!
+//! Its shape was checked ([`blocks`](super::blocks)). It is interpreted by [`definitions`](super::definitions) and
+//! [`watches`](super::watches).
+
+mod culprit;
+
+use std::path::PathBuf;
+use std::slice;
+use std::sync::Arc;
+
+use quorate_agent::ServiceDefinition;
+use quorate_api::definition;
+use quorate_hcl::{Kind as Tree, Object, Value};
+
+use super::findings::Finding;
+use super::shape;
+
+/// What is defined.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub enum DefinitionKind {
+    /// A service.
+    Service,
+    /// A standalone check: for the node, or for a service named by its id.
+    Check,
+    /// A watch.
+    Watch,
+}
+
+impl DefinitionKind {
+    /// What the values of a key define, if they are definitions.
+    pub(super) fn of_key(key: &str) -> Option<Self> {
+        match key {
+            "service" | "services" => Some(Self::Service),
+            "check" | "checks" => Some(Self::Check),
+            "watches" => Some(Self::Watch),
+            _ => None,
+        }
+    }
+
+    /// What a message calls it.
+    pub fn name(self) -> &'static str {
+        match self {
+            Self::Service => "service",
+            Self::Check => "check",
+            Self::Watch => "watch",
+        }
+    }
+}
+
+/// A service, check or watch as a file defines it.
+#[derive(Clone, PartialEq)]
+pub struct Definition {
+    /// What it defines.
+    pub kind: DefinitionKind,
+    /// The file.
+    pub file: Arc<PathBuf>,
+    /// Where it stands there: `service`, or `services[2]`.
+    pub path: String,
+    /// Its line there, counted from 1.
+    pub line: usize,
+    /// Its values by the keys of [`blocks`](super::blocks), each with the shape specified there, or `null`.
+    pub values: Object,
+}
+
+impl std::fmt::Debug for Definition {
+    /// On one line, as JSON after its place.
+    fn fmt(&self, f: &mut std::fmt::Formatter<'_>) -> std::fmt::Result {
+        let (kind, json) = (self.kind.name(), self.json());
+        write!(f, "{kind} of {}:{}: {json}", self.file.display(), self.line)
+    }
+}
+
+impl Definition {
+    /// Its values as the agent takes them.
+    pub fn json(&self) -> serde_json::Value {
+        let mut values = self.values.clone();
+        if self.kind == DefinitionKind::Service {
+            join_checks(&mut values);
+        }
+        let mut json = shape::json(&Value { line: self.line, kind: Tree::Object(values) });
+        // In a file, either weight may be left out.
+        if let Some(serde_json::Value::Object(weights)) = json.get_mut("weights") {
+            for key in ["passing", "warning"] {
+                if weights.get(key).is_none_or(serde_json::Value::is_null) {
+                    weights.insert(key.to_owned(), 1.into());
+                }
+            }
+        }
+        // Only files can give the check of a service a token. As in Consul, the service's counts.
+        for key in ["check", "checks"] {
+            let checks = match json.get_mut(key) {
+                Some(serde_json::Value::Array(checks)) => checks.as_mut_slice(),
+                Some(check) => slice::from_mut(check),
+                None => continue,
+            };
+            for check in checks.iter_mut().filter_map(serde_json::Value::as_object_mut) {
+                check.remove("token");
+            }
+        }
+        json
+    }
+
+    /// The text of a key, if it has one.
+    pub fn text(&self, key: &str) -> Option<&str> {
+        culprit::text(&self.values, key)
+    }
+
+    /// A finding at the line of one of its keys, or at its own line if it lacks that key.
+    pub(super) fn finding(&self, key: &str, problem: impl std::fmt::Display) -> Finding {
+        self.block().finding(key, problem)
+    }
+
+    /// Whether the definition has a key, which may be a dotted path into a nested block.
+    pub(super) fn has(&self, key: &str) -> bool {
+        culprit::line(&self.values, key).is_some()
+    }
+
+    /// Whether a key has a value that is not empty.
+    pub(super) fn asks(&self, key: &str) -> bool {
+        culprit::asks(&self.values, key)
+    }
+}
+
+/// Puts the one `check` of a service after its `checks`, as Consul does with files: checks without an id are numbered
+/// in this order.
+fn join_checks(service: &mut Object) {
+    let place = |service: &Object, key| service.members.iter().position(|member| member.key == key);
+    let (Some(one), Some(list)) = (place(service, "check"), place(service, "checks")) else { return };
+    let is_there = matches!(&service.members[one].value.kind, Tree::Object(check) if !check.members.is_empty());
+    if !is_there || !matches!(service.members[list].value.kind, Tree::List(_)) {
+        return;
+    }
+    let check = service.members[one].value.clone();
+    if let Tree::List(checks) = &mut service.members[list].value.kind {
+        checks.push(check);
+    }
+    service.members.remove(one);
+}
+
+/// A service in the agent's types, or the agent's error message.
+pub(super) fn service_of(json: &serde_json::Value) -> Result<ServiceDefinition, String> {
+    let service = definition::service_from_file(json).map_err(|error| error.to_string())?;
+    service.try_into().map_err(|error: quorate_agent::DefinitionError| error.0)
+}

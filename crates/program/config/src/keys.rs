@@ -1,0 +1,221 @@
+//! The keys of the configuration: all that Consul 1.13 knows, those that the documentation of other releases names, and
+//! a few of our own.
+//!
+//! A key that is served ends up in [`Settings`](super::Settings). One that is not causes a warning, unless nothing is
+//! lost. It keeps the agent from starting only where it asks for protection and the agent would be open without it.
+
+mod access;
+mod cluster;
+mod failover;
+mod mesh;
+pub mod other_releases;
+mod process;
+mod reload;
+mod telemetry;
+mod tls;
+
+use self::Treatment::{Moot, MootIf, Served, WarnedThat};
+pub use self::reload::{RELOADED, is_for_bootstrap, is_reloaded};
+use super::blocks;
+use super::kind::Kind::{self, AnyObject, Block, Blocks, Bool, Duration, Float, Int, List, Text, TextMap};
+
+/// A key by its path.
+#[derive(Debug)]
+pub struct Key {
+    /// Groups and key joined by dots: `ports.http`.
+    pub path: &'static str,
+    /// What its values must be.
+    pub kind: Kind,
+    /// Whether it takes effect.
+    pub treatment: Treatment,
+}
+
+/// What becomes of a key that is given.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub enum Treatment {
+    /// It does what it says.
+    Served,
+    /// It has no effect, and a warning says so and why.
+    WarnedThat(&'static str),
+    /// It makes no difference here.
+    Moot,
+    /// This JSON value matches what the agent does anyway. Any other value causes a warning with the given message.
+    MootIf(&'static str, &'static str),
+    /// An old name of this key.
+    Renamed(&'static str),
+    /// The agent does not start unless the value is false, empty or none; the sentence says why.
+    Refused(&'static str),
+}
+
+/// Reasons that several keys have in common for having no effect.
+const ENTERPRISE: &str = "only Consul Enterprise has it";
+const GRPC: &str = "there is no gRPC interface yet";
+const MESH: &str = "the mesh and its certificate authority are not served yet";
+const NO_CACHE: &str = "the agent has no cache that could be stale";
+const NO_UI: &str = "there is no web interface yet";
+const OTHER_FAMILY: &str = "the node has one address: advertise_addr";
+const PEERING: &str = "clusters are not peered yet";
+const WAN: &str = "datacenters are not connected yet";
+
+/// The one key with a dot in its name. Elsewhere a dot separates group and key.
+pub(super) const WITH_DOT: &str = "disable_compat_1.9";
+
+/// All keys.
+pub fn all() -> impl Iterator<Item = &'static Key> + Clone {
+    let tables = [
+        KEYS,
+        access::KEYS,
+        cluster::KEYS,
+        failover::KEYS,
+        mesh::KEYS,
+        other_releases::KEYS,
+        process::KEYS,
+        telemetry::KEYS,
+        tls::KEYS,
+    ];
+    tables.into_iter().flatten()
+}
+
+/// The key with this path, in any case, as in Consul.
+pub fn find(path: &str) -> Option<&'static Key> {
+    all().find(|key| key.path.eq_ignore_ascii_case(path))
+}
+
+/// Whether keys stand below this path.
+pub(crate) fn is_group(path: &str) -> bool {
+    all().any(|key| {
+        let (head, tail) = key.path.split_at_checked(path.len()).unwrap_or((key.path, ""));
+        tail.starts_with('.') && head.eq_ignore_ascii_case(path)
+    })
+}
+
+const fn key(path: &'static str, kind: Kind, treatment: Treatment) -> Key {
+    Key { path, kind, treatment }
+}
+
+/// The keys that are in none of the other tables.
+static KEYS: &[Key] = &[
+    // Our own.
+    key("limits.txn_max_ops", Int, Served),
+    key("performance.http_thread", Bool, Served),
+    key("tombstone_ttl", Duration, Served),
+    // Consul's, by name.
+    key("addresses.dns", Text, Served),
+    key("addresses.grpc", Text, WarnedThat(GRPC)),
+    key("advertise_addr", Text, Served),
+    key("advertise_addr_ipv4", Text, WarnedThat(OTHER_FAMILY)),
+    key("advertise_addr_ipv6", Text, WarnedThat(OTHER_FAMILY)),
+    key("advertise_addr_wan", Text, WarnedThat(WAN)),
+    key("advertise_addr_wan_ipv4", Text, WarnedThat(WAN)),
+    key("advertise_addr_wan_ipv6", Text, WarnedThat(WAN)),
+    key("ae_interval", Duration, WarnedThat("the catalog is compared every one to two minutes")),
+    key("alt_domain", Text, Served),
+    key("auto_reload_config", Bool, MootIf("false", "files are only read again on SIGHUP and quorate reload")),
+    key("bind_addr", Text, Served),
+    key("build_date", Text, Moot),
+    key("cache.entry_fetch_max_burst", Int, WarnedThat(NO_CACHE)),
+    key("cache.entry_fetch_rate", Float, WarnedThat(NO_CACHE)),
+    key("check", Block(&blocks::CHECK), Served),
+    key(
+        "check_deregister_interval_min",
+        Duration,
+        WarnedThat("deregister_critical_service_after is at least one minute"),
+    ),
+    key("check_output_max_size", Int, Served),
+    key(
+        "check_reap_interval",
+        Duration,
+        WarnedThat("critical services are deregistered when their time is up, not in sweeps"),
+    ),
+    key("check_update_interval", Duration, Served),
+    key("checks", Blocks(&blocks::CHECK), Served),
+    key("client_addr", Text, Served),
+    key("data_dir", Text, Served),
+    key("datacenter", Text, Served),
+    key("default_query_time", Duration, Served),
+    key("disable_anonymous_signature", Bool, Moot),
+    key("disable_host_node_id", Bool, Served),
+    key("disable_http_unprintable_char_filter", Bool, WarnedThat("paths with control characters are always refused")),
+    key("disable_update_check", Bool, Moot),
+    key("discard_check_output", Bool, Served),
+    key("discovery_max_stale", Duration, Served),
+    key("dns_config.a_record_limit", Int, Served),
+    key("dns_config.allow_stale", Bool, Served),
+    key("dns_config.cache_max_age", Duration, WarnedThat("dns_config.max_stale limits the age of all answers")),
+    key("dns_config.disable_compression", Bool, Served),
+    key("dns_config.enable_additional_node_meta_txt", Bool, Served),
+    key("dns_config.enable_truncate", Bool, Served),
+    key("dns_config.max_stale", Duration, Served),
+    key("dns_config.node_ttl", Duration, Served),
+    key("dns_config.only_passing", Bool, Served),
+    key("dns_config.prefer_namespace", Bool, WarnedThat(ENTERPRISE)),
+    key("dns_config.recursor_strategy", Text, Served),
+    key("dns_config.recursor_timeout", Duration, Served),
+    key("dns_config.service_ttl", TextMap, Served),
+    key("dns_config.soa.expire", Int, Served),
+    key("dns_config.soa.min_ttl", Int, Served),
+    key("dns_config.soa.refresh", Int, Served),
+    key("dns_config.soa.retry", Int, Served),
+    key("dns_config.udp_answer_limit", Int, Served),
+    key("dns_config.use_cache", Bool, Moot),
+    key("domain", Text, Served),
+    key("enable_agent_tls_for_checks", Bool, MootIf("false", "checks present no certificate")),
+    key("enable_central_service_config", Bool, WarnedThat(MESH)),
+    key("enable_debug", Bool, MootIf("false", "there are no debug routes")),
+    key("enable_local_script_checks", Bool, Served),
+    key("enable_script_checks", Bool, Served),
+    key("limits.http_max_conns_per_client", Int, Served),
+    key("limits.https_handshake_timeout", Duration, Served),
+    key("limits.kv_max_value_size", Int, Served),
+    key("limits.txn_max_req_len", Int, Served),
+    key("max_query_time", Duration, Served),
+    key("node_id", Text, Served),
+    key("node_meta", TextMap, Served),
+    key("node_name", Text, Served),
+    key("performance.leave_drain_time", Duration, Served),
+    key("ports.dns", Int, Served),
+    key("ports.expose_max_port", Int, WarnedThat(MESH)),
+    key("ports.expose_min_port", Int, WarnedThat(MESH)),
+    key("ports.grpc", Int, MootIf("-1", GRPC)),
+    key("ports.http", Int, Served),
+    key("ports.https", Int, Served),
+    key("ports.proxy_max_port", Int, WarnedThat(MESH)),
+    key("ports.proxy_min_port", Int, WarnedThat(MESH)),
+    key("ports.sidecar_max_port", Int, WarnedThat(MESH)),
+    key("ports.sidecar_min_port", Int, WarnedThat(MESH)),
+    key("primary_datacenter", Text, Served),
+    key("recursors", List, Served),
+    key("revision", Text, Moot),
+    key("rpc.enable_streaming", Bool, Moot),
+    key("service", Block(&blocks::SERVICE), Served),
+    key("services", Blocks(&blocks::SERVICE), Served),
+    key("session_ttl_min", Duration, Served),
+    key("snapshot_agent", AnyObject, Moot),
+    key("tagged_addresses", TextMap, WarnedThat("the node has the addresses that are advertised")),
+    key("translate_wan_addrs", Bool, MootIf("false", WAN)),
+    key("use_streaming_backend", Bool, Moot),
+    key("version", Text, Moot),
+    key("version_metadata", Text, Moot),
+    key("version_prerelease", Text, Moot),
+    key("watches", Blocks(&blocks::WATCH), Served),
+];
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn each_key_is_there_once_and_no_group_is_a_key() {
+        for (position, key) in all().enumerate() {
+            assert!(!all().take(position).any(|other| other.path == key.path), "{} is there twice", key.path);
+            if let Treatment::Renamed(now) = key.treatment {
+                let now = find(now).unwrap_or_else(|| panic!("{now} is not a key"));
+                assert_eq!(now.kind, key.kind, "{}", key.path);
+            }
+            assert!(!is_group(key.path), "{} is a key and a group", key.path);
+            if let MootIf(value, _) = key.treatment {
+                assert!(serde_json::from_str::<serde_json::Value>(value).is_ok(), "{}", key.path);
+            }
+        }
+    }
+}

@@ -1,0 +1,77 @@
+//! Keys from Consul releases other than 1.13, so that a configuration can be migrated from any of them.
+
+use super::Kind::{AnyObject, Bool, Duration, Float, Int, List, Text, TextMap};
+use super::Treatment::{Moot, MootIf, Renamed, Served, WarnedThat};
+use super::{ENTERPRISE, GRPC, Key, MESH, key};
+
+const LOG: &str = "the log is in a format of its own";
+const TIMEOUTS: &str = "the timeouts of connections are fixed";
+
+pub(super) static KEYS: &[Key] = &[
+    // Later ones.
+    key("acl.tokens.config_file_service_registration", Text, Served),
+    key("acl.tokens.dns", Text, Served),
+    key("addresses.grpc_tls", Text, WarnedThat(GRPC)),
+    key("cloud", AnyObject, WarnedThat("HashiCorp's cloud service is not supported")),
+    key("default_intention_policy", Text, WarnedThat(MESH)),
+    key("disable_kv_key_validation", Bool, MootIf("true", "all keys are accepted")),
+    key("enable_xds_load_balancing", Bool, MootIf("false", MESH)),
+    key("experiments", List, WarnedThat("Consul's experiments are not served")),
+    key("http_config.idle_timeout", Duration, WarnedThat(TIMEOUTS)),
+    key("http_config.read_header_timeout", Duration, WarnedThat(TIMEOUTS)),
+    key("http_config.read_timeout", Duration, WarnedThat(TIMEOUTS)),
+    key("http_config.write_timeout", Duration, WarnedThat(TIMEOUTS)),
+    key("limits.request_limits.mode", Text, MootIf("\"disabled\"", "the rate of requests is not limited yet")),
+    key("limits.request_limits.read_rate", Float, MootIf("-1", "the rate of requests is not limited yet")),
+    key("limits.request_limits.write_rate", Float, MootIf("-1", "the rate of requests is not limited yet")),
+    key("locality.region", Text, WarnedThat(ENTERPRISE)),
+    key("locality.zone", Text, WarnedThat(ENTERPRISE)),
+    key("performance.enable_xds_load_balancing", Bool, MootIf("false", MESH)),
+    key("performance.grpc_keepalive_interval", Duration, WarnedThat(GRPC)),
+    key("performance.grpc_keepalive_timeout", Duration, WarnedThat(GRPC)),
+    key("ports.grpc_tls", Int, MootIf("-1", GRPC)),
+    key("raft_logstore.backend", Text, WarnedThat(LOG)),
+    key("raft_logstore.boltdb.no_freelist_sync", Bool, WarnedThat(LOG)),
+    key("raft_logstore.disable_log_cache", Bool, WarnedThat(LOG)),
+    key("raft_logstore.verification.enabled", Bool, MootIf("true", "the log is always verified when it is read")),
+    key("raft_logstore.verification.interval", Duration, WarnedThat("the log is verified when it is read")),
+    key("raft_logstore.wal.segment_size_mb", Int, WarnedThat(LOG)),
+    key("raft_prevote_disabled", Bool, MootIf("false", "pre-vote is always on")),
+    key("reporting.snapshot_retention_time", Duration, WarnedThat(ENTERPRISE)),
+    key("server_rejoin_age_max", Duration, WarnedThat("a server may come back after any absence")),
+    key("telemetry.disable_per_tenancy_usage_metrics", Bool, Moot),
+    key("telemetry.enable_host_metrics", Bool, MootIf("false", "the machine itself is not measured")),
+    key("xds.update_max_per_second", Float, WarnedThat(MESH)),
+    // Earlier ones.
+    key("atlas_infrastructure", Text, WarnedThat("the service is gone")),
+    key("dogstatsd_addr", Text, Renamed("telemetry.dogstatsd_addr")),
+    key("dogstatsd_tags", List, Renamed("telemetry.dogstatsd_tags")),
+    key("http_api_response_headers", TextMap, Renamed("http_config.response_headers")),
+    key("ports.rpc", Int, WarnedThat("agents no longer have this port")),
+    key("reap", Bool, WarnedThat("use an init process, such as that of docker run --init")),
+    key("statsd_addr", Text, Renamed("telemetry.statsd_address")),
+    key("statsite_addr", Text, Renamed("telemetry.statsite_address")),
+    key("statsite_prefix", Text, Renamed("telemetry.metrics_prefix")),
+    key("telemetry.statsd_addr", Text, Renamed("telemetry.statsd_address")),
+    key(WITH_DOT_PATH, Bool, WarnedThat("the old names of metrics are gone")),
+];
+
+/// The key [`WITH_DOT`](super::WITH_DOT) with its group.
+const WITH_DOT_PATH: &str = "telemetry.disable_compat_1.9";
+
+/// Whether Consul 1.13 does not know a key that other releases know.
+pub fn has(path: &str) -> bool {
+    KEYS.iter().any(|key| key.path == path)
+}
+
+#[cfg(test)]
+mod tests {
+    use super::super::{WITH_DOT, find};
+    use super::*;
+
+    #[test]
+    fn the_key_with_a_dot_is_found() {
+        assert_eq!(WITH_DOT_PATH.strip_prefix("telemetry."), Some(WITH_DOT));
+        assert!(find(WITH_DOT_PATH).is_some());
+    }
+}

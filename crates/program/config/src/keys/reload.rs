@@ -1,0 +1,70 @@
+//! Which keys a reload applies.
+
+/// Keys whose new values take effect immediately. A group stands for all its keys.
+pub const RELOADED: &[&str] = &[
+    "acl.tokens.agent",
+    "acl.tokens.agent_recovery",
+    "acl.tokens.config_file_service_registration",
+    "acl.tokens.default",
+    "acl.tokens.dns",
+    "alt_domain",
+    "check",
+    "check_output_max_size",
+    "check_update_interval",
+    "checks",
+    "default_query_time",
+    "discard_check_output",
+    "discovery_max_stale",
+    "dns_config.",
+    "domain",
+    "failover.api.allow_anonymous_mutations",
+    "failover.api.allow_get_mutations",
+    "failover.api.proxy_addresses",
+    "failover.api.proxy_header",
+    "failover.api.read_only",
+    "failover.api.status_path",
+    "failover.api.url_prefix",
+    "failover.api.users",
+    "http_config.allow_write_http_from",
+    "http_config.allowed_origins",
+    "http_config.block_endpoints",
+    "http_config.max_header_bytes",
+    "http_config.response_headers",
+    "leave_on_terminate",
+    "limits.http_max_conns_per_client",
+    "limits.https_handshake_timeout",
+    "limits.kv_max_value_size",
+    "limits.txn_max_ops",
+    "limits.txn_max_req_len",
+    "log_level",
+    "max_query_time",
+    "node_meta",
+    "performance.leave_drain_time",
+    "recursors",
+    "service",
+    "services",
+    "session_ttl_min",
+    "skip_leave_on_interrupt",
+    "telemetry.",
+    "tls.defaults.",
+    "tls.https.",
+    "tls.internal_rpc.",
+    "watches",
+];
+
+/// Keys that apply only when a cluster is formed: not even a restart applies a new value.
+const BOOTSTRAP: &[&str] = &["autopilot.", "bootstrap", "bootstrap_expect"];
+
+/// Whether a reload applies a key.
+pub fn is_reloaded(key: &str) -> bool {
+    is_among(RELOADED, key)
+}
+
+/// Whether a key applies only when a cluster is formed.
+pub fn is_for_bootstrap(key: &str) -> bool {
+    is_among(BOOTSTRAP, key)
+}
+
+fn is_among(keys: &[&str], key: &str) -> bool {
+    keys.iter().any(|known| *known == key || (known.ends_with('.') && key.starts_with(known)))
+}

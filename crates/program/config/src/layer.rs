@@ -1,0 +1,150 @@
+//! A parsed file: an [`Entry`] for each key, and the definitions of services, checks and watches.
+
+use std::collections::BTreeMap;
+use std::path::{Path, PathBuf};
+use std::sync::Arc;
+
+use quorate_hcl::{Kind as Tree, Member, Object, Value};
+
+use super::definition::{Definition, DefinitionKind};
+use super::findings::{Finding, Findings};
+use super::shape::{self, Given};
+use super::{Entry, Key, Kind, Origin, Treatment, keys, suggestions};
+
+/// What one file says.
+#[derive(Debug, Default)]
+pub(crate) struct Layer {
+    pub entries: Vec<Entry>,
+    pub definitions: Vec<Definition>,
+    pub(crate) findings: Findings,
+}
+
+/// Splits a file into entries. Invalid ones are skipped and reported as findings.
+pub(super) fn of(file: &Path, values: Object) -> Layer {
+    let mut reader = Reader { file: Arc::new(file.to_owned()), layer: Layer::default() };
+    reader.members("", values);
+    reader.rename();
+    reader.layer
+}
+
+struct Reader {
+    file: Arc<PathBuf>,
+    layer: Layer,
+}
+
+impl Reader {
+    fn members(&mut self, group: &str, object: Object) {
+        let mut given = Given::default();
+        for member in object.members.into_iter().filter(|member| !shape::is_comment(&member.key)) {
+            let path = if group.is_empty() { member.key.clone() } else { format!("{group}.{}", member.key) };
+            // A dot between group and key is for messages; one key has a dot in its name.
+            if member.key.contains('.') && member.key != keys::WITH_DOT {
+                self.unknown(&path, member.line);
+                continue;
+            }
+            given.add(&self.file, &path, &member, &mut self.layer.findings);
+            match keys::find(&path) {
+                Some(key) => self.key(key, member),
+                None if keys::is_group(&path) => self.group(&path, member.value),
+                None => self.unknown(&path, member.line),
+            }
+        }
+    }
+
+    /// A group is an object, or `null`. HCL makes a list of blocks with one name: all of them count.
+    fn group(&mut self, path: &str, value: Value) {
+        match value.kind {
+            Tree::Null => {}
+            Tree::Object(object) => self.members(path, object),
+            Tree::List(list) if !list.is_empty() => list.into_iter().for_each(|one| self.group(path, one)),
+            _ => {
+                let mistake = Finding::at(&self.file, value.line, format_args!("{path:?} must be an object"));
+                self.layer.findings.add_unreadable(mistake);
+            }
+        }
+    }
+
+    fn key(&mut self, key: &'static Key, member: Member) {
+        let mistakes = self.layer.findings.mistakes.len();
+        match (DefinitionKind::of_key(key.path), key.kind) {
+            (Some(kind), Kind::Block(_) | Kind::Blocks(_)) => self.define(key, kind, member.value),
+            _ => {
+                let value = shape::checked(&self.file, key.path, key.kind, member.value, &mut self.layer.findings);
+                self.entry(key, member.line, &value);
+            }
+        }
+        if self.layer.findings.mistakes.len() > mistakes {
+            self.layer.findings.unread.insert(key.path);
+        }
+    }
+
+    /// Accepts one definition or a list, whether the key is singular or plural: the intent is clear.
+    fn define(&mut self, key: &Key, kind: DefinitionKind, value: Value) {
+        let (Kind::Block(fields) | Kind::Blocks(fields)) = key.kind else { return };
+        let (is_one, written) = match value.kind {
+            Tree::List(list) => (list.len() == 1 && matches!(key.kind, Kind::Block(_)), list),
+            _ => (true, vec![value]),
+        };
+        for (position, one) in written.into_iter().enumerate() {
+            let path = if is_one { key.path.to_owned() } else { format!("{}[{position}]", key.path) };
+            let mistakes = self.layer.findings.mistakes.len();
+            let one = shape::checked(&self.file, &path, Kind::Block(fields), one, &mut self.layer.findings);
+            // A malformed definition is not interpreted: that would only produce more messages about the same mistake.
+            let is_whole = mistakes == self.layer.findings.mistakes.len();
+            if let (Tree::Object(values), true) = (one.kind, is_whole) {
+                self.layer.definitions.push(Definition { kind, file: self.file.clone(), path, line: one.line, values });
+            }
+        }
+    }
+
+    fn entry(&mut self, key: &'static Key, line: usize, value: &Value) {
+        // `null` says nothing.
+        if matches!(value.kind, Tree::Null) {
+            return;
+        }
+        let origin = |line| Origin::File(self.file.clone(), line, key.path);
+        let mut parts = BTreeMap::new();
+        match &value.kind {
+            Tree::List(list) => {
+                let texts = list.iter().filter_map(|one| match &one.kind {
+                    Tree::Text(text) => Some((text.clone(), origin(one.line))),
+                    _ => None,
+                });
+                parts.extend(texts);
+            }
+            Tree::Object(object) => {
+                parts.extend(object.members.iter().map(|member| (member.key.clone(), origin(member.line))));
+            }
+            _ => {}
+        }
+        let entry = Entry { parts, ..Entry::new(key, shape::json(value), origin(line)) };
+        self.layer.entries.push(entry);
+    }
+
+    /// Maps old key names to the new ones, unless the file also sets the new key.
+    fn rename(&mut self) {
+        let entries = std::mem::take(&mut self.layer.entries);
+        let given: Vec<&str> = entries.iter().map(|entry| entry.key.path).collect();
+        for mut entry in entries {
+            if let Treatment::Renamed(now) = entry.key.treatment {
+                match keys::find(now) {
+                    Some(key) if !given.contains(&now) => entry.key = key,
+                    _ => {
+                        let text = format!("this old name is ignored, because the file has its new name, {now:?}, too");
+                        self.layer.findings.warnings.push(Finding::of(&entry, text));
+                        continue;
+                    }
+                }
+            }
+            self.layer.entries.push(entry);
+        }
+    }
+
+    fn unknown(&mut self, path: &str, line: usize) {
+        self.mistake(line, format_args!("unknown key {path:?}{}", suggestions::at_top(path)));
+    }
+
+    fn mistake(&mut self, line: usize, problem: std::fmt::Arguments<'_>) {
+        self.layer.findings.mistakes.push(Finding::at(&self.file, line, problem));
+    }
+}

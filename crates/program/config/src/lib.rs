@@ -1,0 +1,118 @@
+//! An agent's configuration: from flags and files to validated settings.
+//!
+//! - [`keys`]: every key that Consul 1.13 knows, and what becomes of it here;
+//! - [`mod@file`]: files in HCL and JSON and directories of them, as values with their lines;
+//! - [`mod@kind`], [`blocks`]: what values must be; [`shape`] checks them; [`suggestions`]: what was perhaps meant;
+//! - [`layer`]: a file as [`Entry`]s with their place, and each [`definition`] of a service, check or watch;
+//! - [`definitions`], [`watches`]: what those mean, all together;
+//! - [`template`]: addresses that depend on the machine;
+//! - [`merge`]: Consul's rules for values that are given more than once;
+//! - [`normalize`]: white space, case and empty strings that make no difference;
+//! - [`introduced`]: the part that a client agent gets from the servers;
+//! - [`orchestrator`]: the part that comes from a configuration file of orchestrator;
+//! - [`settings`]: what all of it means, checked, with nothing started yet;
+//! - [`findings`]: mistakes and warnings, each a line that names a file with its line and key, or a flag.
+
+mod blocks;
+pub mod definition;
+pub mod definitions;
+mod entry;
+pub mod file;
+mod findings;
+pub mod input;
+pub mod introduced;
+pub mod keys;
+mod kind;
+mod layer;
+pub mod merge;
+pub mod network;
+mod normalize;
+mod orchestrator;
+pub mod settings;
+mod shape;
+mod sources;
+pub mod suggestions;
+pub mod template;
+pub mod version;
+pub mod watches;
+
+use std::path::Path;
+
+pub use self::entry::{Entry, Origin};
+pub use self::findings::ConfigError;
+use self::findings::{Finding, Findings};
+pub use self::keys::{Key, Treatment};
+pub use self::kind::Kind;
+pub use self::settings::Settings;
+pub use self::sources::Sources;
+
+/// What a configuration is read for.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub enum Purpose {
+    /// An agent that starts.
+    Start,
+    /// A running agent, which may have services that its files don't define.
+    Reload,
+    /// Only to see whether an agent would start with it.
+    Validate,
+}
+
+/// What was said, and what it means.
+#[derive(Debug)]
+pub struct Configuration {
+    /// What it means.
+    pub settings: Settings,
+    /// What holds, by key.
+    pub merged: merge::Merged,
+}
+
+/// The services, checks and watches that a file or the files of a directory define; and which files were skipped.
+pub fn definitions_of(path: &Path, skipped: &mut Vec<String>) -> Result<Vec<definition::Definition>, ConfigError> {
+    let mut findings = Findings::default();
+    let mut definitions = Vec::new();
+    for layer in file::read_path(path, file::Format::ByName, &mut findings) {
+        definitions.extend(layer.definitions);
+        findings.mistakes.extend(layer.findings.mistakes);
+    }
+    skipped.extend(findings.into_warnings()?);
+    Ok(definitions)
+}
+
+/// Reads the files that the sources name and works out what everything means on this machine.
+pub fn read(sources: Sources, machine: &network::Machine) -> Result<Configuration, ConfigError> {
+    read_for(Purpose::Start, sources, machine)
+}
+
+/// The same for a purpose other than a start.
+pub fn read_for(purpose: Purpose, sources: Sources, machine: &network::Machine) -> Result<Configuration, ConfigError> {
+    let mut findings = Findings::default();
+    if let Some(extra) = sources.extra.first() {
+        findings.mistakes.push(Finding::new(format!("{extra:?}: an agent takes flags and no arguments")));
+    }
+    let format = file::Format::from_flag(sources.config_format.as_deref(), &mut findings);
+    let mut files = Vec::new();
+    for path in &sources.config_paths {
+        files.extend(file::read_path(path, format, &mut findings));
+    }
+    let mut fragments = Vec::new();
+    for fragment in &sources.hcl {
+        match file::parse(Path::new("-hcl"), file::Format::Hcl, fragment) {
+            Ok(layer) => fragments.push(layer),
+            Err(mistake) => findings.add_unreadable(mistake),
+        }
+    }
+    let mut definitions = Vec::new();
+    for layer in files.iter_mut().chain(&mut fragments) {
+        definitions.append(&mut layer.definitions);
+        findings.append(std::mem::take(&mut layer.findings));
+    }
+    let entries = |layers: Vec<layer::Layer>| layers.into_iter().map(|layer| layer.entries).collect();
+    let mut own = merge::merge(entries(files), sources.entries, entries(fragments));
+    normalize::apply(&mut own, &mut findings);
+    let mut merged = introduced::add_to(own, &mut findings);
+    orchestrator::add_to(&mut merged, &mut findings);
+    network::expand_templates(&mut merged, machine, &mut findings);
+    let given = settings::Given { merged: &merged, is_dev: sources.is_dev, purpose, machine };
+    let settings = settings::resolve(given, definitions, findings)?;
+    Ok(Configuration { settings, merged })
+}

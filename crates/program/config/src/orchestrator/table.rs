@@ -1,0 +1,175 @@
+//! Every key of orchestrator's configuration, with those that Percona's fork added, and what becomes of it.
+//!
+//! A key is refused only if going on without it would open a door, promote a server that its owner ruled out, or
+//! leave readers with an old primary.
+
+mod unserved;
+
+use self::Fate::{Hooks, NoEffect, NoEffectUnless, Refused, RefusedIfOff, Same, Time, Translated, Widened};
+use super::translate::{self, Translate};
+use crate::Kind::{self, Bool, Int, List, Text, TextMap};
+
+/// A key of orchestrator.
+#[derive(Clone, Copy)]
+pub(super) struct Setting {
+    pub(super) name: &'static str,
+    pub(super) kind: Kind,
+    pub(super) fate: Fate,
+}
+
+/// What becomes of a key. Our keys are named as within the `failover` block.
+#[derive(Clone, Copy)]
+pub(super) enum Fate {
+    /// It is the value of this key.
+    Same(&'static str),
+    /// It is the duration of this key, in this unit.
+    Time(&'static str, &'static str),
+    /// Its lines are the hooks of this key, for a shell.
+    Hooks(&'static str),
+    /// A function makes our keys of it. The text says how, for the documentation.
+    #[cfg_attr(not(test), allow(dead_code, reason = "a test writes the text into the documentation"))]
+    Translated(&'static str, Translate),
+    /// It is the value of this key, which does more; the warning says what.
+    Widened(&'static str, &'static str),
+    /// It changes nothing, and a warning says why.
+    NoEffect(&'static str),
+    /// The same, unless it has this value, which is what Quorate does anyway.
+    NoEffectUnless(bool, &'static str),
+    /// The agent doesn't start unless it is false, 0 or empty.
+    Refused(&'static str),
+    /// The agent doesn't start if it is false.
+    RefusedIfOff(&'static str),
+}
+
+/// All keys.
+pub(super) fn all() -> impl Iterator<Item = Setting> {
+    [DATABASES, DISCOVERY, RECOVERY, HOOKS, PUBLISHING, API].into_iter().flatten().copied().chain(unserved::all())
+}
+
+const fn key(name: &'static str, kind: Kind, fate: Fate) -> Setting {
+    Setting { name, kind, fate }
+}
+
+const ANY_ROLE: &str = "servers that match are never discovered, whether as sources or as replicas";
+const NO_ZOOKEEPER: &str = "primaries are not published in ZooKeeper, so its readers would keep an old primary; publish \
+                            in a hook, and remove this key";
+const WAITS: &str = "a candidate always applies its relay log first; see drain_patience";
+
+#[rustfmt::skip]
+static DATABASES: &[Setting] = &[
+    key("MySQLTopologyUser", Text, Translated("`database.user`, unless there is a file of credentials", translate::user)),
+    key("MySQLTopologyPassword", Text, Translated("`database.password`, unless there is a file of credentials", translate::password)),
+    key("MySQLTopologyCredentialsConfigFile", Text, Same("database.credentials_file")),
+    key("MySQLTopologyUseMutualTLS", Bool, Translated("if true, `database.tls` is `verified`", translate::database_tls)),
+    key("MySQLTopologySSLSkipVerify", Bool, Translated("if true, `required` takes the place of `verified`", translate::elsewhere)),
+    key("MySQLTopologyUseMixedTLS", Bool, Translated("without mutual TLS, `database.tls` is `preferred` or `off`", translate::database_tls)),
+    key("MySQLTopologySSLCAFile", Text, Same("database.ca_file")),
+    key("MySQLTopologySSLCertFile", Text, Same("database.cert_file")),
+    key("MySQLTopologySSLPrivateKeyFile", Text, Same("database.key_file")),
+    key("MySQLDiscoveryReadTimeoutSeconds", Int, Time("probe_timeout", "s")),
+    key("MySQLHostnameResolveMethod", Text, Translated("`database.naming`", translate::naming)),
+    key("DiscoverByShowSlaveHosts", Bool, Translated("`database.replica_search`", translate::replica_search)),
+    key("ReplicationCredentialsQuery", Text, NoEffect("set database.replication_user and replication_password")),
+    key("UseSuperReadOnly", Bool, NoEffectUnless(true, "super_read_only is used wherever it exists")),
+];
+
+#[rustfmt::skip]
+static DISCOVERY: &[Setting] = &[
+    key("DiscoverySeeds", List, Translated("`seeds`", translate::seeds)),
+    key("DefaultInstancePort", Int, Translated("the port of seeds that name none", translate::elsewhere)),
+    key("InstancePollSeconds", Int, Time("probe_interval", "s")),
+    key("UnseenInstanceForgetHours", Int, Time("forget_after", "h")),
+    key("ReasonableReplicationLagSeconds", Int, Time("lag_max", "s")),
+    key("DiscoveryIgnoreHostnameFilters", List, Same("ignore")),
+    key("DiscoveryIgnoreMasterHostnameFilters", List, Widened("ignore", ANY_ROLE)),
+    key("DiscoveryIgnoreReplicaHostnameFilters", List, Widened("ignore", ANY_ROLE)),
+    key("DiscoveryIgnoreReplicationUsernameFilters", List, Refused("such replicas would be discovered, and might be promoted; name their hosts in ignore")),
+    key("ClusterNameToAlias", TextMap, Translated("`aliases`, in the order of the patterns", translate::aliases)),
+    key("DataCenterPattern", Text, Same("labels.datacenter_pattern")),
+    key("RegionPattern", Text, Same("labels.region_pattern")),
+    key("PhysicalEnvironmentPattern", Text, Same("labels.environment_pattern")),
+    key("DetectDataCenterQuery", Text, Same("labels.datacenter_query")),
+    key("DetectRegionQuery", Text, Same("labels.region_query")),
+    key("DetectPhysicalEnvironmentQuery", Text, Same("labels.environment_query")),
+    key("DetectInstanceAliasQuery", Text, Same("labels.alias_query")),
+    key("DetectClusterAliasQuery", Text, Same("labels.cluster_alias_query")),
+    key("DetectClusterDomainQuery", Text, Same("labels.cluster_domain_query")),
+    key("DetectPromotionRuleQuery", Text, Same("labels.promotion_rule_query")),
+    key("DetectSemiSyncEnforcedQuery", Text, Same("labels.semi_sync_priority_query")),
+    key("ReplicationLagQuery", Text, Same("labels.lag_query")),
+    key("SlaveLagQuery", Text, Same("labels.lag_query")),
+];
+
+#[rustfmt::skip]
+static RECOVERY: &[Setting] = &[
+    key("RecoverMasterClusterFilters", List, Same("recover_primaries")),
+    key("RecoverIntermediateMasterClusterFilters", List, Same("recover_intermediates")),
+    key("RecoveryIgnoreHostnameFilters", List, Same("never_recover")),
+    key("PromotionIgnoreHostnameFilters", List, Same("never_promote")),
+    key("RecoverNonWriteableMaster", Bool, Same("recover_read_only")),
+    key("RecoverLockedSemiSyncMaster", Bool, Same("recover_semi_sync")),
+    key("EnforceExactSemiSyncReplicas", Bool, Same("enforce_semi_sync_count")),
+    key("RecoveryPeriodBlockSeconds", Int, Translated("`block_period`", translate::block_period)),
+    key("RecoveryPeriodBlockMinutes", Int, Translated("`block_period`, if the seconds are missing or 0", translate::block_period)),
+    key("PreventCrossDataCenterMasterFailover", Bool, Translated("if true, `reach` is `datacenter`", translate::reach)),
+    key("PreventCrossRegionMasterFailover", Bool, Translated("if true, `reach` is at most `region`", translate::reach)),
+    key("ReasonableMaintenanceReplicationLagSeconds", Int, Time("takeover_lag_max", "s")),
+    key("CandidateInstanceExpireMinutes", Int, Time("registration_ttl", "m")),
+    key("InstancePoolExpiryMinutes", Int, NoEffect("pools last as long as candidates: registration_ttl")),
+    key("DetachLostReplicasAfterMasterFailover", Bool, Translated("`detach_lost`", translate::detach_lost)),
+    key("DetachLostSlavesAfterMasterFailover", Bool, Translated("`detach_lost`", translate::detach_lost)),
+    key("ApplyMySQLPromotionAfterMasterFailover", Bool, RefusedIfOff("a promoted replica is always made writable; do what must come first in a hook before the failover")),
+    key("FailMasterPromotionOnLagMinutes", Int, Refused("a replica is promoted however far behind it is, if none has received more; remove this key if you accept that")),
+    key("CoMasterRecoveryMustPromoteOtherCoMaster", Bool, NoEffectUnless(false, "the other co-primary is preferred, but a replica is promoted if it can't be; see never_promote")),
+    key("VerifyReplicationFilters", Bool, NoEffect("a replica with filters is never promoted automatically, whatever this says")),
+    key("LowerReplicaVersionAllowed", Bool, NoEffectUnless(false, "a replica is never moved below a newer release")),
+    key("DelayMasterPromotionIfSQLThreadNotUpToDate", Bool, NoEffectUnless(true, WAITS)),
+    key("FailMasterPromotionIfSQLThreadNotUpToDate", Bool, NoEffectUnless(false, WAITS)),
+];
+
+#[rustfmt::skip]
+static HOOKS: &[Setting] = &[
+    key("OnFailureDetectionProcesses", List, Hooks("hooks.detection")),
+    key("PreGracefulTakeoverProcesses", List, Hooks("hooks.pre_takeover")),
+    key("PreFailoverProcesses", List, Hooks("hooks.pre_failover")),
+    key("PostMasterFailoverProcesses", List, Hooks("hooks.post_primary")),
+    key("PostIntermediateMasterFailoverProcesses", List, Hooks("hooks.post_intermediate")),
+    key("PostFailoverProcesses", List, Hooks("hooks.post_failover")),
+    key("PostUnsuccessfulFailoverProcesses", List, Hooks("hooks.post_failure")),
+    key("PostGracefulTakeoverProcesses", List, Hooks("hooks.post_takeover")),
+    key("PostTakeMasterProcesses", List, Hooks("hooks.post_take_primary")),
+    key("ProcessesShellCommand", Text, Same("hooks.shell")),
+];
+
+#[rustfmt::skip]
+static PUBLISHING: &[Setting] = &[
+    key("KVClusterMasterPrefix", Text, Same("key_prefix")),
+    key("ConsulAddress", Text, Translated("`consul.address`", translate::consul_address)),
+    key("ConsulScheme", Text, Translated("the scheme of that address, unless it has one", translate::elsewhere)),
+    key("ConsulAclToken", Text, Same("consul.token")),
+    key("ConsulCrossDataCenterDistribution", Bool, Same("consul.all_datacenters")),
+    key("ZkAddress", Text, Refused(NO_ZOOKEEPER)),
+];
+
+#[rustfmt::skip]
+static API: &[Setting] = &[
+    key("ListenAddress", Text, Translated("`api.address` and `api.port`", translate::listen_address)),
+    key("ListenSocket", Text, Refused("the API is served over TCP only; use ListenAddress")),
+    key("URLPrefix", Text, Same("api.url_prefix")),
+    key("StatusEndpoint", Text, Same("api.status_path")),
+    key("ReadOnly", Bool, Same("api.read_only")),
+    key("AuthenticationMethod", Text, Translated("`basic`, `multi` and `proxy` become `api.users`; other methods are **refused**", translate::users)),
+    key("HTTPAuthUser", Text, Translated("the user for `basic` and `multi`", translate::elsewhere)),
+    key("HTTPAuthPassword", Text, Translated("the password of that user", translate::elsewhere)),
+    key("AuthUserHeader", Text, Same("api.proxy_header")),
+    key("PowerAuthUsers", List, Translated("the users who may write, for `proxy`", translate::elsewhere)),
+    key("PowerAuthGroups", List, NoEffect("groups get no rights; name their members in PowerAuthUsers")),
+    key("UseSSL", Bool, Same("api.tls")),
+    key("UseMutualTLS", Bool, Same("api.verify_incoming")),
+    key("SSLCAFile", Text, Same("api.ca_file")),
+    key("SSLCertFile", Text, Same("api.cert_file")),
+    key("SSLPrivateKeyFile", Text, Same("api.key_file")),
+    key("SSLValidOUs", List, Refused("every certificate of the authority would be accepted; use an authority only for these clients")),
+    key("SSLSkipVerify", Bool, NoEffectUnless(false, "with UseMutualTLS, the certificates of clients are always checked")),
+    key("StatusOUVerify", Bool, NoEffectUnless(true, "with UseMutualTLS, every route needs a certificate")),
+];

@@ -1,0 +1,333 @@
+//! The resolved configuration: all values validated and all defaults filled in. Nothing is started here.
+
+use std::collections::BTreeMap;
+use std::net::{IpAddr, Ipv4Addr, SocketAddr};
+use std::path::PathBuf;
+use std::time::Duration;
+
+use quorate_base::duration::GoDuration;
+
+use super::definition::Definition;
+use super::definitions::Definitions;
+use super::merge::Merged;
+use super::network::{self, Machine};
+use super::{ConfigError, Finding, Findings, Purpose};
+
+mod acl;
+mod autopilot;
+mod certificates;
+mod cluster;
+mod coordinates;
+mod dns;
+mod failover;
+mod gossip;
+mod http;
+mod limits;
+mod listeners;
+mod node;
+mod node_tls;
+mod peers;
+mod process;
+mod resolver;
+mod role;
+mod tls;
+mod tolerated;
+mod unserved;
+
+pub use self::acl::AclSettings;
+pub use self::autopilot::AutopilotSettings;
+pub use self::certificates::{CertificateSettings, IntroductionSettings};
+pub use self::cluster::{ClusterSettings, PortsNeeded};
+pub use self::coordinates::CoordinateSettings;
+pub use self::dns::DnsSettings;
+pub use self::failover::{ApiSettings, ConsulSettings, FailoverSettings, LeaseSettings};
+pub use self::gossip::GossipSettings;
+pub use self::http::{HttpSettings, SocketAccess};
+pub use self::limits::Limits;
+pub use self::node_tls::NodeTls;
+pub use self::peers::PeerSettings;
+pub use self::process::{LogFileSettings, LogSettings, ProcessSettings, SyslogFacility, TelemetrySettings};
+use self::resolver::Resolver;
+
+/// What an agent goes by.
+#[derive(Clone, Debug)]
+pub struct Settings {
+    /// Where the data is.
+    pub mode: Mode,
+    /// The agent's role in the cluster, and how it finds other members.
+    pub cluster: ClusterSettings,
+    /// Who may do what.
+    pub acl: AclSettings,
+    /// Gossip access control, encryption and failure detection.
+    pub gossip: GossipSettings,
+    /// How nodes talk to each other.
+    pub peers: PeerSettings,
+    /// Its part in issuing certificates to client agents.
+    pub certificates: CertificateSettings,
+    /// How often nodes report their network coordinates, and how servers store them.
+    pub coordinates: CoordinateSettings,
+    /// The datacenter; lower-case letters, digits, `-` and `_`.
+    pub datacenter: String,
+    /// What the node is called.
+    pub node: NodeSettings,
+    /// Where it listens, and what it advertises.
+    pub addresses: Addresses,
+    /// What requests may ask for.
+    pub limits: Limits,
+    /// The multiplier for Raft's time-outs, 1 to 10. With 1 a dead leader is noticed soonest, and a busy machine is
+    /// soonest mistaken for a dead one. Consul's default is 5, and 1 in development.
+    pub raft_multiplier: u32,
+    /// Whether HTTP gets its own thread instead of sharing the consensus thread. On by default with multiple servers,
+    /// where a long answer must not delay heartbeats. Off for a single server, which makes each request cheaper.
+    pub http_thread: bool,
+    /// How long requests in flight may take to finish when the agent stops; 5 s by default.
+    pub drain: Duration,
+    /// How DNS is answered.
+    pub dns: DnsSettings,
+    /// How the agent's checks are run and reported.
+    pub checks: CheckSettings,
+    /// What is logged.
+    pub log: LogSettings,
+    /// Where HTTP is served in addition to the addresses, and by which rules.
+    pub http: HttpSettings,
+    /// How the process behaves on its machine.
+    pub process: ProcessSettings,
+    /// The failover of database servers, if this server takes part in it.
+    pub failover: Option<FailoverSettings>,
+    /// The lease of the database beside this agent.
+    pub lease: Option<LeaseSettings>,
+    /// Services, checks and watches.
+    pub definitions: Definitions,
+    /// What the operator should know, one line each.
+    pub warnings: Vec<String>,
+}
+
+/// Where the data is.
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub enum Mode {
+    /// In memory, for development: gone with the process.
+    Dev,
+    /// In a directory.
+    Disk(PathBuf),
+}
+
+/// What the node is called.
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub struct NodeSettings {
+    /// Its name; the machine's by default.
+    pub name: String,
+    /// Its id; by default one that is kept in the data directory.
+    pub id: Option<uuid::Uuid>,
+    /// What it says about itself.
+    pub meta: BTreeMap<String, String>,
+}
+
+/// Where an agent listens, and what it advertises.
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub struct Addresses {
+    /// Where a server listens for other nodes. Client agents only use the port, which they report to clients.
+    pub nodes: SocketAddr,
+    /// Where gossip listens, UDP and TCP.
+    pub gossip: SocketAddr,
+    /// The address that is advertised to other nodes, for both.
+    pub advertise: IpAddr,
+    /// Where HTTP is served; nowhere if the port is disabled.
+    pub http: Vec<SocketAddr>,
+}
+
+impl Addresses {
+    /// The advertised address by purpose, as the node's registration carries it.
+    pub fn tagged(&self) -> BTreeMap<String, String> {
+        let family = if self.advertise.is_ipv4() { "ipv4" } else { "ipv6" };
+        let purposes = ["lan".to_owned(), "wan".to_owned(), format!("lan_{family}"), format!("wan_{family}")];
+        purposes.into_iter().map(|purpose| (purpose, self.advertise.to_string())).collect()
+    }
+}
+
+/// How the agent's checks are run and reported. `quorate_agent::Settings` says more about each.
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub struct CheckSettings {
+    /// Whether script checks are allowed, including those registered through the API; off by default.
+    pub enable_scripts: bool,
+    /// Whether script checks are allowed in configuration files; off by default.
+    pub enable_local_scripts: bool,
+    /// How long a change of output alone may wait before it is reported; 5 min by default.
+    pub update_interval: Duration,
+    /// The bytes of output that are kept; 4 KiB by default.
+    pub output_bytes_max: usize,
+    /// Whether output is thrown away.
+    pub discard_output: bool,
+}
+
+/// The upper bound for size limits: 64 MiB, the size of a log file.
+const SIZE_LIMIT_MAX: i64 = 64 << 20;
+
+/// What settings are worked out from.
+#[derive(Clone, Copy)]
+pub(super) struct Given<'a> {
+    pub(super) merged: &'a Merged,
+    pub(super) is_dev: bool,
+    pub(super) purpose: Purpose,
+    pub(super) machine: &'a Machine,
+}
+
+/// Works out the settings. All mistakes are reported together. Missing values are reported only if nothing else is
+/// wrong, since another mistake may be the cause.
+pub(super) fn resolve(
+    given: Given<'_>,
+    definitions: Vec<Definition>,
+    mut findings: Findings,
+) -> Result<Settings, ConfigError> {
+    let Given { merged, is_dev, purpose, machine } = given;
+    let definitions = Definitions::of(definitions, &mut findings);
+    let resolver = Resolver::new(merged, is_dev, findings);
+    resolver.check_durations();
+    resolver.treat_unserved();
+    let datacenter = resolver.datacenter();
+    let acl = resolver.acl(&datacenter);
+    let node = resolver.node(machine);
+    let (addresses, sockets) = resolver.addresses(machine);
+    let http = resolver.http_settings(sockets);
+    let limits = resolver.limits();
+    resolver.warn_of_watches(&definitions, &limits);
+    let default_multiplier = if is_dev { 1 } else { 5 };
+    let raft_multiplier = resolver.number("performance.raft_multiplier", default_multiplier, 1..=10);
+    let drain = resolver.duration("performance.leave_drain_time", GoDuration(5 * GoDuration::SECOND.0));
+    let cluster = resolver.cluster();
+    let http_thread = resolver.flag("performance.http_thread").unwrap_or(cluster.has_other_servers());
+    let dns = resolver.dns();
+    let peers = resolver.peers(server_name(&datacenter, &dns.zone.domain));
+    let certificates = resolver.certificates(&node.name, dns.zone.domain.trim_end_matches('.'), &cluster, &acl);
+    let checks = resolver.checks(&addresses, &acl);
+    let log = resolver.log();
+    let process = resolver.process();
+    let gossip = resolver.gossip();
+    let coordinates = resolver.coordinates();
+    let (failover, lease) = resolver.failover(http.tls.as_ref());
+    let is_clean = resolver.is_clean();
+    resolver.check_listeners(&addresses, &http, &dns, failover.as_ref());
+    resolver.check_definitions(&definitions, &checks, purpose);
+    if !is_clean {
+        return Err(resolver.take_findings().into_error());
+    }
+    let mode = resolver.mode();
+    Ok(Settings {
+        mode,
+        cluster,
+        acl,
+        gossip,
+        peers,
+        certificates,
+        coordinates,
+        datacenter,
+        node,
+        addresses,
+        limits,
+        raft_multiplier: raft_multiplier as u32,
+        http_thread,
+        drain: drain.to_std(),
+        dns,
+        checks,
+        log,
+        http,
+        process,
+        failover,
+        lease,
+        definitions,
+        warnings: resolver.take_findings().into_warnings()?,
+    })
+}
+
+/// The name that the certificates of servers are valid for; `quorate tls cert create -server` puts it into them.
+fn server_name(datacenter: &str, domain: &str) -> String {
+    format!("server.{datacenter}.{}", domain.trim_end_matches('.'))
+}
+
+impl Resolver<'_> {
+    /// Watches are clients of the agent itself, and count among its connections.
+    fn warn_of_watches(&self, definitions: &Definitions, limits: &Limits) {
+        let (watches, max) = (definitions.watches.len(), limits.connections_per_client_max);
+        if watches >= max {
+            let problem = format!("{watches} watches use up all {max} connections that this machine may have");
+            self.warn("limits.http_max_conns_per_client", problem);
+        }
+    }
+
+    /// Refuses the definitions that the agent would refuse, unless a value that can't be read may have allowed them.
+    fn check_definitions(&self, definitions: &Definitions, checks: &CheckSettings, purpose: Purpose) {
+        let is_read = |paths: [&str; 2]| paths.into_iter().all(|path| self.is_read(path));
+        let are_scripts_settled = is_read(["enable_script_checks", "enable_local_script_checks"]);
+        let agent = quorate_agent::Settings {
+            enable_script_checks: checks.enable_scripts || !are_scripts_settled,
+            enable_local_script_checks: checks.enable_local_scripts,
+            ..quorate_agent::Settings::default()
+        };
+        let may_have_others = !is_read(["service", "services"]) || self.may_have_registered(purpose);
+        definitions.admit(agent, may_have_others).into_iter().for_each(|mistake| self.add_mistake(mistake));
+        // An agent finds out for itself.
+        if may_have_others && purpose == Purpose::Validate {
+            definitions.undefined_services().for_each(|warning| self.add_warning(warning));
+        }
+    }
+
+    fn addresses(&self, machine: &Machine) -> (Addresses, Vec<PathBuf>) {
+        let default_bind = if self.is_dev { Ipv4Addr::LOCALHOST } else { Ipv4Addr::UNSPECIFIED };
+        let bind = self.ip("bind_addr").unwrap_or(default_bind.into());
+        let advertise = self.ip("advertise_addr").unwrap_or_else(|| {
+            let (address, warning) = network::advertised(bind, machine);
+            warning.into_iter().for_each(|warning| self.add_warning(Finding::new(warning)));
+            address
+        });
+        if advertise.is_unspecified() {
+            self.mistake("advertise_addr", "nobody can reach that address; use one of this machine");
+        }
+        let nodes = SocketAddr::new(bind, self.node_port("ports.server", 8300));
+        let gossip = SocketAddr::new(self.ip("serf_lan").unwrap_or(bind), self.node_port("ports.serf_lan", 8301));
+        let (http, sockets) = self.http();
+        (Addresses { nodes, gossip, advertise, http }, sockets)
+    }
+
+    /// A port for other nodes; 0 if it is disabled.
+    fn node_port(&self, path: &str, default: u16) -> u16 {
+        if self.entry(path).and_then(|entry| entry.value.as_i64()).is_some_and(|port| port < 1) {
+            if self.may_be_alone() {
+                return 0;
+            }
+            self.mistake(path, "other nodes need it; only a server on its own (-bootstrap-expect=1) can disable it");
+        }
+        self.port(path, default).unwrap_or(default)
+    }
+
+    fn http(&self) -> (Vec<SocketAddr>, Vec<PathBuf>) {
+        let Some(port) = self.port("ports.http", 8500) else {
+            if self.port("ports.https", 0).is_none() {
+                self.warn("ports.http", "the HTTP port is disabled, so this agent can't be asked anything");
+            }
+            return (Vec::new(), Vec::new());
+        };
+        let (ips, sockets) = self.clients("http");
+        if ips.is_empty() && sockets.is_empty() {
+            let path = if self.text("addresses.http").is_some() { "addresses.http" } else { "client_addr" };
+            self.warn(path, "it is empty, so this agent can't be asked anything");
+        }
+        (ips.into_iter().map(|address| SocketAddr::new(address, port)).collect(), sockets)
+    }
+
+    fn checks(&self, addresses: &Addresses, acl: &AclSettings) -> CheckSettings {
+        let enable_scripts = self.flag("enable_script_checks").unwrap_or(false);
+        let is_closed =
+            acl.enforced.as_ref().is_some_and(|acl| acl.default_policy == quorate_node::DefaultPolicy::Deny);
+        if enable_scripts && !is_closed && addresses.http.iter().any(|address| !address.ip().is_loopback()) {
+            let problem = "everybody who reaches the HTTP address can run commands on this machine; \
+                           enable_local_script_checks allows scripts from configuration files only";
+            self.warn("enable_script_checks", problem);
+        }
+        CheckSettings {
+            enable_scripts,
+            enable_local_scripts: self.flag("enable_local_script_checks").unwrap_or(false),
+            update_interval: self.duration("check_update_interval", GoDuration(300 * GoDuration::SECOND.0)).to_std(),
+            output_bytes_max: self.number("check_output_max_size", 4096, 1..=SIZE_LIMIT_MAX) as usize,
+            discard_output: self.flag("discard_check_output").unwrap_or(false),
+        }
+    }
+}

@@ -1,0 +1,81 @@
+//! Access control, and the agent's own tokens.
+
+use std::collections::BTreeMap;
+
+use quorate_node::{AclConfig, AgentToken, DefaultPolicy, DownPolicy};
+use quorate_state::Secret;
+
+use super::Resolver;
+use super::resolver::seconds;
+
+/// Access control.
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub struct AclSettings {
+    /// How ACLs are enforced; `None` if they are off, which is the default.
+    pub enforced: Option<AclConfig>,
+    /// The agent's own tokens.
+    pub tokens: BTreeMap<AgentToken, Secret>,
+    /// Whether tokens that were set through the API are kept in the data directory; by default they are not.
+    pub keeps_tokens: bool,
+}
+
+impl Resolver<'_> {
+    pub(super) fn acl(&self, datacenter: &str) -> AclSettings {
+        let config = AclConfig {
+            default_policy: self.default_policy(),
+            down_policy: self.down_policy(),
+            // A client agent gets a token together with its policies and roles, so the shortest of the three counts.
+            ttl: ["acl.token_ttl", "acl.policy_ttl", "acl.role_ttl"]
+                .into_iter()
+                .filter(|path| self.entry(path).is_some())
+                .map(|path| self.duration(path, seconds(30)).to_std())
+                .min()
+                .unwrap_or(AclConfig::default().ttl),
+            has_key_list_policy: self.flag("acl.enable_key_list_policy").unwrap_or(false),
+            initial_management: self.text("acl.tokens.initial_management").unwrap_or_default().into(),
+            bootstrap_reset_file: None,
+        };
+        let token = |purpose: AgentToken| Some((purpose, self.text(&format!("acl.tokens.{}", purpose.word()))?.into()));
+        AclSettings {
+            enforced: self.are_acls_enabled(datacenter, &config).then_some(config),
+            tokens: AgentToken::ALL.into_iter().filter_map(token).collect(),
+            keeps_tokens: self.flag("acl.enable_token_persistence").unwrap_or(false),
+        }
+    }
+
+    fn are_acls_enabled(&self, datacenter: &str, config: &AclConfig) -> bool {
+        let named = |path| self.text(path).filter(|name| !name.is_empty()).map(|name| (path, name));
+        // Before Consul 1.4, naming the datacenter was how ACLs were switched on.
+        let is_enabled = self.flag("acl.enabled").unwrap_or(named("acl_datacenter").is_some());
+        match named("primary_datacenter").or(named("acl_datacenter")) {
+            // This cluster would have tokens of its own, and anybody could bootstrap them.
+            Some((path, primary)) if is_enabled && !primary.eq_ignore_ascii_case(datacenter) => {
+                self.mistake(path, format_args!("ACLs can't be replicated from {primary:?} yet; use {datacenter:?}"));
+            }
+            _ if !is_enabled && config.default_policy == DefaultPolicy::Deny => {
+                self.warn("acl.default_policy", "it has no effect without acl.enabled; everybody may do everything");
+            }
+            _ => {}
+        }
+        is_enabled
+    }
+
+    fn default_policy(&self) -> DefaultPolicy {
+        match self.text("acl.default_policy") {
+            None | Some("allow") => DefaultPolicy::Allow,
+            Some("deny") => DefaultPolicy::Deny,
+            Some(_) => {
+                self.mistake("acl.default_policy", "it must be \"allow\" or \"deny\"");
+                DefaultPolicy::Deny
+            }
+        }
+    }
+
+    fn down_policy(&self) -> DownPolicy {
+        let word = self.text("acl.down_policy").unwrap_or(DownPolicy::ExtendCache.word());
+        DownPolicy::ALL.into_iter().find(|policy| policy.word() == word).unwrap_or_else(|| {
+            self.mistake("acl.down_policy", "it must be \"allow\", \"deny\", \"extend-cache\" or \"async-cache\"");
+            DownPolicy::Deny
+        })
+    }
+}

@@ -1,0 +1,134 @@
+//! The agent's role in the cluster, and how it finds other members.
+
+use std::time::Duration;
+
+use quorate_base::duration::GoDuration;
+
+use super::resolver::{DAY, seconds};
+use super::{AutopilotSettings, Resolver};
+use crate::network;
+
+/// The agent's role in the cluster, and how it finds other members.
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub struct ClusterSettings {
+    /// Whether it is a server, one of the few that keep the cluster's data. All others are client agents, which forward
+    /// requests to servers.
+    pub is_server: bool,
+    /// How many new servers form a cluster together: 1 starts one alone, 0 waits to be added to one. A server that
+    /// belongs to a cluster already stays in it, whatever this says.
+    pub servers_expected: usize,
+    /// Whether it needs the ports for other nodes.
+    pub ports: PortsNeeded,
+    /// Members to join at startup. If none of them can be reached, the agent stops, unless it is a cluster of its own.
+    pub start_join: Vec<String>,
+    /// Members to join, retried until one of them can be reached. Each is a name or an address, with or without a port,
+    /// as in `start_join`.
+    pub retry_join: Vec<String>,
+    /// The longest pause between two attempts; 30 s by default. With a longer pause, a node that starts before the
+    /// others joins late.
+    pub retry_interval: Duration,
+    /// How many retries may fail before the agent stops; 0, the default, means no limit.
+    pub retries_max: u32,
+    /// Whether an agent that has left joins again when it is restarted; not by default.
+    pub rejoin_after_leave: bool,
+    /// Whether `quorate exec` on other members may run commands here; not by default.
+    pub allows_remote_exec: bool,
+    /// The autopilot configuration.
+    pub autopilot: AutopilotSettings,
+}
+
+/// Whether an agent needs the ports for other nodes.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub enum PortsNeeded {
+    /// It can't work without other nodes.
+    Always,
+    /// It is a server that may be a cluster of its own, and needs them once others have joined it.
+    IfJoined {
+        /// Whether the gossip port was configured.
+        is_gossip_set: bool,
+        /// Whether the server port was configured.
+        is_server_set: bool,
+    },
+    /// It is such a server, and one of the two ports is disabled. So neither is opened.
+    Disabled,
+}
+
+impl ClusterSettings {
+    /// Whether this is a server configured to be one of several.
+    pub(super) fn has_other_servers(&self) -> bool {
+        let joins = !self.start_join.is_empty() || !self.retry_join.is_empty();
+        self.is_server && (self.servers_expected != 1 || joins)
+    }
+}
+
+/// A placeholder port for join addresses without one. Only the agent needs the real one, `ports.serf_lan`.
+const ANY_PORT: u16 = 1;
+/// The minimum pause between join attempts, since each attempt makes DNS lookups.
+const RETRY_INTERVAL_MIN: GoDuration = GoDuration(GoDuration::SECOND.0 / 10);
+
+impl Resolver<'_> {
+    pub(super) fn cluster(&self) -> ClusterSettings {
+        if self.is_dev && self.flag("server") == Some(false) {
+            self.warn("server", "it has no effect: with -dev, the agent is a server");
+        }
+        let retry_interval = self.given_duration("retry_interval").unwrap_or(seconds(30));
+        ClusterSettings {
+            is_server: self.is_server(),
+            servers_expected: self.servers_expected(),
+            ports: self.ports_needed(),
+            start_join: self.members_to_join("start_join"),
+            retry_join: self.members_to_join("retry_join"),
+            retry_interval: self.nearest("retry_interval", retry_interval, RETRY_INTERVAL_MIN..=DAY).to_std(),
+            // As in Consul, it never gives up without a positive number.
+            retries_max: self.number("retry_max", 0, i64::MIN..=i64::from(u32::MAX)).max(0) as u32,
+            rejoin_after_leave: self.flag("rejoin_after_leave").unwrap_or(false),
+            allows_remote_exec: !self.flag("disable_remote_exec").unwrap_or(true),
+            autopilot: self.autopilot(),
+        }
+    }
+
+    pub(super) fn ports_needed(&self) -> PortsNeeded {
+        let given = |path| self.entry(path).and_then(|entry| entry.value.as_i64());
+        match (given("ports.serf_lan"), given("ports.server")) {
+            _ if !self.may_be_alone() => PortsNeeded::Always,
+            (Some(..=0), _) | (_, Some(..=0)) => PortsNeeded::Disabled,
+            (gossip, server) => {
+                PortsNeeded::IfJoined { is_gossip_set: gossip.is_some(), is_server_set: server.is_some() }
+            }
+        }
+    }
+
+    /// The members that a list names. Empty strings are ignored, as in Consul.
+    pub(super) fn members_to_join(&self, path: &str) -> Vec<String> {
+        let members: Vec<String> = self.texts(path).into_iter().filter(|text| !text.trim().is_empty()).collect();
+        if self.is_dev && !members.is_empty() {
+            self.warn(path, "it has no effect: with -dev, the server is alone");
+            return Vec::new();
+        }
+        if self.ports_needed() == PortsNeeded::Disabled && !members.is_empty() {
+            self.warn(path, "it has no effect: without ports for other nodes, the server is alone");
+            return Vec::new();
+        }
+        members.into_iter().filter(|text| self.is_member(path, text)).map(|text| text.trim().to_owned()).collect()
+    }
+
+    /// Whether a text names a member. If not, that is an error for an agent that needs others.
+    fn is_member(&self, path: &str, text: &str) -> bool {
+        // The text may contain secrets.
+        let problem = if text.contains("provider=") {
+            "asking a cloud for its machines is not supported; name the servers, or a DNS name that stands for all \
+             of them"
+                .to_owned()
+        } else if network::host_and_port(text, ANY_PORT).is_none() {
+            format!("{text:?} is neither an IP address nor a host name")
+        } else {
+            return true;
+        };
+        if self.may_be_alone() {
+            self.warn(path, format_args!("an entry is skipped: {problem}"));
+        } else {
+            self.mistake_in(path, text, problem);
+        }
+        false
+    }
+}

@@ -1,0 +1,180 @@
+//! The process: what it logs and where, how it leaves, where it sends metrics.
+
+use std::path::PathBuf;
+use std::time::Duration;
+
+use quorate_base::duration::GoDuration;
+
+use super::Resolver;
+
+/// How the process behaves on its machine.
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub struct ProcessSettings {
+    /// The file that its id is written to.
+    pub pid_file: Option<PathBuf>,
+    /// Whether SIGTERM makes it leave the cluster before it stops; by default only a client agent without a lease does.
+    pub leave_on_terminate: bool,
+    /// Whether SIGINT makes it stop without leaving; by default a server and an agent with a lease do.
+    pub skip_leave_on_interrupt: bool,
+    /// Where metrics are sent.
+    pub telemetry: TelemetrySettings,
+}
+
+/// What is logged, and where in addition to standard output.
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub struct LogSettings {
+    /// The least important level that is logged.
+    pub level: tracing::Level,
+    /// Whether each line is a JSON object.
+    pub is_json: bool,
+    /// The file it is also written to.
+    pub file: Option<LogFileSettings>,
+    /// The facility of syslog that it is also sent to.
+    pub syslog: Option<SyslogFacility>,
+}
+
+/// A log file that is replaced by a new one from time to time.
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub struct LogFileSettings {
+    /// The log file; its creation time is inserted before the extension. A trailing `/` means `consul.log` in that
+    /// directory.
+    pub path: PathBuf,
+    /// The maximum file size in bytes; 0 for no limit.
+    pub bytes_max: u64,
+    /// How long it may be written to; a day by default.
+    pub age_max: Duration,
+    /// How many rotated files are kept; 0 keeps all, a negative value keeps none.
+    pub files_max: i64,
+}
+
+/// A facility of syslog, by its number.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub struct SyslogFacility(pub u8);
+
+/// Where metrics are sent, and which.
+#[derive(Clone, Debug, Default, PartialEq, Eq)]
+pub struct TelemetrySettings {
+    /// `host:port` of a statsd, over UDP.
+    pub statsd: Option<String>,
+    /// The same of a DogStatsD, which takes tags.
+    pub dogstatsd: Option<String>,
+    /// The tags of each metric, `name:value`, with DogStatsD.
+    pub dogstatsd_tags: Vec<String>,
+    /// The prefix of all metric names; `consul` by default.
+    pub prefix: String,
+    /// Whether the names of gauges contain the machine's name, as Consul's do; by default they do.
+    pub has_hostname: bool,
+    /// Whether to send metrics that match no rule; on by default.
+    pub sends_by_default: bool,
+    /// Prefixes of names, and whether they are sent; the longest match wins.
+    pub rules: Vec<(String, bool)>,
+}
+
+impl TelemetrySettings {
+    /// Whether metrics are sent anywhere.
+    pub fn has_target(&self) -> bool {
+        self.statsd.is_some() || self.dogstatsd.is_some()
+    }
+}
+
+/// The names of facilities, each at the place of its number.
+const FACILITIES: &[&str] = &[
+    "KERN", "USER", "MAIL", "DAEMON", "AUTH", "SYSLOG", "LPR", "NEWS", "UUCP", "CRON", "AUTHPRIV", "FTP", "", "", "",
+    "", "LOCAL0", "LOCAL1", "LOCAL2", "LOCAL3", "LOCAL4", "LOCAL5", "LOCAL6", "LOCAL7",
+];
+
+impl Resolver<'_> {
+    pub(super) fn process(&self) -> ProcessSettings {
+        // Leaving ends an agent's sessions, so each restart would make the database beside it read-only.
+        let stays = self.is_server() || self.entry("failover.lease.database").is_some();
+        let leave_on_terminate = self.flag("leave_on_terminate").unwrap_or(!stays);
+        let skip_leave_on_interrupt = self.flag("skip_leave_on_interrupt").unwrap_or(stays);
+        ProcessSettings {
+            pid_file: self.text("pid_file").filter(|path| !path.is_empty()).map(PathBuf::from),
+            leave_on_terminate,
+            skip_leave_on_interrupt,
+            telemetry: self.telemetry(),
+        }
+    }
+
+    pub(super) fn log(&self) -> LogSettings {
+        let default = if self.is_dev { tracing::Level::DEBUG } else { tracing::Level::INFO };
+        let level = self.text("log_level").filter(|text| !text.is_empty()).map_or(Some(default), level_by_name);
+        if level.is_none() {
+            self.mistake("log_level", "it must be TRACE, DEBUG, INFO, WARN or ERROR");
+        }
+        LogSettings {
+            level: level.unwrap_or(default),
+            is_json: self.flag("log_json").unwrap_or(false),
+            file: self.log_file(),
+            syslog: self.syslog(),
+        }
+    }
+
+    fn log_file(&self) -> Option<LogFileSettings> {
+        let path = self.text("log_file").filter(|path| !path.is_empty())?;
+        let path = if path.ends_with('/') { format!("{path}consul.log") } else { path.to_owned() };
+        let day = GoDuration(24 * 3_600 * GoDuration::SECOND.0);
+        // Any length will do here: a log of months does no harm.
+        let given = self.text("log_rotate_duration").and_then(|text| GoDuration::parse(text).ok());
+        let age_max = given.filter(|age| age.0 > 0).unwrap_or(day);
+        let bytes_max = self.number("log_rotate_bytes", 0, i64::MIN..=i64::MAX);
+        Some(LogFileSettings {
+            path: PathBuf::from(path),
+            bytes_max: u64::try_from(bytes_max).unwrap_or(0),
+            age_max: age_max.to_std(),
+            files_max: self.number("log_rotate_max_files", 0, i64::MIN..=i64::MAX),
+        })
+    }
+
+    fn syslog(&self) -> Option<SyslogFacility> {
+        let name = self.text("syslog_facility").filter(|name| !name.is_empty()).unwrap_or("LOCAL0");
+        let known = FACILITIES.iter().position(|known| known.eq_ignore_ascii_case(name));
+        let facility = known.and_then(|number| u8::try_from(number).ok());
+        if facility.is_none() {
+            self.mistake("syslog_facility", format_args!("there is no facility {name:?}"));
+        }
+        facility.filter(|_| self.flag("enable_syslog").unwrap_or(false)).map(SyslogFacility)
+    }
+
+    fn telemetry(&self) -> TelemetrySettings {
+        let address = |path| {
+            let text = self.text(path).filter(|address| !address.is_empty())?;
+            // Without a port, it is that of StatsD.
+            Some(if text.contains(':') { text.to_owned() } else { format!("{text}:8125") })
+        };
+        let (statsd, dogstatsd) = (address("telemetry.statsd_address"), address("telemetry.dogstatsd_addr"));
+        let mut rules = Vec::new();
+        for rule in self.texts("telemetry.prefix_filter") {
+            match rule.split_at_checked(1) {
+                Some(("+", prefix)) => rules.push((prefix.to_owned(), true)),
+                Some(("-", prefix)) => rules.push((prefix.to_owned(), false)),
+                _ => {
+                    let problem = format_args!("{rule:?} has no effect: a rule begins with + or -");
+                    self.warn("telemetry.prefix_filter", problem);
+                }
+            }
+        }
+        TelemetrySettings {
+            statsd,
+            dogstatsd,
+            dogstatsd_tags: self.texts("telemetry.dogstatsd_tags"),
+            prefix: self.text("telemetry.metrics_prefix").unwrap_or("consul").to_owned(),
+            has_hostname: !self.flag("telemetry.disable_hostname").unwrap_or(false),
+            sends_by_default: self.flag("telemetry.filter_default").unwrap_or(true),
+            rules,
+        }
+    }
+}
+
+/// A level by one of its names.
+fn level_by_name(name: &str) -> Option<tracing::Level> {
+    match name.to_ascii_uppercase().as_str() {
+        "TRACE" => Some(tracing::Level::TRACE),
+        "DEBUG" => Some(tracing::Level::DEBUG),
+        "INFO" => Some(tracing::Level::INFO),
+        "WARN" | "WARNING" => Some(tracing::Level::WARN),
+        "ERR" | "ERROR" => Some(tracing::Level::ERROR),
+        _ => None,
+    }
+}

@@ -1,0 +1,191 @@
+//! Resolves keys to typed, bounds-checked values. An invalid value is recorded with its location and replaced by a
+//! default, so that all mistakes are found in one pass.
+
+use std::cell::RefCell;
+use std::fmt::Display;
+use std::net::IpAddr;
+use std::ops::RangeInclusive;
+
+use quorate_base::duration::GoDuration;
+use quorate_http::Network;
+
+use crate::merge::Merged;
+use crate::{Entry, Finding, Findings, network};
+
+/// The longest duration that most settings take.
+pub(super) const DAY: GoDuration = hours(24);
+
+pub(super) const fn seconds(count: i64) -> GoDuration {
+    GoDuration(count * GoDuration::SECOND.0)
+}
+
+pub(super) const fn hours(count: i64) -> GoDuration {
+    seconds(3_600 * count)
+}
+
+/// What holds by key, and what was found so far.
+pub(super) struct Resolver<'a> {
+    pub(super) merged: &'a Merged,
+    pub(super) is_dev: bool,
+    findings: RefCell<Findings>,
+}
+
+impl<'a> Resolver<'a> {
+    pub(super) fn new(merged: &'a Merged, is_dev: bool, findings: Findings) -> Self {
+        Self { merged, is_dev, findings: RefCell::new(findings) }
+    }
+
+    /// All that was found. There are no more findings after this.
+    pub(super) fn take_findings(&self) -> Findings {
+        self.findings.take()
+    }
+
+    /// Whether there is no mistake yet. What is missing is only reported then: it may follow from a mistake.
+    pub(super) fn is_clean(&self) -> bool {
+        self.findings.borrow().mistakes.is_empty()
+    }
+
+    /// Whether a key's value, or its absence, is known for certain.
+    pub(super) fn is_read(&self, path: &str) -> bool {
+        self.findings.borrow().is_read(path)
+    }
+
+    pub(super) fn entry(&self, path: &str) -> Option<&'a Entry> {
+        self.merged.get(path)
+    }
+
+    /// Notes a mistake about the value of a key.
+    pub(super) fn mistake(&self, path: &str, problem: impl Display) {
+        if self.tolerates(path) {
+            self.warn(path, format_args!("{problem}; the value is ignored"));
+        } else {
+            self.add_mistake(self.finding(path, problem));
+        }
+    }
+
+    /// Notes a mistake about an element of its list or a member of its map.
+    pub(super) fn mistake_in(&self, path: &str, part: &str, problem: impl Display) {
+        self.add_mistake(match self.entry(path) {
+            Some(entry) => Finding::about(entry.origin_of(part), problem),
+            None => self.finding(path, problem),
+        });
+    }
+
+    /// Notes a mistake, once: several settings may come from one key.
+    pub(super) fn add_mistake(&self, mistake: Finding) {
+        let mistakes = &mut self.findings.borrow_mut().mistakes;
+        if !mistakes.contains(&mistake) {
+            mistakes.push(mistake);
+        }
+    }
+
+    /// Notes a warning about the value of a key.
+    pub(super) fn warn(&self, path: &str, problem: impl Display) {
+        self.add_warning(self.finding(path, problem));
+    }
+
+    /// Notes a warning, once.
+    pub(super) fn add_warning(&self, warning: Finding) {
+        let warnings = &mut self.findings.borrow_mut().warnings;
+        if !warnings.contains(&warning) {
+            warnings.push(warning);
+        }
+    }
+
+    fn finding(&self, path: &str, problem: impl Display) -> Finding {
+        match self.entry(path) {
+            Some(entry) => Finding::of(entry, problem),
+            None => Finding::new(format!("{path:?}: {problem}")),
+        }
+    }
+
+    pub(super) fn text(&self, path: &str) -> Option<&'a str> {
+        self.entry(path)?.value.as_str()
+    }
+
+    pub(super) fn flag(&self, path: &str) -> Option<bool> {
+        self.entry(path)?.value.as_bool()
+    }
+
+    /// Whether a flag that is off by default is on.
+    pub(super) fn is_on(&self, path: &str) -> bool {
+        self.flag(path).unwrap_or(false)
+    }
+
+    /// A number of at least the lower bound. One above the upper bound is replaced by that, with a warning.
+    pub(super) fn number(&self, path: &str, default: i64, bounds: RangeInclusive<i64>) -> i64 {
+        let Some(entry) = self.entry(path) else { return default };
+        match entry.value.as_i64() {
+            Some(number) if number >= *bounds.start() => self.nearest(path, number, bounds),
+            _ => {
+                self.mistake(path, format_args!("{} is below {}", entry.value, bounds.start()));
+                default
+            }
+        }
+    }
+
+    /// The value of a key, clamped to the bounds with a warning.
+    pub(super) fn nearest<T: PartialOrd + Display>(&self, path: &str, value: T, bounds: RangeInclusive<T>) -> T {
+        let (low, high) = bounds.into_inner();
+        let (side, bound) = if value < low {
+            ("below", low)
+        } else if value > high {
+            ("above", high)
+        } else {
+            return value;
+        };
+        // As it was written: 90m is 1h30m0s otherwise.
+        let written = self.text(path).map_or_else(|| value.to_string(), str::to_owned);
+        self.warn(path, format_args!("{written} is {side} the limit, so {bound} is used"));
+        bound
+    }
+
+    /// A duration that is not negative. One longer than a day is replaced by a day, with a warning.
+    pub(super) fn duration(&self, path: &str, default: GoDuration) -> GoDuration {
+        match self.given_duration(path) {
+            Some(duration) if duration < GoDuration(0) => {
+                self.mistake(path, format_args!("{} is negative", self.text(path).unwrap_or_default()));
+                default
+            }
+            Some(duration) => self.nearest(path, duration, GoDuration(0)..=DAY),
+            None => default,
+        }
+    }
+
+    /// The duration of a key; `None` if none is given. One that can't be read was noted when all durations were looked
+    /// at.
+    pub(super) fn given_duration(&self, path: &str) -> Option<GoDuration> {
+        GoDuration::parse(self.text(path)?).ok()
+    }
+
+    /// An address; `None` if none is given.
+    pub(super) fn ip(&self, path: &str) -> Option<IpAddr> {
+        let text = self.text(path).filter(|text| !text.trim().is_empty())?;
+        network::parse_ip(text).map_err(|problem| self.mistake(path, problem)).ok()
+    }
+
+    /// A port; `None` if it is disabled, as anything below 1 says.
+    pub(super) fn port(&self, path: &str, default: u16) -> Option<u16> {
+        let port = self.entry(path).and_then(|entry| entry.value.as_i64()).unwrap_or(default.into());
+        if port < 1 {
+            return None;
+        }
+        let wrong = |_| self.mistake(path, format_args!("{port} is not a port: the highest is {}", u16::MAX));
+        u16::try_from(port).map_err(wrong).ok()
+    }
+
+    /// The networks of a list.
+    pub(super) fn networks(&self, path: &str) -> Vec<Network> {
+        let networks = self.texts(path).into_iter().filter_map(|text| {
+            let problem = format_args!("{text:?} is not a network, such as 10.0.0.0/8");
+            text.parse().map_err(|_| self.mistake_in(path, &text, problem)).ok()
+        });
+        networks.collect()
+    }
+
+    /// The strings of a list.
+    pub(super) fn texts(&self, path: &str) -> Vec<String> {
+        let list = self.entry(path).and_then(|entry| entry.value.as_array());
+        list.into_iter().flatten().filter_map(|text| text.as_str()).map(str::to_owned).collect()
+    }
+}

@@ -1,0 +1,50 @@
+//! Unsupported keys: refused if ignoring them would drop a requested protection, otherwise warned about.
+
+use quorate_base::duration::GoDuration;
+use serde_json::Value;
+
+use super::Resolver;
+use crate::entry::asks;
+use crate::{Finding, Kind, Treatment};
+
+impl Resolver<'_> {
+    /// Refuses durations that can't be read, even where they would have no effect. Those in files were checked when
+    /// they were read; only those from flags remain.
+    pub(super) fn check_durations(&self) {
+        for (path, entry) in self.merged {
+            if let (Kind::Duration, Some(text)) = (entry.key.kind, entry.value.as_str())
+                && let Err(problem) = GoDuration::parse(text)
+            {
+                self.mistake(path, problem);
+            }
+        }
+    }
+
+    /// Refuses unsupported security settings, and warns about old names and keys that have no effect.
+    pub(super) fn treat_unserved(&self) {
+        for entry in self.merged.values() {
+            let no_effect = match entry.key.treatment {
+                Treatment::Refused(reason) if asks(&entry.value) => {
+                    self.add_mistake(Finding::of(entry, reason));
+                    continue;
+                }
+                Treatment::MootIf(value, _) if is_json(&entry.value, value) => None,
+                Treatment::MootIf(_, why) | Treatment::WarnedThat(why) => Some(why),
+                Treatment::Served | Treatment::Moot | Treatment::Refused(_) | Treatment::Renamed(_) => None,
+            };
+            let now = entry.key.path;
+            let problem = match (no_effect, entry.old_name()) {
+                (None, None) => continue,
+                (None, Some(_)) => format!("this is an old name; use {now:?}"),
+                (Some(why), None) => format!("it has no effect: {why}"),
+                (Some(why), Some(_)) => format!("this is an old name of {now:?}, which has no effect: {why}"),
+            };
+            self.add_warning(Finding::of(entry, problem));
+        }
+    }
+}
+
+/// Whether a value is the one of this JSON text.
+fn is_json(value: &Value, text: &str) -> bool {
+    serde_json::from_str::<Value>(text).is_ok_and(|expected| expected == *value)
+}

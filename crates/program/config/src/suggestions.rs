@@ -1,0 +1,82 @@
+//! What may have been meant by an unknown key.
+
+use super::keys;
+use super::kind::Field;
+
+/// How far a known key may be from a mistyped one to be suggested: a third of its letters.
+const SUGGESTION_DISTANCE_DIVISOR: usize = 3;
+
+/// Keys of earlier releases of Consul and of Consul Enterprise that have no equivalent, and what to do about each. They
+/// are looked for in blocks, too.
+static KNOWN_ELSEWHERE: &[(&str, &str)] = &[
+    ("advertise_addrs", "use \"advertise_addr\" and \"ports\""),
+    ("check_name", "use \"name\""),
+    ("namespace", "only Consul Enterprise has it"),
+    ("partition", "only Consul Enterprise has it"),
+    ("recursor", "use \"recursors\", a list"),
+    ("script", "use \"args\", a list of the program and its arguments"),
+];
+
+/// The end of a message about an unknown key of the configuration; empty if nothing is near.
+pub(super) fn at_top(path: &str) -> String {
+    let lower = path.to_ascii_lowercase();
+    if let Some(known) = known_elsewhere(&lower) {
+        return known;
+    }
+    // A key of a group, written with a dot.
+    if let Some((group, key)) = lower.rsplit_once('.')
+        && keys::find(&lower).is_some()
+    {
+        return format!("; write {group} {{ {key} = ... }}");
+    }
+    if super::blocks::SERVICE.iter().any(|field| field.name.replace('_', "") == lower.replace('_', "")) {
+        return "; in a file it belongs in service { }".to_owned();
+    }
+    let groups = keys::all().filter_map(|key| key.path.rsplit_once('.').map(|(group, _)| group));
+    did_you_mean(nearest_of(&lower, keys::all().map(|key| key.path).chain(groups)).map(str::to_owned))
+}
+
+/// The same about a key of a block.
+pub(super) fn in_block(block: &str, fields: &[Field], key: &str) -> String {
+    let lower = key.to_ascii_lowercase();
+    let near = || nearest_of(&lower, fields.iter().map(|field| field.name));
+    known_elsewhere(&lower).unwrap_or_else(|| did_you_mean(near().map(|near| format!("{block}.{near}"))))
+}
+
+fn known_elsewhere(path: &str) -> Option<String> {
+    KNOWN_ELSEWHERE.iter().find(|(known, _)| *known == path).map(|(_, hint)| format!("; {hint}"))
+}
+
+fn did_you_mean(near: Option<String>) -> String {
+    near.map(|near| format!("; did you mean {near:?}?")).unwrap_or_default()
+}
+
+/// The known name closest to an unknown one, if it is close enough to suggest a typo.
+pub fn nearest_of<'a>(name: &str, known: impl Iterator<Item = &'a str>) -> Option<&'a str> {
+    let near = known.map(|known| (strsim::damerau_levenshtein(name, known), known));
+    near.min().filter(|(distance, known)| distance * SUGGESTION_DISTANCE_DIVISOR <= known.len()).map(|(_, known)| known)
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn what_was_meant_is_suggested() {
+        for (typed, meant) in [
+            ("datcenter", "; did you mean \"datacenter\"?"),
+            ("ports.htp", "; did you mean \"ports.http\"?"),
+            ("Bind_Adr", "; did you mean \"bind_addr\"?"),
+            ("acl.tokens.defalt", "; did you mean \"acl.tokens.default\"?"),
+            ("recursor", "; use \"recursors\", a list"),
+            ("Name", "; in a file it belongs in service { }"),
+            ("something_else_entirely", ""),
+        ] {
+            assert_eq!(at_top(typed), meant, "{typed}");
+        }
+        let of_old = in_block("check", super::super::blocks::CHECK, "Script");
+        assert_eq!(of_old, "; use \"args\", a list of the program and its arguments");
+        let near = in_block("checks[1]", super::super::blocks::CHECK, "intervall");
+        assert_eq!(near, "; did you mean \"checks[1].interval\"?");
+    }
+}

@@ -1,0 +1,93 @@
+//! Repeats one query for as long as it is needed.
+
+use std::time::Duration;
+
+use quorate_api::client::{Client, Query};
+
+use super::Question;
+use super::question::Answered;
+
+/// How long to wait after the first failure. The wait grows with each further one, up to the maximum, as in Consul.
+const RETRY: Duration = Duration::from_secs(5);
+const RETRY_MAX: Duration = Duration::from_secs(180);
+
+/// An answer that differs from the last one that was reported.
+pub struct NewAnswer {
+    /// The index of the answer; 0 on routes that have a hash instead.
+    pub index: u64,
+    /// The answer as compact JSON. For events, only the new ones.
+    pub json: String,
+}
+
+/// A query and the state of its last answer.
+///
+/// The caller waits for [`news`](Self::news), handles it, and waits again. All changes in between arrive as one,
+/// because the server is asked for anything after the last answer.
+pub struct Plan {
+    client: Client,
+    question: Question,
+    query: Query,
+    failures: u32,
+    seen: Option<String>,
+    last_event: Option<String>,
+}
+
+impl Plan {
+    /// A watch that has seen no answer yet.
+    pub fn new(client: Client, question: Question, query: Query) -> Self {
+        Self { client, question, query, failures: 0, seen: None, last_event: None }
+    }
+
+    /// Waits for a change. The first answer counts as one. `failed` is called for each failure, with the time until the
+    /// next try.
+    pub async fn news(&mut self, failed: impl Fn(&str, Duration)) -> NewAnswer {
+        loop {
+            match self.next().await {
+                Ok(news) => return news,
+                Err(problem) => {
+                    let wait = retry_after(self.failures);
+                    failed(&problem, wait);
+                    tokio::time::sleep(wait).await;
+                }
+            }
+        }
+    }
+
+    /// The same, but returns the first failure.
+    pub async fn next(&mut self) -> Result<NewAnswer, String> {
+        loop {
+            let asked = self.question.ask(&self.client, &self.query).await;
+            let Answered { index, hash, text } = asked.inspect_err(|_| {
+                self.failures += 1;
+                self.query.index = 0;
+                self.query.hash.clear();
+            })?;
+            self.failures = 0;
+            // If the index went back, the servers' state was replaced. An index of 0 would not wait at all.
+            self.query.index = if index < self.query.index || !hash.is_empty() { 0 } else { index.max(1) };
+            self.query.hash = hash;
+            if self.seen.as_ref() == Some(&text) {
+                continue;
+            }
+            let json = self.question.news(&text, &mut self.last_event);
+            self.seen = Some(text);
+            return Ok(NewAnswer { index, json });
+        }
+    }
+}
+
+fn retry_after(failures: u32) -> Duration {
+    let failures = failures.min(RETRY_MAX.as_secs() as u32);
+    (RETRY * failures * failures).min(RETRY_MAX)
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn each_failure_makes_the_wait_longer() {
+        let seconds = [1, 2, 3, 6, 7, u32::MAX].map(|failures| retry_after(failures).as_secs());
+        assert_eq!(seconds, [5, 20, 45, 180, 180, 180]);
+    }
+}

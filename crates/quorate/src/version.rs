@@ -1,7 +1,0 @@
-//! The two versions that are reported.
-
-/// The version of the Consul API that is served, which clients compare.
-pub(crate) const CONSUL_API: &str = "1.13.9";
-
-/// Quorate's own.
-pub(crate) const QUORATE: &str = env!("CARGO_PKG_VERSION");

@@ -1,0 +1,205 @@
+//! Keeps crates and modules from importing upwards.
+//!
+//! - Crates depend on each other as [`CRATES`] says and in no other way, so that ARCHITECTURE.md stays true.
+//! - Sibling modules, each with everything below it, import in one direction. Modules that import each other, directly or in a
+//!   circle, are a *knot*. A parent and its children count as one: a child may use what its parent has. Code that is only for tests
+//!   does not count.
+//!
+//! The existing knots are in [`KNOTS`], each with a reason. The list only shrinks.
+
+mod knots;
+mod source;
+
+use std::collections::{BTreeMap, BTreeSet};
+use std::fmt::Write as _;
+use std::path::{Path, PathBuf};
+
+use self::knots::Knot;
+use self::source::Modules;
+
+/// What each crate may depend on, from the bottom up. Dependencies of tests do not count.
+const CRATES: &[(&str, &[&str])] = &[
+    ("base", &[]),
+    ("base2histogram", &[]),
+    ("filter", &[]),
+    ("hcl", &[]),
+    ("transcript", &[]),
+    ("topology", &[]),
+    ("tls", &[]),
+    ("acl", &["hcl"]),
+    ("api", &["base", "tls"]),
+    ("actor-macros", &[]),
+    ("actor", &["actor-macros", "api", "tls"]),
+    ("actor-sim", &["actor", "base"]),
+    ("grid", &["actor", "api", "hcl"]),
+    ("grid-sim", &["actor", "actor-sim", "grid"]),
+    ("consensus", &["base"]),
+    ("gossip", &["base"]),
+    ("peer", &["base", "tls"]),
+    ("state", &["base"]),
+    ("mysql", &["base", "tls", "topology"]),
+    ("archive", &["api", "base", "state"]),
+    ("auth", &["acl", "api", "base", "filter", "state"]),
+    ("node", &["acl", "archive", "auth", "base", "consensus", "filter", "gossip", "peer", "state", "tls"]),
+    ("agent", &["api", "base", "node", "state", "tls"]),
+    ("dns", &["base", "node", "state"]),
+    ("failover", &["base", "node", "state", "topology"]),
+    ("failover-http", &["api", "base", "failover", "node", "tls", "topology"]),
+    ("http", &["acl", "agent", "api", "base", "filter", "node", "state", "tls"]),
+    ("scripts", &["api"]),
+    (
+        "config",
+        &[
+            "agent",
+            "api",
+            "base",
+            "dns",
+            "failover",
+            "failover-http",
+            "gossip",
+            "hcl",
+            "http",
+            "mysql",
+            "node",
+            "peer",
+            "scripts",
+            "state",
+            "tls",
+            "topology",
+        ],
+    ),
+    ("cli", &["acl", "agent", "api", "base", "config", "grid", "hcl", "node", "scripts", "state", "tls"]),
+    (
+        "quorate",
+        &[
+            "agent",
+            "api",
+            "auth",
+            "base",
+            "cli",
+            "config",
+            "dns",
+            "failover",
+            "failover-http",
+            "gossip",
+            "http",
+            "mysql",
+            "node",
+            "peer",
+            "scripts",
+            "state",
+        ],
+    ),
+    ("sim", &["base", "consensus", "failover", "gossip", "node", "peer", "state", "topology"]),
+    ("bench", &[]),
+];
+
+/// A known knot: its crate, the parent of its members, the members, and why it is still there.
+type Known = (&'static str, &'static str, &'static [&'static str], &'static str);
+
+/// The existing knots. Remove those that are untied, and members that have left theirs.
+const KNOTS: &[Known] =
+    &[("state", "", &["apply", "effects", "records", "state"], "the state has its commands as methods")];
+
+#[test]
+fn crates_depend_downwards() {
+    let known: BTreeMap<&str, &[&str]> = CRATES.iter().copied().collect();
+    let mut problems = String::new();
+    for folder in crates() {
+        let name = name_of(&folder);
+        let Some(allowed) = known.get(name.as_str()) else {
+            problems += &format!("{name}: CRATES does not say what it may depend on\n");
+            continue;
+        };
+        let manifest = std::fs::read_to_string(folder.join("Cargo.toml")).unwrap();
+        for dependency in own_dependencies(&manifest).filter(|dependency| !allowed.contains(dependency)) {
+            problems += &format!("{name} depends on {dependency}\n");
+        }
+    }
+    assert!(problems.is_empty(), "crates that import upwards, or past a layer:\n{problems}");
+}
+
+#[test]
+fn modules_import_in_one_direction() {
+    let mut problems = String::new();
+    let mut known: BTreeSet<(String, String, Vec<String>)> = KNOTS.iter().map(key_of).collect();
+    for folder in crates() {
+        for root in ["src/lib.rs", "src/main.rs"].map(|root| folder.join(root)).iter().filter(|root| root.exists()) {
+            for knot in knots::of(&Modules::below(root)) {
+                if !known.remove(&(name_of(&folder), knot.parent.clone(), knot.members.clone())) {
+                    describe(&mut problems, &folder, &knot);
+                }
+            }
+        }
+    }
+    for (name, parent, members) in known {
+        problems += &format!("KNOTS has one that is gone: {name} {parent:?} {members:?}\n");
+    }
+    assert!(problems.is_empty(), "modules that import each other:\n{problems}");
+}
+
+/// Cargo does not find the files beside a `tests/main.rs`. Tests in one that it does not name would never run.
+#[test]
+fn every_test_file_is_part_of_its_program() {
+    for tests in crates().iter().map(|folder| folder.join("tests")) {
+        let Ok(main) = std::fs::read_to_string(tests.join("main.rs")) else { continue };
+        for path in std::fs::read_dir(&tests).unwrap().map(|entry| entry.unwrap().path()) {
+            let is_module = path.extension().is_some_and(|ending| ending == "rs") || path.join("mod.rs").exists();
+            let name = path.file_stem().unwrap().to_string_lossy();
+            assert!(!is_module || name == "main" || main.contains(&format!("mod {name};")), "{}", path.display());
+            assert!(!path.join("main.rs").exists(), "{}", path.display());
+        }
+    }
+}
+
+fn key_of(&(name, parent, members, reason): &Known) -> (String, String, Vec<String>) {
+    assert!(!reason.is_empty(), "a knot needs a reason: {name} {members:?}");
+    (name.to_owned(), parent.to_owned(), members.iter().map(|&member| member.to_owned()).collect())
+}
+
+/// The knot and each import that ties it.
+fn describe(problems: &mut String, folder: &Path, knot: &Knot) {
+    // Writing to a String can't fail.
+    let _ = writeln!(problems, "{} {:?} {:?}", name_of(folder), knot.parent, knot.members);
+    for edge in &knot.edges {
+        let file = edge.file.strip_prefix(workspace()).unwrap_or(&edge.file).display();
+        let _ = writeln!(problems, "    {} -> {}: {file}:{}: {}", edge.from, edge.to, edge.line, edge.import);
+    }
+}
+
+fn workspace() -> PathBuf {
+    Path::new(env!("CARGO_MANIFEST_DIR")).join("../..").canonicalize().unwrap()
+}
+
+/// The folders of all crates.
+fn crates() -> Vec<PathBuf> {
+    let children = |folder: PathBuf| std::fs::read_dir(folder).unwrap().map(|entry| entry.unwrap().path());
+    let mut folders = vec![workspace().join("bench")];
+    for folder in children(workspace().join("crates")).chain([workspace().join("testing")]) {
+        if folder.join("Cargo.toml").exists() { folders.push(folder) } else { folders.extend(children(folder)) }
+    }
+    // The fuzz targets are a workspace of their own.
+    folders.retain(|folder| folder.join("Cargo.toml").exists() && !folder.ends_with("fuzz"));
+    folders.sort();
+    assert!(folders.len() >= CRATES.len(), "crates are missing: {folders:?}");
+    folders
+}
+
+/// A crate's name without the prefix that all share.
+fn name_of(folder: &Path) -> String {
+    let manifest = std::fs::read_to_string(folder.join("Cargo.toml")).unwrap();
+    let name = manifest.lines().find_map(|line| line.strip_prefix("name = ")).unwrap().trim_matches('"');
+    name.strip_prefix("quorate-").unwrap_or(name).to_owned()
+}
+
+/// The crates of this workspace that a manifest needs outside of tests.
+fn own_dependencies(manifest: &str) -> impl Iterator<Item = &str> {
+    let mut is_dependencies = false;
+    manifest.lines().filter_map(move |line| {
+        if line.starts_with('[') {
+            is_dependencies = line.ends_with("dependencies]") && !line.contains("dev-");
+        }
+        let name = line.split(['.', ' ', '=']).next().filter(|_| is_dependencies)?;
+        name.strip_prefix("quorate-")
+    })
+}

@@ -1,6 +1,0 @@
-//! What earlier releases stored opens, and the command lines that they ran run.
-
-mod command_lines;
-mod data;
-#[path = "../running/mod.rs"]
-mod running;
