@@ -10,10 +10,10 @@ use quorate_consensus::NodeId;
 use quorate_gossip::Gossip;
 use quorate_state::{Autopilot, FORMAT_NEWEST, Format, Node, Registration};
 
-use crate::certificates::Issuing;
+use crate::acl::{AclConfig, AgentTokens};
+use crate::ca::Issuing;
 use crate::client::RequestRate;
-use crate::peers::Peers;
-use crate::rights::{AclConfig, AgentTokens};
+use crate::route::{LeaderWait, Links, Peers, Timeouts};
 
 /// The usual [`Config::read_wait`]: just enough to replace a leader that has fallen silent.
 pub const READ_WAIT: Duration = Duration::from_millis(950);
@@ -40,7 +40,7 @@ pub struct Config {
     /// How the leader manages the servers, until operators change it. The first leader of a new cluster writes it into
     /// the state.
     pub autopilot: Autopilot,
-    /// The newest format that the node claims to read: [`FORMAT_NEWEST`](crate::codec::FORMAT_NEWEST), or an older one
+    /// The newest format that the node claims to read: [`FORMAT_NEWEST`], or an older one
     /// to try out an upgrade.
     pub format_newest: Format,
     /// How long a deleted key is remembered for clients that watch its prefix, in milliseconds; 15 min in Consul. If it
@@ -80,6 +80,12 @@ pub struct Config {
 }
 
 impl Config {
+    pub(crate) fn links(&self) -> Links {
+        let leader_wait = LeaderWait(Duration::from_millis(self.leader_wait_ms));
+        let timeouts = Timeouts { leader_wait, read_wait: self.read_wait, request: self.request_timeout };
+        Links { peers: self.peers.clone(), timeouts }
+    }
+
     /// The settings of a standalone node, with small limits. `consensus` is missing, so it is a client agent.
     pub fn new(id: NodeId, name: impl Into<String>, metrics: Registry) -> Self {
         let name = name.into();

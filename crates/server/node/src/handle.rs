@@ -1,471 +1,135 @@
-//! The handle: everything above a node goes through it.
+//! The handle: everything above a node goes through it. It has no logic of its own, and only passes calls to the parts.
 
 use std::collections::BTreeMap;
-use std::future::Future;
 use std::net::IpAddr;
-use std::sync::{Arc, Mutex, MutexGuard, PoisonError, Weak};
+use std::sync::{Arc, Weak};
 use std::time::Duration;
 
-use arc_swap::{ArcSwap, Guard};
 use bytes::Bytes;
-use quorate_auth::Methods;
 use quorate_base::{Account, Host};
-use quorate_consensus::{
-    BootstrapError, Consensus, Member, NodeId, Role, Rpc, RpcError, RpcReply, StartError, Transport,
+use quorate_consensus::{BootstrapError, BoxFuture, Member, NodeId};
+use quorate_protocol::{
+    Access, Body, Caller, ClusterHealth, Consistency, Execute, Execution, Proposal, ProposeError, Refusal, Reply,
+    Request, Resource, Rights, Served, Status, unexpected_reply,
 };
-use quorate_gossip::Gossip;
-use quorate_state::{Autopilot, Format, Registration, Session, SessionId, State, Topic};
-use tokio::sync::{mpsc, watch};
-use tokio::time::Instant;
-use uuid::Uuid;
+use quorate_state::{Operation, Registration, Response};
 
-use crate::application::{Replicated, Shared};
-use crate::archive::{self, Origin};
-use crate::asked::Asked;
-use crate::caller::Caller;
-use crate::certificates::Issuing;
-use crate::client::{Client, Part, Sight};
-use crate::clocks::{LeaderClock, SessionClock};
-use crate::config::Config;
-use crate::controller::Controller;
-use crate::coordinates::Reports;
-use crate::events::Events;
-use crate::kept::AnswerCache;
-use crate::metrics::Metrics;
-use crate::parked::{Parked, WaitPlace};
-use crate::peers::Peers;
-use crate::positions::Positions;
-use crate::prepared::Templates;
-use crate::rights::{self, AclConfig, AgentToken, AgentTokens};
-use crate::shown::Shown;
-use crate::status::ServerHealth;
-use crate::turns::Turns;
-use crate::watch::{TooManyWatches, Watch, WatchTable};
+use crate::acl::{AclConfig, AgentToken, AgentTokens};
+use crate::client::Subject;
+use crate::leader::{Controller, within_answer_time};
+use crate::node::{Asker, Node, serve_bytes};
+use crate::pool::EventReceiver;
+use crate::reads::{Templates, View, WaitPlace};
+use crate::server::LeadershipWatch;
 
 /// A running node: a server, or a client agent, which forwards requests to servers. Clones are cheap and share the
 /// node.
 #[derive(Clone)]
-pub struct Handle {
-    inner: Arc<Inner>,
-    /// How long requests through this handle wait for a leader.
-    leader_wait: Duration,
-}
+pub struct Handle(pub(crate) Arc<Node>);
 
-/// The same, without keeping the node alive.
-pub(crate) struct WeakHandle {
-    inner: Weak<Inner>,
-    leader_wait: Duration,
-}
-
-impl WeakHandle {
-    pub(crate) fn upgrade(&self) -> Option<Handle> {
-        Some(Handle { inner: self.inner.upgrade()?, leader_wait: self.leader_wait })
-    }
-}
-
-struct Inner {
-    host: Host,
-    /// `None` on a client agent.
-    consensus: Option<Consensus<Replicated>>,
-    /// `None` on a server.
-    client: Option<Client>,
-    shared: Arc<Shared>,
-    events: Events,
-    parked: Parked,
-    account: Arc<Account>,
-    kept: AnswerCache,
-    turns: Turns,
-    templates: Templates,
-    auth_methods: Methods,
-    acl: Option<AclConfig>,
-    tokens: Arc<AgentTokens>,
-    rights: rights::Cache,
-    peers: Option<Arc<dyn Peers>>,
-    gossip: Option<Gossip>,
-    issuing: Option<Issuing>,
-    controller: Mutex<Option<Weak<dyn Controller>>>,
-    positions: Positions,
-    shown: Shown,
-    /// The network coordinates that nodes have reported to this server.
-    reports: Reports,
-    /// The health of the servers, while this one is the leader.
-    servers_health: Mutex<Vec<ServerHealth>>,
-    started: Instant,
-    id: NodeId,
-    name: String,
-    datacenter: String,
-    registration: watch::Sender<Arc<Registration>>,
-    autopilot: Autopilot,
-    format_newest: Format,
-    tombstone_ttl: Duration,
-    restore_step_bytes: usize,
-    /// The restore that was unfinished when this server started.
-    interrupted_restore: Option<Uuid>,
-    election_timeout: Duration,
-    read_wait: Duration,
-    request_timeout: Duration,
-}
-
-/// How long to look for a leader on behalf of another node. That node can try other servers, too, and this one may be
-/// cut off.
-pub(crate) const LEADER_WAIT_FOR_OTHERS: Duration = Duration::from_millis(250);
-
-/// How many pieces of an archive are buffered for a slow reader.
-const ARCHIVE_PIECES_WAITING: usize = 4;
-
+/// Requests.
 impl Handle {
-    /// Starts a node with the application that `application` returns, but without its duties as a leader.
-    pub(crate) async fn launch(
-        config: Config,
-        host: Host,
-        transport: Arc<dyn Transport>,
-        application: impl FnOnce(Arc<Shared>) -> Replicated,
-    ) -> Result<Self, StartError> {
-        let shared = Arc::new(Shared {
-            published: ArcSwap::from_pointee(State::default()),
-            watches: WatchTable::new(config.watches_max),
-            sessions: SessionClock::default(),
-            clock: LeaderClock::default(),
-            metrics: Metrics::new(&config.metrics),
-        });
-        let auth_methods = Methods::new(host.clone(), config.web);
-        let election_ms = config.consensus.as_ref().map_or(0, |consensus| consensus.election_ms_max);
-        let consensus = match config.consensus {
-            Some(consensus) => {
-                let settings =
-                    quorate_consensus::Config { metrics: config.metrics.clone(), id: config.id, ..consensus };
-                Some(Consensus::start(settings, host.clone(), transport, application(shared.clone())).await?)
-            }
-            None => None,
-        };
-        let inner = Arc::new(Inner {
-            interrupted_restore: shared.published.load().restore_under_way().map(|(id, _)| id),
-            client: consensus.is_none().then(|| Client::new(&host, config.request_rate, &config.metrics)),
-            host,
-            consensus,
-            shared,
-            events: Events::new(config.gossip.as_ref().map(Gossip::events)),
-            parked: Parked::new(config.parked_max, config.account.clone()),
-            account: config.account,
-            kept: AnswerCache::new(config.kept_answer_bytes_max),
-            turns: Turns::default(),
-            templates: Templates::default(),
-            auth_methods,
-            acl: config.acl,
-            tokens: config.tokens,
-            rights: rights::Cache::default(),
-            peers: config.peers,
-            gossip: config.gossip,
-            issuing: config.issuing,
-            controller: Mutex::default(),
-            positions: Positions::default(),
-            shown: Shown::default(),
-            reports: Reports::default(),
-            servers_health: Mutex::default(),
-            started: Instant::now(),
-            id: config.id,
-            name: config.name,
-            datacenter: config.datacenter,
-            registration: watch::Sender::new(Arc::new(config.registration)),
-            autopilot: config.autopilot,
-            format_newest: config.format_newest,
-            tombstone_ttl: Duration::from_millis(config.tombstone_ttl_ms),
-            restore_step_bytes: config.restore_step_bytes,
-            election_timeout: Duration::from_millis(election_ms),
-            read_wait: config.read_wait,
-            request_timeout: config.request_timeout,
-        });
-        Ok(Self { inner, leader_wait: Duration::from_millis(config.leader_wait_ms) })
+    /// Answers a request, locally or by forwarding it.
+    pub fn serve(&self, request: Request) -> impl Future<Output = Served> {
+        self.0.serve(request, self.0.leader_wait())
     }
 
-    /// The same node, for requests from other nodes.
-    pub(crate) fn for_others(&self) -> Self {
-        Self { leader_wait: self.leader_wait.min(LEADER_WAIT_FOR_OTHERS), ..self.clone() }
+    /// Answers another node's encoded request.
+    pub async fn serve_bytes(&self, request: &[u8], from: Asker) -> Bytes {
+        serve_bytes(&self.0, request, from).await
     }
 
-    /// Writes the first membership of a new cluster. All of its first members may do so, as long as they list the same
-    /// members.
-    pub async fn form(&self, members: BTreeMap<NodeId, Member>) -> Result<(), BootstrapError> {
-        match self.consensus() {
-            Some(consensus) => consensus.bootstrap(members).await,
-            None => Err(BootstrapError::NotIncluded),
-        }
-    }
-
-    /// Stops participating in consensus and releases the data directory.
-    pub async fn shutdown(&self) {
-        if let Some(consensus) = self.consensus() {
-            consensus.shutdown().await;
-        }
-    }
-
-    /// Waits until the node has stopped for good, and returns the reason. A node that stopped at a command it can't
-    /// read doesn't count: after a restart it would stop there again, so it stays up and gives the reason when asked.
-    pub async fn stopped(&self) -> String {
-        let Some(consensus) = self.consensus() else { return std::future::pending().await };
-        let mut status = consensus.status();
-        match status
-            .wait_for(|status| !status.unreadable && (status.fatal.is_some() || status.role == Role::Stopped))
+    /// Commits an operation and gives the state's answer. For callers inside the node and for tests of it.
+    pub async fn propose(&self, operation: Operation) -> Result<Response, ProposeError> {
+        match self
+            .serve(Request::by(Caller::itself(), Body::Propose(Proposal { operation, term: None })))
+            .await
+            .reply()
             .await
         {
-            Ok(status) => status.fatal.clone().unwrap_or_else(|| "it was shut down".to_owned()),
-            Err(_) => "its consensus task ended".to_owned(),
+            Ok(Reply::Written(response)) => Ok(response),
+            Err(Refusal::NotWritten(error)) => Err(error),
+            other => Err(ProposeError::Stopped {
+                reason: format!("an operation was answered {other:?}"),
+                outcome: quorate_consensus::Outcome::Unknown,
+            }),
         }
     }
 
-    /// The state that this server has now, for a quick look. Costs a few nanoseconds; don't hold it across an await.
-    pub(crate) fn published(&self) -> Guard<Arc<State>> {
-        self.inner.shared.published.load()
+    /// Sends a message to the leader's controller and returns its answer, within five seconds. Only a server may.
+    pub async fn ask_controller(&self, message: Bytes) -> Result<Bytes, Refusal> {
+        let asked = async { self.serve(Request::by(Caller::itself(), Body::Control(message))).await.reply().await };
+        match within_answer_time(asked).await?? {
+            Reply::Control(answer) => Ok(answer),
+            other => Err(unexpected_reply(&other)),
+        }
     }
 
-    /// The state that this server has now, to keep.
-    pub(crate) fn snapshot(&self) -> Arc<State> {
-        self.inner.shared.published.load_full()
-    }
-
-    /// The part of the state on which a client agent answers a question.
-    pub(crate) fn part_for(&self, asked: &Asked) -> Option<Arc<Part>> {
-        self.client()?.views.get(&Sight::of(asked)?)
-    }
-
-    /// Starts watching these topics. Call this before evaluating the question.
-    pub(crate) fn watch(&self, topics: &[Topic]) -> Result<Watch, TooManyWatches> {
-        self.inner.shared.watches.register(topics)
-    }
-
-    /// Gives a session its full lifetime again. `None` if it doesn't exist or is being ended. Only for a leader whose
-    /// lease was checked.
-    pub(crate) fn renew_session(&self, id: SessionId) -> Option<Arc<Session>> {
-        self.published().session(id).filter(|session| self.inner.shared.sessions.renew(session)).cloned()
+    /// Refuses the name of a different datacenter. An empty name stands for this one.
+    pub fn check_datacenter(&self, name: &str) -> Result<(), Refusal> {
+        self.0.role.router().check_datacenter(name)
     }
 
     /// Reserves a blocking-query slot for a request that waits on something other than the node's state.
-    pub fn wait_place(&self, client: Option<IpAddr>) -> Result<WaitPlace, crate::Refusal> {
-        self.inner.parked.take_place(client)
-    }
-
-    /// The newest format that this server claims to read.
-    pub(crate) fn format_newest(&self) -> Format {
-        self.inner.format_newest
-    }
-
-    /// The memory that this server holds on behalf of clients.
-    pub fn account(&self) -> &Arc<Account> {
-        &self.inner.account
+    pub fn wait_place(&self, client: Option<IpAddr>) -> Result<WaitPlace, Refusal> {
+        self.0.parked.take_place(client)
     }
 
     /// Ends all waits for changes, before the server stops. Each is answered with the current state.
     pub fn end_waits(&self) {
-        self.inner.parked.nudge_all();
-        self.inner.events.nudge_all();
-        if let Some(client) = self.client() {
+        self.0.parked.nudge_all();
+        self.0.pool.end_waits();
+        if let Some(client) = self.0.role.client() {
             client.waits.end();
         }
     }
+}
 
-    /// The state as an archive, in pieces. It is a point-in-time copy; writes continue meanwhile.
-    pub(crate) fn save_archive(&self) -> mpsc::Receiver<Bytes> {
-        let term = self.consensus().map_or(0, |consensus| consensus.status().borrow().term);
-        let origin = Origin { datacenter: self.inner.datacenter.clone(), term };
-        let (pieces, receiver) = mpsc::channel(ARCHIVE_PIECES_WAITING);
-        let saving = archive::save(self.inner.host.clone(), self.snapshot(), origin, pieces);
-        self.inner.host.spawn(async move {
-            // If it ends early, there is nobody left to report that to.
-            let _ = saving.await;
-        });
-        receiver
+/// Views, for DNS.
+impl Handle {
+    /// The view for a caller, or `None` if confirming freshness would require waiting. If confirming the token would, the
+    /// view knows no subject. Costs well under a microsecond.
+    pub fn view_now(&self, caller: &Caller, consistency: Consistency) -> Option<View> {
+        self.0.reads.view_now(caller, consistency)
     }
 
-    /// Brings the gauges up to date before they are read.
-    pub fn refresh_metrics(&self) {
-        let metrics = &self.inner.shared.metrics;
-        metrics.watches.set(self.inner.shared.watches.count() as f64);
-        metrics.parked.set(self.inner.parked.waiters() as f64);
-        self.inner.account.refresh_metrics();
-        metrics.session_deadlines.set(self.inner.shared.sessions.count() as f64);
+    /// The same, after waiting until the state is fresh enough and the token was looked up.
+    pub async fn view(&self, caller: &Caller, consistency: Consistency) -> Result<View, Refusal> {
+        self.0.reads.view(caller, consistency).await
     }
 
-    /// Answers another server's request. A client agent has none to answer.
-    pub fn handle_rpc(
+    /// Adds the subjects that a client agent's view lacks, as a server knows them now.
+    pub async fn complete(
         &self,
-        from: NodeId,
-        rpc: Rpc,
-    ) -> impl Future<Output = Result<RpcReply, RpcError>> + Send + use<> {
-        let consensus = self.consensus().cloned();
-        async move {
-            match consensus {
-                #[cfg(feature = "sabotage")]
-                Some(consensus) => crate::sabotage::handle_rpc(&consensus, from, rpc).await,
-                #[cfg(not(feature = "sabotage"))]
-                Some(consensus) => consensus.handle(from, rpc).await,
-                None => Err(RpcError::Malformed("this node is not a server".into())),
-            }
-        }
+        view: View,
+        consistency: Consistency,
+        subjects: Vec<Subject>,
+    ) -> Result<View, Refusal> {
+        self.0.reads.complete(view, consistency, subjects).await
     }
 
-    /// What the server registers about itself when it leads.
-    pub fn registration(&self) -> Arc<Registration> {
-        self.inner.registration.borrow().clone()
-    }
-
-    /// Changes what the server registers about itself. The node's name and id can't change.
-    pub fn set_registration(&self, registration: Registration) {
-        self.inner.registration.send_if_modified(|current| {
-            let is_new = **current != registration;
-            if is_new {
-                *current = Arc::new(registration);
-            }
-            is_new
-        });
-    }
-
-    /// Sets what answers [`ask_controller`](Self::ask_controller) while this server leads. The reference is weak,
-    /// because a controller holds its node.
-    pub fn set_controller(&self, controller: Weak<dyn Controller>) {
-        *self.inner.controller.lock().unwrap_or_else(PoisonError::into_inner) = Some(controller);
-    }
-
-    pub(crate) fn controller(&self) -> Option<Arc<dyn Controller>> {
-        self.inner.controller.lock().unwrap_or_else(PoisonError::into_inner).as_ref()?.upgrade()
-    }
-
-    /// The machine that the node runs on.
-    pub fn host(&self) -> &Host {
-        &self.inner.host
-    }
-
-    /// Whether this node is a server, and not a client agent.
-    pub fn is_server(&self) -> bool {
-        self.inner.consensus.is_some()
-    }
-
-    /// This server's part in consensus. A client agent has none.
-    pub(crate) fn consensus(&self) -> Option<&Consensus<Replicated>> {
-        self.inner.consensus.as_ref()
-    }
-
-    /// What a client agent has instead of a part in consensus.
-    pub(crate) fn client(&self) -> Option<&Client> {
-        self.inner.client.as_ref()
-    }
-
-    pub(crate) fn downgrade(&self) -> WeakHandle {
-        WeakHandle { inner: Arc::downgrade(&self.inner), leader_wait: self.leader_wait }
-    }
-
-    pub(crate) fn positions(&self) -> &Positions {
-        &self.inner.positions
-    }
-
-    pub(crate) fn shown(&self) -> &Shown {
-        &self.inner.shown
-    }
-
-    pub(crate) fn reports(&self) -> &Reports {
-        &self.inner.reports
-    }
-
-    /// The health of the servers, as last observed while this server was the leader.
-    pub(crate) fn servers_health(&self) -> MutexGuard<'_, Vec<ServerHealth>> {
-        // The data is replaced as a whole, so a panic elsewhere does no harm.
-        self.inner.servers_health.lock().unwrap_or_else(PoisonError::into_inner)
-    }
-
-    pub(crate) fn shared(&self) -> &Shared {
-        &self.inner.shared
-    }
-
-    pub(crate) fn registrations(&self) -> watch::Receiver<Arc<Registration>> {
-        self.inner.registration.subscribe()
-    }
-
-    pub(crate) fn metrics(&self) -> &Metrics {
-        &self.inner.shared.metrics
-    }
-
-    pub(crate) fn events(&self) -> &Events {
-        &self.inner.events
-    }
-
-    pub(crate) fn parked(&self) -> &Parked {
-        &self.inner.parked
-    }
-
-    pub(crate) fn kept(&self) -> &AnswerCache {
-        &self.inner.kept
-    }
-
-    pub(crate) fn peers(&self) -> Option<&Arc<dyn Peers>> {
-        self.inner.peers.as_ref()
-    }
-
-    pub(crate) fn gossip(&self) -> Option<&Gossip> {
-        self.inner.gossip.as_ref()
-    }
-
-    pub(crate) fn issuing(&self) -> Option<&Issuing> {
-        self.inner.issuing.as_ref()
-    }
-
-    pub(crate) fn leader_wait(&self) -> Duration {
-        self.leader_wait
-    }
-
-    pub(crate) fn read_wait(&self) -> Duration {
-        self.inner.read_wait
-    }
-
-    /// The longest that the leader can be silent before a server may start an election.
-    pub(crate) fn election_timeout(&self) -> Duration {
-        self.inner.election_timeout
-    }
-
-    /// The time-out for a request to another node, excluding a blocking query's wait.
-    pub(crate) fn request_timeout(&self) -> Duration {
-        self.inner.request_timeout
-    }
-
-    pub(crate) fn started(&self) -> Instant {
-        self.inner.started
-    }
-
-    /// The node's id.
-    pub fn id(&self) -> NodeId {
-        self.inner.id
-    }
-
-    /// The autopilot configuration to use if the state has none.
-    pub(crate) fn autopilot(&self) -> &Autopilot {
-        &self.inner.autopilot
-    }
-
-    /// The node's name.
-    pub fn name(&self) -> &str {
-        &self.inner.name
-    }
-
-    /// The node's datacenter.
-    pub fn datacenter(&self) -> &str {
-        &self.inner.datacenter
+    /// Runs a prepared query on a view. `None` if that takes a request: on a client agent, if it would take long, or if it
+    /// fails.
+    pub fn execute_now(&self, view: &View, execute: &Execute) -> Option<Option<Arc<Execution>>> {
+        self.0.reads.execute_now(view, execute)
     }
 
     /// Checks and fills in the templates of prepared queries.
     pub fn templates(&self) -> &Templates {
-        &self.inner.templates
+        &self.0.reads.templates
     }
+}
 
-    pub(crate) fn auth_methods(&self) -> &Methods {
-        &self.inner.auth_methods
-    }
-
+/// Access control.
+impl Handle {
     /// How ACLs are enforced; `None` if they are off.
     pub fn acl(&self) -> Option<&AclConfig> {
-        self.inner.acl.as_ref()
+        self.0.acl.config()
     }
 
     /// The agent's own tokens.
     pub fn tokens(&self) -> &AgentTokens {
-        &self.inner.tokens
+        &self.0.acl.tokens
     }
 
     /// The caller for what the agent does on its own behalf.
@@ -473,38 +137,197 @@ impl Handle {
         self.tokens().for_use(AgentToken::Agent)
     }
 
-    pub(crate) fn rights_cache(&self) -> &rights::Cache {
-        &self.inner.rights
+    /// The rights of a caller, for what this agent decides itself. They may be as old as the TTL allows.
+    pub async fn rights(&self, caller: &Caller) -> Result<Rights, Refusal> {
+        self.0.acl.rights(caller).await
     }
 
-    /// Limits how many long answers are computed or encoded concurrently.
-    pub fn turns(&self) -> &Turns {
-        &self.inner.turns
+    /// The rights of a caller for what concerns the whole cluster. On a client agent the servers decide.
+    pub async fn cluster_rights(&self, caller: &Caller) -> Result<Rights, Refusal> {
+        self.0.acl.cluster_rights(caller).await
+    }
+
+    /// Requires `operator:read` in the same way, on a state of this consistency.
+    pub async fn require_operator_read(&self, caller: &Caller, consistency: Consistency) -> Result<(), Refusal> {
+        self.0.acl.require_operator_read(caller, consistency).await
+    }
+
+    /// Waits until a caller no longer has a right, for requests that last. Returns the refusal.
+    pub async fn right_lost(&self, caller: &Caller, resource: Resource, access: Access, name: &str) -> Refusal {
+        self.0.acl.right_lost(caller, resource, access, name).await
+    }
+}
+
+/// Expensive work and memory.
+impl Handle {
+    /// Does expensive work for a request on another thread. Refused if too many requests are waiting for that, or if there
+    /// is no memory left for the result.
+    pub fn in_turn<T: Send + 'static>(
+        &self,
+        work: impl FnOnce() -> T + Send + 'static,
+    ) -> BoxFuture<'_, Result<T, Refusal>> {
+        self.0.workers.run(work)
+    }
+
+    /// The same if the work takes a long time. Otherwise it is done inline.
+    pub fn here_or_in_turn<T: Send + 'static>(
+        &self,
+        is_long: bool,
+        work: impl FnOnce() -> T + Send + 'static,
+    ) -> impl Future<Output = Result<T, Refusal>> {
+        self.0.workers.run_if_long(is_long, work)
+    }
+
+    /// The same for work that must be done in any case and is bounded by other means. `None` if the process is ending.
+    pub fn in_turn_always<T: Send + 'static>(
+        &self,
+        work: impl FnOnce() -> T + Send + 'static,
+    ) -> BoxFuture<'_, Option<T>> {
+        self.0.workers.run_always(work)
+    }
+
+    /// The memory that this node holds on behalf of clients.
+    pub fn account(&self) -> &Arc<Account> {
+        self.0.workers.account()
+    }
+
+    /// Brings the gauges up to date before they are read.
+    pub fn refresh_metrics(&self) {
+        let store = &self.0.store;
+        store.metrics.watches.set(store.watches.count() as f64);
+        store.metrics.parked.set(self.0.parked.waiters() as f64);
+        store.metrics.session_deadlines.set(store.sessions.count() as f64);
+        self.account().refresh_metrics();
+    }
+}
+
+/// This node and its cluster.
+impl Handle {
+    /// The machine that the node runs on.
+    pub fn host(&self) -> &Host {
+        &self.0.local.host
+    }
+
+    /// The node's id.
+    pub fn id(&self) -> NodeId {
+        self.0.local.id
+    }
+
+    /// The node's name.
+    pub fn name(&self) -> &str {
+        self.0.local.name()
+    }
+
+    /// The node's datacenter.
+    pub fn datacenter(&self) -> &str {
+        self.0.local.datacenter()
+    }
+
+    /// Whether this node is a server, and not a client agent.
+    pub fn is_server(&self) -> bool {
+        self.0.role.is_server()
     }
 
     /// Whether this server leads and holds its lease. If so, its state includes everything that was ever acknowledged.
     /// Never waits.
     pub fn leads(&self) -> bool {
-        self.consensus().is_some_and(|consensus| consensus.check_lease().is_ok())
+        self.0.role.leads()
     }
 
-    /// The format in which requests are sent: one that all servers can read.
-    pub(crate) fn format(&self) -> Format {
-        match (self.consensus(), self.peers()) {
-            (None, Some(peers)) => peers.format().min(self.inner.format_newest),
-            _ => self.published().format(),
+    /// This node's view of itself and the cluster.
+    pub fn status(&self) -> Status {
+        self.0.status()
+    }
+
+    /// Watches for leadership changes. `None` on a client agent, which does not know.
+    pub fn leadership(&self) -> Option<LeadershipWatch> {
+        Some(self.0.role.server()?.leadership())
+    }
+
+    /// The overall health of the servers. Only the leader knows it.
+    pub fn cluster_health(&self) -> Option<ClusterHealth> {
+        self.leads().then(|| ClusterHealth::of(&self.0.leader.servers_health()))
+    }
+
+    /// How long ago this server was last sure who leads; zero on a leader. `None` if it never was, and on client
+    /// agents.
+    pub fn last_contact(&self) -> Option<Duration> {
+        self.0.role.server()?.consensus.since_contact()
+    }
+
+    /// Whether this server leads with a majority behind it, or has heard from such a leader within the election
+    /// timeout. Never waits.
+    pub fn is_in_touch(&self) -> bool {
+        self.0.role.server().is_some_and(|server| server.is_in_touch())
+    }
+
+    /// How many members the pool has now, this one included.
+    pub fn members_alive(&self) -> usize {
+        self.0.pool.members_alive()
+    }
+
+    /// What the server registers about itself when it leads.
+    pub fn registration(&self) -> Arc<Registration> {
+        self.0.leader.registration()
+    }
+
+    /// Changes what the server registers about itself. The node's name and id can't change.
+    pub fn set_registration(&self, registration: Registration) {
+        self.0.leader.set_registration(registration);
+    }
+
+    /// Sets what answers [`ask_controller`](Self::ask_controller) while this server leads. The reference is weak,
+    /// because a controller holds its node.
+    pub fn set_controller(&self, controller: Weak<dyn Controller>) {
+        self.0.leader.set_controller(controller);
+    }
+
+    /// Delivers the user events that target this agent to `receiver`. Call this once. Until then, events are buffered
+    /// while there is room.
+    pub fn receive_events(&self, receiver: Arc<dyn EventReceiver>) {
+        self.0.pool.receive_events(receiver);
+    }
+
+    /// Writes the first membership of a new cluster. All of its first members may do so, as long as they list the same
+    /// members.
+    pub async fn form(&self, members: BTreeMap<NodeId, Member>) -> Result<(), BootstrapError> {
+        self.0.role.server().ok_or(BootstrapError::NotIncluded)?.consensus.bootstrap(members).await
+    }
+
+    /// If this server is the leader, transfers leadership before it stops, so that clients hardly notice.
+    pub async fn hand_over(&self) {
+        if let Some(server) = self.0.role.server() {
+            server.hand_over().await;
         }
     }
 
-    pub(crate) fn restore_step_bytes(&self) -> usize {
-        self.inner.restore_step_bytes
+    /// Stops participating in consensus and releases the data directory.
+    pub async fn shutdown(&self) {
+        if let Some(server) = self.0.role.server() {
+            server.consensus.shutdown().await;
+        }
     }
 
-    pub(crate) fn interrupted_restore(&self) -> Option<Uuid> {
-        self.inner.interrupted_restore
+    /// Waits until the node has stopped for good, and returns the reason. A client agent never does.
+    pub async fn stopped(&self) -> String {
+        match self.0.role.server() {
+            Some(server) => server.stopped().await,
+            None => std::future::pending().await,
+        }
+    }
+}
+
+/// For the simulator.
+#[cfg(feature = "sabotage")]
+impl Handle {
+    /// The newest membership that this server has, and after it those that it is about to write. Empty for a client
+    /// agent.
+    pub fn memberships(&self) -> Vec<Arc<quorate_consensus::Membership>> {
+        self.0.role.server().map(|server| server.consensus.memberships()).unwrap_or_default()
     }
 
-    pub(crate) fn tombstone_ttl(&self) -> Duration {
-        self.inner.tombstone_ttl
+    /// This server's internals, with its log from this index on. `None` for a client agent, and if the disk fails.
+    pub fn inside(&self, from: u64) -> Option<crate::server::Inside> {
+        self.0.role.server()?.inside(from)
     }
 }

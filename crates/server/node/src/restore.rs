@@ -4,17 +4,15 @@ use std::collections::BTreeMap;
 use std::net::IpAddr;
 use std::time::Duration;
 
+use quorate_protocol::archive::{ArchiveError, ArchiveReader, Next, RECORD_BYTES, RESTORE_BYTES_MAX};
+use quorate_protocol::codec::{self, FORMAT_NEWEST, Format};
+use quorate_protocol::{Body, Caller, Proposal, Refusal, Reply, Request, RestoreError};
 use quorate_state::{AclEntry, Index, Operation, Record, Response, RestoreStep};
 use tokio::time::Instant;
 use uuid::Uuid;
 
-use crate::archive::{ArchiveError, ArchiveReader, Next, RECORD_BYTES, RESTORE_BYTES_MAX};
-use crate::caller::Caller;
-use crate::codec::{self, FORMAT_NEWEST, Format};
-use crate::error::{Refusal, RestoreError};
 use crate::handle::Handle;
-use crate::prepared::Templates;
-use crate::request::{Body, Proposal, Reply, Request};
+use crate::reads::Templates;
 
 /// A restore takes a step at least this often while its client sends anything. That is well before the leader considers
 /// it abandoned.
@@ -151,11 +149,13 @@ impl Reading {
 }
 
 impl Restore {
-    pub(crate) fn new(handle: Handle, caller: Caller, client: Option<IpAddr>) -> Self {
-        let id = handle.host().random.uuid();
-        Self {
+    /// Starts replacing the state of a datacenter with an archive that arrives in pieces.
+    pub fn begin(node: &Handle, datacenter: &str, caller: Caller, client: Option<IpAddr>) -> Result<Self, Refusal> {
+        node.check_datacenter(datacenter)?;
+        let id = node.host().random.uuid();
+        Ok(Self {
             client,
-            handle,
+            handle: node.clone(),
             caller,
             id,
             reading: Reading::default(),
@@ -164,7 +164,7 @@ impl Restore {
             started: Instant::now(),
             stepped: Instant::now(),
             is_begun: false,
-        }
+        })
     }
 
     /// Takes the next bytes of the archive.
@@ -185,8 +185,8 @@ impl Restore {
         self.take_step().await?;
         self.propose(RestoreStep::Commit { id: self.id, steps: self.steps }).await?;
         self.is_begun = false;
-        self.handle.metrics().restores.increment();
-        self.handle.metrics().restore_time.record_duration(self.started.elapsed());
+        self.handle.0.store.metrics.restores.increment();
+        self.handle.0.store.metrics.restore_time.record_duration(self.started.elapsed());
         Ok(std::mem::take(&mut self.reading.restored))
     }
 
@@ -194,7 +194,7 @@ impl Restore {
     async fn read_on(&mut self) -> Result<(), RestoreError> {
         loop {
             let mut reading = std::mem::take(&mut self.reading);
-            let step_bytes = self.handle.restore_step_bytes();
+            let step_bytes = self.handle.0.restore_step_bytes;
             let read = move || {
                 let stopped = reading.read_on(step_bytes);
                 (reading, stopped)
@@ -215,7 +215,7 @@ impl Restore {
 
     /// Takes a step with the records so far, which may be none.
     async fn take_step(&mut self) -> Result<(), RestoreError> {
-        self.reading.leave_out_since(self.handle.format());
+        self.reading.leave_out_since(self.handle.0.role.router().route().format());
         let records = std::mem::take(&mut self.reading.step);
         let bytes = std::mem::take(&mut self.reading.step_bytes);
         self.bytes += bytes as u64;
@@ -257,19 +257,6 @@ async fn propose(node: &Handle, caller: Caller, step: RestoreStep) -> Result<(),
     match node.serve(request).await.reply().await? {
         Reply::Written(Response::Refused(refusal)) => Err(RestoreError::Refused(refusal.to_string())),
         _ => Ok(()),
-    }
-}
-
-impl Handle {
-    /// Starts replacing the state of a datacenter with an archive that arrives in pieces.
-    pub fn restore_archive(
-        &self,
-        datacenter: &str,
-        caller: Caller,
-        client: Option<IpAddr>,
-    ) -> Result<Restore, Refusal> {
-        self.check_datacenter(datacenter)?;
-        Ok(Restore::new(self.clone(), caller, client))
     }
 }
 

@@ -5,9 +5,8 @@ use std::sync::atomic::{AtomicU64, Ordering};
 use std::time::Duration;
 
 use quorate_consensus::{AppendEntries, Application, Consensus, NodeId, Payload, Rpc, RpcError, RpcReply, VoteReply};
+use quorate_protocol::codec;
 use quorate_state::{Changes, Command, KeyOperation, KeyVerb, Operation, SessionReference, State, Topic};
-
-use crate::codec;
 
 /// The ways in which nodes can be broken.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]

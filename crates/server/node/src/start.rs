@@ -1,19 +1,29 @@
-//! Starts a node: the handle, and the tasks that run with it.
+//! Starts a node: its parts, and the tasks that run with it.
 
 use std::sync::Arc;
+use std::time::Duration;
 
 use quorate_base::Host;
 use quorate_consensus::{
     BootstrapError, BoxFuture, Member, NodeId, Rpc, RpcReply, StartError, Transport, TransportError,
 };
-
 use quorate_state::Registration;
 
-use crate::application::Replicated;
+use crate::acl::{Acl, AclWriter};
+use crate::ca::Ca;
+use crate::client::Client;
 use crate::config::Config;
 use crate::handle::Handle;
-use crate::leader::{self, Duty};
-use crate::lost_leader;
+use crate::leader::{Duty, LeaderState, run_duties};
+use crate::local::Local;
+use crate::node::Node;
+use crate::pool::Pool;
+use crate::reads::{AnswerCache, Parked, Reads, end_waits_when_lost};
+use crate::role::Role;
+use crate::server::Server;
+use crate::store::Store;
+use crate::workers::Workers;
+use crate::writes::Writes;
 
 impl Handle {
     /// Starts a node: it reads its data directory, takes part in consensus and, while it leads, runs a leader's duties:
@@ -24,8 +34,14 @@ impl Handle {
         host: Host,
         transport: Arc<dyn Transport>,
     ) -> Result<Self, StartError> {
-        let application = |shared| Replicated::new(host.clone(), shared);
-        Ok(Self::launch(config, host.clone(), transport, application).await?.with_duties(duties))
+        let node = assemble(config, host.clone(), transport).await?;
+        if let Some(server) = node.role.server() {
+            let (acl, gossip) = (node.acl.clone(), node.pool.gossip.clone());
+            host.spawn(run_duties(node.leader.clone(), server.clone(), acl, gossip, node.parked.clone(), duties));
+            host.spawn(end_waits_when_lost(Arc::downgrade(server), node.parked.clone()));
+            host.spawn(Server::catch_up(Arc::downgrade(server)));
+        }
+        Ok(Self(Arc::new(node)))
     }
 
     /// Starts a server that is a cluster of its own and talks to no other node. For tests, and for programs that want a
@@ -41,16 +57,71 @@ impl Handle {
             Err(error) => Err(StartError::Raft(error.to_string())),
         }
     }
+}
 
-    /// The same node, which also runs a leader's duties while it leads.
-    fn with_duties(self, duties: Vec<Arc<dyn Duty>>) -> Self {
-        if let Some(consensus) = self.consensus() {
-            self.host().spawn(leader::run(self.clone(), consensus.clone(), duties));
-            self.host().spawn(lost_leader::watch(self.downgrade()));
-            self.host().spawn(Self::catch_up(self.downgrade()));
+/// Builds the parts, each from those before it.
+async fn assemble(config: Config, host: Host, transport: Arc<dyn Transport>) -> Result<Node, StartError> {
+    let links = config.links();
+    let Config { id, name, datacenter, format_newest, gossip, metrics, autopilot, .. } = config;
+    let local = Arc::new(Local { host: host.clone(), id, name, datacenter, format_newest });
+    let store = Arc::new(Store::new(config.watches_max, &metrics));
+    let workers = Arc::new(Workers::new(host, config.account.clone()));
+    let role = match config.consensus {
+        Some(settings) => {
+            let settings = quorate_consensus::Config { metrics, id, ..settings };
+            Role::Server(Server::start(settings, local.clone(), store.clone(), transport, links, gossip.clone()).await?)
         }
-        self
-    }
+        None => Role::Client(Client::start(
+            local.clone(),
+            store.clone(),
+            workers.clone(),
+            links,
+            config.request_rate,
+            &metrics,
+        )),
+    };
+    let acl = Acl::new(
+        local.clone(),
+        store.clone(),
+        workers.clone(),
+        role.clone(),
+        gossip.clone(),
+        config.acl,
+        config.tokens,
+    );
+    let (acl, parked) = (Arc::new(acl), Arc::new(Parked::new(config.parked_max, config.account)));
+    let (base, cache) =
+        ((local.clone(), store.clone(), workers.clone()), AnswerCache::new(config.kept_answer_bytes_max));
+    let reads = Reads::new(base, role.clone(), acl.clone(), parked.clone(), cache, autopilot.clone());
+    let writes = Writes { store: store.clone(), workers: workers.clone(), role: role.clone(), acl: acl.clone() };
+    let ca = Ca {
+        local: local.clone(),
+        store: store.clone(),
+        workers: workers.clone(),
+        role: role.clone(),
+        acl: acl.clone(),
+        gossip: gossip.clone(),
+        issuing: config.issuing,
+    };
+    let tombstone_ttl = Duration::from_millis(config.tombstone_ttl_ms);
+    let leader =
+        LeaderState::new(local.clone(), store.clone(), role.clone(), config.registration, autopilot, tombstone_ttl);
+    let pool = Pool::new(local.clone(), store.clone(), workers.clone(), acl.clone(), parked.clone(), gossip);
+    Ok(Node {
+        acl_writer: AclWriter::new(acl.clone(), config.web),
+        reads: Arc::new(reads),
+        leader: Arc::new(leader),
+        pool: Arc::new(pool),
+        restore_step_bytes: config.restore_step_bytes,
+        local,
+        store,
+        workers,
+        role,
+        acl,
+        parked,
+        writes,
+        ca,
+    })
 }
 
 /// The transport for a server without peers.

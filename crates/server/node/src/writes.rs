@@ -1,87 +1,70 @@
-//! Commits operations. Only the leader can.
+//! Writes by clients: single operations, transactions, and the renewal of sessions.
 
-use quorate_consensus::{Command as Proposal, Consensus, NodeId, Role};
-use quorate_state::{Command, Operation, Refusal, Response};
-use tokio::time::Instant;
+use std::sync::Arc;
 
-use crate::application::Replicated;
-use crate::clocks::Clocks;
-use crate::codec;
-use crate::error::ProposeError;
-use crate::handle::Handle;
+use quorate_protocol::{Consistency, Proposal, Refusal, Rights, Txn, TxnAnswer, unexpected};
+use quorate_state::{Response, Session, SessionId};
 
-/// The leader's time. It is only valid in its term.
-pub(crate) struct Timestamp {
-    term: u64,
-    pub(crate) now_ms: u64,
+use crate::acl::Acl;
+use crate::role::Role;
+use crate::route::LeaderWait;
+use crate::store::Store;
+use crate::workers::Workers;
+
+/// Carries out writes that were admitted. Unless this node leads, they are refused, and the error names the node to ask.
+pub(crate) struct Writes {
+    pub(crate) store: Arc<Store>,
+    pub(crate) workers: Arc<Workers>,
+    pub(crate) role: Role,
+    pub(crate) acl: Arc<Acl>,
 }
 
-impl Handle {
-    /// Commits and applies an operation, and returns the state's response. If there is no leader, waits a little for
-    /// one.
-    pub(crate) async fn commit(&self, operation: &Operation, term: Option<u64>) -> Result<Response, ProposeError> {
-        let metrics = self.metrics();
-        metrics.proposals.increment();
-        let started = Instant::now();
-        let deadline = self.patience(started);
-        let response = loop {
-            // Each attempt gets a new timestamp, or the waiting time would shorten the deadlines that the command sets.
-            match self.propose_once(operation, term).await {
-                Err(ProposeError::NotLeader { leader: None }) if Instant::now() < deadline => {
-                    self.next_try(deadline).await;
-                }
-                applied => break applied?,
-            }
-        };
-        metrics.commit_time.record_duration(started.elapsed());
-        Ok(response)
-    }
-
-    async fn propose_once(&self, operation: &Operation, term: Option<u64>) -> Result<Response, ProposeError> {
-        let Some(consensus) = self.consensus() else {
-            return Err(ProposeError::NotLeader { leader: self.server_to_ask() });
-        };
-        let Timestamp { term: stamped_in, now_ms } = self.timestamp(consensus)?;
-        let bytes = match codec::encode_operation(now_ms, operation, self.published().format()) {
-            Ok(bytes) => bytes,
-            Err(error) => return Ok(Response::Refused(Refusal::Invalid(error.to_string()))),
-        };
-        // This server applies the original command; only the others decode it.
-        let command = Proposal::with_bytes(Command { now_ms, operation: operation.clone() }, bytes);
-        match consensus.propose_in_term(command, term.unwrap_or(stamped_in)).await {
-            // This server was elected again meanwhile. The command needs a timestamp of the new term.
-            Err(ProposeError::NotLeader { leader: Some((id, _)) }) if id == self.id() && term.is_none() => {
-                Err(ProposeError::NotLeader { leader: None })
-            }
-            applied => Ok(applied?.response),
+impl Writes {
+    pub(crate) async fn propose(
+        &self,
+        rights: &Rights,
+        proposal: &Proposal,
+        wait: LeaderWait,
+    ) -> Result<Response, Refusal> {
+        match self.acl.without_effect(rights, &proposal.operation, wait).await? {
+            Some(response) => Ok(response),
+            None => Ok(self.role.commit(&proposal.operation, proposal.term, wait).await?),
         }
     }
 
-    /// The timestamp for a command proposed now. Only a leader can provide one: with any other, a lock delay could end
-    /// too early. A leader that has yet to apply an entry of its own term counts as none.
-    pub(crate) fn timestamp(&self, consensus: &Consensus<Replicated>) -> Result<Timestamp, ProposeError> {
-        let term = {
-            let status = consensus.status();
-            let status = status.borrow();
-            if status.role == Role::Stopped {
-                // Consensus refuses the proposal itself, with the reason.
-                return Ok(Timestamp { term: status.term, now_ms: 0 });
+    /// The deadlines of sessions are only in the leader's memory, so this takes no entry in the log.
+    pub(crate) async fn renew(&self, id: SessionId, wait: LeaderWait) -> Result<Option<Arc<Session>>, Refusal> {
+        self.role.lead(wait).await?;
+        Ok(self.store.renew_session(id))
+    }
+
+    /// A transaction that only reads doesn't go through the log.
+    pub(crate) async fn transact(&self, rights: &Rights, txn: &Txn, wait: LeaderWait) -> Result<TxnAnswer, Refusal> {
+        let denied = self.acl.denied_steps(rights, &txn.operations);
+        if !denied.is_empty() {
+            return Ok(txn.denied(denied, &self.store.published()));
+        }
+        if !txn.writes {
+            let freshness = self.role.ready(txn.consistency, wait).await?;
+            if !txn.may_read_much() {
+                return Ok(txn.read(&self.store.published(), freshness));
             }
-            if status.role != Role::Leader {
-                let leader = status.leader.filter(|leader| *leader != status.id);
-                let known = |id: NodeId| Some((id, status.members.members.get(&id)?.clone()));
-                return Err(ProposeError::NotLeader { leader: leader.and_then(known) });
+            // Trees may be large, and their size is not known in advance.
+            let (store, txn) = (self.store.clone(), txn.clone());
+            return self.workers.run(move || txn.read(&store.snapshot(), freshness)).await;
+        }
+        if !txn.is_understood() || txn.may_read_much() {
+            self.role.ready(Consistency::Default, wait).await?;
+            let (store, txn) = (self.store.clone(), txn.clone());
+            let errors = self.workers.run(move || txn.errors_before(&store.snapshot())).await?;
+            if !errors.is_empty() {
+                return Ok(TxnAnswer::new(Err(errors), None));
             }
-            status.term
-        };
-        let is_ready = consensus.applied_now().is_some_and(|applied| applied.term == term);
-        let state_ms = is_ready.then(|| self.published().clock_ms());
-        let clocks = Clocks { monotonic: Instant::now(), wall_ms: self.host().wall.now_ms(), state_ms };
-        let Some(now_ms) = self.shared().clock.now_ms(term, clocks) else {
-            // If all disks are full, the term's first entry is never committed, and the client should learn why.
-            consensus.check_room()?;
-            return Err(ProposeError::NotLeader { leader: None });
-        };
-        Ok(Timestamp { term, now_ms })
+        }
+        match self.role.commit(&txn.to_operation(), None, wait).await? {
+            Response::Txn(outcome) => Ok(TxnAnswer::new(outcome, None)),
+            Response::Refused(refusal) => Err(Refusal::Other(refusal.to_string())),
+            other => Err(unexpected(&other)),
+        }
     }
 }

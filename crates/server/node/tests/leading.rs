@@ -180,7 +180,7 @@ fn archive_of(records: &[Record]) -> Vec<u8> {
 async fn start_and_restore(records: &[Record]) -> Handle {
     let node = start(Vec::new(), FORMAT_NEWEST).await;
     until(&node, "it has registered itself", |state| state.node("n1").is_some()).await;
-    let mut restore = node.restore_archive("", Caller::anonymous(), None).unwrap();
+    let mut restore = quorate_node::Restore::begin(&node, "", Caller::anonymous(), None).unwrap();
     restore.feed(&archive_of(records)).await.unwrap();
     assert_eq!(restore.finish().await.unwrap().index, 900);
     node
@@ -229,7 +229,7 @@ async fn a_restore_may_exceed_the_share_of_a_client_that_also_watches() {
     let client = Some([127, 0, 0, 1].into());
     let _watch = node.wait_place(client).unwrap();
     let record = |number| Record::Node(Arc::new(Node { name: format!("node-{number}"), ..Node::default() }));
-    let mut restore = node.restore_archive("", Caller::anonymous(), client).unwrap();
+    let mut restore = quorate_node::Restore::begin(&node, "", Caller::anonymous(), client).unwrap();
     restore.feed(&archive_of(&(0..2_000).map(record).collect::<Vec<_>>())).await.unwrap();
     restore.finish().await.unwrap();
 }

@@ -33,7 +33,7 @@ pub async fn interrupt_restores(mut router: Router) {
 async fn interrupt_one(node: Handle, mut random: fastrand::Rng) -> Option<()> {
     let archive = save(&node, Consistency::STALE).await?;
     let part = &archive[..random.usize(..archive.len().max(1))];
-    let mut restore = node.restore_archive("", management(), None).ok()?;
+    let mut restore = quorate_node::Restore::begin(&node, "", management(), None).ok()?;
     for piece in part.chunks(random.usize(1_000..100_000)) {
         restore.feed(piece).await.ok()?;
     }
@@ -101,7 +101,7 @@ async fn undo(node: Handle) -> Option<Restored> {
     }
     let later = new_token(&node).await?;
     noted(node.propose(change(KeyVerb::Set(KeyValue { value: Box::default(), flags: 0 }))).await)?;
-    let mut restore = noted(node.restore_archive("", management(), None))?;
+    let mut restore = noted(quorate_node::Restore::begin(&node, "", management(), None))?;
     noted(restore.feed(&archive).await)?;
     noted(restore.finish().await)?;
     Some(saved.zip(later).map(|(saved, later)| [saved, later].map(|token| Caller::with_token(&token.secret.exposed))))

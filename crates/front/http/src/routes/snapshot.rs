@@ -61,7 +61,8 @@ async fn pass_on(
 }
 
 async fn restore(mut call: Call) -> Result<Outcome, Refused> {
-    let mut restore = call.server.node.restore_archive(&call.parameters.first("dc"), call.caller(), call.peer)?;
+    let mut restore =
+        quorate_node::Restore::begin(&call.server.node, &call.parameters.first("dc"), call.caller(), call.peer)?;
     let mut pace = Pace::of_archive(call.server.settings.stall_timeout);
     while let Some(piece) = pace.next_piece(&mut call.body).await? {
         let arrived = tokio::time::Instant::now();

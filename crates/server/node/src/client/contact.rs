@@ -7,9 +7,8 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use arc_swap::ArcSwapOption;
+use quorate_protocol::{Consistency, Freshness};
 use tokio::time::Instant;
-
-use crate::freshness::{Consistency, Freshness};
 
 /// How long the agent may take to notice that a server is down or has lost the leader. Callers that need a tighter
 /// staleness bound get their answer from a server.

@@ -4,9 +4,8 @@ use std::collections::HashMap;
 use std::sync::atomic::{AtomicBool, Ordering};
 use std::sync::{Arc, Mutex, PoisonError};
 
+use quorate_protocol::Caller;
 use tokio::sync::watch;
-
-use crate::caller::Caller;
 
 type Table = Arc<Mutex<HashMap<Caller, watch::Sender<()>>>>;
 

@@ -1,75 +1,105 @@
-//! What a client agent has instead of a state: cached copies of requested data (`views`), its outstanding blocking
-//! queries (`waits`), the indices of recent answers (`marks`), and whether servers are responding (`contact`).
-//! [`client_answers`](crate::client_answers) uses them.
+//! A client agent: a node without a state, which asks servers.
+//!
+//! Most requests are simply forwarded (`route`). Two kinds of questions are not:
+//! - blocking queries. Identical ones share a single query to a server (`sharing`, `waits`);
+//! - those about services and nodes that may be answered from an older state. The agent keeps a copy of what it was
+//!   asked for (`views`) and has servers report changes (`follow`). DNS is answered from there, too.
+//!
+//! `contact` knows whether servers are responding.
 
 mod contact;
+mod follow;
 mod lookups;
-mod marks;
 mod rate;
+mod route;
+mod sharing;
 mod views;
 mod waits;
 
-use quorate_base::Host;
+use std::sync::Arc;
+
 use quorate_base::host::Task;
-use quorate_base::metrics::{Counter, Registry};
+use quorate_base::metrics::Registry;
+use quorate_protocol::{ProposeError, ReadError};
 use tokio::sync::mpsc;
+use tokio::time::Instant;
 
-use crate::error::Refusal;
-use contact::Contact;
-use lookups::Lookups;
-use marks::Marks;
-use rate::Throttle;
-use views::Views;
-use waits::Waits;
-
-pub use rate::RequestRate;
-pub use views::Subject;
+use self::contact::Contact;
+use self::lookups::Lookups;
+pub use self::rate::RequestRate;
+use self::route::ToServers;
+pub use self::views::Subject;
 #[cfg(test)]
-pub(crate) use views::VIEWS_MAX;
-pub(crate) use views::{Known, Part, Sight, Use};
-pub(crate) use waits::{Answer, Key};
+pub(crate) use self::views::VIEWS_MAX;
+use self::views::Views;
+pub(crate) use self::views::{Known, Part, Sight};
+use self::waits::Waits;
+use crate::local::Local;
+use crate::route::{LeaderWait, Links, Marks, Route as _, Router, next_try};
+use crate::store::Store;
+use crate::workers::Workers;
 
 /// See the module's description.
 pub(crate) struct Client {
-    pub(crate) contact: Contact,
-    pub(crate) marks: Marks,
+    store: Arc<Store>,
+    workers: Arc<Workers>,
+    route: Arc<ToServers>,
+    pub(crate) router: Arc<Router>,
     pub(crate) waits: Waits,
     pub(crate) views: Views,
     pub(crate) lookups: Lookups,
-    throttle: Option<Throttle>,
-    /// Requests refused by the throttle.
-    throttled: Counter,
     /// Spawns tasks on the node's runtime regardless of the calling thread, because the DNS runtime may stop first.
     tasks: mpsc::UnboundedSender<Task>,
 }
 
 impl Client {
-    /// For a client agent that starts on the current runtime.
-    pub(crate) fn new(host: &Host, rate: Option<RequestRate>, registry: &Registry) -> Self {
+    /// Starts a client agent on the current runtime.
+    pub(crate) fn start(
+        local: Arc<Local>,
+        store: Arc<Store>,
+        workers: Arc<Workers>,
+        links: Links,
+        rate: Option<RequestRate>,
+        registry: &Registry,
+    ) -> Arc<Self> {
         // Each task is short, or belongs to a view, whose number is limited.
         let (tasks, mut wanted) = mpsc::unbounded_channel::<Task>();
-        let there = host.clone();
-        host.spawn(async move {
+        let host = local.host.clone();
+        local.host.spawn(async move {
             while let Some(task) = wanted.recv().await {
-                there.spawn(task);
+                host.spawn(task);
             }
         });
-        let throttle = rate.map(Throttle::new);
-        Self {
-            contact: Contact::default(),
-            marks: Marks::default(),
-            waits: Waits::default(),
-            views: Views::default(),
-            lookups: Lookups::default(),
-            throttle,
-            throttled: registry.counter("consul.client.rpc.exceeded"),
-            tasks,
-        }
+        let (route, outages) = ToServers::new(links.peers.clone(), local.format_newest, rate, registry);
+        let router = Arc::new(Router::new(local.clone(), route.clone(), links));
+        local.host.spawn(route::reconnect(Arc::downgrade(&route), Arc::downgrade(&router), outages));
+        let (waits, views, lookups) = Default::default();
+        Arc::new(Self { store, workers, route, router, waits, views, lookups, tasks })
     }
 
-    /// Whether one more request may be sent to a server now.
-    pub(crate) fn admit(&self) -> Result<(), Refusal> {
-        self.throttle.as_ref().map_or(Ok(()), Throttle::admit).inspect_err(|_| self.throttled.increment())
+    pub(crate) fn contact(&self) -> &Contact {
+        &self.route.contact
+    }
+
+    pub(crate) fn marks(&self) -> &Marks {
+        &self.route.marks
+    }
+
+    /// The error for a read that this agent can't answer. It names a server to ask, if there is one.
+    pub(crate) fn no_state(&self) -> ReadError {
+        self.route.no_state()
+    }
+
+    /// The same for a write, which waits a little for a server to be found.
+    pub(crate) async fn not_leader(&self, wait: LeaderWait) -> ProposeError {
+        self.store.metrics.proposals.increment();
+        let deadline = self.router.deadline(Instant::now(), wait);
+        loop {
+            match self.route.target() {
+                None if Instant::now() < deadline => next_try(deadline).await,
+                leader => return ProposeError::NotLeader { leader },
+            }
+        }
     }
 
     pub(crate) fn spawn(&self, task: impl Future<Output = ()> + Send + 'static) {

@@ -2,9 +2,8 @@
 
 use std::sync::{Mutex, PoisonError};
 
+use quorate_protocol::Refusal;
 use tokio::time::Instant;
-
-use crate::error::Refusal;
 
 /// A rate of requests, with room for bursts.
 #[derive(Clone, Copy, Debug, PartialEq)]

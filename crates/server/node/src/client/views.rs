@@ -10,13 +10,11 @@ use std::sync::atomic::{AtomicBool, AtomicU64, Ordering};
 use std::sync::{Arc, Mutex, PoisonError};
 
 use arc_swap::ArcSwap;
+use quorate_protocol::{Answer, FilterText, HealthQuestion, Indexed, NodeMeta, Question, Rights, Tags};
 use quorate_state::{Changes, Index, Record, State, Topic, fold};
 use tokio::sync::Notify;
 
-use crate::asked::Asked;
-use crate::question::{Answer, FilterText, HealthQuestion, Indexed, NodeMeta, Question, Tags};
-use crate::rights::Rights;
-use crate::watch::WatchTable;
+use crate::store::watch::WatchTable;
 
 /// The maximum number of views. Each has a blocking query parked on a server.
 pub(crate) const VIEWS_MAX: usize = 1_024;
@@ -88,9 +86,9 @@ pub(crate) struct Sight {
 
 impl Sight {
     /// The view needed to answer a question, if a view can answer it.
-    pub(crate) fn of(asked: &Asked) -> Option<Self> {
-        match &asked.question {
-            Question::Health(it) => Some(Self { rights: asked.rights.clone(), subject: Subject::service(&it.service) }),
+    pub(crate) fn of(rights: &Rights, question: &Question) -> Option<Self> {
+        match question {
+            Question::Health(it) => Some(Self { rights: rights.clone(), subject: Subject::service(&it.service) }),
             _ => None,
         }
     }

@@ -10,11 +10,8 @@ use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
 
 use futures_util::FutureExt as _;
 use futures_util::future::{BoxFuture, Shared, WeakShared};
+use quorate_protocol::{Answered, Ask, Caller, Refusal};
 use tokio::sync::watch;
-
-use crate::caller::Caller;
-use crate::error::Refusal;
-use crate::request::{Answered, Ask};
 
 /// The caller and its question. Waits are equal if they wait for the same change.
 pub(crate) type Key = (Caller, Ask);

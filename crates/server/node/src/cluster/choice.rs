@@ -8,7 +8,7 @@ use quorate_consensus::NodeId;
 use tokio::time::Instant;
 
 use crate::members::{Presence, Server};
-use crate::peers::Fault;
+use crate::route::Fault;
 
 /// How long a failed server is deprioritized.
 const AVOIDED_FOR: Duration = Duration::from_secs(5);

@@ -9,17 +9,18 @@ use quorate_consensus::wire;
 use quorate_peer::{CallStream, Handler, Peer, Refusal, Registrar, Request, Role};
 use uuid::Uuid;
 
-use super::founding::Founding;
+use super::bootstrap::Founding;
+use super::connections::{ARCHIVE, CONSENSUS, FOUND, REQUEST, with_length};
 use super::identity::ClusterId;
 use super::registrar::Issuer;
-use super::ways::{ARCHIVE, CONSENSUS, FOUND, REQUEST, with_length};
-use crate::forward::Asker;
-use crate::handle::Handle;
+use crate::node::{Asker, Node, serve_archive, serve_bytes};
+use crate::server::Server;
 
 /// The context needed to handle calls from other nodes.
 #[derive(Clone)]
 pub(super) struct Incoming {
-    pub(super) node: Handle,
+    pub(super) node: Arc<Node>,
+    pub(super) server: Arc<Server>,
     pub(super) cluster: Arc<ClusterId>,
     pub(super) founding: Arc<Founding>,
 }
@@ -30,7 +31,7 @@ impl Handler for Incoming {
         async move {
             match request.kind {
                 CONSENSUS => this.take_part(&request).await,
-                REQUEST => Ok(this.node.serve_bytes(&request.body, asker(&request.from)).await),
+                REQUEST => Ok(serve_bytes(&this.node, &request.body, asker(&request.from)).await),
                 FOUND => this.agree(&request),
                 kind => Err(Refusal::Refused(format!(
                     "calls of kind {kind} are unknown here; run one release on all nodes"
@@ -49,7 +50,7 @@ impl Handler for Incoming {
                     "streams of kind {kind} are unknown here; run one release on all nodes"
                 )));
             }
-            let (head, archive) = node.serve_archive(&request.body, asker(&request.from)).await;
+            let (head, archive) = serve_archive(&node, &request.body, asker(&request.from)).await;
             let gone = |_| Refusal::Unanswered("the node that asked is gone".to_owned());
             stream.send(with_length(&head)).await.map_err(gone)?;
             let Some(mut archive) = archive else { return Ok(()) };
@@ -62,7 +63,7 @@ impl Handler for Incoming {
     }
 
     fn registrar(&self) -> Option<Arc<dyn Registrar>> {
-        self.node.issuing()?;
+        self.node.ca.issuing.as_ref()?;
         Some(Arc::new(Issuer(self.node.clone())))
     }
 }
@@ -77,7 +78,7 @@ impl Incoming {
         };
         self.cluster.join(cluster).await.map_err(Refusal::Refused)?;
         let rpc = wire::decode_request(&request.body).map_err(|error| Refusal::Refused(error.to_string()))?;
-        Ok(wire::encode_reply(&self.node.handle_rpc(from.id, rpc).await))
+        Ok(wire::encode_reply(&self.server.handle_rpc(from.id, rpc).await))
     }
 
     /// Answers a new server that proposes founders: one byte, 1 for yes.
@@ -88,7 +89,7 @@ impl Incoming {
             return Err(Refusal::Refused("a list of founders that can't be read".to_owned()));
         }
         let founders: Vec<Uuid> = ids.iter().map(|id| Uuid::from_bytes(*id)).collect();
-        Ok(vec![self.founding.agree(&self.node, &founders).into()].into())
+        Ok(vec![self.founding.agree(&self.server, &founders).into()].into())
     }
 }
 

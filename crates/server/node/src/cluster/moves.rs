@@ -4,7 +4,7 @@
 //! would cut a healthy server off, and two such claims would cost the quorum. So a claim counts only after a handshake
 //! shows that the server is at the new address, and a second one that it is no longer at the old one.
 
-use std::sync::Arc;
+use std::sync::{Arc, Weak};
 use std::time::Duration;
 
 use futures_util::StreamExt as _;
@@ -13,9 +13,9 @@ use quorate_peer::Target;
 use tokio::time::timeout;
 use tracing::{info, warn};
 
-use super::ways::Ways;
-use crate::handle::WeakHandle;
+use super::connections::Ways;
 use crate::members::Server;
+use crate::node::Node;
 
 /// How often claims that are not confirmed are checked again. A server may announce itself before it listens.
 const RETRY: Duration = Duration::from_millis(500);
@@ -26,12 +26,12 @@ const EAGER_ROUNDS: u32 = 10;
 const CHECKS_MAX: usize = 16;
 
 /// Checks the claims of gossip, for as long as the node exists.
-pub(super) async fn follow(node: WeakHandle, ways: Arc<Ways>) {
+pub(super) async fn follow(node: Weak<Node>, ways: Arc<Ways>) {
     let (mut servers, mut failed_rounds) = (ways.servers.clone(), 0);
     while let Some(node) = node.upgrade() {
         let claims = servers.borrow_and_update().clone();
         let open = ways.addresses.review(&node, &claims);
-        let is_server = node.is_server();
+        let is_server = node.role.is_server();
         drop(node);
         let checks = futures_util::stream::iter(open).map(|(claim, old)| check(&ways, claim, old));
         let refusals: Vec<_> = checks.buffer_unordered(CHECKS_MAX).filter_map(std::future::ready).collect().await;

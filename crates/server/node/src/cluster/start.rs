@@ -11,22 +11,22 @@ use quorate_base::Host;
 use quorate_consensus::{NodeId, StartError};
 use quorate_gossip::pool::Candidate;
 use quorate_gossip::{Gossip, Owner};
-use quorate_peer::{Endpoint, Identity, Limits, Role, Server, Tls};
+use quorate_peer::{Endpoint, Identity, Limits, Role, Tls};
+use quorate_protocol::{Body, Caller, Govern, Refusal, Request};
 use tokio::sync::{mpsc, watch};
 use uuid::Uuid;
 
-use super::founding::Founding;
+use super::bootstrap::Founding;
+use super::connections::Ways;
 use super::identity::{ClusterId, KeepCluster};
 use super::incoming::Incoming;
-use super::joining::{Joining, NotJoined, join, join_once};
-use super::ways::Ways;
-use super::{elections, moves};
+use super::{coordinates, elections, moves};
 use crate::config::Config;
-use crate::coordinate_tasks;
-use crate::coordinates::CoordinateConfig;
 use crate::handle::Handle;
 use crate::leader::Duty;
 use crate::members::{Own, OwnServer, Presence, Tags, claims, follow_servers, servers};
+use crate::pool::{CoordinateConfig, Joining, NotJoined, join, join_once};
+use crate::server::Server;
 
 /// How long a new server looks for an existing cluster before it helps to form one.
 const FIRST_LOOK: Duration = Duration::from_secs(2);
@@ -88,7 +88,7 @@ pub enum ClusterError {
 /// A node's connections to the others, to be closed when it stops.
 pub struct Cluster {
     gossip: Gossip,
-    server: Option<Server>,
+    listener: Option<quorate_peer::Server>,
     /// Why nobody could be reached, once the attempts are over.
     not_joined: mpsc::Receiver<NotJoined>,
 }
@@ -128,35 +128,36 @@ pub async fn start(
     let founding = Arc::new(Founding::new(&config, id.clone()));
     let node = Handle::start(config, duties, host.clone(), ways.clone()).await?;
 
-    host.spawn(moves::follow(node.downgrade(), ways.clone()));
+    host.spawn(moves::follow(Arc::downgrade(&node.0), ways.clone()));
 
-    let mut server = None;
-    if is_server {
-        let handler = Incoming { node: node.clone(), cluster: id.clone(), founding: founding.clone() };
+    let mut listener = None;
+    if let Some(server) = node.0.role.server() {
+        let handler =
+            Incoming { node: node.0.clone(), server: server.clone(), cluster: id.clone(), founding: founding.clone() };
         let listen = endpoint.listen(cluster.bind, cluster.limits, Arc::new(handler));
-        server = Some(listen.map_err(|error| ClusterError::Listen { address: cluster.bind, error })?);
+        listener = Some(listen.map_err(|error| ClusterError::Listen { address: cluster.bind, error })?);
         host.spawn(announce(own, id, gossip.clone(), endpoint));
         let addresses = [&cluster.join[..], &cluster.retry_join.addresses].concat();
-        host.spawn(found(founding, node.clone(), ways.clone(), gossip.clone(), addresses));
-        host.spawn(coordinate_tasks::write(node.downgrade(), cluster.coordinates.clone()));
-        host.spawn(elections::stay_connected(node.downgrade(), ways.clone()));
-        host.spawn(elections::watch_leaders(node.clone(), ways));
+        host.spawn(found(founding, server.clone(), ways.clone(), gossip.clone(), addresses));
+        host.spawn(coordinates::write(Arc::downgrade(&node.0), cluster.coordinates.clone()));
+        host.spawn(elections::stay_connected(Arc::downgrade(server), ways.clone()));
+        host.spawn(elections::watch_leaders(server.clone(), ways));
     }
     if cluster.coordinates.is_enabled {
-        host.spawn(coordinate_tasks::report(node.downgrade(), cluster.coordinates));
+        host.spawn(coordinates::report(Arc::downgrade(&node.0), cluster.coordinates));
     }
     let not_joined = look_for_others(host, &gossip, node.id(), cluster.join, cluster.retry_join).await?;
-    Ok((node, Cluster { gossip, server, not_joined }))
+    Ok((node, Cluster { gossip, listener, not_joined }))
 }
 
 /// Takes part in forming a cluster, after first contacting nodes that may already belong to one.
-async fn found(founding: Arc<Founding>, node: Handle, ways: Arc<Ways>, gossip: Gossip, addresses: Vec<String>) {
+async fn found(founding: Arc<Founding>, server: Arc<Server>, ways: Arc<Ways>, gossip: Gossip, addresses: Vec<String>) {
     if !addresses.is_empty() {
-        let look = join_once(node.host(), &gossip, &addresses);
+        let look = join_once(&ways.host, &gossip, &addresses);
         // Nodes that don't respond in time are treated as absent.
         let _ = tokio::time::timeout(FIRST_LOOK, look).await;
     }
-    founding.run(node, ways).await;
+    founding.run(server, gossip, ways).await;
 }
 
 fn own(config: &Config, cluster: &ClusterConfig) -> Own {
@@ -247,6 +248,16 @@ impl Owner for Rules {
     }
 }
 
+/// Asks the other servers to remove this one from the cluster, if there are any.
+async fn retire(node: &Handle) -> Result<(), Refusal> {
+    let Some(server) = node.0.role.server() else { return Ok(()) };
+    if server.consensus.status().borrow().members.members.len() < 2 {
+        return Ok(());
+    }
+    server.hand_over().await;
+    node.serve(Request::by(Caller::itself(), Body::Govern(Govern::Remove(node.id())))).await.reply().await.map(drop)
+}
+
 impl Cluster {
     /// Waits until it is clear that nobody can be reached.
     pub async fn not_joined(&mut self) -> NotJoined {
@@ -258,7 +269,7 @@ impl Cluster {
 
     /// Leaves for good, so that the others neither wait for this node nor count on its vote.
     pub async fn leave(&self, node: &Handle, limit: Duration) {
-        match tokio::time::timeout(limit, node.retire()).await {
+        match tokio::time::timeout(limit, retire(node)).await {
             Ok(Ok(())) => {}
             Ok(Err(error)) => {
                 tracing::warn!(%error, "this server is still in the Raft configuration; remove it with quorate operator raft")
@@ -273,8 +284,8 @@ impl Cluster {
     /// Closes all connections. In-flight requests from other nodes get `grace` to finish.
     pub async fn stop(&mut self, grace: Duration) {
         self.gossip.stop().await;
-        if let Some(server) = self.server.take() {
-            server.stop(grace).await;
+        if let Some(listener) = self.listener.take() {
+            listener.stop(grace).await;
         }
     }
 }

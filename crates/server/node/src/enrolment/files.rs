@@ -7,9 +7,8 @@ use std::io;
 use std::path::{Path, PathBuf};
 
 use quorate_base::{Disk, text_file};
+use quorate_protocol::Grant;
 use quorate_state::Secret;
-
-use crate::certificates::Grant;
 
 const CERTIFICATE: &str = "agent.pem";
 const ROOTS: &str = "roots.pem";

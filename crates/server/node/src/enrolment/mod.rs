@@ -15,17 +15,15 @@ use std::time::Duration;
 
 use quorate_base::Host;
 use quorate_peer::{OwnCertificate, Tls};
+use quorate_protocol::{Applicant, AuthorityRequest, Body, Caller, CertificateNames, Grant, Reply, Request, message};
 use quorate_state::{Format, Secret};
 use tokio::time::{Instant, sleep};
 use tracing::{info, warn};
 
 pub use self::files::IssuedFiles;
-use crate::caller::Caller;
-use crate::certificates::{Applicant, AuthorityRequest, CertificateNames, Grant, x509};
+use crate::ca::x509;
 use crate::handle::Handle;
 use crate::members::{Presence, servers};
-use crate::message;
-use crate::request::{Body, Reply, Request};
 
 /// The format in which an agent enrols: the first that can express it. It can't know yet what the servers read.
 const FORMAT_OF_CERTIFICATES: Format = 5;
@@ -152,7 +150,7 @@ impl Enrolment {
             Ok(reply) => return grant(reply),
             Err(refusal) => refusal,
         };
-        let known = node.gossip().map(servers).unwrap_or_default();
+        let known = node.0.pool.gossip.as_ref().map(servers).unwrap_or_default();
         let alive = known.iter().filter(|server| server.presence == Presence::Alive);
         let mut addresses: Vec<String> = alive.map(|server| server.address.to_string()).collect();
         let others: Vec<String> = self.servers.iter().filter(|other| !addresses.contains(other)).cloned().collect();

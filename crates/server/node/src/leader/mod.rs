@@ -1,171 +1,94 @@
-//! What only a leader does: a list of [`Duty`]s, the node's own and those that other crates add ([`Handle::start`]).
-//!
-//! The duties start once the leader's state includes everything committed before, and stop when it is no longer leader.
-//! Whatever they propose is committed in the leader's own term or not at all. So a leader that was deposed but doesn't
-//! know it yet can't interfere with the duties of the next one.
+//! What only the leader does: its `duties`, changes to the servers that operators ask for (`govern`), and messages to the
+//! failover `controller`.
 
-mod acl;
-mod formats;
-mod members;
-mod registration;
-mod restores;
-mod room;
-mod servers;
-mod sessions;
-mod tombstones;
+mod controller;
+mod duties;
+mod govern;
 
-use std::sync::Arc;
+use std::sync::{Arc, Mutex, MutexGuard, PoisonError, Weak};
 use std::time::Duration;
 
-use futures_util::StreamExt as _;
-use futures_util::stream::FuturesUnordered;
-use quorate_base::metrics::Sample;
-use quorate_consensus::{BoxFuture, Consensus, ReadError, Role};
-use quorate_state::{Operation, Response};
-use tokio::time::{Instant, MissedTickBehavior};
-use tracing::{info, warn};
+use quorate_protocol::{ReadError, ServerHealth};
+use quorate_state::{Autopilot, Registration};
+use tokio::sync::watch;
+use uuid::Uuid;
 
-use crate::application::Replicated;
-use crate::error::ProposeError;
-use crate::handle::Handle;
-use crate::watch::Watch;
+pub use self::controller::Controller;
+pub(crate) use self::controller::within_answer_time;
+pub(crate) use self::duties::run as run_duties;
+pub use self::duties::{Duty, Leader};
+use crate::local::Local;
+use crate::role::Role;
+use crate::route::LeaderWait;
+use crate::store::Store;
 
-/// How long a duty waits before it retries a failed proposal.
-const RETRY_DELAY: Duration = Duration::from_secs(1);
-
-/// Something that only the leader does.
-pub trait Duty: Send + Sync + 'static {
-    /// Runs as long as this server leads; the future is dropped when it no longer does. A duty that returns has nothing
-    /// more to do in this term.
-    fn run(&self, leader: Leader) -> BoxFuture<'_, ()>;
+/// What a node keeps for the times when it leads.
+pub(crate) struct LeaderState {
+    local: Arc<Local>,
+    store: Arc<Store>,
+    role: Role,
+    /// What the server registers about itself.
+    registration: watch::Sender<Arc<Registration>>,
+    /// The autopilot configuration to use if the state has none.
+    autopilot: Autopilot,
+    tombstone_ttl: Duration,
+    /// The restore that was unfinished when this server started.
+    interrupted_restore: Option<Uuid>,
+    servers_health: Mutex<Vec<ServerHealth>>,
+    controller: Mutex<Option<Weak<dyn Controller>>>,
 }
 
-/// The current leader, for its duties.
-#[derive(Clone)]
-pub struct Leader {
-    node: Handle,
-    consensus: Consensus<Replicated>,
-    term: u64,
-}
-
-impl Leader {
-    /// The node.
-    pub fn node(&self) -> &Handle {
-        &self.node
-    }
-
-    /// Its part in consensus.
-    pub(crate) fn consensus(&self) -> &Consensus<Replicated> {
-        &self.consensus
-    }
-
-    /// The term in which it leads.
-    pub fn term(&self) -> u64 {
-        self.term
-    }
-
-    /// Commits an operation in this term, or not at all.
-    pub async fn propose(&self, operation: &Operation) -> Result<Response, ProposeError> {
-        self.node.commit(operation, Some(self.term)).await
-    }
-
-    /// The same, and records how long it takes.
-    async fn propose_timed(&self, operation: &Operation, times: &Sample) -> Result<Response, ProposeError> {
-        let started = Instant::now();
-        let response = self.propose(operation).await;
-        times.record_duration(started.elapsed());
-        response
-    }
-}
-
-/// Held while a server is added or a format is activated. Otherwise a server might join that can't read what is
-/// activated at that moment.
-type Joining = Arc<tokio::sync::Mutex<()>>;
-
-/// The duties that every node has.
-fn own_duties(node: &Handle) -> Vec<Arc<dyn Duty>> {
-    let joining = Joining::default();
-    vec![
-        Arc::new(sessions::EndSessions),
-        Arc::new(tombstones::ForgetTombstones { ttl: node.tombstone_ttl() }),
-        Arc::new(registration::StayRegistered),
-        Arc::new(members::FollowMembers),
-        Arc::new(servers::KeepServers { joining: joining.clone() }),
-        Arc::new(room::LeadWithRoom),
-        Arc::new(restores::EndRestores),
-        Arc::new(acl::KeepAcls),
-        Arc::new(formats::ActivateFormats { joining }),
-    ]
-}
-
-/// Follows this server's role, and runs the duties while it leads. Ends when the server does.
-pub(crate) async fn run(node: Handle, consensus: Consensus<Replicated>, duties: Vec<Arc<dyn Duty>>) {
-    let duties = [own_duties(&node), duties].concat();
-    let mut status = consensus.status();
-    loop {
-        let (role, term) = match status.wait_for(|status| matches!(status.role, Role::Leader | Role::Stopped)).await {
-            Ok(status) => (status.role, status.term),
-            Err(_) => return,
-        };
-        if role == Role::Stopped {
-            return;
-        }
-        let leader = Leader { node: node.clone(), consensus: consensus.clone(), term };
-        let left =
-            async { status.wait_for(|status| status.role != Role::Leader || status.term != term).await.is_err() };
-        let is_over = tokio::select! {
-            is_over = left => is_over,
-            () = lead(leader, &duties) => true,
-        };
-        let timers = node.shared().sessions.stop();
-        node.host().tasks.spawn_blocking(Box::new(move || drop(timers)));
-        // It would be out of date if this server led again.
-        node.servers_health().clear();
-        // Clients that were waiting at the leader are at the wrong server now.
-        node.parked().nudge_all();
-        info!(term, "cluster leadership lost");
-        if is_over {
-            return;
+impl LeaderState {
+    /// For a node that has just read its data directory.
+    pub(crate) fn new(
+        local: Arc<Local>,
+        store: Arc<Store>,
+        role: Role,
+        registration: Registration,
+        autopilot: Autopilot,
+        tombstone_ttl: Duration,
+    ) -> Self {
+        let interrupted_restore = store.published().restore_under_way().map(|(id, _)| id);
+        let registration = watch::Sender::new(Arc::new(registration));
+        let (servers_health, controller) = Default::default();
+        Self {
+            local,
+            store,
+            role,
+            registration,
+            autopilot,
+            tombstone_ttl,
+            interrupted_restore,
+            servers_health,
+            controller,
         }
     }
-}
 
-/// Runs the duties until dropped, or until the server has stopped.
-async fn lead(leader: Leader, duties: &[Arc<dyn Duty>]) {
-    let elected = Instant::now();
-    // Starts the term's clock now, not at the first command: nothing else may happen before a lock delay ends.
-    let _ = leader.node.timestamp(&leader.consensus);
-    while let Err(error) = leader.consensus.read_index().await {
-        if matches!(error, ReadError::Stopped { .. }) {
-            return;
-        }
-        warn!(%error, "the new leader's state is not confirmed yet; retrying");
-        tokio::time::sleep(RETRY_DELAY).await;
+    /// What the server registers about itself when it leads.
+    pub(crate) fn registration(&self) -> Arc<Registration> {
+        self.registration.borrow().clone()
     }
-    leader.node.metrics().barriers.increment();
-    leader.node.metrics().barrier_time.record_duration(elected.elapsed());
-    leader.node.shared().sessions.start();
-    let node = leader.node.clone();
-    leader.node.host().offload(move || node.shared().sessions.notice_all(&node.shared().published)).await;
-    // Scripts that start a server wait for this Consul log message.
-    info!(term = leader.term, "cluster leadership acquired");
-    info!(payload = leader.node.status().name, "New leader elected");
-    let mut running: FuturesUnordered<_> = duties.iter().map(|duty| duty.run(leader.clone())).collect();
-    while running.next().await.is_some() {}
-    // All duties are done for this term, but the term continues.
-    std::future::pending().await
-}
 
-/// Waits until a watch wakes; forever without one.
-async fn touched(watch: &mut Option<Watch>) {
-    match watch {
-        Some(watch) => drop(watch.changed().await),
-        None => std::future::pending().await,
+    /// Changes what the server registers about itself. The node's name and id can't change.
+    pub(crate) fn set_registration(&self, registration: Registration) {
+        self.registration.send_if_modified(|current| {
+            let is_new = **current != registration;
+            if is_new {
+                *current = Arc::new(registration);
+            }
+            is_new
+        });
     }
-}
 
-fn interval(period: Duration) -> tokio::time::Interval {
-    let mut interval = tokio::time::interval(period);
-    interval.set_missed_tick_behavior(MissedTickBehavior::Delay);
-    interval
+    /// The health of the servers, as last observed while this server was the leader.
+    pub(crate) fn servers_health(&self) -> MutexGuard<'_, Vec<ServerHealth>> {
+        // The data is replaced as a whole, so a panic elsewhere does no harm.
+        self.servers_health.lock().unwrap_or_else(PoisonError::into_inner)
+    }
+
+    /// The same, after making sure that it leads.
+    pub(crate) async fn ask_servers_health(&self, wait: LeaderWait) -> Result<Vec<ServerHealth>, ReadError> {
+        self.role.lead(wait).await?;
+        Ok(self.servers_health().clone())
+    }
 }

@@ -65,7 +65,7 @@ async fn the_coordinates_of_all_nodes_reach_the_catalog_and_survive_a_restore() 
     let Ok(Reply::Archive(mut archive)) = world.serve(4, Body::Save(Consistency::Default)).await else {
         panic!("no archive")
     };
-    let mut restore = world.node(4).restore_archive("", Caller::anonymous(), None).unwrap();
+    let mut restore = quorate_node::Restore::begin(world.node(4), "", Caller::anonymous(), None).unwrap();
     while let Some(piece) = archive.pieces.recv().await {
         restore.feed(&piece).await.unwrap();
     }

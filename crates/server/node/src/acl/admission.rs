@@ -1,0 +1,157 @@
+//! Admits requests: which of them only servers may send, and which node decides about the others.
+//!
+//! No match here has a wildcard arm: a new kind of request doesn't compile until it is classified.
+
+#![deny(clippy::wildcard_enum_match_arm)]
+
+use std::sync::Arc;
+
+use quorate_protocol::{
+    AclRequest, AuthorityRequest, Body, Caller, Consistency, PoolRequest, ProposeError, ReadError, Refusal, Rights,
+};
+use quorate_state::{Changes, Command, Operation, Response, State};
+
+use super::Acl;
+use super::needs::{Needs, is_void};
+use crate::route::LeaderWait;
+use crate::server::Leading;
+
+/// Whose knowledge of the caller's token decides about a request.
+enum Judge {
+    /// No token is enough, even while ACLs are off: only a server may send this, on its own behalf.
+    OnlyServers,
+    /// Nobody's: the token is not even looked at.
+    Nobody,
+    /// This agent's.
+    Agent,
+    /// This agent's if it enforces ACLs, so that it works during an outage. Otherwise a server's.
+    AgentOrServer,
+    /// That of a server, although this agent carries out the request: it acts on the whole cluster.
+    ServerFromAfar,
+    /// That of a server whose state is this fresh.
+    Server(Consistency),
+    /// The leader's.
+    Leader,
+}
+
+fn judge(body: &Body) -> Judge {
+    match body {
+        Body::Control(_) => Judge::OnlyServers,
+        Body::Propose(proposal) => match proposal.operation {
+            // Clients have requests of their own for transactions and ACLs, which are checked more closely.
+            Operation::Txn(_)
+            | Operation::Acl(_)
+            | Operation::Reap(_)
+            | Operation::ActivateFormat(_)
+            | Operation::Documents(_)
+            | Operation::SetAuthority(_) => Judge::OnlyServers,
+            Operation::Key(_)
+            | Operation::SessionCreate(_)
+            | Operation::SessionDestroy(_)
+            | Operation::Register(_)
+            | Operation::Deregister(_)
+            | Operation::Restore(_)
+            | Operation::UpdateCoordinates(_)
+            | Operation::SetAutopilot(..)
+            | Operation::QueryCreate(_)
+            | Operation::QueryUpdate(_)
+            | Operation::QueryDelete(_) => Judge::Leader,
+        },
+        Body::Status(_) | Body::Counts | Body::Datacenters | Body::Position(_) | Body::Resolve => Judge::Nobody,
+        Body::Acl(AclRequest::Bootstrap(_)) | Body::Login(_) | Body::Logout => Judge::Nobody,
+        // The query's own token may stand in for the caller's.
+        Body::Execute(..) => Judge::Nobody,
+        // Roots are public, and an intro token is checked while it is answered.
+        Body::Authority(AuthorityRequest::Roots | AuthorityRequest::Introduce(..)) => Judge::Nobody,
+        Body::Authority(AuthorityRequest::Rotate | AuthorityRequest::Sign(_)) => Judge::Leader,
+        Body::Pool(PoolRequest::Keys { .. }) | Body::Fire(_) => Judge::ServerFromAfar,
+        Body::Pool(PoolRequest::ForceLeave { .. }) => Judge::AgentOrServer,
+        Body::Pool(PoolRequest::Members | PoolRequest::Member(_) | PoolRequest::Statistics | PoolRequest::Join(_))
+        | Body::Events(_) => Judge::Agent,
+        Body::Ask(ask) => Judge::Server(ask.consistency),
+        Body::Txn(txn) if !txn.writes => Judge::Server(txn.consistency),
+        Body::Save(consistency) | Body::Explain(_, consistency) => Judge::Server(*consistency),
+        Body::ReportCoordinate(_) => Judge::Server(Consistency::STALE),
+        Body::Txn(_) | Body::RenewSession(_) | Body::Govern(_) | Body::Servers | Body::Acl(_) => Judge::Leader,
+    }
+}
+
+impl Acl {
+    /// The caller's rights, if they cover a request. If a different node has to decide, the error names it.
+    pub(crate) async fn admit(
+        self: &Arc<Self>,
+        caller: &Caller,
+        body: &Body,
+        wait: LeaderWait,
+    ) -> Result<Rights, Refusal> {
+        let is_exempt = caller.is_itself() || self.config().is_none();
+        let asks_servers = !caller.is_itself() && !self.role.is_server();
+        let unlimited = || Ok(Rights::all(caller.clone()));
+        let rights = match judge(body) {
+            Judge::OnlyServers if caller.is_itself() && self.role.is_server() => return unlimited(),
+            Judge::OnlyServers => return Err(Refusal::denied("only servers may ask this")),
+            Judge::Nobody => return unlimited(),
+            // Whatever this agent's own configuration says about ACLs.
+            Judge::ServerFromAfar if asks_servers => self.rights_by_servers(caller).await?,
+            Judge::AgentOrServer if asks_servers && self.config().is_none() => self.rights_by_servers(caller).await?,
+            Judge::Agent | Judge::AgentOrServer | Judge::ServerFromAfar | Judge::Server(_) | Judge::Leader
+                if is_exempt =>
+            {
+                return unlimited();
+            }
+            Judge::Agent | Judge::AgentOrServer | Judge::ServerFromAfar => self.rights(caller).await?,
+            Judge::Server(consistency) => {
+                self.role.ready(consistency, wait).await?;
+                self.rights_in_state(caller).await?
+            }
+            Judge::Leader => {
+                let led = if let Body::Acl(_) = body { self.lead(wait).await } else { self.role.lead(wait).await };
+                led.map_err(|error| if let Body::Propose(_) = body { not_written(error) } else { error.into() })?;
+                self.rights_in_state(caller).await?
+            }
+        };
+        self.check_body(&rights, body)?;
+        Ok(rights)
+    }
+
+    /// Makes sure that this server leads. Even to be forwarded, ACL requests need the format that is active once the
+    /// ACL system is set up.
+    pub(crate) async fn lead(&self, wait: LeaderWait) -> Result<Leading<'_>, ReadError> {
+        let led = self.role.lead(wait).await;
+        if self.role.is_server() {
+            self.acls_set_up().await;
+        }
+        led
+    }
+
+    /// The response to an operation that needs no right because it can't change anything. Without this, anybody could
+    /// write to the log.
+    pub(crate) async fn without_effect(
+        &self,
+        rights: &Rights,
+        operation: &Operation,
+        wait: LeaderWait,
+    ) -> Result<Option<Response>, Refusal> {
+        if rights.is_unlimited() || !is_void(operation, &self.store.published()) {
+            return Ok(None);
+        }
+        // A leader that was deposed may only not know about it.
+        self.role.ready(Consistency::Consistent, wait).await.map_err(not_written)?;
+        let mut state = State::clone(&self.store.published());
+        if !is_void(operation, &state) {
+            // The state has changed since the operation was admitted, and now it may need a right.
+            return Needs { rights, state: &state }.operation(operation).map(|()| None);
+        }
+        let command = Command { now_ms: 0, operation: operation.clone() };
+        Ok(Some(state.apply(state.index() + 1, command, &mut Changes::default())))
+    }
+}
+
+/// The error of a write that only the leader may decide about. It must say that nothing was written.
+fn not_written(error: ReadError) -> Refusal {
+    match error {
+        ReadError::NotLeader { leader } => ProposeError::NotLeader { leader: Some(leader) }.into(),
+        ReadError::NoLeader => ProposeError::NotLeader { leader: None }.into(),
+        ReadError::TooManyWatches(_) | ReadError::Stopped(_) => error.into(),
+    }
+}

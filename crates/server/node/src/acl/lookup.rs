@@ -1,0 +1,193 @@
+//! How a client agent finds the rights of a caller: in its cache, by asking a server, or by its `down_policy`.
+
+use std::sync::Arc;
+
+use quorate_protocol::{
+    ACLS_TAG, Access, Ask, Bearer, Body, Caller, Consistency, DefaultPolicy, Held, Holder, Question, Refusal, Reply,
+    Request, Resource, Rights, StatusFreshness, Waiting, unexpected_reply,
+};
+use quorate_state::ANONYMOUS_TOKEN;
+use tokio::time::Instant;
+
+use super::cache::Source;
+use super::resolve::SHORT_RULES_BYTES_MAX;
+use super::{Acl, AclConfig, DownPolicy};
+use crate::client::Client;
+
+impl Acl {
+    /// What a client agent knows about a token; `None` if it has to ask first.
+    pub(super) fn held_in_cache(
+        self: &Arc<Self>,
+        client: &Client,
+        caller: &Caller,
+        config: &AclConfig,
+    ) -> Option<Arc<Held>> {
+        let is_fresh = |source: &Source| matches!(source, Source::Server(asked) if asked.elapsed() < config.ttl);
+        if let Some(held) = self.cache.get(&caller.digest(), is_fresh) {
+            self.store.metrics.tokens_hit.increment();
+            return Some(held);
+        }
+        // No request needs to wait for the same failure again. One lookup finds out when the outage is over.
+        if client.contact().lost_since().is_some() && client.lookups.are_failing() {
+            self.refresh(client, &Caller::anonymous());
+            return self.while_down(caller, config).ok();
+        }
+        let old = self.cache.get(&caller.digest(), |_| config.down_policy == DownPolicy::AsyncCache)?;
+        self.refresh(client, caller);
+        Some(old)
+    }
+
+    fn refresh(self: &Arc<Self>, client: &Client, caller: &Caller) {
+        if let Ok(lookup) = client.lookups.begin(caller) {
+            let (node, caller) = (self.clone(), caller.clone());
+            client.spawn(async move {
+                // Whatever the answer is, it is in the cache now.
+                let _ = node.ask_for_rights(&caller).await;
+                drop(lookup);
+            });
+        }
+    }
+
+    pub(super) async fn rights_from_servers(self: &Arc<Self>, caller: &Caller) -> Result<Rights, Refusal> {
+        let _lookup = match self.role.client().map(|client| client.lookups.begin(caller)) {
+            Some(Err(under_way)) => {
+                under_way.ended().await;
+                match self.rights_now(caller) {
+                    Some(rights) => return rights,
+                    None => None,
+                }
+            }
+            lookup => lookup,
+        };
+        match (self.ask_for_rights(caller).await, self.config()) {
+            (Err(Refusal::NotRead(error)), Some(config)) => {
+                tracing::debug!(%error, down_policy = config.down_policy.word(), "no server confirms a token");
+                self.unless_expired(caller, self.while_down(caller, config))
+            }
+            (rights, _) => rights,
+        }
+    }
+
+    /// The rights of a caller for what concerns the whole cluster. On a client agent the servers decide, whatever its own
+    /// configuration says about ACLs.
+    pub(crate) async fn cluster_rights(self: &Arc<Self>, caller: &Caller) -> Result<Rights, Refusal> {
+        if self.role.is_server() {
+            return self.rights(caller).await;
+        }
+        self.find_server().await?;
+        self.rights_by_servers(caller).await
+    }
+
+    /// Requires `operator:read` in the same way, on a state of this consistency. With a stale one that works without a
+    /// leader, which is when operators need it most.
+    pub(crate) async fn require_operator_read(
+        self: &Arc<Self>,
+        caller: &Caller,
+        consistency: Consistency,
+    ) -> Result<(), Refusal> {
+        if self.role.is_server() {
+            return self.rights(caller).await?.require(Resource::Operator, Access::Read, "");
+        }
+        self.find_server().await?;
+        if self.is_cluster_closed() {
+            // This question needs just that right, and servers of all releases know it.
+            let ask = Ask { question: Question::Autopilot, consistency, wait: None, near: None };
+            self.role.router().ask(Request::by(caller.clone(), Body::Ask(ask))).await?;
+        }
+        Ok(())
+    }
+
+    /// Waits until this client agent has found a server. Before that, it can't know whether they enforce ACLs.
+    async fn find_server(&self) -> Result<(), Refusal> {
+        if self.role.router().route().target().is_none() {
+            let status = Request::local(Body::Status(StatusFreshness::After(Consistency::STALE)));
+            self.role.router().ask(status).await?;
+        }
+        Ok(())
+    }
+
+    /// Whether any member enforces ACLs.
+    fn is_cluster_closed(&self) -> bool {
+        self.config().is_some()
+            || self.gossip.as_ref().is_some_and(|gossip| gossip.members().iter().any(|it| it.has_tag(ACLS_TAG, "1")))
+    }
+
+    /// The rights that the servers give a caller now, by their own default policy. No cache and no `down_policy` applies.
+    pub(super) async fn rights_by_servers(self: &Arc<Self>, caller: &Caller) -> Result<Rights, Refusal> {
+        let holder = if self.is_cluster_closed() { self.ask_for_holder(caller).await? } else { None };
+        let Some(holder) = holder else { return Ok(Rights::all(caller.clone())) };
+        let default = if holder.allows_by_default { DefaultPolicy::Allow } else { DefaultPolicy::Deny };
+        let (there, is_long) = (self.clone(), holder.bytes() > SHORT_RULES_BYTES_MAX);
+        let compile = move || there.cache.compile(Bearer::Token(holder.accessor), &holder.rules, default);
+        Ok(Rights::new(caller.clone(), self.workers.run_if_long(is_long, compile).await??.into()))
+    }
+
+    /// Asks a server, and keeps the answer.
+    pub(super) async fn ask_for_rights(self: &Arc<Self>, caller: &Caller) -> Result<Rights, Refusal> {
+        let asked = Instant::now();
+        let (holder, default) = match self.ask_for_holder(caller).await? {
+            Some(holder) => (holder, self.default_policy()),
+            // As in Consul, so that ACLs can be switched on one agent at a time.
+            None => (everybody(), DefaultPolicy::Allow),
+        };
+        let (there, secret) = (self.clone(), caller.digest());
+        let is_long = holder.bytes() > SHORT_RULES_BYTES_MAX;
+        let learn = move || there.cache.learn(secret, &holder, Source::Server(asked), default);
+        self.unless_expired(caller, self.workers.run_if_long(is_long, learn).await?)
+    }
+
+    /// `None` if the servers have ACLs switched off.
+    async fn ask_for_holder(self: &Arc<Self>, caller: &Caller) -> Result<Option<Holder>, Refusal> {
+        self.store.metrics.tokens_missed.increment();
+        let (acl, wait) = (self.clone(), self.leader_wait());
+        let here = move |request: Request| -> Waiting {
+            Box::pin(async move { acl.holder(&request.caller, wait).await.map(Reply::Holder) })
+        };
+        let reply =
+            self.role.router().forward(Request::by(caller.clone(), Body::Resolve), None, wait).or_here(here).await;
+        if let Some(client) = self.role.client() {
+            client.lookups.set_failing(matches!(reply, Err(Refusal::NotRead(_))));
+        }
+        match reply {
+            Ok(Reply::Holder(holder)) => Ok(Some(holder)),
+            Ok(other) => Err(unexpected_reply(&other)),
+            Err(Refusal::AclsDisabled) => Ok(None),
+            Err(refusal) => {
+                if let Refusal::Denied(_) = refusal {
+                    self.cache.forget(&caller.digest());
+                }
+                Err(refusal)
+            }
+        }
+    }
+
+    fn while_down(&self, caller: &Caller, config: &AclConfig) -> Result<Arc<Held>, Refusal> {
+        match config.down_policy {
+            DownPolicy::Allow => self.without_rules(DefaultPolicy::Allow),
+            DownPolicy::Deny => self.without_rules(DefaultPolicy::Deny),
+            DownPolicy::ExtendCache | DownPolicy::AsyncCache => {
+                self.last_held(caller).map_or_else(|| self.without_rules(config.default_policy), Ok)
+            }
+        }
+    }
+
+    fn last_held(&self, caller: &Caller) -> Option<Arc<Held>> {
+        self.cache.get(&caller.digest(), |_| true)
+    }
+
+    /// The rights under which a caller's views are kept. One that `down_policy` allows everything gets those that it had
+    /// before the outage, because there are no others.
+    pub(crate) fn rights_of_views(&self, rights: Rights) -> Rights {
+        let is_allowed =
+            rights.accessor().is_none() && self.config().is_some_and(|config| config.down_policy == DownPolicy::Allow);
+        match is_allowed.then(|| self.last_held(rights.caller())).flatten() {
+            Some(held) if !rights.is_unlimited() => Rights::new(rights.caller().clone(), held),
+            _ => rights,
+        }
+    }
+}
+
+/// Any caller, while the servers have ACLs switched off.
+fn everybody() -> Holder {
+    Holder { accessor: ANONYMOUS_TOKEN, expires_ms: None, rules: Vec::new(), allows_by_default: true }
+}

@@ -1,0 +1,92 @@
+//! Access control: finds the [`Rights`](quorate_protocol::Rights) of a caller (`resolve`, `lookup`), decides whether they cover a request
+//! (`admission`, `needs`), and carries out changes to tokens, policies and roles (`write`) and logins (`login`) at the
+//! leader.
+//!
+//! **Invariants**
+//! - Whatever reads or writes the state is decided by a server, on a state that is as fresh as the request asks for. A
+//!   client agent's cache decides only what that agent answers itself.
+//! - An answer is screened while it is computed, and its caller's rights are part of the key under which it is shared.
+//! - A question that waits also watches its caller's rights.
+
+mod admission;
+mod cache;
+mod config;
+mod login;
+mod lookup;
+mod needs;
+mod resolve;
+mod tokens;
+mod validate;
+mod write;
+
+use std::sync::Arc;
+
+use quorate_auth::{Methods, Web};
+use quorate_gossip::Gossip;
+
+use self::cache::Cache;
+pub use self::config::{AclConfig, DownPolicy};
+pub use self::needs::proxy_destination;
+pub use self::tokens::{AgentToken, AgentTokens};
+pub use self::validate::template as checked_template;
+pub(crate) use self::write::commit;
+use crate::local::Local;
+use crate::role::Role;
+use crate::route::LeaderWait;
+use crate::store::Store;
+use crate::workers::Workers;
+
+/// Finds out who may do what.
+pub(crate) struct Acl {
+    local: Arc<Local>,
+    store: Arc<Store>,
+    workers: Arc<Workers>,
+    role: Role,
+    gossip: Option<Gossip>,
+    /// `None` if this node enforces no ACLs.
+    config: Option<AclConfig>,
+    /// The agent's own tokens.
+    pub(crate) tokens: Arc<AgentTokens>,
+    cache: Cache,
+}
+
+impl Acl {
+    pub(crate) fn new(
+        local: Arc<Local>,
+        store: Arc<Store>,
+        workers: Arc<Workers>,
+        role: Role,
+        gossip: Option<Gossip>,
+        config: Option<AclConfig>,
+        tokens: Arc<AgentTokens>,
+    ) -> Self {
+        Self { local, store, workers, role, gossip, config, tokens, cache: Cache::default() }
+    }
+
+    /// How ACLs are enforced; `None` if they are off.
+    pub(crate) fn config(&self) -> Option<&AclConfig> {
+        self.config.as_ref()
+    }
+
+    /// How long this node's own lookups wait for a leader.
+    fn leader_wait(&self) -> LeaderWait {
+        self.role.router().timeouts().leader_wait
+    }
+}
+
+/// Changes tokens, policies and the rest, and logs clients in.
+pub(crate) struct AclWriter {
+    local: Arc<Local>,
+    store: Arc<Store>,
+    workers: Arc<Workers>,
+    acl: Arc<Acl>,
+    methods: Methods,
+}
+
+impl AclWriter {
+    /// `web` is how auth methods reach their providers.
+    pub(crate) fn new(acl: Arc<Acl>, web: Arc<dyn Web>) -> Self {
+        let methods = Methods::new(acl.local.host.clone(), web);
+        Self { local: acl.local.clone(), store: acl.store.clone(), workers: acl.workers.clone(), acl, methods }
+    }
+}

@@ -1,0 +1,360 @@
+//! The rights that each request needs, by Consul's model. What a list leaves out is up to [`Screen`](quorate_protocol::Screen).
+//!
+//! A write needs the right to what it names and to what it would replace. Consul skips the second in a few places: for
+//! checks, for services in transactions, and for a node that is renamed by its id. We don't.
+//!
+//! No match here has a wildcard arm: a new kind of request doesn't compile until it says what it needs.
+
+#![deny(clippy::wildcard_enum_match_arm)]
+
+use quorate_protocol::Access::{List, Read, Write};
+use quorate_protocol::{
+    AclQuestion, AuthorityRequest, Body, KeyRequest, PoolRequest, Question, Refusal, Resource, Rights, SummaryQuestion,
+};
+use quorate_state::{
+    CatalogVerb, Check, Deregistration, KeyOperation, KeyVerb, Node, Operation, PreparedQuery, Registration,
+    SERVER_SERVICE, Service, SessionId, State, TxnError, TxnOperation,
+};
+use uuid::Uuid;
+
+use super::Acl;
+
+type Decision = Result<(), Refusal>;
+
+impl Acl {
+    /// Whether rights cover a request.
+    pub(super) fn check_body(&self, rights: &Rights, body: &Body) -> Decision {
+        let state = self.store.published();
+        let check = Needs { rights, state: &state };
+        match body {
+            Body::Propose(proposal) => check.operation(&proposal.operation),
+            Body::Ask(ask) => self.check_question(rights, &ask.question),
+            Body::RenewSession(id) => check.session(*id),
+            Body::Fire(event) => rights.require(Resource::Event, Write, &event.name),
+            Body::Save(_) | Body::Acl(_) => rights.require(Resource::Acl, Write, ""),
+            Body::Authority(AuthorityRequest::Sign(applicant)) => check.node(&applicant.names.node),
+            Body::Govern(_) | Body::Authority(AuthorityRequest::Rotate) => {
+                rights.require(Resource::Operator, Write, "")
+            }
+            Body::Servers => rights.require(Resource::Operator, Read, ""),
+            Body::ReportCoordinate(report) => check.node(&report.node),
+            Body::Pool(request) => check_pool(rights, request, self.local.name()),
+            // It would reach the log without a single right to write.
+            Body::Txn(txn) if txn.writes && txn.is_understood() && !txn.operations.iter().any(writes) => {
+                Err(Refusal::denied("a transaction that only reads can't be sent as a write"))
+            }
+            // These are checked step by step, or screened, while they are answered.
+            Body::Txn(_) | Body::Events(_) | Body::Explain(..) | Body::Execute(..) => Ok(()),
+            Body::Status(_) | Body::Counts | Body::Datacenters | Body::Position(_) | Body::Resolve => Ok(()),
+            Body::Login(_) | Body::Logout => Ok(()),
+            Body::Authority(AuthorityRequest::Roots | AuthorityRequest::Introduce(..)) => Ok(()),
+            // No rule grants this.
+            Body::Control(_) => Err(Refusal::denied_without_reason()),
+        }
+    }
+
+    /// Refuses the questions that are refused as a whole. All others are screened.
+    pub(crate) fn check_question(&self, rights: &Rights, question: &Question) -> Decision {
+        match question {
+            Question::Key(key) => rights.require(Resource::Key, Read, key.as_bytes()),
+            Question::Keys(prefix) | Question::KeyNames { prefix, .. }
+                if self.config().is_some_and(|config| config.has_key_list_policy) =>
+            {
+                rights.require(Resource::Key, List, prefix.as_bytes())
+            }
+            Question::NodeCoordinate { node, .. } => rights.require(Resource::Node, Read, &**node),
+            Question::Autopilot
+            | Question::Summary(SummaryQuestion::Overview | SummaryQuestion::Usage | SummaryQuestion::Federation) => {
+                rights.require(Resource::Operator, Read, "")
+            }
+            Question::Summary(SummaryQuestion::Links(service)) => rights.require(Resource::Service, Read, &**service),
+            Question::Query(id) => match self.store.published().query(*id).and_then(|query| query.acl_name()) {
+                Some(name) if !rights.allows(Resource::Acl, Write, "") => {
+                    rights.require(Resource::Query, Read, name).map_err(|_| Refusal::denied_without_reason())
+                }
+                Some(_) | None => Ok(()),
+            },
+            Question::Acl(_) if self.config().is_none() => Err(Refusal::AclsDisabled),
+            Question::Acl(AclQuestion::OwnToken) => Ok(()),
+            Question::Acl(_) => rights.require(Resource::Acl, Read, ""),
+            Question::Keys(_)
+            | Question::KeyNames { .. }
+            | Question::Nodes { .. }
+            | Question::Services { .. }
+            | Question::Instances { .. }
+            | Question::NodeServices { .. }
+            | Question::NodeChecks { .. }
+            | Question::ServiceChecks { .. }
+            | Question::ChecksIn { .. }
+            | Question::Health(_)
+            | Question::Summary(SummaryQuestion::Nodes(_) | SummaryQuestion::Node(_) | SummaryQuestion::Services(_))
+            | Question::NodeEntries(_)
+            | Question::Session(_)
+            | Question::NodeSessions(_)
+            | Question::Sessions
+            | Question::Coordinates(_)
+            | Question::NodesAt(_)
+            | Question::InstancesAt(_)
+            | Question::Queries => Ok(()),
+            // The answer is only an index, and every answer has one.
+            Question::NodeChange(_) => Ok(()),
+        }
+    }
+
+    /// The errors of those steps of a transaction that the caller may not take.
+    pub(crate) fn denied_steps(&self, rights: &Rights, steps: &[TxnOperation]) -> Vec<TxnError> {
+        if rights.is_unlimited() {
+            return Vec::new();
+        }
+        let state = self.store.published();
+        let check = Needs { rights, state: &state };
+        let denied = |(operation, step)| Some(TxnError { operation, reason: check.step(step).err()?.to_string() });
+        steps.iter().enumerate().filter_map(denied).collect()
+    }
+}
+
+/// Whether an operation needs no right on this state, because it can't change anything.
+pub(super) fn is_void(operation: &Operation, state: &State) -> bool {
+    match operation {
+        Operation::SessionDestroy(id) => state.session(*id).is_none(),
+        Operation::QueryDelete(id) => state.query(*id).is_none(),
+        Operation::QueryUpdate(query) => state.query(query.id).is_none(),
+        // One without a name needs a session instead.
+        Operation::QueryCreate(query) => {
+            query.acl_name().is_none() && query.session.is_none_or(|id| state.session(id).is_none())
+        }
+        Operation::Register(registration) => {
+            // The state refuses a check of an unknown service.
+            let is_refused = |check: &Check| {
+                !check.service_id.is_empty() && state.service_on(&registration.node.name, &check.service_id).is_none()
+            };
+            registration.service.is_none()
+                && registration.checks.iter().all(is_refused)
+                && keeps_node(registration, state)
+        }
+        Operation::UpdateCoordinates(updates) => updates.is_empty(),
+        Operation::Key(_)
+        | Operation::Txn(_)
+        | Operation::SessionCreate(_)
+        | Operation::Deregister(_)
+        | Operation::Reap(_)
+        | Operation::Restore(_)
+        | Operation::ActivateFormat(_)
+        | Operation::SetAutopilot(..)
+        | Operation::SetAuthority(_)
+        | Operation::Acl(_)
+        | Operation::Documents(_) => false,
+    }
+}
+
+/// Whether a registration's node exists, and stays as it is.
+fn keeps_node(Registration { node, skip_node_update, .. }: &Registration, state: &State) -> bool {
+    state.node(&node.name).is_some_and(|old| *skip_node_update || **old == Node { stamp: old.stamp, ..node.clone() })
+}
+
+/// Whether a step of a transaction can change anything.
+fn writes(step: &TxnOperation) -> bool {
+    match step {
+        TxnOperation::Key(KeyOperation { verb, .. }) => match verb {
+            KeyVerb::Set(_)
+            | KeyVerb::Cas(..)
+            | KeyVerb::Lock(..)
+            | KeyVerb::Unlock(..)
+            | KeyVerb::Delete
+            | KeyVerb::DeleteCas(_)
+            | KeyVerb::DeleteTree => true,
+            KeyVerb::Get
+            | KeyVerb::GetOrEmpty
+            | KeyVerb::GetTree
+            | KeyVerb::CheckIndex(_)
+            | KeyVerb::CheckSession(_)
+            | KeyVerb::CheckNotExists => false,
+        },
+        TxnOperation::Node(verb, _) | TxnOperation::Service(verb, _) | TxnOperation::Check(verb, _) => {
+            *verb != CatalogVerb::Get
+        }
+    }
+}
+
+fn check_pool(rights: &Rights, request: &PoolRequest, agent: &str) -> Decision {
+    match request {
+        PoolRequest::Members | PoolRequest::Member(_) => Ok(()),
+        PoolRequest::Statistics => rights.require(Resource::Agent, Read, agent),
+        PoolRequest::Join(_) => rights.require(Resource::Agent, Write, agent),
+        PoolRequest::ForceLeave { .. } => rights.require(Resource::Operator, Write, ""),
+        PoolRequest::Keys { request: KeyRequest::List, .. } => rights.require(Resource::Keyring, Read, ""),
+        PoolRequest::Keys { .. } => rights.require(Resource::Keyring, Write, ""),
+    }
+}
+
+/// The service that a sidecar proxy stands for. Registering the proxy needs the right to that one, too.
+pub fn proxy_destination(service: &Service) -> Option<String> {
+    let proxy = Some(&service.proxy).filter(|_| service.kind == "connect-proxy")?;
+    let proxy: serde_json::Value = serde_json::from_str(proxy).ok()?;
+    Some(proxy.get("DestinationServiceName")?.as_str()?.to_owned())
+}
+
+/// Decides about writes, whose needs may depend on what they replace.
+pub(super) struct Needs<'a> {
+    pub(super) rights: &'a Rights,
+    pub(super) state: &'a State,
+}
+
+impl Needs<'_> {
+    pub(super) fn operation(&self, operation: &Operation) -> Decision {
+        match operation {
+            Operation::Key(operation) => self.key(operation),
+            Operation::SessionCreate(session) => {
+                self.rights.require(Resource::Session, Write, &session.node)?;
+                self.rights.require(Resource::Session, Write, self.stored_name(&session.node))
+            }
+            Operation::SessionDestroy(id) => self.session(*id),
+            Operation::Register(registration) => self.register(registration),
+            Operation::Deregister(what) => self.deregister(what),
+            Operation::UpdateCoordinates(updates) => updates.iter().try_for_each(|update| self.node(&update.node)),
+            Operation::SetAutopilot(..) => self.rights.require(Resource::Operator, Write, ""),
+            Operation::QueryCreate(query) => self.query(query),
+            Operation::QueryUpdate(query) => self.query(query).and_then(|()| self.stored_query(query.id)),
+            Operation::QueryDelete(id) => self.stored_query(*id),
+            Operation::Restore(_) => self.rights.require(Resource::Acl, Write, ""),
+            // No rule grants these.
+            Operation::Txn(_)
+            | Operation::Acl(_)
+            | Operation::Reap(_)
+            | Operation::ActivateFormat(_)
+            | Operation::Documents(_)
+            | Operation::SetAuthority(_) => Err(Refusal::denied_without_reason()),
+        }
+    }
+
+    fn step(&self, step: &TxnOperation) -> Decision {
+        match step {
+            TxnOperation::Key(KeyOperation { verb: KeyVerb::Get | KeyVerb::GetTree | KeyVerb::GetOrEmpty, .. })
+            | TxnOperation::Node(CatalogVerb::Get, _)
+            | TxnOperation::Service(CatalogVerb::Get, _)
+            | TxnOperation::Check(CatalogVerb::Get, _) => Ok(()),
+            TxnOperation::Key(KeyOperation { key, verb: KeyVerb::CheckIndex(_) | KeyVerb::CheckSession(_) }) => {
+                self.rights.require(Resource::Key, Read, key.as_bytes())
+            }
+            TxnOperation::Key(operation) => self.key(operation),
+            TxnOperation::Node(_, node) => self.node_with_id(node),
+            TxnOperation::Service(_, service) => self.service(&service.node, service),
+            TxnOperation::Check(_, check) => {
+                // A service that is not in the state yet comes with an earlier step, which was checked.
+                let service = self.state.service_on(&check.node, &check.service_id);
+                self.owner_of(check, service.map_or(&check.service_name, |service| &service.name))?;
+                self.replaced_check(&check.node, check)
+            }
+        }
+    }
+
+    /// Outside a transaction, even a verb that only reads goes through the log, and so needs the right to write.
+    fn key(&self, KeyOperation { key, verb }: &KeyOperation) -> Decision {
+        let key = key.as_bytes();
+        if *verb == KeyVerb::DeleteTree {
+            let is_allowed = self.rights.allows_all_under(Resource::Key, Write, key);
+            return if is_allowed { Ok(()) } else { Err(self.rights.lacks(Resource::Key, Write, key)) };
+        }
+        self.rights.require(Resource::Key, Write, key)
+    }
+
+    fn session(&self, id: SessionId) -> Decision {
+        self.state.session(id).map_or(Ok(()), |session| self.rights.require(Resource::Session, Write, &session.node))
+    }
+
+    fn query(&self, query: &PreparedQuery) -> Decision {
+        query.acl_name().map_or(Ok(()), |name| self.rights.require(Resource::Query, Write, name))
+    }
+
+    fn stored_query(&self, id: Uuid) -> Decision {
+        self.state.query(id).map_or(Ok(()), |query| self.query(query))
+    }
+
+    /// The catalog ignores case and rules don't, so a different spelling must not get around a rule.
+    fn stored_name<'a>(&'a self, node: &'a str) -> &'a str {
+        self.state.node(node).map_or(node, |node| &node.name)
+    }
+
+    fn node(&self, name: &str) -> Decision {
+        self.rights.require(Resource::Node, Write, name)?;
+        self.rights.require(Resource::Node, Write, self.stored_name(name))
+    }
+
+    /// Writing a node removes any other that has its id.
+    fn node_with_id(&self, node: &Node) -> Decision {
+        self.node(&node.name)?;
+        self.state.node_by_id(&node.id).map_or(Ok(()), |renamed| self.node(&renamed.name))
+    }
+
+    fn service(&self, node: &str, service: &Service) -> Decision {
+        self.rights.require(Resource::Service, Write, &service.name)?;
+        if let Some(destination) = proxy_destination(service) {
+            self.rights.require(Resource::Service, Write, destination)?;
+        }
+        // As in Consul, the refusal doesn't give away the other service's name.
+        let id = if service.id.is_empty() { &service.name } else { &service.id };
+        match self.state.service_on(node, id) {
+            Some(old) if !self.rights.allows(Resource::Service, Write, &old.name) => {
+                Err(Refusal::denied_without_reason())
+            }
+            Some(_) | None => Ok(()),
+        }
+    }
+
+    /// A check belongs to its service, or else to its node.
+    fn owner_of(&self, check: &Check, service_name: &str) -> Decision {
+        match check.service_id.is_empty() {
+            true => self.node(&check.node),
+            false => self.rights.require(Resource::Service, Write, service_name),
+        }
+    }
+
+    fn replaced_check(&self, node: &str, check: &Check) -> Decision {
+        let id = if check.id.is_empty() { &check.name } else { &check.id };
+        match self.state.check(node, id) {
+            Some(old) if old.service_id != check.service_id => self.owner_of(old, &old.service_name),
+            Some(_) | None => Ok(()),
+        }
+    }
+
+    fn register(&self, registration: &Registration) -> Decision {
+        let Registration { node, skip_node_update: _, service, checks } = registration;
+        // Consul looks at the service first, except for that of the servers.
+        if let Some(service) = service.as_ref().filter(|service| service.name != SERVER_SERVICE) {
+            self.rights.require(Resource::Service, Write, &service.name)?;
+        }
+        if !keeps_node(registration, self.state) {
+            self.node_with_id(node)?;
+        }
+        service.iter().try_for_each(|service| self.service(&node.name, service))?;
+        for check in checks {
+            let is_with_it = service.as_ref().is_some_and(|service| service.id == check.service_id);
+            // A service that comes with the check was checked above. The state refuses a check of an unknown one.
+            if check.service_id.is_empty() {
+                self.node(&node.name)?;
+            } else if let Some(owner) = self.state.service_on(&node.name, &check.service_id).filter(|_| !is_with_it) {
+                self.rights.require(Resource::Service, Write, &owner.name)?;
+            }
+            self.replaced_check(&node.name, check)?;
+        }
+        Ok(())
+    }
+
+    fn deregister(&self, Deregistration { node, service_id, check_id }: &Deregistration) -> Decision {
+        let Err(refusal) = self.node(node) else { return Ok(()) };
+        if !service_id.is_empty() {
+            let unknown = || Refusal::nothing_to_remove("service", service_id);
+            self.rights.require(
+                Resource::Service,
+                Write,
+                &self.state.service_on(node, service_id).ok_or_else(unknown)?.name,
+            )
+        } else if !check_id.is_empty() {
+            let unknown = || Refusal::nothing_to_remove("check", check_id);
+            let check = self.state.check(node, check_id).ok_or_else(unknown)?;
+            self.owner_of(check, &check.service_name)
+        } else {
+            Err(refusal)
+        }
+    }
+}

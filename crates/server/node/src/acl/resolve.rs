@@ -1,0 +1,253 @@
+//! Finds the rights of a caller. A server does so in its own state; a client agent [looks them up](super::lookup).
+
+use std::sync::Arc;
+use std::time::Duration;
+
+use quorate_protocol::{
+    Access, Bearer, Caller, Consistency, DefaultPolicy, Held, Holder, ReadError, Refusal, Resource, Rights,
+};
+use quorate_state::{ANONYMOUS_TOKEN, State, Token, Topic};
+use tokio::time::{Instant, sleep};
+
+use super::cache::Source;
+use super::{Acl, AclConfig, AgentToken, DownPolicy};
+use crate::role::Role;
+use crate::route::LeaderWait;
+use crate::server::freshness_within;
+use crate::store::watch::Watch;
+
+/// Rules of more bytes than this are compiled on another thread: these take about a millisecond.
+pub(super) const SHORT_RULES_BYTES_MAX: usize = 32 << 10;
+
+/// Rights that are known without waiting, or the refusal of the token; `None` if finding out takes a wait.
+type Known = Option<Result<Rights, Refusal>>;
+
+impl Acl {
+    /// The rights of a caller, for what this agent decides itself. They may be as old as the TTL allows.
+    pub(crate) async fn rights(self: &Arc<Self>, caller: &Caller) -> Result<Rights, Refusal> {
+        if self.distrusts_its_state() && !caller.is_itself() && !self.is_recovery_token(caller) {
+            return self.unless_expired(caller, self.without_rules(DefaultPolicy::Deny));
+        }
+        self.last_known_rights(caller).await
+    }
+
+    /// The same, even on a server that [distrusts its state](Self::distrusts_its_state).
+    pub(crate) async fn last_known_rights(self: &Arc<Self>, caller: &Caller) -> Result<Rights, Refusal> {
+        match self.rights_now(caller) {
+            Some(Ok(rights)) => Ok(rights),
+            // Boxed, so that the usual case doesn't pay for the size of these.
+            _ if self.role.is_server() => Box::pin(self.rights_after_catching_up(caller)).await,
+            Some(Err(refusal)) => Err(refusal),
+            None => Box::pin(self.rights_from_servers(caller)).await,
+        }
+    }
+
+    /// Whether `down_policy` denies everything here, because this server may have missed the deletion of a token.
+    pub(crate) fn distrusts_its_state(&self) -> bool {
+        let config = self.config().filter(|config| config.down_policy == DownPolicy::Deny);
+        let (Some(config), Some(server)) = (config, self.role.server()) else { return false };
+        // After a restart it may hear from a leader long before its state has caught up.
+        let has_caught_up = server.shown.has_caught_up() || server.leads();
+        // An election is no such case.
+        !has_caught_up || freshness_within(&server.consensus, Some(config.ttl.max(self.leader_wait().0))).is_none()
+    }
+
+    /// The [last known rights](Self::last_known_rights), if that takes no waiting.
+    pub(crate) fn rights_now(self: &Arc<Self>, caller: &Caller) -> Known {
+        let Some(config) = self.config().filter(|_| !caller.is_itself()) else {
+            return Some(Ok(Rights::all(caller.clone())));
+        };
+        let held = match &self.role {
+            _ if self.is_recovery_token(caller) => self.recovery_rules(),
+            Role::Server(_) => self.held_in_state(caller, config)?,
+            Role::Client(client) => Ok(self.held_in_cache(client, caller, config)?),
+        };
+        Some(self.unless_expired(caller, held))
+    }
+
+    /// The rights of a caller on a server whose state is known to be fresh enough. `down_policy` has no say: it would
+    /// screen everything out, and an empty answer says that there is nothing.
+    pub(crate) async fn rights_in_state(self: &Arc<Self>, caller: &Caller) -> Result<Rights, Refusal> {
+        match self.rights_now(caller) {
+            Some(Err(Refusal::Denied(_))) if !self.are_acls_set_up() => {}
+            Some(rights) => return rights,
+            None => {}
+        }
+        Box::pin(async {
+            self.acls_set_up().await;
+            if let Some(rights) = self.rights_now(caller) {
+                return rights;
+            }
+            let (there, caller) = (self.clone(), caller.clone());
+            self.workers
+                .run(move || {
+                    let state = there.store.snapshot();
+                    let token = state.token_by_secret(&caller.digest()).ok_or_else(Refusal::unknown_token)?;
+                    let held = there.learn_from(&state, token, &there.holder_of(token, &state));
+                    there.unless_expired(&caller, held)
+                })
+                .await?
+        })
+        .await
+    }
+
+    /// Whether a server's state still gives a caller these rights.
+    pub(crate) async fn has_same_rights(self: &Arc<Self>, rights: &Rights) -> bool {
+        rights.is_unlimited() || self.rights_in_state(rights.caller()).await.is_ok_and(|now| now == *rights)
+    }
+
+    /// Waits until a caller no longer has a right, for requests that last. Returns the refusal.
+    pub(crate) async fn right_lost(
+        self: &Arc<Self>,
+        caller: &Caller,
+        resource: Resource,
+        access: Access,
+        name: &str,
+    ) -> Refusal {
+        loop {
+            let rights = match self.rights(caller).await {
+                Ok(rights) => rights,
+                Err(refusal) => return refusal,
+            };
+            // Watching comes first, so that a change after the second look is not missed.
+            let mut watch = self.watch_rights(&rights);
+            if let Err(refusal) = self.rights(caller).await.and_then(|now| now.require(resource, access, name)) {
+                return refusal;
+            }
+            tokio::select! {
+                Some(_) = async { Some(watch.as_mut()?.changed().await) } => {}
+                () = self.time_to_look_again() => {}
+            }
+        }
+    }
+
+    fn watch_rights(&self, rights: &Rights) -> Option<Watch> {
+        let topics: Vec<Topic> = rights.topics().filter(|_| self.role.is_server()).collect();
+        if topics.is_empty() { None } else { self.store.watch(&topics).ok() }
+    }
+
+    /// Waits until rights that were known a moment ago have to be looked up again; forever without ACLs.
+    pub(crate) async fn time_to_look_again(&self) {
+        const PAUSE_MIN: Duration = Duration::from_secs(1);
+        match self.config() {
+            Some(config) => sleep((config.ttl / 4).max(PAUSE_MIN)).await,
+            None => std::future::pending().await,
+        }
+    }
+
+    /// A token that was created a moment ago may not have reached this server yet.
+    async fn rights_after_catching_up(self: &Arc<Self>, caller: &Caller) -> Result<Rights, Refusal> {
+        if self.store.published().token_by_secret(&caller.digest()).is_none()
+            && let Err(ReadError::NotLeader { .. }) = self.role.ready(Consistency::Default, self.leader_wait()).await
+        {
+            return self.ask_for_rights(caller).await;
+        }
+        self.rights_in_state(caller).await
+    }
+
+    fn are_acls_set_up(&self) -> bool {
+        self.store.published().token(ANONYMOUS_TOKEN).is_some()
+    }
+
+    /// Gives the first leader of a cluster a moment to create the built-in entries and the initial management token.
+    pub(crate) async fn acls_set_up(&self) {
+        const TIMEOUT: Duration = Duration::from_secs(2);
+        const LOOK: Duration = Duration::from_millis(10);
+        let deadline = Instant::now() + TIMEOUT;
+        while !self.are_acls_set_up() && self.role.router().route().target().is_some() && Instant::now() < deadline {
+            sleep(LOOK).await;
+        }
+    }
+
+    /// What a server says about a token, for a node that asks.
+    pub(crate) async fn holder(&self, caller: &Caller, wait: LeaderWait) -> Result<Holder, Refusal> {
+        // Without a leader, this server's state is the best there is, unless tokens must not outlive an outage.
+        let may_be_stale = self.config().is_some_and(|config| config.down_policy != DownPolicy::Deny)
+            && self
+                .role
+                .server()
+                .is_some_and(|server| server.consensus.live_leader().0.is_none() && server.shown.has_caught_up())
+            && self.store.published().token_by_secret(&caller.digest()).is_some();
+        if !may_be_stale {
+            self.role.ready(Consistency::Default, wait).await?;
+        }
+        self.config().ok_or(Refusal::AclsDisabled)?;
+        if caller.token().is_some() {
+            self.acls_set_up().await;
+        }
+        let state = self.store.published();
+        match state.token_by_secret(&caller.digest()) {
+            Some(token) if !token.has_expired(self.now_ms()) => Ok(self.holder_of(token, &state)),
+            None if caller.token().is_none() => Ok(self.nobody()),
+            _ => Err(Refusal::unknown_token()),
+        }
+    }
+
+    fn holder_of(&self, token: &Token, state: &State) -> Holder {
+        Holder::of(token, state, self.local.datacenter(), self.default_policy())
+    }
+
+    /// The anonymous token before the first leader has created it.
+    fn nobody(&self) -> Holder {
+        self.holder_of(&Token { accessor: ANONYMOUS_TOKEN, ..Token::default() }, &self.store.published())
+    }
+
+    /// `None` if the rules are too long to be compiled here.
+    fn held_in_state(&self, caller: &Caller, config: &AclConfig) -> Option<Result<Arc<Held>, Refusal>> {
+        let (state, secret) = (self.store.published(), caller.digest());
+        let Some(token) = state.token_by_secret(&secret) else {
+            return Some(match caller.token() {
+                Some(_) => Err(Refusal::unknown_token()),
+                None => self.cache.compile(Bearer::Token(ANONYMOUS_TOKEN), &[], config.default_policy).map(Arc::new),
+            });
+        };
+        let changed = state.last_change(&Topic::Rules);
+        let is_current = |source: &Source| match source {
+            Source::State { token: old, rules_changed } => Arc::ptr_eq(old, token) && *rules_changed == changed,
+            Source::Server(_) => false,
+        };
+        if let Some(held) = self.cache.get(&secret, is_current) {
+            self.store.metrics.tokens_hit.increment();
+            return Some(Ok(held));
+        }
+        let holder = self.holder_of(token, &state);
+        (holder.bytes() <= SHORT_RULES_BYTES_MAX).then(|| self.learn_from(&state, token, &holder))
+    }
+
+    fn learn_from(&self, state: &State, token: &Arc<Token>, holder: &Holder) -> Result<Arc<Held>, Refusal> {
+        self.store.metrics.tokens_missed.increment();
+        let source = Source::State { token: token.clone(), rules_changed: state.last_change(&Topic::Rules) };
+        self.cache.learn(token.secret.digest(), holder, source, self.default_policy())
+    }
+
+    pub(super) fn without_rules(&self, policy: DefaultPolicy) -> Result<Arc<Held>, Refusal> {
+        self.cache.compile(Bearer::Unknown, &[], policy).map(Arc::new)
+    }
+
+    fn is_recovery_token(&self, caller: &Caller) -> bool {
+        caller.token().is_some() && self.tokens.get(AgentToken::Recovery) == *caller
+    }
+
+    fn recovery_rules(&self) -> Result<Arc<Held>, Refusal> {
+        let rules = [quorate_acl::recovery_rules(self.local.name()).into()];
+        self.cache.compile(Bearer::Recovery(self.local.name().into()), &rules, DefaultPolicy::Deny).map(Arc::new)
+    }
+
+    pub(super) fn unless_expired(&self, caller: &Caller, held: Result<Arc<Held>, Refusal>) -> Result<Rights, Refusal> {
+        match held? {
+            held if held.expires_ms.is_some_and(|expires_ms| expires_ms <= self.now_ms()) => {
+                Err(Refusal::unknown_token())
+            }
+            held => Ok(Rights::new(caller.clone(), held)),
+        }
+    }
+
+    /// The time by which tokens expire. A wall clock that was set back revives none that the state has seen expire.
+    pub(crate) fn now_ms(&self) -> u64 {
+        self.local.host.wall.now_ms().max(self.store.published().clock_ms())
+    }
+
+    pub(super) fn default_policy(&self) -> DefaultPolicy {
+        self.config().map_or(DefaultPolicy::Allow, |config| config.default_policy)
+    }
+}

@@ -1,0 +1,79 @@
+//! The tokens that an agent uses on its own behalf, or for requests that carry none.
+
+use std::sync::Arc;
+
+use arc_swap::ArcSwap;
+use quorate_protocol::Caller;
+use tokio::sync::watch;
+
+/// What an agent uses a token for.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
+pub enum AgentToken {
+    /// Requests that carry no token, and anything below that has none of its own.
+    Default,
+    /// The agent's own node in the catalog, its coordinate, and remote execution.
+    Agent,
+    /// Lets its holder operate this agent while no server answers. It means nothing anywhere else.
+    Recovery,
+    /// Replication from a different datacenter.
+    Replication,
+    /// Services and checks from configuration files.
+    Registration,
+    /// DNS questions.
+    Dns,
+}
+
+impl AgentToken {
+    /// All of them.
+    pub const ALL: [Self; 6] =
+        [Self::Default, Self::Agent, Self::Recovery, Self::Replication, Self::Registration, Self::Dns];
+
+    /// Its word in the configuration and in the API.
+    pub fn word(self) -> &'static str {
+        match self {
+            Self::Default => "default",
+            Self::Agent => "agent",
+            Self::Recovery => "agent_recovery",
+            Self::Replication => "replication",
+            Self::Registration => "config_file_service_registration",
+            Self::Dns => "dns",
+        }
+    }
+}
+
+/// An agent's tokens. They can change while it runs, and reading one takes no lock.
+#[derive(Default)]
+pub struct AgentTokens {
+    callers: ArcSwap<[Caller; AgentToken::ALL.len()]>,
+    changes: watch::Sender<()>,
+}
+
+impl AgentTokens {
+    /// The token that was set for a purpose; anonymous if there is none.
+    pub fn get(&self, purpose: AgentToken) -> Caller {
+        self.callers.load()[purpose as usize].clone()
+    }
+
+    /// The token to use for a purpose: its own, or else the default one.
+    pub fn for_use(&self, purpose: AgentToken) -> Caller {
+        self.get(purpose).or_else(|| self.get(AgentToken::Default))
+    }
+
+    /// Sets a token; an empty secret removes it.
+    pub fn set(&self, purpose: AgentToken, secret: &str) {
+        let caller = Caller::with_token(secret);
+        let before = self.callers.rcu(|callers| {
+            let mut callers = (**callers).clone();
+            callers[purpose as usize] = caller.clone();
+            Arc::new(callers)
+        });
+        if before[purpose as usize] != caller {
+            self.changes.send_replace(());
+        }
+    }
+
+    /// Signals each change.
+    pub fn changes(&self) -> watch::Receiver<()> {
+        self.changes.subscribe()
+    }
+}

@@ -1,0 +1,145 @@
+//! Makes keys and certificates, and reads them. All keys are ECDSA on P-256.
+//!
+//! Keys and signatures take their randomness from the system and not from the host, as the handshakes of TLS do.
+
+use std::collections::BTreeSet;
+use std::net::IpAddr;
+use std::ops::Range;
+use std::time::Duration;
+
+use quorate_protocol::{Applicant, CertificateNames};
+use quorate_state::Secret;
+use rcgen::{
+    BasicConstraints, CertificateParams, DistinguishedName, DnType, ExtendedKeyUsagePurpose, GeneralSubtree, IsCa,
+    Issuer, KeyPair, KeyUsagePurpose, NameConstraints, PKCS_ECDSA_P256_SHA256, PublicKeyData, SanType,
+    SignatureAlgorithm,
+};
+use rustls::pki_types::CertificateDer;
+use uuid::Uuid;
+use x509_parser::extensions::GeneralName;
+
+/// The length of an uncompressed point on P-256, and its first byte.
+const POINT_BYTES: usize = 65;
+const UNCOMPRESSED: u8 = 4;
+
+/// When a certificate is valid, in milliseconds since the Unix epoch. Certificates count whole seconds.
+pub(crate) type Validity = Range<u64>;
+
+/// A new key in PEM, and its public half.
+pub(crate) fn create_key() -> Result<(Secret, Box<[u8]>), rcgen::Error> {
+    let key = KeyPair::generate_for(&PKCS_ECDSA_P256_SHA256)?;
+    Ok((Secret { exposed: key.serialize_pem() }, key.public_key_raw().into()))
+}
+
+/// A new root in PEM, and its key. It can sign neither for `server_name` nor for other authorities.
+pub(crate) fn create_root(serial: Uuid, valid: Validity, server_name: &str) -> Result<(String, Secret), rcgen::Error> {
+    let mut params = params(&[(DnType::CommonName, &format!("Quorate client CA {serial}"))], serial, valid);
+    params.is_ca = IsCa::Ca(BasicConstraints::Constrained(0));
+    params.key_usages = vec![KeyUsagePurpose::KeyCertSign, KeyUsagePurpose::CrlSign];
+    let excluded_subtrees = vec![GeneralSubtree::DnsName(server_name.to_owned())];
+    params.name_constraints = Some(NameConstraints { permitted_subtrees: Vec::new(), excluded_subtrees });
+    let key = KeyPair::generate_for(&PKCS_ECDSA_P256_SHA256)?;
+    Ok((params.self_signed(&key)?.pem(), Secret { exposed: key.serialize_pem() }))
+}
+
+/// The certificate of a client agent, in PEM. Its names must have been checked.
+pub(crate) fn sign(
+    (root, key): (&str, &Secret),
+    applicant: &Applicant,
+    serial: Uuid,
+    valid: Validity,
+) -> Result<String, rcgen::Error> {
+    let Applicant { names, public_key } = applicant;
+    if public_key.len() != POINT_BYTES || public_key[0] != UNCOMPRESSED {
+        return Err(rcgen::Error::CouldNotParseKeyPair);
+    }
+    // Some programs take a common name for a host name, and a node may be called anything.
+    let subject = [(DnType::OrganizationalUnitName, &*names.node), (DnType::CommonName, "Quorate client agent")];
+    let mut params = params(&subject, serial, valid);
+    params.is_ca = IsCa::ExplicitNoCa;
+    params.key_usages = vec![KeyUsagePurpose::DigitalSignature];
+    // The agent may serve HTTPS with it.
+    params.extended_key_usages = vec![ExtendedKeyUsagePurpose::ClientAuth, ExtendedKeyUsagePurpose::ServerAuth];
+    params.use_authority_key_identifier_extension = true;
+    for name in names.all_dns_names() {
+        params.subject_alt_names.push(SanType::DnsName(name.try_into()?));
+    }
+    params.subject_alt_names.extend(names.all_ip_addresses().into_iter().map(SanType::IpAddress));
+    let issuer = Issuer::from_ca_cert_pem(root, KeyPair::from_pem(&key.exposed)?)?;
+    Ok(params.signed_by(&Point(public_key), &issuer)?.pem())
+}
+
+fn params(subject: &[(DnType, &str)], serial: Uuid, valid: Validity) -> CertificateParams {
+    let time = |ms| rcgen::date_time_ymd(1970, 1, 1) + Duration::from_millis(ms);
+    let mut params = CertificateParams::default();
+    params.distinguished_name = DistinguishedName::new();
+    subject.iter().for_each(|(kind, value)| params.distinguished_name.push(kind.clone(), *value));
+    params.serial_number = Some(serial.as_bytes().to_vec().into());
+    (params.not_before, params.not_after) = (time(valid.start), time(valid.end));
+    params
+}
+
+/// Somebody else's public key.
+struct Point<'a>(&'a [u8]);
+
+impl PublicKeyData for Point<'_> {
+    fn der_bytes(&self) -> &[u8] {
+        self.0
+    }
+
+    fn algorithm(&self) -> &'static SignatureAlgorithm {
+        &PKCS_ECDSA_P256_SHA256
+    }
+}
+
+/// The first certificate in a text of PEM.
+pub(crate) fn decode(text: &str) -> Option<CertificateDer<'static>> {
+    quorate_tls::pem::certificates(text.as_bytes()).ok()?.into_iter().next()
+}
+
+/// When a certificate is valid, and whether it has exactly these names. `None` if it is malformed.
+pub(crate) fn inspect(certificate: &CertificateDer<'_>, names: &CertificateNames) -> Option<(Validity, bool)> {
+    let (_, certificate) = x509_parser::parse_x509_certificate(certificate).ok()?;
+    let ms = |time: x509_parser::time::ASN1Time| u64::try_from(time.timestamp()).unwrap_or(0) * 1_000;
+    let (mut dns_names, mut ip_addresses) = (BTreeSet::new(), BTreeSet::new());
+    for name in &certificate.subject_alternative_name().ok()??.value.general_names {
+        match *name {
+            GeneralName::DNSName(name) => dns_names.extend([name.to_owned()]),
+            GeneralName::IPAddress(bytes) => ip_addresses.extend(ip_address(bytes)),
+            _ => {}
+        }
+    }
+    let node = certificate.subject().iter_organizational_unit().next().and_then(|node| node.as_str().ok());
+    let has_names =
+        node == Some(&names.node) && dns_names == names.all_dns_names() && ip_addresses == names.all_ip_addresses();
+    Some((ms(certificate.validity().not_before)..ms(certificate.validity().not_after), has_names))
+}
+
+fn ip_address(bytes: &[u8]) -> Option<IpAddr> {
+    <[u8; 4]>::try_from(bytes).map(IpAddr::from).or_else(|_| <[u8; 16]>::try_from(bytes).map(IpAddr::from)).ok()
+}
+
+#[cfg(test)]
+mod tests {
+    use quorate_tls::{Purpose, Roots};
+    use rustls::pki_types::UnixTime;
+
+    use super::*;
+
+    #[test]
+    fn a_root_signs_for_any_name_except_that_of_servers() {
+        let (root, key) = create_root(Uuid::from_u128(1), 0..9_000, "server.dc1.consul").unwrap();
+        let roots = Roots::from_iter(decode(&root));
+        for (name, is_accepted) in [("a.example", true), ("server.dc1.consul", false)] {
+            let names = CertificateNames { node: "a".into(), dns_names: vec![name.into()], ip_addresses: Vec::new() };
+            let applicant = Applicant { names: names.clone(), public_key: create_key().unwrap().1 };
+            let certificate = decode(&sign((&root, &key), &applicant, Uuid::max(), 1_000..5_000).unwrap()).unwrap();
+            let now = UnixTime::since_unix_epoch(Duration::from_secs(2));
+            let verified = roots.verify(&certificate, &[], Purpose::Server, Some(&name.try_into().unwrap()), now);
+            assert_eq!(verified.is_ok(), is_accepted, "{name}: {verified:?}");
+            assert_eq!(inspect(&certificate, &names), Some((1_000..5_000, true)));
+            let renamed = CertificateNames { node: "b".into(), ..names };
+            assert_eq!(inspect(&certificate, &renamed), Some((1_000..5_000, false)));
+        }
+    }
+}

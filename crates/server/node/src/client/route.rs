@@ -1,0 +1,129 @@
+//! A client agent's route: to any server. While none answers, it keeps looking for one.
+
+use std::sync::{Arc, Weak};
+use std::time::Duration;
+
+use quorate_base::metrics::{Counter, Registry};
+use quorate_consensus::{BoxFuture, NodeId};
+use quorate_protocol::{Body, Consistency, ReadError, Refusal, Reply, Request, StatusFreshness};
+use quorate_state::{FORMAT_FIRST, Format};
+use tokio::sync::mpsc;
+use tokio::time::{Instant, sleep};
+
+use super::contact::Contact;
+use super::rate::{RequestRate, Throttle};
+use crate::route::{Marks, Peers, Route, Router, Target};
+
+/// The pause before retrying servers that did not answer.
+const RETRY: Duration = Duration::from_millis(250);
+
+pub(super) struct ToServers {
+    peers: Option<Arc<dyn Peers>>,
+    format_newest: Format,
+    pub(super) contact: Contact,
+    pub(super) marks: Marks,
+    throttle: Option<Throttle>,
+    /// Requests refused by the throttle.
+    throttled: Counter,
+    /// Wakes [`reconnect`].
+    outages: mpsc::Sender<()>,
+}
+
+impl ToServers {
+    /// The route, and the receiver for [`reconnect`].
+    pub(super) fn new(
+        peers: Option<Arc<dyn Peers>>,
+        format_newest: Format,
+        rate: Option<RequestRate>,
+        registry: &Registry,
+    ) -> (Arc<Self>, mpsc::Receiver<()>) {
+        let (outages, receiver) = mpsc::channel(1);
+        let (throttle, throttled) = (rate.map(Throttle::new), registry.counter("consul.client.rpc.exceeded"));
+        let (contact, marks) = Default::default();
+        (Arc::new(Self { peers, format_newest, contact, marks, throttle, throttled, outages }), receiver)
+    }
+
+    pub(super) fn no_state(&self) -> ReadError {
+        match self.target() {
+            Some(leader) => ReadError::NotLeader { leader },
+            None => {
+                self.failed();
+                ReadError::NoLeader
+            }
+        }
+    }
+}
+
+impl Route for ToServers {
+    fn target(&self) -> Option<Target> {
+        self.peers.as_ref()?.server()
+    }
+
+    fn ends_here(&self) -> bool {
+        false
+    }
+
+    fn next_target(&self, _: NodeId) -> Option<BoxFuture<'static, Target>> {
+        None
+    }
+
+    fn lost_since(&self) -> Option<Instant> {
+        self.contact.lost_since()
+    }
+
+    fn format(&self) -> Format {
+        self.peers.as_ref().map_or(FORMAT_FIRST, |peers| peers.format().min(self.format_newest))
+    }
+
+    fn prepare(&self, _: &mut Body) -> Result<(), Refusal> {
+        self.throttle.as_ref().map_or(Ok(()), Throttle::admit).inspect_err(|_| self.throttled.increment())
+    }
+
+    fn marks(&self) -> Option<&Marks> {
+        Some(&self.marks)
+    }
+
+    fn answered(&self, reply: &Reply) {
+        // A server without a leader still answers stale reads and accepts coordinates.
+        let is_proof = match reply {
+            Reply::Answered(answered) => answered.freshness.known_leader && answered.freshness.last_contact_ms == 0,
+            Reply::Written(_) | Reply::Session(_) => true,
+            _ => false,
+        };
+        if is_proof {
+            self.contact.regain();
+        }
+    }
+
+    fn failed(&self) {
+        if self.contact.lose() {
+            // If the channel is full, the task will wake anyway.
+            let _ = self.outages.try_send(());
+        }
+    }
+}
+
+/// After each loss of contact, asks until a server answers. Ends with the route.
+pub(super) async fn reconnect(route: Weak<ToServers>, router: Weak<Router>, mut outages: mpsc::Receiver<()>) {
+    while outages.recv().await.is_some() {
+        let mut is_reported = false;
+        while let (Some(route), Some(router)) = (route.upgrade(), router.upgrade())
+            && let Some(since) = route.lost_since()
+        {
+            let status = Request::local(Body::Status(StatusFreshness::After(Consistency::Default)));
+            if route.target().is_some() && router.ask(status).await.is_ok() {
+                route.contact.regain();
+                if is_reported {
+                    tracing::info!(seconds = since.elapsed().as_secs(), "contact with the servers restored");
+                }
+                break;
+            }
+            if !std::mem::replace(&mut is_reported, true) {
+                tracing::warn!(
+                    "no server is reachable or there is no leader; serving DNS and stale queries from this agent's cache"
+                );
+            }
+            sleep(RETRY).await;
+        }
+    }
+}

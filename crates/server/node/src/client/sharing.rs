@@ -1,0 +1,82 @@
+//! Identical questions share a single request to a server: see [`Waits`](super::waits::Waits).
+
+use std::time::Duration;
+
+use quorate_protocol::{Answered, Ask, Body, Caller, Consistency, Refusal, Reply, Request, Wait, unexpected_reply};
+use tokio::time::{Instant, sleep_until};
+
+use super::Client;
+use super::waits::{Answer, Key};
+
+/// How long a question waits at a server before it is asked again. Matches the longest wait allowed to clients.
+const WAIT_THERE: Duration = Duration::from_mins(10);
+
+impl Client {
+    fn join(&self, key: &Key) -> (u64, Answer) {
+        self.waits.join(key, || {
+            let (router, (caller, ask)) = (self.router.clone(), key.clone());
+            Box::pin(async move {
+                let request = Request::by(caller, Body::Ask(ask));
+                match router.ask(request).await? {
+                    Reply::Answered(answered) => Ok(answered),
+                    other => Err(unexpected_reply(&other)),
+                }
+            })
+        })
+    }
+
+    /// Waits for an answer that is newer than the one that the caller has seen, or until the wait times out. `ask` has no
+    /// wait.
+    pub(crate) async fn wait(&self, caller: Caller, ask: Ask, wait: Wait) -> Result<Answered, Refusal> {
+        let (came, deadline) = (self.waits.next(), Instant::now() + wait.at_most);
+        let mut ends = self.waits.ends();
+        let key = (caller, Ask { wait: Some(Wait { at_most: WAIT_THERE, ..wait }), ..ask });
+        let mut has_new_rights = false;
+        let news = loop {
+            let (sent, answer) = self.join(&key);
+            let answered = tokio::select! {
+                answered = answer => answered?,
+                () = sleep_until(deadline) => break None,
+                _ = ends.changed() => break None,
+            };
+            // If nothing changed, the server's wait timed out, not the caller's.
+            has_new_rights = answered.has_new_rights;
+            if answered.answer.index != wait.seen || has_new_rights {
+                break Some(answered).filter(|_| counts(&key, sent, came));
+            }
+        };
+        let (caller, ask) = key;
+        let mut now = (caller, Ask { wait: None, ..ask });
+        let answered = match news {
+            Some(news) => news,
+            None => self.latest(now.clone(), came).await?,
+        };
+        if answered.answer.index >= wait.seen {
+            return Ok(Answered { has_new_rights, ..answered });
+        }
+        // That server lags behind the previous one, or the cluster is new. Only the leader can say which.
+        now.1.consistency = Consistency::Default;
+        self.latest(now, came).await
+    }
+
+    /// The answer as it is now, for a question without a wait.
+    pub(crate) async fn current(&self, caller: Caller, ask: Ask) -> Result<Answered, Refusal> {
+        self.latest((caller, ask), self.waits.next()).await
+    }
+
+    /// An answer that is valid for a caller that arrived at sequence number `came`.
+    async fn latest(&self, key: Key, came: u64) -> Result<Answered, Refusal> {
+        loop {
+            let (sent, answer) = self.join(&key);
+            let answered = answer.await?;
+            if counts(&key, sent, came) {
+                return Ok(answered);
+            }
+        }
+    }
+}
+
+/// Whether the answer to a question sent at `sent` is valid for a caller that arrived at `came`.
+fn counts((_, ask): &Key, sent: u64, came: u64) -> bool {
+    sent > came || matches!(ask.consistency, Consistency::Stale(_))
+}

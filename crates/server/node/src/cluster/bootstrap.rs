@@ -1,0 +1,158 @@
+//! Carries out what [`formation`](super::formation) decides: asks the founders, and writes the first membership.
+
+use std::sync::atomic::{AtomicBool, Ordering};
+use std::sync::{Arc, Mutex, PoisonError};
+use std::time::Duration;
+
+use bytes::Bytes;
+use quorate_consensus::BootstrapError;
+use quorate_gossip::Gossip;
+use tokio::time::Instant;
+use tracing::{error, info, warn};
+use uuid::Uuid;
+
+use super::connections::{FOUND, Ways};
+use super::formation::{Agreement, Founders, Prospect, is_founder, prospect, salted};
+use super::identity::ClusterId;
+use crate::config::Config;
+use crate::members::{self, Server};
+use crate::server::Server as LocalServer;
+
+/// How long a founder may take to answer.
+const ANSWER_TIMEOUT: Duration = Duration::from_secs(1);
+/// The pause before retrying when not all founders agreed.
+const RETRY: Duration = Duration::from_millis(100);
+/// How long the others wait for the first founder's log before they write the same membership. The first founder may
+/// have stopped right after starting.
+const FIRST_LOG_TIMEOUT: Duration = Duration::from_secs(2);
+/// How often they check for that log.
+const LOOK: Duration = Duration::from_millis(50);
+
+/// A new server's part in forming a cluster.
+pub(super) struct Founding {
+    own: Uuid,
+    /// Whether this server would have the same id after the loss of its disk.
+    is_id_fixed: bool,
+    cluster: Arc<ClusterId>,
+    agreement: Mutex<Agreement>,
+    has_formed: AtomicBool,
+}
+
+impl Founding {
+    pub(super) fn new(config: &Config, cluster: Arc<ClusterId>) -> Self {
+        let is_id_fixed = config.consensus.as_ref().is_some_and(|consensus| consensus.is_id_fixed);
+        Self { own: config.id, is_id_fixed, cluster, agreement: Mutex::default(), has_formed: AtomicBool::new(false) }
+    }
+
+    /// Whether this server agrees that these founders form a cluster.
+    pub(super) fn agree(&self, node: &LocalServer, founders: &[Uuid]) -> bool {
+        let mut agreement = self.agreement.lock().unwrap_or_else(PoisonError::into_inner);
+        // The first founder may have lost power after the others had joined it, but before it had anything on its disk.
+        let is_free = self.cluster.get().is_none_or(|cluster| {
+            founders.first().is_some_and(|first| is_founder(*first, cluster)) && node.has_no_log()
+        });
+        is_free && agreement.agree(founders, Instant::now())
+    }
+
+    /// Whether this server has a part in forming a cluster: it belongs to none, or has founded one but has no log yet.
+    fn is_pending(&self, node: &LocalServer) -> bool {
+        self.cluster.get().is_none_or(|cluster| is_founder(self.own, cluster) && node.has_no_log())
+    }
+
+    /// Forms a cluster with the others as soon as there are enough. Ends when this server belongs to one.
+    pub(super) async fn run(self: Arc<Self>, node: Arc<LocalServer>, gossip: Gossip, ways: Arc<Ways>) {
+        let mut servers = ways.servers.clone();
+        let mut cluster = self.cluster.watch();
+        let mut reported = None;
+        while self.is_pending(&node) {
+            servers.mark_unchanged();
+            // That list lags behind the pool, and a cluster that was found just now must count.
+            let found = members::servers(&gossip);
+            let prospect = prospect(self.own, &found);
+            if reported.as_ref() != Some(&prospect) {
+                report(prospect.as_ref());
+                reported = Some(prospect.clone());
+            }
+            if let Some(Prospect::Form(founders)) = prospect
+                && !self.form(&node, &ways, &founders).await
+            {
+                tokio::time::sleep(RETRY).await;
+                continue;
+            }
+            tokio::select! {
+                changed = servers.changed() => if changed.is_err() { return },
+                _ = cluster.changed() => {}
+            }
+        }
+    }
+
+    /// Forms a cluster with these founders, if all agree. Returns false if the caller should retry after a pause rather
+    /// than wait for a change.
+    async fn form(&self, node: &LocalServer, ways: &Ways, founders: &Founders) -> bool {
+        let ids = founders.ids();
+        let Some(first) = founders.first().filter(|_| self.agree(node, &ids)) else { return false };
+        let others = founders.to_ask().filter(|server| server.id != self.own);
+        let answers = futures_util::future::join_all(others.map(|server| ask(ways, server, &ids))).await;
+        if !answers.into_iter().all(|agrees| agrees) {
+            return false;
+        }
+        let begun = async {
+            while node.has_no_log() && self.cluster.get().is_none_or(|cluster| cluster == first) {
+                tokio::time::sleep(LOOK).await;
+            }
+        };
+        if first != self.own && tokio::time::timeout(FIRST_LOG_TIMEOUT, begun).await.is_ok() {
+            return true;
+        }
+        let id = match self.cluster.get() {
+            Some(begun) if is_founder(first, begun) => begun,
+            // No other server was consulted, so a cluster that this server founded earlier may still be running without
+            // it.
+            _ if self.is_id_fixed && ids.len() == 1 => salted(first, ways.host.random.uuid()),
+            _ => first,
+        };
+        if let Err(problem) = self.cluster.join(id).await {
+            error!("forming the cluster failed: {problem}");
+            return false;
+        }
+        let members = founders.servers().iter().map(|server| (server.id, server.raft_member())).collect();
+        match node.consensus.bootstrap(members).await {
+            Ok(()) | Err(BootstrapError::AlreadyMember) => {
+                // The log may take a moment to reflect this, and the server retries until it does.
+                if !self.has_formed.swap(true, Ordering::Relaxed) {
+                    info!(servers = ids.len(), "formed a new cluster");
+                }
+            }
+            Err(error) => error!(%error, "forming the cluster failed; restart this server to try again"),
+        }
+        true
+    }
+}
+
+/// Whether a server agrees to these founders.
+async fn ask(ways: &Ways, server: &Server, founders: &[Uuid]) -> bool {
+    let request: Bytes = founders.iter().flat_map(|id| id.into_bytes()).collect();
+    let target = ways.target(server.id, &server.address.to_string());
+    match ways.call(target, FOUND, request, ANSWER_TIMEOUT).await {
+        Ok(answer) => *answer == [1],
+        Err(error) => {
+            warn!(server = server.name, %error, "a server needed to bootstrap the cluster is not reachable yet");
+            false
+        }
+    }
+}
+
+/// Logs what a new server is waiting for.
+fn report(prospect: Option<&Prospect>) {
+    match prospect {
+        None => info!("waiting to be added to a cluster"),
+        Some(Prospect::Form(founders)) => info!(servers = founders.servers().len(), "found all expected servers"),
+        Some(Prospect::TooFew { present, expected }) => {
+            info!(present, expected, "waiting for more servers before they form a new cluster (bootstrap_expect)");
+        }
+        Some(Prospect::Join(server)) => info!(server, "waiting for the leader of the cluster to add this server"),
+        Some(Prospect::Disagreement { name, expected }) => {
+            warn!(server = name, expected, "no cluster can be formed: that server has a different bootstrap_expect");
+        }
+    }
+}

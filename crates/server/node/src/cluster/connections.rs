@@ -1,0 +1,199 @@
+//! The routes to other servers: consensus and forwarded requests, over one connection to each.
+//!
+//! A server is called at its address in the Raft configuration, unless it has proved to be elsewhere
+//! ([`moves`](super::moves)).
+
+use std::time::Duration;
+
+use bytes::{Buf as _, Bytes, BytesMut};
+use quorate_base::Host;
+use quorate_consensus::{BoxFuture, Member, NodeId, Rpc, RpcReply, Transport, TransportError, wire};
+use quorate_peer::{Call, CallError, CallStream, Endpoint, Outcome, Target};
+use quorate_state::{FORMAT_FIRST, Format};
+use tokio::sync::mpsc;
+use tokio::time::Instant;
+
+use super::addresses::Addresses;
+use super::choice::Choice;
+use crate::members::{Presence, Servers, distinct};
+use crate::route::{Fault, Peers};
+
+/// A consensus message.
+pub(super) const CONSENSUS: u8 = 1;
+/// A client's request, forwarded.
+pub(super) const REQUEST: u8 = 2;
+/// A request whose answer is an archive, as a stream.
+pub(super) const ARCHIVE: u8 = 3;
+/// New servers agree to form a cluster.
+pub(super) const FOUND: u8 = 4;
+
+/// How long an overdue server may stay silent before its connection is dropped. Longer than a busy machine's stalls.
+const SILENCE_IN_DOUBT: Duration = Duration::from_secs(1);
+/// How long an archive may take to arrive. A slow reader may need hours.
+const ARCHIVE_TIMEOUT: Duration = Duration::from_hours(24);
+/// How many pieces of an archive are buffered for a slow reader.
+const PIECES_WAITING: usize = 4;
+/// Messages up to this size take priority. Heartbeats, votes and small batches of entries must not wait for a snapshot.
+const URGENT_BYTES_MAX: usize = 64 << 10;
+
+/// This node's routes to the servers.
+pub(super) struct Ways {
+    pub(super) host: Host,
+    pub(super) endpoint: Endpoint,
+    pub(super) servers: Servers,
+    pub(super) addresses: Addresses,
+    pub(super) own: NodeId,
+    /// How long a consensus message may take.
+    pub(super) rpc_timeout: Duration,
+    choice: Choice,
+}
+
+impl Ways {
+    pub(super) fn new(host: Host, endpoint: Endpoint, servers: Servers, own: NodeId, rpc_timeout: Duration) -> Self {
+        Self { host, endpoint, servers, addresses: Addresses::default(), own, rpc_timeout, choice: Choice::default() }
+    }
+
+    /// Where to find a server. `known` is its address in the membership.
+    pub(super) fn target(&self, id: NodeId, known: &str) -> Target {
+        let address = self.addresses.get(id).map_or_else(|| known.to_owned(), |member| member.address);
+        Target { id, name: None, address }
+    }
+
+    /// Sends a small request to a server.
+    pub(super) async fn call(
+        &self,
+        to: Target,
+        kind: u8,
+        request: Bytes,
+        timeout: Duration,
+    ) -> Result<Bytes, CallError> {
+        let call = Call { kind, is_urgent: true, deadline: Instant::now() + timeout, request };
+        self.endpoint.call(&to, call).await
+    }
+}
+
+fn failure(error: &CallError) -> TransportError {
+    match error.outcome() {
+        Outcome::NotTaken => TransportError::Unreachable(error.to_string()),
+        Outcome::Unknown => TransportError::Failed(error.to_string()),
+    }
+}
+
+impl Transport for Ways {
+    fn call(&self, to: NodeId, member: &Member, rpc: Rpc) -> BoxFuture<'static, Result<RpcReply, TransportError>> {
+        #[cfg(feature = "sabotage")]
+        if let Some(reply) = crate::sabotage::made_up_reply(&rpc) {
+            return Box::pin(std::future::ready(Ok(reply)));
+        }
+        let (endpoint, target) = (self.endpoint.clone(), self.target(to, &member.address));
+        let request = wire::encode_request(&rpc);
+        let is_urgent = request.len() <= URGENT_BYTES_MAX;
+        let call = Call { kind: CONSENSUS, is_urgent, deadline: Instant::now() + self.rpc_timeout, request };
+        Box::pin(async move {
+            let reply = endpoint.call(&target, call).await.map_err(|error| failure(&error))?;
+            let reply = wire::decode_reply(&reply).map_err(|error| TransportError::Failed(error.to_string()))?;
+            reply.map_err(TransportError::Refused)
+        })
+    }
+}
+
+impl Peers for Ways {
+    fn reach(&self, to: NodeId, member: &Member) -> BoxFuture<'static, Result<(), TransportError>> {
+        let (endpoint, target) = (self.endpoint.clone(), self.target(to, &member.address));
+        Box::pin(async move { endpoint.reach(&target).await.map_err(|error| failure(&error)) })
+    }
+
+    fn ask(
+        &self,
+        to: NodeId,
+        member: &Member,
+        request: Bytes,
+        at_most: Duration,
+    ) -> BoxFuture<'static, Result<Bytes, TransportError>> {
+        let (endpoint, target) = (self.endpoint.clone(), self.target(to, &member.address));
+        let call = Call { kind: REQUEST, is_urgent: false, deadline: Instant::now() + at_most, request };
+        Box::pin(async move { endpoint.call(&target, call).await.map_err(|error| failure(&error)) })
+    }
+
+    fn fetch(
+        &self,
+        to: NodeId,
+        member: &Member,
+        request: Bytes,
+    ) -> BoxFuture<'static, Result<(Bytes, mpsc::Receiver<Bytes>), TransportError>> {
+        let (host, endpoint) = (self.host.clone(), self.endpoint.clone());
+        let target = self.target(to, &member.address);
+        let call = Call { kind: ARCHIVE, is_urgent: false, deadline: Instant::now() + ARCHIVE_TIMEOUT, request };
+        Box::pin(async move {
+            let mut stream = endpoint.stream(&target, call).await.map_err(|error| failure(&error))?;
+            let (head, first) = read_head(&mut stream).await.map_err(|error| failure(&error))?;
+            let (sender, receiver) = mpsc::channel(PIECES_WAITING);
+            host.spawn(async move {
+                let mut piece = Some(first);
+                // The archive has checksums, so its reader notices if it ends early.
+                while let Some(bytes) = piece {
+                    if sender.send(bytes).await.is_err() {
+                        return;
+                    }
+                    piece = stream.next().await.ok().flatten();
+                }
+            });
+            Ok((head, receiver))
+        })
+    }
+
+    fn server(&self) -> Option<(NodeId, Member)> {
+        let servers = self.servers.borrow();
+        let best = self.choice.best(self.own, &servers)?;
+        Some((best.id, self.addresses.get(best.id).unwrap_or_else(|| best.raft_member())))
+    }
+
+    fn moved(&self) -> Vec<(NodeId, Member)> {
+        self.addresses.all()
+    }
+
+    fn format(&self) -> Format {
+        let servers = self.servers.borrow();
+        let present = distinct(&servers).filter(|server| server.presence != Presence::Left);
+        present.map(|server| server.format_newest).min().unwrap_or(FORMAT_FIRST)
+    }
+
+    fn avoid(&self, server: NodeId, fault: Fault) {
+        self.choice.avoid(server, fault);
+    }
+
+    fn doubt(&self, server: NodeId, member: &Member) -> Option<Box<dyn Send>> {
+        Some(Box::new(self.endpoint.monitor(&self.target(server, &member.address), SILENCE_IN_DOUBT)))
+    }
+}
+
+/// The longest encoded reply before an archive.
+const HEAD_BYTES_MAX: usize = 64 << 10;
+
+/// What precedes the pieces of an archive: the length of the encoded reply, then the reply.
+pub(super) fn with_length(head: &Bytes) -> Bytes {
+    [&(head.len() as u32).to_le_bytes()[..], head].concat().into()
+}
+
+/// Reads the encoded reply. Also returns any archive bytes that arrived with it.
+async fn read_head(stream: &mut CallStream) -> Result<(Bytes, Bytes), CallError> {
+    let broken = |reason: &str| CallError::Lost { reason: reason.to_owned(), outcome: Outcome::Unknown };
+    let mut read = BytesMut::new();
+    loop {
+        if let Some((length, rest)) = read[..].split_first_chunk::<4>() {
+            let length = u32::from_le_bytes(*length) as usize;
+            if length > HEAD_BYTES_MAX {
+                return Err(broken("the reply before an archive is too long"));
+            }
+            if rest.len() >= length {
+                read.advance(4);
+                let head = read.split_to(length);
+                return Ok((head.freeze(), read.freeze()));
+            }
+        }
+        match stream.next().await? {
+            Some(piece) => read.extend_from_slice(&piece),
+            None => return Err(broken("the reply before an archive ended early")),
+        }
+    }
+}

@@ -1,0 +1,51 @@
+//! The tasks that report and write network coordinates.
+
+use std::sync::Weak;
+use std::time::Duration;
+
+use quorate_gossip::Gossip;
+use quorate_protocol::{Body, Request};
+use quorate_state::{Format, NodeCoordinate};
+use tokio::time::sleep;
+
+use crate::handle::Handle;
+use crate::node::Node;
+use crate::pool::CoordinateConfig;
+
+/// The first format that can express coordinates.
+const FORMAT_OF_COORDINATES: Format = 3;
+
+/// Reports this node's coordinate periodically.
+pub(crate) async fn report(there: Weak<Node>, config: CoordinateConfig) {
+    while let Some(node) = there.upgrade() {
+        let interval = config.report_interval(node.pool.members_alive());
+        let extra_ms = node.local.host.random.below(interval.as_millis().max(1) as u64);
+        drop(node);
+        sleep(interval + Duration::from_millis(extra_ms)).await;
+        let Some(node) = there.upgrade().map(Handle) else { return };
+        let coordinate = node.0.pool.gossip.as_ref().map(Gossip::coordinate).unwrap_or_default();
+        let report = NodeCoordinate { node: node.name().to_owned(), coordinate, ..NodeCoordinate::default() };
+        let reported = node.serve(Request::by(node.agent_caller(), Body::ReportCoordinate(report))).await.reply().await;
+        if let Err(error) = reported {
+            tracing::debug!(%error, "this node's network coordinate could not be reported");
+        }
+    }
+}
+
+/// Writes the reports that reach this server.
+pub(crate) async fn write(node: Weak<Node>, config: CoordinateConfig) {
+    loop {
+        sleep(config.write_interval).await;
+        let Some(node) = node.upgrade().map(Handle) else { return };
+        let state = node.0.store.snapshot();
+        if state.format() < FORMAT_OF_COORDINATES {
+            continue;
+        }
+        for operation in node.0.pool.reports.take(&state, &config) {
+            if let Err(error) = node.propose(operation).await {
+                tracing::debug!(%error, "network coordinates could not be written; the nodes will send new ones");
+                break;
+            }
+        }
+    }
+}

@@ -1,0 +1,58 @@
+//! Carries messages from any server to the failover controller on the leader. Like a write, a message is delivered at
+//! most once.
+
+use std::sync::{Arc, PoisonError, Weak};
+use std::time::Duration;
+
+use bytes::Bytes;
+use quorate_consensus::BoxFuture;
+use quorate_protocol::Refusal;
+use tokio::time::timeout;
+
+use super::LeaderState;
+use crate::route::LeaderWait;
+
+/// How long an answer may take. Longer work goes on in the controller, and the sender asks how it went.
+const ANSWER_TIME_MAX: Duration = Duration::from_secs(5);
+
+/// What answers the messages that servers send with [`Handle::ask_controller`](crate::Handle::ask_controller). The node
+/// doesn't look into messages or answers.
+pub trait Controller: Send + Sync + 'static {
+    /// Answers a message. This is called only while this server leads. The future runs on the thread of consensus, so
+    /// it must not compute for long. It is dropped if the sender gives up, and after five seconds.
+    fn answer(self: Arc<Self>, message: Bytes) -> BoxFuture<'static, Bytes>;
+}
+
+impl LeaderState {
+    /// The reference is weak, because a controller holds its node.
+    pub(crate) fn set_controller(&self, controller: Weak<dyn Controller>) {
+        *self.controller.lock().unwrap_or_else(PoisonError::into_inner) = Some(controller);
+    }
+
+    fn controller(&self) -> Option<Arc<dyn Controller>> {
+        self.controller.lock().unwrap_or_else(PoisonError::into_inner).as_ref()?.upgrade()
+    }
+
+    /// Hands a message to this server's controller. If a different server leads, the error names it.
+    pub(crate) async fn control(&self, message: Bytes, wait: LeaderWait) -> Result<Bytes, Refusal> {
+        self.role.lead(wait).await?;
+        let Some(controller) = self.controller() else {
+            let leader = self.local.name();
+            return Err(Refusal::Other(format!(
+                "failover is not configured on the leader, {leader}; give every server the same failover block"
+            )));
+        };
+        within_answer_time(controller.answer(message)).await
+    }
+}
+
+/// Gives up on a controller's answer that takes too long.
+pub(crate) async fn within_answer_time<T>(answer: impl Future<Output = T>) -> Result<T, Refusal> {
+    timeout(ANSWER_TIME_MAX, answer).await.map_err(|_| late())
+}
+
+fn late() -> Refusal {
+    Refusal::Other(format!(
+        "the leader's failover controller did not answer within {ANSWER_TIME_MAX:?}; it may still do what was asked"
+    ))
+}

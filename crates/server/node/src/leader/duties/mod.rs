@@ -1,0 +1,179 @@
+//! What only a leader does: a list of [`Duty`]s, the node's own and those that other crates add ([`Handle::start`](crate::Handle::start)).
+//!
+//! The duties start once the leader's state includes everything committed before, and stop when it is no longer leader.
+//! Whatever they propose is committed in the leader's own term or not at all. So a leader that was deposed but doesn't
+//! know it yet can't interfere with the duties of the next one.
+
+mod acl;
+mod formats;
+mod members;
+mod registration;
+mod restores;
+mod room;
+mod servers;
+mod sessions;
+mod tombstones;
+
+use std::sync::Arc;
+use std::time::Duration;
+
+use futures_util::StreamExt as _;
+use futures_util::stream::FuturesUnordered;
+use quorate_base::metrics::Sample;
+use quorate_consensus::{BoxFuture, ReadError, Role};
+use quorate_gossip::Gossip;
+use quorate_protocol::ProposeError;
+use quorate_state::{Operation, Response};
+use tokio::time::{Instant, MissedTickBehavior};
+use tracing::{info, warn};
+
+use super::LeaderState;
+use crate::acl::Acl;
+use crate::local::Local;
+use crate::reads::Parked;
+use crate::server::Server;
+use crate::store::Store;
+use crate::store::watch::Watch;
+
+/// How long a duty waits before it retries a failed proposal.
+const RETRY_DELAY: Duration = Duration::from_secs(1);
+
+/// Something that only the leader does.
+pub trait Duty: Send + Sync + 'static {
+    /// Runs as long as this server leads; the future is dropped when it no longer does. A duty that returns has nothing
+    /// more to do in this term.
+    fn run(&self, leader: Leader) -> BoxFuture<'_, ()>;
+}
+
+/// The current leader, for its duties.
+#[derive(Clone)]
+pub struct Leader {
+    local: Arc<Local>,
+    store: Arc<Store>,
+    server: Arc<Server>,
+    acl: Arc<Acl>,
+    gossip: Option<Gossip>,
+    state: Arc<LeaderState>,
+    term: u64,
+}
+
+impl Leader {
+    /// The term in which it leads.
+    pub fn term(&self) -> u64 {
+        self.term
+    }
+
+    /// Commits an operation in this term, or not at all.
+    pub async fn propose(&self, operation: &Operation) -> Result<Response, ProposeError> {
+        self.server.commit(operation, Some(self.term), self.server.router.timeouts().leader_wait).await
+    }
+
+    /// The same, and records how long it takes.
+    async fn propose_timed(&self, operation: &Operation, times: &Sample) -> Result<Response, ProposeError> {
+        let started = Instant::now();
+        let response = self.propose(operation).await;
+        times.record_duration(started.elapsed());
+        response
+    }
+}
+
+/// Held while a server is added or a format is activated. Otherwise a server might join that can't read what is
+/// activated at that moment.
+type Joining = Arc<tokio::sync::Mutex<()>>;
+
+/// The duties that every node has.
+fn own_duties(state: &LeaderState) -> Vec<Arc<dyn Duty>> {
+    let joining = Joining::default();
+    vec![
+        Arc::new(sessions::EndSessions),
+        Arc::new(tombstones::ForgetTombstones { ttl: state.tombstone_ttl }),
+        Arc::new(registration::StayRegistered),
+        Arc::new(members::FollowMembers),
+        Arc::new(servers::KeepServers { joining: joining.clone() }),
+        Arc::new(room::LeadWithRoom),
+        Arc::new(restores::EndRestores),
+        Arc::new(acl::KeepAcls),
+        Arc::new(formats::ActivateFormats { joining }),
+    ]
+}
+
+/// Follows this server's role, and runs the duties while it leads. Ends when the server does.
+pub(crate) async fn run(
+    state: Arc<LeaderState>,
+    server: Arc<Server>,
+    acl: Arc<Acl>,
+    gossip: Option<Gossip>,
+    parked: Arc<Parked>,
+    duties: Vec<Arc<dyn Duty>>,
+) {
+    let duties = [own_duties(&state), duties].concat();
+    let mut status = server.consensus.status();
+    let (local, store) = (state.local.clone(), state.store.clone());
+    let mut leader = Leader { local, store, server, acl, gossip, state, term: 0 };
+    loop {
+        let (role, term) = match status.wait_for(|status| matches!(status.role, Role::Leader | Role::Stopped)).await {
+            Ok(status) => (status.role, status.term),
+            Err(_) => return,
+        };
+        if role == Role::Stopped {
+            return;
+        }
+        leader.term = term;
+        let left =
+            async { status.wait_for(|status| status.role != Role::Leader || status.term != term).await.is_err() };
+        let is_over = tokio::select! {
+            is_over = left => is_over,
+            () = lead(&leader, &duties) => true,
+        };
+        let timers = leader.store.sessions.stop();
+        leader.local.host.tasks.spawn_blocking(Box::new(move || drop(timers)));
+        // It would be out of date if this server led again.
+        leader.state.servers_health().clear();
+        // Clients that were waiting at the leader are at the wrong server now.
+        parked.nudge_all();
+        info!(term, "cluster leadership lost");
+        if is_over {
+            return;
+        }
+    }
+}
+
+/// Runs the duties until dropped, or until the server has stopped.
+async fn lead(leader: &Leader, duties: &[Arc<dyn Duty>]) {
+    let elected = Instant::now();
+    // Starts the term's clock now, not at the first command: nothing else may happen before a lock delay ends.
+    let _ = leader.server.timestamp();
+    while let Err(error) = leader.server.consensus.read_index().await {
+        if matches!(error, ReadError::Stopped { .. }) {
+            return;
+        }
+        warn!(%error, "the new leader's state is not confirmed yet; retrying");
+        tokio::time::sleep(RETRY_DELAY).await;
+    }
+    leader.store.metrics.barriers.increment();
+    leader.store.metrics.barrier_time.record_duration(elected.elapsed());
+    leader.store.sessions.start();
+    let store = leader.store.clone();
+    leader.local.host.offload(move || store.sessions.notice_all(&store.published)).await;
+    // Scripts that start a server wait for this Consul log message.
+    info!(term = leader.term, "cluster leadership acquired");
+    info!(payload = leader.local.name, "New leader elected");
+    let mut running: FuturesUnordered<_> = duties.iter().map(|duty| duty.run(leader.clone())).collect();
+    while running.next().await.is_some() {}
+    // All duties are done for this term, but the term continues.
+    std::future::pending().await
+}
+
+/// Waits until a watch wakes; forever without one.
+async fn touched(watch: &mut Option<Watch>) {
+    match watch {
+        Some(watch) => drop(watch.changed().await),
+        None => std::future::pending().await,
+    }
+}
+
+fn interval(period: Duration) -> tokio::time::Interval {
+    let mut interval = tokio::time::interval(period);
+    interval.set_missed_tick_behavior(MissedTickBehavior::Delay);
+    interval
+}

@@ -1,0 +1,55 @@
+//! The servers that gossip knows, picked out of a pool that may have ten thousand members.
+
+use std::cmp::Reverse;
+use std::sync::Arc;
+use std::time::Duration;
+
+use quorate_gossip::Gossip;
+use quorate_gossip::wire::serf::Status;
+pub(crate) use quorate_protocol::tags::{Member, Own, OwnServer, Presence, Server, Tags};
+use quorate_protocol::tags::{ROLE, SERVER};
+use tokio::sync::watch;
+
+/// How long to batch changes, per pool member. A large pool changes constantly, and scanning all members takes time.
+const COLLECT_PER_MEMBER: Duration = Duration::from_micros(50);
+
+/// What members claim to be servers: see [`claims`].
+pub(crate) type Servers = watch::Receiver<Arc<[Server]>>;
+
+/// The members that claim to be servers, by id. An id appears twice after its server was renamed, or if a claim is
+/// false. The most likely claim comes first: one that is alive, and then the latest.
+pub(crate) fn claims(gossip: &Gossip) -> Arc<[Server]> {
+    let mut members = gossip.members();
+    members.retain(|member| member.has_tag(ROLE, SERVER));
+    members.sort_by_key(|member| (member.status != Status::Alive, Reverse(member.since)));
+    let mut servers: Vec<Server> = members.iter().filter_map(|member| Member::from(member).server()).collect();
+    servers.sort_by_key(|server| server.id);
+    servers.into()
+}
+
+/// The most likely claim to each id.
+pub(crate) fn distinct(claims: &[Server]) -> impl Iterator<Item = &Server> {
+    claims.chunk_by(|one, other| one.id == other.id).map(|claims| &claims[0])
+}
+
+/// The servers among the members, by id.
+pub(crate) fn servers(gossip: &Gossip) -> Arc<[Server]> {
+    distinct(&claims(gossip)).cloned().collect()
+}
+
+/// Keeps the list of servers in sync with the pool. Ends with the pool.
+pub(crate) async fn follow_servers(gossip: Gossip, servers: watch::Sender<Arc<[Server]>>) {
+    let mut changes = gossip.changes();
+    while changes.changed().await.is_ok() {
+        let found = claims(&gossip);
+        servers.send_if_modified(|known| {
+            let is_new = **known != *found;
+            if is_new {
+                *known = found;
+            }
+            is_new
+        });
+        let members = u32::try_from(gossip.members().len()).unwrap_or(u32::MAX);
+        tokio::time::sleep(COLLECT_PER_MEMBER * members).await;
+    }
+}

@@ -1,0 +1,126 @@
+//! A node: its parts, and which of them answers which request.
+
+mod encoded;
+
+use std::sync::Arc;
+
+use quorate_protocol::{
+    Archive, Ask, Body, Caller, Consistency, ReadError, Refusal, Reply, Request, Served, Status, StatusFreshness,
+};
+
+pub use self::encoded::Asker;
+pub(crate) use self::encoded::{read_request, serve_archive, serve_bytes};
+use crate::acl::{Acl, AclWriter};
+use crate::ca::Ca;
+use crate::leader::LeaderState;
+use crate::local::Local;
+use crate::pool::Pool;
+use crate::reads::{Parked, Reads};
+use crate::role::Role;
+use crate::route::LeaderWait;
+use crate::store::Store;
+use crate::workers::Workers;
+use crate::writes::Writes;
+
+/// The parts of a running node. Each is built from those above it in this list, and knows nothing of the rest.
+pub(crate) struct Node {
+    pub(crate) local: Arc<Local>,
+    pub(crate) store: Arc<Store>,
+    pub(crate) workers: Arc<Workers>,
+    pub(crate) role: Role,
+    pub(crate) acl: Arc<Acl>,
+    pub(crate) acl_writer: AclWriter,
+    pub(crate) parked: Arc<Parked>,
+    pub(crate) reads: Arc<Reads>,
+    pub(crate) writes: Writes,
+    pub(crate) ca: Ca,
+    pub(crate) leader: Arc<LeaderState>,
+    pub(crate) pool: Arc<Pool>,
+    /// See [`Config::restore_step_bytes`](crate::Config::restore_step_bytes).
+    pub(crate) restore_step_bytes: usize,
+}
+
+impl Node {
+    /// Answers a request, here or by forwarding it.
+    pub(crate) async fn serve(self: &Arc<Self>, request: Request, wait: LeaderWait) -> Served {
+        let served = self.serve_here(&request, wait).await;
+        let Served::Now(Err(refusal)) = served else { return served };
+        let router = self.role.router();
+        let Some(server) = router.redirect(&request, &refusal) else { return Served::Now(Err(refusal)) };
+        let waits = matches!(&request.body, Body::Ask(Ask { wait: Some(_), .. }));
+        let node = self.clone();
+        let forwarded = router
+            .forward(request, Some(server), wait)
+            .or_here(move |request| Box::pin(async move { node.serve_here(&request, wait).await.reply().await }));
+        if waits { Served::Later(forwarded) } else { Served::Now(forwarded.await) }
+    }
+
+    /// Answers a request here, or refuses and names the node to ask.
+    pub(crate) async fn serve_here(&self, request: &Request, wait: LeaderWait) -> Served {
+        if let Err(refusal) = self.role.router().check_datacenter(&request.datacenter) {
+            return Served::Now(Err(refusal));
+        }
+        match &request.body {
+            Body::Ask(ask) => self.reads.ask(request, ask, wait).await,
+            Body::Events(ask) => Box::pin(self.pool.ask_events(request, ask, wait)).await,
+            // Boxed, because a write's future is much larger than a read's.
+            body => Served::Now(Box::pin(self.serve_now(&request.caller, body, wait)).await),
+        }
+    }
+
+    /// Answers requests that never wait for a change.
+    async fn serve_now(&self, caller: &Caller, body: &Body, wait: LeaderWait) -> Result<Reply, Refusal> {
+        let rights = self.acl.admit(caller, body, wait).await?;
+        Ok(match body {
+            Body::Propose(proposal) => Reply::Written(self.writes.propose(&rights, proposal, wait).await?),
+            Body::Txn(txn) => Reply::Txn(self.writes.transact(&rights, txn, wait).await?.screened(&rights)),
+            Body::RenewSession(id) => Reply::Session(self.writes.renew(*id, wait).await?),
+            Body::Fire(event) => self.pool.fire(event).await.map(|()| Reply::Done)?,
+            Body::Save(consistency) => {
+                let server = self.role.require_server()?;
+                let freshness = server.ready(*consistency, wait).await?;
+                let index = self.store.published().index().max(1);
+                Reply::Archive(Archive { index, freshness, pieces: server.save_archive() })
+            }
+            Body::Status(StatusFreshness::Local) => Reply::Status(Box::new(self.status())),
+            Body::Status(StatusFreshness::After(consistency)) => {
+                Reply::Status(Box::new(self.role.require_server()?.status_after(*consistency, wait).await?))
+            }
+            Body::Counts => {
+                self.role.ready(Consistency::STALE, wait).await?;
+                Reply::Counts(self.reads.counts().await?)
+            }
+            Body::Datacenters => Reply::Datacenters(vec![self.local.datacenter().into()]),
+            Body::Position(consistency) => {
+                Reply::Position(self.role.server().ok_or(ReadError::NoLeader)?.own_read_index(*consistency).await?)
+            }
+            Body::Govern(change) => self.leader.govern(change, wait).await.map(|()| Reply::Done)?,
+            Body::Servers => Reply::Servers(self.leader.ask_servers_health(wait).await?),
+            Body::ReportCoordinate(report) => {
+                self.role.require_server()?;
+                self.pool.reports.add(report.clone());
+                Reply::Done
+            }
+            Body::Explain(name, consistency) => self.reads.explain(&rights, name, *consistency, wait).await?,
+            Body::Execute(execute, consistency) => self.reads.execute(caller, execute, *consistency, wait).await?,
+            Body::Pool(request) => Reply::Pool(self.pool.ask(&rights, request).await?),
+            Body::Authority(request) => Box::pin(self.ca.ask(request, wait)).await?,
+            Body::Acl(request) => Reply::Acl(self.acl_writer.change(&rights, request.clone(), wait).await?),
+            Body::Login(login) => Box::pin(self.acl_writer.log_in(login, wait)).await?,
+            Body::Logout => self.acl_writer.log_out(caller, wait).await?,
+            Body::Control(message) => Reply::Control(self.leader.control(message.clone(), wait).await?),
+            Body::Resolve => Reply::Holder(self.acl.holder(caller, wait).await?),
+            Body::Ask(_) | Body::Events(_) => return Err(Refusal::stopping()),
+        })
+    }
+
+    /// This node's view of itself and the cluster.
+    pub(crate) fn status(&self) -> Status {
+        self.role.server().map_or_else(|| self.local.status(), |server| server.status())
+    }
+
+    /// How long this node's own requests wait for a leader.
+    pub(crate) fn leader_wait(&self) -> LeaderWait {
+        self.role.router().timeouts().leader_wait
+    }
+}

@@ -1,0 +1,183 @@
+//! The latest events that targeted this agent.
+
+use std::collections::VecDeque;
+use std::sync::{Arc, Mutex, MutexGuard, OnceLock, PoisonError};
+
+use quorate_protocol::{Event, EventList, Resource, Rights, Screen};
+use tokio::sync::watch;
+use uuid::Uuid;
+
+/// How many events are kept, as in Consul.
+const EVENTS_MAX: usize = 256;
+/// How many ids of events are remembered, so that none is handled twice. Gossip itself remembers as many.
+const HEARD_MAX: usize = 512;
+
+/// A service of an agent: its name and its tags.
+pub type OwnService = (String, Vec<String>);
+
+/// The agent for which a node receives user events.
+pub trait EventReceiver: Send + Sync + 'static {
+    /// Its services. The filters of events are matched against them.
+    fn services(&self) -> Vec<OwnService>;
+
+    /// Handles an event that targets this agent, without blocking. Returns whether it belongs in the list that clients
+    /// see.
+    fn receive(&self, event: &Event) -> bool;
+}
+
+/// The two halves of an id, combined.
+fn index_of(id: Uuid) -> u64 {
+    let (high, low) = id.as_u64_pair();
+    (high ^ low).max(1)
+}
+
+/// The events seen.
+pub(crate) struct Events {
+    seen: Mutex<Seen>,
+    pub(crate) news: watch::Sender<EventSignal>,
+    receiver: OnceLock<Arc<dyn EventReceiver>>,
+    /// Events from the pool, buffered until there is a receiver.
+    arriving: Mutex<Option<quorate_gossip::Events>>,
+}
+
+#[derive(Default)]
+struct Seen {
+    /// The ids of the last events, whether they concerned this agent or not.
+    heard: VecDeque<Uuid>,
+    listed: VecDeque<Event>,
+}
+
+/// Wakes requests that are waiting for events.
+#[derive(Clone, Copy, Debug, Default)]
+pub(crate) struct EventSignal {
+    /// How often all waits were ended.
+    pub(crate) nudges: u64,
+}
+
+impl Events {
+    /// `arriving` is the pool's event stream.
+    pub(crate) fn new(arriving: Option<quorate_gossip::Events>) -> Self {
+        Self {
+            seen: Mutex::default(),
+            news: watch::Sender::new(EventSignal::default()),
+            receiver: OnceLock::new(),
+            arriving: Mutex::new(arriving),
+        }
+    }
+
+    /// Registers the receiver for all events and returns the pool's event stream. `None` if a receiver is already set,
+    /// or there is no pool.
+    pub(crate) fn begin(&self, receiver: Arc<dyn EventReceiver>) -> Option<quorate_gossip::Events> {
+        self.receiver.set(receiver).ok()?;
+        self.arriving.lock().unwrap_or_else(PoisonError::into_inner).take()
+    }
+
+    /// The services of the agent.
+    pub(crate) fn own_services(&self) -> Vec<OwnService> {
+        self.receiver.get().map(|receiver| receiver.services()).unwrap_or_default()
+    }
+
+    fn seen(&self) -> MutexGuard<'_, Seen> {
+        // The data is consistent after each step, so a panic elsewhere does no harm.
+        self.seen.lock().unwrap_or_else(PoisonError::into_inner)
+    }
+
+    /// Marks an event as seen. Returns whether it is new.
+    pub(crate) fn hear(&self, id: Uuid) -> bool {
+        let heard = &mut self.seen().heard;
+        if heard.contains(&id) {
+            return false;
+        }
+        if heard.len() == HEARD_MAX {
+            heard.pop_front();
+        }
+        heard.push_back(id);
+        true
+    }
+
+    /// Hands an event that concerns this agent to its receiver, and lists it if the receiver says so. If there are too
+    /// many, the oldest is forgotten.
+    pub(crate) fn take(&self, event: Event) {
+        if self.receiver.get().is_some_and(|receiver| !receiver.receive(&event)) {
+            return;
+        }
+        {
+            let listed = &mut self.seen().listed;
+            if listed.len() == EVENTS_MAX {
+                listed.pop_front();
+            }
+            listed.push_back(event);
+        }
+        self.news.send_modify(|_| ());
+    }
+
+    /// The events with this name, or all if it is empty; oldest first.
+    pub(crate) fn list(&self, name: &str, rights: &Rights) -> EventList {
+        let (listed, screen) = (&self.seen().listed, Screen::new(rights));
+        let named = listed.iter().filter(|event| name.is_empty() || event.name == name);
+        let events: Vec<Event> = named.filter(|event| screen.shows(Resource::Event, &event.name)).cloned().collect();
+        EventList {
+            index: events.last().map_or(1, |event| index_of(event.id)),
+            events,
+            is_filtered: screen.is_filtered(),
+        }
+    }
+
+    /// Ends all waits.
+    pub(crate) fn nudge_all(&self) {
+        self.news.send_modify(|news| news.nudges += 1);
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    fn event(number: u128, name: &str) -> Event {
+        Event {
+            id: Uuid::from_u128(number),
+            name: name.into(),
+            payload: Vec::new(),
+            node_filter: String::new(),
+            service_filter: String::new(),
+            tag_filter: String::new(),
+            lamport_time: 0,
+        }
+    }
+
+    #[test]
+    fn the_oldest_events_are_forgotten_and_none_is_heard_twice() {
+        let events = Events::new(None);
+        for number in 0..600 {
+            assert!(events.hear(Uuid::from_u128(number)) && !events.hear(Uuid::from_u128(number)));
+            events.take(event(number, ""));
+        }
+        assert!(!events.hear(Uuid::from_u128(600 - HEARD_MAX as u128)));
+        assert!(events.list("none", &Rights::all(Default::default())).events.is_empty());
+        let list = events.list("", &Rights::all(Default::default())).events;
+        assert_eq!((list.len(), list[0].id), (EVENTS_MAX, Uuid::from_u128(344)));
+    }
+
+    /// Has one service, and keeps events named `secret` to itself.
+    struct Receiver;
+
+    impl EventReceiver for Receiver {
+        fn services(&self) -> Vec<OwnService> {
+            vec![("web".into(), Vec::new())]
+        }
+
+        fn receive(&self, event: &Event) -> bool {
+            event.name != "secret"
+        }
+    }
+
+    #[test]
+    fn the_receiver_decides_what_is_listed() {
+        let events = Events::new(None);
+        assert!(events.begin(Arc::new(Receiver)).is_none() && events.own_services().len() == 1);
+        events.take(event(1, "secret"));
+        events.take(event(2, "open"));
+        let listed = events.list("", &Rights::all(Default::default())).events;
+        assert_eq!(listed.iter().map(|event| &*event.name).collect::<Vec<_>>(), ["open"]);
+    }
+}

@@ -1,0 +1,151 @@
+//! Finds the pool: tries the configured addresses until one of them answers.
+//!
+//! The first attempts follow each other quickly, because servers are often started together. Later ones come at the
+//! configured interval. The list may be the same on every node and at every start, and may contain this node itself.
+
+use std::collections::BTreeMap;
+use std::net::{SocketAddr, ToSocketAddrs as _};
+use std::time::Duration;
+
+use futures_util::future::join_all;
+use quorate_base::Host;
+use quorate_gossip::{Gossip, JoinError, JoinProblem};
+use tokio::sync::Mutex;
+use tokio::time::{Instant, sleep, timeout};
+use tracing::{info, warn};
+
+/// The pause after the first attempt; later pauses back off.
+const PAUSE_MIN: Duration = Duration::from_millis(50);
+/// How long an address waits for those before it, which may never answer.
+const TURN_WAIT: Duration = Duration::from_millis(200);
+/// How long a name server may take.
+const RESOLVE_TIMEOUT: Duration = Duration::from_secs(5);
+/// How many addresses of a name are tried.
+const ADDRESSES_MAX: usize = 32;
+
+/// How to find the pool.
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub struct Joining {
+    /// Members of the pool, each `host` or `host:port`. A name is resolved for each attempt, and may have many
+    /// addresses.
+    pub addresses: Vec<String>,
+    /// The longest pause between two attempts; 30 s in Consul.
+    pub interval: Duration,
+    /// The node gives up this many intervals after the first attempt; 0 for never.
+    pub retries_max: u32,
+}
+
+/// Nobody could be reached.
+#[derive(Clone, Debug, PartialEq, Eq, thiserror::Error)]
+#[error("no member of the pool could be reached within {}: {}", quorate_base::duration::GoDuration::from_ms(*waited_ms), list(problems))]
+pub struct NotJoined {
+    /// How long the node tried.
+    pub waited_ms: u64,
+    /// What went wrong, by address.
+    pub problems: BTreeMap<String, String>,
+}
+
+/// What went wrong, in one line.
+pub(crate) fn list(problems: &BTreeMap<String, String>) -> String {
+    let lines: Vec<String> = problems.iter().map(|(address, problem)| format!("{address}: {problem}")).collect();
+    lines.join("; ")
+}
+
+/// The outcome of trying each address once.
+#[derive(Debug, Default)]
+pub(crate) struct Attempt {
+    /// How many led to other members.
+    others: usize,
+    /// How many are this node's own.
+    own: usize,
+    /// What went wrong with the rest, by address.
+    problems: BTreeMap<String, String>,
+}
+
+impl Attempt {
+    /// How many addresses have answered, if any has. This node's own counts, so the same list works on the first
+    /// machine.
+    pub(crate) fn answered(self) -> Result<usize, BTreeMap<String, String>> {
+        Some(self.others + self.own).filter(|count| *count > 0).ok_or(self.problems)
+    }
+}
+
+/// Tries until one of the addresses has led to other members. Fails once the retries are exhausted.
+pub(crate) async fn join(host: &Host, gossip: &Gossip, joining: &Joining) -> Result<(), NotJoined> {
+    let started = Instant::now();
+    let give_up = (joining.retries_max > 0).then(|| started + joining.interval * joining.retries_max);
+    let mut pause = PAUSE_MIN.min(joining.interval);
+    let mut reported = BTreeMap::new();
+    loop {
+        let Attempt { others, problems, .. } = join_once(host, gossip, &joining.addresses).await;
+        if others > 0 {
+            info!(joined = others, "joined the pool");
+            return Ok(());
+        }
+        if problems != reported {
+            problems
+                .iter()
+                .for_each(|(address, problem)| warn!(address, problem, "joining failed; it will be retried"));
+            reported = problems.clone();
+        }
+        if give_up.is_some_and(|give_up| Instant::now() + pause > give_up) {
+            // Others may have found this node, and the first node of a pool may list only itself.
+            if problems.is_empty() || gossip.statistics().members > 1 {
+                return Ok(());
+            }
+            return Err(NotJoined { waited_ms: started.elapsed().as_millis() as u64, problems });
+        }
+        sleep(pause).await;
+        pause = (pause * 3 / 2).min(joining.interval);
+    }
+}
+
+/// Tries each address once, and every address of a name: nodes that start together may not have found each other yet.
+///
+/// The joins run in turn, so a member of a different cluster sees which pool this node has already joined, and refuses
+/// it.
+pub(crate) async fn join_once(host: &Host, gossip: &Gossip, addresses: &[String]) -> Attempt {
+    let turn = Mutex::new(());
+    let join = async |address: SocketAddr| {
+        if address == gossip.address() {
+            return Err(JoinError { address, reason: JoinProblem::Itself });
+        }
+        let _turn = timeout(TURN_WAIT, turn.lock()).await;
+        gossip.join(address).await
+    };
+    let joins = addresses.iter().map(async |text| {
+        let found = resolve(host, text, gossip.address().port()).await?;
+        Ok::<_, String>(join_all(found.into_iter().map(&join)).await)
+    });
+    let mut attempt = Attempt::default();
+    for (text, outcomes) in addresses.iter().zip(join_all(joins).await) {
+        let mut problems = Vec::from_iter(outcomes.as_ref().err().cloned());
+        for outcome in outcomes.into_iter().flatten() {
+            match outcome {
+                Ok(()) => attempt.others += 1,
+                Err(JoinError { reason: JoinProblem::Itself, .. }) => attempt.own += 1,
+                Err(error) => problems.push(error.to_string()),
+            }
+        }
+        if !problems.is_empty() {
+            attempt.problems.insert(text.clone(), problems.join("; "));
+        }
+    }
+    attempt
+}
+
+async fn resolve(host: &Host, text: &str, port: u16) -> Result<Vec<SocketAddr>, String> {
+    if let Ok(address) = text.parse::<SocketAddr>() {
+        return Ok(vec![address]);
+    }
+    if let Ok(ip) = text.trim_matches(['[', ']']).parse::<std::net::IpAddr>() {
+        return Ok(vec![SocketAddr::new(ip, port)]);
+    }
+    let has_port = text.rsplit_once(':').is_some_and(|(_, port)| port.parse::<u16>().is_ok());
+    let name = if has_port { text.to_owned() } else { format!("{text}:{port}") };
+    let resolved = host.offload(move || name.to_socket_addrs().map(|found| found.take(ADDRESSES_MAX).collect()));
+    match timeout(RESOLVE_TIMEOUT, resolved).await {
+        Ok(Some(found)) => found.map_err(|error| format!("the name can't be resolved: {error}")),
+        _ => Err("the name server took too long".to_owned()),
+    }
+}

@@ -1,0 +1,51 @@
+//! What a node does through its gossip pool: `joining` it, operators' `requests`, user `events`, and network
+//! `coordinates`. Each agent answers for itself.
+
+mod coordinates;
+mod events;
+mod joining;
+mod requests;
+
+use std::sync::Arc;
+
+use quorate_gossip::Gossip;
+
+pub use self::coordinates::CoordinateConfig;
+use self::coordinates::Reports;
+use self::events::Events;
+pub use self::events::{EventReceiver, OwnService};
+pub use self::joining::{Joining, NotJoined};
+pub(crate) use self::joining::{join, join_once};
+use crate::acl::Acl;
+use crate::local::Local;
+use crate::reads::Parked;
+use crate::store::Store;
+use crate::workers::Workers;
+
+/// See the module's description.
+pub(crate) struct Pool {
+    local: Arc<Local>,
+    store: Arc<Store>,
+    workers: Arc<Workers>,
+    acl: Arc<Acl>,
+    parked: Arc<Parked>,
+    /// `None` for a node that talks to no other.
+    pub(crate) gossip: Option<Gossip>,
+    events: Events,
+    /// The network coordinates that nodes have reported to this server.
+    pub(crate) reports: Reports,
+}
+
+impl Pool {
+    pub(crate) fn new(
+        local: Arc<Local>,
+        store: Arc<Store>,
+        workers: Arc<Workers>,
+        acl: Arc<Acl>,
+        parked: Arc<Parked>,
+        gossip: Option<Gossip>,
+    ) -> Self {
+        let events = Events::new(gossip.as_ref().map(Gossip::events));
+        Self { local, store, workers, acl, parked, gossip, events, reports: Reports::default() }
+    }
+}

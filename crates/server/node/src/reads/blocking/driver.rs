@@ -1,0 +1,148 @@
+//! Parking questions: one task for each question that somebody waits for.
+
+use std::net::IpAddr;
+use std::sync::Arc;
+use std::sync::atomic::Ordering;
+use std::time::Duration;
+
+use quorate_protocol::{Indexed, Refusal, TooManyWatches, Wait};
+use quorate_state::Topic;
+use tokio::time::Instant;
+
+use super::table::{Entry, Joined, Newest, Waiter};
+use crate::reads::asked::{Asked, Evaluated};
+use crate::reads::{Reads, evaluation};
+use crate::store::watch::{Watch, Woken};
+
+/// How long a question is followed after its last waiter has left. That is longer than a client takes to ask again.
+const LINGER: Duration = Duration::from_secs(2);
+
+/// Parks a question, or finds that the caller's answer is out of date. The node's state must already be as fresh as was
+/// asked for.
+pub(crate) async fn join(
+    node: &Arc<Reads>,
+    client: Option<IpAddr>,
+    asked: Asked,
+    wait: Wait,
+) -> Result<Joined, Refusal> {
+    if let Some(entry) = node.parked.find(&asked) {
+        if asked.question.has_moved_unwatched(&node.store.published(), wait.seen) {
+            return Ok(Joined::OldAndUnknown);
+        }
+        return Ok(enter(node, client, entry, wait, None)?.unwrap_or(Joined::OldAndUnknown));
+    }
+    let evaluated = evaluation::ready(node, asked).await?;
+    let charge = node.parked.charge(client, &evaluated)?;
+    // The watch comes first. Any later change is then either seen by the evaluation or wakes the watch.
+    let (watch, topics) = watch(node, &evaluated)?;
+    if !node.acl.has_same_rights(&evaluated.asked.rights).await {
+        return Ok(Joined::OldAndUnknown);
+    }
+    let (until, answer) = evaluation::answer(node, &evaluated).await?;
+    if answer.index > wait.seen {
+        return Ok(Joined::Old(answer));
+    }
+    evaluation::prepare_to_compare(node, &answer).await;
+    let mut entries = node.parked.lock();
+    // Somebody else may have started following it during this evaluation.
+    if let Some(entry) = entries.get(&evaluated.asked).cloned() {
+        drop(entries);
+        return Ok(enter(node, client, entry, wait, None)?.unwrap_or(Joined::Old(answer)));
+    }
+    let entry = Entry::new(evaluated, &answer, until, charge);
+    let joined = enter(node, client, entry.clone(), wait, Some(&answer))?;
+    if let Some(Joined::Waiting(_)) = &joined {
+        entries.insert(entry.evaluated.asked.clone(), entry.clone());
+        drop(entries);
+        node.local.host.spawn(Driver { node: node.clone(), entry, watch, topics }.run());
+    }
+    Ok(joined.unwrap_or(Joined::Old(answer)))
+}
+
+/// Watches what a question depends on.
+fn watch(node: &Reads, evaluated: &Evaluated) -> Result<(Watch, Vec<Topic>), TooManyWatches> {
+    let mut topics = evaluated.asked.topics(&node.store.published());
+    loop {
+        let watch = node.store.watch(&topics)?;
+        // The topics may have changed before the watch was registered.
+        let topics_now = evaluated.asked.topics(&node.store.published());
+        if topics_now == topics {
+            return Ok((watch, topics));
+        }
+        topics = topics_now;
+    }
+}
+
+/// Follows one question.
+struct Driver {
+    node: Arc<Reads>,
+    entry: Arc<Entry>,
+    watch: Watch,
+    topics: Vec<Topic>,
+}
+
+impl Driver {
+    async fn run(mut self) {
+        let mut deserted_since = None;
+        loop {
+            if self.entry.waiters.load(Ordering::Acquire) > 0 {
+                deserted_since = None;
+                tokio::select! {
+                    woken = self.watch.changed() => {
+                        if !Box::pin(self.evaluate(woken)).await {
+                            return;
+                        }
+                    }
+                    () = self.entry.deserted.notified() => {}
+                }
+                continue;
+            }
+            let end = *deserted_since.get_or_insert_with(Instant::now) + LINGER;
+            match tokio::time::timeout_at(end, self.watch.changed()).await {
+                Ok(woken) if Box::pin(self.evaluate(woken)).await => {}
+                Err(_) if !self.node.parked.forget(&self.entry) => {}
+                _ => return,
+            }
+        }
+    }
+
+    /// Finds the answer after a change. Returns false if there is none; then nobody follows the question any more.
+    async fn evaluate(&mut self, woken: Woken) -> bool {
+        if !self.node.acl.has_same_rights(&self.entry.evaluated.asked.rights).await {
+            self.node.parked.abandon(&self.entry);
+            return false;
+        }
+        // If the watch limit is reached, the old topics suffice: nothing that the answer depends on can appear without
+        // touching one of them.
+        if self.entry.evaluated.asked.topics(&self.node.store.published()) != self.topics
+            && let Ok(watched) = watch(&self.node, &self.entry.evaluated)
+        {
+            (self.watch, self.topics) = watched;
+        }
+        self.node.store.metrics.parked_evaluated.increment();
+        match evaluation::next_answer(&self.node, &self.entry.evaluated).await {
+            Ok((until, answer)) => {
+                self.entry.update(answer, until, woken);
+                true
+            }
+            // The answer has outgrown what a filter may cost. Waiting clients ask again and are refused. The entry
+            // doesn't know about this change, so nobody may join it any more.
+            Err(_) => {
+                self.node.parked.abandon(&self.entry);
+                false
+            }
+        }
+    }
+}
+
+fn enter(
+    node: &Reads,
+    client: Option<IpAddr>,
+    entry: Arc<Entry>,
+    wait: Wait,
+    first: Option<&Arc<Indexed>>,
+) -> Result<Option<Joined>, Refusal> {
+    let place = node.parked.take_place(client)?;
+    let newest = Newest { index: node.store.published().index(), is_leaders: node.role.leads() };
+    Ok(Waiter::enter(place, entry, wait, newest, first))
+}

@@ -1,0 +1,133 @@
+//! A cache of answers, each valid for as long as nothing that it depends on has changed.
+//!
+//! Each cached answer has a watch on its topics. As long as the watch is quiet the answer is current, and checking that
+//! takes one look-up, however large the answer is. Answers that nobody asks for are forgotten.
+
+use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
+
+use quorate_protocol::Indexed;
+
+use super::asked::Asked;
+use crate::generations::Generations;
+use crate::store::watch::Watch;
+
+/// An answer's overhead beyond its question and its entries: the watch and the table slot.
+const ANSWER_BYTES: usize = 512;
+
+/// The table of cached answers.
+pub(crate) struct AnswerCache(Mutex<Generations<Asked, Entry>>);
+
+struct Entry {
+    answer: Arc<Indexed>,
+    watch: Watch,
+}
+
+impl AnswerCache {
+    /// A table of roughly this many bytes at most; with 0 it keeps nothing.
+    pub(crate) fn new(bytes_max: usize) -> Self {
+        Self(Mutex::new(Generations::new(bytes_max)))
+    }
+
+    fn lock(&self) -> MutexGuard<'_, Generations<Asked, Entry>> {
+        self.0.lock().unwrap_or_else(PoisonError::into_inner)
+    }
+
+    /// The cached answer to a question, if nothing has touched it.
+    pub(crate) fn get(&self, asked: &Asked) -> Option<Arc<Indexed>> {
+        let mut answers = self.lock();
+        let entry = answers.get(asked)?;
+        if entry.watch.is_quiet() {
+            return Some(entry.answer.clone());
+        }
+        // While a batch is being published, it is not known yet whether it touches the answer.
+        if entry.watch.is_touched() {
+            answers.remove(asked);
+        }
+        None
+    }
+
+    /// Caches an answer, unless it was touched since `watch` was registered, which must have been before the answer was
+    /// found. Returns whether it was cached.
+    pub(crate) fn keep(&self, asked: Asked, answer: Arc<Indexed>, watch: Watch) -> bool {
+        let weight = ANSWER_BYTES + asked.weight_bytes() + answer.weight_bytes();
+        let mut answers = self.lock();
+        let is_kept = answers.takes(weight) && watch.is_quiet();
+        if is_kept {
+            answers.insert(asked, Entry { answer, watch }, weight);
+        }
+        is_kept
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use quorate_state::{Changes, Topic};
+
+    use super::*;
+    use crate::store::watch::WatchTable;
+    use quorate_protocol::{Answer, Question};
+    use quorate_protocol::{Caller, Rights};
+
+    fn asked(prefix: &str) -> Asked {
+        Asked { rights: Rights::all(Caller::anonymous()), question: Question::Keys(prefix.into()) }
+    }
+
+    fn answer() -> Arc<Indexed> {
+        Arc::new(Indexed::new(1, Answer::Keys(Vec::new())))
+    }
+
+    #[test]
+    fn an_answer_is_kept_until_it_is_touched() {
+        let (table, kept) = (WatchTable::new(10), AnswerCache::new(1 << 20));
+        let keep = |prefix: &str| {
+            let watch = table.register(&[Topic::KeysUnder(prefix.into())]).unwrap();
+            kept.keep(asked(prefix), answer(), watch);
+        };
+        keep("a/");
+        keep("b/");
+        assert!(kept.get(&asked("a/")).is_some() && kept.get(&asked("b/")).is_some());
+        let token = Asked { rights: Rights::all(Caller::with_token("secret")), ..asked("a/") };
+        assert!(kept.get(&token).is_none(), "callers never share answers");
+        table.publish(&Changes::of([Topic::Key("a/1".into())]), || {
+            assert!(kept.get(&asked("b/")).is_none(), "it is not known yet what the change touches");
+        });
+        assert!(kept.get(&asked("a/")).is_none() && kept.get(&asked("b/")).is_some());
+        assert_eq!(table.count(), 1, "the watch of a forgotten answer is gone");
+    }
+
+    #[test]
+    fn the_limit_holds_and_used_answers_stay() {
+        const ANSWERS: usize = 40;
+        let answer_bytes = ANSWER_BYTES + asked("hot").weight_bytes();
+        let (table, kept) = (WatchTable::new(10_000), AnswerCache::new(ANSWERS * answer_bytes));
+        let keep = |prefix: &str| {
+            kept.keep(asked(prefix), answer(), table.register(&[Topic::KeysUnder(prefix.into())]).unwrap());
+        };
+        keep("hot");
+        for number in 0..1_000 {
+            keep(&number.to_string());
+            assert!(kept.get(&asked("hot")).is_some(), "{number}");
+            assert!(table.count() <= ANSWERS + 2, "{number}: {}", table.count());
+        }
+        assert!(kept.get(&asked("0")).is_none());
+    }
+
+    #[test]
+    fn nothing_is_kept_with_a_limit_of_zero() {
+        let (table, kept) = (WatchTable::new(10), AnswerCache::new(0));
+        kept.keep(asked("a"), answer(), table.register(&[Topic::Nodes]).unwrap());
+        assert!(kept.get(&asked("a")).is_none() && table.count() == 0);
+    }
+
+    #[test]
+    fn long_questions_count_with_their_size() {
+        const BYTES_MAX: usize = 1 << 20;
+        let (table, kept) = (WatchTable::new(10_000), AnswerCache::new(BYTES_MAX));
+        let prefix = "x".repeat(64 << 10);
+        for number in 0..100 {
+            let prefix = format!("{prefix}{number}");
+            kept.keep(asked(&prefix), answer(), table.register(&[Topic::KeysUnder((&*prefix).into())]).unwrap());
+        }
+        assert!(table.count() * prefix.len() <= BYTES_MAX, "{} are kept", table.count());
+    }
+}

@@ -1,0 +1,229 @@
+//! Reads: answers questions on the published state, or on a client agent's views.
+//!
+//! The checks, in order: whether the state is fresh enough, then the caller's rights. An answer comes from the `cache`,
+//! or from an `evaluation`. A question that waits is parked by [`blocking`]; the entire cost of the wait is in its
+//! [`Waiting`] and in the parked question.
+
+mod asked;
+mod blocking;
+mod cache;
+mod evaluation;
+mod near;
+mod on_client;
+mod prepared;
+mod view;
+
+use std::sync::Arc;
+
+use quorate_protocol::{
+    Answered, Ask, Body, Caller, Consistency, Counts, Freshness, Indexed, Question, ReadError, Refusal, Reply, Request,
+    Served, Waiting,
+};
+use quorate_state::{Autopilot, Index};
+
+use self::asked::Asked;
+pub use self::blocking::WaitPlace;
+use self::blocking::{Ended, Joined, while_fresh};
+pub(crate) use self::blocking::{Parked, end_waits_when_lost};
+pub(crate) use self::cache::AnswerCache;
+use self::near::nearest_first;
+pub use self::prepared::Templates;
+pub use self::view::View;
+use crate::acl::Acl;
+use crate::local::Local;
+use crate::role::Role;
+use crate::route::LeaderWait;
+use crate::store::Store;
+use crate::workers::Workers;
+
+/// See the module's description.
+pub(crate) struct Reads {
+    local: Arc<Local>,
+    store: Arc<Store>,
+    workers: Arc<Workers>,
+    role: Role,
+    acl: Arc<Acl>,
+    parked: Arc<Parked>,
+    cache: AnswerCache,
+    pub(crate) templates: Templates,
+    /// The autopilot configuration to show while the state has none.
+    autopilot: Autopilot,
+}
+
+impl Reads {
+    pub(crate) fn new(
+        (local, store, workers): (Arc<Local>, Arc<Store>, Arc<Workers>),
+        role: Role,
+        acl: Arc<Acl>,
+        parked: Arc<Parked>,
+        cache: AnswerCache,
+        autopilot: Autopilot,
+    ) -> Self {
+        Self { local, store, workers, role, acl, parked, cache, templates: Templates::default(), autopilot }
+    }
+
+    /// Answers a question here, or refuses and names the node to ask.
+    pub(crate) async fn ask(self: &Arc<Self>, request: &Request, ask: &Ask, wait: LeaderWait) -> Served {
+        match (&self.role, &ask.near) {
+            (Role::Server(_), None) => self.ask_unsorted(request, ask, wait).await,
+            // Boxed, so that the usual case doesn't pay for the size of these.
+            (Role::Server(_), Some(near)) => Box::pin(self.ask_near(request, ask, near, wait)).await,
+            (Role::Client(client), _) => Box::pin(on_client::ask(self, client, request, ask)).await,
+        }
+    }
+
+    /// The same for a question that came back, because this server has become the leader.
+    fn ask_again(self: Arc<Self>, request: Request, wait: LeaderWait) -> Waiting {
+        Box::pin(async move {
+            let Body::Ask(ask) = &request.body else { return Err(Refusal::stopping()) };
+            self.ask(&request, ask, wait).await.reply().await
+        })
+    }
+
+    async fn ask_unsorted(self: &Arc<Self>, request: &Request, ask: &Ask, leader_wait: LeaderWait) -> Served {
+        let Ask { question, consistency, wait, near: _ } = ask;
+        let freshness = match self.role.ready(*consistency, leader_wait).await {
+            Ok(freshness) => freshness,
+            Err(error) => return Served::Now(Err(error.into())),
+        };
+        let asked = match self.asked(&request.caller, question.clone()).await {
+            Ok(asked) => asked,
+            Err(refusal) => return Served::Now(Err(refusal)),
+        };
+        let Some(wait) = wait.map(|wait| while_fresh(wait, *consistency, freshness)) else {
+            return Served::Now(self.answer(asked, freshness).await);
+        };
+        match blocking::join(self, request.client, asked.clone(), wait).await {
+            Ok(Joined::Waiting(waiter)) => {
+                let (node, consistency) = (self.clone(), *consistency);
+                Served::Later(Box::pin(async move {
+                    let ended = waiter.wait().await;
+                    let asked = waiter.asked().clone();
+                    drop(waiter);
+                    // Boxed, so that this future takes no memory during the long wait.
+                    Box::pin(node.answer_after_wait(asked, consistency, wait.seen, ended, leader_wait)).await
+                }))
+            }
+            Ok(Joined::Old(answer)) => Served::Now(Ok(shared(answer, freshness))),
+            Ok(Joined::OldAndUnknown) => Served::Now(Box::pin(self.answer_anew(asked, None, freshness)).await),
+            Err(refusal) => Served::Now(Err(refusal)),
+        }
+    }
+
+    /// A question with the rights of its caller, unless it is refused. The state must be fresh enough already.
+    async fn asked(&self, caller: &Caller, question: Question) -> Result<Asked, Refusal> {
+        let rights = self.acl.rights_in_state(caller).await?;
+        self.acl.check_question(&rights, &question)?;
+        Ok(Asked { rights, question })
+    }
+
+    /// Asks, and sorts the answer once it is ready.
+    async fn ask_near(self: &Arc<Self>, request: &Request, ask: &Ask, near: &str, leader_wait: LeaderWait) -> Served {
+        match self.ask_unsorted(request, ask, leader_wait).await {
+            Served::Now(reply) => Served::Now(nearest_first(self, near, reply).await),
+            Served::Later(waiting) => {
+                let (node, near): (_, Box<str>) = (self.clone(), near.into());
+                Served::Later(Box::pin(async move {
+                    let reply = waiting.await;
+                    // Boxed, so that this future takes no memory during the long wait.
+                    Box::pin(nearest_first(&node, &near, reply)).await
+                }))
+            }
+        }
+    }
+
+    /// The answer to a question as it is now.
+    async fn answer(self: &Arc<Self>, asked: Asked, freshness: Freshness) -> Result<Reply, Refusal> {
+        if !asked.question.is_kept() {
+            let (_, answer) = evaluation::answer(self, &evaluation::ready(self, asked).await?).await?;
+            return Ok(Reply::Answered(Answered::new(answer, freshness)));
+        }
+        if let Some(answer) = self.cache.get(&asked) {
+            self.store.metrics.answers_hit.increment();
+            return Ok(Reply::Answered(Answered {
+                is_shared: true,
+                is_kept: true,
+                ..Answered::new(answer, freshness)
+            }));
+        }
+        self.store.metrics.answers_missed.increment();
+        // Register the watch first, so that a change during evaluation invalidates the answer. Without a watch, the
+        // answer is not cached.
+        let topics = asked.question.topics(&self.store.published());
+        let watch = self.store.watch(&topics).ok();
+        let evaluated = evaluation::ready(self, asked).await?;
+        let (_, answer) = evaluation::answer(self, &evaluated).await?;
+        let is_shared = match watch {
+            Some(watch) => self.cache.keep(evaluated.asked, answer.clone(), watch),
+            None => false,
+        };
+        Ok(Reply::Answered(Answered { is_shared, ..Answered::new(answer, freshness) }))
+    }
+
+    async fn answer_after_wait(
+        self: &Arc<Self>,
+        asked: Asked,
+        consistency: Consistency,
+        seen: Index,
+        ended: Ended,
+        leader_wait: LeaderWait,
+    ) -> Result<Reply, Refusal> {
+        // The client may have an answer from a server that is ahead of this one. A stale read must not return anything
+        // older.
+        let is_behind = matches!(ended, Ended::Nothing) && self.store.published().index() < seen;
+        let consistency = match consistency {
+            Consistency::Stale(_) if is_behind => Consistency::Default,
+            given => given,
+        };
+        let freshness = match self.role.ready(consistency, leader_wait).await {
+            Ok(freshness) => freshness,
+            Err(ReadError::NotLeader { leader }) => {
+                let ask = Ask { question: asked.question, consistency, wait: None, near: None };
+                let request = Request::by(asked.rights.caller().clone(), Body::Ask(ask));
+                let forwarded = self.role.router().forward(request, Some(leader), leader_wait);
+                let reads = self.clone();
+                return forwarded.or_here(move |request| reads.ask_again(request, leader_wait)).await;
+            }
+            Err(error) => return Err(error.into()),
+        };
+        let news = match ended {
+            // A consistent answer must be computed after the quorum check.
+            Ended::News(answer) if consistency != Consistency::Consistent => Some(answer),
+            Ended::News(_) | Ended::Nothing => None,
+        };
+        self.answer_anew(asked, news, freshness).await
+    }
+
+    /// Answers a question that was admitted a while ago. `news` is used only if the caller's rights are still the same.
+    async fn answer_anew(
+        self: &Arc<Self>,
+        before: Asked,
+        news: Option<Arc<Indexed>>,
+        freshness: Freshness,
+    ) -> Result<Reply, Refusal> {
+        let asked = self.asked(before.rights.caller(), before.question).await?;
+        let has_new_rights = asked.rights != before.rights;
+        if let Some(answer) = news.filter(|_| !has_new_rights) {
+            self.store.metrics.parked_woken.increment();
+            return Ok(shared(answer, freshness));
+        }
+        Ok(match self.answer(asked, freshness).await? {
+            Reply::Answered(answered) => Reply::Answered(Answered { has_new_rights, ..answered }),
+            other => other,
+        })
+    }
+
+    /// Names of services are counted one by one, with their tags: on another thread if there are many.
+    pub(crate) async fn counts(&self) -> Result<Counts, Refusal> {
+        const MANY: usize = 4_096;
+        let state = self.store.snapshot();
+        let has_many = state.service_tags().nth(MANY).is_some();
+        let count = move || Counts::of(&state);
+        if has_many { self.local.host.offload(count).await.ok_or_else(Refusal::stopping) } else { Ok(count()) }
+    }
+}
+
+/// A reply with an answer that others may get, too.
+fn shared(answer: Arc<Indexed>, freshness: Freshness) -> Reply {
+    Reply::Answered(Answered { is_shared: true, ..Answered::new(answer, freshness) })
+}

@@ -1,0 +1,67 @@
+//! Questions on a client agent: it answers from a view if it may, and otherwise by asking a server.
+
+use std::sync::Arc;
+
+use quorate_protocol::{Ask, Caller, Freshness, Question, Refusal, Reply, Request, Served};
+
+use super::Reads;
+use super::asked::Asked;
+use crate::client::{Client, Sight};
+
+/// Answers a question on a client agent. An error that names a server means that the question must be forwarded.
+pub(crate) async fn ask(node: &Arc<Reads>, client: &Arc<Client>, request: &Request, ask: &Ask) -> Served {
+    if let Some(wait) = ask.wait {
+        // A wait on a server also takes a local slot.
+        let place = match node.parked.take_place(request.client) {
+            Ok(place) => place,
+            Err(refusal) => return Served::Now(Err(refusal)),
+        };
+        let (node, client) = (node.clone(), client.clone());
+        let (caller, ask) = (request.caller.clone(), Ask { wait: None, ..ask.clone() });
+        return Served::Later(Box::pin(async move {
+            let _place = place;
+            let refusal = match client.wait(caller.clone(), ask.clone(), wait).await {
+                Ok(answered) => return Ok(Reply::Answered(answered)),
+                Err(refusal @ Refusal::Denied(_)) => return Err(refusal),
+                Err(refusal) => refusal,
+            };
+            // If all servers are down, the local view may still be good enough.
+            let Some((asked, freshness)) = view_of(&node, &client, &caller, &ask).await else { return Err(refusal) };
+            match node.answer(asked, freshness).await {
+                Ok(Reply::Answered(known)) if known.answer.index < wait.seen => Err(refusal),
+                reply => reply,
+            }
+        }));
+    }
+    let Some((asked, freshness)) = view_of(node, client, &request.caller, ask).await else {
+        return Served::Now(Err(client.no_state().into()));
+    };
+    let mark = client.marks().of(&ask.question);
+    let reply = node.answer(asked, freshness).await;
+    match &reply {
+        // A server has already given a newer answer to this question than the view has.
+        Ok(Reply::Answered(known)) if known.answer.index < mark.index => {
+            return Served::Now(Err(client.no_state().into()));
+        }
+        Ok(Reply::Answered(known)) => client.marks().note(mark, known.answer.index),
+        _ => {}
+    }
+    Served::Now(reply)
+}
+
+/// Makes sure that this agent can answer a question itself, and returns how fresh the answer will be. `None` if it
+/// can't.
+async fn view_of(node: &Reads, client: &Arc<Client>, caller: &Caller, ask: &Ask) -> Option<(Asked, Freshness)> {
+    if ask.near.is_some() || !matches!(ask.question, Question::Health(_)) {
+        return None;
+    }
+    let freshness = client.contact().freshness_within(ask.consistency)?;
+    let asked =
+        Asked { rights: node.acl.rights_of_views(node.acl.rights(caller).await.ok()?), question: ask.question.clone() };
+    let sight = Sight::of(&asked.rights, &asked.question)?;
+    if client.views.get(&sight).is_none() {
+        client.learn(&sight, ask.consistency).await.ok()?;
+    }
+    // There may have been no room for the view.
+    client.views.get(&sight).map(|_| (asked, freshness))
+}

@@ -1,0 +1,106 @@
+//! Explains and runs prepared queries on a server's state: inline if that is quick, otherwise on another thread.
+//!
+//! These requests are not questions: they never wait for a change, and each gets an order of its own. A client agent
+//! forwards them. A name is first resolved to a query ([`Templates::resolve`]), which then selects and orders the
+//! instances of a service ([`Execute::run`]). There are no other datacenters yet, so nothing fails over.
+
+mod interpolate;
+mod templates;
+
+use std::sync::Arc;
+
+use quorate_protocol::{
+    Answer, Answered, Caller, Consistency, Execute, Execution, Freshness, Indexed, Instance, Refusal, Reply, Rights,
+    Screen, is_health_long,
+};
+use quorate_state::{Index, PreparedQuery, State};
+
+pub use self::templates::Templates;
+use super::{Reads, View};
+use crate::route::LeaderWait;
+
+/// The index of these answers, as in Consul. There is no waiting for the next one.
+const INDEX: Index = 1;
+
+impl Reads {
+    pub(crate) async fn explain(
+        self: &Arc<Self>,
+        rights: &Rights,
+        name: &str,
+        consistency: Consistency,
+        wait: LeaderWait,
+    ) -> Result<Reply, Refusal> {
+        let freshness = self.role.ready(consistency, wait).await?;
+        let query = self.resolve_query(name).await?;
+        let screen = Screen::new(rights);
+        if query.as_ref().is_some_and(|query| !screen.query(query)) {
+            return Err(Refusal::denied_without_reason());
+        }
+        let queries = query.iter().map(|query| screen.redacted_query(query)).collect();
+        Ok(self.unshared(Indexed::new(INDEX, Answer::Queries(queries)), freshness))
+    }
+
+    pub(crate) async fn execute(
+        self: &Arc<Self>,
+        caller: &Caller,
+        execute: &Execute,
+        consistency: Consistency,
+        wait: LeaderWait,
+    ) -> Result<Reply, Refusal> {
+        let freshness = self.role.ready(consistency, wait).await?;
+        let Some(query) = self.resolve_query(&execute.name).await? else {
+            return Ok(self.unshared(Indexed::new(INDEX, Answer::Execution(None)), freshness));
+        };
+        let rights = self.acl.rights_in_state(&runner(&query, caller)).await?;
+        let is_long = is_health_long(&self.store.published(), &query.selector.service);
+        let (there, execute, seed) = (self.clone(), execute.clone(), self.local.host.random.number());
+        let run = move || run(&execute, &query, &there.store.snapshot(), seed, &rights);
+        let (found, is_filtered) = self.workers.run_if_long(is_long, run).await??;
+        Ok(self.unshared(Indexed::new(INDEX, Answer::Execution(Some(found))).filtered(is_filtered), freshness))
+    }
+
+    /// Runs a prepared query on a view, and returns the content of its [`Answer::Execution`]. `None` if that takes a
+    /// request: on a client agent, if it would take long, or if it fails.
+    pub(crate) fn execute_now(&self, view: &View, execute: &Execute) -> Option<Option<Arc<Execution>>> {
+        if !self.role.is_server() || self.templates.is_long(view, &execute.name) {
+            return None;
+        }
+        match self.templates.resolve(view, &execute.name).ok()? {
+            Some(query) if is_health_long(view, &query.selector.service) => None,
+            Some(query) => {
+                let rights = self.acl.rights_now(&runner(&query, view.caller()))?.ok()?;
+                Some(Some(run(execute, &query, view, self.local.host.random.number(), &rights).ok()?.0))
+            }
+            None => Some(None),
+        }
+    }
+
+    async fn resolve_query(self: &Arc<Self>, name: &str) -> Result<Option<Arc<PreparedQuery>>, Refusal> {
+        let is_long = self.templates.is_long(&self.store.published(), name);
+        let (there, name) = (self.clone(), name.to_owned());
+        let resolve = move || there.templates.resolve(&there.store.snapshot(), &name);
+        self.workers.run_if_long(is_long, resolve).await?.map_err(Refusal::Other)
+    }
+
+    fn unshared(&self, answer: Indexed, freshness: Freshness) -> Reply {
+        Reply::Answered(Answered::new(Arc::new(answer.counted(self.workers.account())), freshness))
+    }
+}
+
+/// Whose rights a query runs with: those of its own token, if it has one.
+fn runner(query: &PreparedQuery, caller: &Caller) -> Caller {
+    Caller::with_token(&query.token.exposed).or_else(|| caller.clone())
+}
+
+/// Runs a query, and says whether to report that instances were left out.
+fn run(
+    execute: &Execute,
+    query: &PreparedQuery,
+    state: &State,
+    seed: u64,
+    rights: &Rights,
+) -> Result<(Arc<Execution>, bool), Refusal> {
+    let screen = Screen::new(rights);
+    let found = execute.run(query, state, seed, |it: &Instance| screen.instance(&it.node, &it.service))?;
+    Ok((Arc::new(found), screen.is_filtered()))
+}

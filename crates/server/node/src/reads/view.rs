@@ -1,0 +1,181 @@
+//! The catalog as a caller may see it, for code that finds an answer through many small look-ups: DNS.
+//!
+//! The same rules apply to a view as to an answer: it must be fresh enough, and whoever reads it must leave out what its
+//! [screen](View::screen) doesn't cover. A server's view is its whole state. A client agent's has only what it knows of certain subjects; the
+//! others must be [added](crate::Handle::complete) first.
+
+use std::net::IpAddr;
+use std::ops::Deref;
+use std::sync::Arc;
+
+use quorate_protocol::{Caller, Consistency, Freshness, ReadError, Refusal, Rights};
+use quorate_state::{Index, State};
+use tokio::time::Instant;
+
+use super::Reads;
+use crate::client::{Known, Part, Sight, Subject};
+use crate::route::next_try;
+use crate::server::freshness_within;
+
+/// The catalog at one moment, for one caller. On a server it is the whole state; on a client agent it is empty except
+/// for what [`about_service`](Self::about_service) and the methods after it return.
+#[derive(Clone)]
+pub struct View {
+    state: Arc<State>,
+    freshness: Freshness,
+    caller: Caller,
+    /// `None` if the caller's token is not confirmed. Then nothing is known about any subject.
+    rights: Option<Rights>,
+    parts: Option<Parts>,
+}
+
+/// What a client agent knows.
+#[derive(Clone)]
+struct Parts {
+    known: Arc<Known>,
+    /// Whether the cached views may be used.
+    is_fresh: bool,
+    /// What was added.
+    added: Vec<(Subject, Arc<Part>)>,
+}
+
+impl Parts {
+    fn get(&self, sight: &Sight) -> Option<&Part> {
+        let added = self.added.iter().find(|(added, _)| *added == sight.subject).map(|(_, part)| part);
+        let known = || self.known.get(sight).filter(|_| self.is_fresh);
+        added.or_else(known).map(|part| &**part)
+    }
+}
+
+impl View {
+    /// How fresh it is.
+    pub fn freshness(&self) -> Freshness {
+        self.freshness
+    }
+
+    /// The rights by which entries must be left out; `None` if all may be shown. What a client agent has, a server has
+    /// screened already.
+    pub fn screen(&self) -> Option<&Rights> {
+        self.rights.as_ref().filter(|rights| self.parts.is_none() && !rights.is_unlimited())
+    }
+
+    pub(crate) fn caller(&self) -> &Caller {
+        &self.caller
+    }
+
+    /// A state that has everything about a service. `None` if the subject must be added first.
+    pub fn about_service(&self, name: &str) -> Option<&State> {
+        self.about(|| Subject::service(name)).map(|(state, _)| state)
+    }
+
+    /// The same with a number that changes whenever that state may differ although its indices don't.
+    pub fn edition_of_service(&self, name: &str) -> Option<(&State, u64)> {
+        self.about(|| Subject::service(name))
+    }
+
+    /// A state that has a node, if it exists. `None` if the subject must be added first.
+    pub fn about_node(&self, name: &str) -> Option<&State> {
+        self.about(|| Subject::node(name)).map(|(state, _)| state)
+    }
+
+    /// A state that has the nodes and the instances at an address. `None` if the subject must be added first.
+    pub fn about_address(&self, address: IpAddr) -> Option<&State> {
+        self.about(|| Subject::Address(address)).map(|(state, _)| state)
+    }
+
+    fn about(&self, subject: impl FnOnce() -> Subject) -> Option<(&State, u64)> {
+        let rights = self.rights.as_ref()?;
+        match &self.parts {
+            None => Some((&self.state, 0)),
+            Some(parts) => parts
+                .get(&Sight { rights: rights.clone(), subject: subject() })
+                .map(|part| (&*part.state, part.edition)),
+        }
+    }
+
+    /// The largest index in it. It grows with each change.
+    pub fn index(&self) -> Index {
+        self.parts.as_ref().map_or(self.state.index(), |parts| parts.known.index)
+    }
+}
+
+impl Deref for View {
+    type Target = State;
+
+    fn deref(&self) -> &State {
+        &self.state
+    }
+}
+
+impl Reads {
+    /// The view for a caller, or `None` if confirming freshness would require waiting. If confirming the token would, the
+    /// view knows no subject. Costs well under a microsecond.
+    pub(crate) fn view_now(&self, caller: &Caller, consistency: Consistency) -> Option<View> {
+        if self.acl.distrusts_its_state() {
+            return None;
+        }
+        self.view_with(caller, self.acl.rights_now(caller).and_then(Result::ok), consistency)
+    }
+
+    fn view_with(&self, caller: &Caller, rights: Option<Rights>, consistency: Consistency) -> Option<View> {
+        if let Some(client) = self.role.client() {
+            let freshness = client.contact().freshness_within(consistency);
+            let parts = Parts { known: client.views.known(), is_fresh: freshness.is_some(), added: Vec::new() };
+            let rights = rights.map(|rights| self.acl.rights_of_views(rights));
+            return Some(self.view_of(caller, rights, freshness.unwrap_or(Freshness::LEADER), Some(parts)));
+        }
+        let server = self.role.server()?;
+        let freshness = match consistency {
+            // A view can't be forwarded, and its clients see no index that could go back.
+            Consistency::Stale(age_max) if server.shown.has_caught_up() => freshness_within(&server.consensus, age_max),
+            _ => server.ready_now(consistency),
+        }?;
+        Some(self.view_of(caller, rights, freshness, None))
+    }
+
+    /// The same, after waiting until the state is fresh enough and the token was looked up.
+    pub(crate) async fn view(&self, caller: &Caller, consistency: Consistency) -> Result<View, Refusal> {
+        // Denying everything would make an empty view, and that says that nothing exists. The leader has to confirm it.
+        let consistency = if self.acl.distrusts_its_state() { Consistency::Default } else { consistency };
+        if let Some(view) = self.view_with(caller, self.acl.last_known_rights(caller).await.ok(), consistency) {
+            return Ok(view);
+        }
+        let (router, wait) = (self.role.router(), self.role.router().timeouts().leader_wait);
+        let deadline = router.deadline(Instant::now(), wait);
+        loop {
+            match self.role.ready(consistency, wait).await {
+                Ok(freshness) => {
+                    return Ok(self.view_of(caller, self.acl.rights_in_state(caller).await.ok(), freshness, None));
+                }
+                // Only this server's own state will do, so it has to catch up.
+                Err(ReadError::NotLeader { .. }) if Instant::now() < deadline => next_try(deadline).await,
+                Err(error) => return Err(error.into()),
+            }
+        }
+    }
+
+    /// Adds the subjects that a client agent's view lacks, as a server knows them now.
+    pub(crate) async fn complete(
+        &self,
+        mut view: View,
+        consistency: Consistency,
+        subjects: Vec<Subject>,
+    ) -> Result<View, Refusal> {
+        let rights = view.rights.as_ref().ok_or_else(Refusal::unknown_token)?;
+        if let (Some(parts), Some(client)) = (&mut view.parts, self.role.client()) {
+            let sights = subjects.into_iter().map(|subject| Sight { rights: rights.clone(), subject });
+            // A subject may have seemed unknown only because the caller's token had to be confirmed first.
+            let learnt = sights.filter(|sight| parts.get(sight).is_none()).map(async |sight| {
+                let part = client.learn(&sight, consistency).await?;
+                Ok::<_, Refusal>((sight.subject, part))
+            });
+            let learnt = futures_util::future::try_join_all(learnt).await?;
+            parts.added.extend(learnt);
+        }
+        Ok(view)
+    }
+
+    fn view_of(&self, caller: &Caller, rights: Option<Rights>, freshness: Freshness, parts: Option<Parts>) -> View {
+        View { state: self.store.snapshot(), freshness, caller: caller.clone(), rights, parts }
+    }
+}

@@ -1,0 +1,65 @@
+//! The seam through which requests reach other servers.
+
+use std::time::Duration;
+
+use bytes::Bytes;
+use quorate_consensus::{BoxFuture, Member, NodeId, TransportError};
+use quorate_state::Format;
+use tokio::sync::mpsc;
+
+/// How a request to a server failed. Servers with an earlier variant are retried first.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
+pub enum Fault {
+    /// It refused, mostly because it knows no leader.
+    Refused,
+    /// It may have received the request, but has not answered.
+    Silent,
+    /// It definitely did not receive the request.
+    Unreachable,
+}
+
+/// Carries requests to other servers.
+pub trait Peers: Send + Sync + 'static {
+    /// Waits until a server is connected. An error is always [`TransportError::Unreachable`].
+    fn reach(&self, _to: NodeId, _member: &Member) -> BoxFuture<'static, Result<(), TransportError>> {
+        Box::pin(async { Ok(()) })
+    }
+
+    /// Sends an encoded request to `to` and returns the answer. The answer takes at most about `at_most`. Only [`TransportError::Unreachable`] says that
+    /// the request was certainly not carried out.
+    fn ask(
+        &self,
+        to: NodeId,
+        member: &Member,
+        request: Bytes,
+        at_most: Duration,
+    ) -> BoxFuture<'static, Result<Bytes, TransportError>>;
+
+    /// The same for a request whose answer is an archive: first the encoded reply, then the pieces of the archive.
+    fn fetch(
+        &self,
+        to: NodeId,
+        member: &Member,
+        request: Bytes,
+    ) -> BoxFuture<'static, Result<(Bytes, mpsc::Receiver<Bytes>), TransportError>>;
+
+    /// A server for a client agent to ask. The choice is sticky as long as that server responds.
+    fn server(&self) -> Option<(NodeId, Member)>;
+
+    /// The servers that have proved to have a different name or address than the Raft configuration says.
+    fn moved(&self) -> Vec<(NodeId, Member)> {
+        Vec::new()
+    }
+
+    /// The newest format that all servers can read, for a client agent. Servers know that from their state.
+    fn format(&self) -> Format;
+
+    /// A server has failed. A different one may do better.
+    fn avoid(&self, server: NodeId, fault: Fault);
+
+    /// A server's reply is overdue. While the returned guard lives, requests to that server fail as soon as it appears
+    /// to be down.
+    fn doubt(&self, _server: NodeId, _member: &Member) -> Option<Box<dyn Send>> {
+        None
+    }
+}

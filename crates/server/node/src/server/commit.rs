@@ -1,0 +1,108 @@
+//! Commits operations. Only the leader can.
+
+use quorate_consensus::{Command as Proposal, NodeId, Role};
+use quorate_protocol::{ProposeError, ReadError, codec};
+use quorate_state::{Command, Operation, Refusal, Response};
+use tokio::time::Instant;
+
+use super::Server;
+use crate::route::{LeaderWait, next_try};
+use crate::store::clocks::Clocks;
+
+/// The leader's time. It is only valid in its term.
+pub(crate) struct Timestamp {
+    term: u64,
+    pub(crate) now_ms: u64,
+}
+
+/// A server that has just confirmed that it leads.
+#[derive(Clone, Copy)]
+pub(crate) struct Leading<'a> {
+    pub(crate) server: &'a Server,
+    wait: LeaderWait,
+}
+
+impl Leading<'_> {
+    /// See [`Server::commit`]. Leadership may have passed to a different server by now; then the error says so.
+    pub(crate) async fn commit(self, operation: &Operation) -> Result<Response, ProposeError> {
+        self.server.commit(operation, None, self.wait).await
+    }
+}
+
+impl Server {
+    /// Makes sure that this server leads and has everything that was committed before the call.
+    pub(crate) async fn lead(&self, wait: LeaderWait) -> Result<Leading<'_>, ReadError> {
+        self.confirm_leadership(wait).await.map(|()| Leading { server: self, wait })
+    }
+
+    /// Commits and applies an operation, and returns the state's response. If there is no leader, waits a little for
+    /// one.
+    pub(crate) async fn commit(
+        &self,
+        operation: &Operation,
+        term: Option<u64>,
+        wait: LeaderWait,
+    ) -> Result<Response, ProposeError> {
+        let metrics = &self.store.metrics;
+        metrics.proposals.increment();
+        let started = Instant::now();
+        let deadline = self.router.deadline(started, wait);
+        let response = loop {
+            // Each attempt gets a new timestamp, or the waiting time would shorten the deadlines that the command sets.
+            match self.propose_once(operation, term).await {
+                Err(ProposeError::NotLeader { leader: None }) if Instant::now() < deadline => {
+                    next_try(deadline).await;
+                }
+                applied => break applied?,
+            }
+        };
+        metrics.commit_time.record_duration(started.elapsed());
+        Ok(response)
+    }
+
+    async fn propose_once(&self, operation: &Operation, term: Option<u64>) -> Result<Response, ProposeError> {
+        let Timestamp { term: stamped_in, now_ms } = self.timestamp()?;
+        let bytes = match codec::encode_operation(now_ms, operation, self.store.published().format()) {
+            Ok(bytes) => bytes,
+            Err(error) => return Ok(Response::Refused(Refusal::Invalid(error.to_string()))),
+        };
+        // This server applies the original command; only the others decode it.
+        let command = Proposal::with_bytes(Command { now_ms, operation: operation.clone() }, bytes);
+        match self.consensus.propose_in_term(command, term.unwrap_or(stamped_in)).await {
+            // This server was elected again meanwhile. The command needs a timestamp of the new term.
+            Err(ProposeError::NotLeader { leader: Some((id, _)) }) if id == self.local.id && term.is_none() => {
+                Err(ProposeError::NotLeader { leader: None })
+            }
+            applied => Ok(applied?.response),
+        }
+    }
+
+    /// The timestamp for a command proposed now. Only a leader can provide one: with any other, a lock delay could end
+    /// too early. A leader that has yet to apply an entry of its own term counts as none.
+    pub(crate) fn timestamp(&self) -> Result<Timestamp, ProposeError> {
+        let consensus = &self.consensus;
+        let term = {
+            let status = consensus.status();
+            let status = status.borrow();
+            if status.role == Role::Stopped {
+                // Consensus refuses the proposal itself, with the reason.
+                return Ok(Timestamp { term: status.term, now_ms: 0 });
+            }
+            if status.role != Role::Leader {
+                let leader = status.leader.filter(|leader| *leader != status.id);
+                let known = |id: NodeId| Some((id, status.members.members.get(&id)?.clone()));
+                return Err(ProposeError::NotLeader { leader: leader.and_then(known) });
+            }
+            status.term
+        };
+        let is_ready = consensus.applied_now().is_some_and(|applied| applied.term == term);
+        let state_ms = is_ready.then(|| self.store.published().clock_ms());
+        let clocks = Clocks { monotonic: Instant::now(), wall_ms: self.local.host.wall.now_ms(), state_ms };
+        let Some(now_ms) = self.store.clock.now_ms(term, clocks) else {
+            // If all disks are full, the term's first entry is never committed, and the client should learn why.
+            consensus.check_room()?;
+            return Err(ProposeError::NotLeader { leader: None });
+        };
+        Ok(Timestamp { term, now_ms })
+    }
+}

@@ -1,0 +1,38 @@
+//! Exposes node internals to the simulator.
+
+use std::sync::Arc;
+
+use quorate_consensus::{Entry, LogId, Membership, Vote};
+use quorate_state::State;
+
+use super::Server;
+
+/// A server's internals.
+#[derive(Clone)]
+pub struct Inside {
+    /// Its vote.
+    pub vote: Vote,
+    /// The last entry in its state.
+    pub applied: Option<LogId>,
+    /// Its state.
+    pub state: Arc<State>,
+    /// Its log from a certain entry on.
+    pub entries: Vec<Entry>,
+    /// The servers of the cluster as it knows them.
+    pub membership: Arc<Membership>,
+}
+
+impl Server {
+    /// This server's internals, with its log from this index on. `None` if the disk fails.
+    pub(crate) fn inside(&self, from: u64) -> Option<Inside> {
+        let consensus = &self.consensus;
+        let entries = consensus.entries(from).ok()?;
+        Some(Inside {
+            vote: consensus.vote(),
+            applied: consensus.applied_now(),
+            state: self.store.snapshot(),
+            entries,
+            membership: consensus.status().borrow().members.clone(),
+        })
+    }
+}

@@ -1,0 +1,120 @@
+//! A server: a node that takes part in consensus and keeps the state.
+//!
+//! - `application`: the state as consensus drives it;
+//! - `commit`: writes; `consistency`, `read_index` and `shown`: when the state is fresh enough for a read;
+//! - `leadership`: who leads; `route`: how requests get there;
+//! - `save`: the state as an archive.
+
+mod application;
+mod commit;
+mod consistency;
+#[cfg(feature = "sabotage")]
+mod inside;
+mod leadership;
+mod read_index;
+mod route;
+mod save;
+mod shown;
+
+use std::sync::Arc;
+use std::time::Duration;
+
+use bytes::Bytes;
+use quorate_consensus::{Consensus, NodeId, Role, Rpc, RpcError, RpcReply, StartError, Transport};
+use quorate_gossip::Gossip;
+use tokio::sync::mpsc;
+use tokio::time::Instant;
+
+pub(crate) use self::application::Replicated;
+pub(crate) use self::commit::Leading;
+pub(crate) use self::consistency::freshness_within;
+#[cfg(feature = "sabotage")]
+pub use self::inside::Inside;
+pub use self::leadership::{Leadership, LeadershipWatch};
+use self::read_index::Positions;
+use self::route::ToLeader;
+use self::save::Origin;
+use self::shown::Shown;
+use crate::local::Local;
+use crate::route::{Links, Router};
+use crate::store::Store;
+
+/// How many pieces of an archive are buffered for a slow reader.
+const ARCHIVE_PIECES_WAITING: usize = 4;
+
+/// See the module's description.
+pub(crate) struct Server {
+    local: Arc<Local>,
+    store: Arc<Store>,
+    gossip: Option<Gossip>,
+    pub(crate) router: Arc<Router>,
+    pub(crate) consensus: Consensus<Replicated>,
+    pub(crate) shown: Arc<Shown>,
+    read_indices: Positions,
+    /// The longest that the leader can be silent before a server may start an election.
+    pub(crate) election_timeout: Duration,
+}
+
+impl Server {
+    /// Reads the data directory, and starts to take part in consensus.
+    pub(crate) async fn start(
+        settings: quorate_consensus::Config,
+        local: Arc<Local>,
+        store: Arc<Store>,
+        transport: Arc<dyn Transport>,
+        links: Links,
+        gossip: Option<Gossip>,
+    ) -> Result<Arc<Self>, StartError> {
+        let election_timeout = Duration::from_millis(settings.election_ms_max);
+        let application = Replicated::new(local.host.clone(), store.clone());
+        let consensus = Consensus::start(settings, local.host.clone(), transport, application).await?;
+        let shown = Arc::new(Shown::default());
+        let route = ToLeader {
+            consensus: consensus.clone(),
+            store: store.clone(),
+            shown: shown.clone(),
+            started: Instant::now(),
+        };
+        let router = Arc::new(Router::new(local.clone(), Arc::new(route), links));
+        let read_indices = Positions::default();
+        Ok(Arc::new(Self { local, store, gossip, router, consensus, shown, read_indices, election_timeout }))
+    }
+
+    /// Waits until the server has stopped for good, and returns the reason. One that stopped at a command it can't read
+    /// doesn't count: after a restart it would stop there again, so it stays up and gives the reason when asked.
+    pub(crate) async fn stopped(&self) -> String {
+        let mut status = self.consensus.status();
+        match status
+            .wait_for(|status| !status.unreadable && (status.fatal.is_some() || status.role == Role::Stopped))
+            .await
+        {
+            Ok(status) => status.fatal.clone().unwrap_or_else(|| "it was shut down".to_owned()),
+            Err(_) => "its consensus task ended".to_owned(),
+        }
+    }
+
+    /// Answers another server's message of consensus.
+    pub(crate) async fn handle_rpc(&self, from: NodeId, rpc: Rpc) -> Result<RpcReply, RpcError> {
+        #[cfg(feature = "sabotage")]
+        return crate::sabotage::handle_rpc(&self.consensus, from, rpc).await;
+        #[cfg(not(feature = "sabotage"))]
+        self.consensus.handle(from, rpc).await
+    }
+
+    /// Whether it has no log, and so no data from its cluster yet.
+    pub(crate) fn has_no_log(&self) -> bool {
+        self.consensus.progress().last_log.is_none()
+    }
+
+    /// The state as an archive, in pieces. It is a point-in-time copy; writes continue meanwhile.
+    pub(crate) fn save_archive(&self) -> mpsc::Receiver<Bytes> {
+        let origin = Origin { datacenter: self.local.datacenter.clone(), term: self.consensus.status().borrow().term };
+        let (pieces, receiver) = mpsc::channel(ARCHIVE_PIECES_WAITING);
+        let saving = save::save(self.local.host.clone(), self.store.snapshot(), origin, pieces);
+        self.local.host.spawn(async move {
+            // If it ends early, there is nobody left to report that to.
+            let _ = saving.await;
+        });
+        receiver
+    }
+}

@@ -1,0 +1,76 @@
+//! A server's route: to the leader.
+
+use std::sync::Arc;
+
+use quorate_consensus::{BoxFuture, Consensus, NodeId, Role};
+use quorate_protocol::{Body, Refusal, Reply};
+use quorate_state::Format;
+use tokio::time::Instant;
+
+use super::leadership::leader_of;
+use super::shown::Shown;
+use super::{LeadershipWatch, Replicated};
+use crate::route::{LOST_AFTER, Marks, Route, Target, demand_newest};
+use crate::store::Store;
+
+pub(super) struct ToLeader {
+    pub(super) consensus: Consensus<Replicated>,
+    pub(super) store: Arc<Store>,
+    pub(super) shown: Arc<Shown>,
+    /// When this server started.
+    pub(super) started: Instant,
+}
+
+impl Route for ToLeader {
+    fn target(&self) -> Option<Target> {
+        leader_of(&self.consensus.status().borrow())
+    }
+
+    fn ends_here(&self) -> bool {
+        self.consensus.check_lease().is_ok()
+    }
+
+    fn next_target(&self, current: NodeId) -> Option<BoxFuture<'static, Target>> {
+        let mut leadership = LeadershipWatch::new(self.consensus.status());
+        Some(Box::pin(async move {
+            loop {
+                if let Some(leader) = leadership.current().leader.as_ref().filter(|(id, _)| *id != current) {
+                    return leader.clone();
+                }
+                if leadership.changed().await.is_none() {
+                    return std::future::pending().await;
+                }
+            }
+        }))
+    }
+
+    fn lost_since(&self) -> Option<Instant> {
+        let silence = self.consensus.since_contact().unwrap_or_else(|| self.started.elapsed());
+        let status = self.consensus.status();
+        let status = status.borrow();
+        let has_leader = status.role == Role::Leader || status.leader.is_some() && silence < LOST_AFTER;
+        (!has_leader).then(|| Instant::now() - silence)
+    }
+
+    fn format(&self) -> Format {
+        self.store.published().format()
+    }
+
+    fn prepare(&self, body: &mut Body) -> Result<(), Refusal> {
+        demand_newest(body);
+        Ok(())
+    }
+
+    fn marks(&self) -> Option<&Marks> {
+        None
+    }
+
+    fn answered(&self, reply: &Reply) {
+        if let Reply::Answered(answered) = reply {
+            self.shown.note(answered.answer.index);
+        }
+    }
+
+    /// Consensus finds out by itself.
+    fn failed(&self) {}
+}

@@ -1,0 +1,64 @@
+//! The published state, and what follows it: watches, the deadlines of sessions, and metrics.
+//!
+//! A client agent's state stays empty. Its watches follow its [views](crate::client).
+
+pub(crate) mod clocks;
+mod metrics;
+pub(crate) mod watch;
+
+use std::sync::Arc;
+
+use arc_swap::{ArcSwap, Guard};
+use quorate_base::metrics::Registry;
+use quorate_protocol::TooManyWatches;
+use quorate_state::{Session, SessionId, State, Topic};
+
+use self::clocks::{LeaderClock, SessionClock};
+use self::metrics::Metrics;
+use self::watch::{Watch, WatchTable};
+
+/// What the apply task shares with readers.
+pub(crate) struct Store {
+    /// The state after the last batch.
+    pub(crate) published: ArcSwap<State>,
+    /// The watches on that state.
+    pub(crate) watches: Arc<WatchTable>,
+    /// The deadlines of sessions, kept by the leader.
+    pub(crate) sessions: SessionClock,
+    /// The clock with which the leader stamps commands.
+    pub(crate) clock: LeaderClock,
+    pub(crate) metrics: Metrics,
+}
+
+impl Store {
+    pub(crate) fn new(watches_max: usize, registry: &Registry) -> Self {
+        Self {
+            published: ArcSwap::from_pointee(State::default()),
+            watches: WatchTable::new(watches_max),
+            sessions: SessionClock::default(),
+            clock: LeaderClock::default(),
+            metrics: Metrics::new(registry),
+        }
+    }
+
+    /// The state that this server has now, for a quick look. Costs a few nanoseconds; don't hold it across an await.
+    pub(crate) fn published(&self) -> Guard<Arc<State>> {
+        self.published.load()
+    }
+
+    /// The state that this server has now, to keep.
+    pub(crate) fn snapshot(&self) -> Arc<State> {
+        self.published.load_full()
+    }
+
+    /// Starts watching these topics. Call this before evaluating the question.
+    pub(crate) fn watch(&self, topics: &[Topic]) -> Result<Watch, TooManyWatches> {
+        self.watches.register(topics)
+    }
+
+    /// Gives a session its full lifetime again. `None` if it doesn't exist or is being ended. Only for a leader whose
+    /// lease was checked.
+    pub(crate) fn renew_session(&self, id: SessionId) -> Option<Arc<Session>> {
+        self.published().session(id).filter(|session| self.sessions.renew(session)).cloned()
+    }
+}

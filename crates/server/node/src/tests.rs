@@ -1,0 +1,194 @@
+//! A client agent whose servers are a state in memory: what it asks, when, and what it keeps.
+
+use std::sync::Arc;
+use std::sync::atomic::{AtomicUsize, Ordering};
+use std::time::Duration;
+
+use bytes::Bytes;
+use quorate_base::Host;
+use quorate_base::metrics::Registry;
+use quorate_consensus::{BoxFuture, Member, NodeId, Rpc, RpcReply, Transport, TransportError};
+use quorate_protocol::{
+    Answer, Answered, Ask, Body, Caller, Consistency, Evaluator, Freshness, Question, Reply, Rights, Wait, message,
+};
+use quorate_state::{Changes, Command, FORMAT_NEWEST, Format, Node, Operation, Registration, Service, State};
+use tokio::sync::{mpsc, watch};
+use tokio::time::sleep;
+
+use crate::client::{Client, Sight, Subject, VIEWS_MAX};
+use crate::config::Config;
+use crate::handle::Handle;
+use crate::route::{Fault, Peers};
+
+/// Stands in for all servers.
+struct Servers {
+    state: watch::Sender<State>,
+    /// How many questions are outstanding.
+    questions: AtomicUsize,
+    /// How long answers spend in transit.
+    delay: watch::Sender<Duration>,
+}
+
+struct Present<'a>(&'a AtomicUsize);
+
+impl Drop for Present<'_> {
+    fn drop(&mut self) {
+        self.0.fetch_sub(1, Ordering::Relaxed);
+    }
+}
+
+impl Servers {
+    async fn answer(&self, request: Bytes) -> Bytes {
+        let (request, format) = message::decode_request(&request).expect("a request");
+        let Body::Ask(ask) = request.body else { panic!("only questions are asked: {request:?}") };
+        self.questions.fetch_add(1, Ordering::Relaxed);
+        let _present = Present(&self.questions);
+        let evaluator = Evaluator::new(ask.question).expect("a filter");
+        let seen = ask.wait.map_or(0, |wait| wait.seen);
+        let mut states = self.state.subscribe();
+        let is_news = |state: &State| evaluator.question.index(state) > seen;
+        let answer = evaluator
+            .evaluate(&states.wait_for(is_news).await.expect("a state"), "dc1", &Rights::all(request.caller))
+            .expect("an answer");
+        let delay = *self.delay.borrow();
+        sleep(delay).await;
+        let answered = Answered::new(answer.into(), Freshness::LEADER);
+        message::encode_reply(&Ok(Reply::Answered(answered)), format)
+    }
+
+    /// Registers an instance of a service on a node of the same name.
+    fn register(&self, name: &str) {
+        let node = Node { name: name.into(), address: "10.0.0.1".into(), ..Node::default() };
+        let service = Some(Service { name: "web".into(), ..Service::default() });
+        let operation = Operation::Register(Box::new(Registration { node, service, ..Registration::default() }));
+        self.state.send_modify(|state| {
+            state.apply(state.index() + 2, Command { now_ms: 1, operation }, &mut Changes::default());
+        });
+    }
+}
+
+struct Way(Arc<Servers>);
+
+impl Peers for Way {
+    fn ask(
+        &self,
+        _: NodeId,
+        _: &Member,
+        request: Bytes,
+        _: Duration,
+    ) -> BoxFuture<'static, Result<Bytes, TransportError>> {
+        let servers = self.0.clone();
+        Box::pin(async move { Ok(servers.answer(request).await) })
+    }
+
+    fn fetch(
+        &self,
+        _: NodeId,
+        _: &Member,
+        _: Bytes,
+    ) -> BoxFuture<'static, Result<(Bytes, mpsc::Receiver<Bytes>), TransportError>> {
+        unreachable!("no archives are asked for")
+    }
+
+    fn server(&self) -> Option<(NodeId, Member)> {
+        Some((NodeId::from_u128(1), Member { name: "s1".into(), address: "10.0.0.1:8300".into() }))
+    }
+
+    fn format(&self) -> Format {
+        FORMAT_NEWEST
+    }
+
+    fn avoid(&self, _: NodeId, _: Fault) {}
+}
+
+impl Transport for Way {
+    fn call(&self, _: NodeId, _: &Member, _: Rpc) -> BoxFuture<'static, Result<RpcReply, TransportError>> {
+        unreachable!("a client agent takes no part in consensus")
+    }
+}
+
+async fn start() -> (Handle, Arc<Servers>) {
+    let servers = Arc::new(Servers {
+        state: watch::Sender::new(State::new()),
+        questions: AtomicUsize::new(0),
+        delay: watch::Sender::default(),
+    });
+    let peers: Arc<dyn Peers> = Arc::new(Way(servers.clone()));
+    let config = Config { peers: Some(peers), ..Config::new(NodeId::from_u128(4), "c4", Registry::default()) };
+    let node =
+        Handle::start(config, Vec::new(), Host::seeded(1), Arc::new(Way(servers.clone()))).await.expect("it starts");
+    (node, servers)
+}
+
+fn client(node: &Handle) -> &Arc<Client> {
+    node.0.role.client().expect("a client agent")
+}
+
+fn service(name: &str) -> Sight {
+    Sight { rights: Rights::all(Caller::anonymous()), subject: Subject::service(name) }
+}
+
+fn instances(node: &Handle, name: &str) -> Option<usize> {
+    let known = node.0.role.client()?.views.known();
+    Some(known.get(&service(name))?.state.instances(name).count())
+}
+
+#[tokio::test(start_paused = true)]
+async fn a_view_is_current_as_long_as_it_is_used_and_then_forgotten() {
+    let (node, servers) = start().await;
+    servers.register("one");
+    client(&node).learn(&service("web"), Consistency::STALE).await.expect("an answer");
+    for number in 2..20 {
+        servers.register(&number.to_string());
+        sleep(Duration::from_mins(1)).await;
+        assert_eq!((instances(&node, "web"), servers.questions.load(Ordering::Relaxed)), (Some(number), 1));
+    }
+    sleep(Duration::from_mins(7)).await;
+    assert_eq!((instances(&node, "web"), servers.questions.load(Ordering::Relaxed)), (None, 0));
+}
+
+#[tokio::test(start_paused = true)]
+async fn invented_names_push_nothing_out() {
+    let (node, servers) = start().await;
+    servers.register("one");
+    let ask = async |name: &str| drop(client(&node).learn(&service(name), Consistency::STALE).await);
+    for number in 0..2_000 {
+        ask(&format!("invented-{number}")).await;
+    }
+    ask("web").await;
+    for number in 2_000..4_000 {
+        ask(&format!("invented-{number}")).await;
+    }
+    sleep(Duration::from_secs(1)).await;
+    assert_eq!((instances(&node, "web"), servers.questions.load(Ordering::Relaxed)), (Some(1), VIEWS_MAX));
+}
+
+#[tokio::test(start_paused = true)]
+async fn an_answer_that_may_lack_something_counts_only_for_those_who_came_before_the_question() {
+    let (node, servers) = start().await;
+    servers.register("one");
+    let question = Question::Instances {
+        service: "web".into(),
+        tags: Default::default(),
+        meta: Default::default(),
+        filter: Default::default(),
+    };
+    let ask = Ask { question, consistency: Consistency::Default, wait: None, near: None };
+    let seen = client(&node).current(Caller::anonymous(), ask.clone()).await.expect("an answer").answer.index;
+    servers.delay.send_replace(Duration::from_secs(1));
+    let wait = async || {
+        let wait = Wait { seen, at_most: Duration::from_mins(1) };
+        let answered = client(&node).wait(Caller::anonymous(), ask.clone(), wait).await.expect("an answer");
+        let Answer::Instances(found) = &answered.answer.answer else { panic!("{answered:?}") };
+        found.len()
+    };
+    let late = async {
+        sleep(Duration::from_millis(100)).await;
+        servers.register("two");
+        // The answer with two instances is in flight.
+        sleep(Duration::from_millis(100)).await;
+        servers.register("three");
+        tokio::join!(wait(), wait())
+    };
+    assert_eq!(tokio::join!(wait(), late), (2, (3, 3)));
+}

@@ -1,0 +1,175 @@
+//! Expensive work: how much of it runs concurrently, and how many requests may wait.
+
+use std::sync::Arc;
+use std::sync::atomic::{AtomicUsize, Ordering};
+
+use quorate_base::{Account, Host};
+use quorate_consensus::BoxFuture;
+use quorate_protocol::{Busy, Refusal};
+use tokio::sync::{OwnedSemaphorePermit, Semaphore};
+
+/// How many may run concurrently. More would take memory without being faster.
+const AT_ONCE: usize = 4;
+
+/// How many requests may wait for their turn. If each takes a second, the last one waits for minutes, and by then its
+/// client has given up.
+const WAITING_MAX: usize = 1_024;
+
+/// Runs expensive work on other threads, so that it delays no heartbeat.
+pub(crate) struct Workers {
+    host: Host,
+    permits: Turns,
+    account: Arc<Account>,
+}
+
+impl Workers {
+    pub(crate) fn new(host: Host, account: Arc<Account>) -> Self {
+        Self { host, permits: Turns::default(), account }
+    }
+
+    /// The memory that this node holds on behalf of clients.
+    pub(crate) fn account(&self) -> &Arc<Account> {
+        &self.account
+    }
+
+    /// Does expensive work for a request, on another thread once it has a permit. Refused if too many are waiting
+    /// for one, or if there is no memory left for the result.
+    ///
+    /// The future is boxed, so that the many requests that don't need it don't pay for its size.
+    pub(crate) fn run<T: Send + 'static>(
+        &self,
+        work: impl FnOnce() -> T + Send + 'static,
+    ) -> BoxFuture<'_, Result<T, Refusal>> {
+        Box::pin(async move {
+            let turn = self.permits.take().await?;
+            self.account.check_room()?;
+            self.host.offload(turn.during(work)).await.ok_or_else(Refusal::stopping)
+        })
+    }
+
+    /// Does work for a request: like [`Self::run`] if it takes a long time, otherwise inline.
+    pub(crate) async fn run_if_long<T: Send + 'static>(
+        &self,
+        is_long: bool,
+        work: impl FnOnce() -> T + Send + 'static,
+    ) -> Result<T, Refusal> {
+        if is_long { self.run(work).await } else { Ok(work()) }
+    }
+
+    /// The same for work that must be done in any case and is bounded by other means. `None` if the process is ending.
+    pub(crate) fn run_always<T: Send + 'static>(
+        &self,
+        work: impl FnOnce() -> T + Send + 'static,
+    ) -> BoxFuture<'_, Option<T>> {
+        Box::pin(async move {
+            let turn = self.permits.wait().await;
+            self.host.offload(turn.during(work)).await
+        })
+    }
+}
+
+/// Turns for one kind of work.
+pub struct Turns {
+    free: Arc<Semaphore>,
+    waiting: AtomicUsize,
+}
+
+/// A turn, which lasts as long as this value lives. It belongs to the work, which continues even if the caller has gone
+/// away. There is always a permit, because nobody closes the semaphore.
+#[derive(Debug)]
+pub struct Turn {
+    _permit: Option<OwnedSemaphorePermit>,
+}
+
+impl Turn {
+    /// Attaches the turn to `work`. It ends when the work is done, or when the work is dropped without having run.
+    pub fn during<T>(self, work: impl FnOnce() -> T) -> impl FnOnce() -> T {
+        move || {
+            let result = work();
+            drop(self);
+            result
+        }
+    }
+}
+
+impl Default for Turns {
+    fn default() -> Self {
+        Self { free: Arc::new(Semaphore::new(AT_ONCE)), waiting: AtomicUsize::new(0) }
+    }
+}
+
+impl Turns {
+    /// Waits for a turn, unless too many are waiting.
+    pub async fn take(&self) -> Result<Turn, Busy> {
+        let _place = Place::enter(&self.waiting)?;
+        Ok(self.wait().await)
+    }
+
+    /// The same for work that can't be refused and is bounded by other means.
+    pub async fn wait(&self) -> Turn {
+        Turn { _permit: self.free.clone().acquire_owned().await.ok() }
+    }
+}
+
+/// A slot in the wait queue.
+struct Place<'a>(&'a AtomicUsize);
+
+impl<'a> Place<'a> {
+    fn enter(waiting: &'a AtomicUsize) -> Result<Self, Busy> {
+        let before = waiting.fetch_add(1, Ordering::Relaxed);
+        let place = Self(waiting);
+        if before < WAITING_MAX { Ok(place) } else { Err(Busy { limit: WAITING_MAX }) }
+    }
+}
+
+impl Drop for Place<'_> {
+    fn drop(&mut self) {
+        self.0.fetch_sub(1, Ordering::Relaxed);
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use std::future::Future;
+    use std::pin::Pin;
+    use std::task::{Context, Poll, Waker};
+
+    use super::*;
+
+    #[test]
+    fn the_number_of_waiting_requests_is_limited_and_leaving_frees_a_place() {
+        let turns = Turns::default();
+        let mut cx = Context::from_waker(Waker::noop());
+        let mut requests: Vec<Pin<Box<_>>> = (0..AT_ONCE + WAITING_MAX).map(|_| Box::pin(turns.take())).collect();
+        let mut taken = Vec::new();
+        for request in &mut requests {
+            taken.extend(match request.as_mut().poll(&mut cx) {
+                Poll::Ready(turn) => Some(turn.expect("there is a place")),
+                Poll::Pending => None,
+            });
+        }
+        assert_eq!(taken.len(), AT_ONCE);
+        let mut more = Box::pin(turns.take());
+        assert!(matches!(more.as_mut().poll(&mut cx), Poll::Ready(Err(Busy { limit: WAITING_MAX }))));
+        drop(requests.pop());
+        assert!(Box::pin(turns.take()).as_mut().poll(&mut cx).is_pending(), "leaving frees the place");
+    }
+
+    #[test]
+    fn a_turn_lasts_as_long_as_its_work() {
+        let turns = Turns::default();
+        let take = || match Box::pin(turns.wait()).as_mut().poll(&mut Context::from_waker(Waker::noop())) {
+            Poll::Ready(turn) => Some(turn),
+            Poll::Pending => None,
+        };
+        let work = take().expect("there is a turn").during(|| assert!(take().is_none(), "the turn lasts"));
+        let others: Vec<_> = std::iter::from_fn(take).collect();
+        assert_eq!(others.len(), AT_ONCE - 1, "work that has not started keeps its turn");
+        work();
+        assert!(take().is_some());
+        let work = take().expect("that turn has ended").during(|| ());
+        assert!(take().is_none());
+        drop(work);
+        assert!(take().is_some(), "dropping unstarted work ends its turn");
+    }
+}

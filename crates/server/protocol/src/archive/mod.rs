@@ -1,0 +1,68 @@
+//! The whole state as one file, for `snapshot save` and `restore`.
+//!
+//! Archives are written in Consul's format (`quorate_archive`). Those in Quorate's earlier format can still be read:
+//! see [`native`].
+
+mod legacy;
+mod native;
+
+use quorate_state::Record;
+
+pub use quorate_archive::{ArchiveError, Kind, Meta, Next};
+
+use self::native::NativeReader;
+
+/// The most memory that the entries of a restored archive may take, in bytes. They are held in addition to the old
+/// state until the restore is complete. This is far more than a server should hold: past a few hundred MB, snapshots
+/// and restarts take a long time.
+pub const RESTORE_BYTES_MAX: u64 = 4 << 30;
+
+/// What a record takes in memory besides its content, roughly. In an archive it can be as small as a few bytes.
+pub const RECORD_BYTES: usize = 200;
+
+/// Reads an archive of either format as it arrives: feed it bytes, take records.
+#[derive(Default)]
+pub struct ArchiveReader(Reader);
+
+enum Reader {
+    Consul(Box<quorate_archive::ArchiveReader>),
+    Native(Box<NativeReader>),
+}
+
+impl Default for Reader {
+    fn default() -> Self {
+        Self::Consul(Box::default())
+    }
+}
+
+impl ArchiveReader {
+    /// Adds the next bytes of the archive.
+    pub fn feed(&mut self, bytes: &[u8]) {
+        match &mut self.0 {
+            Reader::Consul(reader) if reader.is_unfed() && bytes.first() == native::KIND.file.magic.first() => {
+                let mut native = NativeReader::default();
+                native.feed(bytes);
+                self.0 = Reader::Native(Box::new(native));
+            }
+            Reader::Consul(reader) => reader.feed(bytes),
+            Reader::Native(reader) => reader.feed(bytes),
+        }
+    }
+
+    /// Signals that no more bytes will arrive.
+    pub fn end_input(&mut self) {
+        match &mut self.0 {
+            Reader::Consul(reader) => reader.end_input(),
+            Reader::Native(reader) => reader.end_input(),
+        }
+    }
+
+    /// Continues reading and appends the restored records to `records`. None of them may take effect before
+    /// [`Next::End`].
+    pub fn next(&mut self, records: &mut Vec<Record>) -> Result<Next, ArchiveError> {
+        match &mut self.0 {
+            Reader::Consul(reader) => reader.next(records),
+            Reader::Native(reader) => reader.next(records),
+        }
+    }
+}

@@ -1,0 +1,158 @@
+//! Why a node did not do what it was asked. Each write error says whether the state may have changed.
+
+use quorate_base::account::NoRoom;
+pub use quorate_consensus::Outcome;
+use quorate_consensus::{Member, NodeId};
+
+use crate::archive::ArchiveError;
+
+/// Why a write was not answered by the state.
+pub use quorate_consensus::ProposeError;
+
+/// Why a question can't be answered now.
+#[derive(Clone, Debug, PartialEq, Eq, thiserror::Error)]
+pub enum ReadError {
+    /// No leader was found in time.
+    #[error("No cluster leader")]
+    NoLeader,
+    /// Only the leader may answer, and that is a different server.
+    #[error("this server is not the leader; the leader is {} at {}", leader.1.name, leader.1.address)]
+    NotLeader {
+        /// The leader.
+        leader: (NodeId, Member),
+    },
+    /// Too many questions are waiting.
+    #[error(transparent)]
+    TooManyWatches(#[from] TooManyWatches),
+    /// The server has stopped.
+    #[error("the server has stopped: {0}")]
+    Stopped(String),
+}
+
+/// Why a request was not answered.
+#[derive(Clone, Debug, PartialEq, Eq, thiserror::Error)]
+pub enum Refusal {
+    /// The request is for a different datacenter, which can't be reached from here.
+    #[error("No path to datacenter")]
+    NoPath,
+    /// The state did not answer the operation. The error says whether it may still have been carried out.
+    #[error(transparent)]
+    NotWritten(#[from] ProposeError),
+    /// The question can't be answered now.
+    #[error(transparent)]
+    NotRead(#[from] ReadError),
+    /// The question's filter is invalid.
+    #[error("{0}")]
+    Filter(String),
+    /// This client, or all clients together, already hold as much of the server's memory as they may.
+    #[error(transparent)]
+    NoRoom(#[from] NoRoom),
+    /// Too many expensive requests are waiting.
+    #[error(transparent)]
+    Busy(#[from] Busy),
+    /// Answering the question would take more work than a single question may cost.
+    #[error("{0}")]
+    TooCostly(String),
+    /// The caller's token is unknown, or lacks a right. Nothing was changed.
+    #[error("{0}")]
+    Denied(String),
+    /// The request is about ACLs, which are switched off.
+    #[error("ACL support disabled")]
+    AclsDisabled,
+    /// Anything else, as a message for the client.
+    #[error("{0}")]
+    Other(String),
+}
+
+const UNKNOWN: &str = "Unknown ";
+
+impl Refusal {
+    /// The error for a caller that lacks a right. Clients look for its beginning, which is Consul's.
+    pub fn denied(reason: impl std::fmt::Display) -> Self {
+        Self::Denied(format!("Permission denied: {reason}"))
+    }
+
+    /// The same where the reason would give away a name that the caller may not see.
+    pub fn denied_without_reason() -> Self {
+        Self::Denied("Permission denied".to_owned())
+    }
+
+    /// The error for a token that doesn't exist or has expired, in Consul's words.
+    pub fn unknown_token() -> Self {
+        Self::Denied("ACL not found".to_owned())
+    }
+
+    /// The error for removing a service or a check that doesn't exist, by a caller that may not write its node.
+    pub fn nothing_to_remove(kind: &str, id: &str) -> Self {
+        Self::Other(format!("{UNKNOWN}{kind} ID '{id}'"))
+    }
+
+    /// Whether it is that error.
+    pub fn is_nothing_to_remove(&self) -> bool {
+        matches!(self, Self::Other(reason) if reason.starts_with(UNKNOWN))
+    }
+
+    /// The error of a node that runs without gossip.
+    pub fn no_pool() -> Self {
+        Self::Other("this agent has no gossip pool".to_owned())
+    }
+
+    /// The error while the node is shutting down.
+    pub fn stopping() -> Self {
+        Self::NotRead(ReadError::Stopped("it is shutting down".to_owned()))
+    }
+}
+
+impl From<TooManyWatches> for Refusal {
+    fn from(error: TooManyWatches) -> Self {
+        Self::NotRead(error.into())
+    }
+}
+
+/// Why a restore failed. The state is unchanged unless the error of a proposal says otherwise.
+#[derive(Clone, Debug, PartialEq, Eq, thiserror::Error)]
+pub enum RestoreError {
+    /// The archive can't be restored.
+    #[error(transparent)]
+    Archive(#[from] ArchiveError),
+    /// The archive is longer than the limit.
+    #[error("the snapshot takes more than {limit} bytes of memory, which is the limit for a restore")]
+    TooLarge {
+        /// The limit.
+        limit: u64,
+    },
+    /// One of its steps was not committed.
+    #[error(transparent)]
+    Propose(#[from] Refusal),
+    /// The state refused a step, because a different restore interfered.
+    #[error("the restore was interrupted: {0}")]
+    Refused(String),
+}
+
+/// Too many requests are waiting for their turn.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, thiserror::Error)]
+#[error("{limit} expensive requests are already waiting, which is the limit; try again later")]
+pub struct Busy {
+    /// The limit.
+    pub limit: usize,
+}
+
+/// The node's watch limit has been reached.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, thiserror::Error)]
+#[error("{limit} requests are already waiting for changes, which is the limit")]
+pub struct TooManyWatches {
+    /// The limit.
+    pub limit: usize,
+}
+
+impl From<quorate_consensus::ReadError> for ReadError {
+    fn from(error: quorate_consensus::ReadError) -> Self {
+        match error {
+            quorate_consensus::ReadError::Stopped { reason } => Self::Stopped(reason),
+            // The next attempt checks this again.
+            quorate_consensus::ReadError::NotLeader { .. }
+            | quorate_consensus::ReadError::Unconfirmed
+            | quorate_consensus::ReadError::Behind { .. } => Self::NoLeader,
+        }
+    }
+}

@@ -1,0 +1,56 @@
+//! What a node can be asked and what it answers, and the bytes of both. This is all that a front end or a remote server
+//! needs.
+//!
+//! - A [`Request`] has a [`Caller`] and a [`Body`]. It gets a [`Reply`] or a [`Refusal`].
+//! - A [`Question`] is a read as a value. An [`Evaluator`] answers it on a given state, within the caller's [`Rights`].
+//! - [`message`] encodes requests and replies between nodes, [`codec`] commands and records in the log and in
+//!   snapshots, and [`archive`] reads the files of `snapshot save`. [`tags`] has what nodes say about themselves in gossip.
+//!
+//! **Invariant:** there is no task, socket, file, clock or randomness here.
+
+pub mod archive;
+mod caller;
+mod certificates;
+pub mod codec;
+mod error;
+mod events;
+mod execute;
+mod freshness;
+pub mod message;
+mod permissions;
+mod pool;
+mod query;
+mod request;
+mod retry;
+mod selection;
+mod served;
+mod status;
+pub mod tags;
+mod txn;
+
+pub use caller::Caller;
+pub use certificates::{Applicant, AuthorityRequest, CertificateNames, Grant};
+pub use error::{Busy, Outcome, ProposeError, ReadError, Refusal, RestoreError, TooManyWatches};
+pub use events::{Event, EventList};
+pub use execute::Execute;
+pub use freshness::{Consistency, Freshness};
+pub use permissions::{
+    ACLS_TAG, Access, Bearer, DefaultPolicy, HIDDEN, Held, Holder, Resource, Rights, Screen, rules_of_identities,
+};
+pub use pool::{KeyRequest, PoolReply, PoolRequest, PoolStatistics};
+pub use query::{
+    AclQuestion, Answer, Evaluator, Execution, FilterText, HealthQuestion, Indexed, Instance, LONG_BYTES, NodeEntries,
+    NodeMeta, NodeServices, Overview, Question, ServiceSummary, Summary, SummaryQuestion, TAGS_MAX, Tags, Tally,
+    TokenFilter, TooCostly, Usage, Wanted, bytes_of, is_health_long,
+};
+pub use quorate_consensus::{BoxFuture, Member, NodeId, Progress, Role};
+pub use quorate_gossip::KeyReport;
+pub use request::{
+    AclRequest, Answered, Archive, Ask, AskEvents, Body, Govern, Login, LoginStep, Proposal, Reply, Request,
+    StatusFreshness, Wait,
+};
+pub use retry::{Effect, Retry, is_write};
+pub use served::{Served, Waiting, unexpected, unexpected_reply};
+pub use status::{ClusterHealth, Counts, Server, ServerHealth, Status};
+pub use tags::{Member as PoolMember, Presence, Tags as PoolTags};
+pub use txn::{Txn, TxnAnswer};

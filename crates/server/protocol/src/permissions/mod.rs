@@ -1,0 +1,156 @@
+//! What a caller may do, as a value.
+//!
+//! A secret leads to a [`Holder`]: the texts of all rules that apply to its token. Those compile to [`Rights`], which
+//! decide without looking at anything else. A node finds them for each request and applies them.
+
+mod filter;
+mod holder;
+
+use std::fmt;
+use std::hash::{Hash, Hasher};
+use std::sync::Arc;
+
+use quorate_acl::Authorizer;
+pub use quorate_acl::{Access, DefaultPolicy, Resource};
+use quorate_state::Topic;
+use uuid::Uuid;
+
+pub use filter::{HIDDEN, Screen};
+pub use holder::{Holder, rules_of_identities};
+
+use crate::caller::Caller;
+use crate::error::Refusal;
+
+/// The gossip tag of a server that says whether it enforces ACLs: `1` or `0`.
+pub const ACLS_TAG: &str = "acls";
+
+/// A caller with its rights at one moment. Equal values get equal answers. Clones are cheap.
+#[derive(Clone, PartialEq, Eq, Hash)]
+pub struct Rights {
+    caller: Caller,
+    /// `None` if everything is allowed, because ACLs are off or the caller is the node itself.
+    held: Option<Arc<Held>>,
+}
+
+/// A token's rules, ready to decide.
+pub struct Held {
+    /// Whose rules they are.
+    pub bearer: Bearer,
+    /// When the token expires, in milliseconds since the Unix epoch.
+    pub expires_ms: Option<u64>,
+    /// Differs between different rules.
+    pub digest: [u8; 32],
+    /// The compiled rules.
+    pub authorizer: Arc<Authorizer>,
+}
+
+/// Whose rights they are.
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub enum Bearer {
+    /// The token with this accessor.
+    Token(Uuid),
+    /// The recovery token of the agent with this name.
+    Recovery(Box<str>),
+    /// Nobody knows, because no server answers.
+    Unknown,
+}
+
+impl PartialEq for Held {
+    fn eq(&self, other: &Self) -> bool {
+        self.digest == other.digest && self.bearer == other.bearer
+    }
+}
+
+impl Eq for Held {}
+
+impl Hash for Held {
+    /// The caller is hashed with it, and seldom has more than one set of rules at a time.
+    fn hash<H: Hasher>(&self, _: &mut H) {}
+}
+
+impl Rights {
+    /// A caller that may do everything.
+    pub fn all(caller: Caller) -> Self {
+        Self { caller, held: None }
+    }
+
+    /// A caller with these rules.
+    pub fn new(caller: Caller, held: Arc<Held>) -> Self {
+        Self { caller, held: Some(held) }
+    }
+
+    /// The caller.
+    pub fn caller(&self) -> &Caller {
+        &self.caller
+    }
+
+    /// Whether no rules apply, so that nothing needs checking.
+    pub fn is_unlimited(&self) -> bool {
+        self.held.is_none()
+    }
+
+    /// The accessor of the caller's token.
+    pub fn accessor(&self) -> Option<Uuid> {
+        match self.held.as_ref()?.bearer {
+            Bearer::Token(accessor) => Some(accessor),
+            Bearer::Recovery(_) | Bearer::Unknown => None,
+        }
+    }
+
+    /// The topics that a change of these rights touches.
+    pub fn topics(&self) -> impl Iterator<Item = Topic> + use<> {
+        self.accessor().into_iter().flat_map(|accessor| [Topic::Token(accessor), Topic::Rules])
+    }
+
+    /// Whether the caller has this access to a name. The name makes no difference for a resource without names.
+    pub fn allows(&self, resource: Resource, access: Access, name: impl AsRef<[u8]>) -> bool {
+        self.held.as_ref().is_none_or(|held| held.authorizer.allows(resource, access, name))
+    }
+
+    /// Whether the caller has this access to every possible name with a prefix.
+    pub fn allows_all_under(&self, resource: Resource, access: Access, prefix: impl AsRef<[u8]>) -> bool {
+        self.held.as_ref().is_none_or(|held| held.authorizer.allows_all_under(resource, access, prefix))
+    }
+
+    /// Whether the caller may read a node.
+    pub fn sees_node(&self, name: &str) -> bool {
+        self.allows(Resource::Node, Access::Read, name)
+    }
+
+    /// Whether the caller may read a service.
+    pub fn sees_service(&self, name: &str) -> bool {
+        self.allows(Resource::Service, Access::Read, name)
+    }
+
+    /// Whether the caller learns that entries were left out of its answers. One without a token doesn't.
+    pub fn learns_of_hidden(&self) -> bool {
+        self.caller.token().is_some()
+    }
+
+    /// Refuses unless the caller has this access to a name.
+    pub fn require(&self, resource: Resource, access: Access, name: impl AsRef<[u8]>) -> Result<(), Refusal> {
+        let name = name.as_ref();
+        if self.allows(resource, access, name) { Ok(()) } else { Err(self.lacks(resource, access, name)) }
+    }
+
+    /// The refusal that names the missing right, in Consul's words.
+    pub fn lacks(&self, resource: Resource, access: Access, name: &[u8]) -> Refusal {
+        let accessor = match self.held.as_ref().map(|held| &held.bearer) {
+            Some(Bearer::Token(accessor)) => accessor.to_string(),
+            Some(Bearer::Recovery(node)) => format!("agent-recovery:{node}"),
+            Some(Bearer::Unknown) | None => "primary-dc-down".to_owned(),
+        };
+        let on = match resource.has_names() && !name.is_empty() {
+            true => format!(" on \"{}\"", String::from_utf8_lossy(name)),
+            false => String::new(),
+        };
+        let (resource, access) = (resource.word(), access.word());
+        Refusal::denied(format!("token with AccessorID '{accessor}' lacks permission '{resource}:{access}'{on}"))
+    }
+}
+
+impl fmt::Debug for Rights {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        f.debug_tuple("Rights").field(&self.caller).field(&self.held.as_ref().map(|held| &held.bearer)).finish()
+    }
+}

@@ -1,0 +1,441 @@
+//! Answers a question on a given state.
+
+use std::collections::{BTreeMap, BTreeSet};
+use std::hash::{DefaultHasher, Hash as _, Hasher as _};
+use std::sync::Arc;
+
+use quorate_filter::{self as schema, Filter, FilterError, OverBudget, Schema};
+use quorate_state::{Check, CheckStatus, Node, NodeCoordinate, PreparedQuery, Service, Session, State};
+
+use super::select::{Compiled, NodeMeta, Run, Tags};
+use super::summarize::Summarizer;
+use super::{
+    Answer, HealthQuestion, Indexed, Instance, NodeEntries, NodeServices, Question, Wanted, bytes_of, node_named,
+};
+use crate::permissions::{Access, Resource, Rights, Screen};
+use crate::selection;
+
+/// An answer that looks at more entries than this is computed on another thread, because it takes about a millisecond,
+/// and everything else runs on this thread.
+const LONG_ENTRIES: usize = 4_096;
+/// The same applies if a filter looks at more entries than this.
+const LONG_FILTERED_ENTRIES: usize = 256;
+
+/// The maximum number of bytes in a list of instances. Each repeats its node and that node's checks, so the list can be
+/// far larger than the state.
+const INSTANCES_BYTES_MAX: usize = 256 << 20;
+/// The overhead of a node, service or check beyond its strings: roughly its field names.
+const FIELDS_BYTES: usize = 256;
+/// Comparing this many tags takes about as long as looking at an entry.
+const TAGS_PER_ENTRY: usize = 8;
+
+/// Why a question is not answered.
+#[derive(Debug, thiserror::Error)]
+pub enum TooCostly {
+    /// Its filter costs too much.
+    #[error(transparent)]
+    Filter(#[from] OverBudget),
+    /// Its answer would be too large.
+    #[error("The answer would have more than {INSTANCES_BYTES_MAX} bytes. Ask for fewer instances, by tag or filter")]
+    TooLarge,
+}
+
+/// A question that is ready to be answered repeatedly: its filter is compiled.
+#[derive(Debug)]
+pub struct Evaluator {
+    /// The question.
+    pub question: Question,
+    filter: Compiled,
+}
+
+impl Question {
+    /// The question's filter and the fields it can use, if the question can have a filter.
+    fn filter(&self) -> Option<(&super::FilterText, &'static Schema)> {
+        match self {
+            Self::Nodes { filter, .. } => Some((filter, &schema::CATALOG_NODES)),
+            Self::Services { filter, .. } | Self::Instances { filter, .. } => Some((filter, &schema::CATALOG_SERVICE)),
+            Self::NodeServices { filter, .. } => Some((filter, &schema::CATALOG_NODE)),
+            Self::NodeChecks { filter, .. } | Self::ServiceChecks { filter, .. } | Self::ChecksIn { filter, .. } => {
+                Some((filter, &schema::HEALTH_CHECKS))
+            }
+            Self::Health(question) => Some((&question.filter, &schema::HEALTH_SERVICE)),
+            Self::Summary(question) => question.filter(),
+            Self::Key(_)
+            | Self::Keys(_)
+            | Self::KeyNames { .. }
+            | Self::NodeEntries(_)
+            | Self::Session(_)
+            | Self::NodeSessions(_)
+            | Self::Sessions
+            | Self::Coordinates(_)
+            | Self::NodeCoordinate { .. }
+            | Self::Autopilot
+            | Self::NodesAt(_)
+            | Self::InstancesAt(_)
+            | Self::NodeChange(_)
+            | Self::Queries
+            | Self::Query(_)
+            | Self::Acl(_) => None,
+        }
+    }
+
+    /// Whether the filter may contain patterns, which take a long time to compile.
+    pub fn has_patterns(&self) -> bool {
+        self.filter().is_some_and(|(text, _)| text.may_have_patterns())
+    }
+
+    /// Whether the answer has to look at more than `limit` entries of the state. Stops counting there.
+    pub(crate) fn has_more_than(&self, limit: usize, state: &State) -> bool {
+        match self {
+            Self::Key(_) | Self::Session(_) | Self::Autopilot | Self::NodeChange(_) | Self::Query(_) => false,
+            Self::Acl(question) => question.has_more_than(limit, state),
+            Self::Queries => state.queries().nth(limit).is_some(),
+            Self::Keys(prefix) | Self::KeyNames { prefix, .. } => {
+                state.keys_under(prefix.as_bytes()).nth(limit).is_some()
+            }
+            Self::Nodes { .. } => state.nodes().nth(limit).is_some(),
+            Self::Services { meta, filter } if meta.is_empty() && filter.is_empty() => {
+                state.service_tags().nth(limit).is_some()
+            }
+            Self::Services { .. } => state.services().nth(limit).is_some(),
+            Self::Instances { service, .. } => {
+                exceeds(limit, state.instances(service).map(|(_, service)| 1 + service.tags.len() / TAGS_PER_ENTRY))
+            }
+            Self::Health(question) => health_exceeds(limit, state, &question.service),
+            Self::Summary(question) => question.has_more_than(limit, state),
+            Self::NodeServices { node, .. } => state
+                .node_by_name_or_id_prefix(node)
+                .is_some_and(|node| state.services_on(&node.name).nth(limit).is_some()),
+            Self::NodeChecks { node, .. } => state.checks_on(node_named(state, node)).nth(limit).is_some(),
+            Self::NodeEntries(node) => {
+                state.services_on(node).nth(limit).is_some() || state.checks_on(node).nth(limit).is_some()
+            }
+            Self::ServiceChecks { service, .. } => state.checks_of_service(service).nth(limit).is_some(),
+            Self::ChecksIn { status: Wanted::Any, .. } => state.checks().nth(limit).is_some(),
+            Self::ChecksIn { status: Wanted::In(status), .. } => state.checks_in(*status).nth(limit).is_some(),
+            Self::ChecksIn { status: Wanted::Unknown, .. } => false,
+            Self::NodeSessions(node) => state.sessions_on(node_named(state, node)).nth(limit).is_some(),
+            Self::Sessions => state.sessions().nth(limit).is_some(),
+            Self::Coordinates(_) => state.coordinates().nth(limit).is_some(),
+            Self::NodeCoordinate { node, .. } => state.coordinates_of(node).nth(limit).is_some(),
+            Self::NodesAt(address) => state.nodes_at(*address).nth(limit).is_some(),
+            Self::InstancesAt(address) => state.services_at(*address).nth(limit).is_some(),
+        }
+    }
+}
+
+/// Whether the instances of a service and their checks are more than `limit` entries.
+fn health_exceeds(limit: usize, state: &State, service: &str) -> bool {
+    let entries = |(node, service): (&Arc<Node>, &Arc<Service>)| {
+        2 + service.tags.len() / TAGS_PER_ENTRY + checks_of(state, node, service).take(limit).count()
+    };
+    exceeds(limit, state.instances(service).map(entries))
+}
+
+/// Whether it takes a long time to go through the instances of a service and their checks.
+pub fn is_health_long(state: &State, service: &str) -> bool {
+    health_exceeds(LONG_ENTRIES, state, service)
+}
+
+/// The wanted instances of a service, with the checks that affect them.
+pub(crate) fn instances_where(
+    state: &State,
+    service: &str,
+    is_wanted: impl Fn(&Instance) -> bool,
+) -> Result<Vec<Instance>, TooCostly> {
+    let mut room = Room(INSTANCES_BYTES_MAX);
+    let all = state.instances(service).map(|(node, service)| Instance {
+        node: node.clone(),
+        service: service.clone(),
+        checks: checks_of(state, node, service).cloned().collect(),
+    });
+    all.filter(is_wanted).map(|it| room.count(&it.node, &it.service, &it.checks).map(|()| it)).collect()
+}
+
+/// Whether a sum is above the limit. Stops adding there.
+fn exceeds(limit: usize, mut counts: impl Iterator<Item = usize>) -> bool {
+    counts.try_fold(limit, usize::checked_sub).is_none()
+}
+
+impl Evaluator {
+    /// Compiles the question's filter.
+    pub fn new(question: Question) -> Result<Self, FilterError> {
+        let filter = match question.filter() {
+            Some((filter, fields)) => filter.compile(fields)?,
+            None => Compiled::default(),
+        };
+        Ok(Self { question, filter })
+    }
+
+    /// How many bytes the compiled filter takes.
+    pub fn weight_bytes(&self) -> usize {
+        self.filter.weight_bytes()
+    }
+
+    /// Estimates whether finding the answer takes a long time.
+    pub fn is_long(&self, state: &State) -> bool {
+        let limit = if self.weight_bytes() > 0 { LONG_FILTERED_ENTRIES } else { LONG_ENTRIES };
+        let is_slow = self.question.filter().is_some_and(|(text, _)| Filter::may_be_slow(text.as_bytes()));
+        is_slow || self.question.has_more_than(limit, state)
+    }
+
+    /// The answer on this state, as far as the caller may see it.
+    pub fn evaluate(&self, state: &State, datacenter: &str, rights: &Rights) -> Result<Indexed, TooCostly> {
+        let screen = Screen::new(rights);
+        let mut evaluation = Evaluation {
+            state,
+            datacenter,
+            screen: &screen,
+            filter: self.filter.run(),
+            room: Room(INSTANCES_BYTES_MAX),
+            selected: DefaultHasher::new(),
+        };
+        let answer = self.answer(&mut evaluation)?;
+        let index = self.question.index(state);
+        let signal = self.question.signal(state, rights, index).unwrap_or_else(|| evaluation.selected.finish());
+        Ok(Indexed::new(index, answer).filtered(screen.is_filtered()).with_signal(signal))
+    }
+
+    fn answer(&self, evaluation: &mut Evaluation<'_>) -> Result<Answer, TooCostly> {
+        let (state, datacenter, screen) = (evaluation.state, evaluation.datacenter, evaluation.screen);
+        Ok(match &self.question {
+            Question::Key(key) => Answer::Key(state.key(key.as_bytes()).filter(|_| screen.key(key)).cloned()),
+            Question::Keys(prefix) => {
+                let keys = state.keys_under(prefix.as_bytes()).filter(|(key, _)| screen.key(key));
+                Answer::Keys(keys.map(|(key, entry)| (key.clone(), entry.clone())).collect())
+            }
+            Question::KeyNames { prefix, separator } => evaluation.key_names(prefix.as_bytes(), separator),
+            Question::Nodes { meta, .. } => evaluation.nodes(meta)?,
+            Question::Services { meta, filter } if meta.is_empty() && filter.is_empty() => {
+                let mut services = all_service_tags(state);
+                services.retain(|name, _| screen.service(name));
+                Answer::Services(services)
+            }
+            Question::Services { meta, .. } => evaluation.services(meta)?,
+            Question::Instances { service, tags, meta, .. } => evaluation.instances(service, tags, meta)?,
+            Question::NodeServices { node, .. } => evaluation.node_services(node)?,
+            Question::NodeChecks { node, .. } => evaluation.checks(state.checks_on(node_named(state, node)))?,
+            Question::ServiceChecks { service, meta, .. } => evaluation
+                .checks(state.checks_of_service(service).filter(|check| is_on_matching_node(state, check, meta)))?,
+            Question::ChecksIn { status, meta, .. } => {
+                evaluation.checks(checks_in(state, *status).filter(|check| is_on_matching_node(state, check, meta)))?
+            }
+            Question::Health(question) => evaluation.health(question)?,
+            Question::Summary(question) => {
+                Answer::Summary(Summarizer { state, datacenter, screen, filter: self.filter.run() }.answer(question)?)
+            }
+            Question::NodeEntries(node) => evaluation.node_entries(node),
+            Question::Session(id) => evaluation.sessions(id.and_then(|id| state.session(id)).into_iter()),
+            Question::NodeSessions(node) => evaluation.sessions(state.sessions_on(node_named(state, node))),
+            Question::Sessions => evaluation.sessions(state.sessions()),
+            Question::Coordinates(segment) => evaluation.coordinates(state.coordinates(), segment.as_deref()),
+            Question::NodeCoordinate { node, segment } => {
+                evaluation.coordinates(state.coordinates_of(node), segment.as_deref())
+            }
+            Question::Autopilot => Answer::Autopilot(state.autopilot().cloned()),
+            Question::NodesAt(address) => {
+                Answer::Nodes(state.nodes_at(*address).filter(|node| screen.node(&node.name)).cloned().collect())
+            }
+            Question::InstancesAt(address) => {
+                let services = state.services_at(*address);
+                let with_nodes =
+                    services.filter_map(|service| Some((state.node(&service.node)?.clone(), service.clone())));
+                Answer::Instances(with_nodes.filter(|(node, service)| screen.instance(node, service)).collect())
+            }
+            Question::NodeChange(_) => Answer::Change(self.question.index(state)),
+            Question::Queries => evaluation.queries(state.queries().filter(|query| screen.query(query))),
+            Question::Query(id) => {
+                let query = state.query(*id).filter(|query| query.acl_name().is_none() || screen.query(query));
+                evaluation.queries(query.into_iter())
+            }
+            Question::Acl(question) => Answer::Acl(question.answer(state, screen)),
+        })
+    }
+}
+
+/// Evaluates one question on a state. The screen comes before the filter. Otherwise a caller could probe hidden entries
+/// with filters, and watch whether the answer reports that something was left out. Tags, node meta and
+/// status come first, as in Consul.
+struct Evaluation<'a> {
+    state: &'a State,
+    datacenter: &'a str,
+    screen: &'a Screen<'a>,
+    filter: Run<'a>,
+    room: Room,
+    /// The versions of the instances that a list of services was selected from, and of their nodes.
+    selected: DefaultHasher,
+}
+
+/// How many more bytes a list of instances may have.
+struct Room(usize);
+
+impl Room {
+    /// Counts an instance towards the size of the answer.
+    fn count(&mut self, node: &Node, service: &Service, checks: &[Arc<Check>]) -> Result<(), TooCostly> {
+        let bytes = bytes_of(&(node, service, checks)) + FIELDS_BYTES * (2 + checks.len());
+        self.0 = self.0.checked_sub(bytes).ok_or(TooCostly::TooLarge)?;
+        Ok(())
+    }
+}
+
+impl<'a> Evaluation<'a> {
+    fn key_names(&self, prefix: &[u8], separator: &[u8]) -> Answer {
+        Answer::Names(match self.screen.rights().allows_all_under(Resource::Key, Access::Read, prefix) {
+            true => self.state.key_names(prefix, separator),
+            false => self.state.key_names_where(prefix, separator, Some(&|key| self.screen.key(key))),
+        })
+    }
+
+    fn node_entries(&self, node: &str) -> Answer {
+        let Some(node) = self.state.node(node).filter(|node| self.screen.node(&node.name)) else {
+            return Answer::NodeEntries(NodeEntries::default());
+        };
+        Answer::NodeEntries(NodeEntries {
+            node: Some(node.clone()),
+            services: self.state.services_on(&node.name).filter(|it| self.screen.service(&it.name)).cloned().collect(),
+            checks: self.state.checks_on(&node.name).filter(|check| self.screen.check(check)).cloned().collect(),
+        })
+    }
+
+    fn sessions(&self, sessions: impl Iterator<Item = &'a Arc<Session>>) -> Answer {
+        Answer::Sessions(sessions.filter(|session| self.screen.session(session)).cloned().collect())
+    }
+
+    /// The coordinates in a segment; all if none is named.
+    fn coordinates(&self, coordinates: impl Iterator<Item = &'a Arc<NodeCoordinate>>, segment: Option<&str>) -> Answer {
+        let shown = coordinates.filter(|coordinate| self.screen.node(&coordinate.node));
+        Answer::Coordinates(shown.filter(|it| segment.is_none_or(|segment| it.segment == segment)).cloned().collect())
+    }
+
+    fn queries(&self, queries: impl Iterator<Item = &'a Arc<PreparedQuery>>) -> Answer {
+        Answer::Queries(queries.map(|query| self.screen.redacted_query(query)).collect())
+    }
+
+    fn nodes(&mut self, meta: &NodeMeta) -> Result<Answer, TooCostly> {
+        let nodes = self.state.nodes().filter(|node| meta.matches(&node.meta) && self.screen.node(&node.name));
+        Ok(Answer::Nodes(passing(nodes, |node| self.filter.passes(&selection::node(node, self.datacenter)))?))
+    }
+
+    /// The names of services with the tags of all instances that pass.
+    fn services(&mut self, meta: &NodeMeta) -> Result<Answer, TooCostly> {
+        let mut services: BTreeMap<Box<str>, BTreeSet<Box<str>>> = BTreeMap::new();
+        for service in self.state.services() {
+            let Some(node) = self.state.node(&service.node).filter(|node| meta.matches(&node.meta)) else { continue };
+            // A filter can look at the instance's node.
+            let is_shown = match self.filter.is_empty() {
+                true => self.screen.service(&service.name),
+                false => self.screen.instance(node, service),
+            };
+            if is_shown && self.filter.passes(&selection::instance(node, service, self.datacenter))? {
+                (&service.node, &service.id, service.stamp, node.stamp).hash(&mut self.selected);
+                let tags = services.entry((*service.name).into()).or_default();
+                tags.extend(service.tags.iter().map(|tag| (**tag).into()));
+            }
+        }
+        Ok(Answer::Services(services))
+    }
+
+    fn instances(&mut self, service: &str, tags: &Tags, meta: &NodeMeta) -> Result<Answer, TooCostly> {
+        let mut instances = Vec::new();
+        for (node, service) in self.state.instances(service) {
+            if tags.matches(&service.tags)
+                && meta.matches(&node.meta)
+                && self.screen.instance(node, service)
+                && self.filter.passes(&selection::instance(node, service, self.datacenter))?
+            {
+                self.room.count(node, service, &[])?;
+                instances.push((node.clone(), service.clone()));
+            }
+        }
+        Ok(Answer::Instances(instances))
+    }
+
+    fn node_services(&mut self, node: &str) -> Result<Answer, TooCostly> {
+        let Some(node) = self.state.node_by_name_or_id_prefix(node).filter(|node| self.screen.node(&node.name)) else {
+            return Ok(Answer::NodeServices(None));
+        };
+        let all = || self.state.services_on(&node.name);
+        let shown = all().filter(|service| self.screen.service(&service.name));
+        let services = passing(shown, |service| self.filter.passes(&selection::service(service)))?;
+        let has_services = all().next().is_some();
+        Ok(Answer::NodeServices(Some(NodeServices { node: node.clone(), has_services, services })))
+    }
+
+    fn checks(&mut self, checks: impl Iterator<Item = &'a Arc<Check>>) -> Result<Answer, TooCostly> {
+        let checks = checks.filter(|check| self.screen.check(check));
+        Ok(Answer::Checks(passing(checks, |check| self.filter.passes(&selection::check(check)))?))
+    }
+
+    fn health(&mut self, question: &HealthQuestion) -> Result<Answer, TooCostly> {
+        let mut instances = Vec::new();
+        for (node, service) in self.state.instances(&question.service).filter(|_| !question.is_imported) {
+            let Some(checks) = wanted_checks(question, self.state, node, service) else { continue };
+            if self.screen.instance(node, service)
+                && self.filter.passes(&selection::health(node, service, &checks, self.datacenter))?
+            {
+                self.room.count(node, service, &checks)?;
+                instances.push(Instance { node: node.clone(), service: service.clone(), checks });
+            }
+        }
+        Ok(Answer::Health(instances))
+    }
+}
+
+/// The checks with the wanted status.
+fn checks_in(state: &State, wanted: Wanted) -> Box<dyn Iterator<Item = &Arc<Check>> + '_> {
+    match wanted {
+        Wanted::Any => Box::new(state.checks()),
+        Wanted::In(status) => Box::new(state.checks_in(status)),
+        Wanted::Unknown => Box::new(std::iter::empty()),
+    }
+}
+
+/// The items of a list that pass.
+fn passing<'a, T: 'a>(
+    list: impl Iterator<Item = &'a Arc<T>>,
+    mut passes: impl FnMut(&T) -> Result<bool, OverBudget>,
+) -> Result<Vec<Arc<T>>, OverBudget> {
+    let mut passing = Vec::new();
+    for item in list {
+        if passes(item)? {
+            passing.push(item.clone());
+        }
+    }
+    Ok(passing)
+}
+
+fn all_service_tags(state: &State) -> BTreeMap<Box<str>, BTreeSet<Box<str>>> {
+    let mut services: BTreeMap<Box<str>, BTreeSet<Box<str>>> = BTreeMap::new();
+    // Names are in order, each first without a tag and then with each of its tags.
+    let mut current: Option<(&str, BTreeSet<Box<str>>)> = None;
+    for (name, tag) in state.service_tags() {
+        match &mut current {
+            Some((same, tags)) if *same == name => tags.extend(tag.map(Box::from)),
+            _ => {
+                let next = (name, tag.map(Box::from).into_iter().collect());
+                services.extend(current.replace(next).map(|(name, tags)| (name.into(), tags)));
+            }
+        }
+    }
+    services.extend(current.map(|(name, tags)| (name.into(), tags)));
+    services
+}
+
+fn is_on_matching_node(state: &State, check: &Check, meta: &NodeMeta) -> bool {
+    meta.is_empty() || state.node(&check.node).is_some_and(|node| meta.matches(&node.meta))
+}
+
+/// The checks that affect an instance: first its node's, then its own.
+fn checks_of<'a>(state: &'a State, node: &'a Node, service: &'a Service) -> impl Iterator<Item = &'a Arc<Check>> {
+    state.checks_of_node(&node.name).chain(state.checks_of_instance(&node.name, &service.id))
+}
+
+/// The same, if the question includes the instance.
+fn wanted_checks(question: &HealthQuestion, state: &State, node: &Node, service: &Service) -> Option<Vec<Arc<Check>>> {
+    if !question.tags.matches(&service.tags) || !question.meta.matches(&node.meta) {
+        return None;
+    }
+    let checks: Vec<Arc<Check>> = checks_of(state, node, service).cloned().collect();
+    let is_wanted = !question.only_passing || checks.iter().all(|check| check.status == CheckStatus::Passing);
+    is_wanted.then_some(checks)
+}

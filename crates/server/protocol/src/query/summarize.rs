@@ -1,0 +1,214 @@
+//! Sums up the catalog. Each summary takes one pass over it, and is no larger than the catalog itself.
+
+use std::collections::{BTreeMap, BTreeSet};
+use std::sync::Arc;
+
+use quorate_filter::{self as schema, OverBudget, Schema};
+use quorate_state::{Check, CheckStatus, Node, SERVER_SERVICE, Service, State};
+use serde_json::Value;
+
+use super::NodeEntries;
+use super::select::{FilterText, Run};
+use super::summary::{Overview, ServiceSummary, Summary, SummaryQuestion, Tally, Usage};
+use crate::permissions::Screen;
+use crate::selection;
+
+/// The kind of service that stands in front of another one.
+const PROXY_KIND: &str = "connect-proxy";
+/// The key of the metadata with which a tool, such as Nomad, marks the instances that it registers.
+const EXTERNAL_SOURCE: &str = "external-source";
+/// Parsing this many bytes of a proxy's configuration takes about as long as looking at an entry.
+const PROXY_BYTES_PER_ENTRY: usize = 32;
+
+impl SummaryQuestion {
+    /// The question's filter and the fields it can use, if the question can have a filter.
+    pub(super) fn filter(&self) -> Option<(&FilterText, &'static Schema)> {
+        match self {
+            Self::Nodes(filter) => Some((filter, &schema::UI_NODES)),
+            Self::Services(filter) => Some((filter, &schema::HEALTH_SERVICE)),
+            Self::Node(_) | Self::Overview | Self::Usage | Self::Links(_) | Self::Federation => None,
+        }
+    }
+
+    /// Whether the answer has to look at more than `limit` entries of the state. Stops counting there.
+    pub(super) fn has_more_than(&self, limit: usize, state: &State) -> bool {
+        if let Self::Node(name) = self {
+            return state.services_on(name).nth(limit).is_some() || state.checks_on(name).nth(limit).is_some();
+        }
+        let of_instance = |it: &Arc<Service>| 1 + it.tags.len() + it.proxy.len() / PROXY_BYTES_PER_ENTRY;
+        let nodes_and_checks = state.nodes().map(|_| 1).chain(state.checks().map(|_| 1));
+        let mut entries = nodes_and_checks.chain(state.services().map(of_instance));
+        self.is_of_everything() && entries.try_fold(limit, usize::checked_sub).is_none()
+    }
+}
+
+/// Evaluates one summary on a state. As for all questions, the screen comes before the filter. The overview and the usage
+/// are not screened: only operators may ask for them.
+pub(super) struct Summarizer<'a> {
+    pub(super) state: &'a State,
+    pub(super) datacenter: &'a str,
+    pub(super) screen: &'a Screen<'a>,
+    pub(super) filter: Run<'a>,
+}
+
+impl<'a> Summarizer<'a> {
+    pub(super) fn answer(&mut self, question: &SummaryQuestion) -> Result<Summary, OverBudget> {
+        let state = self.state;
+        Ok(match question {
+            SummaryQuestion::Nodes(_) => Summary::Nodes(self.nodes(state.nodes())?),
+            SummaryQuestion::Node(name) => Summary::Nodes(self.nodes(state.node(name).into_iter())?),
+            SummaryQuestion::Services(_) => Summary::Services(self.services()?),
+            SummaryQuestion::Overview => Summary::Overview(Box::new(overview(state))),
+            SummaryQuestion::Usage => Summary::Usage(Box::new(usage(state))),
+            SummaryQuestion::Links(_) | SummaryQuestion::Federation => Summary::Nothing,
+        })
+    }
+
+    fn nodes(&mut self, nodes: impl Iterator<Item = &'a Arc<Node>>) -> Result<Vec<NodeEntries>, OverBudget> {
+        let Self { state, screen, .. } = *self;
+        let mut found = Vec::new();
+        for node in nodes.filter(|node| screen.node(&node.name)) {
+            let services: Vec<_> =
+                state.services_on(&node.name).filter(|it| screen.service(&it.name)).cloned().collect();
+            let checks: Vec<_> = state.checks_on(&node.name).filter(|check| screen.check(check)).cloned().collect();
+            if self.filter.passes(&selection::node_entries(node, &services, &checks))? {
+                found.push(NodeEntries { node: Some(node.clone()), services, checks });
+            }
+        }
+        Ok(found)
+    }
+
+    fn services(&mut self) -> Result<Vec<ServiceSummary>, OverBudget> {
+        let mut sums = Sums::default();
+        for node in self.state.nodes() {
+            // The node's own checks stay in front, so that many instances don't each copy many checks.
+            let mut checks: Vec<_> = self.state.checks_of_node(&node.name).cloned().collect();
+            let of_node = tally(&checks);
+            for service in self.state.services_on(&node.name).filter(|service| self.screen.instance(node, service)) {
+                checks.truncate(of_node.total());
+                checks.extend(self.state.checks_of_instance(&node.name, &service.id).cloned());
+                if self.filter.passes(&selection::health(node, service, &checks, self.datacenter))? {
+                    sums.add(service, &Health { node: &node.name, of_node, own: tally(&checks[of_node.total()..]) });
+                }
+            }
+        }
+        Ok(sums.0.into_iter().map(|(name, sum)| sum.finish(name)).collect())
+    }
+}
+
+/// The checks that affect an instance.
+struct Health<'a> {
+    node: &'a str,
+    of_node: Tally,
+    own: Tally,
+}
+
+/// Services by name, while their instances are added node by node.
+#[derive(Default)]
+struct Sums<'a>(BTreeMap<String, Sum<'a>>);
+
+#[derive(Default)]
+struct Sum<'a> {
+    summary: ServiceSummary,
+    tags: BTreeSet<&'a str>,
+    external_sources: BTreeSet<&'a str>,
+    /// The last node whose own checks were counted.
+    counted_node: Option<&'a str>,
+}
+
+impl<'a> Sums<'a> {
+    fn add(&mut self, service: &'a Service, health: &Health<'a>) {
+        let sum = self.0.entry(service.name.clone()).or_default();
+        sum.add_instance(service, health.node);
+        sum.add_checks(health);
+        if service.kind != PROXY_KIND {
+            return;
+        }
+        let proxy = parsed(&service.proxy);
+        let destination = proxy["DestinationServiceName"].as_str().unwrap_or_default();
+        let sum = self.0.entry(destination.to_owned()).or_default();
+        sum.summary.proxies += 1;
+        sum.summary.transparent_proxies += usize::from(proxy["Mode"] == "transparent");
+        if destination != service.name {
+            sum.add_checks(health);
+        }
+    }
+}
+
+impl<'a> Sum<'a> {
+    fn add_instance(&mut self, service: &'a Service, node: &str) {
+        self.summary.nodes.push(node.to_owned());
+        self.summary.kind.clone_from(&service.kind);
+        self.summary.is_native = is_native(service);
+        self.tags.extend(service.tags.iter().map(String::as_str));
+        if let Some(source) = service.meta.get(EXTERNAL_SOURCE)
+            && !source.is_empty()
+            && self.external_sources.insert(source)
+        {
+            self.summary.external_sources.push(source.clone());
+        }
+    }
+
+    fn add_checks(&mut self, health: &Health<'a>) {
+        self.summary.checks += health.own;
+        if self.counted_node.replace(health.node) != Some(health.node) {
+            self.summary.checks += health.of_node;
+        }
+    }
+
+    fn finish(mut self, name: String) -> ServiceSummary {
+        self.summary.nodes.sort_unstable();
+        ServiceSummary { name, tags: self.tags.into_iter().map(str::to_owned).collect(), ..self.summary }
+    }
+}
+
+fn overview(state: &State) -> Overview {
+    let mut overview = Overview::default();
+    for node in state.nodes() {
+        overview.nodes.count(worst(state.checks_of_node(&node.name)));
+    }
+    for service in state.services() {
+        let status = worst(state.checks_of_instance(&service.node, &service.id));
+        overview.services.entry(service.name.clone()).or_default().count(status);
+    }
+    for check in state.checks() {
+        overview.checks.entry(check.name.clone()).or_default().count(check.status);
+    }
+    overview
+}
+
+fn usage(state: &State) -> Usage {
+    let mut usage = Usage {
+        nodes: state.node_count(),
+        services: state.service_names().count(),
+        instances: state.instance_count(),
+        ..Usage::default()
+    };
+    for service in state.services() {
+        usage.native_instances += usize::from(is_native(service));
+        match &*service.kind {
+            "" => usage.typical_instances += usize::from(service.name != SERVER_SERVICE),
+            kind => *usage.kinds.entry(kind.to_owned()).or_default() += 1,
+        }
+    }
+    usage
+}
+
+fn tally(checks: &[Arc<Check>]) -> Tally {
+    let mut tally = Tally::default();
+    checks.iter().for_each(|check| tally.count(check.status));
+    tally
+}
+
+fn worst<'a>(checks: impl Iterator<Item = &'a Arc<Check>>) -> CheckStatus {
+    checks.map(|check| check.status).max().unwrap_or(CheckStatus::Passing)
+}
+
+fn is_native(service: &Service) -> bool {
+    !service.connect.is_empty() && parsed(&service.connect)["Native"] == true
+}
+
+/// A part of a registration that the state keeps as JSON; `null` if there is none.
+fn parsed(text: &str) -> Value {
+    serde_json::from_str(text).unwrap_or_default()
+}

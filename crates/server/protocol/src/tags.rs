@@ -1,0 +1,284 @@
+//! The roles of the gossip pool's members, according to their tags.
+//!
+//! The tags have Consul's names, so that people and tools can read them as usual. A member without our own tag
+//! [`PROGRAM`] runs something else, and does not belong here.
+
+use std::collections::BTreeMap;
+use std::net::{IpAddr, SocketAddr};
+
+use quorate_gossip::pool::{CLUSTER_TAG as CLUSTER, ID_TAG as ID};
+use quorate_gossip::wire::serf::Status;
+use quorate_state::Format;
+use uuid::Uuid;
+
+/// Names and values.
+pub type Tags = BTreeMap<String, String>;
+
+/// The tag that only Quorate has: its version.
+pub(crate) const PROGRAM: &str = "quorate";
+/// Consul's tag for a server that forms a cluster alone.
+const ALONE: &str = "bootstrap";
+const DATACENTER: &str = "dc";
+const EXPECTED: &str = "expect";
+const FORMAT: &str = "format";
+const PORT: &str = "port";
+/// The tag with a member's role.
+pub const ROLE: &str = "role";
+
+/// Follows the datacenter's name on the wire. Consul refuses members of other datacenters and logs the name, so this
+/// keeps us out of its pools and tells its operator why. Nobody else gets to see it.
+const NOT_CONSUL: &str = " (of Quorate, not Consul)";
+
+/// The role of servers.
+pub const SERVER: &str = "consul";
+/// The role of client agents.
+const CLIENT: &str = "node";
+
+/// The liveness of a pool member.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub enum Presence {
+    /// It is alive.
+    Alive,
+    /// It has announced that it is leaving.
+    Leaving,
+    /// It has left.
+    Left,
+    /// It does not answer.
+    Failed,
+}
+
+/// A member of the gossip pool.
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub struct Member {
+    /// Its name.
+    pub name: String,
+    /// Its gossip address.
+    pub address: SocketAddr,
+    /// Its liveness.
+    pub presence: Presence,
+    /// What it advertises about itself.
+    pub tags: Tags,
+    /// The protocol versions that it speaks: minimum, maximum and current for memberlist, then for serf.
+    pub versions: [u8; 6],
+}
+
+impl From<&quorate_gossip::pool::Member> for Member {
+    fn from(member: &quorate_gossip::pool::Member) -> Self {
+        let mut tags = member.tags();
+        if let Some(datacenter) = tags.get_mut(DATACENTER) {
+            datacenter.truncate(datacenter.trim_end_matches(NOT_CONSUL).len());
+        }
+        Self {
+            name: member.name().to_string(),
+            address: member.address(),
+            presence: member.status.into(),
+            tags,
+            versions: member.versions(),
+        }
+    }
+}
+
+impl From<Status> for Presence {
+    fn from(status: Status) -> Self {
+        match status {
+            Status::Alive => Self::Alive,
+            Status::Leaving => Self::Leaving,
+            Status::Left => Self::Left,
+            Status::Failed => Self::Failed,
+        }
+    }
+}
+
+impl Member {
+    /// Whether it is a Quorate agent, rather than a plain serf agent.
+    pub fn is_agent(&self) -> bool {
+        self.tags.contains_key(PROGRAM)
+    }
+
+    /// Its id, if it has a valid one.
+    pub fn id(&self) -> Option<Uuid> {
+        Uuid::try_parse(self.tags.get(ID)?).ok()
+    }
+
+    /// Its server details; `None` if it is not a server.
+    pub fn server(&self) -> Option<Server> {
+        let tag = |name| self.tags.get(name);
+        if !self.is_agent() || tag(ROLE)? != SERVER {
+            return None;
+        }
+        Some(Server {
+            id: self.id()?,
+            name: self.name.clone(),
+            address: SocketAddr::new(self.address.ip(), tag(PORT)?.parse().ok()?),
+            presence: self.presence,
+            cluster: tag(CLUSTER).and_then(|id| Uuid::try_parse(id).ok()),
+            expected: match tag(EXPECTED) {
+                Some(number) => number.parse().ok()?,
+                None => usize::from(tag(ALONE).is_some()),
+            },
+            format_newest: tag(FORMAT)?.parse().ok()?,
+        })
+    }
+}
+
+/// A server, as gossip knows it.
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub struct Server {
+    /// Its id.
+    pub id: Uuid,
+    /// Its name.
+    pub name: String,
+    /// Where it listens for other nodes.
+    pub address: SocketAddr,
+    /// Its liveness.
+    pub presence: Presence,
+    /// The cluster that it belongs to. A new server belongs to none.
+    pub cluster: Option<Uuid>,
+    /// How many servers it expects before they form a new cluster; 0 if it only joins an existing one.
+    pub expected: usize,
+    /// The newest format that it can read.
+    pub format_newest: Format,
+}
+
+impl Server {
+    /// Its entry in the Raft configuration.
+    pub fn raft_member(&self) -> quorate_consensus::Member {
+        quorate_consensus::Member { name: self.name.clone(), address: self.address.to_string() }
+    }
+}
+
+/// What this node advertises about itself.
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub struct Own {
+    /// Its id.
+    pub id: Uuid,
+    /// Its datacenter.
+    pub datacenter: String,
+    /// The version of this program.
+    pub version: String,
+    /// The version of Consul whose API it implements.
+    pub consul_version: String,
+    /// The newest format that it can read.
+    pub format_newest: Format,
+    /// Its server details; `None` for a client agent.
+    pub server: Option<OwnServer>,
+    /// Tags that the node itself doesn't need.
+    pub others: Tags,
+}
+
+/// What this server advertises about itself.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub struct OwnServer {
+    /// Where it listens for other nodes.
+    pub port: u16,
+    /// Its `bootstrap_expect`.
+    pub expected: usize,
+    /// The cluster that it belongs to.
+    pub cluster: Option<Uuid>,
+}
+
+impl Own {
+    /// The tags of this node.
+    pub fn tags(&self) -> Tags {
+        let role = if self.server.is_some() { SERVER } else { CLIENT };
+        let mut tags: Tags = [
+            (ROLE, role),
+            (DATACENTER, &format!("{}{NOT_CONSUL}", self.datacenter)),
+            (PROGRAM, &self.version),
+            ("build", &format!("{}:", self.consul_version)),
+            ("segment", ""),
+            ("vsn", "2"),
+            ("vsn_max", "3"),
+            ("vsn_min", "2"),
+        ]
+        .map(|(name, value)| (name.to_owned(), value.to_owned()))
+        .into();
+        tags.insert(ID.to_owned(), self.id.to_string());
+        tags.insert(FORMAT.to_owned(), self.format_newest.to_string());
+        if let Some(server) = &self.server {
+            tags.insert(PORT.to_owned(), server.port.to_string());
+            tags.insert("raft_vsn".to_owned(), "3".to_owned());
+            match server.expected {
+                0 => None,
+                1 => tags.insert(ALONE.to_owned(), "1".to_owned()),
+                more => tags.insert(EXPECTED.to_owned(), more.to_string()),
+            };
+            tags.extend(server.cluster.map(|id| (CLUSTER.to_owned(), id.to_string())));
+        }
+        tags.extend(self.others.clone());
+        tags
+    }
+
+    /// Whether a member with these tags may be in the pool of this node, which belongs to cluster `own`. The error is a
+    /// sentence for both logs. `address` is the member's advertised address.
+    pub fn admit(&self, name: &str, address: IpAddr, tags: &Tags, own: Option<Uuid>) -> Result<(), String> {
+        let tag = |name| tags.get(name).map(String::as_str).unwrap_or_default();
+        if tag(PROGRAM).is_empty() {
+            if [SERVER, CLIENT].contains(&tag(ROLE)) && !tag("build").is_empty() {
+                return Err(format!("{name:?} at {address} is an agent of Consul; each needs a pool of its own"));
+            }
+            // A plain serf agent takes part in gossip only.
+            return Ok(());
+        }
+        let (there, here) = (tag(DATACENTER).trim_end_matches(NOT_CONSUL), &self.datacenter);
+        if there != here {
+            return Err(format!("{name:?} at {address} is in datacenter {there:?}, and this pool in {here:?}"));
+        }
+        match (own, Uuid::try_parse(tag(CLUSTER)).ok()) {
+            (Some(own), Some(other)) if own != other => Err(format!(
+                "server {name:?} at {address} belongs to a different cluster ({other}, not {own}); to add it to this \
+                 one, move its data directory aside first"
+            )),
+            _ => Ok(()),
+        }
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    fn own(server: Option<OwnServer>) -> Own {
+        Own {
+            id: Uuid::from_u128(7),
+            datacenter: "dc1".into(),
+            version: "0.2.0".into(),
+            consul_version: "1.13.9".into(),
+            format_newest: 3,
+            server,
+            others: Tags::new(),
+        }
+    }
+
+    fn member(own: &Own) -> Member {
+        let address = "10.0.0.1:8301".parse().unwrap();
+        Member { name: "n1".into(), address, presence: Presence::Alive, tags: own.tags(), versions: [1, 5, 2, 2, 5, 4] }
+    }
+
+    #[test]
+    fn a_server_is_recognised_by_its_tags() {
+        let facts = OwnServer { port: 8300, expected: 3, cluster: Some(Uuid::from_u128(9)) };
+        let server = member(&own(Some(facts))).server().expect("a server");
+        assert_eq!((server.id, server.cluster), (Uuid::from_u128(7), Some(Uuid::from_u128(9))));
+        assert_eq!((server.address, server.expected), ("10.0.0.1:8300".parse().unwrap(), 3));
+        assert_eq!(member(&own(None)).server(), None);
+        for expected in [0, 1, 5] {
+            let server = member(&own(Some(OwnServer { expected, ..facts }))).server();
+            assert_eq!(server.map(|server| server.expected), Some(expected));
+        }
+    }
+
+    #[test]
+    fn strangers_are_refused_with_the_reason() {
+        let cluster = |id| own(Some(OwnServer { port: 8300, expected: 3, cluster: Some(Uuid::from_u128(id)) }));
+        let admit = |tags: &Tags| cluster(1).admit("n2", [10, 0, 0, 2].into(), tags, Some(Uuid::from_u128(1)));
+        let refusal = |tags: &Tags| admit(tags).unwrap_err();
+        assert_eq!((admit(&own(None).tags()), admit(&cluster(1).tags())), (Ok(()), Ok(())));
+        assert!(refusal(&cluster(2).tags()).contains("belongs to a different cluster"));
+        let elsewhere = Own { datacenter: "dc2".into(), ..own(None) };
+        assert!(refusal(&elsewhere.tags()).contains("in datacenter \"dc2\""));
+        assert_eq!(admit(&Tags::from([("role".into(), "web".into())])), Ok(()), "serf agents may join");
+        let consul = Tags::from([("role".into(), "consul".into()), ("build".into(), "1.13.9:a".into())]);
+        assert_eq!(refusal(&consul), "\"n2\" at 10.0.0.2 is an agent of Consul; each needs a pool of its own");
+    }
+}
