@@ -1,7 +1,11 @@
 //! The options of a request.
 
-use std::fmt::Write as _;
 use std::time::Duration;
+
+use quorate_base::percent::{self, AsciiSet};
+
+/// What is escaped in a part of a path.
+const PATH_PART: &AsciiSet = &percent::component_except(b"$&+,:;=@");
 
 /// Which server may answer a read.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
@@ -113,7 +117,7 @@ impl Target {
             match part {
                 "." => self.text.push_str("%2E"),
                 ".." => self.text.push_str("%2E%2E"),
-                _ => escape(&mut self.text, part, b"-._~$&+,:;=@"),
+                _ => self.text.extend(percent::encode(part.as_bytes(), PATH_PART)),
             }
         }
         self
@@ -137,7 +141,7 @@ impl Target {
         self.has_query = true;
         self.text.push_str(name);
         self.text.push('=');
-        escape(&mut self.text, value, b"-._~");
+        self.text.extend(percent::encode(value.as_bytes(), percent::COMPONENT));
         self
     }
 
@@ -169,37 +173,9 @@ impl Target {
     }
 }
 
-/// Appends `text`; all bytes except letters, digits and `plain` are percent-encoded.
-fn escape(to: &mut String, text: &str, plain: &[u8]) {
-    for byte in text.bytes() {
-        if byte.is_ascii_alphanumeric() || plain.contains(&byte) {
-            to.push(byte as char);
-        } else {
-            // Writing to a String can't fail.
-            let _ = write!(to, "%{byte:02X}");
-        }
-    }
-}
-
 /// Decodes the percent escapes of a text. What is not a valid escape stays as it is.
 pub fn unescaped(text: &str) -> Vec<u8> {
-    let digit = |byte: &u8| char::from(*byte).to_digit(16).and_then(|digit| u8::try_from(digit).ok());
-    let mut bytes = Vec::with_capacity(text.len());
-    let mut rest = text.as_bytes();
-    while let [first, after @ ..] = rest {
-        let pair = after.first().and_then(digit).zip(after.get(1).and_then(digit));
-        match pair.filter(|_| *first == b'%') {
-            Some((high, low)) => {
-                bytes.push(high << 4 | low);
-                rest = &after[2..];
-            }
-            None => {
-                bytes.push(*first);
-                rest = after;
-            }
-        }
-    }
-    bytes
+    percent::decode_leniently(text.as_bytes())
 }
 
 #[cfg(test)]

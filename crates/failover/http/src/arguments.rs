@@ -3,6 +3,7 @@
 use std::collections::BTreeMap;
 use std::str::FromStr;
 
+use quorate_base::percent;
 use quorate_topology::{Cluster, InstanceKey, Refused, Registry, Server};
 use regex::{Regex, RegexBuilder};
 
@@ -135,13 +136,6 @@ pub(crate) fn parse_query(query: &str) -> Result<BTreeMap<String, String>, Refus
 pub(crate) fn unescape(text: &str) -> Result<String, Refused> {
     let text = text.strip_suffix("%0A").unwrap_or(text);
     let invalid = || Refused(format!("{text:?} is not percent-encoded UTF-8"));
-    let (mut rest, mut bytes) = (text.bytes(), Vec::with_capacity(text.len()));
-    while let Some(byte) = rest.next() {
-        let mut digit = || char::from(rest.next()?).to_digit(16).map(|digit| digit as u8);
-        bytes.push(match byte {
-            b'%' => digit().zip(digit()).map(|(high, low)| high * 16 + low).ok_or_else(invalid)?,
-            byte => byte,
-        });
-    }
-    String::from_utf8(bytes).map_err(|_| invalid())
+    let bytes = percent::decode(text.as_bytes()).map_err(|_| invalid())?;
+    String::from_utf8(bytes.into_owned()).map_err(|_| invalid())
 }

@@ -20,6 +20,7 @@ pub mod memory_network;
 pub mod metrics;
 pub mod msgpack;
 pub mod network;
+pub mod percent;
 pub mod printable;
 pub mod task;
 pub mod text_file;

@@ -3,39 +3,7 @@
 //! As in Go, a path is checked in its raw (percent-encoded) form and used in its decoded form: `/v1/kv/a//b` is
 //! redirected to `/v1/kv/a/b`, while `/v1/kv/a%2F%2Fb` names the key `a//b`.
 
-use std::borrow::Cow;
-
-/// An invalid percent escape.
-#[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub struct BrokenEscape;
-
-/// Decodes the percent escapes of a path. A `+` stays a `+`.
-pub fn decode(raw: &[u8]) -> Result<Cow<'_, [u8]>, BrokenEscape> {
-    if !raw.contains(&b'%') {
-        return Ok(Cow::Borrowed(raw));
-    }
-    let mut decoded = Vec::with_capacity(raw.len());
-    let mut rest = raw;
-    while let [first, after @ ..] = rest {
-        if *first == b'%' {
-            decoded.push(escaped_byte(rest).ok_or(BrokenEscape)?);
-            rest = &rest[3..];
-        } else {
-            decoded.push(*first);
-            rest = after;
-        }
-    }
-    Ok(Cow::Owned(decoded))
-}
-
-/// The byte that the escape at the start of `text` stands for.
-pub(crate) fn escaped_byte(text: &[u8]) -> Option<u8> {
-    let digit = |byte: &u8| char::from(*byte).to_digit(16).map(|digit| digit as u8);
-    match text {
-        [b'%', high, low, ..] => Some(digit(high)? << 4 | digit(low)?),
-        _ => None,
-    }
-}
+pub use quorate_base::percent::{BrokenEscape, decode};
 
 /// Whether all characters of a decoded path are printable in the sense of Go's `unicode.IsPrint`. Invalid UTF-8 is: Go
 /// reads each such byte as U+FFFD.

@@ -2,7 +2,7 @@
 
 use std::borrow::Cow;
 
-use crate::path::escaped_byte;
+use quorate_base::percent::{decode_form, encode_form};
 
 /// The decoded parameters of a request, in order.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
@@ -68,9 +68,9 @@ impl Parameters {
             if !text.is_empty() {
                 text.push('&');
             }
-            encode(name, &mut text);
+            encode_form(name, &mut text);
             text.push('=');
-            encode(value, &mut text);
+            encode_form(value, &mut text);
         }
         text
     }
@@ -81,32 +81,10 @@ fn decoded(raw: &[u8]) -> Result<Box<[u8]>, MalformedQuery> {
     if !raw.iter().any(|byte| matches!(byte, b'%' | b'+' | b';')) {
         return Ok(raw.into());
     }
-    let mut decoded = Vec::with_capacity(raw.len());
-    let mut at = 0;
-    while at < raw.len() {
-        match raw[at] {
-            b';' => return Err(MalformedQuery),
-            b'%' => {
-                decoded.push(escaped_byte(&raw[at..]).ok_or(MalformedQuery)?);
-                at += 2;
-            }
-            b'+' => decoded.push(b' '),
-            byte => decoded.push(byte),
-        }
-        at += 1;
+    if raw.contains(&b';') {
+        return Err(MalformedQuery);
     }
-    Ok(decoded.into())
-}
-
-/// Encodes like Go's `QueryEscape`.
-fn encode(bytes: &[u8], text: &mut String) {
-    for byte in bytes {
-        match byte {
-            b'a'..=b'z' | b'A'..=b'Z' | b'0'..=b'9' | b'-' | b'_' | b'.' | b'~' => text.push(char::from(*byte)),
-            b' ' => text.push('+'),
-            _ => text.push_str(&format!("%{byte:02X}")),
-        }
-    }
+    decode_form(raw).map(Vec::into_boxed_slice).map_err(|_| MalformedQuery)
 }
 
 #[cfg(test)]

@@ -1,24 +1,17 @@
 //! The little that logging in needs of URLs.
 
-use std::fmt::Write as _;
+use quorate_base::percent;
 
 /// Escapes all but the unreserved characters of RFC 3986, so that the text fits anywhere in a URL.
 pub(crate) fn escaped(text: &str) -> String {
-    let mut escaped = String::new();
-    for byte in text.bytes() {
-        if byte.is_ascii_alphanumeric() || b"-._~".contains(&byte) {
-            escaped.push(byte.into());
-        } else {
-            // Writing to a String can't fail.
-            let _ = write!(escaped, "%{byte:02X}");
-        }
-    }
-    escaped
+    percent::encode(text.as_bytes(), percent::COMPONENT).to_string()
 }
 
 /// A name or value of a form.
 pub(crate) fn form_escaped(text: &str) -> String {
-    escaped(text).replace("%20", "+")
+    let mut escaped = String::new();
+    percent::encode_form(text.as_bytes(), &mut escaped);
+    escaped
 }
 
 /// A query, or the body of a form.

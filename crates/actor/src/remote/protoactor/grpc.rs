@@ -14,6 +14,7 @@ use h2::client::SendRequest;
 use h2::server::SendResponse;
 use h2::{RecvStream, SendStream};
 use http::{HeaderMap, HeaderValue, Request, Response, header};
+use percent_encoding::{AsciiSet, CONTROLS, utf8_percent_encode};
 use prost::Message;
 
 pub(super) const RECEIVE: &str = "/remote.Remoting/Receive";
@@ -68,13 +69,10 @@ impl Status {
     }
 
     fn trailers(&self) -> HeaderMap {
-        let escape = |byte: u8| match byte {
-            b' '..=b'~' if byte != b'%' => char::from(byte).to_string(),
-            _ => format!("%{byte:02X}"),
-        };
+        const ESCAPED: &AsciiSet = &CONTROLS.add(b'%');
         let mut trailers = HeaderMap::new();
         trailers.insert("grpc-status", HeaderValue::from(self.code as u16));
-        if let Ok(text) = HeaderValue::try_from(self.text.bytes().map(escape).collect::<String>()) {
+        if let Ok(text) = HeaderValue::try_from(utf8_percent_encode(&self.text, ESCAPED).to_string()) {
             trailers.insert("grpc-message", text);
         }
         trailers

@@ -56,7 +56,7 @@ impl RequestLines {
                 let line = &rest[..end_of_line(rest)];
                 for place in (at..at + line.len()).filter(|place| is_escaped(bytes[*place])) {
                     escaped.extend_from_slice(&bytes[copied..place]);
-                    escaped.extend_from_slice(format!("%{:02X}", bytes[place]).as_bytes());
+                    escaped.extend_from_slice(quorate_base::percent::encode_byte(bytes[place]).as_bytes());
                     copied = place + 1;
                 }
             }

@@ -11,6 +11,7 @@ use std::time::Duration;
 
 use hyper::header::{CONTENT_ENCODING, HeaderValue, LOCATION};
 use hyper::{Method, Response, StatusCode};
+use quorate_base::percent;
 use quorate_state::CheckStatus;
 use tokio::time::{Instant, timeout_at};
 
@@ -116,7 +117,7 @@ fn location(check: &Http, head: &Response<()>) -> Option<String> {
     let mut text = String::new();
     for chunk in location.as_bytes().utf8_chunks() {
         text.push_str(chunk.valid());
-        text.extend(chunk.invalid().iter().map(|byte| format!("%{byte:02X}")));
+        text.extend(chunk.invalid().iter().copied().map(percent::encode_byte));
     }
     Some(text).filter(|location| !location.is_empty())
 }

@@ -6,6 +6,13 @@
 use std::fmt;
 
 use quorate_api::client::unescaped;
+use quorate_base::percent::{self, AsciiSet};
+
+/// What is escaped in a path. Existing escapes are left alone.
+const PATH: &AsciiSet = &percent::component_except(b"!$&'()*+,;=:@/%[]");
+
+/// Go sends a query as it is, even with spaces, which no server understands. Here, invalid characters are escaped.
+const QUERY: &AsciiSet = &percent::CONTROLS.add(b' ').add(b'"').add(b'<').add(b'>').add(b'#');
 
 /// A URL, or a reference to one: then it has no scheme, and perhaps no host.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
@@ -56,8 +63,8 @@ impl Url {
             scheme,
             user,
             host,
-            path: escaped(rest, is_of_path),
-            query: query.map(|query| escaped(query, is_of_query)),
+            path: percent::encode(rest.as_bytes(), PATH).to_string(),
+            query: query.map(|query| percent::encode(query.as_bytes(), QUERY).to_string()),
             fragment: fragment.map(str::to_owned),
         })
     }
@@ -220,35 +227,10 @@ fn split_port(host: &str) -> (&str, &str) {
 }
 
 fn refuse_bad_escapes(text: &str) -> Result<(), String> {
-    let bytes = text.as_bytes();
-    for at in (0..bytes.len()).filter(|at| bytes[*at] == b'%') {
-        let escape = &bytes[at..bytes.len().min(at + 3)];
-        if escape.len() < 3 || !escape[1..].iter().all(u8::is_ascii_hexdigit) {
-            return Err(format!("invalid URL escape {:?}", String::from_utf8_lossy(escape)));
-        }
+    match percent::find_broken_escape(text.as_bytes()) {
+        Some(escape) => Err(format!("invalid URL escape {:?}", String::from_utf8_lossy(escape))),
+        None => Ok(()),
     }
-    Ok(())
-}
-
-/// Escapes what must be escaped. Existing escapes are left alone.
-fn escaped(text: &str, may_stay: fn(u8) -> bool) -> String {
-    let mut escaped = String::with_capacity(text.len());
-    for byte in text.bytes() {
-        match may_stay(byte) {
-            true => escaped.push(char::from(byte)),
-            false => escaped.push_str(&format!("%{byte:02X}")),
-        }
-    }
-    escaped
-}
-
-fn is_of_path(byte: u8) -> bool {
-    byte.is_ascii_alphanumeric() || b"-_.~!$&'()*+,;=:@/%[]".contains(&byte)
-}
-
-/// Go sends a query as it is, even with spaces, which no server understands. Here, invalid characters are escaped.
-fn is_of_query(byte: u8) -> bool {
-    byte.is_ascii_graphic() && !b"\"<>#".contains(&byte)
 }
 
 /// Resolves `.` and `..` in a path.

@@ -1,5 +1,7 @@
 //! Puts the values of flags into a command's route.
 
+use quorate_base::percent::{self, AsciiSet};
+
 use super::given;
 use crate::flags::{FailoverCommand, FailoverFlags, Verb};
 
@@ -102,10 +104,8 @@ fn host_and_port(name: &str, default_port: u16) -> String {
 }
 
 fn escaped(text: &str) -> String {
-    let is_plain = |byte: u8| byte.is_ascii_alphanumeric() || b"-._~:".contains(&byte);
-    text.bytes()
-        .map(|byte| if is_plain(byte) { char::from(byte).to_string() } else { format!("%{byte:02X}") })
-        .collect()
+    const ESCAPED: &AsciiSet = &percent::component_except(b":");
+    percent::encode(text.as_bytes(), ESCAPED).to_string()
 }
 
 #[cfg(test)]
