@@ -11,6 +11,8 @@ use std::io::Write as _;
 use std::sync::Arc;
 use std::sync::atomic::{AtomicU32, Ordering};
 
+use quorate_base::SplitMix64;
+
 use crate::client::Answer;
 
 /// All keys of the bench have this prefix.
@@ -108,23 +110,19 @@ fn contains(text: &[u8], part: &[u8]) -> bool {
     false
 }
 
-/// The random numbers of one client (SplitMix64). They are the same in every run, so that runs can be compared.
+/// The random numbers of one client. They are the same in every run, so that runs can be compared.
 #[derive(Clone, Debug)]
-pub(crate) struct Random(u64);
+pub(crate) struct Random(SplitMix64);
 
 impl Random {
     /// The sequence for this client.
     pub(crate) fn of_client(client: u32) -> Self {
-        Self(u64::from(client).wrapping_mul(0xD129_0D35_DA2F_7A41))
+        Self(SplitMix64::new(u64::from(client).wrapping_mul(0xD129_0D35_DA2F_7A41)))
     }
 
     /// A number below `bound`.
     pub(crate) fn below(&mut self, bound: u32) -> u32 {
-        self.0 = self.0.wrapping_add(0x9E37_79B9_7F4A_7C15);
-        let mut mixed = self.0;
-        mixed = (mixed ^ (mixed >> 30)).wrapping_mul(0xBF58_476D_1CE4_E5B9);
-        mixed = (mixed ^ (mixed >> 27)).wrapping_mul(0x94D0_49BB_1331_11EB);
-        ((u128::from(mixed ^ (mixed >> 31)) * u128::from(bound)) >> 64) as u32
+        ((u128::from(self.0.number()) * u128::from(bound)) >> 64) as u32
     }
 }
 

@@ -8,9 +8,9 @@ use std::time::{SystemTime, UNIX_EPOCH};
 
 use tokio::sync::oneshot;
 
-use crate::dice::Dice;
 use crate::disk::{Disk, RealDisk};
 use crate::network::{Network, RealNetwork};
+use crate::split_mix::SplitMix64;
 
 /// Wall-clock time, which may jump either way. Only the replicated state's own clock, which is fed from it, never goes
 /// back.
@@ -87,7 +87,7 @@ impl Host {
 
     /// The same machine, with random numbers that follow from `seed`. Only for tests: anybody can guess them.
     pub fn seeded(seed: u64) -> Self {
-        Self { random: Arc::new(SeededRandom(Mutex::new(Dice(seed)))), ..Self::real() }
+        Self { random: Arc::new(SeededRandom(Mutex::new(SplitMix64::new(seed)))), ..Self::real() }
     }
 
     /// Runs `work`, which would otherwise block the runtime's thread, on a different one. Work that nobody waits for
@@ -125,12 +125,12 @@ impl Random for RealRandom {
     }
 }
 
-struct SeededRandom(Mutex<Dice>);
+struct SeededRandom(Mutex<SplitMix64>);
 
 impl Random for SeededRandom {
     fn fill(&self, bytes: &mut [u8]) {
-        let mut dice = self.0.lock().unwrap_or_else(PoisonError::into_inner);
-        bytes.fill_with(|| dice.below(256) as u8);
+        let mut random = self.0.lock().unwrap_or_else(PoisonError::into_inner);
+        bytes.fill_with(|| random.index(256) as u8);
     }
 }
 

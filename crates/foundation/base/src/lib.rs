@@ -10,7 +10,6 @@
 pub mod account;
 pub mod clients;
 pub mod coordinate;
-mod dice;
 pub mod disk;
 pub mod duration;
 pub mod framing;
@@ -22,6 +21,7 @@ pub mod msgpack;
 pub mod network;
 pub mod percent;
 pub mod printable;
+mod split_mix;
 pub mod task;
 pub mod text_file;
 
@@ -32,3 +32,4 @@ pub use host::{Host, Random, Spawn, WallClock};
 pub use memory_disk::MemoryDisk;
 pub use memory_network::MemoryNetwork;
 pub use network::Network;
+pub use split_mix::SplitMix64;

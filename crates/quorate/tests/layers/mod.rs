@@ -91,7 +91,7 @@ const CRATES: &[(&str, &[&str])] = &[
         ],
     ),
     ("sim", &["base", "consensus", "failover", "gossip", "node", "peer", "state", "topology"]),
-    ("bench", &[]),
+    ("bench", &["base"]),
 ];
 
 /// A known knot: its crate, the parent of its members, the members, and why it is still there.

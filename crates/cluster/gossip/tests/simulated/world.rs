@@ -119,7 +119,7 @@ impl World {
         let mut world = Self {
             now: Duration::ZERO,
             hosts: Vec::new(),
-            random: Random(seed),
+            random: Random::new(seed),
             faults,
             report: Report { members, ..Report::default() },
             queue: Queue::new(),

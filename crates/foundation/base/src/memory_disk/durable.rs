@@ -6,7 +6,7 @@ use std::sync::{Arc, Mutex};
 
 use super::lock;
 use super::pages::Pages;
-use crate::dice::Dice;
+use crate::split_mix::SplitMix64;
 
 /// The durable side of a file, shared by all its names.
 pub(super) type SharedCopy = Arc<Mutex<DurableCopy>>;
@@ -44,19 +44,19 @@ impl DurableCopy {
     }
 
     /// Makes any subset of the changes durable, in any order and torn at any byte. The others are lost for good.
-    pub(super) fn tear(&mut self, dice: &mut Dice) {
+    pub(super) fn tear(&mut self, random: &mut SplitMix64) {
         while !self.unsynced.is_empty() {
-            let next = dice.below(self.unsynced.len());
+            let next = random.index(self.unsynced.len());
             match self.unsynced.swap_remove(next) {
-                Change::Length(length) if dice.below(2) == 0 => self.content.set_length(length),
+                Change::Length(length) if random.index(2) == 0 => self.content.set_length(length),
                 Change::Length(_) => {}
                 Change::Write { offset, bytes } => {
-                    let (from, to) = match dice.below(4) {
+                    let (from, to) = match random.index(4) {
                         0 => continue,
                         1 => (0, bytes.len()),
                         _ => {
-                            let from = dice.below(bytes.len() + 1);
-                            (from, from + dice.below(bytes.len() - from + 1))
+                            let from = random.index(bytes.len() + 1);
+                            (from, from + random.index(bytes.len() - from + 1))
                         }
                     };
                     // An empty write must not extend the file.
@@ -119,9 +119,9 @@ impl DurableNames {
     }
 
     /// The names and contents that a crash leaves.
-    pub(super) fn crash(&mut self, dice: &mut Dice, lies: bool) -> BTreeMap<PathBuf, Pages> {
+    pub(super) fn crash(&mut self, random: &mut SplitMix64, lies: bool) -> BTreeMap<PathBuf, Pages> {
         for change in std::mem::take(&mut self.unsynced) {
-            if !lies && dice.below(2) == 0 {
+            if !lies && random.index(2) == 0 {
                 change.apply(&mut self.names);
             }
         }
@@ -130,7 +130,7 @@ impl DurableNames {
             if lies {
                 file.forget_unsynced();
             }
-            file.tear(dice);
+            file.tear(random);
             (path.clone(), file.content())
         });
         left.collect()

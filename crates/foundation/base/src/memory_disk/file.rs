@@ -130,7 +130,7 @@ impl File for OpenFile {
         let Some(durable) = self.file.durable.as_ref().filter(|_| !tree.lies) else { return Ok(()) };
         if std::mem::take(&mut tree.sync_fails_next) {
             // Like a kernel that drops its dirty pages: the next sync won't report that they are lost.
-            lock(durable).tear(&mut tree.dice);
+            lock(durable).tear(&mut tree.random);
             return Err(io::Error::other("injected: the sync failed"));
         }
         lock(durable).sync();

@@ -22,9 +22,9 @@ use std::path::{Path, PathBuf};
 use std::sync::atomic::{AtomicBool, AtomicU64, Ordering};
 use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
 
-use crate::dice::Dice;
 use crate::disk::{Disk, File, OpenMode};
 use crate::host::Host;
+use crate::split_mix::SplitMix64;
 use durable::{DurableCopy, DurableNames, NameChange};
 pub use faults::{Gate, Hook, Operation};
 use file::{MemoryFile, OpenFile};
@@ -47,7 +47,7 @@ struct Tree {
     life: u64,
     /// Only on a disk that can crash.
     durable: Option<DurableNames>,
-    dice: Dice,
+    random: SplitMix64,
     /// How many more changes the disk makes before the power fails.
     power_left: Option<u64>,
     /// Set to false when the power fails.
@@ -101,7 +101,7 @@ impl MemoryDisk {
             locked: BTreeSet::new(),
             life: 0,
             durable,
-            dice: Dice(seed),
+            random: SplitMix64::new(seed),
             power_left: None,
             powered: Arc::new(AtomicBool::new(true)),
             sync_fails_next: false,
@@ -148,7 +148,7 @@ impl MemoryDisk {
 impl MemoryDisk {
     /// The seed decides what the next crash leaves.
     pub fn set_seed(&self, seed: u64) {
-        self.tree().dice = Dice(seed);
+        self.tree().random = SplitMix64::new(seed);
     }
 
     /// Calls `hook` before each operation.
@@ -203,7 +203,7 @@ impl MemoryDisk {
         tree.power_left = None;
         tree.sync_fails_next = false;
         let Some(durable) = &mut tree.durable else { return };
-        let left = durable.crash(&mut tree.dice, tree.lies);
+        let left = durable.crash(&mut tree.random, tree.lies);
         durable.names.clear();
         tree.files.clear();
         // Dead files no longer take space on the disk.

@@ -112,9 +112,9 @@ impl MemoryNetwork {
 
     /// How long the next piece may be.
     fn piece_bytes(&self) -> usize {
-        let dice = &mut self.lock().rules.dice;
-        let is_short = dice.below(SHORT_PIECE_EVERY) == 0;
-        if is_short { 1 + dice.below(SHORT_PIECE_BYTES_MAX) } else { PIECE_BYTES_MAX }
+        let random = &mut self.lock().rules.random;
+        let is_short = random.index(SHORT_PIECE_EVERY) == 0;
+        if is_short { 1 + random.index(SHORT_PIECE_BYTES_MAX) } else { PIECE_BYTES_MAX }
     }
 }
 

@@ -5,7 +5,7 @@ use std::net::IpAddr;
 use std::ops::Range;
 use std::time::Duration;
 
-use crate::dice::Dice;
+use crate::split_mix::SplitMix64;
 
 /// How bad the network is.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -31,7 +31,7 @@ const USUAL_DELAY_US: Range<usize> = 50..3_000;
 
 /// The rules in force now.
 pub(super) struct Rules {
-    pub(super) dice: Dice,
+    pub(super) random: SplitMix64,
     pub(super) weather: Weather,
     /// The directions that carry nothing.
     pub(super) cut: BTreeSet<(IpAddr, IpAddr)>,
@@ -39,7 +39,7 @@ pub(super) struct Rules {
 
 impl Rules {
     pub(super) fn new(seed: u64) -> Self {
-        Self { dice: Dice(seed), weather: Weather::FAIR, cut: BTreeSet::new() }
+        Self { random: SplitMix64::new(seed), weather: Weather::FAIR, cut: BTreeSet::new() }
     }
 
     /// The delays of all copies of a message sent now; empty if it is lost.
@@ -51,13 +51,13 @@ impl Rules {
 
     fn delay(&mut self) -> Duration {
         if self.happens(self.weather.slow_per_mille) {
-            return Duration::from_millis(self.dice.below(self.weather.slow_ms as usize + 1) as u64);
+            return Duration::from_millis(self.random.index(self.weather.slow_ms as usize + 1) as u64);
         }
-        let delay_us = USUAL_DELAY_US.start + self.dice.below(USUAL_DELAY_US.len());
+        let delay_us = USUAL_DELAY_US.start + self.random.index(USUAL_DELAY_US.len());
         Duration::from_micros(delay_us as u64)
     }
 
     fn happens(&mut self, per_mille: u32) -> bool {
-        self.dice.below(1000) < per_mille as usize
+        self.random.index(1000) < per_mille as usize
     }
 }

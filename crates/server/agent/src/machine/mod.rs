@@ -25,6 +25,7 @@ use std::collections::{BTreeSet, VecDeque};
 use std::sync::Arc;
 
 use imbl::OrdMap;
+use quorate_base::SplitMix64;
 use quorate_state::{CheckStatus, Secret, Service};
 
 use crate::definition::{CheckDefinition, ServiceDefinition, Source};
@@ -196,7 +197,7 @@ pub struct Machine {
     runs_started: u64,
     sync: sync::SyncState,
     effects: VecDeque<Effect>,
-    random: SplitMix,
+    random: SplitMix64,
 }
 
 impl Machine {
@@ -213,7 +214,7 @@ impl Machine {
             runs_started: 0,
             sync: sync::SyncState::default(),
             effects: VecDeque::new(),
-            random: SplitMix(seed),
+            random: SplitMix64::new(seed),
         };
         machine.timers.set(Timer::FullSync, 0);
         machine
@@ -279,20 +280,6 @@ impl Machine {
         if !is_signal || !self.effects.contains(&effect) {
             self.effects.push_back(effect);
         }
-    }
-}
-
-/// A small generator of random numbers (SplitMix64), for spreading work over time.
-struct SplitMix(u64);
-
-impl SplitMix {
-    /// A number below `limit`; 0 if that is 0.
-    fn below(&mut self, limit: u64) -> u64 {
-        self.0 = self.0.wrapping_add(0x9e37_79b9_7f4a_7c15);
-        let mut mixed = self.0;
-        mixed = (mixed ^ (mixed >> 30)).wrapping_mul(0xbf58_476d_1ce4_e5b9);
-        mixed = (mixed ^ (mixed >> 27)).wrapping_mul(0x94d0_49bb_1331_11eb);
-        (mixed ^ (mixed >> 31)) % limit.max(1)
     }
 }
 
