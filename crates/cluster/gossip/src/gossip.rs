@@ -21,7 +21,6 @@ mod settings;
 mod shared;
 mod start;
 mod streams;
-mod throttle;
 mod totals;
 
 use std::collections::BTreeSet;

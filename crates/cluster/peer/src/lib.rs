@@ -36,7 +36,6 @@ mod inbound;
 mod link;
 mod links;
 mod local;
-mod log_limit;
 mod machine;
 mod metrics;
 mod monitor;

@@ -4,11 +4,12 @@ use std::convert::Infallible;
 use std::io;
 use std::net::{IpAddr, Ipv4Addr, SocketAddr};
 use std::pin::pin;
-use std::sync::{Arc, Mutex, PoisonError};
+use std::sync::Arc;
 use std::time::Duration;
 
 use quorate_base::clients::Clients;
 use quorate_base::network::{self, Listener};
+use quorate_base::throttle::LogThrottle;
 use tokio::sync::{OwnedSemaphorePermit, Semaphore, mpsc, watch};
 use tokio::time::{Instant, sleep, timeout};
 
@@ -18,13 +19,15 @@ use crate::identity::{Identity, Role};
 use crate::inbound::{Handler, Inbound, Shared};
 use crate::links::Links;
 use crate::local::{Local, changed};
-use crate::log_limit::LogLimit;
 use crate::machine::Ended;
 use crate::quota::Limits;
 
 /// How long to wait after a connection could not be accepted. Usually file descriptors have run out, and others must
 /// close first.
 const ACCEPT_RETRY: Duration = Duration::from_millis(100);
+
+/// The minimum interval between warnings about one address.
+const WARNING_INTERVAL: Duration = Duration::from_secs(60);
 /// How many handshakes may be in progress. Further callers wait in the listen backlog.
 const GREETINGS_MAX: usize = 1_024;
 
@@ -56,7 +59,7 @@ struct Inner {
     greetings: Arc<Semaphore>,
     greeting_addresses: Arc<Clients>,
     shared: Arc<Shared>,
-    log_limit: Mutex<LogLimit>,
+    warnings: LogThrottle<IpAddr>,
     started_at: Instant,
 }
 
@@ -77,7 +80,7 @@ impl Server {
             greetings: Arc::new(Semaphore::new(GREETINGS_MAX)),
             greeting_addresses: Arc::new(Clients::new(limits.connections_per_address_max)),
             shared: Arc::new(Shared { local: local.clone(), handler }),
-            log_limit: Mutex::default(),
+            warnings: LogThrottle::new(WARNING_INTERVAL),
             started_at: Instant::now(),
             local: local.clone(),
         });
@@ -239,10 +242,7 @@ impl Inner {
 
     /// Writes a line about an address to the log, but not too often.
     fn warn(&self, address: IpAddr, write: impl FnOnce()) {
-        let mut limit = self.log_limit.lock().unwrap_or_else(PoisonError::into_inner);
-        if limit.allows(self.started_at.elapsed(), address) {
-            write();
-        }
+        self.warnings.write(self.started_at.elapsed(), address, |_| write());
     }
 }
 

@@ -24,6 +24,7 @@ pub mod printable;
 mod split_mix;
 pub mod task;
 pub mod text_file;
+pub mod throttle;
 
 pub use account::Account;
 pub use coordinate::Coordinate;

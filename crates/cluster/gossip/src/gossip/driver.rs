@@ -13,7 +13,7 @@ use tokio::time::{Instant, sleep, sleep_until, timeout};
 
 use super::locked;
 use super::queries::Response;
-use super::shared::{Shared, stopped};
+use super::shared::{Shared, Warning, stopped};
 use crate::pool::{Asked, Effect, Member, QueryId, Report};
 use crate::wire::codec;
 use crate::wire::message::Message;
@@ -68,8 +68,8 @@ impl Driver {
         let (length, from) = match received {
             Ok(received) => received,
             Err(error) => {
-                let write = |left_out| tracing::warn!("gossip can't be received: {error}{left_out}");
-                shared.throttles.network.write(shared.now(), write);
+                let write = |suppressed| tracing::warn!("gossip can't be received: {error}{suppressed}");
+                shared.warnings.write(shared.now(), Warning::Network, write);
                 return sleep(RETRY_AFTER).await;
             }
         };
@@ -83,8 +83,8 @@ impl Driver {
             }
             Err(reason) => {
                 shared.metrics.packets_dropped.increment();
-                let write = |left_out| tracing::warn!("dropped a gossip packet from {from}: {reason}{left_out}");
-                shared.throttles.dropped.write(shared.now(), write);
+                let write = |suppressed| tracing::warn!("dropped a gossip packet from {from}: {reason}{suppressed}");
+                shared.warnings.write(shared.now(), Warning::Dropped, write);
             }
         }
     }
@@ -122,8 +122,8 @@ impl Driver {
         };
         for to in to {
             if let Err(error) = self.socket.send_to(&bytes, *to).await {
-                let write = |left_out| tracing::warn!("gossip can't be sent to {to}: {error}{left_out}");
-                shared.throttles.network.write(shared.now(), write);
+                let write = |suppressed| tracing::warn!("gossip can't be sent to {to}: {error}{suppressed}");
+                shared.warnings.write(shared.now(), Warning::Network, write);
             }
             shared.metrics.bytes_sent.add(bytes.len() as f64);
         }
@@ -142,9 +142,11 @@ impl Driver {
             Report::Failed(member) => self.hear_change(&member, "failed"),
             Report::Left(member) => self.hear_change(&member, "left"),
             Report::Reaped(member) => self.hear_change(&member, "is forgotten"),
-            Report::Conflict { node, known, other } => shared.throttles.names.write(shared.now(), |left_out| {
-                tracing::warn!("the members at {known} and {other} are both named {node}; rename one{left_out}");
-            }),
+            Report::Conflict { node, known, other } => {
+                shared.warnings.write(shared.now(), Warning::NameConflict, |suppressed| {
+                    tracing::warn!("the members at {known} and {other} are both named {node}; rename one{suppressed}");
+                })
+            }
             Report::NameLost => {
                 tracing::error!(
                     "another member has the same name, so the others ignore this one; give it a different name"

@@ -7,6 +7,7 @@ use std::sync::{Arc, Mutex};
 use std::time::Duration;
 
 use quorate_base::Host;
+use quorate_base::throttle::LogThrottle;
 use tokio::sync::{Notify, Semaphore, broadcast, mpsc, watch};
 use tokio::time::Instant;
 
@@ -16,11 +17,26 @@ use super::locked;
 use super::metrics::Metrics;
 use super::queries::Response;
 use super::settings::Owner;
-use super::throttle::Throttles;
 use crate::pool::{Pool, QueryId};
 use crate::wire::message::Name;
 use crate::wire::serf::{Event, LamportTime};
 use crate::wire::{Nonce, Options};
+
+/// The minimum interval between two warnings of one kind.
+pub(super) const WARNING_INTERVAL: Duration = Duration::from_secs(10);
+
+/// The kinds of warnings that others can cause.
+#[derive(PartialEq, Eq, PartialOrd, Ord)]
+pub(super) enum Warning {
+    /// A packet or stream was dropped.
+    Dropped,
+    /// Members were refused.
+    Refused,
+    /// Two members have the same name.
+    NameConflict,
+    /// The network returned an error.
+    Network,
+}
 
 pub(super) struct Shared {
     pub(super) host: Host,
@@ -50,7 +66,7 @@ pub(super) struct Shared {
     /// A permit for each incoming query being handled.
     pub(super) answering: Arc<Semaphore>,
     pub(super) capacity: Capacity,
-    pub(super) throttles: Throttles,
+    pub(super) warnings: LogThrottle<Warning>,
 }
 
 impl Shared {

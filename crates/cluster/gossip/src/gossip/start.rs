@@ -5,6 +5,7 @@ use std::sync::{Arc, Mutex};
 
 use quorate_base::Host;
 use quorate_base::network::{Datagrams, Listener};
+use quorate_base::throttle::LogThrottle;
 use tokio::sync::{Notify, Semaphore, broadcast, watch};
 use tokio::time::Instant;
 
@@ -14,8 +15,7 @@ use super::keys::Keys;
 use super::metrics::Metrics;
 use super::saving;
 use super::settings::{Owner, Settings, StartError};
-use super::shared::Shared;
-use super::throttle::Throttles;
+use super::shared::{Shared, WARNING_INTERVAL};
 use super::totals;
 use crate::pool::{Candidate, Identity, Pool, SavedState};
 
@@ -59,7 +59,7 @@ pub(super) fn start(host: &Host, settings: Settings, owner: Arc<dyn Owner>) -> R
         askers: Mutex::default(),
         answering: Arc::new(Semaphore::new(ANSWERING_MAX)),
         capacity: Capacity::new(settings.limits),
-        throttles: Throttles::default(),
+        warnings: LogThrottle::new(WARNING_INTERVAL),
     });
     totals::publish(&settings.metrics, Arc::downgrade(&shared));
     let driver = Driver { shared: shared.clone(), socket, changes, events };

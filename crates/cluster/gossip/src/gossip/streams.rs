@@ -11,7 +11,7 @@ use quorate_base::network::{Accepted, Listener, Stream};
 use tokio::io::{AsyncReadExt as _, AsyncWriteExt as _};
 use tokio::time::{sleep, timeout};
 
-use super::shared::Shared;
+use super::shared::{Shared, Warning};
 use crate::wire::message::{Message, Name, Ping};
 use crate::wire::stream::{self, Frame, ReceiveError, Sealed, Turn};
 use crate::wire::{Dropped, Unsendable};
@@ -68,8 +68,9 @@ impl Shared {
             match listener.accept().await {
                 Ok(accepted) => self.take(accepted),
                 Err(error) => {
-                    let write = |left_out| tracing::warn!("a gossip stream could not be accepted: {error}{left_out}");
-                    self.throttles.network.write(self.now(), write);
+                    let write =
+                        |suppressed| tracing::warn!("a gossip stream could not be accepted: {error}{suppressed}");
+                    self.warnings.write(self.now(), Warning::Network, write);
                     sleep(ACCEPT_RETRY).await;
                 }
             }
@@ -117,8 +118,8 @@ impl Shared {
                 Ok(()) => Frame::Exchange(pool.exchange(remote.is_join)),
                 Err(refused) => {
                     let write =
-                        |left_out| tracing::warn!("refused to exchange members with {from}: {refused}{left_out}");
-                    self.throttles.refused.write(now, write);
+                        |suppressed| tracing::warn!("refused to exchange members with {from}: {refused}{suppressed}");
+                    self.warnings.write(now, Warning::Refused, write);
                     Frame::Error(refused.to_string())
                 }
             })),
@@ -134,8 +135,8 @@ impl Shared {
     /// reveals the problem.
     async fn refuse(&self, stream: &mut dyn Stream, from: SocketAddr, reason: &Dropped) -> Result<(), RequestError> {
         self.metrics.packets_dropped.increment();
-        let write = |left_out| tracing::warn!("dropped a gossip request from {from}: {reason}{left_out}");
-        self.throttles.dropped.write(self.now(), write);
+        let write = |suppressed| tracing::warn!("dropped a gossip request from {from}: {reason}{suppressed}");
+        self.warnings.write(self.now(), Warning::Dropped, write);
         self.send(stream, Frame::Error(format!("the request was dropped: {reason}")), Turn::Answer).await?;
         stream.shutdown().await.map_err(RequestError::Broken)?;
         let (mut rest, mut nowhere) = (stream.take(DRAIN.1), tokio::io::sink());
