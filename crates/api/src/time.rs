@@ -2,15 +2,16 @@
 
 use std::fmt;
 
+use jiff::SignedDuration;
+use jiff::civil::{self, DateTime};
 use serde::de::Error;
 use serde::{Deserialize, Deserializer, Serialize, Serializer};
 
 const NS_PER_SECOND: i128 = 1_000_000_000;
-const SECONDS_PER_DAY: i64 = 86_400;
-/// The days from 1 March of the year 0 to the Unix epoch. Years that start in March have their leap day last.
-const EPOCH_DAYS: i64 = 719_468;
-/// The days of 400 years, after which the calendar repeats.
-const ERA_DAYS: i64 = 146_097;
+/// Times are counted from here on the civil calendar, because jiff's `Timestamp` ends a day before the year 9999 does.
+const EPOCH: DateTime = civil::datetime(1970, 1, 1, 0, 0, 0, 0);
+/// The last millisecond of the year 9999. RFC 3339 can't express a later one.
+const LAST_MS: u64 = 253_402_300_799_999;
 /// The start of the year 1, which Go uses for "no time".
 const ZERO_NS: i128 = -62_135_596_800 * NS_PER_SECOND;
 
@@ -35,6 +36,11 @@ impl Time {
         Self { ns: ns.into(), offset_minutes: 0 }
     }
 
+    /// The time this many milliseconds after the Unix epoch, in UTC. Saturates at the end of the year 9999.
+    pub fn from_ms(ms: u64) -> Self {
+        Self { ns: i128::from(ms.min(LAST_MS)) * 1_000_000, offset_minutes: 0 }
+    }
+
     /// The nanoseconds since the Unix epoch; `None` for the zero time. Years outside 1678 to 2262 saturate.
     pub fn ns(self) -> Option<i64> {
         let nearest = if self.ns < 0 { i64::MIN } else { i64::MAX };
@@ -43,17 +49,17 @@ impl Time {
 
     /// Reads RFC 3339, such as `2026-11-23T07:50:20.7+01:00`.
     pub fn parse(text: &str) -> Option<Self> {
+        // jiff's parser also accepts what Go refuses, such as leap seconds and times without seconds.
         let (date, rest) = text.split_once('T')?;
         let (clock, zone) = rest.split_at(rest.find(['Z', '+', '-'])?);
         let (clock, fraction) = clock.split_once('.').unwrap_or((clock, "0"));
         let [year, month, day] = numbers(date, '-', [4, 2, 2])?;
         let [hour, minute, second] = numbers(clock, ':', [2, 2, 2])?;
-        let days = days_of(year, month, day);
-        if date_of(days) != (year, month, day) || hour > 23 || minute > 59 || second > 59 {
-            return None;
-        }
+        // Two digits fit into an `i8`, and four into an `i16`.
+        let [month, day, hour, minute, second] = [month, day, hour, minute, second].map(|number| number as i8);
+        let local = DateTime::new(year as i16, month, day, hour, minute, second, 0).ok()?;
         let offset_minutes = offset_minutes(zone)?;
-        let seconds = days * SECONDS_PER_DAY + hour * 3_600 + (minute - offset_minutes) * 60 + second;
+        let seconds = local.duration_since(EPOCH).as_secs() - offset_minutes * 60;
         Some(Self { ns: i128::from(seconds) * NS_PER_SECOND + fraction_ns(fraction)?, offset_minutes })
     }
 
@@ -65,15 +71,11 @@ impl Time {
         format!("{date} {clock} {offset} {zone}")
     }
 
-    /// The date and the time of day at its offset, with as much of a fraction as there is.
-    fn date_and_clock(self) -> (String, String) {
+    /// The date and the time of day at its offset. The time is displayed with as much of a fraction as there is.
+    fn date_and_clock(self) -> (civil::Date, civil::Time) {
         let seconds = self.ns.div_euclid(NS_PER_SECOND) as i64 + self.offset_minutes * 60;
-        let (year, month, day) = date_of(seconds.div_euclid(SECONDS_PER_DAY));
-        let of_day = seconds.rem_euclid(SECONDS_PER_DAY);
-        let fraction = format!(".{:09}", self.ns.rem_euclid(NS_PER_SECOND));
-        let fraction = fraction.trim_end_matches('0').trim_end_matches('.');
-        let clock = format!("{:02}:{:02}:{:02}{fraction}", of_day / 3_600, of_day / 60 % 60, of_day % 60);
-        (format!("{year:04}-{month:02}-{day:02}"), clock)
+        let local = EPOCH.saturating_add(SignedDuration::new(seconds, self.ns.rem_euclid(NS_PER_SECOND) as i32));
+        (local.date(), local.time())
     }
 
     fn offset(self, separator: &str) -> String {
@@ -137,24 +139,6 @@ fn offset_minutes(zone: &str) -> Option<i64> {
     (hours < 24 && minutes < 60).then_some(sign * (hours * 60 + minutes))
 }
 
-/// The days from the Unix epoch to a date.
-fn days_of(year: i64, month: i64, day: i64) -> i64 {
-    let year = year - i64::from(month <= 2);
-    let year_of_era = year.rem_euclid(400);
-    let day_of_year = (153 * ((month + 9) % 12) + 2) / 5 + day - 1;
-    year.div_euclid(400) * ERA_DAYS + year_of_era * 365 + year_of_era / 4 - year_of_era / 100 + day_of_year - EPOCH_DAYS
-}
-
-/// The year, month and day this many days after the Unix epoch.
-fn date_of(days: i64) -> (i64, i64, i64) {
-    let (era, day_of_era) = ((days + EPOCH_DAYS).div_euclid(ERA_DAYS), (days + EPOCH_DAYS).rem_euclid(ERA_DAYS));
-    let year_of_era = (day_of_era - day_of_era / 1_460 + day_of_era / 36_524 - day_of_era / 146_096) / 365;
-    let day_of_year = day_of_era - (365 * year_of_era + year_of_era / 4 - year_of_era / 100);
-    let shifted_month = (5 * day_of_year + 2) / 153;
-    let month = (shifted_month + 2) % 12 + 1;
-    (year_of_era + era * 400 + i64::from(month <= 2), month, day_of_year - (153 * shifted_month + 2) / 5 + 1)
-}
-
 #[cfg(test)]
 mod tests {
     use super::*;
@@ -167,6 +151,8 @@ mod tests {
             ("2000-02-29T00:00:00Z", Some(951_782_400_000_000_000), "2000-02-29 00:00:00 +0000 UTC"),
             ("2026-11-23T04:20:20.7-03:30", Some(1_795_420_220_700_000_000), "2026-11-23 04:20:20.7 -0330 -0330"),
             ("9999-12-31T23:59:59Z", Some(i64::MAX), "9999-12-31 23:59:59 +0000 UTC"),
+            ("9999-12-31T23:59:59.999999999-23:59", Some(i64::MAX), "9999-12-31 23:59:59.999999999 -2359 -2359"),
+            ("0000-01-01T00:00:00.01+23:59", Some(i64::MIN), "0000-01-01 00:00:00.01 +2359 +2359"),
         ] {
             let time = Time::parse(json).unwrap();
             assert_eq!((&*time.to_string(), time.ns(), &*time.go_text()), (json, ns, text));
@@ -174,8 +160,17 @@ mod tests {
     }
 
     #[test]
+    fn milliseconds_reach_the_end_of_the_year_9999() {
+        assert_eq!(Time::from_ms(1_795_420_220_009).to_string(), "2026-11-23T07:50:20.009Z");
+        assert_eq!(Time::from_ms(u64::MAX).to_string(), "9999-12-31T23:59:59.999Z");
+    }
+
+    #[test]
     fn what_is_no_time_is_refused() {
         for text in ["", "2026-11-23", "2026-02-29T00:00:00Z", "2026-13-01T00:00:00Z", "2026-01-01T24:00:00Z"] {
+            assert_eq!(Time::parse(text), None, "{text}");
+        }
+        for text in ["2016-12-31T23:59:60Z", "2026-01-01T00:00Z", "2026-00-01T00:00:00Z", "2026-01-00T00:00:00Z"] {
             assert_eq!(Time::parse(text), None, "{text}");
         }
         for zone in ["", "Zé", "+1:00", "+24:00", ".Z"] {

@@ -4,6 +4,7 @@ use std::sync::{Mutex, PoisonError};
 use std::time::{Duration, UNIX_EPOCH};
 
 use hyper::header::HeaderValue;
+use quorate_api::acl::Time;
 
 /// The last date that was formatted: it changes once a second.
 #[derive(Default)]
@@ -32,37 +33,14 @@ fn written(second: u64) -> HeaderValue {
     HeaderValue::try_from(date).unwrap_or(HeaderValue::from_static(""))
 }
 
-/// A time as Go prints it: `2026-11-23 07:50:20 +0000 UTC`.
+/// A time as Go prints it, in whole seconds: `2026-11-23 07:50:20 +0000 UTC`.
 pub(crate) fn go_text(ms: u64) -> String {
-    let (date, time) = date_and_time(ms);
-    format!("{date} {time} +0000 UTC")
+    Time::from_ms(ms - ms % 1_000).go_text()
 }
 
 /// A time as Go writes it into JSON: RFC 3339, with as much of a fraction as there is.
 pub(crate) fn json_text(ms: u64) -> String {
-    let (date, time) = date_and_time(ms);
-    let fraction = match ms % 1_000 {
-        0 => String::new(),
-        rest => format!(".{rest:03}").trim_end_matches('0').to_owned(),
-    };
-    format!("{date}T{time}{fraction}Z")
-}
-
-/// The date and the time of day, in UTC.
-fn date_and_time(ms: u64) -> (String, String) {
-    // Days since 1970 become a date by counting years that start in March.
-    let seconds = ms / 1_000;
-    let days = seconds / 86_400 + 719_468;
-    let era = days / 146_097;
-    let day_of_era = days % 146_097;
-    let year_of_era = (day_of_era - day_of_era / 1_460 + day_of_era / 36_524 - day_of_era / 146_096) / 365;
-    let day_of_year = day_of_era - (365 * year_of_era + year_of_era / 4 - year_of_era / 100);
-    let shifted_month = (5 * day_of_year + 2) / 153;
-    let day = day_of_year - (153 * shifted_month + 2) / 5 + 1;
-    let month = if shifted_month < 10 { shifted_month + 3 } else { shifted_month - 9 };
-    let year = year_of_era + era * 400 + u64::from(month <= 2);
-    let (hour, minute, second) = (seconds / 3_600 % 24, seconds / 60 % 60, seconds % 60);
-    (format!("{year:04}-{month:02}-{day:02}"), format!("{hour:02}:{minute:02}:{second:02}"))
+    Time::from_ms(ms).to_string()
 }
 
 #[cfg(test)]
