@@ -3,24 +3,19 @@
 //! Hosts, membership and connections are the real ones; the network and the processors are those of the actors'
 //! simulation. Signals flow while faults happen, and the outputs must be those of the reference runner.
 //! `docs/internals/grid-hosts.md` has the scenarios.
-//!
-//! Each seed gets its own process, as in the actors' simulation. Otherwise tokio would wake the receivers of a `watch`
-//! in a different order each time.
 
 mod graph;
 mod journal;
-#[path = "../../sim/src/randomness.rs"]
-#[expect(unreachable_pub, reason = "the simulator of Quorate has it in its library")]
-mod randomness;
 mod world;
 
 use std::cell::Cell;
-use std::process::{Command, ExitCode};
+use std::process::ExitCode;
 use std::time::Duration;
 
 use clap::{Parser, ValueEnum};
 use quorate_grid::hosts::Sabotage;
 use quorate_grid::{Runner, Signals};
+use quorate_harness::{Run, Seeds, Simulator, option, paused_runtime};
 use tokio::time::{sleep, timeout};
 
 use crate::graph::{Build, Graph, graph};
@@ -35,12 +30,8 @@ const RUN_MAX: Duration = Duration::from_secs(240);
 /// Runs simulated deployments from seeds. Example: `quorate-grid-sim --seed 7 --runs 100`
 #[derive(Parser)]
 struct Arguments {
-    /// The first seed.
-    #[arg(long, default_value_t = 1)]
-    seed: u64,
-    /// How many consecutive seeds to run.
-    #[arg(long, default_value_t = 1)]
-    runs: u64,
+    #[command(flatten)]
+    seeds: Seeds,
     /// Breaks the deployment in this way, to prove that the check notices.
     #[arg(long, default_value = "intact")]
     variant: Variant,
@@ -98,16 +89,6 @@ enum Scenario {
 }
 
 impl Plan {
-    fn arguments(self) -> [String; 2] {
-        let variant = self.variant.to_possible_value().expect("no variant is hidden");
-        [format!("--seed={}", self.seed), format!("--variant={}", variant.get_name())]
-    }
-
-    fn report(self, problem: &str) {
-        println!("seed {} ({:?}): {problem}", self.seed, self.scenario());
-        println!("replay: cargo run -p quorate-grid-sim --release -- {} --verbose", self.arguments().join(" "));
-    }
-
     fn scenario(self) -> Scenario {
         [Scenario::Moves, Scenario::Outages, Scenario::Crashes]
             .get(self.seed as usize % 6)
@@ -127,45 +108,34 @@ impl Plan {
 }
 
 fn main() -> ExitCode {
-    let Arguments { seed, runs, variant, verbose } = Arguments::parse();
+    let Arguments { seeds, variant, verbose } = Arguments::parse();
     if verbose {
         tracing_subscriber::fmt().without_time().init();
     }
-    let has_passed = if runs == 1 { run_here(Plan { seed, variant }) } else { run_children(seed, runs, variant) };
-    if has_passed { ExitCode::SUCCESS } else { ExitCode::FAILURE }
+    let options = vec![option("variant", variant)];
+    let simulator = Simulator { package: env!("CARGO_PKG_NAME"), options, replay_options: &["--verbose"] };
+    match seeds {
+        Seeds { seed, runs: 1 } => run_here(&simulator.run(seed), Plan { seed, variant }),
+        _ => simulator.run_children(seeds).exit_code(),
+    }
 }
 
-fn run_children(first: u64, runs: u64, variant: Variant) -> bool {
-    let passes = |seed: &u64| {
-        let plan = Plan { seed: *seed, variant };
-        match std::env::current_exe().and_then(|program| Command::new(program).args(plan.arguments()).status()) {
-            // With 1, it has said why.
-            Ok(status) if matches!(status.code(), Some(0 | 1)) => status.success(),
-            outcome => {
-                plan.report(&format!("its process has ended with {outcome:?}"));
-                false
-            }
-        }
-    };
-    let passed = (first..first + runs).filter(passes).count() as u64;
-    println!("{passed} passed, {} failed", runs - passed);
-    passed == runs
-}
-
-fn run_here(plan: Plan) -> bool {
-    randomness::seed_this_process(plan.seed);
+fn run_here(run: &Run, plan: Plan) -> ExitCode {
     let hurry = (plan.seed % 7 == 3).then_some(Sabotage::Hurries);
     plan.variant.sabotage().or(hurry).into_iter().for_each(Sabotage::commit);
-    // A new thread draws its hash seeds after the process was seeded.
-    let thread = std::thread::spawn(move || {
-        let runtime = tokio::runtime::Builder::new_current_thread().enable_time().start_paused(true).build();
-        let outcome = runtime.expect("it needs no resources").block_on(async { timeout(RUN_MAX, run(plan)).await });
-        outcome.unwrap_or_else(|_| Err("it has not recovered".into()))
-    });
-    thread.join().unwrap_or_else(|_| Err("it has panicked".into())).inspect_err(|problem| plan.report(problem)).is_ok()
+    let problem =
+        match run.simulate(move || paused_runtime().block_on(async { timeout(RUN_MAX, simulate(plan)).await })) {
+            Ok(Ok(Ok(()))) => return ExitCode::SUCCESS,
+            Ok(Ok(Err(problem))) => problem,
+            Ok(Err(_)) => "it has not recovered".into(),
+            Err(_) => "it has panicked".into(),
+        };
+    println!("seed {} ({:?}): {problem}", plan.seed, plan.scenario());
+    run.print_replay();
+    ExitCode::FAILURE
 }
 
-async fn run(plan: Plan) -> Result<(), String> {
+async fn simulate(plan: Plan) -> Result<(), String> {
     let Graph { system, numbers, echo } = graph(Build::First);
     let mut world = World::start(plan, &system).await?;
     let ((inlet, mut outlet), is_raging) = (world.client().open(), Cell::new(true));

@@ -15,7 +15,6 @@ pub mod linearizability;
 pub mod machine;
 pub mod nemesis;
 pub mod properties;
-pub mod randomness;
 pub mod roster;
 pub mod run;
 pub mod sabotage;

@@ -1,34 +1,25 @@
 //! Makes the process's own randomness repeatable.
 //!
 //! Hash maps and tokio's fair choices draw their seeds from the operating system. A run that can be replayed from a
-//! number must not. So this program has its own `getrandom` function, which the standard library and the `getrandom`
+//! number must not. So a simulator has its own `getrandom` function, which the standard library and the `getrandom`
 //! crate prefer to the system call. Until [`seed_this_process`] is called, it returns the system's randomness.
 
 use std::io::Read;
-use std::sync::atomic::{AtomicBool, AtomicU64, Ordering};
+use std::sync::{Mutex, PoisonError};
 
-static SEEDED: AtomicBool = AtomicBool::new(false);
-static STATE: AtomicU64 = AtomicU64::new(0);
+use quorate_base::SplitMix64;
+
+static SEEDED: Mutex<Option<SplitMix64>> = Mutex::new(None);
 
 /// From now on all randomness of this process follows from `seed`. Call this before any thread that matters starts.
-pub fn seed_this_process(seed: u64) {
-    STATE.store(seed, Ordering::SeqCst);
-    SEEDED.store(true, Ordering::SeqCst);
-}
-
-/// SplitMix64, whose whole state is a counter.
-fn next() -> u64 {
-    const STEP: u64 = 0x9e37_79b9_7f4a_7c15;
-    let mut z = STATE.fetch_add(STEP, Ordering::SeqCst).wrapping_add(STEP);
-    z = (z ^ (z >> 30)).wrapping_mul(0xbf58_476d_1ce4_e5b9);
-    z = (z ^ (z >> 27)).wrapping_mul(0x94d0_49bb_1331_11eb);
-    z ^ (z >> 31)
+pub(crate) fn seed_this_process(seed: u64) {
+    *SEEDED.lock().unwrap_or_else(PoisonError::into_inner) = Some(SplitMix64::new(seed));
 }
 
 fn fill(buffer: &mut [u8]) -> bool {
-    if SEEDED.load(Ordering::SeqCst) {
+    if let Some(random) = &mut *SEEDED.lock().unwrap_or_else(PoisonError::into_inner) {
         for chunk in buffer.chunks_mut(8) {
-            chunk.copy_from_slice(&next().to_le_bytes()[..chunk.len()]);
+            chunk.copy_from_slice(&random.number().to_le_bytes()[..chunk.len()]);
         }
         return true;
     }
