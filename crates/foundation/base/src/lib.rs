@@ -10,7 +10,6 @@
 pub mod account;
 pub mod clients;
 pub mod coordinate;
-mod dice;
 pub mod disk;
 pub mod duration;
 pub mod framing;
@@ -20,9 +19,12 @@ pub mod memory_network;
 pub mod metrics;
 pub mod msgpack;
 pub mod network;
+pub mod percent;
 pub mod printable;
+mod split_mix;
 pub mod task;
 pub mod text_file;
+pub mod throttle;
 
 pub use account::Account;
 pub use coordinate::Coordinate;
@@ -31,3 +33,4 @@ pub use host::{Host, Random, Spawn, WallClock};
 pub use memory_disk::MemoryDisk;
 pub use memory_network::MemoryNetwork;
 pub use network::Network;
+pub use split_mix::SplitMix64;
