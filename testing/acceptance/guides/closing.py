@@ -1,4 +1,4 @@
-"""All commands of docs/operating/closing.md, as a reader would type them, and what the page promises of the result."""
+"""All commands of docs/operating/security.md, as a reader would type them, and what the page promises of the result."""
 
 import os
 import pathlib
@@ -9,7 +9,7 @@ import struct
 import subprocess
 from collections.abc import Callable
 
-PAGE = pathlib.Path(__file__).resolve().parents[3] / "docs/operating/closing.md"
+PAGE = pathlib.Path(__file__).resolve().parents[3] / "docs/operating/security.md"
 SECONDS_MAX = 60
 SERVER = {"CONSUL_HTTP_ADDR": "https://127.0.0.1:8501", "CONSUL_CACERT": "consul-agent-ca.pem"}
 CLIENT = {"CONSUL_HTTP_ADDR": "https://127.0.0.2:8501", "CONSUL_CACERT": "client-agents.pem"}

@@ -14,7 +14,7 @@ const OWN: &[&str] = &["http_config.allowed_origins", "limits.txn_max_ops", "per
 /// What one may not expect of a key, or of all keys in a group.
 const REMARKS: &[(&str, &str)] = &[
     ("advertise_reconnect_timeout", "on client agents"),
-    ("auto_config.authorization.", "on servers; see [closing a cluster](closing.md#auto_config)"),
+    ("auto_config.authorization.", "on servers; see [securing a cluster](security.md#auto_config)"),
     ("auto_encrypt.allow_tls", "on servers"),
     ("auto_encrypt.tls", "on client agents; it implies `verify_server_hostname`"),
     ("auto_config.enabled", "on client agents; it implies `verify_server_hostname`"),
