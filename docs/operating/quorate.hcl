@@ -5,13 +5,13 @@ server           = true
 bootstrap_expect = 1
 data_dir         = "/var/lib/quorate"
 
-# The address that other machines know this one by. Without it a private address of this machine is taken.
+# The address that other machines know this one by. By default, a private address of this machine.
 # bind_addr = "10.0.0.5"
 
-# Who may ask, over HTTP and DNS: only this machine. There is no access control yet, so open this to trusted networks only.
+# Where HTTP and DNS listen: only on this machine. ACLs are off by default, so turn them on before you open this to others.
 client_addr = "127.0.0.1"
 
-# Services of this machine, with their checks, can stand here or in files of their own.
+# Services of this machine, with their checks, can go here or in files of their own.
 # service {
 #   name = "web"
 #   port = 80
