@@ -11,7 +11,7 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use futures_util::future::join_all;
-use quorate_node::{Answer, Ask, Body, Caller, Consistency, Handle, Proposal, Question, Reply, Request};
+use quorate_node::{Answer, Ask, Body, Caller, Consistency, Handle, Proposal, Query, Reply, Request};
 use quorate_state::{
     KeyOperation, KeyValue, KeyVerb, Operation, Response, Session, SessionBehavior, SessionId, SessionReference, Stamp,
 };
@@ -212,8 +212,8 @@ fn key_name(database: &InstanceKey) -> String {
 }
 
 async fn read(node: &Handle, caller: &Caller, database: &InstanceKey) -> Result<Option<Entry>, Error> {
-    let question = Question::Key(key_name(database).as_str().into());
-    let ask = Ask { question, consistency: Consistency::Default, wait: None, near: None };
+    let query = Query::Key(key_name(database).as_str().into());
+    let ask = Ask { query, consistency: Consistency::Default, wait: None, near: None };
     let Reply::Answered(answered) = serve(node, caller, Body::Ask(ask)).await? else {
         return Err(Error::cluster("its key could not be read"));
     };

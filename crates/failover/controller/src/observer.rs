@@ -118,7 +118,7 @@ impl Observer {
                 }
                 Err(reason) if !has_complained && self.shared().ordered_at.elapsed() > COMPLAIN_AFTER => {
                     has_complained = true;
-                    warn!(reason, "no leader takes reports about database servers, so there can be no failover");
+                    warn!(reason, "can't report database health to a leader; failover is unavailable");
                 }
                 Err(_) => {}
             }

@@ -129,8 +129,8 @@ fn tag(
         && (new.active_recovery(cluster.id).is_some()
             || matches!(picture.verdict(&cluster.primary), Verdict::Down(..) | Verdict::Suspected(..)))
         && picture.current(&cluster.primary).is_none();
-    let is_kept = is_excused || picture.verdict(key) == Verdict::Unknown;
-    Some(tagged("replica")).filter(|tag| is_in_service && (is_healthy || (is_kept && before == Some(tag))))
+    let is_cached = is_excused || picture.verdict(key) == Verdict::Unknown;
+    Some(tagged("replica")).filter(|tag| is_in_service && (is_healthy || (is_cached && before == Some(tag))))
 }
 
 fn registration(name: &str, key: &InstanceKey, tag: String, settings: &Settings) -> Vec<TxnOperation> {

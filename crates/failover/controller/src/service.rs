@@ -152,7 +152,7 @@ impl Service {
             }
             sleep(LOAD_PAUSE).await;
         };
-        info!(term, "this server controls failover now");
+        info!(term, "failover controller started");
         self.controller.send_replace(Some(controller.clone()));
         controller.run().await;
     }

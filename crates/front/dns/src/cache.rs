@@ -31,7 +31,7 @@ struct Entry {
     changed: Index,
     /// When the catalog had last changed at the latest check.
     catalog_changed: Index,
-    /// On a client agent, what the servers send depends on the rights of the agent's token, too.
+    /// On a client agent, what the servers send depends on the permissions of the agent's token, too.
     edition: u64,
     instances: Vec<Found>,
 }

@@ -106,7 +106,7 @@ impl<'s, 'r> Finder<'s, 'r> {
 
     /// Those instances that the agent's token may read.
     pub(crate) fn shown(&self, mut instances: Vec<Instance<'s>>) -> Vec<Instance<'s>> {
-        if self.source.rights().is_some() {
+        if self.source.permissions().is_some() {
             instances.retain(|instance| self.shows_node(&instance.node.name) && self.shows_service(instance.service));
         }
         instances
@@ -114,12 +114,13 @@ impl<'s, 'r> Finder<'s, 'r> {
 
     /// Whether the agent's token may read a node.
     pub(crate) fn shows_node(&self, name: &str) -> bool {
-        self.source.rights().is_none_or(|rights| rights.sees_node(name))
+        self.source.permissions().is_none_or(|permissions| permissions.sees_node(name))
     }
 
     /// Whether it may read an instance, which includes its node.
     pub(crate) fn shows_service(&self, service: &Service) -> bool {
-        self.shows_node(&service.node) && self.source.rights().is_none_or(|rights| rights.sees_service(&service.name))
+        self.shows_node(&service.node)
+            && self.source.permissions().is_none_or(|permissions| permissions.sees_service(&service.name))
     }
 
     /// The instances that a prepared query found, in its order, and how long they may be cached. `None` if there are

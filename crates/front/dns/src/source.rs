@@ -3,7 +3,7 @@
 use std::net::IpAddr;
 use std::sync::Arc;
 
-use quorate_node::{Execution, Rights, View};
+use quorate_node::{Execution, Permissions, View};
 use quorate_state::{Index, State};
 
 /// A catalog, of which some parts may not be known yet.
@@ -23,7 +23,7 @@ pub trait Source {
         None
     }
     /// What may be shown of it; `None` for everything.
-    fn rights(&self) -> Option<&Rights> {
+    fn permissions(&self) -> Option<&Permissions> {
         None
     }
     /// A number that grows with each change.
@@ -65,8 +65,8 @@ impl Source for View {
         self.about_address(address)
     }
 
-    fn rights(&self) -> Option<&Rights> {
-        self.screen()
+    fn permissions(&self) -> Option<&Permissions> {
+        self.acl_filter()
     }
 
     fn index(&self) -> Index {
@@ -107,8 +107,8 @@ impl Source for WithQueries<'_> {
         self.1.iter().find(|executed| *executed.name == *name)
     }
 
-    fn rights(&self) -> Option<&Rights> {
-        self.0.rights()
+    fn permissions(&self) -> Option<&Permissions> {
+        self.0.permissions()
     }
 
     fn index(&self) -> Index {

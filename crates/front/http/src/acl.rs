@@ -238,7 +238,7 @@ fn binding_rule(rule: &BindingRule) -> api::BindingRule {
     }
 }
 
-/// A token with everything that its rights come from. `entries` are the token, its roles and all their policies.
+/// A token with everything that its permissions come from. `entries` are the token, its roles and all their policies.
 fn expanded(own: &Token, entries: &[AclEntry], node: &Handle) -> api::ExpandedToken {
     let (mut policies, mut roles, mut seen) = (Vec::new(), Vec::new(), BTreeSet::new());
     for entry in entries {

@@ -1,6 +1,6 @@
 //! Encoded and compressed answers, kept for the next client for as long as the node keeps the answer.
 //!
-//! While nothing has changed, the node gives everybody who asks the same question the same answer, in the same
+//! While nothing has changed, the node gives everybody who asks the same query the same answer, in the same
 //! allocation. What is rendered from it is used only as long as the node gives out that allocation. So nothing has to
 //! expire, and nothing leaks from one caller to another.
 

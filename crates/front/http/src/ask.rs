@@ -1,4 +1,4 @@
-//! Requests that are questions about the state: how the node is asked, and how the answer is sent.
+//! Requests that are queries about the state: how the node is asked, and how the answer is sent.
 
 use std::sync::Arc;
 
@@ -6,7 +6,7 @@ use hyper::header::{HeaderValue, RETRY_AFTER};
 use quorate_api::query::Meta;
 use quorate_base::duration::GoDuration;
 use quorate_node as node;
-use quorate_node::{Answered, Consistency, Freshness, Question, Reply as NodeReply, Served, Wait, Waiting};
+use quorate_node::{Answered, Consistency, Freshness, Query, Reply as NodeReply, Served, Wait, Waiting};
 use quorate_state::Key;
 
 use crate::answers::Rendered;
@@ -16,23 +16,23 @@ use crate::render::Form;
 use crate::reply::{self, Outcome, Refused, Reply};
 use crate::shared::Shared;
 
-/// A question, and how its answer is shown.
+/// A query, and how its answer is shown.
 pub(crate) struct Ask {
-    pub(crate) question: Question,
+    pub(crate) query: Query,
     pub(crate) options: Options,
     pub(crate) form: Form,
 }
 
-/// Answers a request that asks a question, or parks it.
+/// Answers a request that asks a query, or parks it.
 pub(crate) async fn answer(call: Call, parse: fn(&Call) -> Result<Ask, Refused>, accepts_gzip: bool) -> Outcome {
-    let Ask { question, options, form } = match parse(&call) {
+    let Ask { query, options, form } = match parse(&call) {
         Ok(ask) => ask,
         Err(refused) => return Outcome::Ready(refused.into_reply()),
     };
     call.server.queries.increment();
     call.server.requests.increment();
-    let key = match &question {
-        Question::Key(key) => Some(key.clone()),
+    let key = match &query {
+        Query::Key(key) => Some(key.clone()),
         _ => None,
     };
     let is_waiting = options.index > 0 && !call.server.is_draining();
@@ -44,7 +44,7 @@ pub(crate) async fn answer(call: Call, parse: fn(&Call) -> Result<Ask, Refused>,
         }
         consistency => consistency,
     };
-    let ask = node::Ask { question, consistency, wait, near: near(&call) };
+    let ask = node::Ask { query, consistency, wait, near: near(&call) };
     let served = match form.settles_for_stale() && consistency == Consistency::Default {
         // Boxed, so that other requests don't pay for this future's size.
         true => Box::pin(fresh_or_stale(&call, ask)).await,
@@ -66,7 +66,7 @@ async fn fresh_or_stale(call: &Call, ask: node::Ask) -> Served {
     }
 }
 
-/// Answers a read that is not a question, so that it never waits.
+/// Answers a read that is not a query, so that it never waits.
 pub(crate) async fn answer_now(call: Call, body: node::Body, options: Options, form: Form) -> Outcome {
     call.server.requests.increment();
     let reply = call.serve(body).await.reply().await;
@@ -162,14 +162,14 @@ impl Asker {
             encoded.body = server.large.count(encoded.body)?;
             Ok::<_, Refused>(Arc::new(Rendered::new(encoded)))
         };
-        self.server.node.here_or_in_turn(is_long, render).await?
+        self.server.node.offload_if_long(is_long, render).await?
     }
 
     /// The reply that carries an answer.
     async fn send(&self, answered: &Answered, rendered: &Arc<Rendered>) -> Reply {
         if self.accepts_gzip && rendered.is_long_to_compress() {
             let (rendered, server) = (rendered.clone(), self.server.clone());
-            self.server.node.in_turn_always(move || drop(rendered.compress(&server.large).clone())).await;
+            self.server.node.offload_always(move || drop(rendered.compress(&server.large).clone())).await;
         }
         let mut reply = rendered.to_reply(self.accepts_gzip, &self.server.large);
         if matches!(self.form, Form::Summary(_)) && reply.status() == hyper::StatusCode::NOT_FOUND {
@@ -184,9 +184,9 @@ impl Asker {
             reply.headers_mut().insert(reply::EFFECTIVE_CONSISTENCY, word);
         }
         if self.options.cached && extra_headers.shows_cache {
-            let word = if answered.is_kept { "HIT" } else { "MISS" };
+            let word = if answered.is_cached { "HIT" } else { "MISS" };
             reply.headers_mut().insert(reply::X_CACHE, HeaderValue::from_static(word));
-            if answered.is_kept {
+            if answered.is_cached {
                 let age_seconds = answered.freshness.last_contact_ms / 1_000;
                 reply.headers_mut().insert(hyper::header::AGE, HeaderValue::from(age_seconds));
             }

@@ -9,7 +9,7 @@ use futures_util::future::BoxFuture;
 use hyper::header::{AUTHORIZATION, HeaderName, HeaderValue};
 use quorate_base::account::Charge;
 use quorate_node as node;
-use quorate_node::{Access, AgentToken, Caller, Consistency, Resource, Rights, Served};
+use quorate_node::{Access, AgentToken, Caller, Consistency, Permissions, Resource, Served};
 
 use crate::body::RequestBody;
 use crate::encode;
@@ -108,21 +108,23 @@ impl Call {
         Caller::with_token(&self.token()).or_else(|| self.server.node.tokens().get(AgentToken::Default))
     }
 
-    /// The caller's rights, for what the agent answers itself.
-    pub(crate) async fn rights(&self) -> Result<Rights, Refused> {
-        Ok(self.server.node.rights(&self.caller()).await?)
+    /// The caller's permissions, for what the agent answers itself.
+    pub(crate) async fn permissions(&self) -> Result<Permissions, Refused> {
+        Ok(self.server.node.permissions(&self.caller()).await?)
     }
 
     /// Ends when the caller may no longer read this, with the refusal. Boxed, because long requests keep it.
     pub(crate) fn right_to_read_lost(&self, resource: Resource, name: &str) -> BoxFuture<'static, Refused> {
         let (node, caller, name) = (self.server.node.clone(), self.caller(), name.to_owned());
         match node.acl() {
-            Some(_) => Box::pin(async move { node.right_lost(&caller, resource, Access::Read, &name).await.into() }),
+            Some(_) => {
+                Box::pin(async move { node.permission_lost(&caller, resource, Access::Read, &name).await.into() })
+            }
             None => Box::pin(std::future::pending()),
         }
     }
 
-    /// Asks this node on its own behalf, for parts of an answer that the caller has the right to as a whole.
+    /// Asks this node on its own behalf, for parts of an answer that the caller has the permission to as a whole.
     pub(crate) async fn ask_itself(&self, body: node::Body) -> Result<node::Reply, Refused> {
         let request = node::Request { client: self.peer, ..node::Request::by(Caller::itself(), body) };
         Ok(self.server.node.serve(request).await.reply().await?)
@@ -149,7 +151,7 @@ impl Call {
         Options::of(&self.parameters, &self.head.headers)
     }
 
-    /// The same for questions about services and nodes, whose answers may be older if the agent is configured so.
+    /// The same for queries about services and nodes, whose answers may be older if the agent is configured so.
     pub(crate) fn discovery_options(&self) -> Result<Options, Refused> {
         if !self.parameters.first("sameness-group").is_empty() {
             return Err(Refused::bad_request(

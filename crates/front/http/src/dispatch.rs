@@ -101,19 +101,21 @@ async fn answer_without_headers(server: Arc<Shared>, peer: Peer, request: Reques
     }
 }
 
-/// Checks the rights that nobody checks later. All others are checked where the request is carried out.
+/// Checks the permissions that nobody checks later. All others are checked where the request is carried out.
 async fn check_own_right(call: &Call, route: &Route, place: usize) -> Result<(), Refused> {
     let node = &call.server.node;
     if route.is_about_acls && node.acl().is_none() {
         return Err(Refusal::AclsDisabled.into());
     }
     // Boxed, so that other requests don't pay for the size of these futures.
-    let (rights, resource, access) = match route.verbs[place].needs {
-        Needs::Own(resource, access) => (Box::pin(call.rights()).await?, resource, access),
-        Needs::Cluster(resource, access) => (Box::pin(node.cluster_rights(&call.caller())).await?, resource, access),
+    let (permissions, resource, access) = match route.verbs[place].needs {
+        Needs::Own(resource, access) => (Box::pin(call.permissions()).await?, resource, access),
+        Needs::Cluster(resource, access) => {
+            (Box::pin(node.cluster_permissions(&call.caller())).await?, resource, access)
+        }
         Needs::Nothing | Needs::To(..) | Needs::Sees(_) => return Ok(()),
     };
-    Ok(rights.require(resource, access, &*call.server.settings.node_name)?)
+    Ok(permissions.require(resource, access, &*call.server.settings.node_name)?)
 }
 
 /// A request that has passed all checks before its route.
@@ -386,7 +388,7 @@ impl CommonHeaders {
         let Some(bytes) = self.to_compress(&reply).filter(|bytes| bytes.len() >= gzip::LONG_BYTES).cloned() else {
             return self.compress(reply);
         };
-        match server.node.in_turn_always(move || gzip::compress(&bytes)).await {
+        match server.node.offload_always(move || gzip::compress(&bytes)).await {
             Some(compressed) => with_compressed(reply, server.large.count_written(compressed)),
             // The process is ending.
             None => reply,

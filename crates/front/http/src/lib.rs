@@ -1,7 +1,7 @@
 //! The `/v1` server: Consul's HTTP API on top of a [`quorate_node::Handle`].
 //!
 //! Hyper serves the connections ([`connection`]) and a single table has the routes ([`routes`]). A request is answered
-//! by a handler, or it is a question about the state ([`ask`]), which can be parked until its answer changes.
+//! by a handler, or it is a query about the state ([`ask`]), which can be parked until its answer changes.
 //!
 //! **Invariants**
 //! - Only this crate and `quorate-api` know JSON field names, status codes and headers.

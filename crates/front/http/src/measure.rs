@@ -75,7 +75,7 @@ impl Timers {
     }
 }
 
-/// The metric that counts everything asked of the state, including questions.
+/// The metric that counts everything asked of the state, including queries.
 pub(crate) const REQUESTS: &str = "consul.rpc.request";
 
 /// Counts requests of one kind and measures how long they take.

@@ -158,7 +158,7 @@ impl Refused {
         Self { status: StatusCode::TOO_MANY_REQUESTS, text: text.into() }
     }
 
-    /// The caller's token is unknown, or lacks a right.
+    /// The caller's token is unknown, or lacks a permission.
     pub(crate) fn forbidden(text: impl Into<Cow<'static, str>>) -> Self {
         Self { status: StatusCode::FORBIDDEN, text: text.into() }
     }

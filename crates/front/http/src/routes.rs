@@ -4,7 +4,7 @@
 //! wins; any other pattern matches only itself. The two busiest routes are tried first, without a search.
 //! Prepared queries also have patterns with a `*`, which stands for the name in the middle of the path.
 //!
-//! Each method of a route has an *action*. [`Action::Ask`] turns the request into a question about the state, which
+//! Each method of a route has an *action*. [`Action::Ask`] turns the request into a query about the state, which
 //! `ask` answers, parks or shares; [`Action::Do`] is a handler of its own.
 
 mod acl;
@@ -57,7 +57,7 @@ pub(crate) type HandlerFuture = Pin<Box<dyn Future<Output = Result<Outcome, Refu
 /// What a route does for a method.
 #[derive(Clone, Copy)]
 pub(crate) enum Action {
-    /// The request is a question about the state.
+    /// The request is a query about the state.
     Ask(fn(&Call) -> Result<Ask, Refused>),
     /// Anything else.
     Do(fn(Call) -> HandlerFuture),
@@ -79,7 +79,7 @@ pub enum Needs {
     Cluster(Resource, Access),
 }
 
-/// What a route does for a method, and the right that the client needs.
+/// What a route does for a method, and the permission that the client needs.
 pub(crate) struct Verb {
     /// The method.
     pub(crate) method: Method,
@@ -137,7 +137,7 @@ pub(crate) fn all() -> &'static [Route] {
     &ROUTES
 }
 
-/// Each method and pattern that is served, with the right that it needs.
+/// Each method and pattern that is served, with the permission that it needs.
 pub fn described() -> impl Iterator<Item = (&'static str, &'static str, Needs)> {
     all().iter().flat_map(|route| route.verbs.iter().map(|verb| (verb.method.as_str(), route.pattern, verb.needs)))
 }

@@ -12,7 +12,7 @@ use hyper::header::DATE;
 use quorate_base::clients::{ClientGuard, Clients};
 use quorate_base::duration::GoDuration;
 use quorate_base::metrics::{Counter, Gauge, Registry};
-use quorate_node::{Handle, Turns};
+use quorate_node::{Handle, Permits};
 use tokio::sync::watch;
 
 use crate::answers::RenderedAnswers;
@@ -39,14 +39,14 @@ pub(crate) struct Shared {
     pub(crate) metrics: Registry,
     pub(crate) route_metrics: RouteMetrics,
     pub(crate) timers: Timers,
-    /// Counts questions, whether they wait or not.
+    /// Counts queries, whether they wait or not.
     pub(crate) queries: Counter,
-    /// Counts everything that is asked of the state, including questions.
+    /// Counts everything that is asked of the state, including queries.
     pub(crate) requests: Counter,
     pub(crate) answers: RenderedAnswers,
     pub(crate) large: LargeAnswers,
     pub(crate) catalog_log: CatalogLog,
-    decoding: Turns,
+    decoding: Permits,
     dates: Dates,
     /// Whether the server is stopping.
     pub(crate) draining: watch::Sender<bool>,
@@ -95,7 +95,7 @@ impl Shared {
             answers: RenderedAnswers::new(settings.answer_cache_bytes_max, &metrics),
             large: LargeAnswers::new(node.account().clone()),
             catalog_log: CatalogLog::default(),
-            decoding: Turns::default(),
+            decoding: Permits::default(),
             dates: Dates::default(),
             draining: watch::Sender::new(false),
             accepting: tokio::sync::RwLock::default(),

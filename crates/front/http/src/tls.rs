@@ -26,8 +26,8 @@ pub struct TlsFiles {
     pub authority_file: Option<PathBuf>,
     /// A directory of such files.
     pub authority_directory: Option<PathBuf>,
-    /// More of them, if the certificate was issued by the servers: the roots of the built-in authority. So the agent can
-    /// be its own client.
+    /// More of them, if the certificate was issued by the servers: the roots of the built-in authority. So the agent
+    /// can be its own client.
     pub issuer_file: Option<PathBuf>,
     /// Whether clients need a certificate from one of these authorities.
     pub verify_clients: bool,

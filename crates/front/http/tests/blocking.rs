@@ -217,7 +217,7 @@ async fn a_list_that_becomes_too_costly_to_filter_is_refused_immediately() {
 }
 
 #[tokio::test]
-async fn a_hidden_change_between_two_questions_wakes_neither() {
+async fn a_hidden_change_between_two_queries_wakes_neither() {
     let running = start(settings()).await;
     let path = "/v1/catalog/nodes?filter=Node+==+n1";
     let index = get(&running, path).await.index();

@@ -65,7 +65,7 @@ async fn large_heads_count_until_their_requests_are_answered() {
 }
 
 #[tokio::test]
-async fn parked_questions_count_with_their_filters() {
+async fn parked_queries_count_with_their_filters() {
     const BYTES_MAX: usize = 40_000_000;
     let running = bounded(BYTES_MAX).await;
     // Each compiles to several megabytes.

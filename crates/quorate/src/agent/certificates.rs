@@ -65,7 +65,7 @@ impl Enrolled {
                 renewed.tokens().set(AgentToken::Agent, &token.exposed);
             }
             if let Some(Err(error)) = https.as_ref().map(|https| https.reread()) {
-                error!(%error, "HTTPS is still served with the previous certificate");
+                error!(%error, "certificate reload failed; HTTPS is still served with the previous certificate");
             }
         }));
     }

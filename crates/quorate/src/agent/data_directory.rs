@@ -10,7 +10,8 @@ use quorate_base::disk::make_private;
 use quorate_config::introduced;
 
 /// Everything that an agent keeps in its data directory.
-const OWN_NAMES: [&str; 7] = ["agent", "cluster-id", "formed", "gossip", introduced::DIRECTORY, "node-id", "raft"];
+const OWN_NAMES: [&str; 8] =
+    ["acl-tokens.json", "agent", "cluster-id", "formed", "gossip", introduced::DIRECTORY, "node-id", "raft"];
 
 /// The log and the snapshots in the data directory.
 pub(super) fn raft_directory(directory: &Path) -> PathBuf {
@@ -94,6 +95,7 @@ mod tests {
         prepare(&host, &directory).unwrap();
         assert_eq!(mode(&directory), 0o700);
         std::fs::write(id_file(&directory), "id").unwrap();
+        std::fs::write(directory.join("acl-tokens.json"), "{}").unwrap();
         let open_all = || {
             open(&directory, 0o755);
             open(&id_file(&directory), 0o644);

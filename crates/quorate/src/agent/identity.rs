@@ -26,7 +26,7 @@ const ID_BYTES: usize = 37;
 /// What a data directory says about the node's id.
 pub(super) struct Identity {
     id: Uuid,
-    is_kept: bool,
+    is_cached: bool,
 }
 
 impl Identity {
@@ -57,8 +57,8 @@ impl Identity {
                 formed_file(directory).display(),
                 id_file(directory).display()
             ),
-            (Some(id), _, _) => Ok(Self { id, is_kept: true }),
-            (None, Some(id), _) => Ok(Self { id, is_kept: false }),
+            (Some(id), _, _) => Ok(Self { id, is_cached: true }),
+            (None, Some(id), _) => Ok(Self { id, is_cached: false }),
             (None, None, Some(formed)) => anyhow::bail!(
                 "{} is missing, and the log in {} belongs to server {formed}; if nothing else is missing, write {formed} into \
                  the file, otherwise restore {} from a backup",
@@ -73,7 +73,7 @@ impl Identity {
                 raft_directory(directory).display(),
                 directory.display()
             ),
-            (None, None, None) => Ok(Self { id: host.random.uuid(), is_kept: false }),
+            (None, None, None) => Ok(Self { id: host.random.uuid(), is_cached: false }),
         }
     }
 
@@ -90,7 +90,7 @@ impl Identity {
 
     /// Keeps the id in the directory, and gives it.
     pub(super) fn keep(self, host: &Host, directory: &Path) -> anyhow::Result<Uuid> {
-        if !self.is_kept {
+        if !self.is_cached {
             write(host, directory, &id_file(directory), self.id)?;
         }
         Ok(self.id)

@@ -247,7 +247,7 @@ impl Reloader {
         if let (Some(tls), Some(files)) = (self.parts.failover.as_ref().and_then(|api| api.tls.clone()), files)
             && let Err(error) = apart(move || tls.replace(&files)).await?
         {
-            warn!(%error, "the failover API keeps its certificate");
+            warn!(%error, "certificate reload failed for the failover API");
         }
         Ok(())
     }

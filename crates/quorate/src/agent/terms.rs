@@ -76,7 +76,7 @@ pub(super) fn node_config(
         watches_max: PARKED_MAX + KEPT_ANSWERS_MAX,
         account: Account::new(CLIENT_MEMORY_BYTES_MAX, &metrics),
         parked_max: PARKED_MAX,
-        kept_answer_bytes_max: KEPT_ANSWER_BYTES_MAX,
+        cached_answer_bytes_max: KEPT_ANSWER_BYTES_MAX,
         restore_step_bytes: RESTORE_STEP_BYTES,
         leader_wait_ms: settings.peers.leader_wait.as_millis() as u64,
         read_wait: settings.peers.read_wait,

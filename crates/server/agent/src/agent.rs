@@ -12,7 +12,7 @@ use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
 
 use quorate_api as api;
 use quorate_base::Host;
-use quorate_node::{Caller, Rights};
+use quorate_node::{Caller, Permissions};
 use quorate_state::{CheckStatus, Index};
 use tokio::sync::{Notify, Semaphore, oneshot, watch};
 use tokio::time::Instant;
@@ -34,7 +34,7 @@ pub struct Agent {
     /// The client on whose behalf this handle is used, for the log.
     client: Option<IpAddr>,
     /// What that client may do.
-    rights: Rights,
+    permissions: Permissions,
 }
 
 struct Inner {
@@ -123,7 +123,7 @@ impl Agent {
             node_name: settings.node.name.clone(),
             host: host.clone(),
         };
-        let agent = Self { inner: Arc::new(inner), client: None, rights: Rights::all(Caller::anonymous()) };
+        let agent = Self { inner: Arc::new(inner), client: None, permissions: Permissions::all(Caller::anonymous()) };
         agent.restore(records, services, checks);
         agent.repeat(Self::drive);
         agent.repeat(Self::keep_catalog);
@@ -140,9 +140,9 @@ impl Agent {
         Ok(agent)
     }
 
-    /// The same agent, used on behalf of a client, whose rights apply and whose address belongs in the log.
-    pub fn for_client(&self, client: Option<IpAddr>, rights: Rights) -> Self {
-        Self { inner: self.inner.clone(), client, rights }
+    /// The same agent, used on behalf of a client, whose permissions apply and whose address belongs in the log.
+    pub fn for_client(&self, client: Option<IpAddr>, permissions: Permissions) -> Self {
+        Self { inner: self.inner.clone(), client, permissions }
     }
 
     /// Applies new settings, except for the directory and the node's name.

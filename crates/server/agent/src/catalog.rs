@@ -7,8 +7,8 @@ use std::pin::Pin;
 use std::time::Duration;
 
 use quorate_node::{
-    AgentToken, Answer, Answered, Ask, Body, Caller, Consistency, Handle, NodeEntries, Proposal, ProposeError,
-    Question, Refusal, Reply, Request, Wait,
+    AgentToken, Answer, Answered, Ask, Body, Caller, Consistency, Handle, NodeEntries, Proposal, ProposeError, Query,
+    Refusal, Reply, Request, Wait,
 };
 use quorate_state::{CheckStatus, Index, Operation, Response, Secret};
 use tokio::sync::watch;
@@ -72,8 +72,8 @@ impl NodeCatalog {
     }
 
     /// Asks the leader, or a server that knows as much.
-    async fn ask(&self, caller: Caller, question: Question, wait: Option<Wait>) -> Result<Answered, String> {
-        let ask = Ask { question, consistency: Consistency::Default, wait, near: None };
+    async fn ask(&self, caller: Caller, query: Query, wait: Option<Wait>) -> Result<Answered, String> {
+        let ask = Ask { query, consistency: Consistency::Default, wait, near: None };
         match self.0.serve(Request::by(caller, Body::Ask(ask))).await.reply().await {
             Ok(Reply::Answered(answered)) => Ok(answered),
             Ok(other) => Err(format!("unexpected reply: {other:?}")),
@@ -83,7 +83,7 @@ impl NodeCatalog {
 
     /// The entries of a node, with their index.
     async fn entries(&self, caller: Caller, node: &str) -> Result<(Index, NodeEntries), String> {
-        let answered = self.ask(caller, Question::NodeEntries(node.into()), None).await?;
+        let answered = self.ask(caller, Query::NodeEntries(node.into()), None).await?;
         match &answered.answer.answer {
             Answer::NodeEntries(entries) => Ok((answered.answer.index, entries.clone())),
             other => Err(format!("unexpected answer: {other:?}")),
@@ -123,11 +123,11 @@ impl Catalog for NodeCatalog {
     }
 
     fn changed(&self, node: &str, seen: Index) -> BoxFuture<Result<Index, String>> {
-        let (catalog, question) = (self.clone(), Question::NodeChange(node.into()));
+        let (catalog, query) = (self.clone(), Query::NodeChange(node.into()));
         let wait = (seen > 0).then_some(Wait { seen, at_most: WATCH_WAIT });
         Box::pin(async move {
             loop {
-                let index = catalog.ask(catalog.0.agent_caller(), question.clone(), wait).await?.answer.index;
+                let index = catalog.ask(catalog.0.agent_caller(), query.clone(), wait).await?.answer.index;
                 if index > seen {
                     return Ok(index);
                 }

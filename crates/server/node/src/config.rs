@@ -33,7 +33,8 @@ pub struct Config {
     pub peers: Option<Arc<dyn Peers>>,
     /// The gossip pool, which tracks which nodes are alive. Without it, the leader manages no nodes but its own.
     pub gossip: Option<Gossip>,
-    /// How this server issues certificates to client agents. Without it, it issues none and trusts none that were issued.
+    /// How this server issues certificates to client agents. Without it, it issues none and trusts none that were
+    /// issued.
     pub issuing: Option<Issuing>,
     /// What the leader registers about itself: its node, the service of the servers, and the check that it is alive.
     pub registration: Registration,
@@ -47,25 +48,25 @@ pub struct Config {
     /// is too short, clients that are away for longer get one unnecessary answer; if too long, mass deletes hold on to
     /// memory.
     pub tombstone_ttl_ms: u64,
-    /// The maximum number of topics watched concurrently, for different questions and for the node itself. Each watch
-    /// takes about a kilobyte. Any further questions are refused. At least `parked_max`, plus some for cached answers.
+    /// The maximum number of topics watched concurrently, for different queries and for the node itself. Each watch
+    /// takes about a kilobyte. Any further queries are refused. At least `parked_max`, plus some for cached answers.
     pub watches_max: usize,
     /// The memory that this server holds on behalf of clients, including parked requests.
     pub account: Arc<Account>,
     /// The maximum number of requests that may wait for a change concurrently. Any more are refused.
     pub parked_max: usize,
     /// Roughly how many bytes of answers to cache; 0 for none.
-    pub kept_answer_bytes_max: usize,
+    pub cached_answer_bytes_max: usize,
     /// How many bytes of records go into one proposal of a restore: few enough to let other writes through in between,
     /// and enough to keep the log's overhead low.
     pub restore_step_bytes: usize,
     /// How long a read or write waits for a leader before it is refused, in milliseconds; 7 s in Consul. Longer than an
-    /// election, and shorter than clients' time-outs.
+    /// election, and shorter than clients' timeouts.
     pub leader_wait_ms: u64,
     /// After this long, a read is refused if there is no leader in sight. Reads are safe to repeat, so they need not
     /// wait as long.
     pub read_wait: Duration,
-    /// The time-out for a request to another node, excluding a blocking query's wait.
+    /// The timeout for a request to another node, excluding a blocking query's wait.
     pub request_timeout: Duration,
     /// The rate limit on a client agent's requests to servers; `None` for unlimited.
     pub request_rate: Option<RequestRate>,
@@ -105,7 +106,7 @@ impl Config {
             watches_max: 1_024,
             account: Account::new(64 << 20, &metrics),
             parked_max: 1_024,
-            kept_answer_bytes_max: 1 << 20,
+            cached_answer_bytes_max: 1 << 20,
             restore_step_bytes: 512 << 10,
             leader_wait_ms: 7_000,
             read_wait: READ_WAIT,

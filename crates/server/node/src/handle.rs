@@ -1,4 +1,7 @@
 //! The handle: everything above a node goes through it. It has no logic of its own, and only passes calls to the parts.
+//!
+//! Its large futures are boxed. The body of an `async fn` is compiled again in every crate that awaits it, and behind
+//! [`Handle::serve`] is the whole node.
 
 use std::collections::BTreeMap;
 use std::net::IpAddr;
@@ -9,8 +12,8 @@ use bytes::Bytes;
 use quorate_base::{Account, Host};
 use quorate_consensus::{BootstrapError, BoxFuture, Member, NodeId};
 use quorate_protocol::{
-    Access, Body, Caller, ClusterHealth, Consistency, Execute, Execution, Proposal, ProposeError, Refusal, Reply,
-    Request, Resource, Rights, Served, Status, unexpected_reply,
+    Access, Body, Caller, ClusterHealth, Consistency, Execute, Execution, Permissions, Proposal, ProposeError, Refusal,
+    Reply, Request, Resource, Served, Status, unexpected_reply,
 };
 use quorate_state::{Operation, Registration, Response};
 
@@ -30,13 +33,13 @@ pub struct Handle(pub(crate) Arc<Node>);
 /// Requests.
 impl Handle {
     /// Answers a request, locally or by forwarding it.
-    pub fn serve(&self, request: Request) -> impl Future<Output = Served> {
+    pub fn serve(&self, request: Request) -> BoxFuture<'_, Served> {
         self.0.serve(request, self.0.leader_wait())
     }
 
     /// Answers another node's encoded request.
-    pub async fn serve_bytes(&self, request: &[u8], from: Asker) -> Bytes {
-        serve_bytes(&self.0, request, from).await
+    pub fn serve_bytes<'a>(&'a self, request: &'a [u8], from: Asker) -> BoxFuture<'a, Bytes> {
+        Box::pin(serve_bytes(&self.0, request, from))
     }
 
     /// Commits an operation and gives the state's answer. For callers inside the node and for tests of it.
@@ -87,29 +90,29 @@ impl Handle {
 
 /// Views, for DNS.
 impl Handle {
-    /// The view for a caller, or `None` if confirming freshness would require waiting. If confirming the token would, the
-    /// view knows no subject. Costs well under a microsecond.
+    /// The view for a caller, or `None` if confirming freshness would require waiting. If confirming the token would,
+    /// the view knows no subject. Costs well under a microsecond.
     pub fn view_now(&self, caller: &Caller, consistency: Consistency) -> Option<View> {
         self.0.reads.view_now(caller, consistency)
     }
 
     /// The same, after waiting until the state is fresh enough and the token was looked up.
-    pub async fn view(&self, caller: &Caller, consistency: Consistency) -> Result<View, Refusal> {
-        self.0.reads.view(caller, consistency).await
+    pub fn view<'a>(&'a self, caller: &'a Caller, consistency: Consistency) -> BoxFuture<'a, Result<View, Refusal>> {
+        Box::pin(self.0.reads.view(caller, consistency))
     }
 
     /// Adds the subjects that a client agent's view lacks, as a server knows them now.
-    pub async fn complete(
+    pub fn complete(
         &self,
         view: View,
         consistency: Consistency,
         subjects: Vec<Subject>,
-    ) -> Result<View, Refusal> {
-        self.0.reads.complete(view, consistency, subjects).await
+    ) -> BoxFuture<'_, Result<View, Refusal>> {
+        Box::pin(self.0.reads.complete(view, consistency, subjects))
     }
 
-    /// Runs a prepared query on a view. `None` if that takes a request: on a client agent, if it would take long, or if it
-    /// fails.
+    /// Runs a prepared query on a view. `None` if that takes a request: on a client agent, if it would take long, or if
+    /// it fails.
     pub fn execute_now(&self, view: &View, execute: &Execute) -> Option<Option<Arc<Execution>>> {
         self.0.reads.execute_now(view, execute)
     }
@@ -137,32 +140,42 @@ impl Handle {
         self.tokens().for_use(AgentToken::Agent)
     }
 
-    /// The rights of a caller, for what this agent decides itself. They may be as old as the TTL allows.
-    pub async fn rights(&self, caller: &Caller) -> Result<Rights, Refusal> {
-        self.0.acl.rights(caller).await
+    /// The permissions of a caller, for what this agent decides itself. They may be as old as the TTL allows.
+    pub fn permissions<'a>(&'a self, caller: &'a Caller) -> BoxFuture<'a, Result<Permissions, Refusal>> {
+        Box::pin(self.0.acl.permissions(caller))
     }
 
-    /// The rights of a caller for what concerns the whole cluster. On a client agent the servers decide.
-    pub async fn cluster_rights(&self, caller: &Caller) -> Result<Rights, Refusal> {
-        self.0.acl.cluster_rights(caller).await
+    /// The permissions of a caller for what concerns the whole cluster. On a client agent the servers decide.
+    pub fn cluster_permissions<'a>(&'a self, caller: &'a Caller) -> BoxFuture<'a, Result<Permissions, Refusal>> {
+        Box::pin(self.0.acl.cluster_permissions(caller))
     }
 
     /// Requires `operator:read` in the same way, on a state of this consistency.
-    pub async fn require_operator_read(&self, caller: &Caller, consistency: Consistency) -> Result<(), Refusal> {
-        self.0.acl.require_operator_read(caller, consistency).await
+    pub fn require_operator_read<'a>(
+        &'a self,
+        caller: &'a Caller,
+        consistency: Consistency,
+    ) -> BoxFuture<'a, Result<(), Refusal>> {
+        Box::pin(self.0.acl.require_operator_read(caller, consistency))
     }
 
-    /// Waits until a caller no longer has a right, for requests that last. Returns the refusal.
-    pub async fn right_lost(&self, caller: &Caller, resource: Resource, access: Access, name: &str) -> Refusal {
-        self.0.acl.right_lost(caller, resource, access, name).await
+    /// Waits until a caller no longer has a permission, for requests that last. Returns the refusal.
+    pub fn permission_lost<'a>(
+        &'a self,
+        caller: &'a Caller,
+        resource: Resource,
+        access: Access,
+        name: &'a str,
+    ) -> BoxFuture<'a, Refusal> {
+        Box::pin(self.0.acl.permission_lost(caller, resource, access, name))
     }
 }
 
 /// Expensive work and memory.
 impl Handle {
-    /// Does expensive work for a request on another thread. Refused if too many requests are waiting for that, or if there
-    /// is no memory left for the result.
-    pub fn in_turn<T: Send + 'static>(
+    /// Does expensive work for a request on another thread. Refused if too many requests are waiting for that, or if
+    /// there is no memory left for the result.
+    pub fn offload<T: Send + 'static>(
         &self,
         work: impl FnOnce() -> T + Send + 'static,
     ) -> BoxFuture<'_, Result<T, Refusal>> {
@@ -170,7 +183,7 @@ impl Handle {
     }
 
     /// The same if the work takes a long time. Otherwise it is done inline.
-    pub fn here_or_in_turn<T: Send + 'static>(
+    pub fn offload_if_long<T: Send + 'static>(
         &self,
         is_long: bool,
         work: impl FnOnce() -> T + Send + 'static,
@@ -179,7 +192,7 @@ impl Handle {
     }
 
     /// The same for work that must be done in any case and is bounded by other means. `None` if the process is ending.
-    pub fn in_turn_always<T: Send + 'static>(
+    pub fn offload_always<T: Send + 'static>(
         &self,
         work: impl FnOnce() -> T + Send + 'static,
     ) -> BoxFuture<'_, Option<T>> {
@@ -290,8 +303,10 @@ impl Handle {
 
     /// Writes the first membership of a new cluster. All of its first members may do so, as long as they list the same
     /// members.
-    pub async fn form(&self, members: BTreeMap<NodeId, Member>) -> Result<(), BootstrapError> {
-        self.0.role.server().ok_or(BootstrapError::NotIncluded)?.consensus.bootstrap(members).await
+    pub fn form(&self, members: BTreeMap<NodeId, Member>) -> BoxFuture<'_, Result<(), BootstrapError>> {
+        Box::pin(
+            async move { self.0.role.server().ok_or(BootstrapError::NotIncluded)?.consensus.bootstrap(members).await },
+        )
     }
 
     /// If this server is the leader, transfers leadership before it stops, so that clients hardly notice.

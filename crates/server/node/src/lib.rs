@@ -19,9 +19,9 @@
 //!
 //! **Invariants**
 //! - Nothing above this crate touches consensus, and it reaches the state only through a request or a [`View`].
-//! - A watch is registered before its question is evaluated, and a batch is published before watches are woken.
+//! - A watch is registered before its query is evaluated, and a batch is published before watches are woken.
 //! - A leader's duties are proposals like any other.
-//! - Answers are shared only if everything that determines them is equal, including the caller and its rights.
+//! - Answers are shared only if everything that determines them is equal, including the caller and its permissions.
 
 mod acl;
 mod ca;
@@ -78,4 +78,4 @@ pub use self::server::{Leadership, LeadershipWatch};
 #[cfg(feature = "sabotage")]
 pub use self::store::clocks::history::last_change_of_leader;
 pub use self::store::watch::{Watch, Woken};
-pub use self::workers::{Turn, Turns};
+pub use self::workers::{Permit, Permits};

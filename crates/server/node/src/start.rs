@@ -34,13 +34,8 @@ impl Handle {
         host: Host,
         transport: Arc<dyn Transport>,
     ) -> Result<Self, StartError> {
-        let node = assemble(config, host.clone(), transport).await?;
-        if let Some(server) = node.role.server() {
-            let (acl, gossip) = (node.acl.clone(), node.pool.gossip.clone());
-            host.spawn(run_duties(node.leader.clone(), server.clone(), acl, gossip, node.parked.clone(), duties));
-            host.spawn(end_waits_when_lost(Arc::downgrade(server), node.parked.clone()));
-            host.spawn(Server::catch_up(Arc::downgrade(server)));
-        }
+        let node = boxed_assemble(config, host, transport).await?;
+        spawn_tasks(&node, duties);
         Ok(Self(Arc::new(node)))
     }
 
@@ -57,6 +52,16 @@ impl Handle {
             Err(error) => Err(StartError::Raft(error.to_string())),
         }
     }
+}
+
+/// Boxed, so that consensus is compiled once, and not in each crate that starts a node.
+#[inline(never)]
+fn boxed_assemble(
+    config: Config,
+    host: Host,
+    transport: Arc<dyn Transport>,
+) -> BoxFuture<'static, Result<Node, StartError>> {
+    Box::pin(assemble(config, host, transport))
 }
 
 /// Builds the parts, each from those before it.
@@ -91,7 +96,7 @@ async fn assemble(config: Config, host: Host, transport: Arc<dyn Transport>) -> 
     );
     let (acl, parked) = (Arc::new(acl), Arc::new(Parked::new(config.parked_max, config.account)));
     let (base, cache) =
-        ((local.clone(), store.clone(), workers.clone()), AnswerCache::new(config.kept_answer_bytes_max));
+        ((local.clone(), store.clone(), workers.clone()), AnswerCache::new(config.cached_answer_bytes_max));
     let reads = Reads::new(base, role.clone(), acl.clone(), parked.clone(), cache, autopilot.clone());
     let writes = Writes { store: store.clone(), workers: workers.clone(), role: role.clone(), acl: acl.clone() };
     let ca = Ca {
@@ -122,6 +127,16 @@ async fn assemble(config: Config, host: Host, transport: Arc<dyn Transport>) -> 
         writes,
         ca,
     })
+}
+
+/// Starts what runs beside a server.
+#[inline(never)]
+fn spawn_tasks(node: &Node, duties: Vec<Arc<dyn Duty>>) {
+    let Some(server) = node.role.server() else { return };
+    let (host, acl, gossip) = (&node.local.host, node.acl.clone(), node.pool.gossip.clone());
+    host.spawn(run_duties(node.leader.clone(), server.clone(), acl, gossip, node.parked.clone(), duties));
+    host.spawn(end_waits_when_lost(Arc::downgrade(server), node.parked.clone()));
+    host.spawn(Server::catch_up(Arc::downgrade(server)));
 }
 
 /// The transport for a server without peers.

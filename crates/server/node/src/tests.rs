@@ -9,13 +9,13 @@ use quorate_base::Host;
 use quorate_base::metrics::Registry;
 use quorate_consensus::{BoxFuture, Member, NodeId, Rpc, RpcReply, Transport, TransportError};
 use quorate_protocol::{
-    Answer, Answered, Ask, Body, Caller, Consistency, Evaluator, Freshness, Question, Reply, Rights, Wait, message,
+    Answer, Answered, Ask, Body, Caller, Consistency, Evaluator, Freshness, Permissions, Query, Reply, Wait, message,
 };
 use quorate_state::{Changes, Command, FORMAT_NEWEST, Format, Node, Operation, Registration, Service, State};
 use tokio::sync::{mpsc, watch};
 use tokio::time::sleep;
 
-use crate::client::{Client, Sight, Subject, VIEWS_MAX};
+use crate::client::{Client, Subject, VIEWS_MAX, ViewKey};
 use crate::config::Config;
 use crate::handle::Handle;
 use crate::route::{Fault, Peers};
@@ -23,8 +23,8 @@ use crate::route::{Fault, Peers};
 /// Stands in for all servers.
 struct Servers {
     state: watch::Sender<State>,
-    /// How many questions are outstanding.
-    questions: AtomicUsize,
+    /// How many queries are outstanding.
+    queries: AtomicUsize,
     /// How long answers spend in transit.
     delay: watch::Sender<Duration>,
 }
@@ -41,14 +41,14 @@ impl Servers {
     async fn answer(&self, request: Bytes) -> Bytes {
         let (request, format) = message::decode_request(&request).expect("a request");
         let Body::Ask(ask) = request.body else { panic!("only questions are asked: {request:?}") };
-        self.questions.fetch_add(1, Ordering::Relaxed);
-        let _present = Present(&self.questions);
-        let evaluator = Evaluator::new(ask.question).expect("a filter");
+        self.queries.fetch_add(1, Ordering::Relaxed);
+        let _present = Present(&self.queries);
+        let evaluator = Evaluator::new(ask.query).expect("a filter");
         let seen = ask.wait.map_or(0, |wait| wait.seen);
         let mut states = self.state.subscribe();
-        let is_news = |state: &State| evaluator.question.index(state) > seen;
+        let is_news = |state: &State| evaluator.query.index(state) > seen;
         let answer = evaluator
-            .evaluate(&states.wait_for(is_news).await.expect("a state"), "dc1", &Rights::all(request.caller))
+            .evaluate(&states.wait_for(is_news).await.expect("a state"), "dc1", &Permissions::all(request.caller))
             .expect("an answer");
         let delay = *self.delay.borrow();
         sleep(delay).await;
@@ -67,9 +67,9 @@ impl Servers {
     }
 }
 
-struct Way(Arc<Servers>);
+struct ToState(Arc<Servers>);
 
-impl Peers for Way {
+impl Peers for ToState {
     fn ask(
         &self,
         _: NodeId,
@@ -101,7 +101,7 @@ impl Peers for Way {
     fn avoid(&self, _: NodeId, _: Fault) {}
 }
 
-impl Transport for Way {
+impl Transport for ToState {
     fn call(&self, _: NodeId, _: &Member, _: Rpc) -> BoxFuture<'static, Result<RpcReply, TransportError>> {
         unreachable!("a client agent takes no part in consensus")
     }
@@ -110,13 +110,14 @@ impl Transport for Way {
 async fn start() -> (Handle, Arc<Servers>) {
     let servers = Arc::new(Servers {
         state: watch::Sender::new(State::new()),
-        questions: AtomicUsize::new(0),
+        queries: AtomicUsize::new(0),
         delay: watch::Sender::default(),
     });
-    let peers: Arc<dyn Peers> = Arc::new(Way(servers.clone()));
+    let peers: Arc<dyn Peers> = Arc::new(ToState(servers.clone()));
     let config = Config { peers: Some(peers), ..Config::new(NodeId::from_u128(4), "c4", Registry::default()) };
-    let node =
-        Handle::start(config, Vec::new(), Host::seeded(1), Arc::new(Way(servers.clone()))).await.expect("it starts");
+    let node = Handle::start(config, Vec::new(), Host::seeded(1), Arc::new(ToState(servers.clone())))
+        .await
+        .expect("it starts");
     (node, servers)
 }
 
@@ -124,8 +125,8 @@ fn client(node: &Handle) -> &Arc<Client> {
     node.0.role.client().expect("a client agent")
 }
 
-fn service(name: &str) -> Sight {
-    Sight { rights: Rights::all(Caller::anonymous()), subject: Subject::service(name) }
+fn service(name: &str) -> ViewKey {
+    ViewKey { permissions: Permissions::all(Caller::anonymous()), subject: Subject::service(name) }
 }
 
 fn instances(node: &Handle, name: &str) -> Option<usize> {
@@ -141,10 +142,10 @@ async fn a_view_is_current_as_long_as_it_is_used_and_then_forgotten() {
     for number in 2..20 {
         servers.register(&number.to_string());
         sleep(Duration::from_mins(1)).await;
-        assert_eq!((instances(&node, "web"), servers.questions.load(Ordering::Relaxed)), (Some(number), 1));
+        assert_eq!((instances(&node, "web"), servers.queries.load(Ordering::Relaxed)), (Some(number), 1));
     }
     sleep(Duration::from_mins(7)).await;
-    assert_eq!((instances(&node, "web"), servers.questions.load(Ordering::Relaxed)), (None, 0));
+    assert_eq!((instances(&node, "web"), servers.queries.load(Ordering::Relaxed)), (None, 0));
 }
 
 #[tokio::test(start_paused = true)]
@@ -160,20 +161,20 @@ async fn invented_names_push_nothing_out() {
         ask(&format!("invented-{number}")).await;
     }
     sleep(Duration::from_secs(1)).await;
-    assert_eq!((instances(&node, "web"), servers.questions.load(Ordering::Relaxed)), (Some(1), VIEWS_MAX));
+    assert_eq!((instances(&node, "web"), servers.queries.load(Ordering::Relaxed)), (Some(1), VIEWS_MAX));
 }
 
 #[tokio::test(start_paused = true)]
-async fn an_answer_that_may_lack_something_counts_only_for_those_who_came_before_the_question() {
+async fn an_answer_that_may_lack_something_counts_only_for_those_who_came_before_the_query() {
     let (node, servers) = start().await;
     servers.register("one");
-    let question = Question::Instances {
+    let query = Query::Instances {
         service: "web".into(),
         tags: Default::default(),
         meta: Default::default(),
         filter: Default::default(),
     };
-    let ask = Ask { question, consistency: Consistency::Default, wait: None, near: None };
+    let ask = Ask { query, consistency: Consistency::Default, wait: None, near: None };
     let seen = client(&node).current(Caller::anonymous(), ask.clone()).await.expect("an answer").answer.index;
     servers.delay.send_replace(Duration::from_secs(1));
     let wait = async || {

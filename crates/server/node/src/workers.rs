@@ -11,20 +11,20 @@ use tokio::sync::{OwnedSemaphorePermit, Semaphore};
 /// How many may run concurrently. More would take memory without being faster.
 const AT_ONCE: usize = 4;
 
-/// How many requests may wait for their turn. If each takes a second, the last one waits for minutes, and by then its
+/// How many requests may wait for a permit. If each takes a second, the last one waits for minutes, and by then its
 /// client has given up.
 const WAITING_MAX: usize = 1_024;
 
 /// Runs expensive work on other threads, so that it delays no heartbeat.
 pub(crate) struct Workers {
     host: Host,
-    permits: Turns,
+    permits: Permits,
     account: Arc<Account>,
 }
 
 impl Workers {
     pub(crate) fn new(host: Host, account: Arc<Account>) -> Self {
-        Self { host, permits: Turns::default(), account }
+        Self { host, permits: Permits::default(), account }
     }
 
     /// The memory that this node holds on behalf of clients.
@@ -41,9 +41,9 @@ impl Workers {
         work: impl FnOnce() -> T + Send + 'static,
     ) -> BoxFuture<'_, Result<T, Refusal>> {
         Box::pin(async move {
-            let turn = self.permits.take().await?;
+            let permit = self.permits.take().await?;
             self.account.check_room()?;
-            self.host.offload(turn.during(work)).await.ok_or_else(Refusal::stopping)
+            self.host.offload(permit.during(work)).await.ok_or_else(Refusal::stopping)
         })
     }
 
@@ -62,27 +62,27 @@ impl Workers {
         work: impl FnOnce() -> T + Send + 'static,
     ) -> BoxFuture<'_, Option<T>> {
         Box::pin(async move {
-            let turn = self.permits.wait().await;
-            self.host.offload(turn.during(work)).await
+            let permit = self.permits.wait().await;
+            self.host.offload(permit.during(work)).await
         })
     }
 }
 
-/// Turns for one kind of work.
-pub struct Turns {
+/// Permits for one kind of work.
+pub struct Permits {
     free: Arc<Semaphore>,
     waiting: AtomicUsize,
 }
 
-/// A turn, which lasts as long as this value lives. It belongs to the work, which continues even if the caller has gone
-/// away. There is always a permit, because nobody closes the semaphore.
+/// A permit, which lasts as long as this value lives. It belongs to the work, which continues even if the caller has
+/// gone away. There is always a permit, because nobody closes the semaphore.
 #[derive(Debug)]
-pub struct Turn {
+pub struct Permit {
     _permit: Option<OwnedSemaphorePermit>,
 }
 
-impl Turn {
-    /// Attaches the turn to `work`. It ends when the work is done, or when the work is dropped without having run.
+impl Permit {
+    /// Attaches the permit to `work`. It ends when the work is done, or when the work is dropped without having run.
     pub fn during<T>(self, work: impl FnOnce() -> T) -> impl FnOnce() -> T {
         move || {
             let result = work();
@@ -92,22 +92,22 @@ impl Turn {
     }
 }
 
-impl Default for Turns {
+impl Default for Permits {
     fn default() -> Self {
         Self { free: Arc::new(Semaphore::new(AT_ONCE)), waiting: AtomicUsize::new(0) }
     }
 }
 
-impl Turns {
-    /// Waits for a turn, unless too many are waiting.
-    pub async fn take(&self) -> Result<Turn, Busy> {
+impl Permits {
+    /// Waits for a permit, unless too many are waiting.
+    pub async fn take(&self) -> Result<Permit, Busy> {
         let _place = Place::enter(&self.waiting)?;
         Ok(self.wait().await)
     }
 
     /// The same for work that can't be refused and is bounded by other means.
-    pub async fn wait(&self) -> Turn {
-        Turn { _permit: self.free.clone().acquire_owned().await.ok() }
+    pub async fn wait(&self) -> Permit {
+        Permit { _permit: self.free.clone().acquire_owned().await.ok() }
     }
 }
 
@@ -138,28 +138,28 @@ mod tests {
 
     #[test]
     fn the_number_of_waiting_requests_is_limited_and_leaving_frees_a_place() {
-        let turns = Turns::default();
+        let permits = Permits::default();
         let mut cx = Context::from_waker(Waker::noop());
-        let mut requests: Vec<Pin<Box<_>>> = (0..AT_ONCE + WAITING_MAX).map(|_| Box::pin(turns.take())).collect();
+        let mut requests: Vec<Pin<Box<_>>> = (0..AT_ONCE + WAITING_MAX).map(|_| Box::pin(permits.take())).collect();
         let mut taken = Vec::new();
         for request in &mut requests {
             taken.extend(match request.as_mut().poll(&mut cx) {
-                Poll::Ready(turn) => Some(turn.expect("there is a place")),
+                Poll::Ready(permit) => Some(permit.expect("there is a place")),
                 Poll::Pending => None,
             });
         }
         assert_eq!(taken.len(), AT_ONCE);
-        let mut more = Box::pin(turns.take());
+        let mut more = Box::pin(permits.take());
         assert!(matches!(more.as_mut().poll(&mut cx), Poll::Ready(Err(Busy { limit: WAITING_MAX }))));
         drop(requests.pop());
-        assert!(Box::pin(turns.take()).as_mut().poll(&mut cx).is_pending(), "leaving frees the place");
+        assert!(Box::pin(permits.take()).as_mut().poll(&mut cx).is_pending(), "leaving frees the place");
     }
 
     #[test]
     fn a_turn_lasts_as_long_as_its_work() {
-        let turns = Turns::default();
-        let take = || match Box::pin(turns.wait()).as_mut().poll(&mut Context::from_waker(Waker::noop())) {
-            Poll::Ready(turn) => Some(turn),
+        let permits = Permits::default();
+        let take = || match Box::pin(permits.wait()).as_mut().poll(&mut Context::from_waker(Waker::noop())) {
+            Poll::Ready(permit) => Some(permit),
             Poll::Pending => None,
         };
         let work = take().expect("there is a turn").during(|| assert!(take().is_none(), "the turn lasts"));

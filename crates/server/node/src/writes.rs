@@ -2,7 +2,7 @@
 
 use std::sync::Arc;
 
-use quorate_protocol::{Consistency, Proposal, Refusal, Rights, Txn, TxnAnswer, unexpected};
+use quorate_protocol::{Consistency, Permissions, Proposal, Refusal, Txn, TxnAnswer, unexpected};
 use quorate_state::{Response, Session, SessionId};
 
 use crate::acl::Acl;
@@ -11,7 +11,8 @@ use crate::route::LeaderWait;
 use crate::store::Store;
 use crate::workers::Workers;
 
-/// Carries out writes that were admitted. Unless this node leads, they are refused, and the error names the node to ask.
+/// Carries out writes that were admitted. Unless this node leads, they are refused, and the error names the node to
+/// ask.
 pub(crate) struct Writes {
     pub(crate) store: Arc<Store>,
     pub(crate) workers: Arc<Workers>,
@@ -22,11 +23,11 @@ pub(crate) struct Writes {
 impl Writes {
     pub(crate) async fn propose(
         &self,
-        rights: &Rights,
+        permissions: &Permissions,
         proposal: &Proposal,
         wait: LeaderWait,
     ) -> Result<Response, Refusal> {
-        match self.acl.without_effect(rights, &proposal.operation, wait).await? {
+        match self.acl.without_effect(permissions, &proposal.operation, wait).await? {
             Some(response) => Ok(response),
             None => Ok(self.role.commit(&proposal.operation, proposal.term, wait).await?),
         }
@@ -39,8 +40,13 @@ impl Writes {
     }
 
     /// A transaction that only reads doesn't go through the log.
-    pub(crate) async fn transact(&self, rights: &Rights, txn: &Txn, wait: LeaderWait) -> Result<TxnAnswer, Refusal> {
-        let denied = self.acl.denied_steps(rights, &txn.operations);
+    pub(crate) async fn transact(
+        &self,
+        permissions: &Permissions,
+        txn: &Txn,
+        wait: LeaderWait,
+    ) -> Result<TxnAnswer, Refusal> {
+        let denied = self.acl.denied_steps(permissions, &txn.operations);
         if !denied.is_empty() {
             return Ok(txn.denied(denied, &self.store.published()));
         }

@@ -18,7 +18,7 @@ use quorate_state::{
     Session, SessionBehavior, SessionId, Stamp,
 };
 
-const PATIENCE: Duration = Duration::from_secs(20);
+const TIMEOUT: Duration = Duration::from_secs(20);
 const OWN_ID: &str = "11111111-0000-4000-8000-000000000000";
 
 fn entries_of_a_server(node: &str) -> (Service, Check) {
@@ -64,7 +64,7 @@ async fn until(node: &Handle, what: &str, is_so: impl Fn(&View) -> bool) {
             tokio::time::sleep(Duration::from_millis(1)).await;
         }
     };
-    tokio::time::timeout(PATIENCE, reached).await.unwrap_or_else(|_| panic!("{what}"));
+    tokio::time::timeout(TIMEOUT, reached).await.unwrap_or_else(|_| panic!("{what}"));
 }
 
 /// Writes the term in which the duty runs.
@@ -203,12 +203,12 @@ async fn leadership_can_be_followed() {
             watch.changed().await.expect("the server is running");
         }
     };
-    tokio::time::timeout(PATIENCE, follow).await.expect("the server leads");
+    tokio::time::timeout(TIMEOUT, follow).await.expect("the server leads");
     let Leadership { term, leader, .. } = watch.current().clone();
     assert_eq!((term, leader.map(|(id, _)| id)), (node.status().term, Some(node.status().id)));
     node.shutdown().await;
     let end = async { while watch.changed().await.is_some() {} };
-    tokio::time::timeout(PATIENCE, end).await.expect("the watch ends with the server");
+    tokio::time::timeout(TIMEOUT, end).await.expect("the watch ends with the server");
 }
 
 #[tokio::test]

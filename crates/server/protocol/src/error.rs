@@ -9,7 +9,7 @@ use crate::archive::ArchiveError;
 /// Why a write was not answered by the state.
 pub use quorate_consensus::ProposeError;
 
-/// Why a question can't be answered now.
+/// Why a query can't be answered now.
 #[derive(Clone, Debug, PartialEq, Eq, thiserror::Error)]
 pub enum ReadError {
     /// No leader was found in time.
@@ -21,7 +21,7 @@ pub enum ReadError {
         /// The leader.
         leader: (NodeId, Member),
     },
-    /// Too many questions are waiting.
+    /// Too many queries are waiting.
     #[error(transparent)]
     TooManyWatches(#[from] TooManyWatches),
     /// The server has stopped.
@@ -38,10 +38,10 @@ pub enum Refusal {
     /// The state did not answer the operation. The error says whether it may still have been carried out.
     #[error(transparent)]
     NotWritten(#[from] ProposeError),
-    /// The question can't be answered now.
+    /// The query can't be answered now.
     #[error(transparent)]
     NotRead(#[from] ReadError),
-    /// The question's filter is invalid.
+    /// The query's filter is invalid.
     #[error("{0}")]
     Filter(String),
     /// This client, or all clients together, already hold as much of the server's memory as they may.
@@ -50,10 +50,10 @@ pub enum Refusal {
     /// Too many expensive requests are waiting.
     #[error(transparent)]
     Busy(#[from] Busy),
-    /// Answering the question would take more work than a single question may cost.
+    /// Answering the query would take more work than a single query may cost.
     #[error("{0}")]
     TooCostly(String),
-    /// The caller's token is unknown, or lacks a right. Nothing was changed.
+    /// The caller's token is unknown, or lacks a permission. Nothing was changed.
     #[error("{0}")]
     Denied(String),
     /// The request is about ACLs, which are switched off.
@@ -67,7 +67,7 @@ pub enum Refusal {
 const UNKNOWN: &str = "Unknown ";
 
 impl Refusal {
-    /// The error for a caller that lacks a right. Clients look for its beginning, which is Consul's.
+    /// The error for a caller that lacks a permission. Clients look for its beginning, which is Consul's.
     pub fn denied(reason: impl std::fmt::Display) -> Self {
         Self::Denied(format!("Permission denied: {reason}"))
     }
@@ -129,7 +129,7 @@ pub enum RestoreError {
     Refused(String),
 }
 
-/// Too many requests are waiting for their turn.
+/// Too many requests are waiting for a permit.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, thiserror::Error)]
 #[error("{limit} expensive requests are already waiting, which is the limit; try again later")]
 pub struct Busy {

@@ -2,9 +2,11 @@
 //! needs.
 //!
 //! - A [`Request`] has a [`Caller`] and a [`Body`]. It gets a [`Reply`] or a [`Refusal`].
-//! - A [`Question`] is a read as a value. An [`Evaluator`] answers it on a given state, within the caller's [`Rights`].
+//! - A [`Query`] is a read as a value. An [`Evaluator`] answers it on a given state, within the caller's
+//!   [`Permissions`].
 //! - [`message`] encodes requests and replies between nodes, [`codec`] commands and records in the log and in
-//!   snapshots, and [`archive`] reads the files of `snapshot save`. [`tags`] has what nodes say about themselves in gossip.
+//!   snapshots, and [`archive`] reads the files of `snapshot save`. [`tags`] has what nodes say about themselves in
+//!   gossip.
 //!
 //! **Invariant:** there is no task, socket, file, clock or randomness here.
 
@@ -29,19 +31,20 @@ pub mod tags;
 mod txn;
 
 pub use caller::Caller;
-pub use certificates::{Applicant, AuthorityRequest, CertificateNames, Grant};
+pub use certificates::{Applicant, CaRequest, CertificateNames, Grant};
 pub use error::{Busy, Outcome, ProposeError, ReadError, Refusal, RestoreError, TooManyWatches};
 pub use events::{Event, EventList};
 pub use execute::Execute;
 pub use freshness::{Consistency, Freshness};
 pub use permissions::{
-    ACLS_TAG, Access, Bearer, DefaultPolicy, HIDDEN, Held, Holder, Resource, Rights, Screen, rules_of_identities,
+    ACLS_TAG, Access, AclFilter, Bearer, DefaultPolicy, HIDDEN, Held, Holder, Permissions, Resource,
+    rules_of_identities,
 };
 pub use pool::{KeyRequest, PoolReply, PoolRequest, PoolStatistics};
 pub use query::{
-    AclQuestion, Answer, Evaluator, Execution, FilterText, HealthQuestion, Indexed, Instance, LONG_BYTES, NodeEntries,
-    NodeMeta, NodeServices, Overview, Question, ServiceSummary, Summary, SummaryQuestion, TAGS_MAX, Tags, Tally,
-    TokenFilter, TooCostly, Usage, Wanted, bytes_of, is_health_long,
+    AclQuery, Answer, Evaluator, Execution, FilterText, HealthQuery, Indexed, Instance, LONG_BYTES, NodeEntries,
+    NodeMeta, NodeServices, Overview, Query, ServiceSummary, Summary, SummaryQuery, TAGS_MAX, Tags, Tally, TokenFilter,
+    TooCostly, Usage, Wanted, bytes_of, is_health_long,
 };
 pub use quorate_consensus::{BoxFuture, Member, NodeId, Progress, Role};
 pub use quorate_gossip::KeyReport;

@@ -2,7 +2,7 @@
 //! server wants of it.
 //!
 //! A request names the caller, the datacenter and the action. A node answers it or hands it to the leader, so the
-//! caller need not know which server that is. Rights are checked in the same place.
+//! caller need not know which server that is. Permissions are checked in the same place.
 
 use std::collections::BTreeMap;
 use std::net::IpAddr;
@@ -18,13 +18,13 @@ use tokio::sync::mpsc;
 use uuid::Uuid;
 
 use crate::caller::Caller;
-use crate::certificates::{AuthorityRequest, Grant};
+use crate::certificates::{CaRequest, Grant};
 use crate::events::{Event, EventList};
 use crate::execute::Execute;
 use crate::freshness::{Consistency, Freshness};
 use crate::permissions::Holder;
 use crate::pool::{PoolReply, PoolRequest};
-use crate::query::{Indexed, Question};
+use crate::query::{Indexed, Query};
 use crate::status::{Counts, ServerHealth, Status};
 use crate::txn::{Txn, TxnAnswer};
 
@@ -76,8 +76,8 @@ pub enum Body {
     Counts,
     /// The datacenters that can be asked. Answered by [`Reply::Datacenters`].
     Datacenters,
-    /// The read index for a read of this consistency. Servers ask the leader. Answered by [`Reply::Position`].
-    Position(Consistency),
+    /// The read index for a read of this consistency. Servers ask the leader. Answered by [`Reply::ReadIndex`].
+    ReadIndex(Consistency),
     /// Changes the membership or the leader. Answered by [`Reply::Done`] when that has happened.
     Govern(Govern),
     /// The health of all servers, as the leader sees it. Answered by [`Reply::Servers`].
@@ -92,8 +92,8 @@ pub enum Body {
     Execute(Box<Execute>, Consistency),
     /// A request to the agent's own gossip pool. It is never forwarded. Answered by [`Reply::Pool`].
     Pool(PoolRequest),
-    /// A request to the built-in certificate authority.
-    Authority(AuthorityRequest),
+    /// A request to the built-in CA.
+    Ca(CaRequest),
     /// Changes the ACL system. Answered by [`Reply::Acl`].
     Acl(AclRequest),
     /// The rules of the caller's own token. Client agents ask servers. Answered by [`Reply::Holder`].
@@ -150,7 +150,8 @@ pub enum AclRequest {
     CreateToken(Arc<Token>, i64),
     /// Creates a token like the one with this accessor, with this description unless it is empty.
     CloneToken(Uuid, String),
-    /// Replaces an entry. A policy, a role or a binding rule with a nil id is created, and so is an unknown auth method.
+    /// Replaces an entry. A policy, a role or a binding rule with a nil id is created, and so is an unknown auth
+    /// method.
     Write(AclEntry),
     /// Deletes an entry, if it exists.
     Delete(AclId),
@@ -175,11 +176,11 @@ pub struct Proposal {
     pub term: Option<u64>,
 }
 
-/// A question, and how to answer it.
+/// A query, and how to answer it.
 #[derive(Clone, Debug, PartialEq, Eq, Hash)]
 pub struct Ask {
-    /// The question.
-    pub question: Question,
+    /// The query.
+    pub query: Query,
     /// How fresh the answer must be.
     pub consistency: Consistency,
     /// Waits for an answer newer than one that was seen. `None` answers immediately.
@@ -223,7 +224,7 @@ pub enum Reply {
     Written(Response),
     /// The outcome of a transaction.
     Txn(TxnAnswer),
-    /// The answer to a question.
+    /// The answer to a query.
     Answered(Answered),
     /// The session, if there is one.
     Session(Option<Arc<Session>>),
@@ -240,12 +241,12 @@ pub enum Reply {
     /// The datacenters.
     Datacenters(Vec<Box<str>>),
     /// An index in the log.
-    Position(u64),
+    ReadIndex(u64),
     /// The health of all servers.
     Servers(Vec<ServerHealth>),
     /// What the pool answered.
     Pool(PoolReply),
-    /// The trusted roots of the built-in certificate authority.
+    /// The trusted roots of the built-in CA.
     Roots(Vec<Root>),
     /// A certificate for a client agent.
     Grant(Box<Grant>),
@@ -259,7 +260,7 @@ pub enum Reply {
     Control(Bytes),
 }
 
-/// The answer to a question.
+/// The answer to a query.
 #[derive(Clone, Debug)]
 pub struct Answered {
     /// The answer with its index. Pointer equality implies the same answer.
@@ -269,15 +270,16 @@ pub struct Answered {
     /// Whether the answer may be shared with other callers, which makes anything derived from it worth caching.
     pub is_shared: bool,
     /// Whether it was computed for an earlier caller.
-    pub is_kept: bool,
-    /// Whether a wait ended because the caller's rights changed. The answer may then differ although its index doesn't.
-    pub has_new_rights: bool,
+    pub is_cached: bool,
+    /// Whether a wait ended because the caller's permissions changed. The answer may then differ although its index
+    /// doesn't.
+    pub has_new_permissions: bool,
 }
 
 impl Answered {
     /// An answer for one caller only.
     pub fn new(answer: Arc<Indexed>, freshness: Freshness) -> Self {
-        Self { answer, freshness, is_shared: false, is_kept: false, has_new_rights: false }
+        Self { answer, freshness, is_shared: false, is_cached: false, has_new_permissions: false }
     }
 }
 

@@ -6,7 +6,7 @@
 
 use quorate_consensus::{Member, NodeId};
 
-use crate::certificates::AuthorityRequest;
+use crate::certificates::CaRequest;
 use crate::error::{Outcome, ProposeError, ReadError, Refusal};
 use crate::request::Body;
 
@@ -33,18 +33,16 @@ impl Effect {
             | Body::Status(_)
             | Body::Counts
             | Body::Datacenters
-            | Body::Position(_)
+            | Body::ReadIndex(_)
             | Body::Servers
             | Body::ReportCoordinate(_)
-            | Body::Authority(AuthorityRequest::Roots | AuthorityRequest::Sign(_) | AuthorityRequest::Introduce(..)) => {
-                Self::Idempotent
-            }
+            | Body::Ca(CaRequest::Roots | CaRequest::Sign(_) | CaRequest::Introduce(..)) => Self::Idempotent,
             Body::Propose(_)
             | Body::Txn(_)
             | Body::Fire(_)
             | Body::Govern(_)
             | Body::Pool(_)
-            | Body::Authority(AuthorityRequest::Rotate)
+            | Body::Ca(CaRequest::Rotate)
             | Body::Acl(_)
             | Body::Login(_)
             | Body::Logout

@@ -9,7 +9,7 @@ use quorate_state::{
 };
 
 use crate::freshness::{Consistency, Freshness};
-use crate::permissions::{Rights, Screen};
+use crate::permissions::{AclFilter, Permissions};
 use crate::query::{bytes_of, is_long};
 
 /// A transaction.
@@ -47,13 +47,13 @@ impl TxnAnswer {
     }
 
     /// The same answer without the results that the caller may not read.
-    pub fn screened(mut self, rights: &Rights) -> Self {
-        let screen = Screen::new(rights);
+    pub fn acl_filtered(mut self, permissions: &Permissions) -> Self {
+        let acl_filter = AclFilter::new(permissions);
         if let Ok(results) = &mut self.outcome {
-            results.retain(|result| screen.txn_result(result));
+            results.retain(|result| acl_filter.txn_result(result));
         }
         // As in Consul, only a transaction that reads reports it.
-        Self { is_filtered: screen.is_filtered() && self.freshness.is_some(), ..self }
+        Self { is_filtered: acl_filter.is_filtered() && self.freshness.is_some(), ..self }
     }
 
     /// The results; none if it failed.

@@ -3,7 +3,7 @@
 
 use std::collections::BTreeSet;
 
-use quorate_node::{Answer, Consistency, Question};
+use quorate_node::{Answer, Consistency, Query};
 use quorate_state::{
     KeyOperation, KeyValue, KeyVerb, Operation, Response, Session, SessionBehavior, SessionId, SessionReference, Stamp,
 };
@@ -128,7 +128,7 @@ impl User {
 
     async fn read(&self, key: &str, router: &mut Router) {
         let position = router.accounts.begin_lock_call(self.client, key, LockCall::Get);
-        let Some(answered) = router.ask(Question::Key(key.into()), Consistency::Default).await else { return };
+        let Some(answered) = router.ask(Query::Key(key.into()), Consistency::Default).await else { return };
         let Answer::Key(found) = &answered.answer.answer else { return };
         let entry = found.as_ref().and_then(|entry| {
             let value = u64::from_be_bytes(entry.value[..].try_into().ok()?);

@@ -1,6 +1,6 @@
 //! Clients that read, write, compare and delete a few keys, and record each call with its result.
 
-use quorate_node::{Answer, Body, Consistency, Question, Reply, Txn, TxnAnswer};
+use quorate_node::{Answer, Body, Consistency, Query, Reply, Txn, TxnAnswer};
 use quorate_state::{KeyEntry, KeyOperation, KeyValue, KeyVerb, Operation, Response, TxnOperation, TxnResult};
 
 use super::Router;
@@ -149,7 +149,7 @@ async fn swap(key: &str, number: u64, router: &mut Router) -> Option<CallResult>
 
 async fn read(key: &str, router: &mut Router) -> Option<Option<(u64, u64)>> {
     let consistency = if router.random().bool() { Consistency::Default } else { Consistency::Consistent };
-    let answered = router.ask(Question::Key(key.into()), consistency).await?;
+    let answered = router.ask(Query::Key(key.into()), consistency).await?;
     let Answer::Key(entry) = &answered.answer.answer else { return None };
     Some(entry.as_ref().and_then(|entry| content(entry)))
 }

@@ -63,7 +63,7 @@ async fn check_tokens(tokens: Restored, router: Router) {
     for node in router.directory.get() {
         for (caller, is_known) in [(back.clone(), true), (undone.clone(), false)] {
             let handle = node.handle.clone();
-            let rights = node.run(async move { handle.rights(&caller).await }).await;
+            let rights = node.run(async move { handle.permissions(&caller).await }).await;
             if rights.is_some_and(|rights| (rights == Err(Refusal::unknown_token())) == is_known) {
                 router.accounts.complain("tokens", format!("after a restore, a token is known: {}", !is_known));
             }

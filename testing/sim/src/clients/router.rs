@@ -2,9 +2,7 @@
 
 use std::time::Duration;
 
-use quorate_node::{
-    Answered, Ask, Body, Caller, Consistency, Outcome, Proposal, Question, Refusal, Reply, Request, Wait,
-};
+use quorate_node::{Answered, Ask, Body, Caller, Consistency, Outcome, Proposal, Query, Refusal, Reply, Request, Wait};
 use quorate_state::{Operation, Response};
 use tokio::time::{sleep, timeout};
 
@@ -90,9 +88,9 @@ impl Router {
     }
 
     /// Sends a question to one node, once; `None` if there is no answer.
-    pub async fn ask(&mut self, question: Question, consistency: Consistency) -> Option<Answered> {
+    pub async fn ask(&mut self, query: Query, consistency: Consistency) -> Option<Answered> {
         let node = self.pick()?;
-        timeout(PATIENCE, ask(&node, question, consistency, None)).await.ok()??.ok()
+        timeout(PATIENCE, ask(&node, query, consistency, None)).await.ok()??.ok()
     }
 }
 
@@ -110,11 +108,11 @@ pub(super) async fn serve_by(node: &Node, caller: Caller, body: Body) -> Option<
 /// Asks a node a question, optionally waiting for a change. `None` if its machine crashes first.
 pub async fn ask(
     node: &Node,
-    question: Question,
+    query: Query,
     consistency: Consistency,
     wait: Option<Wait>,
 ) -> Option<Result<Answered, Refusal>> {
-    let reply = serve(node, Body::Ask(Ask { question, consistency, wait, near: None })).await?;
+    let reply = serve(node, Body::Ask(Ask { query, consistency, wait, near: None })).await?;
     Some(reply.and_then(|reply| match reply {
         Reply::Answered(answered) => Ok(answered),
         other => Err(Refusal::Other(format!("a question got the reply {other:?}"))),

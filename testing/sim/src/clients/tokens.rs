@@ -5,7 +5,7 @@
 use std::time::Duration;
 
 use quorate_node::{
-    Access, AclRequest, Ask, Body, Caller, Consistency, NodeId, Proposal, Question, Refusal, Reply, Resource,
+    Access, AclRequest, Ask, Body, Caller, Consistency, NodeId, Proposal, Query, Refusal, Reply, Resource,
 };
 use quorate_state::{AclEntry, AclId, Grants, KeyOperation, KeyVerb, Link, Operation, Policy, Token};
 use tokio::time::{sleep, timeout};
@@ -91,8 +91,8 @@ async fn expect(router: &mut Router, caller: &Caller, expected: Verdict) {
                 Body::Propose(Proposal { operation, term: None })
             }
             false => {
-                let question = Question::Key(KEY.into());
-                Body::Ask(Ask { question, consistency: Consistency::Default, wait: None, near: None })
+                let query = Query::Key(KEY.into());
+                Body::Ask(Ask { query, consistency: Consistency::Default, wait: None, near: None })
             }
         };
         let Some(node) = router.pick() else { continue };
@@ -112,6 +112,7 @@ async fn expect(router: &mut Router, caller: &Caller, expected: Verdict) {
 async fn accepting_agent(router: &mut Router, caller: &Caller) -> Option<NodeId> {
     let node = router.pick()?;
     let (handle, caller) = (node.handle.clone(), caller.clone());
-    let rights = timeout(PATIENCE, node.run(async move { handle.rights(&caller).await })).await.ok()??.ok()?;
-    rights.allows(Resource::Agent, Access::Read, "any").then_some(node.id)
+    let permissions =
+        timeout(PATIENCE, node.run(async move { handle.permissions(&caller).await })).await.ok()??.ok()?;
+    permissions.allows(Resource::Agent, Access::Read, "any").then_some(node.id)
 }

@@ -3,7 +3,7 @@
 use std::sync::Arc;
 use std::time::Duration;
 
-use quorate_node::{Answer, Answered, Consistency, Question, Wait};
+use quorate_node::{Answer, Answered, Consistency, Query, Wait};
 use quorate_state::{Key, KeyEntry, State};
 
 use super::{Accounts, Router, Watched, ask};
@@ -44,7 +44,7 @@ async fn watch_at(node: &Node, client: u64, prefix: &str, last: &mut u64, accoun
     let consistency = if client.is_multiple_of(2) { Consistency::STALE } else { Consistency::Default };
     loop {
         let wait = (*last > 0).then_some(Wait { seen: *last, at_most: WAIT });
-        let Some(Ok(answered)) = ask(node, Question::Keys(prefix.into()), consistency, wait).await else { return };
+        let Some(Ok(answered)) = ask(node, Query::Keys(prefix.into()), consistency, wait).await else { return };
         *last = answered.answer.index;
         accounts.note_index(format!("watcher {client} of {prefix:?}"), *last);
         accounts.lock().last_seen.insert((client, prefix.to_owned()), answer_of(&answered));

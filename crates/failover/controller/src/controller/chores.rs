@@ -70,7 +70,7 @@ impl Controller {
                 true
             }
             Err(error) => {
-                warn!(server = %key, chore = chore.name(), %error, "it failed, and will be tried again");
+                warn!(server = %key, chore = chore.name(), %error, "maintenance action failed and will be retried");
                 false
             }
         }

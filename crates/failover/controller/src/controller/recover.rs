@@ -65,7 +65,7 @@ impl Controller {
                 let Some(finding) = findings.iter().find(|finding| finding.key == key) else { return Ok(()) };
                 let Some(recovery) = react(finding, &picture, policy) else { return Ok(()) };
                 if let Some(reason) = hindrance(finding, &picture, policy) {
-                    warn!(server = %key, %reason, "the failure is not recovered");
+                    warn!(server = %key, %reason, "recovery blocked");
                 }
                 this.begin(registry, recovery).map(drop)
             });
@@ -221,7 +221,7 @@ impl Controller {
         // It counts as done, so nobody would run it again: it goes on after this term.
         self.0.context.host.spawn(async move {
             if let Err(reason) = run.await {
-                warn!(reason, "a hook has failed in the background");
+                warn!(reason, "background hook failed");
             }
         });
         Ok("started in the background".to_owned())

@@ -74,7 +74,7 @@ impl Controller {
             let error = picture.sightings.get(key).and_then(|it| it.error.as_ref()).map(|it| it.message.as_str());
             match new.get(key) {
                 Some(code) => warn!(server = %key, finding = code.name(), error, "{}", code.description()),
-                None => info!(server = %key, "the database server has no problem any more"),
+                None => info!(server = %key, "database server is healthy again"),
             }
             if memory.changelog.len() == CHANGELOG_MAX {
                 memory.changelog.pop_front();

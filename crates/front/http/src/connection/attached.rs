@@ -52,7 +52,7 @@ const HEAD_BYTES_FLOOR: usize = 8 << 10;
 /// hyper up costs half a request; one that asks less often holds no buffers in between.
 const LOOK: Duration = Duration::from_millis(100);
 
-/// How late an expired time-out may be noticed on a connection that stays with hyper, as a fraction of the shortest
+/// How late an expired timeout may be noticed on a connection that stays with hyper, as a fraction of the shortest
 /// one.
 const LOOKS_IN_HEAD_TIMEOUT: u32 = 4;
 
@@ -77,7 +77,7 @@ pub(super) async fn run(server: &Arc<Shared>, wire: Wire, peer: Peer) -> Option<
     let mut draining = server.draining.subscribe();
     let mut is_stopping = false;
     let mut patience = Patience::new(traffic.waiting());
-    // A connection that stays with hyper is checked for its time-outs alone, and that is the shortest.
+    // A connection that stays with hyper is checked for its timeouts alone, and that is the shortest.
     let look = if is_plain { LOOK } else { (server.settings.head_timeout / LOOKS_IN_HEAD_TIMEOUT).max(LOOK) };
     let answer = loop {
         tokio::select! {

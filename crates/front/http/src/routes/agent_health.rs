@@ -135,7 +135,7 @@ async fn by_id(call: Call) -> Result<Outcome, Refused> {
     call.refuse_namespace()?;
     let entries = agent(&call).await?.look(Machine::entries);
     if let Some(entry) = entries.services.get(&*id) {
-        call.rights().await?.require(Resource::Service, Access::Read, &entry.service.name)?;
+        call.permissions().await?.require(Resource::Service, Access::Read, &entry.service.name)?;
     }
     let service = entries.services.get(&*id).into_iter();
     let is_long = is_long(service.flat_map(|service| checks_for(&entries, service)).map(text_bytes));
@@ -167,7 +167,7 @@ async fn by_name(call: Call) -> Result<Outcome, Refused> {
         return Err(Refused::internal("Missing service Name"));
     }
     call.refuse_namespace()?;
-    call.rights().await?.require(Resource::Service, Access::Read, &name)?;
+    call.permissions().await?.require(Resource::Service, Access::Read, &name)?;
     let entries = agent(&call).await?.look(Machine::entries);
     let is_long = {
         let checks = named(&entries, &name).flat_map(|service| checks_for(&entries, service));

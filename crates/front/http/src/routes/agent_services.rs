@@ -34,7 +34,7 @@ pub(super) const NODE_MAINTENANCE: Action = Action::Do(|call| Box::pin(node_main
 /// The agent that this server speaks for, on behalf of the caller.
 pub(super) async fn agent(call: &Call) -> Result<Agent, Refused> {
     let local = call.server.local.as_ref().ok_or_else(|| Refused::internal("this server has no agent"))?;
-    Ok(local.agent.for_client(call.peer, call.rights().await?))
+    Ok(local.agent.for_client(call.peer, call.permissions().await?))
 }
 
 impl From<AgentError> for Refused {
@@ -107,7 +107,7 @@ async fn list(call: Call) -> Result<Outcome, Refused> {
     let mut filtering = Filtering::of(&call, &CATALOG_NODE, Refused::from).await?;
     let agent = agent(&call).await?;
     let (services, is_filtered) =
-        call.server.node.here_or_in_turn(agent.is_long_to_screen(), move || agent.services()).await?;
+        call.server.node.offload_if_long(agent.is_long_to_screen(), move || agent.services()).await?;
     let is_long = filtering.may_be_slow || is_long(services.values().map(|entry| bytes_of(&entry.service)));
     own_answer(&call, is_long, is_filtered, move |server, pretty| {
         let mut passing = BTreeMap::new();
@@ -138,7 +138,7 @@ fn service_of<'a>(services: &'a Services, id: &str) -> Option<&'a Service> {
 /// A service with its hash, or a refusal if there is none.
 async fn found(call: &Call, services: &Services, id: &str) -> Result<(String, Reply), Refused> {
     let service = service_of(services, id).ok_or_else(|| Refused::not_found(format!("unknown service ID: {id}")))?;
-    call.rights().await?.require(Resource::Service, Access::Read, &service.name)?;
+    call.permissions().await?.require(Resource::Service, Access::Read, &service.name)?;
     let service = service.clone();
     let is_long = is_long([bytes_of(&service)]);
     let encode = move |server: &Shared, pretty| {
@@ -214,8 +214,8 @@ async fn deregister(call: Call) -> Result<Outcome, Refused> {
 }
 
 /// The answer to a deregistration. An unknown id is an error only with ACLs, as in every release of Consul, or with
-/// `?must-exist`. Otherwise Consul answered 200 up to 1.10, and programs of that time fail on a 404, while newer ones take
-/// either answer for "it is gone".
+/// `?must-exist`. Otherwise Consul answered 200 up to 1.10, and programs of that time fail on a 404, while newer ones
+/// take either answer for "it is gone".
 pub(super) fn deregistered(call: &Call, outcome: Result<(), AgentError>) -> Result<Outcome, Refused> {
     let must_exist = call.server.node.acl().is_some() || call.parameters.has("must-exist");
     match outcome {

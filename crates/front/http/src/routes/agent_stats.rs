@@ -64,7 +64,7 @@ async fn agent(call: &Call) -> Result<Texts, Refused> {
                     |kind: &str| checks.values().filter(|entry| entry.definition.check.kind() == kind).count();
                 [of_kind("script"), of_kind("ttl"), checks.len(), services]
             };
-            call.server.node.here_or_in_turn(is_long, count).await?
+            call.server.node.offload_if_long(is_long, count).await?
         }
     };
     Ok(part([

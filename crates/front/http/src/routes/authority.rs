@@ -1,7 +1,7 @@
-//! The built-in certificate authority, for operators: `/v1/operator/ca/`. These routes are Quorate's own.
+//! The built-in CA, for operators: `/v1/operator/ca/`. These routes are Quorate's own.
 
 use quorate_api::CaRoot;
-use quorate_node::{AuthorityRequest, Body, Reply};
+use quorate_node::{Body, CaRequest, Reply};
 
 use super::{Action, HandlerFuture};
 use crate::call::Call;
@@ -9,15 +9,15 @@ use crate::reply::{Outcome, Refused};
 use crate::stream::ClientAddress;
 use crate::{ask, date};
 
-pub(super) const ROOTS: Action = Action::Do(|call| Box::pin(roots(call, AuthorityRequest::Roots)) as HandlerFuture);
+pub(super) const ROOTS: Action = Action::Do(|call| Box::pin(roots(call, CaRequest::Roots)) as HandlerFuture);
 pub(super) const ROTATE: Action = Action::Do(|call| {
     tracing::info!(client = %ClientAddress(call.peer), "rotation of the certificate authority requested over HTTP");
-    Box::pin(roots(call, AuthorityRequest::Rotate))
+    Box::pin(roots(call, CaRequest::Rotate))
 });
 
 /// Answers with the roots that are trusted after a request.
-async fn roots(call: Call, request: AuthorityRequest) -> Result<Outcome, Refused> {
-    let roots = match call.serve_now(Body::Authority(request)).await? {
+async fn roots(call: Call, request: CaRequest) -> Result<Outcome, Refused> {
+    let roots = match call.serve_now(Body::Ca(request)).await? {
         Reply::Roots(roots) => roots,
         other => return Err(ask::unexpected(&other)),
     };

@@ -2,7 +2,7 @@
 
 use hyper::header::{AGE, HeaderValue};
 use quorate_api as api;
-use quorate_node::{Body, Proposal, Question, Reply};
+use quorate_node::{Body, Proposal, Query, Reply};
 use quorate_state::Operation;
 
 use super::narrowing::{self, Instances};
@@ -28,15 +28,15 @@ pub(super) const NODE_SERVICES: Action = Action::Ask(ask_node_services);
 fn ask_nodes(call: &Call) -> Result<Ask, Refused> {
     call.refuse_partition()?;
     let options = call.discovery_options()?;
-    let question = Question::Nodes { meta: narrowing::node_meta(call)?, filter: narrowing::filter(call) };
-    Ok(Ask { question, options, form: Form::Nodes })
+    let query = Query::Nodes { meta: narrowing::node_meta(call)?, filter: narrowing::filter(call) };
+    Ok(Ask { query, options, form: Form::Nodes })
 }
 
 fn ask_services(call: &Call) -> Result<Ask, Refused> {
     call.refuse_namespace()?;
     let options = call.discovery_options()?;
-    let question = Question::Services { meta: narrowing::node_meta(call)?, filter: narrowing::filter(call) };
-    Ok(Ask { question, options, form: Form::Services })
+    let query = Query::Services { meta: narrowing::node_meta(call)?, filter: narrowing::filter(call) };
+    Ok(Ask { query, options, form: Form::Services })
 }
 
 fn ask_service(call: &Call, instances: Instances) -> Result<Ask, Refused> {
@@ -49,8 +49,8 @@ fn ask_service(call: &Call, instances: Instances) -> Result<Ask, Refused> {
         Instances::Unserved => ("".into(), Form::NoInstances),
     };
     let (tags, meta) = (narrowing::tags(call)?, narrowing::node_meta(call)?);
-    let question = Question::Instances { service, tags, meta, filter: narrowing::filter(call) };
-    Ok(Ask { question, options, form })
+    let query = Query::Instances { service, tags, meta, filter: narrowing::filter(call) };
+    Ok(Ask { query, options, form })
 }
 
 fn ask_node(call: &Call) -> Result<Ask, Refused> {
@@ -65,7 +65,7 @@ fn ask_services_of_node(call: &Call, form: Form) -> Result<Ask, Refused> {
     call.refuse_namespace()?;
     let options = call.discovery_options()?;
     let node = call.named("Missing node name")?.into();
-    Ok(Ask { question: Question::NodeServices { node, filter: narrowing::filter(call) }, options, form })
+    Ok(Ask { query: Query::NodeServices { node, filter: narrowing::filter(call) }, options, form })
 }
 
 async fn register(mut call: Call) -> Result<Outcome, Refused> {

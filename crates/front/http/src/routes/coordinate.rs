@@ -2,7 +2,7 @@
 
 use hyper::StatusCode;
 use quorate_api as api;
-use quorate_node::{self as node, Answer, Body, Consistency, Proposal, Question, Reply};
+use quorate_node::{self as node, Answer, Body, Consistency, Proposal, Query, Reply};
 use quorate_state::{NodeCoordinate, Operation};
 
 use super::status::servers_status;
@@ -23,14 +23,14 @@ const WIDE_AREA: &str = "wan";
 fn ask_nodes(call: &Call) -> Result<Ask, Refused> {
     let options = call.options()?;
     call.refuse_partition()?;
-    Ok(Ask { question: Question::Coordinates(segment(call)), options, form: Form::Coordinates })
+    Ok(Ask { query: Query::Coordinates(segment(call)), options, form: Form::Coordinates })
 }
 
 fn ask_node(call: &Call) -> Result<Ask, Refused> {
     let options = call.options()?;
     call.refuse_partition()?;
-    let question = Question::NodeCoordinate { node: call.rest_text().into(), segment: segment(call) };
-    Ok(Ask { question, options, form: Form::NodeCoordinate })
+    let query = Query::NodeCoordinate { node: call.rest_text().into(), segment: segment(call) };
+    Ok(Ask { query, options, form: Form::NodeCoordinate })
 }
 
 /// The segment to filter by. An empty name stands for the default one.
@@ -54,8 +54,8 @@ async fn datacenters(call: Call) -> Result<Outcome, Refused> {
 
 /// The coordinate of a node in the default segment, as far as this server knows.
 async fn coordinate_of(call: &Call, node: &str) -> Result<Option<api::Coordinate>, Refused> {
-    let question = Question::NodeCoordinate { node: node.into(), segment: Some("".into()) };
-    let ask = node::Ask { question, consistency: Consistency::STALE, wait: None, near: None };
+    let query = Query::NodeCoordinate { node: node.into(), segment: Some("".into()) };
+    let ask = node::Ask { query, consistency: Consistency::STALE, wait: None, near: None };
     match call.ask_itself(Body::Ask(ask)).await {
         Ok(Reply::Answered(answered)) => match &answered.answer.answer {
             Answer::Coordinates(found) => Ok(found.first().map(|found| found.coordinate.into())),

@@ -31,7 +31,7 @@ impl Filtering {
         let filter = match Filter::may_have_patterns(text) {
             true => {
                 let text = text.to_owned();
-                call.server.node.in_turn(move || Filter::parse(&text, schema)).await?
+                call.server.node.offload(move || Filter::parse(&text, schema)).await?
             }
             false => Filter::parse(text, schema),
         };
@@ -73,7 +73,7 @@ pub(super) async fn produce<T: Send + 'static>(
     make: impl FnOnce(&Shared, bool) -> Result<T, Refused> + Send + 'static,
 ) -> Result<T, Refused> {
     let (server, pretty) = (call.server.clone(), call.pretty());
-    call.server.node.here_or_in_turn(is_long, move || make(&server, pretty)).await?
+    call.server.node.offload_if_long(is_long, move || make(&server, pretty)).await?
 }
 
 /// The same for a JSON list, of which entries may have been left out because the caller may not read them.

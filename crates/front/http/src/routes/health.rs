@@ -1,6 +1,6 @@
 //! Checks and healthy instances: `/v1/health/`.
 
-use quorate_node::{HealthQuestion, Question, Wanted};
+use quorate_node::{HealthQuery, Query, Wanted};
 use quorate_state::CheckStatus;
 
 use super::Action;
@@ -21,16 +21,15 @@ fn ask_node(call: &Call) -> Result<Ask, Refused> {
     call.refuse_namespace()?;
     let options = call.discovery_options()?;
     let node = call.named("Missing node name")?.into();
-    Ok(Ask { question: Question::NodeChecks { node, filter: narrowing::filter(call) }, options, form: Form::Checks })
+    Ok(Ask { query: Query::NodeChecks { node, filter: narrowing::filter(call) }, options, form: Form::Checks })
 }
 
 fn ask_checks(call: &Call) -> Result<Ask, Refused> {
     call.refuse_namespace()?;
     let options = call.discovery_options()?;
     let service = call.named("Missing service name")?.into();
-    let question =
-        Question::ServiceChecks { service, meta: narrowing::node_meta(call)?, filter: narrowing::filter(call) };
-    Ok(Ask { question, options, form: Form::Checks })
+    let query = Query::ServiceChecks { service, meta: narrowing::node_meta(call)?, filter: narrowing::filter(call) };
+    Ok(Ask { query, options, form: Form::Checks })
 }
 
 fn ask_state(call: &Call) -> Result<Ask, Refused> {
@@ -41,8 +40,8 @@ fn ask_state(call: &Call) -> Result<Ask, Refused> {
         "any" => Wanted::Any,
         word => CheckStatus::from_word(&word.to_lowercase()).map_or(Wanted::Unknown, Wanted::In),
     };
-    let question = Question::ChecksIn { status, meta: narrowing::node_meta(call)?, filter: narrowing::filter(call) };
-    Ok(Ask { question, options, form: Form::Checks })
+    let query = Query::ChecksIn { status, meta: narrowing::node_meta(call)?, filter: narrowing::filter(call) };
+    Ok(Ask { query, options, form: Form::Checks })
 }
 
 fn ask_service(call: &Call, instances: Instances) -> Result<Ask, Refused> {
@@ -55,7 +54,7 @@ fn ask_service(call: &Call, instances: Instances) -> Result<Ask, Refused> {
         (true, "") => Some(true),
         (true, word) => go::parse_bool(word),
     };
-    let question = HealthQuestion {
+    let query = HealthQuery {
         service,
         tags: narrowing::tags(call)?,
         only_passing: passing == Some(true),
@@ -64,5 +63,5 @@ fn ask_service(call: &Call, instances: Instances) -> Result<Ask, Refused> {
         filter: narrowing::filter(call),
     };
     let form = if passing.is_some() { Form::Health } else { Form::HealthInvalidPassing };
-    Ok(Ask { question: Question::Health(Box::new(question)), options, form })
+    Ok(Ask { query: Query::Health(Box::new(query)), options, form })
 }

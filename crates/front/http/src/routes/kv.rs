@@ -1,7 +1,7 @@
 //! Keys: `/v1/kv/`.
 
 use bytes::Bytes;
-use quorate_node::Question;
+use quorate_node::Query;
 use quorate_state::{Key, KeyOperation, KeyValue, KeyVerb, Operation, Refusal, Response, SessionReference};
 
 use super::{Action, HandlerFuture};
@@ -19,20 +19,20 @@ fn ask(call: &Call) -> Result<Ask, Refused> {
     let options = call.options()?;
     let parameters = &call.parameters;
     let key = Key::from(&*call.rest());
-    let (question, form) = if parameters.has("keys") {
+    let (query, form) = if parameters.has("keys") {
         // The misspelt name is older, and clients still send it.
         let name = if parameters.has("separator") { "separator" } else { "seperator" };
         let form = if key.as_bytes().is_empty() { Form::RootNames } else { Form::Names };
-        (Question::KeyNames { prefix: key, separator: parameters.first_bytes(name).into() }, form)
+        (Query::KeyNames { prefix: key, separator: parameters.first_bytes(name).into() }, form)
     } else if parameters.has("recurse") {
-        (Question::Keys(key), Form::Keys)
+        (Query::Keys(key), Form::Keys)
     } else if key.as_bytes().is_empty() {
         return Err(missing_key());
     } else {
-        (Question::Key(key), if parameters.has("raw") { Form::RawKey } else { Form::Key })
+        (Query::Key(key), if parameters.has("raw") { Form::RawKey } else { Form::Key })
     };
     call.refuse_namespace()?;
-    Ok(Ask { question, options, form })
+    Ok(Ask { query, options, form })
 }
 
 fn missing_key() -> Refused {

@@ -5,7 +5,7 @@
 //! - What lists their parts is empty. The node is asked all the same, so that these reads have an index and wait like
 //!   any other. `catalog/connect` and `health/connect` are with their siblings, whose parameters they share.
 
-use quorate_node::{FilterText, HealthQuestion, NodeMeta, Question, Tags};
+use quorate_node::{FilterText, HealthQuery, NodeMeta, Query, Tags};
 
 use super::{Action, HandlerFuture};
 use crate::ask::Ask;
@@ -44,12 +44,12 @@ fn ask_gateway_services(call: &Call) -> Result<Ask, Refused> {
 
 fn ask_for_nothing(call: &Call, options: Options, form: Form) -> Result<Ask, Refused> {
     call.refuse_namespace()?;
-    Ok(Ask { question: nothing(FilterText::default()), options, form })
+    Ok(Ask { query: nothing(FilterText::default()), options, form })
 }
 
-/// A question whose answer is always an empty list, because nothing is ever imported. The filter is only validated.
-pub(super) fn nothing(filter: FilterText) -> Question {
-    Question::Health(Box::new(HealthQuestion {
+/// A query whose answer is always an empty list, because nothing is ever imported. The filter is only validated.
+pub(super) fn nothing(filter: FilterText) -> Query {
+    Query::Health(Box::new(HealthQuery {
         service: "".into(),
         tags: Tags::default(),
         only_passing: false,

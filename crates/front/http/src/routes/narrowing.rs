@@ -24,7 +24,7 @@ pub(super) fn instances(call: &Call) -> Instances {
     if call.parameters.first("peer").is_empty() { Instances::Own } else { Instances::Unserved }
 }
 
-/// The filter as the client wrote it. It is parsed when the question is answered.
+/// The filter as the client wrote it. It is parsed when the query is answered.
 pub(super) fn filter(call: &Call) -> FilterText {
     FilterText::new(call.parameters.first_bytes("filter"))
 }

@@ -4,7 +4,7 @@ use std::net::IpAddr;
 
 use hyper::StatusCode;
 use quorate_api::query as api;
-use quorate_node::{Body, Execute, Question};
+use quorate_node::{Body, Execute, Query};
 use quorate_state::{Operation, PreparedQuery, Refusal, SessionId, parse_id, validate_query};
 use uuid::Uuid;
 
@@ -24,12 +24,12 @@ pub(super) const EXECUTE: Action = Action::Do(|call| Box::pin(execute(call)) as 
 pub(super) const EXPLAIN: Action = Action::Do(|call| Box::pin(explain(call)) as HandlerFuture);
 
 fn ask_list(call: &Call) -> Result<Ask, Refused> {
-    Ok(Ask { question: Question::Queries, options: call.options()?, form: Form::Queries })
+    Ok(Ask { query: Query::AllPrepared, options: call.options()?, form: Form::Queries })
 }
 
 fn ask_one(call: &Call) -> Result<Ask, Refused> {
     let options = call.options()?;
-    Ok(Ask { question: Question::Query(id(call)?), options, form: Form::Query })
+    Ok(Ask { query: Query::Prepared(id(call)?), options, form: Form::Query })
 }
 
 async fn create(mut call: Call) -> Result<Outcome, Refused> {
@@ -70,7 +70,7 @@ async fn checked(call: &Call, sent: api::PreparedQuery, id: Uuid) -> Result<Box<
         return Ok(query);
     }
     let node = call.server.node.clone();
-    let tried = call.server.node.in_turn(move || node.templates().fill_in(&query, &query.name).map(|_| query)).await?;
+    let tried = call.server.node.offload(move || node.templates().fill_in(&query, &query.name).map(|_| query)).await?;
     tried.map_err(|reason| Refused::internal(format!("raft apply failed: failed compiling template: {reason}")))
 }
 

@@ -3,7 +3,7 @@
 use quorate_api::session::LockDelay;
 use quorate_api::{ServiceCheck, SessionCreate, SessionCreated};
 use quorate_base::duration::GoDuration;
-use quorate_node::{self as node, Body, Consistency, Question, Reply};
+use quorate_node::{self as node, Body, Consistency, Query, Reply};
 use quorate_state::{
     MEMBERSHIP_CHECK, Operation, Response, ServiceCheckReference, Session, SessionBehavior, SessionId,
     SessionReference, Stamp,
@@ -33,20 +33,20 @@ fn ask_info(call: &Call) -> Result<Ask, Refused> {
     let options = call.options()?;
     call.refuse_namespace()?;
     let id = SessionReference(call.named(MISSING_SESSION)?).id();
-    Ok(Ask { question: Question::Session(id), options, form: Form::Sessions })
+    Ok(Ask { query: Query::Session(id), options, form: Form::Sessions })
 }
 
 fn ask_node(call: &Call) -> Result<Ask, Refused> {
     let options = call.options()?;
     call.refuse_namespace()?;
     let node = call.named("Missing node name")?.into();
-    Ok(Ask { question: Question::NodeSessions(node), options, form: Form::Sessions })
+    Ok(Ask { query: Query::NodeSessions(node), options, form: Form::Sessions })
 }
 
 fn ask_list(call: &Call) -> Result<Ask, Refused> {
     let options = call.options()?;
     call.refuse_namespace()?;
-    Ok(Ask { question: Question::Sessions, options, form: Form::Sessions })
+    Ok(Ask { query: Query::Sessions, options, form: Form::Sessions })
 }
 
 async fn create(mut call: Call) -> Result<Outcome, Refused> {
@@ -169,8 +169,8 @@ async fn renew(call: Call) -> Result<Outcome, Refused> {
 async fn session_named(call: &Call, name: String) -> Result<Option<SessionId>, Refused> {
     let id = SessionReference(name).id();
     if id.is_none() {
-        let question = Question::Session(None);
-        let nothing = node::Ask { question, consistency: Consistency::Default, wait: None, near: None };
+        let query = Query::Session(None);
+        let nothing = node::Ask { query, consistency: Consistency::Default, wait: None, near: None };
         call.serve_now(Body::Ask(nothing)).await?;
     }
     Ok(id)

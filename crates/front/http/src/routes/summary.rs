@@ -1,8 +1,8 @@
 //! Summaries of the catalog: `/v1/internal/ui/`, `/v1/internal/federation-state*` and `/v1/operator/usage`.
 //!
-//! What only the mesh or peering could fill is empty, as in [`mesh`], and needs the same rights as in Consul.
+//! What only the mesh or peering could fill is empty, as in [`mesh`], and needs the same permissions as in Consul.
 
-use quorate_node::{FilterText, Question, SummaryQuestion};
+use quorate_node::{FilterText, Query, SummaryQuery};
 
 use super::narrowing::{self, Instances};
 use super::{Action, HandlerFuture, mesh};
@@ -17,7 +17,7 @@ pub(super) const NODES: Action = Action::Ask(ask_nodes);
 pub(super) const NODE: Action = Action::Ask(ask_node);
 pub(super) const SERVICES: Action = Action::Ask(ask_services);
 pub(super) const OVERVIEW: Action =
-    Action::Ask(|call| Ok(ask(SummaryQuestion::Overview, call.options()?, SummaryForm::Overview)));
+    Action::Ask(|call| Ok(ask(SummaryQuery::Overview, call.options()?, SummaryForm::Overview)));
 /// The services behind a gateway, or their intentions.
 pub(super) const OF_GATEWAY: Action = Action::Ask(ask_of_gateway);
 pub(super) const TOPOLOGY: Action = Action::Ask(ask_topology);
@@ -26,19 +26,19 @@ pub(super) const EXPORTED_SERVICES: Action = Action::Ask(ask_exported_services);
 pub(super) const METRICS_PROXY: Action =
     Action::Do(|_| Box::pin(async { Err(Refused::not_found("UI is not enabled")) }) as HandlerFuture);
 pub(super) const FEDERATION_STATES: Action =
-    Action::Ask(|call| Ok(ask(SummaryQuestion::Federation, call.options()?, SummaryForm::FederationStates)));
+    Action::Ask(|call| Ok(ask(SummaryQuery::Federation, call.options()?, SummaryForm::FederationStates)));
 pub(super) const FEDERATION_STATE: Action = Action::Ask(ask_federation_state);
 pub(super) const MESH_GATEWAYS: Action =
     Action::Ask(|call| Ok(ask_for_nothing(call.options()?, SummaryForm::EmptyMap)));
 /// `global` asks for all datacenters, and this is the only one.
 pub(super) const USAGE: Action = Action::Ask(ask_usage);
 
-fn ask(question: SummaryQuestion, options: Options, form: SummaryForm) -> Ask {
-    Ask { question: Question::Summary(question), options, form: Form::Summary(form) }
+fn ask(query: SummaryQuery, options: Options, form: SummaryForm) -> Ask {
+    Ask { query: Query::Summary(query), options, form: Form::Summary(form) }
 }
 
 fn ask_for_nothing(options: Options, form: SummaryForm) -> Ask {
-    Ask { question: mesh::nothing(FilterText::default()), options, form: Form::Summary(form) }
+    Ask { query: mesh::nothing(FilterText::default()), options, form: Form::Summary(form) }
 }
 
 /// The options of a route that takes a namespace in Consul Enterprise.
@@ -49,30 +49,30 @@ fn options(call: &Call) -> Result<Options, Refused> {
 }
 
 fn ask_nodes(call: &Call) -> Result<Ask, Refused> {
-    Ok(ask(SummaryQuestion::Nodes(narrowing::filter(call)), options(call)?, SummaryForm::List))
+    Ok(ask(SummaryQuery::Nodes(narrowing::filter(call)), options(call)?, SummaryForm::List))
 }
 
 fn ask_node(call: &Call) -> Result<Ask, Refused> {
     let options = options(call)?;
     let name = call.named("Missing node name")?;
     match narrowing::instances(call) {
-        Instances::Own => Ok(ask(SummaryQuestion::Node(name.into()), options, SummaryForm::Node)),
+        Instances::Own => Ok(ask(SummaryQuery::Node(name.into()), options, SummaryForm::Node)),
         Instances::Unserved => Ok(ask_for_nothing(options, SummaryForm::Node)),
     }
 }
 
 fn ask_services(call: &Call) -> Result<Ask, Refused> {
     let (options, filter) = (options(call)?, narrowing::filter(call));
-    let question = match narrowing::instances(call) {
-        Instances::Own => Question::Summary(SummaryQuestion::Services(filter)),
+    let query = match narrowing::instances(call) {
+        Instances::Own => Query::Summary(SummaryQuery::Services(filter)),
         Instances::Unserved => mesh::nothing(filter),
     };
-    Ok(Ask { question, options, form: Form::Summary(SummaryForm::List) })
+    Ok(Ask { query, options, form: Form::Summary(SummaryForm::List) })
 }
 
 fn ask_of_gateway(call: &Call) -> Result<Ask, Refused> {
     let options = options(call)?;
-    Ok(ask(SummaryQuestion::Links(call.named("Missing gateway name")?.into()), options, SummaryForm::List))
+    Ok(ask(SummaryQuery::Links(call.named("Missing gateway name")?.into()), options, SummaryForm::List))
 }
 
 fn ask_topology(call: &Call) -> Result<Ask, Refused> {
@@ -82,7 +82,7 @@ fn ask_topology(call: &Call) -> Result<Ask, Refused> {
         return Err(Refused::bad_request("Missing service kind"));
     }
     match &*call.parameters.first("kind") {
-        "" | "ingress-gateway" => Ok(ask(SummaryQuestion::Links(service), options, SummaryForm::Topology)),
+        "" | "ingress-gateway" => Ok(ask(SummaryQuery::Links(service), options, SummaryForm::Topology)),
         kind => Err(Refused::bad_request(format!("Unsupported service kind {}", go_quoted(kind)))),
     }
 }
@@ -98,9 +98,9 @@ fn ask_exported_services(call: &Call) -> Result<Ask, Refused> {
 fn ask_federation_state(call: &Call) -> Result<Ask, Refused> {
     let is_own = call.named("Missing datacenter name")?.eq_ignore_ascii_case(call.server.node.datacenter());
     let form = if is_own { SummaryForm::FederationState } else { SummaryForm::NotFound };
-    Ok(ask(SummaryQuestion::Federation, call.options()?, form))
+    Ok(ask(SummaryQuery::Federation, call.options()?, form))
 }
 
 fn ask_usage(call: &Call) -> Result<Ask, Refused> {
-    Ok(ask(SummaryQuestion::Usage, options(call)?, SummaryForm::Usage))
+    Ok(ask(SummaryQuery::Usage, options(call)?, SummaryForm::Usage))
 }

@@ -1,5 +1,5 @@
-//! All routes of Consul 1.13.9 and some newer ones: what answers each of them, and the right that a client needs. What
-//! is refused to everybody needs no right.
+//! All routes of Consul 1.13.9 and some newer ones: what answers each of them, and the permission that a client needs.
+//! What is refused to everybody needs no permission.
 
 use hyper::Method;
 use quorate_node::Access::{Read, Write};

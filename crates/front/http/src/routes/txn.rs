@@ -56,7 +56,7 @@ fn decode(body: &[u8], terms: &Terms) -> Result<Txn, Refused> {
 /// Encodes the answer, on a different thread if it may be long.
 async fn send(call: &mut Call, answer: TxnAnswer, reads_only: bool) -> Result<Outcome, Refused> {
     let is_long = answer.is_long();
-    // The results count while they wait for their turn.
+    // The results count while they wait for a permit.
     let _waiting = call.server.node.account().count(size_of_val(answer.results()));
     if is_long {
         // The body is gone. Its place goes to the answer, in which values are in base64. That of a write may exceed
@@ -76,10 +76,10 @@ async fn send(call: &mut Call, answer: TxnAnswer, reads_only: bool) -> Result<Ou
     let node = &call.server.node;
     Ok(Outcome::Ready(match (is_long, reads_only) {
         (false, _) => encode(),
-        (true, true) => node.in_turn(encode).await?,
+        (true, true) => node.offload(encode).await?,
         // The result of a write is always reported: a refusal would look as if it had not taken place.
         (true, false) => {
-            node.in_turn_always(encode).await.ok_or_else(|| Refused::internal("the server is stopping"))?
+            node.offload_always(encode).await.ok_or_else(|| Refused::internal("the server is stopping"))?
         }
     }))
 }

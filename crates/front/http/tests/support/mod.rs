@@ -130,7 +130,7 @@ pub(crate) async fn start_on_host(settings: Settings, terms: Terms, account_byte
         watches_max: 65_536,
         account: Account::new(account_bytes_max, &metrics),
         parked_max: settings.parked_queries_max,
-        kept_answer_bytes_max: 16 << 20,
+        cached_answer_bytes_max: 16 << 20,
         ..Config::new(id, "n1", metrics.clone())
     };
     let (node, cluster) = start_cluster(config, cluster_of_one(&host), Vec::new(), &host).await.unwrap();

@@ -1,4 +1,4 @@
-//! The rights that reading and changing the local state need.
+//! The permissions that reading and changing the local state need.
 //!
 //! Changing a service needs `write` on its name. A check needs it on its service or, without one, on this node. Replacing
 //! an entry also needs the right to the old one.
@@ -18,14 +18,14 @@ impl Agent {
     /// Whether leaving out what the client may not read takes more than about a millisecond.
     pub fn is_long_to_screen(&self) -> bool {
         const ENTRIES_MAX: usize = 2_000;
-        !self.rights.is_unlimited()
+        !self.permissions.is_unlimited()
             && self.look(|machine| machine.services().len() + machine.checks().len()) > ENTRIES_MAX
     }
 
     /// The services that the client may read, and whether to report that there are others.
     pub fn services(&self) -> (Services, bool) {
         let mut services = self.look(|machine| machine.services().clone());
-        let is_filtered = self.screen(&mut services, |entry| self.rights.sees_service(&entry.service.name));
+        let is_filtered = self.screen(&mut services, |entry| self.permissions.sees_service(&entry.service.name));
         (services, is_filtered)
     }
 
@@ -34,28 +34,30 @@ impl Agent {
         let mut entries = self.look(Machine::entries);
         let is_filtered =
             self.screen(&mut entries.checks, |check| match entries.services.get(&*check.definition.service_id) {
-                Some(entry) => self.rights.sees_service(&entry.service.name),
-                None => self.rights.sees_node(&self.inner.node_name),
+                Some(entry) => self.permissions.sees_service(&entry.service.name),
+                None => self.permissions.sees_node(&self.inner.node_name),
             });
         (entries, is_filtered)
     }
 
     fn screen<T: Clone>(&self, entries: &mut OrdMap<Id, T>, sees: impl Fn(&T) -> bool) -> bool {
-        if self.rights.is_unlimited() {
+        if self.permissions.is_unlimited() {
             return false;
         }
         let hidden: Vec<Id> = entries.iter().filter(|(_, entry)| !sees(entry)).map(|(id, _)| id.clone()).collect();
         hidden.iter().for_each(|id| drop(entries.remove(id)));
-        !hidden.is_empty() && self.rights.learns_of_hidden()
+        !hidden.is_empty() && self.permissions.learns_of_hidden()
     }
 
     /// The client's token, which its registrations keep; empty for none.
     pub(super) fn token(&self) -> &str {
-        self.rights.caller().token().unwrap_or_default()
+        self.permissions.caller().token().unwrap_or_default()
     }
 
     fn may_write(&self, resource: Resource, name: &str) -> Decision {
-        self.rights.require(resource, Access::Write, name).map_err(|refusal| AgentError::Denied(refusal.to_string()))
+        self.permissions
+            .require(resource, Access::Write, name)
+            .map_err(|refusal| AgentError::Denied(refusal.to_string()))
     }
 
     pub(super) fn may_change_node(&self) -> Decision {
@@ -73,7 +75,7 @@ impl Agent {
 
     /// Ids that differ only in case are one entry in the catalog, which the agent may remove with its own token.
     fn for_all_spellings<T>(&self, entries: &OrdMap<Id, T>, id: &str, may: impl Fn(&T) -> Decision) -> Decision {
-        if self.rights.is_unlimited() {
+        if self.permissions.is_unlimited() {
             return Ok(());
         }
         let id = fold(id);

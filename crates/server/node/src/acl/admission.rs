@@ -7,7 +7,7 @@
 use std::sync::Arc;
 
 use quorate_protocol::{
-    AclRequest, AuthorityRequest, Body, Caller, Consistency, PoolRequest, ProposeError, ReadError, Refusal, Rights,
+    AclRequest, Body, CaRequest, Caller, Consistency, Permissions, PoolRequest, ProposeError, ReadError, Refusal,
 };
 use quorate_state::{Changes, Command, Operation, Response, State};
 
@@ -17,7 +17,7 @@ use crate::route::LeaderWait;
 use crate::server::Leading;
 
 /// Whose knowledge of the caller's token decides about a request.
-enum Judge {
+enum CheckedBy {
     /// No token is enough, even while ACLs are off: only a server may send this, on its own behalf.
     OnlyServers,
     /// Nobody's: the token is not even looked at.
@@ -27,16 +27,16 @@ enum Judge {
     /// This agent's if it enforces ACLs, so that it works during an outage. Otherwise a server's.
     AgentOrServer,
     /// That of a server, although this agent carries out the request: it acts on the whole cluster.
-    ServerFromAfar,
+    RemoteServer,
     /// That of a server whose state is this fresh.
     Server(Consistency),
     /// The leader's.
     Leader,
 }
 
-fn judge(body: &Body) -> Judge {
+fn checked_by(body: &Body) -> CheckedBy {
     match body {
-        Body::Control(_) => Judge::OnlyServers,
+        Body::Control(_) => CheckedBy::OnlyServers,
         Body::Propose(proposal) => match proposal.operation {
             // Clients have requests of their own for transactions and ACLs, which are checked more closely.
             Operation::Txn(_)
@@ -44,7 +44,7 @@ fn judge(body: &Body) -> Judge {
             | Operation::Reap(_)
             | Operation::ActivateFormat(_)
             | Operation::Documents(_)
-            | Operation::SetAuthority(_) => Judge::OnlyServers,
+            | Operation::SetAuthority(_) => CheckedBy::OnlyServers,
             Operation::Key(_)
             | Operation::SessionCreate(_)
             | Operation::SessionDestroy(_)
@@ -55,63 +55,69 @@ fn judge(body: &Body) -> Judge {
             | Operation::SetAutopilot(..)
             | Operation::QueryCreate(_)
             | Operation::QueryUpdate(_)
-            | Operation::QueryDelete(_) => Judge::Leader,
+            | Operation::QueryDelete(_) => CheckedBy::Leader,
         },
-        Body::Status(_) | Body::Counts | Body::Datacenters | Body::Position(_) | Body::Resolve => Judge::Nobody,
-        Body::Acl(AclRequest::Bootstrap(_)) | Body::Login(_) | Body::Logout => Judge::Nobody,
+        Body::Status(_) | Body::Counts | Body::Datacenters | Body::ReadIndex(_) | Body::Resolve => CheckedBy::Nobody,
+        Body::Acl(AclRequest::Bootstrap(_)) | Body::Login(_) | Body::Logout => CheckedBy::Nobody,
         // The query's own token may stand in for the caller's.
-        Body::Execute(..) => Judge::Nobody,
+        Body::Execute(..) => CheckedBy::Nobody,
         // Roots are public, and an intro token is checked while it is answered.
-        Body::Authority(AuthorityRequest::Roots | AuthorityRequest::Introduce(..)) => Judge::Nobody,
-        Body::Authority(AuthorityRequest::Rotate | AuthorityRequest::Sign(_)) => Judge::Leader,
-        Body::Pool(PoolRequest::Keys { .. }) | Body::Fire(_) => Judge::ServerFromAfar,
-        Body::Pool(PoolRequest::ForceLeave { .. }) => Judge::AgentOrServer,
+        Body::Ca(CaRequest::Roots | CaRequest::Introduce(..)) => CheckedBy::Nobody,
+        Body::Ca(CaRequest::Rotate | CaRequest::Sign(_)) => CheckedBy::Leader,
+        Body::Pool(PoolRequest::Keys { .. }) | Body::Fire(_) => CheckedBy::RemoteServer,
+        Body::Pool(PoolRequest::ForceLeave { .. }) => CheckedBy::AgentOrServer,
         Body::Pool(PoolRequest::Members | PoolRequest::Member(_) | PoolRequest::Statistics | PoolRequest::Join(_))
-        | Body::Events(_) => Judge::Agent,
-        Body::Ask(ask) => Judge::Server(ask.consistency),
-        Body::Txn(txn) if !txn.writes => Judge::Server(txn.consistency),
-        Body::Save(consistency) | Body::Explain(_, consistency) => Judge::Server(*consistency),
-        Body::ReportCoordinate(_) => Judge::Server(Consistency::STALE),
-        Body::Txn(_) | Body::RenewSession(_) | Body::Govern(_) | Body::Servers | Body::Acl(_) => Judge::Leader,
+        | Body::Events(_) => CheckedBy::Agent,
+        Body::Ask(ask) => CheckedBy::Server(ask.consistency),
+        Body::Txn(txn) if !txn.writes => CheckedBy::Server(txn.consistency),
+        Body::Save(consistency) | Body::Explain(_, consistency) => CheckedBy::Server(*consistency),
+        Body::ReportCoordinate(_) => CheckedBy::Server(Consistency::STALE),
+        Body::Txn(_) | Body::RenewSession(_) | Body::Govern(_) | Body::Servers | Body::Acl(_) => CheckedBy::Leader,
     }
 }
 
 impl Acl {
-    /// The caller's rights, if they cover a request. If a different node has to decide, the error names it.
+    /// The caller's permissions, if they cover a request. If a different node has to decide, the error names it.
     pub(crate) async fn admit(
         self: &Arc<Self>,
         caller: &Caller,
         body: &Body,
         wait: LeaderWait,
-    ) -> Result<Rights, Refusal> {
+    ) -> Result<Permissions, Refusal> {
         let is_exempt = caller.is_itself() || self.config().is_none();
         let asks_servers = !caller.is_itself() && !self.role.is_server();
-        let unlimited = || Ok(Rights::all(caller.clone()));
-        let rights = match judge(body) {
-            Judge::OnlyServers if caller.is_itself() && self.role.is_server() => return unlimited(),
-            Judge::OnlyServers => return Err(Refusal::denied("only servers may ask this")),
-            Judge::Nobody => return unlimited(),
+        let unlimited = || Ok(Permissions::all(caller.clone()));
+        let permissions = match checked_by(body) {
+            CheckedBy::OnlyServers if caller.is_itself() && self.role.is_server() => return unlimited(),
+            CheckedBy::OnlyServers => return Err(Refusal::denied("only servers may ask this")),
+            CheckedBy::Nobody => return unlimited(),
             // Whatever this agent's own configuration says about ACLs.
-            Judge::ServerFromAfar if asks_servers => self.rights_by_servers(caller).await?,
-            Judge::AgentOrServer if asks_servers && self.config().is_none() => self.rights_by_servers(caller).await?,
-            Judge::Agent | Judge::AgentOrServer | Judge::ServerFromAfar | Judge::Server(_) | Judge::Leader
+            CheckedBy::RemoteServer if asks_servers => self.permissions_by_servers(caller).await?,
+            CheckedBy::AgentOrServer if asks_servers && self.config().is_none() => {
+                self.permissions_by_servers(caller).await?
+            }
+            CheckedBy::Agent
+            | CheckedBy::AgentOrServer
+            | CheckedBy::RemoteServer
+            | CheckedBy::Server(_)
+            | CheckedBy::Leader
                 if is_exempt =>
             {
                 return unlimited();
             }
-            Judge::Agent | Judge::AgentOrServer | Judge::ServerFromAfar => self.rights(caller).await?,
-            Judge::Server(consistency) => {
+            CheckedBy::Agent | CheckedBy::AgentOrServer | CheckedBy::RemoteServer => self.permissions(caller).await?,
+            CheckedBy::Server(consistency) => {
                 self.role.ready(consistency, wait).await?;
-                self.rights_in_state(caller).await?
+                self.permissions_in_state(caller).await?
             }
-            Judge::Leader => {
+            CheckedBy::Leader => {
                 let led = if let Body::Acl(_) = body { self.lead(wait).await } else { self.role.lead(wait).await };
                 led.map_err(|error| if let Body::Propose(_) = body { not_written(error) } else { error.into() })?;
-                self.rights_in_state(caller).await?
+                self.permissions_in_state(caller).await?
             }
         };
-        self.check_body(&rights, body)?;
-        Ok(rights)
+        self.check_body(&permissions, body)?;
+        Ok(permissions)
     }
 
     /// Makes sure that this server leads. Even to be forwarded, ACL requests need the format that is active once the
@@ -124,23 +130,23 @@ impl Acl {
         led
     }
 
-    /// The response to an operation that needs no right because it can't change anything. Without this, anybody could
-    /// write to the log.
+    /// The response to an operation that needs no permission because it can't change anything. Without this, anybody
+    /// could write to the log.
     pub(crate) async fn without_effect(
         &self,
-        rights: &Rights,
+        permissions: &Permissions,
         operation: &Operation,
         wait: LeaderWait,
     ) -> Result<Option<Response>, Refusal> {
-        if rights.is_unlimited() || !is_void(operation, &self.store.published()) {
+        if permissions.is_unlimited() || !is_void(operation, &self.store.published()) {
             return Ok(None);
         }
         // A leader that was deposed may only not know about it.
         self.role.ready(Consistency::Consistent, wait).await.map_err(not_written)?;
         let mut state = State::clone(&self.store.published());
         if !is_void(operation, &state) {
-            // The state has changed since the operation was admitted, and now it may need a right.
-            return Needs { rights, state: &state }.operation(operation).map(|()| None);
+            // The state has changed since the operation was admitted, and now it may need a permission.
+            return Needs { permissions, state: &state }.operation(operation).map(|()| None);
         }
         let command = Command { now_ms: 0, operation: operation.clone() };
         Ok(Some(state.apply(state.index() + 1, command, &mut Changes::default())))

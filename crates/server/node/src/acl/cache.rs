@@ -1,7 +1,8 @@
 //! Compiled rules, kept so that a request pays for neither parsing nor merging.
 //!
 //! There are two tables, both bounded: what is known about each secret, and the compiled form of each set of rules. A
-//! thousand tokens of one role share one entry in the second. Unknown secrets are never kept, so guessing evicts nothing.
+//! thousand tokens of one role share one entry in the second. Unknown secrets are never kept, so guessing evicts
+//! nothing.
 
 use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
 
@@ -44,8 +45,8 @@ fn lock<T>(table: &Mutex<T>) -> MutexGuard<'_, T> {
     table.lock().unwrap_or_else(PoisonError::into_inner)
 }
 
-/// What an entry with this many bytes of rules counts for. Even the largest is kept: compiling it for each request would
-/// cost more.
+/// What an entry with this many bytes of rules counts for. Even the largest is kept: compiling it for each request
+/// would cost more.
 fn weight(rules_bytes: usize) -> usize {
     (ENTRY_BYTES + rules_bytes).min(TABLE_BYTES_MAX / 8)
 }

@@ -51,7 +51,7 @@ impl AclWriter {
         Ok(Reply::Acl(commit(leader, AclOperation::Create(AclEntry::Token(token.into()))).await?))
     }
 
-    /// Deletes the caller's own token, which needs no right.
+    /// Deletes the caller's own token, which needs no permission.
     pub(crate) async fn log_out(&self, caller: &Caller, wait: LeaderWait) -> Result<Reply, Refusal> {
         let leader = self.lead(wait).await?;
         let token = self.store.published().token_by_secret(&caller.digest()).cloned();

@@ -1,10 +1,10 @@
-//! How a client agent finds the rights of a caller: in its cache, by asking a server, or by its `down_policy`.
+//! How a client agent finds the permissions of a caller: in its cache, by asking a server, or by its `down_policy`.
 
 use std::sync::Arc;
 
 use quorate_protocol::{
-    ACLS_TAG, Access, Ask, Bearer, Body, Caller, Consistency, DefaultPolicy, Held, Holder, Question, Refusal, Reply,
-    Request, Resource, Rights, StatusFreshness, Waiting, unexpected_reply,
+    ACLS_TAG, Access, Ask, Bearer, Body, Caller, Consistency, DefaultPolicy, Held, Holder, Permissions, Query, Refusal,
+    Reply, Request, Resource, StatusFreshness, Waiting, unexpected_reply,
 };
 use quorate_state::ANONYMOUS_TOKEN;
 use tokio::time::Instant;
@@ -42,40 +42,40 @@ impl Acl {
             let (node, caller) = (self.clone(), caller.clone());
             client.spawn(async move {
                 // Whatever the answer is, it is in the cache now.
-                let _ = node.ask_for_rights(&caller).await;
+                let _ = node.ask_for_permissions(&caller).await;
                 drop(lookup);
             });
         }
     }
 
-    pub(super) async fn rights_from_servers(self: &Arc<Self>, caller: &Caller) -> Result<Rights, Refusal> {
+    pub(super) async fn permissions_from_servers(self: &Arc<Self>, caller: &Caller) -> Result<Permissions, Refusal> {
         let _lookup = match self.role.client().map(|client| client.lookups.begin(caller)) {
             Some(Err(under_way)) => {
                 under_way.ended().await;
-                match self.rights_now(caller) {
-                    Some(rights) => return rights,
+                match self.permissions_now(caller) {
+                    Some(permissions) => return permissions,
                     None => None,
                 }
             }
             lookup => lookup,
         };
-        match (self.ask_for_rights(caller).await, self.config()) {
+        match (self.ask_for_permissions(caller).await, self.config()) {
             (Err(Refusal::NotRead(error)), Some(config)) => {
                 tracing::debug!(%error, down_policy = config.down_policy.word(), "no server confirms a token");
                 self.unless_expired(caller, self.while_down(caller, config))
             }
-            (rights, _) => rights,
+            (permissions, _) => permissions,
         }
     }
 
-    /// The rights of a caller for what concerns the whole cluster. On a client agent the servers decide, whatever its own
-    /// configuration says about ACLs.
-    pub(crate) async fn cluster_rights(self: &Arc<Self>, caller: &Caller) -> Result<Rights, Refusal> {
+    /// The permissions of a caller for what concerns the whole cluster. On a client agent the servers decide, whatever
+    /// its own configuration says about ACLs.
+    pub(crate) async fn cluster_permissions(self: &Arc<Self>, caller: &Caller) -> Result<Permissions, Refusal> {
         if self.role.is_server() {
-            return self.rights(caller).await;
+            return self.permissions(caller).await;
         }
         self.find_server().await?;
-        self.rights_by_servers(caller).await
+        self.permissions_by_servers(caller).await
     }
 
     /// Requires `operator:read` in the same way, on a state of this consistency. With a stale one that works without a
@@ -86,12 +86,12 @@ impl Acl {
         consistency: Consistency,
     ) -> Result<(), Refusal> {
         if self.role.is_server() {
-            return self.rights(caller).await?.require(Resource::Operator, Access::Read, "");
+            return self.permissions(caller).await?.require(Resource::Operator, Access::Read, "");
         }
         self.find_server().await?;
         if self.is_cluster_closed() {
-            // This question needs just that right, and servers of all releases know it.
-            let ask = Ask { question: Question::Autopilot, consistency, wait: None, near: None };
+            // This query needs just that permission, and servers of all releases know it.
+            let ask = Ask { query: Query::Autopilot, consistency, wait: None, near: None };
             self.role.router().ask(Request::by(caller.clone(), Body::Ask(ask))).await?;
         }
         Ok(())
@@ -112,18 +112,19 @@ impl Acl {
             || self.gossip.as_ref().is_some_and(|gossip| gossip.members().iter().any(|it| it.has_tag(ACLS_TAG, "1")))
     }
 
-    /// The rights that the servers give a caller now, by their own default policy. No cache and no `down_policy` applies.
-    pub(super) async fn rights_by_servers(self: &Arc<Self>, caller: &Caller) -> Result<Rights, Refusal> {
+    /// The permissions that the servers give a caller now, by their own default policy. No cache and no `down_policy`
+    /// applies.
+    pub(super) async fn permissions_by_servers(self: &Arc<Self>, caller: &Caller) -> Result<Permissions, Refusal> {
         let holder = if self.is_cluster_closed() { self.ask_for_holder(caller).await? } else { None };
-        let Some(holder) = holder else { return Ok(Rights::all(caller.clone())) };
+        let Some(holder) = holder else { return Ok(Permissions::all(caller.clone())) };
         let default = if holder.allows_by_default { DefaultPolicy::Allow } else { DefaultPolicy::Deny };
         let (there, is_long) = (self.clone(), holder.bytes() > SHORT_RULES_BYTES_MAX);
         let compile = move || there.cache.compile(Bearer::Token(holder.accessor), &holder.rules, default);
-        Ok(Rights::new(caller.clone(), self.workers.run_if_long(is_long, compile).await??.into()))
+        Ok(Permissions::new(caller.clone(), self.workers.run_if_long(is_long, compile).await??.into()))
     }
 
     /// Asks a server, and keeps the answer.
-    pub(super) async fn ask_for_rights(self: &Arc<Self>, caller: &Caller) -> Result<Rights, Refusal> {
+    pub(super) async fn ask_for_permissions(self: &Arc<Self>, caller: &Caller) -> Result<Permissions, Refusal> {
         let asked = Instant::now();
         let (holder, default) = match self.ask_for_holder(caller).await? {
             Some(holder) => (holder, self.default_policy()),
@@ -175,14 +176,14 @@ impl Acl {
         self.cache.get(&caller.digest(), |_| true)
     }
 
-    /// The rights under which a caller's views are kept. One that `down_policy` allows everything gets those that it had
-    /// before the outage, because there are no others.
-    pub(crate) fn rights_of_views(&self, rights: Rights) -> Rights {
-        let is_allowed =
-            rights.accessor().is_none() && self.config().is_some_and(|config| config.down_policy == DownPolicy::Allow);
-        match is_allowed.then(|| self.last_held(rights.caller())).flatten() {
-            Some(held) if !rights.is_unlimited() => Rights::new(rights.caller().clone(), held),
-            _ => rights,
+    /// The permissions under which a caller's views are kept. One that `down_policy` allows everything gets those that
+    /// it had before the outage, because there are no others.
+    pub(crate) fn permissions_of_views(&self, permissions: Permissions) -> Permissions {
+        let is_allowed = permissions.accessor().is_none()
+            && self.config().is_some_and(|config| config.down_policy == DownPolicy::Allow);
+        match is_allowed.then(|| self.last_held(permissions.caller())).flatten() {
+            Some(held) if !permissions.is_unlimited() => Permissions::new(permissions.caller().clone(), held),
+            _ => permissions,
         }
     }
 }

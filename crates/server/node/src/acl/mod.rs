@@ -1,12 +1,13 @@
-//! Access control: finds the [`Rights`](quorate_protocol::Rights) of a caller (`resolve`, `lookup`), decides whether they cover a request
-//! (`admission`, `needs`), and carries out changes to tokens, policies and roles (`write`) and logins (`login`) at the
-//! leader.
+//! Access control: finds the [`Permissions`](quorate_protocol::Permissions) of a caller (`resolve`, `lookup`), decides
+//! whether they cover a request (`admission`, `needs`), and carries out changes to tokens, policies and roles (`write`)
+//! and logins (`login`) at the leader.
 //!
 //! **Invariants**
 //! - Whatever reads or writes the state is decided by a server, on a state that is as fresh as the request asks for. A
 //!   client agent's cache decides only what that agent answers itself.
-//! - An answer is screened while it is computed, and its caller's rights are part of the key under which it is shared.
-//! - A question that waits also watches its caller's rights.
+//! - An answer is filtered while it is computed, and its caller's permissions are part of the key under which it is
+//!   shared.
+//! - A query that waits also watches its caller's permissions.
 
 mod admission;
 mod cache;

@@ -1,7 +1,8 @@
-//! The rights that each request needs, by Consul's model. What a list leaves out is up to [`Screen`](quorate_protocol::Screen).
+//! The permissions that each request needs, by Consul's model. What a list leaves out is up to
+//! [`AclFilter`](quorate_protocol::AclFilter).
 //!
-//! A write needs the right to what it names and to what it would replace. Consul skips the second in a few places: for
-//! checks, for services in transactions, and for a node that is renamed by its id. We don't.
+//! A write needs the permission to what it names and to what it would replace. Consul skips the second in a few places:
+//! for checks, for services in transactions, and for a node that is renamed by its id. We don't.
 //!
 //! No match here has a wildcard arm: a new kind of request doesn't compile until it says what it needs.
 
@@ -9,7 +10,7 @@
 
 use quorate_protocol::Access::{List, Read, Write};
 use quorate_protocol::{
-    AclQuestion, AuthorityRequest, Body, KeyRequest, PoolRequest, Question, Refusal, Resource, Rights, SummaryQuestion,
+    AclQuery, Body, CaRequest, KeyRequest, Permissions, PoolRequest, Query, Refusal, Resource, SummaryQuery,
 };
 use quorate_state::{
     CatalogVerb, Check, Deregistration, KeyOperation, KeyVerb, Node, Operation, PreparedQuery, Registration,
@@ -22,98 +23,96 @@ use super::Acl;
 type Decision = Result<(), Refusal>;
 
 impl Acl {
-    /// Whether rights cover a request.
-    pub(super) fn check_body(&self, rights: &Rights, body: &Body) -> Decision {
+    /// Whether permissions cover a request.
+    pub(super) fn check_body(&self, permissions: &Permissions, body: &Body) -> Decision {
         let state = self.store.published();
-        let check = Needs { rights, state: &state };
+        let check = Needs { permissions, state: &state };
         match body {
             Body::Propose(proposal) => check.operation(&proposal.operation),
-            Body::Ask(ask) => self.check_question(rights, &ask.question),
+            Body::Ask(ask) => self.check_query(permissions, &ask.query),
             Body::RenewSession(id) => check.session(*id),
-            Body::Fire(event) => rights.require(Resource::Event, Write, &event.name),
-            Body::Save(_) | Body::Acl(_) => rights.require(Resource::Acl, Write, ""),
-            Body::Authority(AuthorityRequest::Sign(applicant)) => check.node(&applicant.names.node),
-            Body::Govern(_) | Body::Authority(AuthorityRequest::Rotate) => {
-                rights.require(Resource::Operator, Write, "")
-            }
-            Body::Servers => rights.require(Resource::Operator, Read, ""),
+            Body::Fire(event) => permissions.require(Resource::Event, Write, &event.name),
+            Body::Save(_) | Body::Acl(_) => permissions.require(Resource::Acl, Write, ""),
+            Body::Ca(CaRequest::Sign(applicant)) => check.node(&applicant.names.node),
+            Body::Govern(_) | Body::Ca(CaRequest::Rotate) => permissions.require(Resource::Operator, Write, ""),
+            Body::Servers => permissions.require(Resource::Operator, Read, ""),
             Body::ReportCoordinate(report) => check.node(&report.node),
-            Body::Pool(request) => check_pool(rights, request, self.local.name()),
-            // It would reach the log without a single right to write.
+            Body::Pool(request) => check_pool(permissions, request, self.local.name()),
+            // It would reach the log without a single permission to write.
             Body::Txn(txn) if txn.writes && txn.is_understood() && !txn.operations.iter().any(writes) => {
                 Err(Refusal::denied("a transaction that only reads can't be sent as a write"))
             }
-            // These are checked step by step, or screened, while they are answered.
+            // These are checked step by step, or filtered, while they are answered.
             Body::Txn(_) | Body::Events(_) | Body::Explain(..) | Body::Execute(..) => Ok(()),
-            Body::Status(_) | Body::Counts | Body::Datacenters | Body::Position(_) | Body::Resolve => Ok(()),
+            Body::Status(_) | Body::Counts | Body::Datacenters | Body::ReadIndex(_) | Body::Resolve => Ok(()),
             Body::Login(_) | Body::Logout => Ok(()),
-            Body::Authority(AuthorityRequest::Roots | AuthorityRequest::Introduce(..)) => Ok(()),
+            Body::Ca(CaRequest::Roots | CaRequest::Introduce(..)) => Ok(()),
             // No rule grants this.
             Body::Control(_) => Err(Refusal::denied_without_reason()),
         }
     }
 
-    /// Refuses the questions that are refused as a whole. All others are screened.
-    pub(crate) fn check_question(&self, rights: &Rights, question: &Question) -> Decision {
-        match question {
-            Question::Key(key) => rights.require(Resource::Key, Read, key.as_bytes()),
-            Question::Keys(prefix) | Question::KeyNames { prefix, .. }
+    /// Refuses the queries that are refused as a whole. All others are filtered.
+    pub(crate) fn check_query(&self, permissions: &Permissions, query: &Query) -> Decision {
+        match query {
+            Query::Key(key) => permissions.require(Resource::Key, Read, key.as_bytes()),
+            Query::Keys(prefix) | Query::KeyNames { prefix, .. }
                 if self.config().is_some_and(|config| config.has_key_list_policy) =>
             {
-                rights.require(Resource::Key, List, prefix.as_bytes())
+                permissions.require(Resource::Key, List, prefix.as_bytes())
             }
-            Question::NodeCoordinate { node, .. } => rights.require(Resource::Node, Read, &**node),
-            Question::Autopilot
-            | Question::Summary(SummaryQuestion::Overview | SummaryQuestion::Usage | SummaryQuestion::Federation) => {
-                rights.require(Resource::Operator, Read, "")
+            Query::NodeCoordinate { node, .. } => permissions.require(Resource::Node, Read, &**node),
+            Query::Autopilot
+            | Query::Summary(SummaryQuery::Overview | SummaryQuery::Usage | SummaryQuery::Federation) => {
+                permissions.require(Resource::Operator, Read, "")
             }
-            Question::Summary(SummaryQuestion::Links(service)) => rights.require(Resource::Service, Read, &**service),
-            Question::Query(id) => match self.store.published().query(*id).and_then(|query| query.acl_name()) {
-                Some(name) if !rights.allows(Resource::Acl, Write, "") => {
-                    rights.require(Resource::Query, Read, name).map_err(|_| Refusal::denied_without_reason())
+            Query::Summary(SummaryQuery::Links(service)) => permissions.require(Resource::Service, Read, &**service),
+            Query::Prepared(id) => match self.store.published().query(*id).and_then(|query| query.acl_name()) {
+                Some(name) if !permissions.allows(Resource::Acl, Write, "") => {
+                    permissions.require(Resource::Query, Read, name).map_err(|_| Refusal::denied_without_reason())
                 }
                 Some(_) | None => Ok(()),
             },
-            Question::Acl(_) if self.config().is_none() => Err(Refusal::AclsDisabled),
-            Question::Acl(AclQuestion::OwnToken) => Ok(()),
-            Question::Acl(_) => rights.require(Resource::Acl, Read, ""),
-            Question::Keys(_)
-            | Question::KeyNames { .. }
-            | Question::Nodes { .. }
-            | Question::Services { .. }
-            | Question::Instances { .. }
-            | Question::NodeServices { .. }
-            | Question::NodeChecks { .. }
-            | Question::ServiceChecks { .. }
-            | Question::ChecksIn { .. }
-            | Question::Health(_)
-            | Question::Summary(SummaryQuestion::Nodes(_) | SummaryQuestion::Node(_) | SummaryQuestion::Services(_))
-            | Question::NodeEntries(_)
-            | Question::Session(_)
-            | Question::NodeSessions(_)
-            | Question::Sessions
-            | Question::Coordinates(_)
-            | Question::NodesAt(_)
-            | Question::InstancesAt(_)
-            | Question::Queries => Ok(()),
+            Query::Acl(_) if self.config().is_none() => Err(Refusal::AclsDisabled),
+            Query::Acl(AclQuery::OwnToken) => Ok(()),
+            Query::Acl(_) => permissions.require(Resource::Acl, Read, ""),
+            Query::Keys(_)
+            | Query::KeyNames { .. }
+            | Query::Nodes { .. }
+            | Query::Services { .. }
+            | Query::Instances { .. }
+            | Query::NodeServices { .. }
+            | Query::NodeChecks { .. }
+            | Query::ServiceChecks { .. }
+            | Query::ChecksIn { .. }
+            | Query::Health(_)
+            | Query::Summary(SummaryQuery::Nodes(_) | SummaryQuery::Node(_) | SummaryQuery::Services(_))
+            | Query::NodeEntries(_)
+            | Query::Session(_)
+            | Query::NodeSessions(_)
+            | Query::Sessions
+            | Query::Coordinates(_)
+            | Query::NodesAt(_)
+            | Query::InstancesAt(_)
+            | Query::AllPrepared => Ok(()),
             // The answer is only an index, and every answer has one.
-            Question::NodeChange(_) => Ok(()),
+            Query::NodeChange(_) => Ok(()),
         }
     }
 
     /// The errors of those steps of a transaction that the caller may not take.
-    pub(crate) fn denied_steps(&self, rights: &Rights, steps: &[TxnOperation]) -> Vec<TxnError> {
-        if rights.is_unlimited() {
+    pub(crate) fn denied_steps(&self, permissions: &Permissions, steps: &[TxnOperation]) -> Vec<TxnError> {
+        if permissions.is_unlimited() {
             return Vec::new();
         }
         let state = self.store.published();
-        let check = Needs { rights, state: &state };
+        let check = Needs { permissions, state: &state };
         let denied = |(operation, step)| Some(TxnError { operation, reason: check.step(step).err()?.to_string() });
         steps.iter().enumerate().filter_map(denied).collect()
     }
 }
 
-/// Whether an operation needs no right on this state, because it can't change anything.
+/// Whether an operation needs no permission on this state, because it can't change anything.
 pub(super) fn is_void(operation: &Operation, state: &State) -> bool {
     match operation {
         Operation::SessionDestroy(id) => state.session(*id).is_none(),
@@ -176,18 +175,18 @@ fn writes(step: &TxnOperation) -> bool {
     }
 }
 
-fn check_pool(rights: &Rights, request: &PoolRequest, agent: &str) -> Decision {
+fn check_pool(permissions: &Permissions, request: &PoolRequest, agent: &str) -> Decision {
     match request {
         PoolRequest::Members | PoolRequest::Member(_) => Ok(()),
-        PoolRequest::Statistics => rights.require(Resource::Agent, Read, agent),
-        PoolRequest::Join(_) => rights.require(Resource::Agent, Write, agent),
-        PoolRequest::ForceLeave { .. } => rights.require(Resource::Operator, Write, ""),
-        PoolRequest::Keys { request: KeyRequest::List, .. } => rights.require(Resource::Keyring, Read, ""),
-        PoolRequest::Keys { .. } => rights.require(Resource::Keyring, Write, ""),
+        PoolRequest::Statistics => permissions.require(Resource::Agent, Read, agent),
+        PoolRequest::Join(_) => permissions.require(Resource::Agent, Write, agent),
+        PoolRequest::ForceLeave { .. } => permissions.require(Resource::Operator, Write, ""),
+        PoolRequest::Keys { request: KeyRequest::List, .. } => permissions.require(Resource::Keyring, Read, ""),
+        PoolRequest::Keys { .. } => permissions.require(Resource::Keyring, Write, ""),
     }
 }
 
-/// The service that a sidecar proxy stands for. Registering the proxy needs the right to that one, too.
+/// The service that a sidecar proxy stands for. Registering the proxy needs the permission to that one, too.
 pub fn proxy_destination(service: &Service) -> Option<String> {
     let proxy = Some(&service.proxy).filter(|_| service.kind == "connect-proxy")?;
     let proxy: serde_json::Value = serde_json::from_str(proxy).ok()?;
@@ -196,7 +195,7 @@ pub fn proxy_destination(service: &Service) -> Option<String> {
 
 /// Decides about writes, whose needs may depend on what they replace.
 pub(super) struct Needs<'a> {
-    pub(super) rights: &'a Rights,
+    pub(super) permissions: &'a Permissions,
     pub(super) state: &'a State,
 }
 
@@ -205,18 +204,18 @@ impl Needs<'_> {
         match operation {
             Operation::Key(operation) => self.key(operation),
             Operation::SessionCreate(session) => {
-                self.rights.require(Resource::Session, Write, &session.node)?;
-                self.rights.require(Resource::Session, Write, self.stored_name(&session.node))
+                self.permissions.require(Resource::Session, Write, &session.node)?;
+                self.permissions.require(Resource::Session, Write, self.stored_name(&session.node))
             }
             Operation::SessionDestroy(id) => self.session(*id),
             Operation::Register(registration) => self.register(registration),
             Operation::Deregister(what) => self.deregister(what),
             Operation::UpdateCoordinates(updates) => updates.iter().try_for_each(|update| self.node(&update.node)),
-            Operation::SetAutopilot(..) => self.rights.require(Resource::Operator, Write, ""),
+            Operation::SetAutopilot(..) => self.permissions.require(Resource::Operator, Write, ""),
             Operation::QueryCreate(query) => self.query(query),
             Operation::QueryUpdate(query) => self.query(query).and_then(|()| self.stored_query(query.id)),
             Operation::QueryDelete(id) => self.stored_query(*id),
-            Operation::Restore(_) => self.rights.require(Resource::Acl, Write, ""),
+            Operation::Restore(_) => self.permissions.require(Resource::Acl, Write, ""),
             // No rule grants these.
             Operation::Txn(_)
             | Operation::Acl(_)
@@ -234,7 +233,7 @@ impl Needs<'_> {
             | TxnOperation::Service(CatalogVerb::Get, _)
             | TxnOperation::Check(CatalogVerb::Get, _) => Ok(()),
             TxnOperation::Key(KeyOperation { key, verb: KeyVerb::CheckIndex(_) | KeyVerb::CheckSession(_) }) => {
-                self.rights.require(Resource::Key, Read, key.as_bytes())
+                self.permissions.require(Resource::Key, Read, key.as_bytes())
             }
             TxnOperation::Key(operation) => self.key(operation),
             TxnOperation::Node(_, node) => self.node_with_id(node),
@@ -248,22 +247,24 @@ impl Needs<'_> {
         }
     }
 
-    /// Outside a transaction, even a verb that only reads goes through the log, and so needs the right to write.
+    /// Outside a transaction, even a verb that only reads goes through the log, and so needs the permission to write.
     fn key(&self, KeyOperation { key, verb }: &KeyOperation) -> Decision {
         let key = key.as_bytes();
         if *verb == KeyVerb::DeleteTree {
-            let is_allowed = self.rights.allows_all_under(Resource::Key, Write, key);
-            return if is_allowed { Ok(()) } else { Err(self.rights.lacks(Resource::Key, Write, key)) };
+            let is_allowed = self.permissions.allows_all_under(Resource::Key, Write, key);
+            return if is_allowed { Ok(()) } else { Err(self.permissions.lacks(Resource::Key, Write, key)) };
         }
-        self.rights.require(Resource::Key, Write, key)
+        self.permissions.require(Resource::Key, Write, key)
     }
 
     fn session(&self, id: SessionId) -> Decision {
-        self.state.session(id).map_or(Ok(()), |session| self.rights.require(Resource::Session, Write, &session.node))
+        self.state
+            .session(id)
+            .map_or(Ok(()), |session| self.permissions.require(Resource::Session, Write, &session.node))
     }
 
     fn query(&self, query: &PreparedQuery) -> Decision {
-        query.acl_name().map_or(Ok(()), |name| self.rights.require(Resource::Query, Write, name))
+        query.acl_name().map_or(Ok(()), |name| self.permissions.require(Resource::Query, Write, name))
     }
 
     fn stored_query(&self, id: Uuid) -> Decision {
@@ -276,8 +277,8 @@ impl Needs<'_> {
     }
 
     fn node(&self, name: &str) -> Decision {
-        self.rights.require(Resource::Node, Write, name)?;
-        self.rights.require(Resource::Node, Write, self.stored_name(name))
+        self.permissions.require(Resource::Node, Write, name)?;
+        self.permissions.require(Resource::Node, Write, self.stored_name(name))
     }
 
     /// Writing a node removes any other that has its id.
@@ -287,14 +288,14 @@ impl Needs<'_> {
     }
 
     fn service(&self, node: &str, service: &Service) -> Decision {
-        self.rights.require(Resource::Service, Write, &service.name)?;
+        self.permissions.require(Resource::Service, Write, &service.name)?;
         if let Some(destination) = proxy_destination(service) {
-            self.rights.require(Resource::Service, Write, destination)?;
+            self.permissions.require(Resource::Service, Write, destination)?;
         }
         // As in Consul, the refusal doesn't give away the other service's name.
         let id = if service.id.is_empty() { &service.name } else { &service.id };
         match self.state.service_on(node, id) {
-            Some(old) if !self.rights.allows(Resource::Service, Write, &old.name) => {
+            Some(old) if !self.permissions.allows(Resource::Service, Write, &old.name) => {
                 Err(Refusal::denied_without_reason())
             }
             Some(_) | None => Ok(()),
@@ -305,7 +306,7 @@ impl Needs<'_> {
     fn owner_of(&self, check: &Check, service_name: &str) -> Decision {
         match check.service_id.is_empty() {
             true => self.node(&check.node),
-            false => self.rights.require(Resource::Service, Write, service_name),
+            false => self.permissions.require(Resource::Service, Write, service_name),
         }
     }
 
@@ -321,7 +322,7 @@ impl Needs<'_> {
         let Registration { node, skip_node_update: _, service, checks } = registration;
         // Consul looks at the service first, except for that of the servers.
         if let Some(service) = service.as_ref().filter(|service| service.name != SERVER_SERVICE) {
-            self.rights.require(Resource::Service, Write, &service.name)?;
+            self.permissions.require(Resource::Service, Write, &service.name)?;
         }
         if !keeps_node(registration, self.state) {
             self.node_with_id(node)?;
@@ -333,7 +334,7 @@ impl Needs<'_> {
             if check.service_id.is_empty() {
                 self.node(&node.name)?;
             } else if let Some(owner) = self.state.service_on(&node.name, &check.service_id).filter(|_| !is_with_it) {
-                self.rights.require(Resource::Service, Write, &owner.name)?;
+                self.permissions.require(Resource::Service, Write, &owner.name)?;
             }
             self.replaced_check(&node.name, check)?;
         }
@@ -344,7 +345,7 @@ impl Needs<'_> {
         let Err(refusal) = self.node(node) else { return Ok(()) };
         if !service_id.is_empty() {
             let unknown = || Refusal::nothing_to_remove("service", service_id);
-            self.rights.require(
+            self.permissions.require(
                 Resource::Service,
                 Write,
                 &self.state.service_on(node, service_id).ok_or_else(unknown)?.name,

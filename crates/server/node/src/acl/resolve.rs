@@ -1,10 +1,10 @@
-//! Finds the rights of a caller. A server does so in its own state; a client agent [looks them up](super::lookup).
+//! Finds the permissions of a caller. A server does so in its own state; a client agent [looks them up](super::lookup).
 
 use std::sync::Arc;
 use std::time::Duration;
 
 use quorate_protocol::{
-    Access, Bearer, Caller, Consistency, DefaultPolicy, Held, Holder, ReadError, Refusal, Resource, Rights,
+    Access, Bearer, Caller, Consistency, DefaultPolicy, Held, Holder, Permissions, ReadError, Refusal, Resource,
 };
 use quorate_state::{ANONYMOUS_TOKEN, State, Token, Topic};
 use tokio::time::{Instant, sleep};
@@ -19,26 +19,26 @@ use crate::store::watch::Watch;
 /// Rules of more bytes than this are compiled on another thread: these take about a millisecond.
 pub(super) const SHORT_RULES_BYTES_MAX: usize = 32 << 10;
 
-/// Rights that are known without waiting, or the refusal of the token; `None` if finding out takes a wait.
-type Known = Option<Result<Rights, Refusal>>;
+/// Permissions that are known without waiting, or the refusal of the token; `None` if finding out takes a wait.
+type Known = Option<Result<Permissions, Refusal>>;
 
 impl Acl {
-    /// The rights of a caller, for what this agent decides itself. They may be as old as the TTL allows.
-    pub(crate) async fn rights(self: &Arc<Self>, caller: &Caller) -> Result<Rights, Refusal> {
+    /// The permissions of a caller, for what this agent decides itself. They may be as old as the TTL allows.
+    pub(crate) async fn permissions(self: &Arc<Self>, caller: &Caller) -> Result<Permissions, Refusal> {
         if self.distrusts_its_state() && !caller.is_itself() && !self.is_recovery_token(caller) {
             return self.unless_expired(caller, self.without_rules(DefaultPolicy::Deny));
         }
-        self.last_known_rights(caller).await
+        self.last_known_permissions(caller).await
     }
 
     /// The same, even on a server that [distrusts its state](Self::distrusts_its_state).
-    pub(crate) async fn last_known_rights(self: &Arc<Self>, caller: &Caller) -> Result<Rights, Refusal> {
-        match self.rights_now(caller) {
-            Some(Ok(rights)) => Ok(rights),
+    pub(crate) async fn last_known_permissions(self: &Arc<Self>, caller: &Caller) -> Result<Permissions, Refusal> {
+        match self.permissions_now(caller) {
+            Some(Ok(permissions)) => Ok(permissions),
             // Boxed, so that the usual case doesn't pay for the size of these.
-            _ if self.role.is_server() => Box::pin(self.rights_after_catching_up(caller)).await,
+            _ if self.role.is_server() => Box::pin(self.permissions_after_catching_up(caller)).await,
             Some(Err(refusal)) => Err(refusal),
-            None => Box::pin(self.rights_from_servers(caller)).await,
+            None => Box::pin(self.permissions_from_servers(caller)).await,
         }
     }
 
@@ -52,10 +52,10 @@ impl Acl {
         !has_caught_up || freshness_within(&server.consensus, Some(config.ttl.max(self.leader_wait().0))).is_none()
     }
 
-    /// The [last known rights](Self::last_known_rights), if that takes no waiting.
-    pub(crate) fn rights_now(self: &Arc<Self>, caller: &Caller) -> Known {
+    /// The [last known permissions](Self::last_known_permissions), if that takes no waiting.
+    pub(crate) fn permissions_now(self: &Arc<Self>, caller: &Caller) -> Known {
         let Some(config) = self.config().filter(|_| !caller.is_itself()) else {
-            return Some(Ok(Rights::all(caller.clone())));
+            return Some(Ok(Permissions::all(caller.clone())));
         };
         let held = match &self.role {
             _ if self.is_recovery_token(caller) => self.recovery_rules(),
@@ -65,18 +65,18 @@ impl Acl {
         Some(self.unless_expired(caller, held))
     }
 
-    /// The rights of a caller on a server whose state is known to be fresh enough. `down_policy` has no say: it would
-    /// screen everything out, and an empty answer says that there is nothing.
-    pub(crate) async fn rights_in_state(self: &Arc<Self>, caller: &Caller) -> Result<Rights, Refusal> {
-        match self.rights_now(caller) {
+    /// The permissions of a caller on a server whose state is known to be fresh enough. `down_policy` has no say: it
+    /// would filter everything out, and an empty answer says that there is nothing.
+    pub(crate) async fn permissions_in_state(self: &Arc<Self>, caller: &Caller) -> Result<Permissions, Refusal> {
+        match self.permissions_now(caller) {
             Some(Err(Refusal::Denied(_))) if !self.are_acls_set_up() => {}
-            Some(rights) => return rights,
+            Some(permissions) => return permissions,
             None => {}
         }
         Box::pin(async {
             self.acls_set_up().await;
-            if let Some(rights) = self.rights_now(caller) {
-                return rights;
+            if let Some(permissions) = self.permissions_now(caller) {
+                return permissions;
             }
             let (there, caller) = (self.clone(), caller.clone());
             self.workers
@@ -91,13 +91,14 @@ impl Acl {
         .await
     }
 
-    /// Whether a server's state still gives a caller these rights.
-    pub(crate) async fn has_same_rights(self: &Arc<Self>, rights: &Rights) -> bool {
-        rights.is_unlimited() || self.rights_in_state(rights.caller()).await.is_ok_and(|now| now == *rights)
+    /// Whether a server's state still gives a caller these permissions.
+    pub(crate) async fn has_same_permissions(self: &Arc<Self>, permissions: &Permissions) -> bool {
+        permissions.is_unlimited()
+            || self.permissions_in_state(permissions.caller()).await.is_ok_and(|now| now == *permissions)
     }
 
-    /// Waits until a caller no longer has a right, for requests that last. Returns the refusal.
-    pub(crate) async fn right_lost(
+    /// Waits until a caller no longer has a permission, for requests that last. Returns the refusal.
+    pub(crate) async fn permission_lost(
         self: &Arc<Self>,
         caller: &Caller,
         resource: Resource,
@@ -105,13 +106,13 @@ impl Acl {
         name: &str,
     ) -> Refusal {
         loop {
-            let rights = match self.rights(caller).await {
-                Ok(rights) => rights,
+            let permissions = match self.permissions(caller).await {
+                Ok(permissions) => permissions,
                 Err(refusal) => return refusal,
             };
             // Watching comes first, so that a change after the second look is not missed.
-            let mut watch = self.watch_rights(&rights);
-            if let Err(refusal) = self.rights(caller).await.and_then(|now| now.require(resource, access, name)) {
+            let mut watch = self.watch_permissions(&permissions);
+            if let Err(refusal) = self.permissions(caller).await.and_then(|now| now.require(resource, access, name)) {
                 return refusal;
             }
             tokio::select! {
@@ -121,12 +122,12 @@ impl Acl {
         }
     }
 
-    fn watch_rights(&self, rights: &Rights) -> Option<Watch> {
-        let topics: Vec<Topic> = rights.topics().filter(|_| self.role.is_server()).collect();
+    fn watch_permissions(&self, permissions: &Permissions) -> Option<Watch> {
+        let topics: Vec<Topic> = permissions.topics().filter(|_| self.role.is_server()).collect();
         if topics.is_empty() { None } else { self.store.watch(&topics).ok() }
     }
 
-    /// Waits until rights that were known a moment ago have to be looked up again; forever without ACLs.
+    /// Waits until permissions that were known a moment ago have to be looked up again; forever without ACLs.
     pub(crate) async fn time_to_look_again(&self) {
         const PAUSE_MIN: Duration = Duration::from_secs(1);
         match self.config() {
@@ -136,13 +137,13 @@ impl Acl {
     }
 
     /// A token that was created a moment ago may not have reached this server yet.
-    async fn rights_after_catching_up(self: &Arc<Self>, caller: &Caller) -> Result<Rights, Refusal> {
+    async fn permissions_after_catching_up(self: &Arc<Self>, caller: &Caller) -> Result<Permissions, Refusal> {
         if self.store.published().token_by_secret(&caller.digest()).is_none()
             && let Err(ReadError::NotLeader { .. }) = self.role.ready(Consistency::Default, self.leader_wait()).await
         {
-            return self.ask_for_rights(caller).await;
+            return self.ask_for_permissions(caller).await;
         }
-        self.rights_in_state(caller).await
+        self.permissions_in_state(caller).await
     }
 
     fn are_acls_set_up(&self) -> bool {
@@ -233,12 +234,16 @@ impl Acl {
         self.cache.compile(Bearer::Recovery(self.local.name().into()), &rules, DefaultPolicy::Deny).map(Arc::new)
     }
 
-    pub(super) fn unless_expired(&self, caller: &Caller, held: Result<Arc<Held>, Refusal>) -> Result<Rights, Refusal> {
+    pub(super) fn unless_expired(
+        &self,
+        caller: &Caller,
+        held: Result<Arc<Held>, Refusal>,
+    ) -> Result<Permissions, Refusal> {
         match held? {
             held if held.expires_ms.is_some_and(|expires_ms| expires_ms <= self.now_ms()) => {
                 Err(Refusal::unknown_token())
             }
-            held => Ok(Rights::new(caller.clone(), held)),
+            held => Ok(Permissions::new(caller.clone(), held)),
         }
     }
 

@@ -62,7 +62,7 @@ fn policy(policy: &Policy) -> Checked {
     name("Policy", &policy.name, names::is_policy)?;
     let parsed = quorate_acl::parse(&policy.rules).map_err(|error| format!("Failed to parse ACL rules: At {error}"))?;
     for warning in parsed.warnings {
-        tracing::warn!(policy = policy.name, %warning, "a policy has a mistake that doesn't make it invalid");
+        tracing::warn!(policy = policy.name, %warning, "ACL policy accepted with a warning");
     }
     Ok(())
 }

@@ -3,7 +3,7 @@
 use std::sync::Arc;
 
 use quorate_base::disk::OpenMode;
-use quorate_protocol::{AclRequest, Refusal, Rights, unexpected};
+use quorate_protocol::{AclRequest, Permissions, Refusal, unexpected};
 use quorate_state::{
     AclEntry, AclId, AclOperation, Grants, Index, Link, MANAGEMENT_POLICY, Operation, Response, Secret, Token,
 };
@@ -26,7 +26,7 @@ pub(crate) async fn commit(leader: Leading<'_>, operation: AclOperation) -> Writ
 }
 
 impl Acl {
-    /// A token without rights, with a fresh accessor and secret.
+    /// A token without permissions, with a fresh accessor and secret.
     pub(crate) fn new_token(&self) -> Token {
         let random = &self.local.host.random;
         let created_ns = i64::try_from(self.now_ms()).unwrap_or(i64::MAX).saturating_mul(1_000_000);
@@ -47,7 +47,7 @@ impl Acl {
 }
 
 impl AclWriter {
-    pub(crate) async fn change(&self, rights: &Rights, request: AclRequest, wait: LeaderWait) -> Written {
+    pub(crate) async fn change(&self, permissions: &Permissions, request: AclRequest, wait: LeaderWait) -> Written {
         // A client agent without ACLs leaves the decision to the servers.
         let leader = self.lead(wait).await?;
         match request {
@@ -64,7 +64,7 @@ impl AclWriter {
                 commit(leader, operation).await
             }
             AclRequest::Delete(AclId::Token(accessor))
-                if rights.accessor() == Some(accessor) && rights.caller().token().is_some() =>
+                if permissions.accessor() == Some(accessor) && permissions.caller().token().is_some() =>
             {
                 Err(Refusal::Other("Deletion of the request's authorization token is not permitted".to_owned()))
             }
@@ -108,7 +108,7 @@ impl AclWriter {
             let length = disk.open(&path, OpenMode::Read).ok()?.read_at(&mut bytes, 0).ok()?;
             let index = std::str::from_utf8(&bytes[..length]).ok().and_then(|text| text.trim().parse().ok());
             if index.is_none() {
-                tracing::error!(path = %path.display(), "this file should contain the reset index, and nothing else");
+                tracing::error!(path = %path.display(), "invalid ACL bootstrap reset file; it must contain only the reset index");
             }
             index
         };

@@ -1,4 +1,4 @@
-//! The built-in certificate authority at work: the leader signs, and replaces the root.
+//! The built-in CA at work: the leader signs, and replaces the root.
 //!
 //! The first request for a certificate creates the authority, and one in the last tenth of a root's life replaces the
 //! root. Agents renew every few days, so that needs no duty. A root that was replaced loses its key at once, and stays
@@ -8,7 +8,7 @@ use std::net::{IpAddr, SocketAddr};
 use std::sync::Arc;
 use std::time::Duration;
 
-use quorate_protocol::{Applicant, AuthorityRequest, Consistency, Grant, Refusal, Reply};
+use quorate_protocol::{Applicant, CaRequest, Consistency, Grant, Refusal, Reply};
 use quorate_state::{
     AclEntry, AclOperation, Authority, Grants, NodeIdentity, Operation, Response, Root, Secret, Token,
 };
@@ -30,21 +30,19 @@ struct Signer<'a> {
 }
 
 impl Ca {
-    /// Answers a request whose caller has the right that it needs.
-    pub(crate) async fn ask(&self, request: &AuthorityRequest, wait: LeaderWait) -> Result<Reply, Refusal> {
+    /// Answers a request whose caller has the permission that it needs.
+    pub(crate) async fn ask(&self, request: &CaRequest, wait: LeaderWait) -> Result<Reply, Refusal> {
         Ok(match request {
-            AuthorityRequest::Roots => {
+            CaRequest::Roots => {
                 self.role.ready(Consistency::Default, wait).await?;
                 Reply::Roots(self.trusted_roots())
             }
-            AuthorityRequest::Rotate => {
+            CaRequest::Rotate => {
                 self.rotate(self.signer(wait).await?, self.store.published().authority().cloned()).await?;
                 Reply::Roots(self.trusted_roots())
             }
-            AuthorityRequest::Sign(applicant) => {
-                Reply::Grant(self.sign(self.signer(wait).await?, applicant).await?.into())
-            }
-            AuthorityRequest::Introduce(applicant, intro_token) => {
+            CaRequest::Sign(applicant) => Reply::Grant(self.sign(self.signer(wait).await?, applicant).await?.into()),
+            CaRequest::Introduce(applicant, intro_token) => {
                 Reply::Grant(self.introduce(self.signer(wait).await?, applicant, intro_token).await?.into())
             }
         })
@@ -161,7 +159,7 @@ impl Ca {
         match leader.commit(&operation).await? {
             Response::Refused(refusal) => return Err(Refusal::Other(refusal.to_string())),
             Response::Flag(true) => {
-                info!(serial = %serial.simple(), "a new root signs the certificates of client agents")
+                info!(serial = %serial.simple(), "new CA root is active")
             }
             _ => {}
         }

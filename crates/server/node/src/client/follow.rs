@@ -7,7 +7,7 @@ use quorate_protocol::{Ask, Consistency, Indexed, Refusal, Wait};
 use tokio::time::sleep;
 
 use super::views::Use;
-use super::{Client, Part, Sight};
+use super::{Client, Part, ViewKey};
 
 /// A view is dropped after going unread for this long, or up to twice as long.
 const IDLE: Duration = Duration::from_mins(3);
@@ -21,72 +21,77 @@ const COLLECT_PER_ENTRY: Duration = Duration::from_micros(20);
 
 impl Client {
     /// Asks servers about a subject, and follows it from now on if there is room for it.
-    pub(crate) async fn learn(self: &Arc<Self>, sight: &Sight, consistency: Consistency) -> Result<Arc<Part>, Refusal> {
-        let answers = sight.subject.questions().into_iter().map(async |question| {
-            let ask = Ask { question, consistency, wait: None, near: None };
-            self.current(sight.rights.caller().clone(), ask).await.map(|answered| answered.answer)
+    pub(crate) async fn learn(
+        self: &Arc<Self>,
+        view_key: &ViewKey,
+        consistency: Consistency,
+    ) -> Result<Arc<Part>, Refusal> {
+        let answers = view_key.subject.queries().into_iter().map(async |query| {
+            let ask = Ask { query, consistency, wait: None, near: None };
+            self.current(view_key.permissions.caller().clone(), ask).await.map(|answered| answered.answer)
         });
-        let part = self.build(sight, futures_util::future::try_join_all(answers).await?).await?;
-        if sight.subject.is_followed()
-            && let Some(used) = self.views.add(sight, part.clone(), &self.store.watches)
+        let part = self.build(view_key, futures_util::future::try_join_all(answers).await?).await?;
+        if view_key.subject.is_followed()
+            && let Some(used) = self.views.add(view_key, part.clone(), &self.store.watches)
         {
-            self.spawn(self.clone().follow(sight.clone(), part.clone(), used));
+            self.spawn(self.clone().follow(view_key.clone(), part.clone(), used));
         }
         Ok(part)
     }
 
-    async fn build(&self, sight: &Sight, answers: Vec<Arc<Indexed>>) -> Result<Arc<Part>, Refusal> {
+    async fn build(&self, view_key: &ViewKey, answers: Vec<Arc<Indexed>>) -> Result<Arc<Part>, Refusal> {
         let is_long = answers.iter().any(|answer| answer.answer.is_long());
-        let subject = sight.subject.clone();
+        let subject = view_key.subject.clone();
         self.workers.run_if_long(is_long, move || Arc::new(Part::new(&subject, &answers))).await
     }
 
     /// Keeps a view current until nobody needs it any more.
-    async fn follow(self: Arc<Self>, sight: Sight, part: Arc<Part>, used: Arc<Use>) {
+    async fn follow(self: Arc<Self>, view_key: ViewKey, part: Arc<Part>, used: Arc<Use>) {
         let unused = async {
             while used.take() {
                 sleep(IDLE).await;
             }
         };
         tokio::select! {
-            () = unused => self.views.forget(&sight, &self.store.watches),
+            () = unused => self.views.forget(&view_key, &self.store.watches),
             // The view was evicted.
             () = used.over.notified() => {}
-            () = self.keep_current(&sight, part) => {}
+            () = self.keep_current(&view_key, part) => {}
         }
     }
 
-    async fn keep_current(&self, sight: &Sight, mut part: Arc<Part>) {
-        let Some(question) = sight.subject.questions().pop() else { return };
+    async fn keep_current(&self, view_key: &ViewKey, mut part: Arc<Part>) {
+        let Some(query) = view_key.subject.queries().pop() else { return };
         // The leader has the latest answer, so a view never goes back in time.
-        let ask = Ask { question, consistency: Consistency::Default, wait: None, near: None };
+        let ask = Ask { query, consistency: Consistency::Default, wait: None, near: None };
         let mut was_lost = false;
         loop {
             // After an outage the cluster may be a rebuilt one, with smaller indices.
             let answered = if was_lost {
-                self.current(sight.rights.caller().clone(), ask.clone()).await
+                self.current(view_key.permissions.caller().clone(), ask.clone()).await
             } else {
-                self.wait(sight.rights.caller().clone(), ask.clone(), Wait { seen: part.index, at_most: WAIT }).await
+                self.wait(view_key.permissions.caller().clone(), ask.clone(), Wait { seen: part.index, at_most: WAIT })
+                    .await
             };
             was_lost = answered.is_err();
             let news = match answered {
-                Ok(answered) => self.build(sight, vec![answered.answer]).await,
+                Ok(answered) => self.build(view_key, vec![answered.answer]).await,
                 Err(refusal) => Err(refusal),
             };
             let news = match news {
                 Ok(news) => news,
                 // The view must not outlive its caller's token.
-                Err(Refusal::Denied(_)) => return self.views.forget(sight, &self.store.watches),
+                Err(Refusal::Denied(_)) => return self.views.forget(view_key, &self.store.watches),
                 // No server is responding, which the reported age of all views reflects.
                 Err(_) if self.contact().lost_since().is_some() => {
                     sleep(RETRY).await;
                     continue;
                 }
                 // Only this view's query was refused. The view would go stale unnoticed.
-                Err(_) => return self.views.forget(sight, &self.store.watches),
+                Err(_) => return self.views.forget(view_key, &self.store.watches),
             };
-            // Even with the same index: the caller's rights may have changed.
-            if !self.views.replace(sight, news.clone(), &self.store.watches) {
+            // Even with the same index: the caller's permissions may have changed.
+            if !self.views.replace(view_key, news.clone(), &self.store.watches) {
                 return;
             }
             part = news;

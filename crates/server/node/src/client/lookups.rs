@@ -9,7 +9,8 @@ use tokio::sync::watch;
 
 type Table = Arc<Mutex<HashMap<Caller, watch::Sender<()>>>>;
 
-/// See the module's description. Each entry is that of a waiting request or of a cached token, so their bounds hold here.
+/// See the module's description. Each entry is that of a waiting request or of a cached token, so their bounds hold
+/// here.
 #[derive(Default)]
 pub(crate) struct Lookups {
     under_way: Table,

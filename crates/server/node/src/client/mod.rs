@@ -1,6 +1,6 @@
 //! A client agent: a node without a state, which asks servers.
 //!
-//! Most requests are simply forwarded (`route`). Two kinds of questions are not:
+//! Most requests are simply forwarded (`route`). Two kinds of queries are not:
 //! - blocking queries. Identical ones share a single query to a server (`sharing`, `waits`);
 //! - those about services and nodes that may be answered from an older state. The agent keeps a copy of what it was
 //!   asked for (`views`) and has servers report changes (`follow`). DNS is answered from there, too.
@@ -32,7 +32,7 @@ pub use self::views::Subject;
 #[cfg(test)]
 pub(crate) use self::views::VIEWS_MAX;
 use self::views::Views;
-pub(crate) use self::views::{Known, Part, Sight};
+pub(crate) use self::views::{Known, Part, ViewKey};
 use self::waits::Waits;
 use crate::local::Local;
 use crate::route::{LeaderWait, Links, Marks, Route as _, Router, next_try};

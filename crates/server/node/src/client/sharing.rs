@@ -1,4 +1,4 @@
-//! Identical questions share a single request to a server: see [`Waits`](super::waits::Waits).
+//! Identical queries share a single request to a server: see [`Waits`](super::waits::Waits).
 
 use std::time::Duration;
 
@@ -8,7 +8,7 @@ use tokio::time::{Instant, sleep_until};
 use super::Client;
 use super::waits::{Answer, Key};
 
-/// How long a question waits at a server before it is asked again. Matches the longest wait allowed to clients.
+/// How long a query waits at a server before it is asked again. Matches the longest wait allowed to clients.
 const WAIT_THERE: Duration = Duration::from_mins(10);
 
 impl Client {
@@ -25,13 +25,13 @@ impl Client {
         })
     }
 
-    /// Waits for an answer that is newer than the one that the caller has seen, or until the wait times out. `ask` has no
-    /// wait.
+    /// Waits for an answer that is newer than the one that the caller has seen, or until the wait times out. `ask` has
+    /// no wait.
     pub(crate) async fn wait(&self, caller: Caller, ask: Ask, wait: Wait) -> Result<Answered, Refusal> {
         let (came, deadline) = (self.waits.next(), Instant::now() + wait.at_most);
         let mut ends = self.waits.ends();
         let key = (caller, Ask { wait: Some(Wait { at_most: WAIT_THERE, ..wait }), ..ask });
-        let mut has_new_rights = false;
+        let mut has_new_permissions = false;
         let news = loop {
             let (sent, answer) = self.join(&key);
             let answered = tokio::select! {
@@ -40,8 +40,8 @@ impl Client {
                 _ = ends.changed() => break None,
             };
             // If nothing changed, the server's wait timed out, not the caller's.
-            has_new_rights = answered.has_new_rights;
-            if answered.answer.index != wait.seen || has_new_rights {
+            has_new_permissions = answered.has_new_permissions;
+            if answered.answer.index != wait.seen || has_new_permissions {
                 break Some(answered).filter(|_| counts(&key, sent, came));
             }
         };
@@ -52,14 +52,14 @@ impl Client {
             None => self.latest(now.clone(), came).await?,
         };
         if answered.answer.index >= wait.seen {
-            return Ok(Answered { has_new_rights, ..answered });
+            return Ok(Answered { has_new_permissions, ..answered });
         }
         // That server lags behind the previous one, or the cluster is new. Only the leader can say which.
         now.1.consistency = Consistency::Default;
         self.latest(now, came).await
     }
 
-    /// The answer as it is now, for a question without a wait.
+    /// The answer as it is now, for a query without a wait.
     pub(crate) async fn current(&self, caller: Caller, ask: Ask) -> Result<Answered, Refusal> {
         self.latest((caller, ask), self.waits.next()).await
     }
@@ -76,7 +76,7 @@ impl Client {
     }
 }
 
-/// Whether the answer to a question sent at `sent` is valid for a caller that arrived at `came`.
+/// Whether the answer to a query sent at `sent` is valid for a caller that arrived at `came`.
 fn counts((_, ask): &Key, sent: u64, came: u64) -> bool {
     sent > came || matches!(ask.consistency, Consistency::Stale(_))
 }

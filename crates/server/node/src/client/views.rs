@@ -10,7 +10,7 @@ use std::sync::atomic::{AtomicBool, AtomicU64, Ordering};
 use std::sync::{Arc, Mutex, PoisonError};
 
 use arc_swap::ArcSwap;
-use quorate_protocol::{Answer, FilterText, HealthQuestion, Indexed, NodeMeta, Question, Rights, Tags};
+use quorate_protocol::{Answer, FilterText, HealthQuery, Indexed, NodeMeta, Permissions, Query, Tags};
 use quorate_state::{Changes, Index, Record, State, Topic, fold};
 use tokio::sync::Notify;
 
@@ -44,11 +44,11 @@ impl Subject {
         Self::Node(fold(name).into())
     }
 
-    /// The questions whose answers fully describe the subject.
-    pub(crate) fn questions(&self) -> Vec<Question> {
+    /// The queries whose answers fully describe the subject.
+    pub(crate) fn queries(&self) -> Vec<Query> {
         let filter = FilterText::default();
         match self {
-            Self::Service(service) => vec![Question::Health(Box::new(HealthQuestion {
+            Self::Service(service) => vec![Query::Health(Box::new(HealthQuery {
                 service: (**service).into(),
                 tags: Tags::default(),
                 only_passing: false,
@@ -56,8 +56,8 @@ impl Subject {
                 meta: NodeMeta::default(),
                 filter,
             }))],
-            Self::Node(node) => vec![Question::NodeServices { node: (**node).into(), filter }],
-            Self::Address(address) => vec![Question::NodesAt(*address), Question::InstancesAt(*address)],
+            Self::Node(node) => vec![Query::NodeServices { node: (**node).into(), filter }],
+            Self::Address(address) => vec![Query::NodesAt(*address), Query::InstancesAt(*address)],
         }
     }
 
@@ -76,19 +76,21 @@ impl Subject {
     }
 }
 
-/// A subject as a caller may see it. Servers screen what they send, so each caller has views of its own, and new ones
-/// when its rights change.
+/// A subject as a caller may see it. Servers filter what they send, so each caller has views of its own, and new ones
+/// when its permissions change.
 #[derive(Clone, Debug, PartialEq, Eq, Hash)]
-pub(crate) struct Sight {
-    pub(crate) rights: Rights,
+pub(crate) struct ViewKey {
+    pub(crate) permissions: Permissions,
     pub(crate) subject: Subject,
 }
 
-impl Sight {
-    /// The view needed to answer a question, if a view can answer it.
-    pub(crate) fn of(rights: &Rights, question: &Question) -> Option<Self> {
-        match question {
-            Question::Health(it) => Some(Self { rights: rights.clone(), subject: Subject::service(&it.service) }),
+impl ViewKey {
+    /// The view needed to answer a query, if a view can answer it.
+    pub(crate) fn of(permissions: &Permissions, query: &Query) -> Option<Self> {
+        match query {
+            Query::Health(it) => {
+                Some(Self { permissions: permissions.clone(), subject: Subject::service(&it.service) })
+            }
             _ => None,
         }
     }
@@ -102,7 +104,7 @@ pub(crate) struct Part {
     pub(crate) index: Index,
     /// Whether the servers reported that they left something out.
     pub(crate) is_filtered: bool,
-    /// Differs between all parts. Those for different rights may have the same index.
+    /// Differs between all parts. Those for different permissions may have the same index.
     pub(crate) edition: u64,
     entries: usize,
 }
@@ -191,7 +193,7 @@ impl Clone for View {
 /// All views at one moment.
 #[derive(Clone, Default)]
 pub(crate) struct Known {
-    views: HashMap<Sight, View>,
+    views: HashMap<ViewKey, View>,
     entries: usize,
     /// The largest index so far.
     pub(crate) index: Index,
@@ -199,8 +201,8 @@ pub(crate) struct Known {
 
 impl Known {
     /// What is known about a subject.
-    pub(crate) fn get(&self, sight: &Sight) -> Option<&Arc<Part>> {
-        let view = self.views.get(sight)?;
+    pub(crate) fn get(&self, view_key: &ViewKey) -> Option<&Arc<Part>> {
+        let view = self.views.get(view_key)?;
         // Writing every time would contend with readers on other cores.
         if !view.used.is_recent.load(Ordering::Relaxed) {
             view.used.is_recent.store(true, Ordering::Relaxed);
@@ -208,8 +210,8 @@ impl Known {
         Some(&view.part)
     }
 
-    fn remove(&mut self, sight: &Sight) {
-        if let Some(view) = self.views.remove(sight) {
+    fn remove(&mut self, view_key: &ViewKey) {
+        if let Some(view) = self.views.remove(view_key) {
             self.entries -= view.part.entries;
             view.used.over.notify_one();
         }
@@ -224,7 +226,7 @@ impl Known {
         while !has_room(self) {
             let is_idle = |view: &View| !view.part.exists() || !view.used.is_recent.load(Ordering::Relaxed);
             let idle = self.views.iter().filter(|_| part.exists()).find(|(_, view)| is_idle(view));
-            let Some(idle) = idle.map(|(sight, _)| sight.clone()) else { return false };
+            let Some(idle) = idle.map(|(view_key, _)| view_key.clone()) else { return false };
             self.remove(&idle);
         }
         true
@@ -246,52 +248,52 @@ impl Views {
     }
 
     /// What is known about a subject.
-    pub(crate) fn get(&self, sight: &Sight) -> Option<Arc<Part>> {
-        self.known.load().get(sight).cloned()
+    pub(crate) fn get(&self, view_key: &ViewKey) -> Option<Arc<Part>> {
+        self.known.load().get(view_key).cloned()
     }
 
     /// Adds a view, if there is room for it and it is new. A caller that gets a `Use` back must keep the view current.
-    pub(crate) fn add(&self, sight: &Sight, part: Arc<Part>, watches: &WatchTable) -> Option<Arc<Use>> {
-        self.change(sight, watches, |known| {
-            if known.views.contains_key(sight) || !known.make_room(&part) {
+    pub(crate) fn add(&self, view_key: &ViewKey, part: Arc<Part>, watches: &WatchTable) -> Option<Arc<Use>> {
+        self.change(view_key, watches, |known| {
+            if known.views.contains_key(view_key) || !known.make_room(&part) {
                 return None;
             }
             let used = Arc::new(Use { is_recent: true.into(), over: Notify::new() });
-            known.insert(sight, View { part, used: used.clone() });
+            known.insert(view_key, View { part, used: used.clone() });
             Some(used)
         })
     }
 
     /// Replaces a view with a newer one. Returns whether it is still wanted and still fits.
-    pub(crate) fn replace(&self, sight: &Sight, part: Arc<Part>, watches: &WatchTable) -> bool {
-        self.change(sight, watches, |known| {
-            let used = known.views.get(sight)?.used.clone();
-            known.entries -= known.views.remove(sight)?.part.entries;
-            known.make_room(&part).then(|| known.insert(sight, View { part, used }))
+    pub(crate) fn replace(&self, view_key: &ViewKey, part: Arc<Part>, watches: &WatchTable) -> bool {
+        self.change(view_key, watches, |known| {
+            let used = known.views.get(view_key)?.used.clone();
+            known.entries -= known.views.remove(view_key)?.part.entries;
+            known.make_room(&part).then(|| known.insert(view_key, View { part, used }))
         })
         .is_some()
     }
 
     /// Forgets a view.
-    pub(crate) fn forget(&self, sight: &Sight, watches: &WatchTable) {
-        self.change(sight, watches, |known| known.remove(sight));
+    pub(crate) fn forget(&self, view_key: &ViewKey, watches: &WatchTable) {
+        self.change(view_key, watches, |known| known.remove(view_key));
     }
 
     /// Changes the view of a subject, and wakes its watchers.
-    fn change<T>(&self, sight: &Sight, watches: &WatchTable, change: impl FnOnce(&mut Known) -> T) -> T {
+    fn change<T>(&self, view_key: &ViewKey, watches: &WatchTable, change: impl FnOnce(&mut Known) -> T) -> T {
         let _changing = self.changing.lock().unwrap_or_else(PoisonError::into_inner);
         let mut known = Known::clone(&self.known.load());
         let result = change(&mut known);
-        watches.publish(&Changes::of(sight.subject.topics()), || self.known.store(Arc::new(known)));
+        watches.publish(&Changes::of(view_key.subject.topics()), || self.known.store(Arc::new(known)));
         result
     }
 }
 
 impl Known {
-    fn insert(&mut self, sight: &Sight, view: View) {
+    fn insert(&mut self, view_key: &ViewKey, view: View) {
         self.entries += view.part.entries;
         self.index = self.index.max(view.part.index);
-        self.views.insert(sight.clone(), view);
+        self.views.insert(view_key.clone(), view);
     }
 }
 
@@ -304,7 +306,7 @@ mod tests {
         let (views, watches, web) = (
             Views::default(),
             WatchTable::new(1),
-            Sight { rights: Rights::all(Default::default()), subject: Subject::service("web") },
+            ViewKey { permissions: Permissions::all(Default::default()), subject: Subject::service("web") },
         );
         let part =
             |entries| Arc::new(Part { state: Arc::default(), index: 1, is_filtered: false, edition: 1, entries });

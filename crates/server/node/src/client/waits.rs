@@ -13,29 +13,29 @@ use futures_util::future::{BoxFuture, Shared, WeakShared};
 use quorate_protocol::{Answered, Ask, Caller, Refusal};
 use tokio::sync::watch;
 
-/// The caller and its question. Waits are equal if they wait for the same change.
+/// The caller and its query. Waits are equal if they wait for the same change.
 pub(crate) type Key = (Caller, Ask);
 
-/// The answer to a question, shared by all its waiters.
+/// The answer to a query, shared by all its waiters.
 pub(crate) type Answer = Shared<BoxFuture<'static, Result<Answered, Refusal>>>;
 
-/// The questions in flight to a server. Each has at least one local waiter.
+/// The queries in flight to a server. Each has at least one local waiter.
 #[derive(Default)]
 pub(crate) struct Waits {
     sent: Arc<Mutex<HashMap<Key, Sent>>>,
-    /// A sequence number shared by sent questions and arriving callers, which orders them.
+    /// A sequence number shared by sent queries and arriving callers, which orders them.
     last: AtomicU64,
     /// Signals that all waits must end.
     ends: watch::Sender<()>,
 }
 
-/// A question in flight to a server.
+/// A query in flight to a server.
 struct Sent {
     number: u64,
     answer: WeakShared<BoxFuture<'static, Result<Answered, Refusal>>>,
 }
 
-/// Removes a question from the table when it was answered, or when nobody waits for it any more.
+/// Removes a query from the table when it was answered, or when nobody waits for it any more.
 struct Listed {
     table: Arc<Mutex<HashMap<Key, Sent>>>,
     key: Key,
@@ -45,7 +45,7 @@ struct Listed {
 impl Drop for Listed {
     fn drop(&mut self) {
         let mut table = lock(&self.table);
-        // By now the same question may have been sent again.
+        // By now the same query may have been sent again.
         if table.get(&self.key).is_some_and(|sent| sent.number == self.number) {
             table.remove(&self.key);
         }
@@ -73,7 +73,7 @@ impl Waits {
         self.last.fetch_add(1, Ordering::Relaxed)
     }
 
-    /// The answer to a question, which `send` sends unless it is already in flight. Also returns the question's number.
+    /// The answer to a query, which `send` sends unless it is already in flight. Also returns the query's number.
     pub(crate) fn join(
         &self,
         key: &Key,

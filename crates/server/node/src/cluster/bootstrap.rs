@@ -11,7 +11,7 @@ use tokio::time::Instant;
 use tracing::{error, info, warn};
 use uuid::Uuid;
 
-use super::connections::{FOUND, Ways};
+use super::connections::{BOOTSTRAP, Connections};
 use super::formation::{Agreement, Founders, Prospect, is_founder, prospect, salted};
 use super::identity::ClusterId;
 use crate::config::Config;
@@ -29,7 +29,7 @@ const FIRST_LOG_TIMEOUT: Duration = Duration::from_secs(2);
 const LOOK: Duration = Duration::from_millis(50);
 
 /// A new server's part in forming a cluster.
-pub(super) struct Founding {
+pub(super) struct Bootstrap {
     own: Uuid,
     /// Whether this server would have the same id after the loss of its disk.
     is_id_fixed: bool,
@@ -38,7 +38,7 @@ pub(super) struct Founding {
     has_formed: AtomicBool,
 }
 
-impl Founding {
+impl Bootstrap {
     pub(super) fn new(config: &Config, cluster: Arc<ClusterId>) -> Self {
         let is_id_fixed = config.consensus.as_ref().is_some_and(|consensus| consensus.is_id_fixed);
         Self { own: config.id, is_id_fixed, cluster, agreement: Mutex::default(), has_formed: AtomicBool::new(false) }
@@ -60,8 +60,8 @@ impl Founding {
     }
 
     /// Forms a cluster with the others as soon as there are enough. Ends when this server belongs to one.
-    pub(super) async fn run(self: Arc<Self>, node: Arc<LocalServer>, gossip: Gossip, ways: Arc<Ways>) {
-        let mut servers = ways.servers.clone();
+    pub(super) async fn run(self: Arc<Self>, node: Arc<LocalServer>, gossip: Gossip, connections: Arc<Connections>) {
+        let mut servers = connections.servers.clone();
         let mut cluster = self.cluster.watch();
         let mut reported = None;
         while self.is_pending(&node) {
@@ -74,7 +74,7 @@ impl Founding {
                 reported = Some(prospect.clone());
             }
             if let Some(Prospect::Form(founders)) = prospect
-                && !self.form(&node, &ways, &founders).await
+                && !self.form(&node, &connections, &founders).await
             {
                 tokio::time::sleep(RETRY).await;
                 continue;
@@ -88,11 +88,11 @@ impl Founding {
 
     /// Forms a cluster with these founders, if all agree. Returns false if the caller should retry after a pause rather
     /// than wait for a change.
-    async fn form(&self, node: &LocalServer, ways: &Ways, founders: &Founders) -> bool {
+    async fn form(&self, node: &LocalServer, connections: &Connections, founders: &Founders) -> bool {
         let ids = founders.ids();
         let Some(first) = founders.first().filter(|_| self.agree(node, &ids)) else { return false };
         let others = founders.to_ask().filter(|server| server.id != self.own);
-        let answers = futures_util::future::join_all(others.map(|server| ask(ways, server, &ids))).await;
+        let answers = futures_util::future::join_all(others.map(|server| ask(connections, server, &ids))).await;
         if !answers.into_iter().all(|agrees| agrees) {
             return false;
         }
@@ -108,7 +108,7 @@ impl Founding {
             Some(begun) if is_founder(first, begun) => begun,
             // No other server was consulted, so a cluster that this server founded earlier may still be running without
             // it.
-            _ if self.is_id_fixed && ids.len() == 1 => salted(first, ways.host.random.uuid()),
+            _ if self.is_id_fixed && ids.len() == 1 => salted(first, connections.host.random.uuid()),
             _ => first,
         };
         if let Err(problem) = self.cluster.join(id).await {
@@ -130,10 +130,10 @@ impl Founding {
 }
 
 /// Whether a server agrees to these founders.
-async fn ask(ways: &Ways, server: &Server, founders: &[Uuid]) -> bool {
+async fn ask(connections: &Connections, server: &Server, founders: &[Uuid]) -> bool {
     let request: Bytes = founders.iter().flat_map(|id| id.into_bytes()).collect();
-    let target = ways.target(server.id, &server.address.to_string());
-    match ways.call(target, FOUND, request, ANSWER_TIMEOUT).await {
+    let target = connections.target(server.id, &server.address.to_string());
+    match connections.call(target, BOOTSTRAP, request, ANSWER_TIMEOUT).await {
         Ok(answer) => *answer == [1],
         Err(error) => {
             warn!(server = server.name, %error, "a server needed to bootstrap the cluster is not reachable yet");

@@ -27,7 +27,8 @@ impl Choice {
         // Each client prefers the servers in an order of its own. That spreads the load, and only a few clients move
         // when a server comes or goes. Servers that gossip considers down are tried last: gossip may be wrong, or slow
         // to notice a recovery. If all have failed, each is retried in turn, starting with those known to be reachable:
-        // they may have a leader by now. A server without a cluster comes last: it can only say that there is no leader.
+        // they may have a leader by now. A server without a cluster comes last: it can only say that there is no
+        // leader.
         there.min_by_key(|server| {
             let is_lost = server.presence != Presence::Alive;
             (server.cluster.is_none(), is_lost, avoided.get(&server.id).copied(), preference(client, server.id))

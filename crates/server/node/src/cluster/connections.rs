@@ -25,7 +25,7 @@ pub(super) const REQUEST: u8 = 2;
 /// A request whose answer is an archive, as a stream.
 pub(super) const ARCHIVE: u8 = 3;
 /// New servers agree to form a cluster.
-pub(super) const FOUND: u8 = 4;
+pub(super) const BOOTSTRAP: u8 = 4;
 
 /// How long an overdue server may stay silent before its connection is dropped. Longer than a busy machine's stalls.
 const SILENCE_IN_DOUBT: Duration = Duration::from_secs(1);
@@ -37,7 +37,7 @@ const PIECES_WAITING: usize = 4;
 const URGENT_BYTES_MAX: usize = 64 << 10;
 
 /// This node's routes to the servers.
-pub(super) struct Ways {
+pub(super) struct Connections {
     pub(super) host: Host,
     pub(super) endpoint: Endpoint,
     pub(super) servers: Servers,
@@ -48,7 +48,7 @@ pub(super) struct Ways {
     choice: Choice,
 }
 
-impl Ways {
+impl Connections {
     pub(super) fn new(host: Host, endpoint: Endpoint, servers: Servers, own: NodeId, rpc_timeout: Duration) -> Self {
         Self { host, endpoint, servers, addresses: Addresses::default(), own, rpc_timeout, choice: Choice::default() }
     }
@@ -79,7 +79,7 @@ fn failure(error: &CallError) -> TransportError {
     }
 }
 
-impl Transport for Ways {
+impl Transport for Connections {
     fn call(&self, to: NodeId, member: &Member, rpc: Rpc) -> BoxFuture<'static, Result<RpcReply, TransportError>> {
         #[cfg(feature = "sabotage")]
         if let Some(reply) = crate::sabotage::made_up_reply(&rpc) {
@@ -97,7 +97,7 @@ impl Transport for Ways {
     }
 }
 
-impl Peers for Ways {
+impl Peers for Connections {
     fn reach(&self, to: NodeId, member: &Member) -> BoxFuture<'static, Result<(), TransportError>> {
         let (endpoint, target) = (self.endpoint.clone(), self.target(to, &member.address));
         Box::pin(async move { endpoint.reach(&target).await.map_err(|error| failure(&error)) })

@@ -51,7 +51,7 @@ impl ClusterId {
         let kept = self.host.offload(move || keep(cluster)).await;
         let kept = kept.unwrap_or_else(|| Err(std::io::Error::other("the server is stopping")));
         kept.map_err(|error| format!("this server can't note which cluster it belongs to: {error}"))?;
-        tracing::info!(%cluster, "this server belongs to a cluster now");
+        tracing::info!(%cluster, "joined the cluster");
         self.current.send_replace(Some(cluster));
         Ok(())
     }

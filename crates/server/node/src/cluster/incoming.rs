@@ -9,8 +9,8 @@ use quorate_consensus::wire;
 use quorate_peer::{CallStream, Handler, Peer, Refusal, Registrar, Request, Role};
 use uuid::Uuid;
 
-use super::bootstrap::Founding;
-use super::connections::{ARCHIVE, CONSENSUS, FOUND, REQUEST, with_length};
+use super::bootstrap::Bootstrap;
+use super::connections::{ARCHIVE, BOOTSTRAP, CONSENSUS, REQUEST, with_length};
 use super::identity::ClusterId;
 use super::registrar::Issuer;
 use crate::node::{Asker, Node, serve_archive, serve_bytes};
@@ -22,7 +22,7 @@ pub(super) struct Incoming {
     pub(super) node: Arc<Node>,
     pub(super) server: Arc<Server>,
     pub(super) cluster: Arc<ClusterId>,
-    pub(super) founding: Arc<Founding>,
+    pub(super) bootstrap: Arc<Bootstrap>,
 }
 
 impl Handler for Incoming {
@@ -32,7 +32,7 @@ impl Handler for Incoming {
             match request.kind {
                 CONSENSUS => this.take_part(&request).await,
                 REQUEST => Ok(serve_bytes(&this.node, &request.body, asker(&request.from)).await),
-                FOUND => this.agree(&request),
+                BOOTSTRAP => this.agree(&request),
                 kind => Err(Refusal::Refused(format!(
                     "calls of kind {kind} are unknown here; run one release on all nodes"
                 ))),
@@ -89,7 +89,7 @@ impl Incoming {
             return Err(Refusal::Refused("a list of founders that can't be read".to_owned()));
         }
         let founders: Vec<Uuid> = ids.iter().map(|id| Uuid::from_bytes(*id)).collect();
-        Ok(vec![self.founding.agree(&self.server, &founders).into()].into())
+        Ok(vec![self.bootstrap.agree(&self.server, &founders).into()].into())
     }
 }
 

@@ -13,7 +13,7 @@ use quorate_peer::Target;
 use tokio::time::timeout;
 use tracing::{info, warn};
 
-use super::connections::Ways;
+use super::connections::Connections;
 use crate::members::Server;
 use crate::node::Node;
 
@@ -26,14 +26,14 @@ const EAGER_ROUNDS: u32 = 10;
 const CHECKS_MAX: usize = 16;
 
 /// Checks the claims of gossip, for as long as the node exists.
-pub(super) async fn follow(node: Weak<Node>, ways: Arc<Ways>) {
-    let (mut servers, mut failed_rounds) = (ways.servers.clone(), 0);
+pub(super) async fn follow(node: Weak<Node>, connections: Arc<Connections>) {
+    let (mut servers, mut failed_rounds) = (connections.servers.clone(), 0);
     while let Some(node) = node.upgrade() {
         let claims = servers.borrow_and_update().clone();
-        let open = ways.addresses.review(&node, &claims);
+        let open = connections.addresses.review(&node, &claims);
         let is_server = node.role.is_server();
         drop(node);
-        let checks = futures_util::stream::iter(open).map(|(claim, old)| check(&ways, claim, old));
+        let checks = futures_util::stream::iter(open).map(|(claim, old)| check(&connections, claim, old));
         let refusals: Vec<_> = checks.buffer_unordered(CHECKS_MAX).filter_map(std::future::ready).collect().await;
         failed_rounds = if refusals.is_empty() { 0 } else { failed_rounds + 1 };
         for (claim, reason) in refusals.iter().take(CHECKS_MAX).filter(|_| failed_rounds == EAGER_ROUNDS) {
@@ -51,18 +51,18 @@ pub(super) async fn follow(node: Weak<Node>, ways: Arc<Ways>) {
 }
 
 /// Accepts a claim if it is true. Otherwise returns it, with the reason.
-async fn check(ways: &Ways, claim: Server, old: Member) -> Option<(Server, String)> {
+async fn check(connections: &Connections, claim: Server, old: Member) -> Option<(Server, String)> {
     let (id, new) = (claim.id, claim.raft_member());
-    if id != ways.own {
+    if id != connections.own {
         let target = |member: &Member| Target { id, name: Some(member.name.clone()), address: member.address.clone() };
-        if let Err(error) = ways.endpoint.handshake(&target(&new)).await {
+        if let Err(error) = connections.endpoint.handshake(&target(&new)).await {
             return Some((claim, error.to_string()));
         }
-        if ways.endpoint.handshake(&target(&old)).await.is_ok() {
+        if connections.endpoint.handshake(&target(&old)).await.is_ok() {
             return Some((claim, format!("that server still answers at {}", old.address)));
         }
         info!(server = new.name, %id, address = new.address, "a server has a new name or address");
     }
-    ways.addresses.confirm(id, new);
+    connections.addresses.confirm(id, new);
     None
 }

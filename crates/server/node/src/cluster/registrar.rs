@@ -6,7 +6,7 @@ use std::sync::Arc;
 use bytes::Bytes;
 use futures_util::future::BoxFuture;
 use quorate_peer::Registrar;
-use quorate_protocol::{AuthorityRequest, Body, message};
+use quorate_protocol::{Body, CaRequest, message};
 use rustls::pki_types::CertificateDer;
 
 use crate::ca::x509;
@@ -27,10 +27,10 @@ impl Registrar for Issuer {
             let (request, format) = read.map_err(|refusal| refusal.to_string())?;
             let accepts_tokens = node.ca.issuing.as_ref().is_some_and(|issuing| issuing.accepts_tokens);
             match &request.body {
-                Body::Authority(AuthorityRequest::Sign(_)) if !accepts_tokens => {
+                Body::Ca(CaRequest::Sign(_)) if !accepts_tokens => {
                     return Err("a token is not enough for a certificate here; set auto_encrypt.allow_tls".to_owned());
                 }
-                Body::Authority(AuthorityRequest::Sign(_) | AuthorityRequest::Introduce(..)) => {}
+                Body::Ca(CaRequest::Sign(_) | CaRequest::Introduce(..)) => {}
                 _ => return Err("a node without a certificate can only ask for one".to_owned()),
             }
             let reply = node.serve(request, node.leader_wait().for_others()).await.reply().await;

@@ -8,7 +8,7 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use quorate_base::Host;
-use quorate_consensus::{NodeId, StartError};
+use quorate_consensus::{BoxFuture, NodeId, StartError};
 use quorate_gossip::pool::Candidate;
 use quorate_gossip::{Gossip, Owner};
 use quorate_peer::{Endpoint, Identity, Limits, Role, Tls};
@@ -16,8 +16,8 @@ use quorate_protocol::{Body, Caller, Govern, Refusal, Request};
 use tokio::sync::{mpsc, watch};
 use uuid::Uuid;
 
-use super::bootstrap::Founding;
-use super::connections::Ways;
+use super::bootstrap::Bootstrap;
+use super::connections::Connections;
 use super::identity::{ClusterId, KeepCluster};
 use super::incoming::Incoming;
 use super::{coordinates, elections, moves};
@@ -95,7 +95,17 @@ pub struct Cluster {
 
 /// Starts a node, and then looks for the others. With a configuration for consensus it is a server, otherwise a client
 /// agent.
-pub async fn start(
+pub fn start(
+    config: Config,
+    cluster: ClusterConfig,
+    duties: Vec<Arc<dyn Duty>>,
+    host: &Host,
+) -> BoxFuture<'_, Result<(Handle, Cluster), ClusterError>> {
+    // Boxed, so that it is compiled once, and not in each crate that starts a node.
+    Box::pin(start_member(config, cluster, duties, host))
+}
+
+async fn start_member(
     mut config: Config,
     cluster: ClusterConfig,
     duties: Vec<Arc<dyn Duty>>,
@@ -122,26 +132,30 @@ pub async fn start(
     };
     let endpoint = Endpoint::new(host.clone(), identity, cluster.tls.clone(), &config.metrics);
     let rpc_timeout = config.consensus.as_ref().map_or(Duration::ZERO, |it| Duration::from_millis(it.rpc_timeout_ms));
-    let ways = Arc::new(Ways::new(host.clone(), endpoint.clone(), known, config.id, rpc_timeout));
-    config.peers = Some(ways.clone());
+    let connections = Arc::new(Connections::new(host.clone(), endpoint.clone(), known, config.id, rpc_timeout));
+    config.peers = Some(connections.clone());
     config.gossip = Some(gossip.clone());
-    let founding = Arc::new(Founding::new(&config, id.clone()));
-    let node = Handle::start(config, duties, host.clone(), ways.clone()).await?;
+    let bootstrap = Arc::new(Bootstrap::new(&config, id.clone()));
+    let node = Handle::start(config, duties, host.clone(), connections.clone()).await?;
 
-    host.spawn(moves::follow(Arc::downgrade(&node.0), ways.clone()));
+    host.spawn(moves::follow(Arc::downgrade(&node.0), connections.clone()));
 
     let mut listener = None;
     if let Some(server) = node.0.role.server() {
-        let handler =
-            Incoming { node: node.0.clone(), server: server.clone(), cluster: id.clone(), founding: founding.clone() };
+        let handler = Incoming {
+            node: node.0.clone(),
+            server: server.clone(),
+            cluster: id.clone(),
+            bootstrap: bootstrap.clone(),
+        };
         let listen = endpoint.listen(cluster.bind, cluster.limits, Arc::new(handler));
         listener = Some(listen.map_err(|error| ClusterError::Listen { address: cluster.bind, error })?);
         host.spawn(announce(own, id, gossip.clone(), endpoint));
         let addresses = [&cluster.join[..], &cluster.retry_join.addresses].concat();
-        host.spawn(found(founding, server.clone(), ways.clone(), gossip.clone(), addresses));
+        host.spawn(found(bootstrap, server.clone(), connections.clone(), gossip.clone(), addresses));
         host.spawn(coordinates::write(Arc::downgrade(&node.0), cluster.coordinates.clone()));
-        host.spawn(elections::stay_connected(Arc::downgrade(server), ways.clone()));
-        host.spawn(elections::watch_leaders(server.clone(), ways));
+        host.spawn(elections::stay_connected(Arc::downgrade(server), connections.clone()));
+        host.spawn(elections::watch_leaders(server.clone(), connections));
     }
     if cluster.coordinates.is_enabled {
         host.spawn(coordinates::report(Arc::downgrade(&node.0), cluster.coordinates));
@@ -151,13 +165,19 @@ pub async fn start(
 }
 
 /// Takes part in forming a cluster, after first contacting nodes that may already belong to one.
-async fn found(founding: Arc<Founding>, server: Arc<Server>, ways: Arc<Ways>, gossip: Gossip, addresses: Vec<String>) {
+async fn found(
+    bootstrap: Arc<Bootstrap>,
+    server: Arc<Server>,
+    connections: Arc<Connections>,
+    gossip: Gossip,
+    addresses: Vec<String>,
+) {
     if !addresses.is_empty() {
-        let look = join_once(&ways.host, &gossip, &addresses);
+        let look = join_once(&connections.host, &gossip, &addresses);
         // Nodes that don't respond in time are treated as absent.
         let _ = tokio::time::timeout(FIRST_LOOK, look).await;
     }
-    founding.run(server, gossip, ways).await;
+    bootstrap.run(server, gossip, connections).await;
 }
 
 fn own(config: &Config, cluster: &ClusterConfig) -> Own {

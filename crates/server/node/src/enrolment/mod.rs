@@ -15,7 +15,7 @@ use std::time::Duration;
 
 use quorate_base::Host;
 use quorate_peer::{OwnCertificate, Tls};
-use quorate_protocol::{Applicant, AuthorityRequest, Body, Caller, CertificateNames, Grant, Reply, Request, message};
+use quorate_protocol::{Applicant, Body, CaRequest, Caller, CertificateNames, Grant, Reply, Request, message};
 use quorate_state::{Format, Secret};
 use tokio::time::{Instant, sleep};
 use tracing::{info, warn};
@@ -145,7 +145,7 @@ impl Enrolment {
     /// Asks with the current certificate, and if that fails, without.
     async fn renew(&self, applicant: Applicant, node: &Handle) -> Result<Grant, String> {
         let agent = node.agent_caller();
-        let request = self.request(AuthorityRequest::Sign(applicant.clone()), &agent);
+        let request = self.request(CaRequest::Sign(applicant.clone()), &agent);
         let refusal = match node.serve(request).await.reply().await {
             Ok(reply) => return grant(reply),
             Err(refusal) => refusal,
@@ -161,7 +161,7 @@ impl Enrolment {
     /// Asks without a certificate, at one address after the other.
     async fn enrol(&self, applicant: Applicant, agent: &Caller, addresses: &[String]) -> Result<Grant, String> {
         let request = match &self.credential {
-            Credential::AgentToken => self.request(AuthorityRequest::Sign(applicant), agent),
+            Credential::AgentToken => self.request(CaRequest::Sign(applicant), agent),
             Credential::IntroToken(token) => self.introduction(applicant, token.clone()),
             Credential::IntroTokenFile(path) => {
                 let token = files::read(&*self.host.disk, path).and_then(|it| it.ok_or(io::ErrorKind::NotFound.into()));
@@ -184,15 +184,16 @@ impl Enrolment {
     }
 
     fn introduction(&self, applicant: Applicant, intro_token: Secret) -> Request {
-        self.request(AuthorityRequest::Introduce(applicant, intro_token), &Caller::anonymous())
+        self.request(CaRequest::Introduce(applicant, intro_token), &Caller::anonymous())
     }
 
-    fn request(&self, request: AuthorityRequest, caller: &Caller) -> Request {
+    fn request(&self, request: CaRequest, caller: &Caller) -> Request {
         let datacenter = self.datacenter.as_str().into();
-        Request { datacenter, caller: caller.clone(), ..Request::local(Body::Authority(request)) }
+        Request { datacenter, caller: caller.clone(), ..Request::local(Body::Ca(request)) }
     }
 
-    /// Presents a key and its certificate from now on. Returns when it is valid, and whether it has the right names.
+    /// Presents a key and its certificate from now on. Returns when it is valid, and whether it has the permission
+    /// names.
     fn present(&self, own: &Secret) -> Result<(x509::Validity, bool), String> {
         let certificate = x509::decode(&own.exposed).ok_or("there is no certificate")?;
         let inspected = x509::inspect(&certificate, &self.names).ok_or("the certificate is malformed")?;

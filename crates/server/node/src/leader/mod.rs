@@ -1,5 +1,5 @@
-//! What only the leader does: its `duties`, changes to the servers that operators ask for (`govern`), and messages to the
-//! failover `controller`.
+//! What only the leader does: its `duties`, changes to the servers that operators ask for (`govern`), and messages to
+//! the failover `controller`.
 
 mod controller;
 mod duties;

@@ -4,6 +4,7 @@ mod encoded;
 
 use std::sync::Arc;
 
+use quorate_consensus::BoxFuture;
 use quorate_protocol::{
     Archive, Ask, Body, Caller, Consistency, ReadError, Refusal, Reply, Request, Served, Status, StatusFreshness,
 };
@@ -42,7 +43,12 @@ pub(crate) struct Node {
 
 impl Node {
     /// Answers a request, here or by forwarding it.
-    pub(crate) async fn serve(self: &Arc<Self>, request: Request, wait: LeaderWait) -> Served {
+    #[inline(never)]
+    pub(crate) fn serve<'a>(self: &'a Arc<Self>, request: Request, wait: LeaderWait) -> BoxFuture<'a, Served> {
+        Box::pin(self.serve_or_forward(request, wait))
+    }
+
+    async fn serve_or_forward(self: &Arc<Self>, request: Request, wait: LeaderWait) -> Served {
         let served = self.serve_here(&request, wait).await;
         let Served::Now(Err(refusal)) = served else { return served };
         let router = self.role.router();
@@ -64,16 +70,29 @@ impl Node {
             Body::Ask(ask) => self.reads.ask(request, ask, wait).await,
             Body::Events(ask) => Box::pin(self.pool.ask_events(request, ask, wait)).await,
             // Boxed, because a write's future is much larger than a read's.
-            body => Served::Now(Box::pin(self.serve_now(&request.caller, body, wait)).await),
+            body => Served::Now(self.boxed_serve_now(&request.caller, body, wait).await),
         }
+    }
+
+    /// A function of its own, so that there is one copy of that future's code.
+    #[inline(never)]
+    fn boxed_serve_now<'a>(
+        &'a self,
+        caller: &'a Caller,
+        body: &'a Body,
+        wait: LeaderWait,
+    ) -> BoxFuture<'a, Result<Reply, Refusal>> {
+        Box::pin(self.serve_now(caller, body, wait))
     }
 
     /// Answers requests that never wait for a change.
     async fn serve_now(&self, caller: &Caller, body: &Body, wait: LeaderWait) -> Result<Reply, Refusal> {
-        let rights = self.acl.admit(caller, body, wait).await?;
+        let permissions = self.acl.admit(caller, body, wait).await?;
         Ok(match body {
-            Body::Propose(proposal) => Reply::Written(self.writes.propose(&rights, proposal, wait).await?),
-            Body::Txn(txn) => Reply::Txn(self.writes.transact(&rights, txn, wait).await?.screened(&rights)),
+            Body::Propose(proposal) => Reply::Written(self.writes.propose(&permissions, proposal, wait).await?),
+            Body::Txn(txn) => {
+                Reply::Txn(self.writes.transact(&permissions, txn, wait).await?.acl_filtered(&permissions))
+            }
             Body::RenewSession(id) => Reply::Session(self.writes.renew(*id, wait).await?),
             Body::Fire(event) => self.pool.fire(event).await.map(|()| Reply::Done)?,
             Body::Save(consistency) => {
@@ -91,8 +110,8 @@ impl Node {
                 Reply::Counts(self.reads.counts().await?)
             }
             Body::Datacenters => Reply::Datacenters(vec![self.local.datacenter().into()]),
-            Body::Position(consistency) => {
-                Reply::Position(self.role.server().ok_or(ReadError::NoLeader)?.own_read_index(*consistency).await?)
+            Body::ReadIndex(consistency) => {
+                Reply::ReadIndex(self.role.server().ok_or(ReadError::NoLeader)?.own_read_index(*consistency).await?)
             }
             Body::Govern(change) => self.leader.govern(change, wait).await.map(|()| Reply::Done)?,
             Body::Servers => Reply::Servers(self.leader.ask_servers_health(wait).await?),
@@ -101,11 +120,11 @@ impl Node {
                 self.pool.reports.add(report.clone());
                 Reply::Done
             }
-            Body::Explain(name, consistency) => self.reads.explain(&rights, name, *consistency, wait).await?,
+            Body::Explain(name, consistency) => self.reads.explain(&permissions, name, *consistency, wait).await?,
             Body::Execute(execute, consistency) => self.reads.execute(caller, execute, *consistency, wait).await?,
-            Body::Pool(request) => Reply::Pool(self.pool.ask(&rights, request).await?),
-            Body::Authority(request) => Box::pin(self.ca.ask(request, wait)).await?,
-            Body::Acl(request) => Reply::Acl(self.acl_writer.change(&rights, request.clone(), wait).await?),
+            Body::Pool(request) => Reply::Pool(self.pool.ask(&permissions, request).await?),
+            Body::Ca(request) => Box::pin(self.ca.ask(request, wait)).await?,
+            Body::Acl(request) => Reply::Acl(self.acl_writer.change(&permissions, request.clone(), wait).await?),
             Body::Login(login) => Box::pin(self.acl_writer.log_in(login, wait)).await?,
             Body::Logout => self.acl_writer.log_out(caller, wait).await?,
             Body::Control(message) => Reply::Control(self.leader.control(message.clone(), wait).await?),

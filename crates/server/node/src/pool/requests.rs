@@ -4,7 +4,7 @@ use quorate_gossip::Gossip;
 use quorate_gossip::keyring::Key;
 use quorate_gossip::pool::UnknownMember;
 use quorate_protocol::tags::Member;
-use quorate_protocol::{KeyRequest, PoolReply, PoolRequest, PoolStatistics, Presence, Refusal, Rights, Screen};
+use quorate_protocol::{AclFilter, KeyRequest, Permissions, PoolReply, PoolRequest, PoolStatistics, Presence, Refusal};
 
 use super::Pool;
 use super::joining::{join_once, list as list_problems};
@@ -19,16 +19,18 @@ impl Pool {
         self.gossip.as_ref().map_or(1, |gossip| gossip.members().iter().filter(|member| !member.is_gone()).count())
     }
 
-    pub(crate) async fn ask(&self, rights: &Rights, request: &PoolRequest) -> Result<PoolReply, Refusal> {
+    pub(crate) async fn ask(&self, permissions: &Permissions, request: &PoolRequest) -> Result<PoolReply, Refusal> {
         let gossip = self.gossip.as_ref().ok_or_else(Refusal::no_pool)?;
         match request {
             PoolRequest::Members => {
                 let members = gossip.members();
                 let is_long = members.len() > MEMBERS_AT_ONCE;
-                let rights = rights.clone();
-                self.workers.run_if_long(is_long, move || screened(&rights, members.iter().map(Member::from))).await
+                let permissions = permissions.clone();
+                self.workers
+                    .run_if_long(is_long, move || acl_filtered(&permissions, members.iter().map(Member::from)))
+                    .await
             }
-            PoolRequest::Member(name) => Ok(screened(rights, gossip.member(name).iter().map(Member::from))),
+            PoolRequest::Member(name) => Ok(acl_filtered(permissions, gossip.member(name).iter().map(Member::from))),
             PoolRequest::Statistics => Ok(PoolReply::Statistics(Box::new(statistics(gossip)))),
             PoolRequest::Join(addresses) => {
                 let answered = join_once(&self.local.host, gossip, addresses).await.answered();
@@ -44,10 +46,10 @@ impl Pool {
     }
 }
 
-fn screened(rights: &Rights, members: impl Iterator<Item = Member>) -> PoolReply {
-    let screen = Screen::new(rights);
-    let members = members.filter(|member| screen.node(&member.name)).collect();
-    PoolReply::Members(members, screen.is_filtered())
+fn acl_filtered(permissions: &Permissions, members: impl Iterator<Item = Member>) -> PoolReply {
+    let acl_filter = AclFilter::new(permissions);
+    let members = members.filter(|member| acl_filter.node(&member.name)).collect();
+    PoolReply::Members(members, acl_filter.is_filtered())
 }
 
 async fn ask_about_keys(gossip: &Gossip, request: &KeyRequest, relay_factor: u8) -> Result<PoolReply, Refusal> {

@@ -11,7 +11,7 @@ use super::asked::Asked;
 use crate::generations::Generations;
 use crate::store::watch::Watch;
 
-/// An answer's overhead beyond its question and its entries: the watch and the table slot.
+/// An answer's overhead beyond its query and its entries: the watch and the table slot.
 const ANSWER_BYTES: usize = 512;
 
 /// The table of cached answers.
@@ -32,7 +32,7 @@ impl AnswerCache {
         self.0.lock().unwrap_or_else(PoisonError::into_inner)
     }
 
-    /// The cached answer to a question, if nothing has touched it.
+    /// The cached answer to a query, if nothing has touched it.
     pub(crate) fn get(&self, asked: &Asked) -> Option<Arc<Indexed>> {
         let mut answers = self.lock();
         let entry = answers.get(asked)?;
@@ -51,11 +51,11 @@ impl AnswerCache {
     pub(crate) fn keep(&self, asked: Asked, answer: Arc<Indexed>, watch: Watch) -> bool {
         let weight = ANSWER_BYTES + asked.weight_bytes() + answer.weight_bytes();
         let mut answers = self.lock();
-        let is_kept = answers.takes(weight) && watch.is_quiet();
-        if is_kept {
+        let is_cached = answers.takes(weight) && watch.is_quiet();
+        if is_cached {
             answers.insert(asked, Entry { answer, watch }, weight);
         }
-        is_kept
+        is_cached
     }
 }
 
@@ -65,11 +65,11 @@ mod tests {
 
     use super::*;
     use crate::store::watch::WatchTable;
-    use quorate_protocol::{Answer, Question};
-    use quorate_protocol::{Caller, Rights};
+    use quorate_protocol::{Answer, Query};
+    use quorate_protocol::{Caller, Permissions};
 
     fn asked(prefix: &str) -> Asked {
-        Asked { rights: Rights::all(Caller::anonymous()), question: Question::Keys(prefix.into()) }
+        Asked { permissions: Permissions::all(Caller::anonymous()), query: Query::Keys(prefix.into()) }
     }
 
     fn answer() -> Arc<Indexed> {
@@ -86,7 +86,7 @@ mod tests {
         keep("a/");
         keep("b/");
         assert!(kept.get(&asked("a/")).is_some() && kept.get(&asked("b/")).is_some());
-        let token = Asked { rights: Rights::all(Caller::with_token("secret")), ..asked("a/") };
+        let token = Asked { permissions: Permissions::all(Caller::with_token("secret")), ..asked("a/") };
         assert!(kept.get(&token).is_none(), "callers never share answers");
         table.publish(&Changes::of([Topic::Key("a/1".into())]), || {
             assert!(kept.get(&asked("b/")).is_none(), "it is not known yet what the change touches");
@@ -120,7 +120,7 @@ mod tests {
     }
 
     #[test]
-    fn long_questions_count_with_their_size() {
+    fn long_queries_count_with_their_size() {
         const BYTES_MAX: usize = 1 << 20;
         let (table, kept) = (WatchTable::new(10_000), AnswerCache::new(BYTES_MAX));
         let prefix = "x".repeat(64 << 10);

@@ -1,29 +1,29 @@
-//! Evaluates questions on the node's state: cheap ones inline, expensive ones on another thread with limited
+//! Evaluates queries on the node's state: cheap ones inline, expensive ones on another thread with limited
 //! concurrency.
 
 use std::sync::Arc;
 
-use quorate_protocol::{Answer, Caller, Indexed, Refusal, Rights};
+use quorate_protocol::{Answer, Caller, Indexed, Permissions, Refusal};
 use quorate_state::Index;
 
 use super::Reads;
 use super::asked::{Asked, Evaluated};
-use crate::client::{Part, Sight};
+use crate::client::{Part, ViewKey};
 
-/// Prepares a question for evaluation. If its filter has patterns, it is compiled on another thread when its turn
+/// Prepares a query for evaluation. If its filter has patterns, it is compiled on another thread when its turn
 /// comes: that takes up to about 10 ms, and a client may send many.
 pub(crate) async fn ready(node: &Reads, asked: Asked) -> Result<Evaluated, Refusal> {
-    node.workers.run_if_long(asked.question.has_patterns(), move || Evaluated::new(asked)).await?
+    node.workers.run_if_long(asked.query.has_patterns(), move || Evaluated::new(asked)).await?
 }
 
 /// The answer on the current state, with the index of that state. If it takes a long time, it is computed on another
-/// thread when its turn comes.
+/// thread once it has a permit.
 pub(crate) async fn answer(node: &Arc<Reads>, evaluated: &Evaluated) -> Result<(Index, Arc<Indexed>), Refusal> {
     node.workers.run_if_long(is_long(node, evaluated), on_state(node, evaluated)).await?
 }
 
-/// The same for parked questions, with the answer ready to be compared with the last one. This runs for each change to
-/// what they watch, and the number of parked questions is already limited.
+/// The same for parked queries, with the answer ready to be compared with the last one. This runs for each change to
+/// what they watch, and the number of parked queries is already limited.
 pub(crate) async fn next_answer(node: &Arc<Reads>, evaluated: &Evaluated) -> Result<(Index, Arc<Indexed>), Refusal> {
     let find = on_state(node, evaluated);
     if is_long(node, evaluated) {
@@ -47,9 +47,9 @@ pub(crate) async fn prepare_to_compare(node: &Reads, answer: &Arc<Indexed>) {
     }
 }
 
-/// The part of the state on which a client agent answers a question.
+/// The part of the state on which a client agent answers a query.
 fn part_for(node: &Reads, asked: &Asked) -> Option<Arc<Part>> {
-    node.role.client()?.views.get(&Sight::of(&asked.rights, &asked.question)?)
+    node.role.client()?.views.get(&ViewKey::of(&asked.permissions, &asked.query)?)
 }
 
 fn is_long(node: &Reads, evaluated: &Evaluated) -> bool {
@@ -65,12 +65,13 @@ fn on_state(
     evaluated: &Evaluated,
 ) -> impl FnOnce() -> Result<(Index, Arc<Indexed>), Refusal> + Send + use<> {
     let part = part_for(node, &evaluated.asked);
-    // A server has screened the part already, by rights that may be newer than those known here.
-    let rights = if part.is_some() { Rights::all(Caller::anonymous()) } else { evaluated.asked.rights.clone() };
+    // A server has filtered the part already, by permissions that may be newer than those known here.
+    let permissions =
+        if part.is_some() { Permissions::all(Caller::anonymous()) } else { evaluated.asked.permissions.clone() };
     let (node, evaluator) = (node.clone(), evaluated.evaluator.clone());
     move || {
         let state = part.as_ref().map_or_else(|| node.store.snapshot(), |part| part.state.clone());
-        let answer = evaluator.evaluate(&state, node.local.datacenter(), &rights);
+        let answer = evaluator.evaluate(&state, node.local.datacenter(), &permissions);
         let mut answer = answer.map_err(|error| Refusal::TooCostly(error.to_string()))?;
         answer.is_filtered |= part.is_some_and(|part| part.is_filtered);
         if let Answer::Autopilot(config @ None) = &mut answer.answer {

@@ -1,8 +1,8 @@
-//! Reads: answers questions on the published state, or on a client agent's views.
+//! Reads: answers queries on the published state, or on a client agent's views.
 //!
-//! The checks, in order: whether the state is fresh enough, then the caller's rights. An answer comes from the `cache`,
-//! or from an `evaluation`. A question that waits is parked by [`blocking`]; the entire cost of the wait is in its
-//! [`Waiting`] and in the parked question.
+//! The checks, in order: whether the state is fresh enough, then the caller's permissions. An answer comes from the
+//! `cache`, or from an `evaluation`. A query that waits is parked by [`blocking`]; the entire cost of the wait is in
+//! its [`Waiting`] and in the parked query.
 
 mod asked;
 mod blocking;
@@ -16,7 +16,7 @@ mod view;
 use std::sync::Arc;
 
 use quorate_protocol::{
-    Answered, Ask, Body, Caller, Consistency, Counts, Freshness, Indexed, Question, ReadError, Refusal, Reply, Request,
+    Answered, Ask, Body, Caller, Consistency, Counts, Freshness, Indexed, Query, ReadError, Refusal, Reply, Request,
     Served, Waiting,
 };
 use quorate_state::{Autopilot, Index};
@@ -62,7 +62,7 @@ impl Reads {
         Self { local, store, workers, role, acl, parked, cache, templates: Templates::default(), autopilot }
     }
 
-    /// Answers a question here, or refuses and names the node to ask.
+    /// Answers a query here, or refuses and names the node to ask.
     pub(crate) async fn ask(self: &Arc<Self>, request: &Request, ask: &Ask, wait: LeaderWait) -> Served {
         match (&self.role, &ask.near) {
             (Role::Server(_), None) => self.ask_unsorted(request, ask, wait).await,
@@ -72,7 +72,7 @@ impl Reads {
         }
     }
 
-    /// The same for a question that came back, because this server has become the leader.
+    /// The same for a query that came back, because this server has become the leader.
     fn ask_again(self: Arc<Self>, request: Request, wait: LeaderWait) -> Waiting {
         Box::pin(async move {
             let Body::Ask(ask) = &request.body else { return Err(Refusal::stopping()) };
@@ -81,12 +81,12 @@ impl Reads {
     }
 
     async fn ask_unsorted(self: &Arc<Self>, request: &Request, ask: &Ask, leader_wait: LeaderWait) -> Served {
-        let Ask { question, consistency, wait, near: _ } = ask;
+        let Ask { query, consistency, wait, near: _ } = ask;
         let freshness = match self.role.ready(*consistency, leader_wait).await {
             Ok(freshness) => freshness,
             Err(error) => return Served::Now(Err(error.into())),
         };
-        let asked = match self.asked(&request.caller, question.clone()).await {
+        let asked = match self.asked(&request.caller, query.clone()).await {
             Ok(asked) => asked,
             Err(refusal) => return Served::Now(Err(refusal)),
         };
@@ -110,11 +110,11 @@ impl Reads {
         }
     }
 
-    /// A question with the rights of its caller, unless it is refused. The state must be fresh enough already.
-    async fn asked(&self, caller: &Caller, question: Question) -> Result<Asked, Refusal> {
-        let rights = self.acl.rights_in_state(caller).await?;
-        self.acl.check_question(&rights, &question)?;
-        Ok(Asked { rights, question })
+    /// A query with the permissions of its caller, unless it is refused. The state must be fresh enough already.
+    async fn asked(&self, caller: &Caller, query: Query) -> Result<Asked, Refusal> {
+        let permissions = self.acl.permissions_in_state(caller).await?;
+        self.acl.check_query(&permissions, &query)?;
+        Ok(Asked { permissions, query })
     }
 
     /// Asks, and sorts the answer once it is ready.
@@ -132,9 +132,9 @@ impl Reads {
         }
     }
 
-    /// The answer to a question as it is now.
+    /// The answer to a query as it is now.
     async fn answer(self: &Arc<Self>, asked: Asked, freshness: Freshness) -> Result<Reply, Refusal> {
-        if !asked.question.is_kept() {
+        if !asked.query.is_cached() {
             let (_, answer) = evaluation::answer(self, &evaluation::ready(self, asked).await?).await?;
             return Ok(Reply::Answered(Answered::new(answer, freshness)));
         }
@@ -142,14 +142,14 @@ impl Reads {
             self.store.metrics.answers_hit.increment();
             return Ok(Reply::Answered(Answered {
                 is_shared: true,
-                is_kept: true,
+                is_cached: true,
                 ..Answered::new(answer, freshness)
             }));
         }
         self.store.metrics.answers_missed.increment();
         // Register the watch first, so that a change during evaluation invalidates the answer. Without a watch, the
         // answer is not cached.
-        let topics = asked.question.topics(&self.store.published());
+        let topics = asked.query.topics(&self.store.published());
         let watch = self.store.watch(&topics).ok();
         let evaluated = evaluation::ready(self, asked).await?;
         let (_, answer) = evaluation::answer(self, &evaluated).await?;
@@ -178,8 +178,8 @@ impl Reads {
         let freshness = match self.role.ready(consistency, leader_wait).await {
             Ok(freshness) => freshness,
             Err(ReadError::NotLeader { leader }) => {
-                let ask = Ask { question: asked.question, consistency, wait: None, near: None };
-                let request = Request::by(asked.rights.caller().clone(), Body::Ask(ask));
+                let ask = Ask { query: asked.query, consistency, wait: None, near: None };
+                let request = Request::by(asked.permissions.caller().clone(), Body::Ask(ask));
                 let forwarded = self.role.router().forward(request, Some(leader), leader_wait);
                 let reads = self.clone();
                 return forwarded.or_here(move |request| reads.ask_again(request, leader_wait)).await;
@@ -194,21 +194,22 @@ impl Reads {
         self.answer_anew(asked, news, freshness).await
     }
 
-    /// Answers a question that was admitted a while ago. `news` is used only if the caller's rights are still the same.
+    /// Answers a query that was admitted a while ago. `news` is used only if the caller's permissions are still the
+    /// same.
     async fn answer_anew(
         self: &Arc<Self>,
         before: Asked,
         news: Option<Arc<Indexed>>,
         freshness: Freshness,
     ) -> Result<Reply, Refusal> {
-        let asked = self.asked(before.rights.caller(), before.question).await?;
-        let has_new_rights = asked.rights != before.rights;
-        if let Some(answer) = news.filter(|_| !has_new_rights) {
+        let asked = self.asked(before.permissions.caller(), before.query).await?;
+        let has_new_permissions = asked.permissions != before.permissions;
+        if let Some(answer) = news.filter(|_| !has_new_permissions) {
             self.store.metrics.parked_woken.increment();
             return Ok(shared(answer, freshness));
         }
         Ok(match self.answer(asked, freshness).await? {
-            Reply::Answered(answered) => Reply::Answered(Answered { has_new_rights, ..answered }),
+            Reply::Answered(answered) => Reply::Answered(Answered { has_new_permissions, ..answered }),
             other => other,
         })
     }

@@ -14,7 +14,7 @@ use super::Reads;
 /// A list with more entries than this is sorted on another thread: each takes about 2 µs.
 const LONG_ENTRIES: usize = 500;
 
-/// The reply to a question, with its answer sorted by the estimated round-trip time from the node `near`.
+/// The reply to a query, with its answer sorted by the estimated round-trip time from the node `near`.
 pub(crate) async fn nearest_first(
     node: &Arc<Reads>,
     near: &str,

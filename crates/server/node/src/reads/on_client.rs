@@ -1,14 +1,14 @@
-//! Questions on a client agent: it answers from a view if it may, and otherwise by asking a server.
+//! Queries on a client agent: it answers from a view if it may, and otherwise by asking a server.
 
 use std::sync::Arc;
 
-use quorate_protocol::{Ask, Caller, Freshness, Question, Refusal, Reply, Request, Served};
+use quorate_protocol::{Ask, Caller, Freshness, Query, Refusal, Reply, Request, Served};
 
 use super::Reads;
 use super::asked::Asked;
-use crate::client::{Client, Sight};
+use crate::client::{Client, ViewKey};
 
-/// Answers a question on a client agent. An error that names a server means that the question must be forwarded.
+/// Answers a query on a client agent. An error that names a server means that the query must be forwarded.
 pub(crate) async fn ask(node: &Arc<Reads>, client: &Arc<Client>, request: &Request, ask: &Ask) -> Served {
     if let Some(wait) = ask.wait {
         // A wait on a server also takes a local slot.
@@ -36,10 +36,10 @@ pub(crate) async fn ask(node: &Arc<Reads>, client: &Arc<Client>, request: &Reque
     let Some((asked, freshness)) = view_of(node, client, &request.caller, ask).await else {
         return Served::Now(Err(client.no_state().into()));
     };
-    let mark = client.marks().of(&ask.question);
+    let mark = client.marks().of(&ask.query);
     let reply = node.answer(asked, freshness).await;
     match &reply {
-        // A server has already given a newer answer to this question than the view has.
+        // A server has already given a newer answer to this query than the view has.
         Ok(Reply::Answered(known)) if known.answer.index < mark.index => {
             return Served::Now(Err(client.no_state().into()));
         }
@@ -49,19 +49,21 @@ pub(crate) async fn ask(node: &Arc<Reads>, client: &Arc<Client>, request: &Reque
     Served::Now(reply)
 }
 
-/// Makes sure that this agent can answer a question itself, and returns how fresh the answer will be. `None` if it
+/// Makes sure that this agent can answer a query itself, and returns how fresh the answer will be. `None` if it
 /// can't.
 async fn view_of(node: &Reads, client: &Arc<Client>, caller: &Caller, ask: &Ask) -> Option<(Asked, Freshness)> {
-    if ask.near.is_some() || !matches!(ask.question, Question::Health(_)) {
+    if ask.near.is_some() || !matches!(ask.query, Query::Health(_)) {
         return None;
     }
     let freshness = client.contact().freshness_within(ask.consistency)?;
-    let asked =
-        Asked { rights: node.acl.rights_of_views(node.acl.rights(caller).await.ok()?), question: ask.question.clone() };
-    let sight = Sight::of(&asked.rights, &asked.question)?;
-    if client.views.get(&sight).is_none() {
-        client.learn(&sight, ask.consistency).await.ok()?;
+    let asked = Asked {
+        permissions: node.acl.permissions_of_views(node.acl.permissions(caller).await.ok()?),
+        query: ask.query.clone(),
+    };
+    let view_key = ViewKey::of(&asked.permissions, &asked.query)?;
+    if client.views.get(&view_key).is_none() {
+        client.learn(&view_key, ask.consistency).await.ok()?;
     }
     // There may have been no room for the view.
-    client.views.get(&sight).map(|_| (asked, freshness))
+    client.views.get(&view_key).map(|_| (asked, freshness))
 }

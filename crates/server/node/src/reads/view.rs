@@ -1,19 +1,19 @@
 //! The catalog as a caller may see it, for code that finds an answer through many small look-ups: DNS.
 //!
-//! The same rules apply to a view as to an answer: it must be fresh enough, and whoever reads it must leave out what its
-//! [screen](View::screen) doesn't cover. A server's view is its whole state. A client agent's has only what it knows of certain subjects; the
-//! others must be [added](crate::Handle::complete) first.
+//! The same rules apply to a view as to an answer: it must be fresh enough, and whoever reads it must leave out what
+//! its [screen](View::acl_filter) doesn't cover. A server's view is its whole state. A client agent's has only what it
+//! knows of certain subjects; the others must be [added](crate::Handle::complete) first.
 
 use std::net::IpAddr;
 use std::ops::Deref;
 use std::sync::Arc;
 
-use quorate_protocol::{Caller, Consistency, Freshness, ReadError, Refusal, Rights};
+use quorate_protocol::{Caller, Consistency, Freshness, Permissions, ReadError, Refusal};
 use quorate_state::{Index, State};
 use tokio::time::Instant;
 
 use super::Reads;
-use crate::client::{Known, Part, Sight, Subject};
+use crate::client::{Known, Part, Subject, ViewKey};
 use crate::route::next_try;
 use crate::server::freshness_within;
 
@@ -25,7 +25,7 @@ pub struct View {
     freshness: Freshness,
     caller: Caller,
     /// `None` if the caller's token is not confirmed. Then nothing is known about any subject.
-    rights: Option<Rights>,
+    permissions: Option<Permissions>,
     parts: Option<Parts>,
 }
 
@@ -40,9 +40,9 @@ struct Parts {
 }
 
 impl Parts {
-    fn get(&self, sight: &Sight) -> Option<&Part> {
-        let added = self.added.iter().find(|(added, _)| *added == sight.subject).map(|(_, part)| part);
-        let known = || self.known.get(sight).filter(|_| self.is_fresh);
+    fn get(&self, view_key: &ViewKey) -> Option<&Part> {
+        let added = self.added.iter().find(|(added, _)| *added == view_key.subject).map(|(_, part)| part);
+        let known = || self.known.get(view_key).filter(|_| self.is_fresh);
         added.or_else(known).map(|part| &**part)
     }
 }
@@ -53,10 +53,10 @@ impl View {
         self.freshness
     }
 
-    /// The rights by which entries must be left out; `None` if all may be shown. What a client agent has, a server has
-    /// screened already.
-    pub fn screen(&self) -> Option<&Rights> {
-        self.rights.as_ref().filter(|rights| self.parts.is_none() && !rights.is_unlimited())
+    /// The permissions by which entries must be left out; `None` if all may be shown. What a client agent has, a server
+    /// has filtered already.
+    pub fn acl_filter(&self) -> Option<&Permissions> {
+        self.permissions.as_ref().filter(|permissions| self.parts.is_none() && !permissions.is_unlimited())
     }
 
     pub(crate) fn caller(&self) -> &Caller {
@@ -84,11 +84,11 @@ impl View {
     }
 
     fn about(&self, subject: impl FnOnce() -> Subject) -> Option<(&State, u64)> {
-        let rights = self.rights.as_ref()?;
+        let permissions = self.permissions.as_ref()?;
         match &self.parts {
             None => Some((&self.state, 0)),
             Some(parts) => parts
-                .get(&Sight { rights: rights.clone(), subject: subject() })
+                .get(&ViewKey { permissions: permissions.clone(), subject: subject() })
                 .map(|part| (&*part.state, part.edition)),
         }
     }
@@ -108,21 +108,21 @@ impl Deref for View {
 }
 
 impl Reads {
-    /// The view for a caller, or `None` if confirming freshness would require waiting. If confirming the token would, the
-    /// view knows no subject. Costs well under a microsecond.
+    /// The view for a caller, or `None` if confirming freshness would require waiting. If confirming the token would,
+    /// the view knows no subject. Costs well under a microsecond.
     pub(crate) fn view_now(&self, caller: &Caller, consistency: Consistency) -> Option<View> {
         if self.acl.distrusts_its_state() {
             return None;
         }
-        self.view_with(caller, self.acl.rights_now(caller).and_then(Result::ok), consistency)
+        self.view_with(caller, self.acl.permissions_now(caller).and_then(Result::ok), consistency)
     }
 
-    fn view_with(&self, caller: &Caller, rights: Option<Rights>, consistency: Consistency) -> Option<View> {
+    fn view_with(&self, caller: &Caller, permissions: Option<Permissions>, consistency: Consistency) -> Option<View> {
         if let Some(client) = self.role.client() {
             let freshness = client.contact().freshness_within(consistency);
             let parts = Parts { known: client.views.known(), is_fresh: freshness.is_some(), added: Vec::new() };
-            let rights = rights.map(|rights| self.acl.rights_of_views(rights));
-            return Some(self.view_of(caller, rights, freshness.unwrap_or(Freshness::LEADER), Some(parts)));
+            let permissions = permissions.map(|permissions| self.acl.permissions_of_views(permissions));
+            return Some(self.view_of(caller, permissions, freshness.unwrap_or(Freshness::LEADER), Some(parts)));
         }
         let server = self.role.server()?;
         let freshness = match consistency {
@@ -130,14 +130,14 @@ impl Reads {
             Consistency::Stale(age_max) if server.shown.has_caught_up() => freshness_within(&server.consensus, age_max),
             _ => server.ready_now(consistency),
         }?;
-        Some(self.view_of(caller, rights, freshness, None))
+        Some(self.view_of(caller, permissions, freshness, None))
     }
 
     /// The same, after waiting until the state is fresh enough and the token was looked up.
     pub(crate) async fn view(&self, caller: &Caller, consistency: Consistency) -> Result<View, Refusal> {
         // Denying everything would make an empty view, and that says that nothing exists. The leader has to confirm it.
         let consistency = if self.acl.distrusts_its_state() { Consistency::Default } else { consistency };
-        if let Some(view) = self.view_with(caller, self.acl.last_known_rights(caller).await.ok(), consistency) {
+        if let Some(view) = self.view_with(caller, self.acl.last_known_permissions(caller).await.ok(), consistency) {
             return Ok(view);
         }
         let (router, wait) = (self.role.router(), self.role.router().timeouts().leader_wait);
@@ -145,7 +145,7 @@ impl Reads {
         loop {
             match self.role.ready(consistency, wait).await {
                 Ok(freshness) => {
-                    return Ok(self.view_of(caller, self.acl.rights_in_state(caller).await.ok(), freshness, None));
+                    return Ok(self.view_of(caller, self.acl.permissions_in_state(caller).await.ok(), freshness, None));
                 }
                 // Only this server's own state will do, so it has to catch up.
                 Err(ReadError::NotLeader { .. }) if Instant::now() < deadline => next_try(deadline).await,
@@ -161,13 +161,13 @@ impl Reads {
         consistency: Consistency,
         subjects: Vec<Subject>,
     ) -> Result<View, Refusal> {
-        let rights = view.rights.as_ref().ok_or_else(Refusal::unknown_token)?;
+        let permissions = view.permissions.as_ref().ok_or_else(Refusal::unknown_token)?;
         if let (Some(parts), Some(client)) = (&mut view.parts, self.role.client()) {
-            let sights = subjects.into_iter().map(|subject| Sight { rights: rights.clone(), subject });
+            let view_keys = subjects.into_iter().map(|subject| ViewKey { permissions: permissions.clone(), subject });
             // A subject may have seemed unknown only because the caller's token had to be confirmed first.
-            let learnt = sights.filter(|sight| parts.get(sight).is_none()).map(async |sight| {
-                let part = client.learn(&sight, consistency).await?;
-                Ok::<_, Refusal>((sight.subject, part))
+            let learnt = view_keys.filter(|view_key| parts.get(view_key).is_none()).map(async |view_key| {
+                let part = client.learn(&view_key, consistency).await?;
+                Ok::<_, Refusal>((view_key.subject, part))
             });
             let learnt = futures_util::future::try_join_all(learnt).await?;
             parts.added.extend(learnt);
@@ -175,7 +175,13 @@ impl Reads {
         Ok(view)
     }
 
-    fn view_of(&self, caller: &Caller, rights: Option<Rights>, freshness: Freshness, parts: Option<Parts>) -> View {
-        View { state: self.store.snapshot(), freshness, caller: caller.clone(), rights, parts }
+    fn view_of(
+        &self,
+        caller: &Caller,
+        permissions: Option<Permissions>,
+        freshness: Freshness,
+        parts: Option<Parts>,
+    ) -> View {
+        View { state: self.store.snapshot(), freshness, caller: caller.clone(), permissions, parts }
     }
 }

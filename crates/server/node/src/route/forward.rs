@@ -67,7 +67,7 @@ impl Forwarded {
         let (Some(marks), Body::Ask(ask)) = (route.marks(), &self.request.body) else {
             return self.first_reply().await;
         };
-        let mark = marks.of(&ask.question);
+        let mark = marks.of(&ask.query);
         let is_stale = matches!(ask.consistency, Consistency::Stale(_));
         let mut reply = self.first_reply().await?;
         if is_stale && matches!(&reply, Some(Reply::Answered(answered)) if answered.answer.index < mark.index) {
@@ -303,7 +303,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn a_server_forwards_no_stale_question_as_such() {
+    fn a_server_forwards_no_stale_query_as_such() {
         for (given, sent) in [
             (Consistency::STALE, Consistency::Default),
             (Consistency::Stale(Some(Duration::from_secs(1))), Consistency::Default),

@@ -1,22 +1,22 @@
-//! The index of the last answer to each recent question. No stale answer may be older.
+//! The index of the last answer to each recent query. No stale answer may be older.
 
 use std::collections::BTreeMap;
 use std::hash::{BuildHasher as _, BuildHasherDefault, DefaultHasher};
 use std::sync::{Mutex, MutexGuard, PoisonError};
 
-use quorate_protocol::Question;
+use quorate_protocol::Query;
 use quorate_state::Index;
 
-/// A question is remembered until at least this many others were answered. All of them take about a megabyte.
-const QUESTIONS_MAX: usize = 16_384;
+/// A query is remembered until at least this many others were answered. All of them take about a megabyte.
+const QUERIES_MAX: usize = 16_384;
 
-/// Indices by the hash of their question, in two generations. The first is the newer one.
+/// Indices by the hash of their query, in two generations. The first is the newer one.
 type Tables = [BTreeMap<u64, Index>; 2];
 
 #[derive(Default)]
 pub(crate) struct Marks(Mutex<Tables>);
 
-/// What was known about a question before it was sent.
+/// What was known about a query before it was sent.
 #[derive(Clone, Copy)]
 pub(crate) struct Mark {
     hash: u64,
@@ -25,8 +25,8 @@ pub(crate) struct Mark {
 }
 
 impl Marks {
-    pub(crate) fn of(&self, question: &Question) -> Mark {
-        let hash = BuildHasherDefault::<DefaultHasher>::new().hash_one(question);
+    pub(crate) fn of(&self, query: &Query) -> Mark {
+        let hash = BuildHasherDefault::<DefaultHasher>::new().hash_one(query);
         Mark { hash, index: self.tables().iter().find_map(|table| table.get(&hash).copied()).unwrap_or(0) }
     }
 
@@ -34,7 +34,7 @@ impl Marks {
     /// started over.
     pub(crate) fn note(&self, before: Mark, index: Index) {
         let [newer, older] = &mut *self.tables();
-        if newer.len() >= QUESTIONS_MAX {
+        if newer.len() >= QUERIES_MAX {
             *older = std::mem::take(newer);
         }
         let known = newer.entry(before.hash).or_insert_with(|| older.remove(&before.hash).unwrap_or(0));

@@ -25,8 +25,8 @@ pub trait Peers: Send + Sync + 'static {
         Box::pin(async { Ok(()) })
     }
 
-    /// Sends an encoded request to `to` and returns the answer. The answer takes at most about `at_most`. Only [`TransportError::Unreachable`] says that
-    /// the request was certainly not carried out.
+    /// Sends an encoded request to `to` and returns the answer. The answer takes at most about `at_most`. Only
+    /// [`TransportError::Unreachable`] says that the request was certainly not carried out.
     fn ask(
         &self,
         to: NodeId,

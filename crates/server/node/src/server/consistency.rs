@@ -41,7 +41,7 @@ impl Server {
         }
     }
 
-    /// Waits until the published state may answer a question with this consistency.
+    /// Waits until the published state may answer a query with this consistency.
     pub(crate) async fn ready(&self, consistency: Consistency, wait: LeaderWait) -> Result<Freshness, ReadError> {
         if let Some(freshness) = self.ready_now(consistency) {
             return Ok(freshness);
@@ -197,7 +197,7 @@ fn ask_leader(router: Weak<Router>, consistency: Consistency, wait: LeaderWait) 
         let (sent, replaced) = {
             let router = router.upgrade().ok_or_else(Refusal::stopping)?;
             let leader = router.route().target().ok_or(ReadError::NoLeader)?;
-            let sent = router.send(&leader, &Request::local(Body::Position(consistency)), wait.0);
+            let sent = router.send(&leader, &Request::local(Body::ReadIndex(consistency)), wait.0);
             (sent, OptionFuture::from(router.route().next_target(leader.0)))
         };
         // All later reads wait for this request, and a frozen leader never answers it.
@@ -207,7 +207,7 @@ fn ask_leader(router: Weak<Router>, consistency: Consistency, wait: LeaderWait) 
             Some(_) = replaced => return Err(ReadError::NoLeader.into()),
         };
         match answer.map_err(|failure| failure.refusal)? {
-            Reply::Position(position) => Ok(position),
+            Reply::ReadIndex(position) => Ok(position),
             other => Err(unexpected_reply(&other)),
         }
     })

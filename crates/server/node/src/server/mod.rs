@@ -31,7 +31,7 @@ pub(crate) use self::consistency::freshness_within;
 #[cfg(feature = "sabotage")]
 pub use self::inside::Inside;
 pub use self::leadership::{Leadership, LeadershipWatch};
-use self::read_index::Positions;
+use self::read_index::ReadIndices;
 use self::route::ToLeader;
 use self::save::Origin;
 use self::shown::Shown;
@@ -50,7 +50,7 @@ pub(crate) struct Server {
     pub(crate) router: Arc<Router>,
     pub(crate) consensus: Consensus<Replicated>,
     pub(crate) shown: Arc<Shown>,
-    read_indices: Positions,
+    read_indices: ReadIndices,
     /// The longest that the leader can be silent before a server may start an election.
     pub(crate) election_timeout: Duration,
 }
@@ -76,7 +76,7 @@ impl Server {
             started: Instant::now(),
         };
         let router = Arc::new(Router::new(local.clone(), Arc::new(route), links));
-        let read_indices = Positions::default();
+        let read_indices = ReadIndices::default();
         Ok(Arc::new(Self { local, store, gossip, router, consensus, shown, read_indices, election_timeout }))
     }
 

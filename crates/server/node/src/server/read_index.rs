@@ -16,7 +16,7 @@ type Answer = Shared<Sent>;
 
 /// The read index requests: for reads under the leader's lease, and for those that a majority must confirm.
 #[derive(Default)]
-pub(crate) struct Positions {
+pub(crate) struct ReadIndices {
     default: Arc<Mutex<Asked>>,
     consistent: Arc<Mutex<Asked>>,
 }
@@ -29,7 +29,7 @@ struct Asked {
     next: Option<Answer>,
 }
 
-impl Positions {
+impl ReadIndices {
     /// The read index for a read that arrived before this call. `send` sends the request to the leader.
     pub(crate) async fn ask(
         &self,
@@ -50,7 +50,7 @@ fn join(asked: &Arc<Mutex<Asked>>, send: impl FnOnce() -> Sent + Send + 'static)
         return next.clone();
     }
     let (before, there) = (all.current.clone(), asked.clone());
-    let question = async move {
+    let query = async move {
         if let Some(before) = before {
             // That result is for earlier reads.
             let _ = before.await;
@@ -62,7 +62,7 @@ fn join(asked: &Arc<Mutex<Asked>>, send: impl FnOnce() -> Sent + Send + 'static)
         }
         send().await
     };
-    let next = question.boxed().shared();
+    let next = query.boxed().shared();
     all.next = Some(next.clone());
     next
 }

@@ -32,19 +32,19 @@ pub(crate) struct Metrics {
     pub(crate) reconcile_member_time: Sample,
     /// Sessions for which this leader keeps a deadline.
     pub(crate) session_deadlines: Gauge,
-    /// Watches of topics, by parked questions, cached answers and the node itself.
+    /// Watches of topics, by parked queries, cached answers and the node itself.
     pub(crate) watches: Gauge,
     /// Requests that are waiting for a change.
     pub(crate) parked: Gauge,
-    /// How often a parked question was evaluated again.
+    /// How often a parked query was evaluated again.
     pub(crate) parked_evaluated: Counter,
     /// How often a waiting request was woken by a change.
     pub(crate) parked_woken: Counter,
-    /// Questions answered from the cache.
+    /// Queries answered from the cache.
     pub(crate) answers_hit: Counter,
-    /// Cacheable questions that missed the cache.
+    /// Cacheable queries that missed the cache.
     pub(crate) answers_missed: Counter,
-    /// Tokens whose rights were in the cache, and those whose rights were not.
+    /// Tokens whose permissions were in the cache, and those whose permissions were not.
     pub(crate) tokens_hit: Counter,
     pub(crate) tokens_missed: Counter,
     /// The time to apply one command, in milliseconds.

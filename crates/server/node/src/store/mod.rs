@@ -51,7 +51,7 @@ impl Store {
         self.published.load_full()
     }
 
-    /// Starts watching these topics. Call this before evaluating the question.
+    /// Starts watching these topics. Call this before evaluating the query.
     pub(crate) fn watch(&self, topics: &[Topic]) -> Result<Watch, TooManyWatches> {
         self.watches.register(topics)
     }

@@ -1,6 +1,6 @@
 //! Who waits for what: the table of watches. It wakes exactly those whose topics a batch touched.
 //!
-//! A watch is registered before its question is evaluated, and a batch is published before the table learns about it.
+//! A watch is registered before its query is evaluated, and a batch is published before the table learns about it.
 //! So either the evaluation sees the batch, or the batch finds the watch, and no change is missed.
 
 mod prefixes;

@@ -92,8 +92,8 @@ impl Holder {
 
     /// Whether an agent lets it use that agent's own routes.
     async fn may_read_agent(&self, world: &World, node: u8) -> bool {
-        let rights = world.node(node).rights(&self.caller).await;
-        rights.is_ok_and(|rights| rights.allows(Resource::Agent, Access::Read, "any"))
+        let permissions = world.node(node).permissions(&self.caller).await;
+        permissions.is_ok_and(|permissions| permissions.allows(Resource::Agent, Access::Read, "any"))
     }
 }
 
@@ -101,14 +101,13 @@ const READS_AGENTS: &str = r#"agent_prefix "" { policy = "read" }"#;
 const READS_KEYS: &str = r#"key_prefix "" { policy = "read" }"#;
 
 fn keys() -> Ask {
-    now(Question::Keys("".into()), Consistency::Default)
+    now(Query::Keys("".into()), Consistency::Default)
 }
 
 fn health() -> Ask {
     let (tags, meta, filter) = (Tags::default(), NodeMeta::default(), FilterText::default());
-    let question =
-        HealthQuestion { service: "web".into(), tags, only_passing: false, is_imported: false, meta, filter };
-    now(Question::Health(question.into()), Consistency::STALE)
+    let query = HealthQuery { service: "web".into(), tags, only_passing: false, is_imported: false, meta, filter };
+    now(Query::Health(query.into()), Consistency::STALE)
 }
 
 #[tokio::test(start_paused = true)]
@@ -154,12 +153,12 @@ async fn the_down_policy_decides_while_no_server_answers() {
             expected,
             "{policy:?}"
         );
-        let recovery = world.node(5).rights(&Caller::with_token("for-emergencies")).await.unwrap();
+        let recovery = world.node(5).permissions(&Caller::with_token("for-emergencies")).await.unwrap();
         assert!(
             recovery.allows(Resource::Agent, Access::Write, "n5")
                 && !recovery.allows(Resource::Agent, Access::Read, "n4")
         );
-        assert!(!world.node(5).rights(&unknown.caller).await.unwrap().allows(Resource::Acl, Access::Read, ""));
+        assert!(!world.node(5).permissions(&unknown.caller).await.unwrap().allows(Resource::Acl, Access::Read, ""));
         world.mend();
         until("servers decide again", async || unknown.may_read_agent(&world, 5).await).await;
     }
@@ -251,12 +250,12 @@ async fn an_expired_token_is_deleted_and_its_waits_end() {
     let (answered, waited) = timed(ask(&world, 4, &holder.caller, newer(keys(), seen, LONG))).await;
     assert_eq!(answered.unwrap_err(), Refusal::unknown_token());
     assert!((85..=91).contains(&waited.as_secs()), "{waited:?}");
-    let entry = now(Question::Acl(AclQuestion::Entry(AclId::Token(holder.token.accessor))), Consistency::Default);
+    let entry = now(Query::Acl(AclQuery::Entry(AclId::Token(holder.token.accessor))), Consistency::Default);
     assert_eq!(ask(&world, 4, &management(), entry).await.unwrap().answer.answer, Answer::Acl(Vec::new()));
 }
 
 #[tokio::test(start_paused = true)]
-async fn a_client_agent_has_no_rights_of_its_own() {
+async fn a_client_agent_has_no_permissions_of_its_own() {
     let world = closed(DownPolicy::Allow).await;
     assert!(world.write(CLIENTS[0], "a", "1").await.is_err());
     assert_eq!(ask(&world, CLIENTS[0], &management(), keys()).await.unwrap().answer.answer.entries(), 0);
@@ -372,7 +371,7 @@ async fn a_list_of_names_wakes_for_the_values_that_its_token_may_read() {
         }
     };
     write_both("1").await;
-    let names = now(Question::KeyNames { prefix: "a/".into(), separator: [].into() }, Consistency::Default);
+    let names = now(Query::KeyNames { prefix: "a/".into(), separator: [].into() }, Consistency::Default);
     let seen = ask(&world, 4, &holder.caller, names.clone()).await.unwrap().answer.index;
     let ((answered, waited), ()) =
         tokio::join!(timed(ask(&world, 4, &holder.caller, newer(names, seen, LONG))), write_both("2"));
@@ -433,8 +432,8 @@ async fn a_server_that_distrusts_its_state_never_says_that_nothing_exists() {
     sleep(MOMENT).await;
     world.cut(follower, &SERVERS);
     sleep(TTL * 2).await;
-    let (node, stale) = (world.node(follower), now(Question::Keys("".into()), Consistency::STALE));
-    assert!(!node.rights(&holder.caller).await.unwrap().allows(Resource::Key, Access::Read, "a"));
+    let (node, stale) = (world.node(follower), now(Query::Keys("".into()), Consistency::STALE));
+    assert!(!node.permissions(&holder.caller).await.unwrap().allows(Resource::Key, Access::Read, "a"));
     assert_eq!(ask(&world, follower, &holder.caller, stale).await.unwrap().answer.answer.entries(), 1);
     // DNS answers from a view.
     assert!(node.view_now(&holder.caller, Consistency::STALE).is_none());
@@ -448,7 +447,7 @@ async fn a_lasting_request_learns_that_its_right_is_gone() {
     let world = closed(DownPolicy::ExtendCache).await;
     for (node, limit) in [(1, MOMENT), (5, TTL * 2)] {
         let holder = Holder::new(&world, READS_AGENTS).await;
-        let mut lost = Box::pin(world.node(node).right_lost(&holder.caller, Resource::Agent, Access::Read, "any"));
+        let mut lost = Box::pin(world.node(node).permission_lost(&holder.caller, Resource::Agent, Access::Read, "any"));
         assert!(tokio::time::timeout(LONG, &mut lost).await.is_err());
         holder.set_rules(&world, READS_KEYS).await;
         assert!(tokio::time::timeout(limit, lost).await.is_ok(), "on {node}");

@@ -110,8 +110,8 @@ impl Closed {
         true
     }
 
-    async fn roots(&self, request: AuthorityRequest) -> Result<Vec<Root>, Refusal> {
-        match self.servers[0].0.serve(Request::local(Body::Authority(request))).await.reply().await? {
+    async fn roots(&self, request: CaRequest) -> Result<Vec<Root>, Refusal> {
+        match self.servers[0].0.serve(Request::local(Body::Ca(request))).await.reply().await? {
             Reply::Roots(roots) => Ok(roots),
             other => panic!("{other:?}"),
         }
@@ -129,7 +129,7 @@ fn sign(dns_name: &str, address: u8) -> Body {
     let (dns_names, ip_addresses) = (vec![dns_name.to_owned()], vec![ip(address)]);
     let names = CertificateNames { node: "a".to_owned(), dns_names, ip_addresses };
     let public_key = KeyPair::generate().unwrap().public_key_raw().into();
-    Body::Authority(AuthorityRequest::Sign(Applicant { names, public_key }))
+    Body::Ca(CaRequest::Sign(Applicant { names, public_key }))
 }
 
 #[tokio::test(start_paused = true)]
@@ -139,8 +139,8 @@ async fn any_server_enrols_an_agent_and_answers_nothing_else_without_a_certifica
         closed.enrolment(server).begin(&Caller::anonymous()).await.unwrap();
         until("the certificate is accepted", async || closed.is_accepted().await).await;
     }
-    assert_eq!(closed.roots(AuthorityRequest::Roots).await.unwrap().len(), 1);
-    let others = [AuthorityRequest::Roots, AuthorityRequest::Rotate].map(Body::Authority);
+    assert_eq!(closed.roots(CaRequest::Roots).await.unwrap().len(), 1);
+    let others = [CaRequest::Roots, CaRequest::Rotate].map(Body::Ca);
     for body in others.into_iter().chain([Body::Counts, Body::Save(Consistency::Default)]) {
         assert!(closed.refusal(body).await.ends_with("a node without a certificate can only ask for one"));
     }
@@ -177,13 +177,13 @@ async fn an_agent_is_accepted_at_all_times_while_certificates_and_roots_expire()
     let _client = closed
         .start_client(Enrolment { credential: Credential::IntroTokenFile("/none".into()), ..enrolment }, due)
         .await;
-    let first = closed.roots(AuthorityRequest::Roots).await.unwrap();
+    let first = closed.roots(CaRequest::Roots).await.unwrap();
     let started = Instant::now();
     while started.elapsed() < ROOT_LIFETIME + LIFETIME {
         sleep(LIFETIME / 4).await;
         assert!(closed.is_accepted().await, "after {:?}", started.elapsed());
     }
-    let last = closed.roots(AuthorityRequest::Roots).await.unwrap();
+    let last = closed.roots(CaRequest::Roots).await.unwrap();
     assert!(last.len() == 1 && last != first, "{last:?}");
 }
 
@@ -191,14 +191,14 @@ async fn an_agent_is_accepted_at_all_times_while_certificates_and_roots_expire()
 async fn an_old_root_outlasts_what_it_signed_and_an_expired_certificate_is_replaced() {
     let closed = Closed::start(|_| {}).await;
     closed.enrolment(1).begin(&Caller::anonymous()).await.unwrap();
-    let old = closed.roots(AuthorityRequest::Roots).await.unwrap().remove(0);
-    let roots = closed.roots(AuthorityRequest::Rotate).await.unwrap();
+    let old = closed.roots(CaRequest::Roots).await.unwrap().remove(0);
+    let roots = closed.roots(CaRequest::Rotate).await.unwrap();
     assert_eq!(roots.iter().map(|root| root.certificate == old.certificate).collect::<Vec<_>>(), [false, true]);
     sleep(LIFETIME - Duration::from_secs(2)).await;
     assert!(closed.is_accepted().await);
     sleep(Duration::from_secs(4)).await;
     assert!(!closed.is_accepted().await);
-    assert_eq!(closed.roots(AuthorityRequest::Roots).await.unwrap(), roots[..1]);
+    assert_eq!(closed.roots(CaRequest::Roots).await.unwrap(), roots[..1]);
 
     // The agent starts with what it has kept.
     let due = closed.enrolment(1).begin(&Caller::anonymous()).await.unwrap();
@@ -212,8 +212,8 @@ async fn the_number_of_roots_is_bounded() {
     let closed = Closed::start(|_| {}).await;
     closed.enrolment(1).begin(&Caller::anonymous()).await.unwrap();
     for count in 2..=quorate_state::ROOTS_MAX {
-        assert_eq!(closed.roots(AuthorityRequest::Rotate).await.unwrap().len(), count);
+        assert_eq!(closed.roots(CaRequest::Rotate).await.unwrap().len(), count);
     }
-    let refusal = closed.roots(AuthorityRequest::Rotate).await.unwrap_err();
+    let refusal = closed.roots(CaRequest::Rotate).await.unwrap_err();
     assert!(refusal.to_string().starts_with("16 roots are still trusted"), "{refusal}");
 }

@@ -3,7 +3,7 @@
 use std::time::Duration;
 
 use quorate_node::{
-    Body, Consistency, NodeId, PoolReply, PoolRequest, Presence, Question, Reply, Status, StatusFreshness,
+    Body, Consistency, NodeId, PoolReply, PoolRequest, Presence, Query, Reply, Status, StatusFreshness,
 };
 use tokio::time::sleep;
 
@@ -34,7 +34,7 @@ async fn presence(world: &World, observer: u8, member: u8) -> Option<Presence> {
 async fn nobody_names_a_leader_that_is_dead() {
     let world = World::start().await;
     let [leader, follower, last] = world.roles();
-    let stale = || now(Question::Key("started".into()), Consistency::STALE);
+    let stale = || now(Query::Key("started".into()), Consistency::STALE);
     until("it has caught up", async || world.ask(last, stale()).await.is_ok_and(|it| it.freshness.known_leader)).await;
     world.kill(leader);
     world.kill(follower);
@@ -167,10 +167,10 @@ async fn false_claims_in_gossip_move_no_server() {
         }
     }
     assert_eq!(presence(&world, leader, 101).await, Some(Presence::Alive), "the claims have arrived");
-    // New connections are made to the right addresses, too.
+    // New connections are made to the permission addresses, too.
     world.kill(leader);
     until("the others go on", async || world.write(4, "a", "1").await.is_ok()).await;
-    let nodes = world.ask(4, now(Question::NodeEntries("n101".into()), Consistency::Default)).await.unwrap();
+    let nodes = world.ask(4, now(Query::NodeEntries("n101".into()), Consistency::Default)).await.unwrap();
     assert!(matches!(&nodes.answer.answer, quorate_node::Answer::NodeEntries(entries) if entries.node.is_none()));
 }
 

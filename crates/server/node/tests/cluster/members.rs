@@ -4,7 +4,7 @@ use std::time::Duration;
 
 use quorate_gossip::pool::CLUSTER_TAG;
 use quorate_node::{
-    Answer, Body, Consistency, Govern, NodeId, PoolReply, PoolRequest, Presence, Question, Reply, StatusFreshness,
+    Answer, Body, Consistency, Govern, NodeId, PoolReply, PoolRequest, Presence, Query, Reply, StatusFreshness,
 };
 use quorate_state::{Operation, Session, SessionBehavior, SessionId, Stamp};
 use tokio::time::sleep;
@@ -22,7 +22,7 @@ async fn rename(world: &mut World, server: u8, new: &str) {
 
 /// The status of each check of a node.
 async fn checks_of(world: &World, node: &str) -> Vec<&'static str> {
-    let answered = world.ask(4, now(Question::NodeEntries(node.into()), Consistency::Default)).await.unwrap();
+    let answered = world.ask(4, now(Query::NodeEntries(node.into()), Consistency::Default)).await.unwrap();
     let Answer::NodeEntries(entries) = &answered.answer.answer else { panic!("{answered:?}") };
     entries.checks.iter().map(|check| check.status.as_str()).collect()
 }

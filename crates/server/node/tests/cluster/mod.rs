@@ -14,7 +14,7 @@ mod world;
 use std::time::Duration;
 
 use self::world::*;
-use quorate_node::{Answer, Body, Caller, Consistency, NodeId, Question, Reply};
+use quorate_node::{Answer, Body, Caller, Consistency, NodeId, Query, Reply};
 
 #[tokio::test(start_paused = true)]
 async fn a_client_agent_reads_what_another_one_wrote() {
@@ -58,7 +58,7 @@ async fn client_agents_soon_turn_to_a_different_server() {
 async fn the_coordinates_of_all_nodes_reach_the_catalog_and_survive_a_restore() {
     let world = World::start().await;
     until("all nodes have reported", async || {
-        let answered = world.ask(4, now(Question::Coordinates(None), Consistency::Default)).await.unwrap();
+        let answered = world.ask(4, now(Query::Coordinates(None), Consistency::Default)).await.unwrap();
         matches!(&answered.answer.answer, Answer::Coordinates(found) if found.len() == 5)
     })
     .await;
@@ -76,7 +76,7 @@ async fn the_coordinates_of_all_nodes_reach_the_catalog_and_survive_a_restore() 
 async fn stale_reads_of_a_client_agent_do_not_go_back_at_a_server_that_lags() {
     let world = World::start().await;
     let read =
-        async || world.ask(4, now(Question::Key("a".into()), Consistency::STALE)).await.map(|read| read.answer.index);
+        async || world.ask(4, now(Query::Key("a".into()), Consistency::STALE)).await.map(|read| read.answer.index);
     let [leader, lagging, other] = world.roles();
     world.cut(lagging, &[leader, other, 4]);
     world.write(leader, "a", "1").await.unwrap();
@@ -85,7 +85,7 @@ async fn stale_reads_of_a_client_agent_do_not_go_back_at_a_server_that_lags() {
     world.kill(leader);
     world.kill(other);
     world.mend();
-    let old = now(Question::Key("started".into()), Consistency::STALE);
+    let old = now(Query::Key("started".into()), Consistency::STALE);
     until("the last server answers", async || world.ask(4, old.clone()).await.is_ok()).await;
     let index = read().await.ok();
     assert!(index.is_none_or(|index| index >= seen), "{index:?} after {seen}");

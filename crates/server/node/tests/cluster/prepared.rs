@@ -2,7 +2,7 @@
 
 use std::time::Duration;
 
-use quorate_node::{Answer, Body, Consistency, Execute, Question, Reply};
+use quorate_node::{Answer, Body, Consistency, Execute, Query, Reply};
 use quorate_state::{Node, Operation, PreparedQuery, Registration, Selector, Service};
 
 use crate::cluster::world::*;
@@ -26,7 +26,7 @@ async fn every_node_runs_a_query_and_learns_of_its_end() {
     }
     let selector = Selector { service: "web".into(), ..Selector::default() };
     let query = PreparedQuery { name: "site".into(), selector, ..PreparedQuery::default() };
-    let list = now(Question::Queries, Consistency::Default);
+    let list = now(Query::AllPrepared, Consistency::Default);
     for node in SERVERS.into_iter().chain(CLIENTS) {
         world.propose(node, Operation::QueryCreate(query.clone().into())).await;
         let first = found(&world, node).await;

@@ -2,7 +2,7 @@
 
 use std::time::Duration;
 
-use quorate_node::{Caller, Consistency, Question};
+use quorate_node::{Caller, Consistency, Query};
 use tokio::time::sleep;
 
 use crate::cluster::world::*;
@@ -48,8 +48,7 @@ async fn a_follower_with_a_full_disk_reports_its_true_age() {
         world.write(leader, "a", &number.to_string().repeat(50_000)).await.unwrap();
     }
     sleep(5 * SECOND).await;
-    let read =
-        async |age_max| world.ask(full, now(Question::Key("a".into()), Consistency::Stale(age_max))).await.unwrap();
+    let read = async |age_max| world.ask(full, now(Query::Key("a".into()), Consistency::Stale(age_max))).await.unwrap();
     let old = read(None).await;
     assert!(old.freshness.known_leader && old.freshness.last_contact_ms > 4_000, "{:?}", old.freshness);
     assert!(read(Some(SECOND)).await.answer.index > old.answer.index);
@@ -63,7 +62,7 @@ async fn a_wait_on_a_server_that_is_cut_off_ends_with_its_max_stale() {
     sleep(SECOND).await;
     world.cut(follower, &SERVERS);
     sleep(3 * SECOND).await;
-    let key = now(Question::Key("a".into()), Consistency::Stale(Some(5 * SECOND)));
+    let key = now(Query::Key("a".into()), Consistency::Stale(Some(5 * SECOND)));
     let seen = world.ask(follower, key.clone()).await.unwrap().answer.index;
     let (answer, took) = timed(world.ask(follower, newer(key, seen, 300 * SECOND))).await;
     assert!(answer.is_err() && took < 4 * SECOND, "{answer:?} after {took:?}");

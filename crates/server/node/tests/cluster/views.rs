@@ -2,9 +2,7 @@
 
 use std::time::Duration;
 
-use quorate_node::{
-    Answer, Ask, Caller, Consistency, FilterText, HealthQuestion, NodeMeta, Question, Subject, Tags, View,
-};
+use quorate_node::{Answer, Ask, Caller, Consistency, FilterText, HealthQuery, NodeMeta, Query, Subject, Tags, View};
 use quorate_state::{Deregistration, Node, Operation, Registration, Service};
 
 use crate::cluster::world::*;
@@ -16,7 +14,7 @@ fn register(node: &str, service: &str) -> Operation {
 }
 
 fn health(consistency: Consistency) -> Ask {
-    let question = HealthQuestion {
+    let query = HealthQuery {
         service: "Web".into(),
         tags: Tags::default(),
         only_passing: true,
@@ -24,7 +22,7 @@ fn health(consistency: Consistency) -> Ask {
         meta: NodeMeta::default(),
         filter: FilterText::default(),
     };
-    now(Question::Health(Box::new(question)), consistency)
+    now(Query::Health(Box::new(query)), consistency)
 }
 
 fn at_most(seconds: u64) -> Consistency {
@@ -69,7 +67,7 @@ async fn a_service_is_followed_once_it_was_asked_for() {
 }
 
 #[tokio::test(start_paused = true)]
-async fn stale_questions_are_answered_without_servers_for_as_long_as_they_allow() {
+async fn stale_queries_are_answered_without_servers_for_as_long_as_they_allow() {
     let world = World::start().await;
     world.propose(5, register("one", "web")).await;
     let count = async |consistency| {

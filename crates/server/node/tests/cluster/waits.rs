@@ -1,10 +1,10 @@
-//! Questions that wait for a change.
+//! Queries that wait for a change.
 
 use std::time::Duration;
 
 use futures_util::future::join_all;
 use quorate_base::memory_network::Weather;
-use quorate_node::{Answer, Ask, Consistency, FilterText, NodeMeta, Question};
+use quorate_node::{Answer, Ask, Consistency, FilterText, NodeMeta, Query};
 use quorate_state::{Check, KeyOperation, KeyVerb, Node, Operation, Registration, Service};
 
 use crate::cluster::world::*;
@@ -12,7 +12,7 @@ use crate::cluster::world::*;
 const LONG: Duration = Duration::from_secs(300);
 
 fn key() -> Ask {
-    now(Question::Key("a".into()), Consistency::Default)
+    now(Query::Key("a".into()), Consistency::Default)
 }
 
 #[tokio::test(start_paused = true)]
@@ -46,7 +46,7 @@ async fn quiet_servers_know_that_their_leader_is_there() {
     for server in SERVERS {
         let (answered, waited) = timed(world.ask(server, newer(key(), seen, minute))).await;
         assert_eq!((answered.unwrap().answer.index, waited.as_secs()), (seen, 60), "nothing has changed");
-        let stale = world.ask(server, now(Question::Key("a".into()), Consistency::STALE)).await.unwrap();
+        let stale = world.ask(server, now(Query::Key("a".into()), Consistency::STALE)).await.unwrap();
         assert!(stale.freshness.known_leader && stale.freshness.last_contact_ms < 500, "{:?}", stale.freshness);
     }
 }
@@ -71,9 +71,9 @@ async fn a_lost_server_is_replaced_unnoticed() {
 }
 
 #[tokio::test(start_paused = true)]
-async fn an_answer_has_everything_that_was_acknowledged_before_the_question() {
+async fn an_answer_has_everything_that_was_acknowledged_before_the_query() {
     let world = World::start().await;
-    // So an answer to an earlier question is often still in flight.
+    // So an answer to an earlier query is often still in flight.
     world.set_weather(Weather { slow_per_mille: 300, slow_ms: 50, ..Weather::FAIR });
     for round in 0..50 {
         let seen = world.ask(4, key()).await.unwrap().answer.index;
@@ -110,9 +110,9 @@ async fn a_stale_answer_is_never_older_than_the_one_that_its_client_has() {
 async fn a_key_that_came_and_went_in_one_batch_is_news_to_a_client_that_saw_it_elsewhere() {
     let world = World::start().await;
     let [leader, follower, other] = world.roles();
-    let keys = || now(Question::Keys("a".into()), Consistency::STALE);
+    let keys = || now(Query::Keys("a".into()), Consistency::STALE);
     let index_at = async |node| world.ask(node, keys()).await.unwrap().answer.index;
-    // The follower keeps following the question after this wait.
+    // The follower keeps following the query after this wait.
     world.ask(follower, newer(keys(), index_at(follower).await, Duration::from_millis(1))).await.unwrap();
     world.cut(follower, &[leader, other]);
     // The first entry may already be in flight alone.
@@ -140,7 +140,7 @@ async fn the_check_of_a_renamed_instance_follows_the_metadata_of_its_node() {
     register("1", "web", vec![check]).await;
     register("1", "api", Vec::new()).await;
     let (meta, filter) = (NodeMeta(in_rack("1")), FilterText::default());
-    let checks = now(Question::ServiceChecks { service: "web".into(), meta, filter }, Consistency::Default);
+    let checks = now(Query::ServiceChecks { service: "web".into(), meta, filter }, Consistency::Default);
     let before = world.ask(1, checks.clone()).await.unwrap().answer;
     register("2", "api", Vec::new()).await;
     let after = world.ask(1, checks).await.unwrap().answer;

@@ -22,7 +22,7 @@ use quorate_state::{KeyOperation, KeyValue, KeyVerb, Node, Operation, Registrati
 use tokio::time::{Instant, sleep, timeout};
 
 /// Longer than anything that a test waits for. The clock jumps when nothing else happens, so this costs no time.
-const PATIENCE: Duration = Duration::from_secs(60);
+const TIMEOUT: Duration = Duration::from_secs(60);
 
 pub(crate) const SERVERS: [u8; 3] = [1, 2, 3];
 pub(crate) const CLIENTS: [u8; 2] = [4, 5];
@@ -167,7 +167,7 @@ impl World {
         self.network.mend();
     }
 
-    /// How many questions wait for a change at a server.
+    /// How many queries wait for a change at a server.
     pub(crate) fn waits_at(&self, server: u8) -> u64 {
         self.metric(server, "consul.rpc.queries_blocking")
     }
@@ -211,7 +211,7 @@ impl World {
 
     /// Reads a key's latest value through a node.
     pub(crate) async fn read(&self, by: u8, key: &str) -> Result<String, Refusal> {
-        let answered = self.ask(by, now(Question::Key(key.into()), Consistency::Default)).await?;
+        let answered = self.ask(by, now(Query::Key(key.into()), Consistency::Default)).await?;
         match &answered.answer.answer {
             Answer::Key(Some(entry)) => Ok(String::from_utf8_lossy(&entry.value).into_owned()),
             other => panic!("{other:?}"),
@@ -233,9 +233,9 @@ impl World {
     }
 }
 
-/// A question that is answered immediately.
-pub(crate) fn now(question: Question, consistency: Consistency) -> Ask {
-    Ask { question, consistency, wait: None, near: None }
+/// A query that is answered immediately.
+pub(crate) fn now(query: Query, consistency: Consistency) -> Ask {
+    Ask { query, consistency, wait: None, near: None }
 }
 
 /// The same, waiting for an answer that is newer than `seen`.
@@ -250,7 +250,7 @@ pub(crate) async fn until(what: &str, is_so: impl AsyncFn() -> bool) {
             sleep(Duration::from_millis(1)).await;
         }
     };
-    timeout(PATIENCE, reached).await.unwrap_or_else(|_| panic!("never happened: {what}"));
+    timeout(TIMEOUT, reached).await.unwrap_or_else(|_| panic!("never happened: {what}"));
 }
 
 /// How long something takes.

@@ -6,9 +6,9 @@ use std::net::IpAddr;
 
 use quorate_state::{Root, Secret};
 
-/// A request to the built-in certificate authority.
+/// A request to the built-in CA.
 #[derive(Clone, Debug, PartialEq, Eq)]
-pub enum AuthorityRequest {
+pub enum CaRequest {
     /// The roots that are trusted, the one that signs first. Answered by [`Reply::Roots`](crate::Reply::Roots).
     Roots,
     /// Replaces the root that signs. Answered like the above.

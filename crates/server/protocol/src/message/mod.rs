@@ -15,7 +15,7 @@ use quorate_state::*;
 use tokio::sync::mpsc;
 
 use crate::caller::Caller;
-use crate::certificates::{Applicant, AuthorityRequest, CertificateNames, Grant};
+use crate::certificates::{Applicant, CaRequest, CertificateNames, Grant};
 use crate::codec::wire::{
     Malformed, NeedsNewerFormat, Reader, Wire, Writer, put_bytes, wire_enum, wire_field, wire_struct,
 };
@@ -29,8 +29,8 @@ use crate::freshness::{Consistency, Freshness};
 use crate::permissions::Holder;
 use crate::pool::PoolRequest;
 use crate::query::{
-    AclQuestion, Answer, Execution, FilterText, HealthQuestion, Indexed, Instance, NodeEntries, NodeMeta, NodeServices,
-    Overview, Question, ServiceSummary, Summary, SummaryQuestion, Tags, Tally, TokenFilter, Usage, Wanted,
+    AclQuery, Answer, Execution, FilterText, HealthQuery, Indexed, Instance, NodeEntries, NodeMeta, NodeServices,
+    Overview, Query, ServiceSummary, Summary, SummaryQuery, Tags, Tally, TokenFilter, Usage, Wanted,
 };
 use crate::request::{
     AclRequest, Answered, Archive, Ask, AskEvents, Body, Govern, Login, LoginStep, Proposal, Reply, Request,
@@ -96,10 +96,10 @@ pub fn decode_reply(bytes: &[u8]) -> Result<Result<Reply, Refusal>, Malformed> {
     }
 }
 
-/// How many bytes a question takes when sent, as an estimate of its size in memory.
-pub fn question_bytes(question: &Question) -> usize {
+/// How many bytes a query takes when sent, as an estimate of its size in memory.
+pub fn query_bytes(query: &Query) -> usize {
     let mut bytes = Vec::new();
-    question.put(&mut Writer::new(&mut bytes, FORMAT_NEWEST));
+    query.put(&mut Writer::new(&mut bytes, FORMAT_NEWEST));
     bytes.len()
 }
 
@@ -136,7 +136,7 @@ wire_enum!(Body {
     8 = Status(freshness),
     9 = Counts,
     10 = Datacenters,
-    11 = Position(consistency),
+    11 = ReadIndex(consistency),
     12 = Govern(change),
     13 = Servers,
     14 = Pool(request),
@@ -148,7 +148,7 @@ wire_enum!(Body {
     20 = Control(message) since 6,
     30 = Login(login) since 5,
     31 = Logout since 5,
-    40 = Authority(request) since 5,
+    40 = Ca(request) since 5,
 });
 wire_struct!(Login { method, meta, step });
 wire_enum!(LoginStep {
@@ -166,7 +166,7 @@ wire_enum!(AclRequest {
 wire_struct!(Holder { accessor, expires_ms, rules, allows_by_default });
 wire_struct!(Execute { name, near, agent, address, limit, only_mesh });
 wire_enum!(Govern { 1 = Remove(id), 2 = TransferLeadership(id) });
-wire_enum!(AuthorityRequest { 1 = Roots, 2 = Rotate, 3 = Sign(applicant), 4 = Introduce(applicant, intro_token) });
+wire_enum!(CaRequest { 1 = Roots, 2 = Rotate, 3 = Sign(applicant), 4 = Introduce(applicant, intro_token) });
 wire_struct!(Applicant { names, public_key });
 wire_struct!(CertificateNames { node, dns_names, ip_addresses });
 wire_struct!(Grant { certificate, roots, configuration, token });
@@ -182,7 +182,7 @@ wire_struct!(TxnError { operation, reason });
 wire_enum!(TxnResult { 1 = Key(key, entry, shown), 2 = Node(node), 3 = Service(service), 4 = Check(check) });
 wire_enum!(ValueShown { 1 = Yes, 2 = No });
 wire_struct!(Freshness { known_leader, last_contact_ms });
-wire_enum!(Question {
+wire_enum!(Query {
     1 = Key(key),
     2 = Keys(prefix),
     3 = KeyNames { prefix, separator },
@@ -193,7 +193,7 @@ wire_enum!(Question {
     8 = NodeChecks { node, filter },
     9 = ServiceChecks { service, meta, filter },
     10 = ChecksIn { status, meta, filter },
-    11 = Health(question),
+    11 = Health(query),
     12 = NodeEntries(node),
     13 = Session(id),
     14 = NodeSessions(node),
@@ -204,12 +204,12 @@ wire_enum!(Question {
     19 = NodesAt(address) since 3,
     20 = InstancesAt(address) since 3,
     21 = NodeChange(node) since 3,
-    22 = Queries since 4,
-    23 = Query(id) since 4,
-    24 = Acl(question) since 5,
-    50 = Summary(question) since 5,
+    22 = AllPrepared since 4,
+    23 = Prepared(id) since 4,
+    24 = Acl(query) since 5,
+    50 = Summary(query) since 5,
 });
-wire_enum!(AclQuestion {
+wire_enum!(AclQuery {
     1 = Entry(id),
     2 = PolicyNamed(name),
     3 = RoleNamed(name),
@@ -222,7 +222,7 @@ wire_enum!(AclQuestion {
     10 = BindingRules(method),
 });
 wire_struct!(TokenFilter { depending_on, service });
-wire_struct!(HealthQuestion { service, tags, only_passing, is_imported, meta, filter });
+wire_struct!(HealthQuery { service, tags, only_passing, is_imported, meta, filter });
 wire_enum!(Wanted { 1 = Any, 2 = In(status), 3 = Unknown });
 wire_enum!(Answer {
     1 = Key(entry),
@@ -248,7 +248,7 @@ wire_struct!(Execution { service, peer, dns_ttl, instances });
 wire_struct!(NodeServices { node, has_services, services });
 wire_struct!(Instance { node, service, checks });
 wire_struct!(NodeEntries { node, services, checks });
-wire_enum!(SummaryQuestion {
+wire_enum!(SummaryQuery {
     1 = Nodes(filter),
     2 = Node(name),
     3 = Services(filter),
@@ -312,8 +312,8 @@ wire_struct!(LogId { term, index });
 
 impl Wire for Ask {
     fn put(&self, out: &mut Writer<'_>) {
-        let Self { question, consistency, wait, near } = self;
-        question.put(out);
+        let Self { query, consistency, wait, near } = self;
+        query.put(out);
         consistency.put(out);
         wait.put(out);
         // In an older format the answer is not sorted, which is better than none.
@@ -324,7 +324,7 @@ impl Wire for Ask {
 
     fn take(from: &mut Reader<'_>) -> Result<Self, Malformed> {
         Ok(Self {
-            question: Wire::take(from)?,
+            query: Wire::take(from)?,
             consistency: Wire::take(from)?,
             wait: Wire::take(from)?,
             near: if from.knows(3) { Wire::take(from)? } else { None },
@@ -452,10 +452,10 @@ impl Wire for Reply {
             Self::Written(response) => tagged(1, response, out),
             Self::Txn(answer) => tagged(2, answer, out),
             // Whether the answer is shared or cached matters only on this server.
-            Self::Answered(Answered { answer, freshness, has_new_rights, .. }) => {
+            Self::Answered(Answered { answer, freshness, has_new_permissions, .. }) => {
                 tagged(3, answer, out);
                 freshness.put(out);
-                put_hint(*has_new_rights, out);
+                put_hint(*has_new_permissions, out);
             }
             Self::Session(session) => tagged(4, session, out),
             Self::Done => out.push(5),
@@ -468,7 +468,7 @@ impl Wire for Reply {
                 tagged(10, index, out);
                 freshness.put(out);
             }
-            Self::Position(index) => tagged(11, index, out),
+            Self::ReadIndex(index) => tagged(11, index, out),
             Self::Servers(servers) => tagged(12, servers, out),
             Self::Acl(entry) => tagged_since(5, 13, entry, out),
             Self::Holder(holder) => tagged_since(5, 14, holder, out),
@@ -486,7 +486,7 @@ impl Wire for Reply {
             2 => Self::Txn(Wire::take(from)?),
             3 => {
                 let answered = Answered::new(Wire::take(from)?, Wire::take(from)?);
-                Self::Answered(Answered { has_new_rights: take_hint(from)?, ..answered })
+                Self::Answered(Answered { has_new_permissions: take_hint(from)?, ..answered })
             }
             4 => Self::Session(Wire::take(from)?),
             5 => Self::Done,
@@ -498,7 +498,7 @@ impl Wire for Reply {
                 let (index, freshness) = (Wire::take(from)?, Wire::take(from)?);
                 Self::Archive(Archive { index, freshness, pieces: mpsc::channel(1).1 })
             }
-            11 => Self::Position(Wire::take(from)?),
+            11 => Self::ReadIndex(Wire::take(from)?),
             12 => Self::Servers(Wire::take(from)?),
             13 if from.knows(5) => Self::Acl(Wire::take(from)?),
             14 if from.knows(5) => Self::Holder(Wire::take(from)?),

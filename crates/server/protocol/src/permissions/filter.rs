@@ -6,36 +6,36 @@ use std::sync::Arc;
 use quorate_state::{AclEntry, Check, Key, Node, PreparedQuery, Service, Session, Token, TxnResult};
 
 use super::Access::{Read, Write};
-use super::{Resource, Rights};
+use super::{Permissions, Resource};
 
 /// What stands for a secret that the caller may not see.
 pub const HIDDEN: &str = "<hidden>";
 
-/// Screens the entries of one answer. Each method says whether an entry may be shown.
-pub struct Screen<'a> {
-    rights: &'a Rights,
+/// Filters the entries of one answer. Each method says whether an entry may be shown.
+pub struct AclFilter<'a> {
+    permissions: &'a Permissions,
     has_hidden: Cell<bool>,
 }
 
-impl<'a> Screen<'a> {
+impl<'a> AclFilter<'a> {
     /// A filter that has hidden nothing yet.
-    pub fn new(rights: &'a Rights) -> Self {
-        Self { rights, has_hidden: Cell::new(false) }
+    pub fn new(permissions: &'a Permissions) -> Self {
+        Self { permissions, has_hidden: Cell::new(false) }
     }
 
-    /// The rights that it applies.
-    pub fn rights(&self) -> &'a Rights {
-        self.rights
+    /// The permissions that it applies.
+    pub fn permissions(&self) -> &'a Permissions {
+        self.permissions
     }
 
     /// Whether to report to the caller that something was left out.
     pub fn is_filtered(&self) -> bool {
-        self.has_hidden.get() && self.rights.learns_of_hidden()
+        self.has_hidden.get() && self.permissions.learns_of_hidden()
     }
 
-    /// Anything that needs one right to read.
+    /// Anything that needs one permission to read.
     pub fn shows(&self, resource: Resource, name: impl AsRef<[u8]>) -> bool {
-        let is_shown = self.rights.allows(resource, Read, name);
+        let is_shown = self.permissions.allows(resource, Read, name);
         self.has_hidden.set(self.has_hidden.get() || !is_shown);
         is_shown
     }
@@ -104,6 +104,6 @@ impl<'a> Screen<'a> {
     }
 
     fn sees_secrets(&self) -> bool {
-        self.rights.allows(Resource::Acl, Write, "")
+        self.permissions.allows(Resource::Acl, Write, "")
     }
 }

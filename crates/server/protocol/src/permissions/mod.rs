@@ -1,7 +1,7 @@
 //! What a caller may do, as a value.
 //!
-//! A secret leads to a [`Holder`]: the texts of all rules that apply to its token. Those compile to [`Rights`], which
-//! decide without looking at anything else. A node finds them for each request and applies them.
+//! A secret leads to a [`Holder`]: the texts of all rules that apply to its token. Those compile to [`Permissions`],
+//! which decide without looking at anything else. A node finds them for each request and applies them.
 
 mod filter;
 mod holder;
@@ -15,7 +15,7 @@ pub use quorate_acl::{Access, DefaultPolicy, Resource};
 use quorate_state::Topic;
 use uuid::Uuid;
 
-pub use filter::{HIDDEN, Screen};
+pub use filter::{AclFilter, HIDDEN};
 pub use holder::{Holder, rules_of_identities};
 
 use crate::caller::Caller;
@@ -24,9 +24,9 @@ use crate::error::Refusal;
 /// The gossip tag of a server that says whether it enforces ACLs: `1` or `0`.
 pub const ACLS_TAG: &str = "acls";
 
-/// A caller with its rights at one moment. Equal values get equal answers. Clones are cheap.
+/// A caller with its permissions at one moment. Equal values get equal answers. Clones are cheap.
 #[derive(Clone, PartialEq, Eq, Hash)]
-pub struct Rights {
+pub struct Permissions {
     caller: Caller,
     /// `None` if everything is allowed, because ACLs are off or the caller is the node itself.
     held: Option<Arc<Held>>,
@@ -44,7 +44,7 @@ pub struct Held {
     pub authorizer: Arc<Authorizer>,
 }
 
-/// Whose rights they are.
+/// Whose permissions they are.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub enum Bearer {
     /// The token with this accessor.
@@ -68,7 +68,7 @@ impl Hash for Held {
     fn hash<H: Hasher>(&self, _: &mut H) {}
 }
 
-impl Rights {
+impl Permissions {
     /// A caller that may do everything.
     pub fn all(caller: Caller) -> Self {
         Self { caller, held: None }
@@ -97,7 +97,7 @@ impl Rights {
         }
     }
 
-    /// The topics that a change of these rights touches.
+    /// The topics that a change of these permissions touches.
     pub fn topics(&self) -> impl Iterator<Item = Topic> + use<> {
         self.accessor().into_iter().flat_map(|accessor| [Topic::Token(accessor), Topic::Rules])
     }
@@ -133,7 +133,7 @@ impl Rights {
         if self.allows(resource, access, name) { Ok(()) } else { Err(self.lacks(resource, access, name)) }
     }
 
-    /// The refusal that names the missing right, in Consul's words.
+    /// The refusal that names the missing permission, in Consul's words.
     pub fn lacks(&self, resource: Resource, access: Access, name: &[u8]) -> Refusal {
         let accessor = match self.held.as_ref().map(|held| &held.bearer) {
             Some(Bearer::Token(accessor)) => accessor.to_string(),
@@ -149,7 +149,7 @@ impl Rights {
     }
 }
 
-impl fmt::Debug for Rights {
+impl fmt::Debug for Permissions {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         f.debug_tuple("Rights").field(&self.caller).field(&self.held.as_ref().map(|held| &held.bearer)).finish()
     }

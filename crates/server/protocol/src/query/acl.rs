@@ -1,4 +1,4 @@
-//! Questions about tokens, policies, roles, auth methods and binding rules.
+//! Queries about tokens, policies, roles, auth methods and binding rules.
 
 use std::collections::BTreeSet;
 
@@ -6,11 +6,11 @@ use quorate_acl::Template;
 use quorate_state::{AclEntry, AclId, Grants, State, Token, Topic, fold};
 use uuid::Uuid;
 
-use crate::permissions::Screen;
+use crate::permissions::AclFilter;
 
-/// A question about the ACL system. Answered by [`Answer::Acl`](super::Answer::Acl).
+/// A query about the ACL system. Answered by [`Answer::Acl`](super::Answer::Acl).
 #[derive(Clone, Debug, PartialEq, Eq, Hash)]
-pub enum AclQuestion {
+pub enum AclQuery {
     /// One entry.
     Entry(AclId),
     /// The policy with this name.
@@ -42,7 +42,7 @@ pub struct TokenFilter {
     pub service: String,
 }
 
-impl AclQuestion {
+impl AclQuery {
     /// Links show the current names of policies and roles, so whatever has links depends on those, too.
     pub(super) fn topics(&self) -> Vec<Topic> {
         match self {
@@ -75,10 +75,11 @@ impl AclQuestion {
         }
     }
 
-    pub(super) fn answer(&self, state: &State, screen: &Screen<'_>) -> Vec<AclEntry> {
+    pub(super) fn answer(&self, state: &State, acl_filter: &AclFilter<'_>) -> Vec<AclEntry> {
         let entries: Vec<AclEntry> = match self {
             Self::OwnToken => {
-                let accessor = screen.rights().accessor().filter(|_| screen.rights().caller().token().is_some());
+                let accessor =
+                    acl_filter.permissions().accessor().filter(|_| acl_filter.permissions().caller().token().is_some());
                 let token = accessor.and_then(|accessor| state.acl_entry(&AclId::Token(accessor)));
                 return token.map(|token| state.acl_named(token)).into_iter().collect();
             }
@@ -100,7 +101,7 @@ impl AclQuestion {
             }
             Self::BindingRules(method) => state.binding_rules_of(method).cloned().map(AclEntry::BindingRule).collect(),
         };
-        entries.into_iter().map(|entry| screen.redacted(state.acl_named(entry))).collect()
+        entries.into_iter().map(|entry| acl_filter.redacted(state.acl_named(entry))).collect()
     }
 }
 

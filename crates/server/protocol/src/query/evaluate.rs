@@ -1,4 +1,4 @@
-//! Answers a question on a given state.
+//! Answers a query on a given state.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::hash::{DefaultHasher, Hash as _, Hasher as _};
@@ -9,10 +9,8 @@ use quorate_state::{Check, CheckStatus, Node, NodeCoordinate, PreparedQuery, Ser
 
 use super::select::{Compiled, NodeMeta, Run, Tags};
 use super::summarize::Summarizer;
-use super::{
-    Answer, HealthQuestion, Indexed, Instance, NodeEntries, NodeServices, Question, Wanted, bytes_of, node_named,
-};
-use crate::permissions::{Access, Resource, Rights, Screen};
+use super::{Answer, HealthQuery, Indexed, Instance, NodeEntries, NodeServices, Query, Wanted, bytes_of, node_named};
+use crate::permissions::{Access, AclFilter, Permissions, Resource};
 use crate::selection;
 
 /// An answer that looks at more entries than this is computed on another thread, because it takes about a millisecond,
@@ -29,7 +27,7 @@ const FIELDS_BYTES: usize = 256;
 /// Comparing this many tags takes about as long as looking at an entry.
 const TAGS_PER_ENTRY: usize = 8;
 
-/// Why a question is not answered.
+/// Why a query is not answered.
 #[derive(Debug, thiserror::Error)]
 pub enum TooCostly {
     /// Its filter costs too much.
@@ -40,16 +38,16 @@ pub enum TooCostly {
     TooLarge,
 }
 
-/// A question that is ready to be answered repeatedly: its filter is compiled.
+/// A query that is ready to be answered repeatedly: its filter is compiled.
 #[derive(Debug)]
 pub struct Evaluator {
-    /// The question.
-    pub question: Question,
+    /// The query.
+    pub query: Query,
     filter: Compiled,
 }
 
-impl Question {
-    /// The question's filter and the fields it can use, if the question can have a filter.
+impl Query {
+    /// The query's filter and the fields it can use, if the query can have a filter.
     fn filter(&self) -> Option<(&super::FilterText, &'static Schema)> {
         match self {
             Self::Nodes { filter, .. } => Some((filter, &schema::CATALOG_NODES)),
@@ -58,8 +56,8 @@ impl Question {
             Self::NodeChecks { filter, .. } | Self::ServiceChecks { filter, .. } | Self::ChecksIn { filter, .. } => {
                 Some((filter, &schema::HEALTH_CHECKS))
             }
-            Self::Health(question) => Some((&question.filter, &schema::HEALTH_SERVICE)),
-            Self::Summary(question) => question.filter(),
+            Self::Health(query) => Some((&query.filter, &schema::HEALTH_SERVICE)),
+            Self::Summary(query) => query.filter(),
             Self::Key(_)
             | Self::Keys(_)
             | Self::KeyNames { .. }
@@ -73,8 +71,8 @@ impl Question {
             | Self::NodesAt(_)
             | Self::InstancesAt(_)
             | Self::NodeChange(_)
-            | Self::Queries
-            | Self::Query(_)
+            | Self::AllPrepared
+            | Self::Prepared(_)
             | Self::Acl(_) => None,
         }
     }
@@ -87,9 +85,9 @@ impl Question {
     /// Whether the answer has to look at more than `limit` entries of the state. Stops counting there.
     pub(crate) fn has_more_than(&self, limit: usize, state: &State) -> bool {
         match self {
-            Self::Key(_) | Self::Session(_) | Self::Autopilot | Self::NodeChange(_) | Self::Query(_) => false,
-            Self::Acl(question) => question.has_more_than(limit, state),
-            Self::Queries => state.queries().nth(limit).is_some(),
+            Self::Key(_) | Self::Session(_) | Self::Autopilot | Self::NodeChange(_) | Self::Prepared(_) => false,
+            Self::Acl(query) => query.has_more_than(limit, state),
+            Self::AllPrepared => state.queries().nth(limit).is_some(),
             Self::Keys(prefix) | Self::KeyNames { prefix, .. } => {
                 state.keys_under(prefix.as_bytes()).nth(limit).is_some()
             }
@@ -101,8 +99,8 @@ impl Question {
             Self::Instances { service, .. } => {
                 exceeds(limit, state.instances(service).map(|(_, service)| 1 + service.tags.len() / TAGS_PER_ENTRY))
             }
-            Self::Health(question) => health_exceeds(limit, state, &question.service),
-            Self::Summary(question) => question.has_more_than(limit, state),
+            Self::Health(query) => health_exceeds(limit, state, &query.service),
+            Self::Summary(query) => query.has_more_than(limit, state),
             Self::NodeServices { node, .. } => state
                 .node_by_name_or_id_prefix(node)
                 .is_some_and(|node| state.services_on(&node.name).nth(limit).is_some()),
@@ -158,13 +156,13 @@ fn exceeds(limit: usize, mut counts: impl Iterator<Item = usize>) -> bool {
 }
 
 impl Evaluator {
-    /// Compiles the question's filter.
-    pub fn new(question: Question) -> Result<Self, FilterError> {
-        let filter = match question.filter() {
+    /// Compiles the query's filter.
+    pub fn new(query: Query) -> Result<Self, FilterError> {
+        let filter = match query.filter() {
             Some((filter, fields)) => filter.compile(fields)?,
             None => Compiled::default(),
         };
-        Ok(Self { question, filter })
+        Ok(Self { query, filter })
     }
 
     /// How many bytes the compiled filter takes.
@@ -175,91 +173,91 @@ impl Evaluator {
     /// Estimates whether finding the answer takes a long time.
     pub fn is_long(&self, state: &State) -> bool {
         let limit = if self.weight_bytes() > 0 { LONG_FILTERED_ENTRIES } else { LONG_ENTRIES };
-        let is_slow = self.question.filter().is_some_and(|(text, _)| Filter::may_be_slow(text.as_bytes()));
-        is_slow || self.question.has_more_than(limit, state)
+        let is_slow = self.query.filter().is_some_and(|(text, _)| Filter::may_be_slow(text.as_bytes()));
+        is_slow || self.query.has_more_than(limit, state)
     }
 
     /// The answer on this state, as far as the caller may see it.
-    pub fn evaluate(&self, state: &State, datacenter: &str, rights: &Rights) -> Result<Indexed, TooCostly> {
-        let screen = Screen::new(rights);
+    pub fn evaluate(&self, state: &State, datacenter: &str, permissions: &Permissions) -> Result<Indexed, TooCostly> {
+        let acl_filter = AclFilter::new(permissions);
         let mut evaluation = Evaluation {
             state,
             datacenter,
-            screen: &screen,
+            acl_filter: &acl_filter,
             filter: self.filter.run(),
             room: Room(INSTANCES_BYTES_MAX),
             selected: DefaultHasher::new(),
         };
         let answer = self.answer(&mut evaluation)?;
-        let index = self.question.index(state);
-        let signal = self.question.signal(state, rights, index).unwrap_or_else(|| evaluation.selected.finish());
-        Ok(Indexed::new(index, answer).filtered(screen.is_filtered()).with_signal(signal))
+        let index = self.query.index(state);
+        let signal = self.query.signal(state, permissions, index).unwrap_or_else(|| evaluation.selected.finish());
+        Ok(Indexed::new(index, answer).filtered(acl_filter.is_filtered()).with_signal(signal))
     }
 
     fn answer(&self, evaluation: &mut Evaluation<'_>) -> Result<Answer, TooCostly> {
-        let (state, datacenter, screen) = (evaluation.state, evaluation.datacenter, evaluation.screen);
-        Ok(match &self.question {
-            Question::Key(key) => Answer::Key(state.key(key.as_bytes()).filter(|_| screen.key(key)).cloned()),
-            Question::Keys(prefix) => {
-                let keys = state.keys_under(prefix.as_bytes()).filter(|(key, _)| screen.key(key));
+        let (state, datacenter, acl_filter) = (evaluation.state, evaluation.datacenter, evaluation.acl_filter);
+        Ok(match &self.query {
+            Query::Key(key) => Answer::Key(state.key(key.as_bytes()).filter(|_| acl_filter.key(key)).cloned()),
+            Query::Keys(prefix) => {
+                let keys = state.keys_under(prefix.as_bytes()).filter(|(key, _)| acl_filter.key(key));
                 Answer::Keys(keys.map(|(key, entry)| (key.clone(), entry.clone())).collect())
             }
-            Question::KeyNames { prefix, separator } => evaluation.key_names(prefix.as_bytes(), separator),
-            Question::Nodes { meta, .. } => evaluation.nodes(meta)?,
-            Question::Services { meta, filter } if meta.is_empty() && filter.is_empty() => {
+            Query::KeyNames { prefix, separator } => evaluation.key_names(prefix.as_bytes(), separator),
+            Query::Nodes { meta, .. } => evaluation.nodes(meta)?,
+            Query::Services { meta, filter } if meta.is_empty() && filter.is_empty() => {
                 let mut services = all_service_tags(state);
-                services.retain(|name, _| screen.service(name));
+                services.retain(|name, _| acl_filter.service(name));
                 Answer::Services(services)
             }
-            Question::Services { meta, .. } => evaluation.services(meta)?,
-            Question::Instances { service, tags, meta, .. } => evaluation.instances(service, tags, meta)?,
-            Question::NodeServices { node, .. } => evaluation.node_services(node)?,
-            Question::NodeChecks { node, .. } => evaluation.checks(state.checks_on(node_named(state, node)))?,
-            Question::ServiceChecks { service, meta, .. } => evaluation
+            Query::Services { meta, .. } => evaluation.services(meta)?,
+            Query::Instances { service, tags, meta, .. } => evaluation.instances(service, tags, meta)?,
+            Query::NodeServices { node, .. } => evaluation.node_services(node)?,
+            Query::NodeChecks { node, .. } => evaluation.checks(state.checks_on(node_named(state, node)))?,
+            Query::ServiceChecks { service, meta, .. } => evaluation
                 .checks(state.checks_of_service(service).filter(|check| is_on_matching_node(state, check, meta)))?,
-            Question::ChecksIn { status, meta, .. } => {
+            Query::ChecksIn { status, meta, .. } => {
                 evaluation.checks(checks_in(state, *status).filter(|check| is_on_matching_node(state, check, meta)))?
             }
-            Question::Health(question) => evaluation.health(question)?,
-            Question::Summary(question) => {
-                Answer::Summary(Summarizer { state, datacenter, screen, filter: self.filter.run() }.answer(question)?)
+            Query::Health(query) => evaluation.health(query)?,
+            Query::Summary(query) => {
+                Answer::Summary(Summarizer { state, datacenter, acl_filter, filter: self.filter.run() }.answer(query)?)
             }
-            Question::NodeEntries(node) => evaluation.node_entries(node),
-            Question::Session(id) => evaluation.sessions(id.and_then(|id| state.session(id)).into_iter()),
-            Question::NodeSessions(node) => evaluation.sessions(state.sessions_on(node_named(state, node))),
-            Question::Sessions => evaluation.sessions(state.sessions()),
-            Question::Coordinates(segment) => evaluation.coordinates(state.coordinates(), segment.as_deref()),
-            Question::NodeCoordinate { node, segment } => {
+            Query::NodeEntries(node) => evaluation.node_entries(node),
+            Query::Session(id) => evaluation.sessions(id.and_then(|id| state.session(id)).into_iter()),
+            Query::NodeSessions(node) => evaluation.sessions(state.sessions_on(node_named(state, node))),
+            Query::Sessions => evaluation.sessions(state.sessions()),
+            Query::Coordinates(segment) => evaluation.coordinates(state.coordinates(), segment.as_deref()),
+            Query::NodeCoordinate { node, segment } => {
                 evaluation.coordinates(state.coordinates_of(node), segment.as_deref())
             }
-            Question::Autopilot => Answer::Autopilot(state.autopilot().cloned()),
-            Question::NodesAt(address) => {
-                Answer::Nodes(state.nodes_at(*address).filter(|node| screen.node(&node.name)).cloned().collect())
+            Query::Autopilot => Answer::Autopilot(state.autopilot().cloned()),
+            Query::NodesAt(address) => {
+                Answer::Nodes(state.nodes_at(*address).filter(|node| acl_filter.node(&node.name)).cloned().collect())
             }
-            Question::InstancesAt(address) => {
+            Query::InstancesAt(address) => {
                 let services = state.services_at(*address);
                 let with_nodes =
                     services.filter_map(|service| Some((state.node(&service.node)?.clone(), service.clone())));
-                Answer::Instances(with_nodes.filter(|(node, service)| screen.instance(node, service)).collect())
+                Answer::Instances(with_nodes.filter(|(node, service)| acl_filter.instance(node, service)).collect())
             }
-            Question::NodeChange(_) => Answer::Change(self.question.index(state)),
-            Question::Queries => evaluation.queries(state.queries().filter(|query| screen.query(query))),
-            Question::Query(id) => {
-                let query = state.query(*id).filter(|query| query.acl_name().is_none() || screen.query(query));
+            Query::NodeChange(_) => Answer::Change(self.query.index(state)),
+            Query::AllPrepared => evaluation.queries(state.queries().filter(|query| acl_filter.query(query))),
+            Query::Prepared(id) => {
+                let query = state.query(*id).filter(|query| query.acl_name().is_none() || acl_filter.query(query));
                 evaluation.queries(query.into_iter())
             }
-            Question::Acl(question) => Answer::Acl(question.answer(state, screen)),
+            Query::Acl(query) => Answer::Acl(query.answer(state, acl_filter)),
         })
     }
 }
 
-/// Evaluates one question on a state. The screen comes before the filter. Otherwise a caller could probe hidden entries
+/// Evaluates one query on a state. The screen comes before the filter. Otherwise a caller could probe hidden entries
 /// with filters, and watch whether the answer reports that something was left out. Tags, node meta and
 /// status come first, as in Consul.
 struct Evaluation<'a> {
     state: &'a State,
     datacenter: &'a str,
-    screen: &'a Screen<'a>,
+    acl_filter: &'a AclFilter<'a>,
     filter: Run<'a>,
     room: Room,
     /// The versions of the instances that a list of services was selected from, and of their nodes.
@@ -280,39 +278,44 @@ impl Room {
 
 impl<'a> Evaluation<'a> {
     fn key_names(&self, prefix: &[u8], separator: &[u8]) -> Answer {
-        Answer::Names(match self.screen.rights().allows_all_under(Resource::Key, Access::Read, prefix) {
+        Answer::Names(match self.acl_filter.permissions().allows_all_under(Resource::Key, Access::Read, prefix) {
             true => self.state.key_names(prefix, separator),
-            false => self.state.key_names_where(prefix, separator, Some(&|key| self.screen.key(key))),
+            false => self.state.key_names_where(prefix, separator, Some(&|key| self.acl_filter.key(key))),
         })
     }
 
     fn node_entries(&self, node: &str) -> Answer {
-        let Some(node) = self.state.node(node).filter(|node| self.screen.node(&node.name)) else {
+        let Some(node) = self.state.node(node).filter(|node| self.acl_filter.node(&node.name)) else {
             return Answer::NodeEntries(NodeEntries::default());
         };
         Answer::NodeEntries(NodeEntries {
             node: Some(node.clone()),
-            services: self.state.services_on(&node.name).filter(|it| self.screen.service(&it.name)).cloned().collect(),
-            checks: self.state.checks_on(&node.name).filter(|check| self.screen.check(check)).cloned().collect(),
+            services: self
+                .state
+                .services_on(&node.name)
+                .filter(|it| self.acl_filter.service(&it.name))
+                .cloned()
+                .collect(),
+            checks: self.state.checks_on(&node.name).filter(|check| self.acl_filter.check(check)).cloned().collect(),
         })
     }
 
     fn sessions(&self, sessions: impl Iterator<Item = &'a Arc<Session>>) -> Answer {
-        Answer::Sessions(sessions.filter(|session| self.screen.session(session)).cloned().collect())
+        Answer::Sessions(sessions.filter(|session| self.acl_filter.session(session)).cloned().collect())
     }
 
     /// The coordinates in a segment; all if none is named.
     fn coordinates(&self, coordinates: impl Iterator<Item = &'a Arc<NodeCoordinate>>, segment: Option<&str>) -> Answer {
-        let shown = coordinates.filter(|coordinate| self.screen.node(&coordinate.node));
+        let shown = coordinates.filter(|coordinate| self.acl_filter.node(&coordinate.node));
         Answer::Coordinates(shown.filter(|it| segment.is_none_or(|segment| it.segment == segment)).cloned().collect())
     }
 
     fn queries(&self, queries: impl Iterator<Item = &'a Arc<PreparedQuery>>) -> Answer {
-        Answer::Queries(queries.map(|query| self.screen.redacted_query(query)).collect())
+        Answer::Queries(queries.map(|query| self.acl_filter.redacted_query(query)).collect())
     }
 
     fn nodes(&mut self, meta: &NodeMeta) -> Result<Answer, TooCostly> {
-        let nodes = self.state.nodes().filter(|node| meta.matches(&node.meta) && self.screen.node(&node.name));
+        let nodes = self.state.nodes().filter(|node| meta.matches(&node.meta) && self.acl_filter.node(&node.name));
         Ok(Answer::Nodes(passing(nodes, |node| self.filter.passes(&selection::node(node, self.datacenter)))?))
     }
 
@@ -323,8 +326,8 @@ impl<'a> Evaluation<'a> {
             let Some(node) = self.state.node(&service.node).filter(|node| meta.matches(&node.meta)) else { continue };
             // A filter can look at the instance's node.
             let is_shown = match self.filter.is_empty() {
-                true => self.screen.service(&service.name),
-                false => self.screen.instance(node, service),
+                true => self.acl_filter.service(&service.name),
+                false => self.acl_filter.instance(node, service),
             };
             if is_shown && self.filter.passes(&selection::instance(node, service, self.datacenter))? {
                 (&service.node, &service.id, service.stamp, node.stamp).hash(&mut self.selected);
@@ -340,7 +343,7 @@ impl<'a> Evaluation<'a> {
         for (node, service) in self.state.instances(service) {
             if tags.matches(&service.tags)
                 && meta.matches(&node.meta)
-                && self.screen.instance(node, service)
+                && self.acl_filter.instance(node, service)
                 && self.filter.passes(&selection::instance(node, service, self.datacenter))?
             {
                 self.room.count(node, service, &[])?;
@@ -351,26 +354,27 @@ impl<'a> Evaluation<'a> {
     }
 
     fn node_services(&mut self, node: &str) -> Result<Answer, TooCostly> {
-        let Some(node) = self.state.node_by_name_or_id_prefix(node).filter(|node| self.screen.node(&node.name)) else {
+        let Some(node) = self.state.node_by_name_or_id_prefix(node).filter(|node| self.acl_filter.node(&node.name))
+        else {
             return Ok(Answer::NodeServices(None));
         };
         let all = || self.state.services_on(&node.name);
-        let shown = all().filter(|service| self.screen.service(&service.name));
+        let shown = all().filter(|service| self.acl_filter.service(&service.name));
         let services = passing(shown, |service| self.filter.passes(&selection::service(service)))?;
         let has_services = all().next().is_some();
         Ok(Answer::NodeServices(Some(NodeServices { node: node.clone(), has_services, services })))
     }
 
     fn checks(&mut self, checks: impl Iterator<Item = &'a Arc<Check>>) -> Result<Answer, TooCostly> {
-        let checks = checks.filter(|check| self.screen.check(check));
+        let checks = checks.filter(|check| self.acl_filter.check(check));
         Ok(Answer::Checks(passing(checks, |check| self.filter.passes(&selection::check(check)))?))
     }
 
-    fn health(&mut self, question: &HealthQuestion) -> Result<Answer, TooCostly> {
+    fn health(&mut self, query: &HealthQuery) -> Result<Answer, TooCostly> {
         let mut instances = Vec::new();
-        for (node, service) in self.state.instances(&question.service).filter(|_| !question.is_imported) {
-            let Some(checks) = wanted_checks(question, self.state, node, service) else { continue };
-            if self.screen.instance(node, service)
+        for (node, service) in self.state.instances(&query.service).filter(|_| !query.is_imported) {
+            let Some(checks) = wanted_checks(query, self.state, node, service) else { continue };
+            if self.acl_filter.instance(node, service)
                 && self.filter.passes(&selection::health(node, service, &checks, self.datacenter))?
             {
                 self.room.count(node, service, &checks)?;
@@ -430,12 +434,12 @@ fn checks_of<'a>(state: &'a State, node: &'a Node, service: &'a Service) -> impl
     state.checks_of_node(&node.name).chain(state.checks_of_instance(&node.name, &service.id))
 }
 
-/// The same, if the question includes the instance.
-fn wanted_checks(question: &HealthQuestion, state: &State, node: &Node, service: &Service) -> Option<Vec<Arc<Check>>> {
-    if !question.tags.matches(&service.tags) || !question.meta.matches(&node.meta) {
+/// The same, if the query includes the instance.
+fn wanted_checks(query: &HealthQuery, state: &State, node: &Node, service: &Service) -> Option<Vec<Arc<Check>>> {
+    if !query.tags.matches(&service.tags) || !query.meta.matches(&node.meta) {
         return None;
     }
     let checks: Vec<Arc<Check>> = checks_of(state, node, service).cloned().collect();
-    let is_wanted = !question.only_passing || checks.iter().all(|check| check.status == CheckStatus::Passing);
+    let is_wanted = !query.only_passing || checks.iter().all(|check| check.status == CheckStatus::Passing);
     is_wanted.then_some(checks)
 }

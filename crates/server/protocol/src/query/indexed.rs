@@ -11,7 +11,7 @@ use super::Answer;
 /// An answer with its index.
 #[derive(Debug)]
 pub struct Indexed {
-    /// The index that a client passes to wait for the next change: that of the last change to anything the question
+    /// The index that a client passes to wait for the next change: that of the last change to anything the query
     /// depends on. At least 1.
     pub index: Index,
     /// The answer.
@@ -56,7 +56,7 @@ impl Indexed {
         Self { _charge: (bytes >= COUNTED_BYTES_MIN).then(|| account.count(bytes)), ..self }
     }
 
-    /// A number that differs between different answers to a question, regardless of their index. Computing it takes a
+    /// A number that differs between different answers to a query, regardless of their index. Computing it takes a
     /// long time the first time if the answer is long.
     pub fn fingerprint(&self) -> u64 {
         *self.fingerprint.get_or_init(|| {

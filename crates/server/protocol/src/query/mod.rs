@@ -1,11 +1,11 @@
-//! Questions about the state, and their answers.
+//! Queries about the state, and their answers.
 //!
-//! A question is a value. It can be compared, so that identical questions share one evaluation. It can be sent, so that
+//! A query is a value. It can be compared, so that identical queries share one evaluation. It can be sent, so that
 //! a different server can answer it. And it knows which *topics* its answer depends on, so that a blocking query sleeps
 //! until one of them is touched. An answer contains the state's own entries, which are shared and never change; the
 //! layers above decide how clients see them.
 //!
-//! The index of an answer is that of the last change to anything the question depends on. For a few questions that is
+//! The index of an answer is that of the last change to anything the query depends on. For a few queries that is
 //! more than the answer shows, because programs use them as signals (`signals`).
 
 mod acl;
@@ -26,17 +26,17 @@ use quorate_state::{
 };
 use uuid::Uuid;
 
-pub use acl::{AclQuestion, TokenFilter};
+pub use acl::{AclQuery, TokenFilter};
 pub(crate) use evaluate::instances_where;
 pub use evaluate::{Evaluator, TooCostly, is_health_long};
 pub(crate) use indexed::is_long;
 pub use indexed::{Indexed, LONG_BYTES, bytes_of};
 pub use select::{FilterText, NodeMeta, TAGS_MAX, Tags};
-pub use summary::{Overview, ServiceSummary, Summary, SummaryQuestion, Tally, Usage};
+pub use summary::{Overview, ServiceSummary, Summary, SummaryQuery, Tally, Usage};
 
-/// A question about the state.
+/// A query about the state.
 #[derive(Clone, Debug, PartialEq, Eq, Hash)]
-pub enum Question {
+pub enum Query {
     /// One key. Answered by [`Answer::Key`].
     Key(Key),
     /// All keys with a prefix. Answered by [`Answer::Keys`].
@@ -107,9 +107,9 @@ pub enum Question {
         filter: FilterText,
     },
     /// The instances of a service, with the checks that affect them. Answered by [`Answer::Health`].
-    Health(Box<HealthQuestion>),
+    Health(Box<HealthQuery>),
     /// A summary of the catalog. Answered by [`Answer::Summary`].
-    Summary(SummaryQuestion),
+    Summary(SummaryQuery),
     /// Everything about a node, given by its name. Answered by [`Answer::NodeEntries`].
     NodeEntries(Box<str>),
     /// One session; `None` if the client's text can't be a session's id. Answered by [`Answer::Sessions`].
@@ -137,16 +137,16 @@ pub enum Question {
     /// [`Answer::Change`].
     NodeChange(Box<str>),
     /// All prepared queries. Answered by [`Answer::Queries`].
-    Queries,
+    AllPrepared,
     /// One prepared query. Answered by [`Answer::Queries`].
-    Query(Uuid),
+    Prepared(Uuid),
     /// Tokens, policies, roles, auth methods or binding rules. Answered by [`Answer::Acl`].
-    Acl(AclQuestion),
+    Acl(AclQuery),
 }
 
 /// Asks for the instances of a service with their checks.
 #[derive(Clone, Debug, PartialEq, Eq, Hash)]
-pub struct HealthQuestion {
+pub struct HealthQuery {
     /// The service.
     pub service: Box<str>,
     /// The tags that the instances must have.
@@ -172,7 +172,7 @@ pub enum Wanted {
     Unknown,
 }
 
-/// The answer to a question.
+/// The answer to a query.
 #[derive(Clone, Debug, PartialEq)]
 pub enum Answer {
     /// A key's entry, if there is one.
@@ -259,7 +259,7 @@ pub struct NodeEntries {
     pub checks: Vec<Arc<Check>>,
 }
 
-impl Question {
+impl Query {
     /// The topics that the answer depends on. Which ones these are may itself depend on the state.
     pub fn topics(&self, state: &State) -> Vec<Topic> {
         match self {
@@ -284,8 +284,8 @@ impl Question {
             Self::ServiceChecks { service, meta, .. } if meta.is_empty() => vec![Topic::health(service)],
             // A check keeps its service's name when the instance is renamed, so it may be on any node.
             Self::ServiceChecks { service, .. } => vec![Topic::health(service), Topic::Nodes],
-            Self::Health(question) => vec![Topic::health(&question.service)],
-            Self::Summary(question) => question.topics(),
+            Self::Health(query) => vec![Topic::health(&query.service)],
+            Self::Summary(query) => query.topics(),
             Self::ChecksIn { status, meta, .. } => {
                 let checks = match status {
                     Wanted::Any | Wanted::Unknown => Topic::Checks,
@@ -299,8 +299,8 @@ impl Question {
             Self::Coordinates(_) => vec![Topic::Coordinates],
             Self::NodeCoordinate { node, .. } => vec![Topic::node_coordinate(node)],
             Self::Autopilot => vec![Topic::Autopilot],
-            Self::Queries | Self::Query(_) => vec![Topic::Queries],
-            Self::Acl(question) => question.topics(),
+            Self::AllPrepared | Self::Prepared(_) => vec![Topic::Queries],
+            Self::Acl(query) => query.topics(),
             Self::NodesAt(_) => vec![Topic::Nodes],
             Self::InstancesAt(_) => vec![Topic::Instances, Topic::Nodes],
         }
@@ -313,9 +313,9 @@ impl Question {
 
     /// Whether answers are cached. A single key is found faster than a cached answer would be, nodes and sessions are
     /// each asked about by one client, and coordinates change all the time.
-    pub fn is_kept(&self) -> bool {
+    pub fn is_cached(&self) -> bool {
         match self {
-            Self::Summary(question) => question.is_of_everything(),
+            Self::Summary(query) => query.is_of_everything(),
             Self::Keys(_)
             | Self::KeyNames { .. }
             | Self::Nodes { .. }
@@ -324,7 +324,7 @@ impl Question {
             | Self::ServiceChecks { .. }
             | Self::ChecksIn { .. }
             | Self::Health(_)
-            | Self::Queries => true,
+            | Self::AllPrepared => true,
             Self::Key(_)
             | Self::NodeServices { .. }
             | Self::NodeChecks { .. }
@@ -338,7 +338,7 @@ impl Question {
             | Self::NodesAt(_)
             | Self::InstancesAt(_)
             | Self::NodeChange(_)
-            | Self::Query(_)
+            | Self::Prepared(_)
             | Self::Acl(_) => false,
         }
     }

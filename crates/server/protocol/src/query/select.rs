@@ -1,4 +1,4 @@
-//! What narrows down a list: a question's filter, node metadata and tags.
+//! What narrows down a list: a query's filter, node metadata and tags.
 
 use std::collections::BTreeMap;
 
@@ -6,8 +6,8 @@ use quorate_filter::{Budget, Filter, FilterError, OverBudget, Schema, Select};
 
 /// The text of a filter. Two filters are equal if their texts are. An empty one lets everything pass.
 ///
-/// A question carries the text rather than the compiled filter, which is larger by orders of magnitude. The filter is
-/// compiled once, before the question is evaluated ([`FilterText::compile`]).
+/// A query carries the text rather than the compiled filter, which is larger by orders of magnitude. The filter is
+/// compiled once, before the query is evaluated ([`FilterText::compile`]).
 #[derive(Clone, Debug, Default, PartialEq, Eq, Hash)]
 pub struct FilterText(Box<[u8]>);
 
@@ -93,7 +93,7 @@ impl NodeMeta {
     }
 }
 
-/// The maximum number of tags that one question may ask for. Each is searched for in every instance.
+/// The maximum number of tags that one query may ask for. Each is searched for in every instance.
 pub const TAGS_MAX: usize = 64;
 
 /// The tags that an instance must have: all of them, regardless of case.
@@ -101,7 +101,7 @@ pub const TAGS_MAX: usize = 64;
 pub struct Tags(Box<[Box<str>]>);
 
 impl Tags {
-    /// These tags, sorted and without duplicates, so that two questions about the same tags are equal.
+    /// These tags, sorted and without duplicates, so that two queries about the same tags are equal.
     pub fn new<'a>(tags: impl Iterator<Item = &'a str>) -> Self {
         let mut tags: Vec<Box<str>> = tags.map(|tag| tag.to_lowercase().into()).collect();
         tags.sort_unstable();

@@ -1,4 +1,4 @@
-//! Questions that programs use as signals: they wait for a wake-up or a new index, and then read something else. These
+//! Queries that programs use as signals: they wait for a wake-up or a new index, and then read something else. These
 //! must wake as they do in Consul, even if their answer stays the same.
 //!
 //! - The list of services, for any change of an instance. Spring Boot Admin reads the instances again only then.
@@ -10,18 +10,18 @@ use std::hash::{DefaultHasher, Hash as _, Hasher as _};
 
 use quorate_state::{Index, Key, State, Topic};
 
-use super::Question;
-use crate::permissions::{Access, Resource, Rights};
+use super::Query;
+use crate::permissions::{Access, Permissions, Resource};
 
-impl Question {
-    /// The prefix that the question lists, if no key has it. The list of all keys has no neighbours, and doesn't count.
+impl Query {
+    /// The prefix that the query lists, if no key has it. The list of all keys has no neighbours, and doesn't count.
     pub(super) fn empty_prefix(&self, state: &State) -> Option<&[u8]> {
         let (Self::Keys(prefix) | Self::KeyNames { prefix, .. }) = self else { return None };
         Some(prefix.as_bytes()).filter(|prefix| !prefix.is_empty() && !has_keys(state, prefix))
     }
 
-    /// The topics that a waiter watches. They are those of the answer, except that an empty prefix sleeps through writes
-    /// to distant keys.
+    /// The topics that a waiter watches. They are those of the answer, except that an empty prefix sleeps through
+    /// writes to distant keys.
     pub fn watched_topics(&self, state: &State) -> Vec<Topic> {
         match self.empty_prefix(state) {
             Some(prefix) => vec![Topic::KeysUnder(Key::from(neighbourhood(state, prefix)))],
@@ -37,16 +37,16 @@ impl Question {
 
     /// A number that changes whenever waiters must be woken although the answer, which has this index, may be the same.
     /// `None` if that depends on what the evaluation selected, or never happens.
-    pub(super) fn signal(&self, state: &State, rights: &Rights, index: Index) -> Option<u64> {
+    pub(super) fn signal(&self, state: &State, permissions: &Permissions, index: Index) -> Option<u64> {
         match self {
             Self::Services { meta, filter } if meta.is_empty() && filter.is_empty() => Some(index),
             Self::Keys(_) | Self::KeyNames { .. } if self.empty_prefix(state).is_some() => Some(index),
             Self::KeyNames { prefix, .. }
-                if rights.allows_all_under(Resource::Key, Access::Read, prefix.as_bytes()) =>
+                if permissions.allows_all_under(Resource::Key, Access::Read, prefix.as_bytes()) =>
             {
                 Some(index)
             }
-            Self::KeyNames { prefix, .. } => Some(readable_versions(state, rights, prefix.as_bytes())),
+            Self::KeyNames { prefix, .. } => Some(readable_versions(state, permissions, prefix.as_bytes())),
             _ => None,
         }
     }
@@ -75,10 +75,10 @@ fn neighbourhood<'a>(state: &State, prefix: &'a [u8]) -> &'a [u8] {
 }
 
 /// A hash of the versions of those keys with a prefix that a caller may read.
-fn readable_versions(state: &State, rights: &Rights, prefix: &[u8]) -> u64 {
+fn readable_versions(state: &State, permissions: &Permissions, prefix: &[u8]) -> u64 {
     let mut hasher = DefaultHasher::new();
     let readable =
-        state.keys_under(prefix).filter(|(key, _)| rights.allows(Resource::Key, Access::Read, key.as_bytes()));
+        state.keys_under(prefix).filter(|(key, _)| permissions.allows(Resource::Key, Access::Read, key.as_bytes()));
     readable.for_each(|(_, entry)| entry.stamp.hash(&mut hasher));
     hasher.finish()
 }

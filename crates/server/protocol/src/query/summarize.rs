@@ -9,8 +9,8 @@ use serde_json::Value;
 
 use super::NodeEntries;
 use super::select::{FilterText, Run};
-use super::summary::{Overview, ServiceSummary, Summary, SummaryQuestion, Tally, Usage};
-use crate::permissions::Screen;
+use super::summary::{Overview, ServiceSummary, Summary, SummaryQuery, Tally, Usage};
+use crate::permissions::AclFilter;
 use crate::selection;
 
 /// The kind of service that stands in front of another one.
@@ -20,8 +20,8 @@ const EXTERNAL_SOURCE: &str = "external-source";
 /// Parsing this many bytes of a proxy's configuration takes about as long as looking at an entry.
 const PROXY_BYTES_PER_ENTRY: usize = 32;
 
-impl SummaryQuestion {
-    /// The question's filter and the fields it can use, if the question can have a filter.
+impl SummaryQuery {
+    /// The query's filter and the fields it can use, if the query can have a filter.
     pub(super) fn filter(&self) -> Option<(&FilterText, &'static Schema)> {
         match self {
             Self::Nodes(filter) => Some((filter, &schema::UI_NODES)),
@@ -42,35 +42,35 @@ impl SummaryQuestion {
     }
 }
 
-/// Evaluates one summary on a state. As for all questions, the screen comes before the filter. The overview and the usage
-/// are not screened: only operators may ask for them.
+/// Evaluates one summary on a state. As for all queries, the screen comes before the filter. The overview and the usage
+/// are not filtered: only operators may ask for them.
 pub(super) struct Summarizer<'a> {
     pub(super) state: &'a State,
     pub(super) datacenter: &'a str,
-    pub(super) screen: &'a Screen<'a>,
+    pub(super) acl_filter: &'a AclFilter<'a>,
     pub(super) filter: Run<'a>,
 }
 
 impl<'a> Summarizer<'a> {
-    pub(super) fn answer(&mut self, question: &SummaryQuestion) -> Result<Summary, OverBudget> {
+    pub(super) fn answer(&mut self, query: &SummaryQuery) -> Result<Summary, OverBudget> {
         let state = self.state;
-        Ok(match question {
-            SummaryQuestion::Nodes(_) => Summary::Nodes(self.nodes(state.nodes())?),
-            SummaryQuestion::Node(name) => Summary::Nodes(self.nodes(state.node(name).into_iter())?),
-            SummaryQuestion::Services(_) => Summary::Services(self.services()?),
-            SummaryQuestion::Overview => Summary::Overview(Box::new(overview(state))),
-            SummaryQuestion::Usage => Summary::Usage(Box::new(usage(state))),
-            SummaryQuestion::Links(_) | SummaryQuestion::Federation => Summary::Nothing,
+        Ok(match query {
+            SummaryQuery::Nodes(_) => Summary::Nodes(self.nodes(state.nodes())?),
+            SummaryQuery::Node(name) => Summary::Nodes(self.nodes(state.node(name).into_iter())?),
+            SummaryQuery::Services(_) => Summary::Services(self.services()?),
+            SummaryQuery::Overview => Summary::Overview(Box::new(overview(state))),
+            SummaryQuery::Usage => Summary::Usage(Box::new(usage(state))),
+            SummaryQuery::Links(_) | SummaryQuery::Federation => Summary::Nothing,
         })
     }
 
     fn nodes(&mut self, nodes: impl Iterator<Item = &'a Arc<Node>>) -> Result<Vec<NodeEntries>, OverBudget> {
-        let Self { state, screen, .. } = *self;
+        let Self { state, acl_filter, .. } = *self;
         let mut found = Vec::new();
-        for node in nodes.filter(|node| screen.node(&node.name)) {
+        for node in nodes.filter(|node| acl_filter.node(&node.name)) {
             let services: Vec<_> =
-                state.services_on(&node.name).filter(|it| screen.service(&it.name)).cloned().collect();
-            let checks: Vec<_> = state.checks_on(&node.name).filter(|check| screen.check(check)).cloned().collect();
+                state.services_on(&node.name).filter(|it| acl_filter.service(&it.name)).cloned().collect();
+            let checks: Vec<_> = state.checks_on(&node.name).filter(|check| acl_filter.check(check)).cloned().collect();
             if self.filter.passes(&selection::node_entries(node, &services, &checks))? {
                 found.push(NodeEntries { node: Some(node.clone()), services, checks });
             }
@@ -84,7 +84,8 @@ impl<'a> Summarizer<'a> {
             // The node's own checks stay in front, so that many instances don't each copy many checks.
             let mut checks: Vec<_> = self.state.checks_of_node(&node.name).cloned().collect();
             let of_node = tally(&checks);
-            for service in self.state.services_on(&node.name).filter(|service| self.screen.instance(node, service)) {
+            for service in self.state.services_on(&node.name).filter(|service| self.acl_filter.instance(node, service))
+            {
                 checks.truncate(of_node.total());
                 checks.extend(self.state.checks_of_instance(&node.name, &service.id).cloned());
                 if self.filter.passes(&selection::health(node, service, &checks, self.datacenter))? {

@@ -1,4 +1,4 @@
-//! Questions that sum up the catalog, as a web UI and `operator/usage` ask them, and their answers.
+//! Queries that sum up the catalog, as a web UI and `operator/usage` ask them, and their answers.
 
 use std::collections::BTreeMap;
 use std::ops::AddAssign;
@@ -10,7 +10,7 @@ use super::select::FilterText;
 
 /// Asks for a summary.
 #[derive(Clone, Debug, PartialEq, Eq, Hash)]
-pub enum SummaryQuestion {
+pub enum SummaryQuery {
     /// The nodes that pass a filter, with their services and checks. Answered by [`Summary::Nodes`].
     Nodes(FilterText),
     /// The same for one node, given by its name.
@@ -28,7 +28,7 @@ pub enum SummaryQuestion {
     Federation,
 }
 
-/// The answer to a [`SummaryQuestion`].
+/// The answer to a [`SummaryQuery`].
 #[derive(Clone, Debug, PartialEq, Eq, Hash)]
 pub enum Summary {
     /// Nodes with everything on them, by name.
@@ -128,7 +128,7 @@ impl AddAssign for Tally {
     }
 }
 
-impl SummaryQuestion {
+impl SummaryQuery {
     /// The topics that the answer depends on.
     pub(super) fn topics(&self) -> Vec<Topic> {
         match self {

@@ -5,7 +5,7 @@ use std::collections::BTreeMap;
 use hyper::StatusCode;
 use quorate_acl::Template;
 use quorate_api::acl as api;
-use quorate_node::{Access, AgentToken, Consistency, Resource, Rights, checked_template};
+use quorate_node::{Access, AgentToken, Consistency, Permissions, Resource, checked_template};
 use quorate_state::Policy;
 
 use crate::acl;
@@ -28,7 +28,7 @@ pub(crate) const LEGACY: Action = Action::Do(|_| {
     Box::pin(async { Err(Refused { status: StatusCode::GONE, text: TEXT.into() }) }) as HandlerFuture
 });
 
-/// The most questions in one request to `authorize`, as in Consul.
+/// The most queries in one request to `authorize`, as in Consul.
 const AUTHORIZATIONS_MAX: usize = 64;
 
 /// The JSON schema of the variables of a template that takes a name.
@@ -44,24 +44,26 @@ async fn authorize(mut call: Call) -> Result<Outcome, Refused> {
     let mut answers = Vec::new();
     if !requests.is_empty() {
         call.server.node.check_datacenter(&call.parameters.first("dc"))?;
-        let rights = call.rights().await?;
+        let permissions = call.permissions().await?;
         for request in requests {
-            answers
-                .push(api::Authorization { allow: allows(&rights, &request).map_err(Refused::bad_request)?, request });
+            answers.push(api::Authorization {
+                allow: allows(&permissions, &request).map_err(Refused::bad_request)?,
+                request,
+            });
         }
     }
     Ok(Outcome::Ready(call.json(&answers)))
 }
 
-fn allows(rights: &Rights, request: &api::AuthorizationRequest) -> Result<bool, String> {
+fn allows(permissions: &Permissions, request: &api::AuthorizationRequest) -> Result<bool, String> {
     let api::AuthorizationRequest { resource: word, segment, access } = request;
     let resource = Resource::from_word(word);
     let resource = resource.ok_or_else(|| format!("Invalid ACL resource requested: {}", go::go_quoted(word)))?;
     match (resource, &*access.to_lowercase()) {
-        (_, "read") => Ok(rights.allows(resource, Access::Read, segment)),
-        (_, "write") => Ok(rights.allows(resource, Access::Write, segment)),
-        (Resource::Key, "list") => Ok(rights.allows(resource, Access::List, segment)),
-        (Resource::Key, "write-prefix") => Ok(rights.allows_all_under(resource, Access::Write, segment)),
+        (_, "read") => Ok(permissions.allows(resource, Access::Read, segment)),
+        (_, "write") => Ok(permissions.allows(resource, Access::Write, segment)),
+        (Resource::Key, "list") => Ok(permissions.allows(resource, Access::List, segment)),
+        (Resource::Key, "write-prefix") => Ok(permissions.allows_all_under(resource, Access::Write, segment)),
         _ => Err(format!("Invalid access level for {word} resource: {access}")),
     }
 }

@@ -1,6 +1,6 @@
 //! Reads tokens, policies, roles, auth methods and binding rules. All of these can wait for a change.
 
-use quorate_node::{AclQuestion, Question, TokenFilter};
+use quorate_node::{AclQuery, Query, TokenFilter};
 use quorate_state::{AclId, parse_id};
 use uuid::Uuid;
 
@@ -14,45 +14,45 @@ use crate::routes::Action;
 pub(crate) const TOKEN: Action = Action::Ask(|call| {
     let accessor = id(&call.named("Missing token ID")?, "token")?;
     match call.parameters.has("expanded") {
-        true => ask(call, AclQuestion::Expanded(accessor), Expanded),
-        false => ask(call, AclQuestion::Entry(AclId::Token(accessor)), OneOrRefusal),
+        true => ask(call, AclQuery::Expanded(accessor), Expanded),
+        false => ask(call, AclQuery::Entry(AclId::Token(accessor)), OneOrRefusal),
     }
 });
-pub(crate) const OWN_TOKEN: Action = Action::Ask(|call| ask(call, AclQuestion::OwnToken, OneOrRefusal));
-pub(crate) const TOKENS: Action = Action::Ask(|call| ask(call, AclQuestion::Tokens(token_filter(call)?), List));
+pub(crate) const OWN_TOKEN: Action = Action::Ask(|call| ask(call, AclQuery::OwnToken, OneOrRefusal));
+pub(crate) const TOKENS: Action = Action::Ask(|call| ask(call, AclQuery::Tokens(token_filter(call)?), List));
 
 pub(crate) const POLICY: Action = Action::Ask(|call| {
     let policy = AclId::Policy(id(&call.named("Missing policy ID")?, "policy")?);
-    ask(call, AclQuestion::Entry(policy), OneOrRefusal)
+    ask(call, AclQuery::Entry(policy), OneOrRefusal)
 });
 pub(crate) const POLICY_NAMED: Action =
-    Action::Ask(|call| ask(call, AclQuestion::PolicyNamed(call.named("Missing policy Name")?), OneOrRefusal));
-pub(crate) const POLICIES: Action = Action::Ask(|call| ask(call, AclQuestion::Policies, List));
+    Action::Ask(|call| ask(call, AclQuery::PolicyNamed(call.named("Missing policy Name")?), OneOrRefusal));
+pub(crate) const POLICIES: Action = Action::Ask(|call| ask(call, AclQuery::Policies, List));
 
 pub(crate) const ROLE: Action =
-    Action::Ask(|call| ask(call, AclQuestion::Entry(AclId::Role(id(&call.named("Missing role ID")?, "role")?)), One));
+    Action::Ask(|call| ask(call, AclQuery::Entry(AclId::Role(id(&call.named("Missing role ID")?, "role")?)), One));
 pub(crate) const ROLE_NAMED: Action =
-    Action::Ask(|call| ask(call, AclQuestion::RoleNamed(call.named("Missing role Name")?), One));
+    Action::Ask(|call| ask(call, AclQuery::RoleNamed(call.named("Missing role Name")?), One));
 pub(crate) const ROLES: Action = Action::Ask(|call| {
     let policy = parameter(call, "policy").map(|policy| id(&policy, "role")).transpose()?;
-    ask(call, AclQuestion::Roles(policy), List)
+    ask(call, AclQuery::Roles(policy), List)
 });
 
 pub(crate) const AUTH_METHOD: Action =
-    Action::Ask(|call| ask(call, AclQuestion::Entry(AclId::AuthMethod(call.named("Missing auth method name")?)), One));
-pub(crate) const AUTH_METHODS: Action = Action::Ask(|call| ask(call, AclQuestion::AuthMethods, List));
+    Action::Ask(|call| ask(call, AclQuery::Entry(AclId::AuthMethod(call.named("Missing auth method name")?)), One));
+pub(crate) const AUTH_METHODS: Action = Action::Ask(|call| ask(call, AclQuery::AuthMethods, List));
 
 pub(crate) const BINDING_RULE: Action = Action::Ask(|call| {
     let rule = AclId::BindingRule(id(&call.named("Missing binding rule ID")?, "binding rule")?);
-    ask(call, AclQuestion::Entry(rule), One)
+    ask(call, AclQuery::Entry(rule), One)
 });
 pub(crate) const BINDING_RULES: Action =
-    Action::Ask(|call| ask(call, AclQuestion::BindingRules(call.parameters.first("authmethod").into_owned()), List));
+    Action::Ask(|call| ask(call, AclQuery::BindingRules(call.parameters.first("authmethod").into_owned()), List));
 
-fn ask(call: &Call, question: AclQuestion, form: AclForm) -> Result<Ask, Refused> {
+fn ask(call: &Call, query: AclQuery, form: AclForm) -> Result<Ask, Refused> {
     let options = call.options()?;
     call.refuse_namespace()?;
-    Ok(Ask { question: Question::Acl(question), options, form: Form::Acl(form) })
+    Ok(Ask { query: Query::Acl(query), options, form: Form::Acl(form) })
 }
 
 /// The id by which an entry of this kind is looked up. The error doesn't repeat the text, which may be a secret.

@@ -34,7 +34,7 @@ pub(crate) const DELETE_BINDING_RULE: Action =
 /// Has the leader carry out a request. If the request is invalid, only a caller who could have made it learns why.
 async fn change(call: &Call, request: Result<AclRequest, Refused>) -> Result<Option<AclEntry>, Refused> {
     if request.is_err() {
-        call.rights().await?.require(Resource::Acl, Access::Write, "")?;
+        call.permissions().await?.require(Resource::Acl, Access::Write, "")?;
     }
     call.server.requests.increment();
     match call.serve_now(Body::Acl(request?)).await? {

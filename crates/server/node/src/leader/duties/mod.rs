@@ -1,4 +1,5 @@
-//! What only a leader does: a list of [`Duty`]s, the node's own and those that other crates add ([`Handle::start`](crate::Handle::start)).
+//! What only a leader does: a list of [`Duty`]s, the node's own and those that other crates add
+//! ([`Handle::start`](crate::Handle::start)).
 //!
 //! The duties start once the leader's state includes everything committed before, and stop when it is no longer leader.
 //! Whatever they propose is committed in the leader's own term or not at all. So a leader that was deposed but doesn't

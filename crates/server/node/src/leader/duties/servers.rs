@@ -22,7 +22,7 @@ use crate::members::{self, Presence, Server};
 
 /// How often the leader looks at the servers.
 const LOOK_INTERVAL: Duration = Duration::from_millis(500);
-/// A server that has not answered Raft for this many election time-outs no longer counts as answering.
+/// A server that has not answered Raft for this many election timeouts no longer counts as answering.
 const SILENT_AFTER_TIMEOUTS: u32 = 2;
 
 /// Keeps the membership in line with the pool and the autopilot configuration.

@@ -3,7 +3,7 @@
 use std::collections::VecDeque;
 use std::sync::{Arc, Mutex, MutexGuard, OnceLock, PoisonError};
 
-use quorate_protocol::{Event, EventList, Resource, Rights, Screen};
+use quorate_protocol::{AclFilter, Event, EventList, Permissions, Resource};
 use tokio::sync::watch;
 use uuid::Uuid;
 
@@ -112,14 +112,15 @@ impl Events {
     }
 
     /// The events with this name, or all if it is empty; oldest first.
-    pub(crate) fn list(&self, name: &str, rights: &Rights) -> EventList {
-        let (listed, screen) = (&self.seen().listed, Screen::new(rights));
+    pub(crate) fn list(&self, name: &str, permissions: &Permissions) -> EventList {
+        let (listed, acl_filter) = (&self.seen().listed, AclFilter::new(permissions));
         let named = listed.iter().filter(|event| name.is_empty() || event.name == name);
-        let events: Vec<Event> = named.filter(|event| screen.shows(Resource::Event, &event.name)).cloned().collect();
+        let events: Vec<Event> =
+            named.filter(|event| acl_filter.shows(Resource::Event, &event.name)).cloned().collect();
         EventList {
             index: events.last().map_or(1, |event| index_of(event.id)),
             events,
-            is_filtered: screen.is_filtered(),
+            is_filtered: acl_filter.is_filtered(),
         }
     }
 
@@ -153,8 +154,8 @@ mod tests {
             events.take(event(number, ""));
         }
         assert!(!events.hear(Uuid::from_u128(600 - HEARD_MAX as u128)));
-        assert!(events.list("none", &Rights::all(Default::default())).events.is_empty());
-        let list = events.list("", &Rights::all(Default::default())).events;
+        assert!(events.list("none", &Permissions::all(Default::default())).events.is_empty());
+        let list = events.list("", &Permissions::all(Default::default())).events;
         assert_eq!((list.len(), list[0].id), (EVENTS_MAX, Uuid::from_u128(344)));
     }
 
@@ -177,7 +178,7 @@ mod tests {
         assert!(events.begin(Arc::new(Receiver)).is_none() && events.own_services().len() == 1);
         events.take(event(1, "secret"));
         events.take(event(2, "open"));
-        let listed = events.list("", &Rights::all(Default::default())).events;
+        let listed = events.list("", &Permissions::all(Default::default())).events;
         assert_eq!(listed.iter().map(|event| &*event.name).collect::<Vec<_>>(), ["open"]);
     }
 }

@@ -96,7 +96,7 @@ impl Pool {
         leader_wait: LeaderWait,
     ) -> Served {
         let list = match self.acl.admit(&request.caller, &request.body, leader_wait).await {
-            Ok(rights) => self.events.list(&ask.name, &rights),
+            Ok(permissions) => self.events.list(&ask.name, &permissions),
             Err(refusal) => return Served::Now(Err(refusal)),
         };
         let Some(wait) = ask.wait.filter(|wait| wait.seen == list.index) else {
@@ -121,12 +121,12 @@ impl Pool {
         let mut news = self.events.news.subscribe();
         let nudges = news.borrow_and_update().nudges;
         // No command writes the empty key, so only the replacement of the whole state triggers that topic.
-        let topics = self.acl.rights(caller).await?.topics().chain([Topic::Key(Key::from(""))]);
+        let topics = self.acl.permissions(caller).await?.topics().chain([Topic::Key(Key::from(""))]);
         let mut restores = self.store.watch(&topics.collect::<Vec<_>>())?;
         loop {
             // The signal is cleared first, so that an event from a different thread is in the list or sets it again.
             let is_nudged = news.borrow_and_update().nudges != nudges;
-            let list = self.events.list(&ask.name, &self.acl.rights(caller).await?);
+            let list = self.events.list(&ask.name, &self.acl.permissions(caller).await?);
             if list.index != wait.seen || is_nudged {
                 return Ok(list);
             }
@@ -137,7 +137,7 @@ impl Pool {
                 () = tokio::time::sleep_until(deadline) => true,
             };
             if is_over {
-                return Ok(self.events.list(&ask.name, &self.acl.rights(caller).await?));
+                return Ok(self.events.list(&ask.name, &self.acl.permissions(caller).await?));
             }
         }
     }

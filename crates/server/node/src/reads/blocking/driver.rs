@@ -1,4 +1,4 @@
-//! Parking questions: one task for each question that somebody waits for.
+//! Parking queries: one task for each query that somebody waits for.
 
 use std::net::IpAddr;
 use std::sync::Arc;
@@ -14,10 +14,10 @@ use crate::reads::asked::{Asked, Evaluated};
 use crate::reads::{Reads, evaluation};
 use crate::store::watch::{Watch, Woken};
 
-/// How long a question is followed after its last waiter has left. That is longer than a client takes to ask again.
+/// How long a query is followed after its last waiter has left. That is longer than a client takes to ask again.
 const LINGER: Duration = Duration::from_secs(2);
 
-/// Parks a question, or finds that the caller's answer is out of date. The node's state must already be as fresh as was
+/// Parks a query, or finds that the caller's answer is out of date. The node's state must already be as fresh as was
 /// asked for.
 pub(crate) async fn join(
     node: &Arc<Reads>,
@@ -26,7 +26,7 @@ pub(crate) async fn join(
     wait: Wait,
 ) -> Result<Joined, Refusal> {
     if let Some(entry) = node.parked.find(&asked) {
-        if asked.question.has_moved_unwatched(&node.store.published(), wait.seen) {
+        if asked.query.has_moved_unwatched(&node.store.published(), wait.seen) {
             return Ok(Joined::OldAndUnknown);
         }
         return Ok(enter(node, client, entry, wait, None)?.unwrap_or(Joined::OldAndUnknown));
@@ -35,7 +35,7 @@ pub(crate) async fn join(
     let charge = node.parked.charge(client, &evaluated)?;
     // The watch comes first. Any later change is then either seen by the evaluation or wakes the watch.
     let (watch, topics) = watch(node, &evaluated)?;
-    if !node.acl.has_same_rights(&evaluated.asked.rights).await {
+    if !node.acl.has_same_permissions(&evaluated.asked.permissions).await {
         return Ok(Joined::OldAndUnknown);
     }
     let (until, answer) = evaluation::answer(node, &evaluated).await?;
@@ -59,7 +59,7 @@ pub(crate) async fn join(
     Ok(joined.unwrap_or(Joined::Old(answer)))
 }
 
-/// Watches what a question depends on.
+/// Watches what a query depends on.
 fn watch(node: &Reads, evaluated: &Evaluated) -> Result<(Watch, Vec<Topic>), TooManyWatches> {
     let mut topics = evaluated.asked.topics(&node.store.published());
     loop {
@@ -73,7 +73,7 @@ fn watch(node: &Reads, evaluated: &Evaluated) -> Result<(Watch, Vec<Topic>), Too
     }
 }
 
-/// Follows one question.
+/// Follows one query.
 struct Driver {
     node: Arc<Reads>,
     entry: Arc<Entry>,
@@ -106,9 +106,9 @@ impl Driver {
         }
     }
 
-    /// Finds the answer after a change. Returns false if there is none; then nobody follows the question any more.
+    /// Finds the answer after a change. Returns false if there is none; then nobody follows the query any more.
     async fn evaluate(&mut self, woken: Woken) -> bool {
-        if !self.node.acl.has_same_rights(&self.entry.evaluated.asked.rights).await {
+        if !self.node.acl.has_same_permissions(&self.entry.evaluated.asked.permissions).await {
             self.node.parked.abandon(&self.entry);
             return false;
         }

@@ -1,5 +1,5 @@
-//! Blocking queries on a server: `table` has the parked questions and their waiters, and `driver` the task that follows
-//! each question. `lost_leader` ends the waits on a server whose state has stopped changing.
+//! Blocking queries on a server: `table` has the parked queries and their waiters, and `driver` the task that follows
+//! each query. `lost_leader` ends the waits on a server whose state has stopped changing.
 
 mod driver;
 mod lost_leader;

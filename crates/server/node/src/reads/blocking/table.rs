@@ -1,16 +1,16 @@
-//! Parked questions: requests that wait for a newer answer than the one they have.
+//! Parked queries: requests that wait for a newer answer than the one they have.
 //!
-//! There is one [`Entry`] for each distinct question that somebody waits for, and one driver for each entry. The driver
-//! is a task that sleeps until a change touches the question, evaluates it once for all waiters, and wakes those for
+//! There is one [`Entry`] for each distinct query that somebody waits for, and one driver for each entry. The driver
+//! is a task that sleeps until a change touches the query, evaluates it once for all waiters, and wakes those for
 //! whom there is news.
 //!
 //! **What is news.** An entry knows at which indices its content was certainly the same as now ([`Unchanged`]).
 //! - A waiter with one of these indices has exactly this content, so only different content is news. A change that
-//!   touches the question without changing its answer (a filter hides it) wakes nobody. The content includes the
+//!   touches the query without changing its answer (a filter hides it) wakes nobody. The content includes the
 //!   answer's signal, which stands for changes that programs wait for although the answer doesn't show them.
 //! - A waiter with any other past index may have different content and is answered immediately.
 //! - A waiter with a *newer* index has an answer from a server that is ahead of this one, and nobody here knows its
-//!   content. It is answered as soon as the question's index is larger than its own, whatever the content is then.
+//!   content. It is answered as soon as the query's index is larger than its own, whatever the content is then.
 //!
 //! An entry outlives its last waiter by a moment, so that a client that asks again can continue with it.
 
@@ -32,7 +32,7 @@ use crate::store::watch::Woken;
 /// The memory that a waiting request is charged for: its task, its connection and its data. Measured: 3.7 kB.
 const WAIT_BYTES: usize = 4 << 10;
 
-/// The table of parked questions.
+/// The table of parked queries.
 pub(crate) struct Parked {
     account: Arc<Account>,
     waiters_max: usize,
@@ -40,7 +40,7 @@ pub(crate) struct Parked {
     entries: Mutex<HashMap<Asked, Arc<Entry>>>,
 }
 
-/// A question that somebody waits for, or did a moment ago.
+/// A query that somebody waits for, or did a moment ago.
 pub(crate) struct Entry {
     pub(crate) evaluated: Evaluated,
     pub(crate) waiters: AtomicUsize,
@@ -49,7 +49,7 @@ pub(crate) struct Entry {
     news: Notify,
     /// Wakes the driver when the last waiter has left.
     pub(crate) deserted: Notify,
-    /// What the client that first asked the question is charged.
+    /// What the client that first asked the query is charged.
     _charge: Charge,
 }
 
@@ -73,13 +73,13 @@ pub(crate) struct Content {
     is_abandoned: bool,
 }
 
-/// The result of joining the waiters of a question.
+/// The result of joining the waiters of a query.
 pub(crate) enum Joined {
     /// The asker waits.
     Waiting(Waiter),
     /// The asker's content is older than this answer.
     Old(Arc<Indexed>),
-    /// The asker's content is out of date, but there is no answer at hand: evaluate the question.
+    /// The asker's content is out of date, but there is no answer at hand: evaluate the query.
     OldAndUnknown,
 }
 
@@ -97,7 +97,7 @@ impl Parked {
         Self { account, waiters_max, waiters: Arc::default(), entries: Mutex::default() }
     }
 
-    /// Charges a client for following a question on its behalf.
+    /// Charges a client for following a query on its behalf.
     pub(crate) fn charge(&self, client: Option<IpAddr>, evaluated: &Evaluated) -> Result<Charge, NoRoom> {
         let mut charge = self.account.open(client);
         charge.add(evaluated.weight_bytes())?;
@@ -268,7 +268,7 @@ pub(crate) struct Waiter {
 }
 
 impl Waiter {
-    /// Joins the waiters of a question. `None` if the asker's index is old, and so its content, too. `first` is the
+    /// Joins the waiters of a query. `None` if the asker's index is old, and so its content, too. `first` is the
     /// answer with which the entry was created, and the newest there is.
     pub(crate) fn enter(
         place: WaitPlace,
@@ -306,7 +306,7 @@ impl Waiter {
         }))
     }
 
-    /// The question.
+    /// The query.
     pub(crate) fn asked(&self) -> &Asked {
         &self.membership.0.evaluated.asked
     }

@@ -1,4 +1,4 @@
-//! The indices at which the answer to a question was certainly the same as it is now.
+//! The indices at which the answer to a query was certainly the same as it is now.
 //!
 //! An evaluation vouches for the indices from that of its answer to that of its state. Two equal answers say nothing
 //! about the indices between them: a key may have been written, seen by a client, and deleted again.

@@ -1,6 +1,6 @@
 //! Explains and runs prepared queries on a server's state: inline if that is quick, otherwise on another thread.
 //!
-//! These requests are not questions: they never wait for a change, and each gets an order of its own. A client agent
+//! These requests are not queries: they never wait for a change, and each gets an order of its own. A client agent
 //! forwards them. A name is first resolved to a query ([`Templates::resolve`]), which then selects and orders the
 //! instances of a service ([`Execute::run`]). There are no other datacenters yet, so nothing fails over.
 
@@ -10,8 +10,8 @@ mod templates;
 use std::sync::Arc;
 
 use quorate_protocol::{
-    Answer, Answered, Caller, Consistency, Execute, Execution, Freshness, Indexed, Instance, Refusal, Reply, Rights,
-    Screen, is_health_long,
+    AclFilter, Answer, Answered, Caller, Consistency, Execute, Execution, Freshness, Indexed, Instance, Permissions,
+    Refusal, Reply, is_health_long,
 };
 use quorate_state::{Index, PreparedQuery, State};
 
@@ -25,18 +25,18 @@ const INDEX: Index = 1;
 impl Reads {
     pub(crate) async fn explain(
         self: &Arc<Self>,
-        rights: &Rights,
+        permissions: &Permissions,
         name: &str,
         consistency: Consistency,
         wait: LeaderWait,
     ) -> Result<Reply, Refusal> {
         let freshness = self.role.ready(consistency, wait).await?;
         let query = self.resolve_query(name).await?;
-        let screen = Screen::new(rights);
-        if query.as_ref().is_some_and(|query| !screen.query(query)) {
+        let acl_filter = AclFilter::new(permissions);
+        if query.as_ref().is_some_and(|query| !acl_filter.query(query)) {
             return Err(Refusal::denied_without_reason());
         }
-        let queries = query.iter().map(|query| screen.redacted_query(query)).collect();
+        let queries = query.iter().map(|query| acl_filter.redacted_query(query)).collect();
         Ok(self.unshared(Indexed::new(INDEX, Answer::Queries(queries)), freshness))
     }
 
@@ -51,10 +51,10 @@ impl Reads {
         let Some(query) = self.resolve_query(&execute.name).await? else {
             return Ok(self.unshared(Indexed::new(INDEX, Answer::Execution(None)), freshness));
         };
-        let rights = self.acl.rights_in_state(&runner(&query, caller)).await?;
+        let permissions = self.acl.permissions_in_state(&runner(&query, caller)).await?;
         let is_long = is_health_long(&self.store.published(), &query.selector.service);
         let (there, execute, seed) = (self.clone(), execute.clone(), self.local.host.random.number());
-        let run = move || run(&execute, &query, &there.store.snapshot(), seed, &rights);
+        let run = move || run(&execute, &query, &there.store.snapshot(), seed, &permissions);
         let (found, is_filtered) = self.workers.run_if_long(is_long, run).await??;
         Ok(self.unshared(Indexed::new(INDEX, Answer::Execution(Some(found))).filtered(is_filtered), freshness))
     }
@@ -68,8 +68,8 @@ impl Reads {
         match self.templates.resolve(view, &execute.name).ok()? {
             Some(query) if is_health_long(view, &query.selector.service) => None,
             Some(query) => {
-                let rights = self.acl.rights_now(&runner(&query, view.caller()))?.ok()?;
-                Some(Some(run(execute, &query, view, self.local.host.random.number(), &rights).ok()?.0))
+                let permissions = self.acl.permissions_now(&runner(&query, view.caller()))?.ok()?;
+                Some(Some(run(execute, &query, view, self.local.host.random.number(), &permissions).ok()?.0))
             }
             None => Some(None),
         }
@@ -87,7 +87,7 @@ impl Reads {
     }
 }
 
-/// Whose rights a query runs with: those of its own token, if it has one.
+/// Whose permissions a query runs with: those of its own token, if it has one.
 fn runner(query: &PreparedQuery, caller: &Caller) -> Caller {
     Caller::with_token(&query.token.exposed).or_else(|| caller.clone())
 }
@@ -98,9 +98,9 @@ fn run(
     query: &PreparedQuery,
     state: &State,
     seed: u64,
-    rights: &Rights,
+    permissions: &Permissions,
 ) -> Result<(Arc<Execution>, bool), Refusal> {
-    let screen = Screen::new(rights);
-    let found = execute.run(query, state, seed, |it: &Instance| screen.instance(&it.node, &it.service))?;
-    Ok((Arc::new(found), screen.is_filtered()))
+    let acl_filter = AclFilter::new(permissions);
+    let found = execute.run(query, state, seed, |it: &Instance| acl_filter.instance(&it.node, &it.service))?;
+    Ok((Arc::new(found), acl_filter.is_filtered()))
 }

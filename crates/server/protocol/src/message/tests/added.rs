@@ -6,10 +6,9 @@ use quorate_state::{AclEntry, AclId, Format};
 
 use crate::codec::tests::added::{acl_entries, authority, autopilot, coordinate, operations, query, token};
 use crate::{
-    AclQuestion, AclRequest, Answer, Answered, Applicant, Ask, AuthorityRequest, Body, Caller, CertificateNames,
-    Consistency, Execute, Execution, FilterText, Freshness, Grant, Holder, Indexed, Instance, Login, LoginStep,
-    NodeEntries, Overview, Proposal, Question, Reply, Request, ServiceSummary, Summary, SummaryQuestion, Tally,
-    TokenFilter, Usage,
+    AclQuery, AclRequest, Answer, Answered, Applicant, Ask, Body, CaRequest, Caller, CertificateNames, Consistency,
+    Execute, Execution, FilterText, Freshness, Grant, Holder, Indexed, Instance, Login, LoginStep, NodeEntries,
+    Overview, Proposal, Query, Reply, Request, ServiceSummary, Summary, SummaryQuery, Tally, TokenFilter, Usage,
 };
 
 /// The requests introduced in this format, by name.
@@ -17,7 +16,7 @@ pub(super) fn requests(since: Format) -> Vec<(String, Request)> {
     let mut bodies = match since {
         3 => bodies_of_format_3(),
         4 => bodies_of_format_4(),
-        5 => [bodies_of_format_5(), summary_questions()].concat(),
+        5 => [bodies_of_format_5(), summary_queries()].concat(),
         _ => vec![("control".to_owned(), Body::Control(b"\x00\xff asked"[..].into()))],
     };
     let propose = |operation| Body::Propose(Proposal { operation, term: None });
@@ -27,24 +26,24 @@ pub(super) fn requests(since: Format) -> Vec<(String, Request)> {
     bodies.into_iter().map(|(name, body)| (name, Request::local(body))).chain(by_itself).collect()
 }
 
-fn ask(question: Question, near: Option<&str>) -> Body {
-    Body::Ask(Ask { question, consistency: Consistency::Default, wait: None, near: near.map(Box::from) })
+fn ask(query: Query, near: Option<&str>) -> Body {
+    Body::Ask(Ask { query, consistency: Consistency::Default, wait: None, near: near.map(Box::from) })
 }
 
 fn bodies_of_format_3() -> Vec<(String, Body)> {
     let segment = || Some("alpha".into());
     vec![
-        ("ask-near".to_owned(), ask(Question::Sessions, Some("Node-1"))),
-        ("ask-coordinates".to_owned(), ask(Question::Coordinates(None), None)),
-        ("ask-coordinates-in-segment".to_owned(), ask(Question::Coordinates(segment()), None)),
+        ("ask-near".to_owned(), ask(Query::Sessions, Some("Node-1"))),
+        ("ask-coordinates".to_owned(), ask(Query::Coordinates(None), None)),
+        ("ask-coordinates-in-segment".to_owned(), ask(Query::Coordinates(segment()), None)),
         (
             "ask-node-coordinate".to_owned(),
-            ask(Question::NodeCoordinate { node: "Node-1".into(), segment: segment() }, None),
+            ask(Query::NodeCoordinate { node: "Node-1".into(), segment: segment() }, None),
         ),
-        ("ask-autopilot".to_owned(), ask(Question::Autopilot, None)),
-        ("ask-nodes-at".to_owned(), ask(Question::NodesAt([10, 0, 0, 1].into()), None)),
-        ("ask-instances-at".to_owned(), ask(Question::InstancesAt([10, 0, 0, 1].into()), None)),
-        ("ask-node-change".to_owned(), ask(Question::NodeChange("Node-1".into()), None)),
+        ("ask-autopilot".to_owned(), ask(Query::Autopilot, None)),
+        ("ask-nodes-at".to_owned(), ask(Query::NodesAt([10, 0, 0, 1].into()), None)),
+        ("ask-instances-at".to_owned(), ask(Query::InstancesAt([10, 0, 0, 1].into()), None)),
+        ("ask-node-change".to_owned(), ask(Query::NodeChange("Node-1".into()), None)),
         ("report-coordinate".to_owned(), Body::ReportCoordinate(coordinate())),
     ]
 }
@@ -53,8 +52,8 @@ fn bodies_of_format_4() -> Vec<(String, Body)> {
     let [name, near, agent] = ["geo-db", "_ip", "Node-1"].map(Box::from);
     let execute = Execute { name, near, agent, address: Some([10, 0, 0, 1].into()), limit: Some(3), only_mesh: true };
     vec![
-        ("ask-queries".to_owned(), ask(Question::Queries, None)),
-        ("ask-query".to_owned(), ask(Question::Query(query().id), None)),
+        ("ask-queries".to_owned(), ask(Query::AllPrepared, None)),
+        ("ask-query".to_owned(), ask(Query::Prepared(query().id), None)),
         ("explain".to_owned(), Body::Explain("geo-db".into(), Consistency::Consistent)),
         ("execute".to_owned(), Body::Execute(execute.into(), Consistency::STALE)),
     ]
@@ -63,17 +62,17 @@ fn bodies_of_format_4() -> Vec<(String, Body)> {
 fn bodies_of_format_5() -> Vec<(String, Body)> {
     let id = token().accessor;
     let filter = TokenFilter { depending_on: Some(AclId::Role(id)), service: "web".into() };
-    let questions = [
-        ("entry", AclQuestion::Entry(AclId::Token(id))),
-        ("policy-named", AclQuestion::PolicyNamed("read".into())),
-        ("role-named", AclQuestion::RoleNamed("ops".into())),
-        ("own-token", AclQuestion::OwnToken),
-        ("expanded", AclQuestion::Expanded(id)),
-        ("tokens", AclQuestion::Tokens(filter)),
-        ("policies", AclQuestion::Policies),
-        ("roles", AclQuestion::Roles(Some(id))),
-        ("auth-methods", AclQuestion::AuthMethods),
-        ("binding-rules", AclQuestion::BindingRules("sso".into())),
+    let queries = [
+        ("entry", AclQuery::Entry(AclId::Token(id))),
+        ("policy-named", AclQuery::PolicyNamed("read".into())),
+        ("role-named", AclQuery::RoleNamed("ops".into())),
+        ("own-token", AclQuery::OwnToken),
+        ("expanded", AclQuery::Expanded(id)),
+        ("tokens", AclQuery::Tokens(filter)),
+        ("policies", AclQuery::Policies),
+        ("roles", AclQuery::Roles(Some(id))),
+        ("auth-methods", AclQuery::AuthMethods),
+        ("binding-rules", AclQuery::BindingRules("sso".into())),
     ];
     let changes = [
         ("bootstrap", AclRequest::Bootstrap("sesame".into())),
@@ -82,9 +81,9 @@ fn bodies_of_format_5() -> Vec<(String, Body)> {
         ("write", AclRequest::Write(AclEntry::Token(token()))),
         ("delete", AclRequest::Delete(AclId::Token(id))),
     ];
-    let questions = questions.map(|(name, question)| (format!("ask-{name}"), ask(Question::Acl(question), None)));
+    let queries = queries.map(|(name, query)| (format!("ask-{name}"), ask(Query::Acl(query), None)));
     let changes = changes.map(|(name, change)| (format!("acl-{name}"), Body::Acl(change)));
-    questions
+    queries
         .into_iter()
         .chain(changes)
         .chain([("resolve".to_owned(), Body::Resolve)])
@@ -111,12 +110,12 @@ fn certificates() -> [(String, Body); 4] {
     let names = CertificateNames { node: "Node-1".into(), dns_names, ip_addresses };
     let applicant = Applicant { names, public_key: [4, 1, 2].into() };
     let requests = [
-        ("roots", AuthorityRequest::Roots),
-        ("rotate", AuthorityRequest::Rotate),
-        ("sign", AuthorityRequest::Sign(applicant.clone())),
-        ("introduce", AuthorityRequest::Introduce(applicant, "sesame".into())),
+        ("roots", CaRequest::Roots),
+        ("rotate", CaRequest::Rotate),
+        ("sign", CaRequest::Sign(applicant.clone())),
+        ("introduce", CaRequest::Introduce(applicant, "sesame".into())),
     ];
-    requests.map(|(name, request)| (format!("authority-{name}"), Body::Authority(request)))
+    requests.map(|(name, request)| (format!("authority-{name}"), Body::Ca(request)))
 }
 
 fn replies_of_format_5() -> Vec<(&'static str, Reply)> {
@@ -132,7 +131,7 @@ fn replies_of_format_5() -> Vec<(&'static str, Reply)> {
     vec![
         (
             "answer-acl",
-            Reply::Answered(Answered { has_new_rights: true, ..Answered::new(answer.into(), Freshness::LEADER) }),
+            Reply::Answered(Answered { has_new_permissions: true, ..Answered::new(answer.into(), Freshness::LEADER) }),
         ),
         ("acl", Reply::Acl(Some(AclEntry::Token(token())))),
         ("holder", Reply::Holder(holder)),
@@ -142,17 +141,17 @@ fn replies_of_format_5() -> Vec<(&'static str, Reply)> {
     ]
 }
 
-fn summary_questions() -> Vec<(String, Body)> {
-    let questions = [
-        ("nodes", SummaryQuestion::Nodes(FilterText::new(b"Node == a"))),
-        ("node", SummaryQuestion::Node("Node-1".into())),
-        ("services", SummaryQuestion::Services(FilterText::new(b"Service.ID == a"))),
-        ("overview", SummaryQuestion::Overview),
-        ("usage", SummaryQuestion::Usage),
-        ("links", SummaryQuestion::Links("web".into())),
-        ("federation", SummaryQuestion::Federation),
+fn summary_queries() -> Vec<(String, Body)> {
+    let queries = [
+        ("nodes", SummaryQuery::Nodes(FilterText::new(b"Node == a"))),
+        ("node", SummaryQuery::Node("Node-1".into())),
+        ("services", SummaryQuery::Services(FilterText::new(b"Service.ID == a"))),
+        ("overview", SummaryQuery::Overview),
+        ("usage", SummaryQuery::Usage),
+        ("links", SummaryQuery::Links("web".into())),
+        ("federation", SummaryQuery::Federation),
     ];
-    questions.map(|(name, it)| (format!("ask-summary-{name}"), ask(Question::Summary(it), None))).into()
+    queries.map(|(name, it)| (format!("ask-summary-{name}"), ask(Query::Summary(it), None))).into()
 }
 
 fn summaries() -> [(&'static str, Summary); 5] {
@@ -193,8 +192,8 @@ pub(super) fn replies(since: Format) -> Vec<(&'static str, Reply)> {
             answer: Arc::new(Indexed::new(300, answer)),
             freshness: Freshness { known_leader: true, last_contact_ms: 130 },
             is_shared: false,
-            is_kept: false,
-            has_new_rights: false,
+            is_cached: false,
+            has_new_permissions: false,
         })
     };
     if since == 6 {

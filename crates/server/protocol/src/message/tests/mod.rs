@@ -98,7 +98,7 @@ fn no_request_about_acls_prints_a_secret() {
 }
 
 #[test]
-fn an_older_server_gets_a_question_without_the_wish_for_an_order() {
+fn an_older_server_gets_a_query_without_the_wish_for_an_order() {
     let (_, request) = added::requests(3).remove(0);
     let Body::Ask(ask) = &request.body else { panic!("a question") };
     assert!(ask.near.is_some());

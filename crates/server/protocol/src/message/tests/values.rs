@@ -13,8 +13,8 @@ use uuid::Uuid;
 use crate::codec::tests::values::{check, key, key_entry, node, operations, service, session, session_id};
 use crate::{
     Answer, Answered, Ask, AskEvents, Body, Busy, Caller, Consistency, Counts, Event, EventList, FilterText, Freshness,
-    HealthQuestion, Indexed, Instance, NodeEntries, NodeMeta, NodeServices, Proposal, Question, ReadError, Refusal,
-    Reply, Request, Server, Status, StatusFreshness, Tags, TooManyWatches, Txn, TxnAnswer, Wait, Wanted,
+    HealthQuery, Indexed, Instance, NodeEntries, NodeMeta, NodeServices, Proposal, Query, ReadError, Refusal, Reply,
+    Request, Server, Status, StatusFreshness, Tags, TooManyWatches, Txn, TxnAnswer, Wait, Wanted,
 };
 
 type Named<T> = Vec<(String, T)>;
@@ -52,12 +52,12 @@ fn consistencies() -> [(&'static str, Consistency); 4] {
     ]
 }
 
-fn questions() -> Named<Question> {
+fn queries() -> Named<Query> {
     let filter = || FilterText::new(b"ID == web");
     let meta = || NodeMeta(BTreeMap::from([("rack".to_owned(), "7".to_owned())]));
     let tags = || Tags::new(["a", "b"].into_iter());
     let service = || Box::<str>::from("web");
-    let health = HealthQuestion {
+    let health = HealthQuery {
         service: service(),
         tags: tags(),
         only_passing: true,
@@ -65,28 +65,28 @@ fn questions() -> Named<Question> {
         meta: meta(),
         filter: filter(),
     };
-    let checks_in = |status| Question::ChecksIn { status, meta: meta(), filter: filter() };
+    let checks_in = |status| Query::ChecksIn { status, meta: meta(), filter: filter() };
     named(
         "ask",
         [
-            ("key", Question::Key(key())),
-            ("keys", Question::Keys(key())),
-            ("key-names", Question::KeyNames { prefix: key(), separator: b"/"[..].into() }),
-            ("nodes", Question::Nodes { meta: meta(), filter: filter() }),
-            ("services", Question::Services { meta: meta(), filter: filter() }),
-            ("instances", Question::Instances { service: service(), tags: tags(), meta: meta(), filter: filter() }),
-            ("node-services", Question::NodeServices { node: "Node-1".into(), filter: filter() }),
-            ("node-checks", Question::NodeChecks { node: "Node-1".into(), filter: filter() }),
-            ("service-checks", Question::ServiceChecks { service: service(), meta: meta(), filter: filter() }),
+            ("key", Query::Key(key())),
+            ("keys", Query::Keys(key())),
+            ("key-names", Query::KeyNames { prefix: key(), separator: b"/"[..].into() }),
+            ("nodes", Query::Nodes { meta: meta(), filter: filter() }),
+            ("services", Query::Services { meta: meta(), filter: filter() }),
+            ("instances", Query::Instances { service: service(), tags: tags(), meta: meta(), filter: filter() }),
+            ("node-services", Query::NodeServices { node: "Node-1".into(), filter: filter() }),
+            ("node-checks", Query::NodeChecks { node: "Node-1".into(), filter: filter() }),
+            ("service-checks", Query::ServiceChecks { service: service(), meta: meta(), filter: filter() }),
             ("checks-in-any", checks_in(Wanted::Any)),
             ("checks-in-critical", checks_in(Wanted::In(CheckStatus::Critical))),
             ("checks-in-unknown", checks_in(Wanted::Unknown)),
-            ("health", Question::Health(Box::new(health))),
-            ("node-entries", Question::NodeEntries("Node-1".into())),
-            ("session", Question::Session(Some(session_id()))),
-            ("no-session", Question::Session(None)),
-            ("node-sessions", Question::NodeSessions("Node-1".into())),
-            ("sessions", Question::Sessions),
+            ("health", Query::Health(Box::new(health))),
+            ("node-entries", Query::NodeEntries("Node-1".into())),
+            ("session", Query::Session(Some(session_id()))),
+            ("no-session", Query::Session(None)),
+            ("node-sessions", Query::NodeSessions("Node-1".into())),
+            ("sessions", Query::Sessions),
         ],
     )
 }
@@ -105,15 +105,15 @@ fn txn() -> Txn {
 
 fn bodies() -> Named<Body> {
     let proposal = |term| move |operation| Body::Propose(Proposal { operation, term });
-    let ask = |consistency, wait| move |question| Body::Ask(Ask { question, consistency, wait, near: None });
+    let ask = |consistency, wait| move |query| Body::Ask(Ask { query, consistency, wait, near: None });
     let mut bodies: Named<Body> = Vec::new();
     bodies.extend(
         operations().into_iter().map(|(name, operation)| (format!("propose-{name}"), proposal(None)(operation))),
     );
-    bodies.extend(questions().into_iter().map(|(name, question)| (name, ask(Consistency::Default, wait())(question))));
+    bodies.extend(queries().into_iter().map(|(name, query)| (name, ask(Consistency::Default, wait())(query))));
     bodies.extend(named(
         "ask-with",
-        consistencies().map(|(name, consistency)| (name, ask(consistency, None)(Question::Sessions))),
+        consistencies().map(|(name, consistency)| (name, ask(consistency, None)(Query::Sessions))),
     ));
     bodies.extend(named(
         "knowing",
@@ -292,8 +292,8 @@ pub(super) fn replies() -> Named<Result<Reply, Refusal>> {
             answer: Arc::new(Indexed::new(300, answer)),
             freshness: freshness(),
             is_shared: false,
-            is_kept: false,
-            has_new_rights: false,
+            is_cached: false,
+            has_new_permissions: false,
         })
     };
     let failed = TxnAnswer {
