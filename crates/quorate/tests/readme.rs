@@ -59,7 +59,7 @@ fn take_tour(scratch: &Scratch, mut script: String, first_words: &[&str]) {
     }
     let (http, dns, directory) = (free_port().to_string(), free_port().to_string(), scratch.path("tour"));
     for (part, by) in [
-        ("cargo build --release && export PATH=$PWD/target/release:$PATH", ":"),
+        ("cargo build -p quorate && export PATH=$PWD/target/debug:$PATH", ":"),
         ("18500", &http),
         ("18600", &dns),
         ("18300", &free_port().to_string()),

@@ -1,10 +1,9 @@
 //! The real binary is stopped by signals: gracefully, or immediately where it has to be.
 
-use std::io::Write;
+use std::io::{BufReader, Write};
 use std::net::TcpStream;
-use std::time::Duration;
 
-use crate::running::Agent;
+use crate::running::{Agent, PATIENCE, until};
 use nix::sys::signal::Signal;
 
 #[test]
@@ -15,25 +14,17 @@ fn a_signal_stops_it_gracefully() {
 #[test]
 fn a_second_signal_stops_it_immediately() {
     let mut agent = Agent::start_in_memory(&[]);
-    // A client in the middle of a request, for which the agent waits.
+    // A client in the middle of a request, for which the agent waits. The interim answer shows that it has begun.
     let mut client = TcpStream::connect(agent.address()).unwrap();
-    client.write_all(b"PUT /v1/kv/slow HTTP/1.1\r\nHost: x\r\nContent-Length: 4\r\n\r\nab").unwrap();
-    std::thread::sleep(Duration::from_millis(300));
-    agent.signal(Signal::SIGTERM);
-    std::thread::sleep(Duration::from_millis(300));
-    assert!(agent.process.try_wait().unwrap().is_none(), "it did not wait for the client");
-    agent.signal(Signal::SIGINT);
-    // Waiting would take 5 s.
-    let mut polls = 0;
-    let ended = loop {
-        match agent.process.try_wait().unwrap() {
-            Some(ended) => break ended,
-            None => polls += 1,
-        }
-        assert!(polls < 30, "the second signal did not end it");
-        std::thread::sleep(Duration::from_millis(100));
-    };
-    assert_eq!(ended.code(), Some(1));
+    client.set_read_timeout(Some(PATIENCE)).unwrap();
+    client
+        .write_all(b"PUT /v1/kv/slow HTTP/1.1\r\nHost: x\r\nExpect: 100-continue\r\nContent-Length: 4\r\n\r\n")
+        .unwrap();
+    until(&mut BufReader::new(&client), "100 Continue");
+    agent.signal_and_wait(Signal::SIGTERM, "stopping: signal=SIGTERM");
+    // Had it not waited for the client, or had it kept waiting, it would end with 0 and without this line.
+    agent.signal_and_wait(Signal::SIGINT, "exiting immediately");
+    assert_eq!(agent.process.wait().unwrap().code(), Some(1));
 }
 
 #[test]
