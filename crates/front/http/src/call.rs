@@ -124,7 +124,7 @@ impl Call {
         }
     }
 
-    /// Asks this node on its own behalf, for parts of an answer that the caller has the permission to as a whole.
+    /// Asks this node on its own behalf, for parts of an answer that the caller may read as a whole.
     pub(crate) async fn ask_itself(&self, body: node::Body) -> Result<node::Reply, Refused> {
         let request = node::Request { client: self.peer, ..node::Request::by(Caller::itself(), body) };
         Ok(self.server.node.serve(request).await.reply().await?)

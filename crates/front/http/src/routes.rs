@@ -63,7 +63,7 @@ pub(crate) enum Action {
     Do(fn(Call) -> HandlerFuture),
 }
 
-/// The right that a client needs. A test holds each route to it.
+/// The permission that a client needs. A test holds each route to it.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum Needs {
     /// None: anybody gets the same answer.
@@ -83,7 +83,7 @@ pub enum Needs {
 pub(crate) struct Verb {
     /// The method.
     pub(crate) method: Method,
-    /// The right.
+    /// The permission.
     pub(crate) needs: Needs,
     /// What to do.
     pub(crate) action: Action,

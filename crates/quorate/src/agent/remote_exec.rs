@@ -8,7 +8,7 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use quorate_agent::run::{Guard, Running, output_pipe};
-use quorate_node::{Answer, Ask, Body, Consistency, Event, Handle, Proposal, Question, Reply, Request};
+use quorate_node::{Answer, Ask, Body, Consistency, Event, Handle, Proposal, Query, Reply, Request};
 use quorate_state::{KeyOperation, KeyValue, KeyVerb, Operation, Response, SessionReference};
 use tokio::io::AsyncReadExt as _;
 use tokio::net::unix::pipe::Receiver;
@@ -85,8 +85,8 @@ impl RemoteExec {
     /// Reads the job. Usually any server has it by now.
     async fn read(&self, order: &Order) -> Result<Job, String> {
         for consistency in [Consistency::STALE, Consistency::Default] {
-            let question = Question::Key(order.key(JOB).as_str().into());
-            let ask = Ask { question, consistency, wait: None, near: None };
+            let query = Query::Key(order.key(JOB).as_str().into());
+            let ask = Ask { query, consistency, wait: None, near: None };
             let reply = self.node.serve(Request::by(self.node.agent_caller(), Body::Ask(ask))).await.reply().await;
             if let Reply::Answered(answered) = reply.map_err(|refusal| refusal.to_string())?
                 && let Answer::Key(Some(entry)) = &answered.answer.answer

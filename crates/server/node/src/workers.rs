@@ -156,7 +156,7 @@ mod tests {
     }
 
     #[test]
-    fn a_turn_lasts_as_long_as_its_work() {
+    fn a_permit_lasts_as_long_as_its_work() {
         let permits = Permits::default();
         let take = || match Box::pin(permits.wait()).as_mut().poll(&mut Context::from_waker(Waker::noop())) {
             Poll::Ready(permit) => Some(permit),

@@ -107,7 +107,7 @@ async fn list(call: Call) -> Result<Outcome, Refused> {
     let mut filtering = Filtering::of(&call, &CATALOG_NODE, Refused::from).await?;
     let agent = agent(&call).await?;
     let (services, is_filtered) =
-        call.server.node.offload_if_long(agent.is_long_to_screen(), move || agent.services()).await?;
+        call.server.node.offload_if_long(agent.is_long_to_filter(), move || agent.services()).await?;
     let is_long = filtering.may_be_slow || is_long(services.values().map(|entry| bytes_of(&entry.service)));
     own_answer(&call, is_long, is_filtered, move |server, pretty| {
         let mut passing = BTreeMap::new();

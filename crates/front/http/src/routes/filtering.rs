@@ -65,7 +65,7 @@ pub(super) fn is_long(texts: impl IntoIterator<Item = usize>) -> bool {
     })
 }
 
-/// Produces an answer. `make` gets the server and whether to indent JSON. If it takes long, it waits its turn and runs
+/// Produces an answer. `make` gets the server and whether to indent JSON. If it takes long, it waits for a permit and runs
 /// on a different thread.
 pub(super) async fn produce<T: Send + 'static>(
     call: &Call,

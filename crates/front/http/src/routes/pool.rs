@@ -44,7 +44,7 @@ fn members_in(reply: Reply) -> Result<(Vec<PoolMember>, bool), Refused> {
     }
 }
 
-/// The member with this name, as part of an answer that the caller has the permission to.
+/// The member with this name, as part of an answer that the caller may read.
 pub(super) async fn member_named(call: &Call, name: &str) -> Result<Option<PoolMember>, Refused> {
     Ok(members_in(call.ask_itself(Body::Pool(PoolRequest::Member(name.to_owned()))).await?)?.0.pop())
 }

@@ -16,7 +16,7 @@ type Decision = Result<(), AgentError>;
 
 impl Agent {
     /// Whether leaving out what the client may not read takes more than about a millisecond.
-    pub fn is_long_to_screen(&self) -> bool {
+    pub fn is_long_to_filter(&self) -> bool {
         const ENTRIES_MAX: usize = 2_000;
         !self.permissions.is_unlimited()
             && self.look(|machine| machine.services().len() + machine.checks().len()) > ENTRIES_MAX
@@ -25,7 +25,7 @@ impl Agent {
     /// The services that the client may read, and whether to report that there are others.
     pub fn services(&self) -> (Services, bool) {
         let mut services = self.look(|machine| machine.services().clone());
-        let is_filtered = self.screen(&mut services, |entry| self.permissions.sees_service(&entry.service.name));
+        let is_filtered = self.filter(&mut services, |entry| self.permissions.sees_service(&entry.service.name));
         (services, is_filtered)
     }
 
@@ -33,14 +33,14 @@ impl Agent {
     pub fn checks(&self) -> (Entries, bool) {
         let mut entries = self.look(Machine::entries);
         let is_filtered =
-            self.screen(&mut entries.checks, |check| match entries.services.get(&*check.definition.service_id) {
+            self.filter(&mut entries.checks, |check| match entries.services.get(&*check.definition.service_id) {
                 Some(entry) => self.permissions.sees_service(&entry.service.name),
                 None => self.permissions.sees_node(&self.inner.node_name),
             });
         (entries, is_filtered)
     }
 
-    fn screen<T: Clone>(&self, entries: &mut OrdMap<Id, T>, sees: impl Fn(&T) -> bool) -> bool {
+    fn filter<T: Clone>(&self, entries: &mut OrdMap<Id, T>, sees: impl Fn(&T) -> bool) -> bool {
         if self.permissions.is_unlimited() {
             return false;
         }

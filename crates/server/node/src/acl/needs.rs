@@ -1,7 +1,7 @@
 //! The permissions that each request needs, by Consul's model. What a list leaves out is up to
 //! [`AclFilter`](quorate_protocol::AclFilter).
 //!
-//! A write needs the permission to what it names and to what it would replace. Consul skips the second in a few places:
+//! A write needs permission for what it names and for what it would replace. Consul skips the second in a few places:
 //! for checks, for services in transactions, and for a node that is renamed by its id. We don't.
 //!
 //! No match here has a wildcard arm: a new kind of request doesn't compile until it says what it needs.
@@ -38,7 +38,7 @@ impl Acl {
             Body::Servers => permissions.require(Resource::Operator, Read, ""),
             Body::ReportCoordinate(report) => check.node(&report.node),
             Body::Pool(request) => check_pool(permissions, request, self.local.name()),
-            // It would reach the log without a single permission to write.
+            // It would reach the log without any write permission.
             Body::Txn(txn) if txn.writes && txn.is_understood() && !txn.operations.iter().any(writes) => {
                 Err(Refusal::denied("a transaction that only reads can't be sent as a write"))
             }
@@ -186,7 +186,7 @@ fn check_pool(permissions: &Permissions, request: &PoolRequest, agent: &str) -> 
     }
 }
 
-/// The service that a sidecar proxy stands for. Registering the proxy needs the permission to that one, too.
+/// The service that a sidecar proxy stands for. Registering the proxy needs permission for that one, too.
 pub fn proxy_destination(service: &Service) -> Option<String> {
     let proxy = Some(&service.proxy).filter(|_| service.kind == "connect-proxy")?;
     let proxy: serde_json::Value = serde_json::from_str(proxy).ok()?;
@@ -247,7 +247,7 @@ impl Needs<'_> {
         }
     }
 
-    /// Outside a transaction, even a verb that only reads goes through the log, and so needs the permission to write.
+    /// Outside a transaction, even a verb that only reads goes through the log, and so needs write permission.
     fn key(&self, KeyOperation { key, verb }: &KeyOperation) -> Decision {
         let key = key.as_bytes();
         if *verb == KeyVerb::DeleteTree {

@@ -1,7 +1,7 @@
 //! A client agent: a node without a state, which asks servers.
 //!
 //! Most requests are simply forwarded (`route`). Two kinds of queries are not:
-//! - blocking queries. Identical ones share a single query to a server (`sharing`, `waits`);
+//! - blocking queries. Identical ones share a single request to a server (`sharing`, `waits`);
 //! - those about services and nodes that may be answered from an older state. The agent keeps a copy of what it was
 //!   asked for (`views`) and has servers report changes (`follow`). DNS is answered from there, too.
 //!

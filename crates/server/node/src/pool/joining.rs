@@ -105,12 +105,12 @@ pub(crate) async fn join(host: &Host, gossip: &Gossip, joining: &Joining) -> Res
 /// The joins run in turn, so a member of a different cluster sees which pool this node has already joined, and refuses
 /// it.
 pub(crate) async fn join_once(host: &Host, gossip: &Gossip, addresses: &[String]) -> Attempt {
-    let permit = Mutex::new(());
+    let turn = Mutex::new(());
     let join = async |address: SocketAddr| {
         if address == gossip.address() {
             return Err(JoinError { address, reason: JoinProblem::Itself });
         }
-        let _permit = timeout(TURN_WAIT, permit.lock()).await;
+        let _turn = timeout(TURN_WAIT, turn.lock()).await;
         gossip.join(address).await
     };
     let joins = addresses.iter().map(async |text| {

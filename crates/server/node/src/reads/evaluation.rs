@@ -10,8 +10,8 @@ use super::Reads;
 use super::asked::{Asked, Evaluated};
 use crate::client::{Part, ViewKey};
 
-/// Prepares a query for evaluation. If its filter has patterns, it is compiled on another thread when its turn
-/// comes: that takes up to about 10 ms, and a client may send many.
+/// Prepares a query for evaluation. If its filter has patterns, it is compiled on another thread once it has a
+/// permit: that takes up to about 10 ms, and a client may send many.
 pub(crate) async fn ready(node: &Reads, asked: Asked) -> Result<Evaluated, Refusal> {
     node.workers.run_if_long(asked.query.has_patterns(), move || Evaluated::new(asked)).await?
 }

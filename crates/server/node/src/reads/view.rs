@@ -1,7 +1,7 @@
 //! The catalog as a caller may see it, for code that finds an answer through many small look-ups: DNS.
 //!
 //! The same rules apply to a view as to an answer: it must be fresh enough, and whoever reads it must leave out what
-//! its [screen](View::acl_filter) doesn't cover. A server's view is its whole state. A client agent's has only what it
+//! its [ACL filter](View::acl_filter) hides. A server's view is its whole state. A client agent's has only what it
 //! knows of certain subjects; the others must be [added](crate::Handle::complete) first.
 
 use std::net::IpAddr;

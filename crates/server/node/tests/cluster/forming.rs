@@ -167,7 +167,7 @@ async fn false_claims_in_gossip_move_no_server() {
         }
     }
     assert_eq!(presence(&world, leader, 101).await, Some(Presence::Alive), "the claims have arrived");
-    // New connections are made to the permission addresses, too.
+    // New connections are made to the right addresses, too.
     world.kill(leader);
     until("the others go on", async || world.write(4, "a", "1").await.is_ok()).await;
     let nodes = world.ask(4, now(Query::NodeEntries("n101".into()), Consistency::Default)).await.unwrap();

@@ -251,7 +251,7 @@ impl Evaluator {
     }
 }
 
-/// Evaluates one query on a state. The screen comes before the filter. Otherwise a caller could probe hidden entries
+/// Evaluates one query on a state. ACLs apply before the filter. Otherwise a caller could probe hidden entries
 /// with filters, and watch whether the answer reports that something was left out. Tags, node meta and
 /// status come first, as in Consul.
 struct Evaluation<'a> {

@@ -42,8 +42,8 @@ impl SummaryQuery {
     }
 }
 
-/// Evaluates one summary on a state. As for all queries, the screen comes before the filter. The overview and the usage
-/// are not filtered: only operators may ask for them.
+/// Evaluates one summary on a state. As for all queries, ACLs apply before the filter. The overview and the usage
+/// hide nothing: only operators may ask for them.
 pub(super) struct Summarizer<'a> {
     pub(super) state: &'a State,
     pub(super) datacenter: &'a str,

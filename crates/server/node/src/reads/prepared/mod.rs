@@ -1,6 +1,6 @@
 //! Explains and runs prepared queries on a server's state: inline if that is quick, otherwise on another thread.
 //!
-//! These requests are not queries: they never wait for a change, and each gets an order of its own. A client agent
+//! Unlike a `Query`, these requests never wait for a change, and each gets an order of its own. A client agent
 //! forwards them. A name is first resolved to a query ([`Templates::resolve`]), which then selects and orders the
 //! instances of a service ([`Execute::run`]). There are no other datacenters yet, so nothing fails over.
 
