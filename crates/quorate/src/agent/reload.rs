@@ -1,7 +1,7 @@
 //! Reloads the configuration: applies what may change while the agent runs, and says what has to wait for a restart.
 //!
 //! A configuration is accepted as a whole or not at all: everything that can fail is tried before anything is changed.
-//! Keys that are not in [`RELOADED`] keep their value from the start, and each reload names those that have changed.
+//! Keys that are not in [`RELOADED`](quorate_config::keys::RELOADED) keep their value from the start, and each reload names those that have changed.
 //!
 //! Services, checks and watches whose definitions are the same are not disturbed, and neither are parked queries and
 //! open connections.
