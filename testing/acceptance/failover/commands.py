@@ -148,6 +148,26 @@ def move_by_gtids(do: Operator, top: Database, a: Database, b: Database) -> None
     assert top.channel() == {}
 
 
+def move_amid_a_transaction(do: Operator, top: Database, a: Database, b: Database) -> None:
+    """A receiver may stop in the middle of a transaction. Then the applier never reaches the end of the relay log."""
+    top.run("CREATE TABLE test.bulk (filler TEXT)")
+    do.leaves({a: top, b: top})
+    for replica in a, b:
+        replica.run("SET GLOBAL read_binlog_speed_limit = 50")
+    # Its 8 MB take minutes at 50 kB/s.
+    top.run("INSERT INTO test.bulk SELECT REPEAT('x', 1000) FROM test.seq_1_to_8000")
+    unapplied_bytes = lambda it: it["Read_Master_Log_Pos"] - it["Exec_Master_Log_Pos"]  # noqa: E731
+    wait(lambda: all(unapplied_bytes(it.channel()) > 20_000 for it in (a, b)), "both have a part of it")
+    for command in "stop-replica-nice", "start-replica":
+        do.prints(f"{command} -i {b}", b)
+    do.prints(f"move-below -i {a} -d {b}", f"{a}<{b}")
+    for replica in a, b:
+        replica.run("SET GLOBAL read_binlog_speed_limit = 0")
+    do.leaves({a: b, b: top})
+    assert [it.value("SELECT COUNT(*) FROM test.bulk") for it in (a, b)] == [8000, 8000]
+    do.moves(f"move-up -i {a}", a, top)
+
+
 def move_by_position(do: Operator, top: Database, a: Database, b: Database) -> None:
     uses_gtids = lambda it: it.channel().get("Auto_Position", it.channel().get("Using_Gtid") != "No")  # noqa: E731
     for replica in a, b:
@@ -158,6 +178,8 @@ def move_by_position(do: Operator, top: Database, a: Database, b: Database) -> N
     do.moves(f"take-master -i {a}", a, top)
     do.leaves({b: a})
     do.moves(f"move-up -i {b}", b, top)
+    if IS_MARIADB:
+        move_amid_a_transaction(do, top, a, b)
     # What is only in its relay log is not discarded.
     a.run("STOP SLAVE SQL_THREAD")
     do.stage.writers.write(top, 5)

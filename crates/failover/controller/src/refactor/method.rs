@@ -116,9 +116,11 @@ pub(super) fn best_of_replicas<'a>(picture: &'a Picture, source: &InstanceKey) -
 
 /// Whether a server has applied the whole relay log of a channel whose receiver is stopped.
 pub(super) fn is_drained(instance: &Instance, channel: &Channel) -> bool {
-    // The relay log may end with a part of a transaction, which only GTIDs leave out.
-    let has_all_gtids = channel.uses_gtids && channel.received.beyond(&instance.executed) == 0;
-    has_all_gtids || channel.applied_position >= channel.received_position
+    // The relay log may end with a part of a transaction, and then the positions never meet. GTIDs leave that part
+    // out. Without them, the sign is an applier that has nothing left to do.
+    let has_all_gtids = channel.received.beyond(&instance.executed) == 0;
+    has_all_gtids && (channel.uses_gtids || channel.is_applier_idle)
+        || channel.applied_position >= channel.received_position
 }
 
 /// The threads of a channel that are meant to run. One that an error has stopped is.

@@ -137,3 +137,14 @@ fn a_thread_that_an_error_has_stopped_is_meant_to_run() {
     channel.receiver = Thread::Stopped;
     assert_eq!(Threads::of(&channel), Threads::Neither);
 }
+
+#[test]
+fn a_relay_log_that_ends_amid_a_transaction_is_drained_once_the_applier_is_idle() {
+    let at = |offset| Position { file: "bin.000001".to_owned(), offset };
+    let mut channel = Channel { applied_position: at(400), received_position: at(900), ..Channel::default() };
+    assert!(!is_drained(&Instance::default(), &channel));
+    channel.is_applier_idle = true;
+    assert!(is_drained(&Instance::default(), &channel));
+    channel.received = Gtids::parse("0-1-7").unwrap();
+    assert!(!is_drained(&Instance::default(), &channel), "a whole transaction is left");
+}
