@@ -295,9 +295,7 @@ def forget_and_elect(do: Operator, top: Database, a: Database, b: Database) -> N
     assert do("raft-leader")[0].startswith(leader.address)
     do.prints("raft-leader-hostname", leader.name)
     wait(lambda: do.attempt("raft-health").stdout == "healthy\n", "it is healthy")
-    elect = f"raft-elect-leader -hostname {other.name}"
-    ended = wait(lambda: "can't lead" not in (it := do.attempt(elect)).stderr and it, "the other is ready to lead")
-    assert ended.returncode == 0, ended.stderr
+    do(f"raft-elect-leader -hostname {other.name}")
     wait(lambda: other.leads() and do.stage.known() == 3, "the other leads")
 
 

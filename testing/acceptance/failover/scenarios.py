@@ -268,8 +268,9 @@ def wiped_node(stage: Stage, old: Database, shunned: Database, wanted: Database)
     wiped.start()
     node_id = wait(lambda: (file := wiped.data / "node-id").exists() and file.read_text().strip(), "an id")
     wait(lambda: any(it["ID"] == node_id and it["Voter"] for it in raft_servers(stage.nodes)), "it votes")
-    # A transfer is given up if its target is not ready at that moment.
-    wait(lambda: wiped.request("POST", f"/v1/operator/raft/transfer-leader?id={node_id}") and wiped.leads(), "it leads")
+    status, answer = wiped.request("POST", f"/v1/operator/raft/transfer-leader?id={node_id}")
+    assert status == 200, answer
+    wait(wiped.leads, "it leads")
     wait(lambda: stage.known() == 3, "it knows the topology")
     assert stage.kill(old) is wanted
     stage.count(wanted)

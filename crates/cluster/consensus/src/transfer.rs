@@ -21,24 +21,60 @@ use crate::protocol::{LogId, NodeId, Rpc, TransferLeader, Vote};
 use crate::raft::convert;
 use crate::raft::type_config::RaftId;
 
+/// How long a chosen successor may take to become ready. An operator waits meanwhile.
+const READY_TIMEOUT: Duration = Duration::from_secs(3);
+/// How often a chosen successor is asked to take over. Each attempt that fails stops writes for a moment.
+const ATTEMPTS_MAX: usize = 3;
+
 impl<A: Application> Consensus<A> {
-    /// Hands leadership to `to`, or else to the voter that is furthest along, and returns the new leader. Refused if
-    /// that server is not ready to lead. If it doesn't take over after all, the next one is tried; if none does, this
-    /// server remains leader. Dropping the future stops nothing.
+    /// Hands leadership to `to`, or else to the voter that is furthest along, and returns the new leader. A chosen
+    /// server gets a few seconds to catch up and take over; otherwise each voter that is ready is tried once. If none
+    /// takes over, this server remains leader. Dropping the future stops nothing.
     pub async fn transfer_leader(&self, to: Option<NodeId>) -> Result<NodeId, ChangeError> {
         let server = self.0.clone();
         let (sender, receiver) = oneshot::channel();
         // A transfer that ended halfway would leave a leader that accepts no writes.
         self.0.host.spawn(async move {
+            let outcome = match to {
+                Some(to) => server.transfer_to(to).await,
+                None => server.transfer_now(None).await,
+            };
             // The caller may have given up.
-            let _ = sender.send(server.transfer_leader(to).await);
+            let _ = sender.send(outcome);
         });
         receiver.await.unwrap_or_else(|_| Err(ChangeError::Stopped { reason: "it was shut down".to_owned() }))
     }
 }
 
 impl Server {
-    async fn transfer_leader(&self, to: Option<NodeId>) -> Result<NodeId, ChangeError> {
+    /// A server that has just restarted or joined is not ready for a moment, and a busy one may react too late.
+    async fn transfer_to(&self, to: NodeId) -> Result<NodeId, ChangeError> {
+        let deadline = Instant::now() + READY_TIMEOUT;
+        self.wait_until_ready(to, deadline).await;
+        let mut outcome = self.transfer_now(Some(to)).await;
+        for _ in 1..ATTEMPTS_MAX {
+            if !matches!(outcome, Err(ChangeError::Timeout { .. })) || !self.wait_until_ready(to, deadline).await {
+                break;
+            }
+            outcome = self.transfer_now(Some(to)).await;
+        }
+        outcome
+    }
+
+    /// Whether a follower is ready to lead before the deadline. Writes go on meanwhile.
+    async fn wait_until_ready(&self, id: NodeId, deadline: Instant) -> bool {
+        while Instant::now() < deadline {
+            match self.followers().get(&id) {
+                Some(follower) if follower.check_ready(self.config.election_ms_min).is_ok() => return true,
+                Some(follower) if !follower.has_lost_log => {}
+                _ => return false,
+            }
+            tokio::time::sleep(Duration::from_millis(self.config.heartbeat_ms)).await;
+        }
+        false
+    }
+
+    async fn transfer_now(&self, to: Option<NodeId>) -> Result<NodeId, ChangeError> {
         let busy = || ChangeError::Refused("leadership is being transferred already".to_owned());
         let _under_way = self.transfer.begin().ok_or_else(busy)?;
         let successors = self.successors(to)?;

@@ -237,3 +237,21 @@ async fn a_follower_reads_what_was_acknowledged_before() {
     assert!(matches!(late, ReadError::Behind { .. }), "{late}");
     load.end(&cluster).await;
 }
+
+#[tokio::test(start_paused = true)]
+async fn a_chosen_successor_that_stalls_takes_over_when_it_is_back() {
+    // At first it still looks ready, and misses the request. Later it is known to be silent.
+    for silent_ms in [0, 400] {
+        let (cluster, load, leader) = busy(3).await;
+        let to = (leader + 1) % 3;
+        cluster.processes[to].freeze();
+        load.run(ms(silent_ms)).await;
+        let thaw = async {
+            tokio::time::sleep(ms(1000)).await;
+            cluster.processes[to].thaw();
+        };
+        let (outcome, ()) = tokio::join!(cluster.server(leader).transfer_leader(Some(cluster.ids[to])), thaw);
+        assert_eq!(outcome, Ok(cluster.ids[to]), "{silent_ms}");
+        load.end(&cluster).await;
+    }
+}
