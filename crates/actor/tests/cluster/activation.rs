@@ -8,7 +8,7 @@ use quorate_actor::{AskError, Mailbox, Overflow, SendError};
 
 use crate::cluster::members::{Count, World, counter, locate, node, until};
 
-#[tokio::test]
+#[tokio::test(start_paused = true)]
 async fn the_first_message_activates_an_actor_once_and_at_its_home() {
     let world = World::default();
     let (a, b, client) = (world.join(world.counters()).await, world.join(world.counters()).await, world.client().await);
@@ -23,7 +23,7 @@ async fn the_first_message_activates_an_actor_once_and_at_its_home() {
     assert!(client.activations().is_empty());
 }
 
-#[tokio::test]
+#[tokio::test(start_paused = true)]
 async fn a_full_mailbox_slows_the_sender_and_keeps_the_order() {
     let world = World::default();
     let _host = world.join(world.counters().props(|it| it.mailbox(Mailbox::bounded(2, Overflow::Wait)))).await;
@@ -35,7 +35,7 @@ async fn a_full_mailbox_slows_the_sender_and_keeps_the_order() {
     assert!(world.record("a").added.is_sorted());
 }
 
-#[tokio::test]
+#[tokio::test(start_paused = true)]
 async fn passivation_loses_no_message() {
     let world = World::default();
     let host = world.join(world.counters().passivate_after(Duration::from_millis(1))).await;
@@ -50,7 +50,7 @@ async fn passivation_loses_no_message() {
     world.assert_single_activations();
 }
 
-#[tokio::test]
+#[tokio::test(start_paused = true)]
 async fn poison_ends_an_activation_and_starts_none() {
     let world = World::default();
     let (host, client) = (world.join(world.counters()).await, world.client().await);
@@ -62,7 +62,7 @@ async fn poison_ends_an_activation_and_starts_none() {
     world.assert_single_activations();
 }
 
-#[tokio::test]
+#[tokio::test(start_paused = true)]
 async fn what_cannot_be_activated_fails_at_once() {
     let world = World::default();
     let host = world.member().await.kind(world.counters()).activations_max(1).start().await.unwrap();
@@ -74,7 +74,7 @@ async fn what_cannot_be_activated_fails_at_once() {
     assert_eq!(host.system().metrics().dead_letters.values().sum::<u64>(), 3);
 }
 
-#[tokio::test]
+#[tokio::test(start_paused = true)]
 async fn messages_for_actors_that_cannot_start_take_bounded_memory_and_then_fail() {
     let world = World::default();
     let host = world.member().await.kind(world.counters()).hold_timeout(Duration::from_secs(3)).start().await.unwrap();
@@ -93,14 +93,14 @@ async fn messages_for_actors_that_cannot_start_take_bounded_memory_and_then_fail
     until("all have failed", || failed() == Some(accepted)).await;
 }
 
-#[tokio::test]
+#[tokio::test(start_paused = true)]
 async fn a_kind_that_is_given_twice_is_an_error() {
     let world = World::default();
     let error = world.member().await.kind(world.counters()).kind(world.counters()).start().await.unwrap_err();
     assert!(error.to_string().contains(r#"the kind "counter" is given twice"#), "{error}");
 }
 
-#[tokio::test]
+#[tokio::test(start_paused = true)]
 async fn what_is_too_large_for_another_member_is_too_large_for_this_one() {
     let world = World::default();
     let host = world.join(world.counters()).await;

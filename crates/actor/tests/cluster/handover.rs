@@ -6,7 +6,7 @@ use std::time::Duration;
 use quorate_actor::SendError;
 use quorate_actor::cluster::{Kind, LocalAffinity};
 
-use crate::cluster::members::{Count, Counter, World, at_home_on, counter, locate, node, until};
+use crate::cluster::members::{Count, Counter, World, at_home_on, counter, locate, node, tick, until};
 
 async fn joins_and_leaves_lose_nothing(kind: fn(&World) -> Kind<Counter>) {
     let world = World::default();
@@ -20,6 +20,7 @@ async fn joins_and_leaves_lose_nothing(kind: fn(&World) -> Kind<Counter>) {
                 sent += 1;
             }
             locate(&client, &(sent / 100 % 100).to_string()).await;
+            tick().await;
         }
         sent
     };
@@ -39,17 +40,17 @@ async fn joins_and_leaves_lose_nothing(kind: fn(&World) -> Kind<Counter>) {
     world.assert_single_activations();
 }
 
-#[tokio::test]
+#[tokio::test(start_paused = true)]
 async fn joins_and_leaves_lose_no_message() {
     joins_and_leaves_lose_nothing(World::counters).await;
 }
 
-#[tokio::test]
+#[tokio::test(start_paused = true)]
 async fn joins_and_leaves_lose_no_message_to_placed_actors() {
     joins_and_leaves_lose_nothing(|world| world.counters().placement(LocalAffinity)).await;
 }
 
-#[tokio::test]
+#[tokio::test(start_paused = true)]
 async fn a_join_moves_only_the_newcomers_share() {
     let world = World::default();
     let a = world.join(world.counters()).await;
@@ -65,7 +66,7 @@ async fn a_join_moves_only_the_newcomers_share() {
     world.assert_single_activations();
 }
 
-#[tokio::test]
+#[tokio::test(start_paused = true)]
 async fn a_member_without_a_lease_stops_its_actors_before_they_start_elsewhere() {
     let world = World::default();
     let (a, b) = (world.join(world.counters()).await, world.join(world.counters()).await);
@@ -84,7 +85,7 @@ async fn a_member_without_a_lease_stops_its_actors_before_they_start_elsewhere()
     world.assert_single_activations();
 }
 
-#[tokio::test]
+#[tokio::test(start_paused = true)]
 async fn an_actor_that_hangs_is_killed_when_it_has_to_move() {
     let world = World::default();
     let a = world.member().await.kind(world.counters()).handover_timeout(Duration::from_millis(200));

@@ -1,4 +1,4 @@
-//! What takes many seconds, or needs a crash. These members have default times, a paused clock and no sockets.
+//! What takes many seconds, or needs a crash. These members are on a network that the test can break.
 
 use std::pin::pin;
 use std::time::Duration;

@@ -4,11 +4,12 @@ use std::collections::BTreeMap;
 use std::sync::{Arc, Mutex};
 use std::time::Duration;
 
-use quorate_actor::cluster::membership::Settings;
 use quorate_actor::cluster::providers::Test;
 use quorate_actor::cluster::{Cluster, ClusterBuilder, Kind};
-use quorate_actor::remote::{Protocol, Remote};
+use quorate_actor::remote::Protocol;
 use quorate_actor::{Actor, Address, Context, Epoch, Failure, Reply, System};
+
+use crate::remote::pipes;
 
 #[derive(Protocol)]
 pub(crate) enum Count {
@@ -79,15 +80,9 @@ impl World {
         })
     }
 
-    /// Its times are so long that a busy machine gets nobody evicted.
+    /// It has default times, so its test must pause the clock: a machine that stalls would cost it its lease.
     pub(crate) async fn member(&self) -> ClusterBuilder {
-        let remote = Remote::builder(&System::new()).listen("127.0.0.1:0").start().await.unwrap();
-        let (lease, suspect_after) = (Duration::from_secs(4), Duration::from_secs(3));
-        Cluster::builder(&remote, self.provider.clone()).settings(Settings {
-            lease,
-            suspect_after,
-            ..Settings::default()
-        })
+        Cluster::builder(&pipes::node(&System::new()).await, self.provider.clone())
     }
 
     pub(crate) async fn join(&self, kind: Kind<Counter>) -> Cluster {
@@ -155,4 +150,9 @@ pub(crate) async fn until(what: &str, mut holds: impl FnMut() -> bool) {
         }
     };
     tokio::time::timeout(PATIENCE, waiting).await.unwrap_or_else(|_| panic!("never: {what}"));
+}
+
+/// Lets time pass in a loop that is never idle. Otherwise a paused clock would stand still.
+pub(crate) async fn tick() {
+    tokio::time::advance(Duration::from_millis(1)).await;
 }

@@ -1,7 +1,7 @@
-//! Virtual actors on members that share one process and mostly talk over loopback.
+//! Virtual actors on members that share one process and a paused clock.
 
 mod activation;
 mod handover;
 mod in_memory;
-mod members;
+pub(crate) mod members;
 mod placement;

@@ -2,13 +2,13 @@
 
 use quorate_actor::cluster::{Cluster, LocalAffinity, Placing};
 
-use crate::cluster::members::{PATIENCE, World, at_home_on, counter, locate, node, until};
+use crate::cluster::members::{PATIENCE, World, at_home_on, counter, locate, node, tick, until};
 
 async fn near_callers(world: &World) -> Cluster {
     world.join(world.counters().placement(LocalAffinity)).await
 }
 
-#[tokio::test]
+#[tokio::test(start_paused = true)]
 async fn an_actor_starts_at_its_first_caller_and_stays_when_its_home_changes() {
     let world = World::default();
     let (a, b) = (near_callers(&world).await, near_callers(&world).await);
@@ -36,7 +36,7 @@ async fn asks_go_straight(client: &Cluster, identity: &str, host: &Cluster, byst
     received() - before < ASKS / 4
 }
 
-#[tokio::test]
+#[tokio::test(start_paused = true)]
 async fn a_sender_that_remembers_the_wrong_member_reaches_the_actor_and_learns_the_way() {
     let world = World::default();
     let (home, a, b) = (near_callers(&world).await, near_callers(&world).await, near_callers(&world).await);
@@ -48,7 +48,11 @@ async fn a_sender_that_remembers_the_wrong_member_reaches_the_actor_and_learns_t
         assert_eq!(locate(host, &identity).await, node(host));
         let bystanders = [&home, if node(host) == node(&a) { &b } else { &a }];
         // The first asks take the detour, which makes the host say where the actor is.
-        let learning = async { while !asks_go_straight(&client, &identity, host, bystanders).await {} };
+        let learning = async {
+            while !asks_go_straight(&client, &identity, host, bystanders).await {
+                tick().await;
+            }
+        };
         tokio::time::timeout(PATIENCE, learning).await.expect("the client has not learned the way");
         counter(host, &identity).pid().poison();
         until("it has stopped", || host.activations().is_empty()).await;
@@ -56,7 +60,7 @@ async fn a_sender_that_remembers_the_wrong_member_reaches_the_actor_and_learns_t
     world.assert_single_activations();
 }
 
-#[tokio::test]
+#[tokio::test(start_paused = true)]
 async fn a_placement_that_panics_means_the_home() {
     let world = World::default();
     // Not `panic!`: on a busy machine, printing a backtrace can stall the only thread for longer than the lease.

@@ -2,7 +2,7 @@
 
 use std::time::Duration;
 
-use quorate_actor::cluster::membership::{Member, Settings};
+use quorate_actor::cluster::membership::Member;
 use quorate_actor::cluster::providers::Consul;
 use quorate_api::client::{Client, Delete, Query};
 use quorate_api::{CheckUpdate, HealthEntry};
@@ -98,13 +98,11 @@ async fn the_epoch_is_the_index_of_the_key_and_a_deleted_key_is_restored() {
 async fn a_critical_check_does_not_drop_a_member_that_is_heard() {
     let agent = Agent::new("late");
     let (first, second) = (Node::start(&free_address()).await, Node::start(&free_address()).await);
-    let settings = Settings { suspect_after: Duration::from_secs(3), ..Settings::default() };
-    let a = first.try_join(agent.provider(), settings).await.unwrap();
-    let b = second.try_join(agent.provider(), settings).await.unwrap();
+    let (a, b) = (first.join(agent.provider()).await, second.join(agent.provider()).await);
     let before = until_cluster_of(&[&a, &b]).await;
 
     let critical = CheckUpdate { status: "critical".into(), output: String::new() };
-    let end = tokio::time::Instant::now() + Duration::from_secs(8);
+    let end = tokio::time::Instant::now() + Duration::from_secs(4);
     while tokio::time::Instant::now() < end {
         agent.client.agent_check_update(&format!("service:{}", b.me().id), &critical).await.unwrap();
         // Until the member's next refresh.

@@ -11,9 +11,7 @@ use crate::membership::node::{Node, in_time, until, until_cluster_of};
 /// Three members join at these addresses. One is killed and restarts, one is frozen and returns, and one leaves.
 pub(crate) async fn run<P: Provider>(addresses: &[String; 3], provider: impl Fn() -> P) {
     // Blocks end only when the story ends them.
-    // So long that a busy machine gets nobody evicted.
-    let (lease, suspect_after) = (Duration::from_secs(4), Duration::from_secs(3));
-    let settings = Settings { lease, suspect_after, block: Duration::from_secs(3600), ..Settings::default() };
+    let settings = Settings { block: Duration::from_secs(3600), ..Settings::default() };
     let join = async |node: &Node| node.try_join(provider(), settings).await.unwrap();
     let [first, second, third] = addresses.each_ref().map(|address| Node::start(address));
     let (first, second, third) = tokio::join!(first, second, third);

@@ -9,6 +9,7 @@ mod messages;
 pub(crate) mod network;
 mod outages;
 mod panics;
+pub(crate) mod pipes;
 mod protocols;
 mod sockets;
 mod watches;

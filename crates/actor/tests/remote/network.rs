@@ -12,7 +12,7 @@ use tokio::io::{AsyncRead, AsyncReadExt, AsyncWrite, AsyncWriteExt, duplex, spli
 use tokio::sync::{mpsc, watch};
 
 /// Like a socket's buffer.
-const BUFFER_BYTES: usize = 64 << 10;
+pub(super) const BUFFER_BYTES: usize = 64 << 10;
 
 #[derive(Clone)]
 pub(crate) struct World {
@@ -126,9 +126,9 @@ impl Network for World {
     }
 }
 
-struct Port {
-    address: String,
-    callers: mpsc::UnboundedReceiver<Box<dyn Stream>>,
+pub(super) struct Port {
+    pub(super) address: String,
+    pub(super) callers: mpsc::UnboundedReceiver<Box<dyn Stream>>,
 }
 
 impl Listener for Port {

@@ -3,9 +3,11 @@
 use std::time::Duration;
 
 use quorate_actor::admin::{Admin, AdminError};
+use quorate_actor::cluster::membership::Settings;
 use quorate_actor::cluster::providers::Test;
 use quorate_actor::cluster::{ClusterBuilder, Kind};
 use quorate_actor::remote::{Block, Protocol};
+use quorate_actor::testkit::PATIENCE;
 use quorate_actor::{Actor, Context, Failure};
 use serde_json::{Value, json};
 use tokio::io::{AsyncReadExt as _, AsyncWriteExt as _};
@@ -34,7 +36,9 @@ impl Actor for Idler {
 }
 
 fn with_idlers(member: ClusterBuilder) -> ClusterBuilder {
-    member.kind(Kind::new("desk", |_| Idler)).kind(Kind::new("\"odd\"", |_| Idler))
+    // Real sockets need a real clock, and a machine that stalls must not end these activations.
+    let settings = Settings { lease: PATIENCE, ..Settings::default() };
+    member.settings(settings).kind(Kind::new("desk", |_| Idler)).kind(Kind::new("\"odd\"", |_| Idler))
 }
 
 async fn start() -> (Member, Admin) {

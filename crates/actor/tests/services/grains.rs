@@ -89,7 +89,7 @@ async fn caller_and_host() -> (Member, Member, Probe<&'static str>) {
     (Member::start(&provider, |member| member).await, host, probe)
 }
 
-#[tokio::test]
+#[tokio::test(start_paused = true)]
 async fn values_and_a_methods_own_errors_reach_a_caller_on_another_member() {
     let (caller, _host, _hooks) = caller_and_host().await;
     let (ada, bob) = (PurseClient::new(&caller, "ada"), PurseClient::new(&caller, "bob"));
@@ -101,7 +101,7 @@ async fn values_and_a_methods_own_errors_reach_a_caller_on_another_member() {
     assert_eq!(ada.share(9).await, Err(CallError::Refused(Short { by: 5 })));
 }
 
-#[tokio::test]
+#[tokio::test(start_paused = true)]
 async fn a_failure_restarts_the_grain_and_leaves_the_call_unanswered() {
     let (caller, _host, mut hooks) = caller_and_host().await;
     let ada = PurseClient::new(&caller, "ada");
@@ -111,7 +111,7 @@ async fn a_failure_restarts_the_grain_and_leaves_the_call_unanswered() {
     assert_eq!(hooks.expect_many(2).await, ["activated", "activated"]);
 }
 
-#[tokio::test]
+#[tokio::test(start_paused = true)]
 async fn each_activation_runs_the_hooks_and_has_a_higher_epoch() {
     let (caller, _host, mut hooks) = caller_and_host().await;
     let ada = PurseClient::new(&caller, "ada");
@@ -122,7 +122,7 @@ async fn each_activation_runs_the_hooks_and_has_a_higher_epoch() {
     assert_eq!(hooks.expect().await, "activated");
 }
 
-#[tokio::test]
+#[tokio::test(start_paused = true)]
 async fn a_newer_caller_loses_only_the_calls_that_the_host_does_not_know() {
     let (caller, _host, _hooks) = caller_and_host().await;
     let ada = NewPurseClient::new(&caller, "ada");

@@ -4,16 +4,17 @@ use std::ops::Deref;
 use std::time::Duration;
 
 use futures_util::FutureExt as _;
-use quorate_actor::cluster::membership::Settings;
 use quorate_actor::cluster::providers::Test;
 use quorate_actor::cluster::{Cluster, ClusterBuilder};
-use quorate_actor::remote::Remote;
 use quorate_actor::testkit::PATIENCE;
 use quorate_actor::{SendError, System};
 use tokio::sync::watch;
 use tokio::time::{sleep, timeout};
 
-/// A member. Dropping it is a crash: all its tasks end, and its sockets close.
+use crate::remote::pipes;
+
+/// A member with default times, for tests on a paused clock. Dropping it is a crash: all its tasks end, and its
+/// connections close.
 pub(crate) struct Member {
     cluster: Cluster,
     _power: watch::Sender<()>,
@@ -41,11 +42,8 @@ impl Member {
             };
             powered.boxed()
         });
-        let remote = Remote::builder(&system.build()).listen("127.0.0.1:0").start().await.unwrap();
-        // A crash is noticed by its closed port. A busy machine must not be taken for one.
-        let (lease, suspect_after) = (Duration::from_secs(3), Duration::from_secs(5));
-        let settings = Settings { lease, suspect_after, ..Settings::default() };
-        let cluster = configure(Cluster::builder(&remote, provider.clone()).settings(settings)).start().await.unwrap();
+        let remote = pipes::node(&system.build()).await;
+        let cluster = configure(Cluster::builder(&remote, provider.clone())).start().await.unwrap();
         Self { cluster, _power: power }
     }
 

@@ -1,4 +1,4 @@
-//! What stands on virtual actors, on members in one process that talk over loopback.
+//! What stands on virtual actors, on members in one process and on a network in memory.
 
 mod admin;
 mod grains;

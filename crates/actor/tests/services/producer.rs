@@ -30,7 +30,7 @@ fn handled(member: &Member) -> u64 {
     member.activations()[0].pid.status().unwrap().received
 }
 
-#[tokio::test]
+#[tokio::test(start_paused = true)]
 async fn messages_go_out_in_order_in_batches_of_the_given_size() {
     let member = Member::start(&Test::new(), with_topics).await;
     let (mut probe, _subscription) = listen(&member).await;
@@ -59,7 +59,7 @@ async fn a_batch_lingers_until_it_is_full_or_the_time_is_up() {
     assert_eq!(start.elapsed().as_secs(), 4);
 }
 
-#[tokio::test]
+#[tokio::test(start_paused = true)]
 async fn a_full_queue_refuses_or_makes_the_sender_wait() {
     let member = Member::start(&Test::new(), with_topics).await;
     let (mut probe, _subscription) = listen(&member).await;
@@ -73,7 +73,7 @@ async fn a_full_queue_refuses_or_makes_the_sender_wait() {
     assert_eq!(probe.expect_many(20).await, news(0..20));
 }
 
-#[tokio::test]
+#[tokio::test(start_paused = true)]
 async fn by_default_a_failure_stops_the_producer_and_fails_all_that_is_queued() {
     let member = Member::start(&Test::new(), |member| member).await;
     let producer = member.topic("news").producer(Batching { batch_len_max: 2, ..Batching::default() });
@@ -85,7 +85,7 @@ async fn by_default_a_failure_stops_the_producer_and_fails_all_that_is_queued() 
     assert_eq!((member.dead_letters(SendError::NoRoute), member.dead_letters(SendError::Stopped)), (3, 3));
 }
 
-#[tokio::test]
+#[tokio::test(start_paused = true)]
 async fn a_skipped_batch_fails_alone() {
     let provider = Test::new();
     let member = Member::start(&provider, |member| member).await;
@@ -96,7 +96,7 @@ async fn a_skipped_batch_fails_alone() {
     assert_eq!(errors(queue(&producer, 1..2)).await, [None]);
 }
 
-#[tokio::test]
+#[tokio::test(start_paused = true)]
 async fn a_batch_is_retried_without_the_messages_that_were_cancelled_meanwhile() {
     static FAILURES: AtomicU32 = AtomicU32::new(0);
     let on_error = |_, failures| {
@@ -113,7 +113,7 @@ async fn a_batch_is_retried_without_the_messages_that_were_cancelled_meanwhile()
     assert_eq!(errors(receipts).await, [None, Some(ProduceError::Cancelled), None]);
 }
 
-#[tokio::test]
+#[tokio::test(start_paused = true)]
 async fn a_cancelled_message_is_not_published() {
     let member = Member::start(&Test::new(), with_topics).await;
     let (mut probe, _subscription) = listen(&member).await;
@@ -122,7 +122,7 @@ async fn a_cancelled_message_is_not_published() {
     assert_eq!(probe.expect_many(2).await, [News(0), News(2)]);
 }
 
-#[tokio::test]
+#[tokio::test(start_paused = true)]
 async fn dropping_a_producer_that_retries_for_ever_fails_and_counts_its_messages() {
     let member = Member::start(&Test::new(), |member| member).await;
     let batching = Batching { batch_len_max: 2, on_error: |_, _| SOON, ..Batching::default() };
@@ -151,7 +151,7 @@ impl Route<News> for Blocked {
     }
 }
 
-#[tokio::test]
+#[tokio::test(start_paused = true)]
 async fn a_batch_that_takes_too_long_has_failed() {
     let member = Member::start(&Test::new(), with_topics).await;
     let probe = Probe::new(member.system());
@@ -161,7 +161,7 @@ async fn a_batch_that_takes_too_long_has_failed() {
     assert_eq!(errors(queue(&producer, 0..1)).await, [Some(ProduceError::Failed(AskError::TimedOut))]);
 }
 
-#[tokio::test]
+#[tokio::test(start_paused = true)]
 async fn large_messages_make_short_batches_and_one_that_is_too_large_fails_alone() {
     #[derive(Protocol, Serialize, Deserialize)]
     struct Essay(String);

@@ -12,6 +12,7 @@ use quorate_actor::testkit::Probe;
 use quorate_actor::{Actor, Address, AskError, Context, Failure, Mailbox, Overflow, Props, Reply, SendError, System};
 use serde::{Deserialize, Serialize};
 
+use crate::cluster::members::tick;
 use crate::services::members::{Member, agree, until};
 
 #[derive(Clone, Copy, Debug, PartialEq, Protocol, Serialize, Deserialize)]
@@ -88,7 +89,7 @@ fn take_host(members: &mut Vec<Member>) -> Member {
     members.remove(members.iter().position(|member| member.is_home_of("$topic", "news")).unwrap())
 }
 
-#[tokio::test]
+#[tokio::test(start_paused = true)]
 async fn subscribers_on_all_members_get_messages_and_batches_in_order() {
     let members = Member::many(3, &Test::new(), with_topics).await;
     let mut listeners = Vec::new();
@@ -104,7 +105,7 @@ async fn subscribers_on_all_members_get_messages_and_batches_in_order() {
     }
 }
 
-#[tokio::test]
+#[tokio::test(start_paused = true)]
 async fn a_batch_goes_once_to_a_member_with_subscribers_and_not_at_all_to_one_without() {
     let mut members = Member::many(3, &Test::new(), with_topics).await;
     let host = take_host(&mut members);
@@ -128,7 +129,7 @@ async fn a_batch_goes_once_to_a_member_with_subscribers_and_not_at_all_to_one_wi
     assert_eq!(late.expect().await, News(7));
 }
 
-#[tokio::test]
+#[tokio::test(start_paused = true)]
 async fn an_actor_that_has_unsubscribed_or_stopped_is_no_longer_a_subscriber() {
     let members = Member::many(2, &Test::new(), with_topics).await;
     let (_leaver, subscription) = listen(&members[0]).await;
@@ -143,7 +144,7 @@ async fn an_actor_that_has_unsubscribed_or_stopped_is_no_longer_a_subscriber() {
     assert_eq!(stayer.expect_many(2).await, news(0..2));
 }
 
-#[tokio::test]
+#[tokio::test(start_paused = true)]
 async fn a_stuck_subscriber_loses_messages_that_are_counted_and_the_others_lose_none() {
     let hasty = |member: ClusterBuilder| member.topics(Topics::default().subscriber_timeout(Duration::from_millis(50)));
     let members = Member::many(2, &Test::new(), hasty).await;
@@ -157,7 +158,7 @@ async fn a_stuck_subscriber_loses_messages_that_are_counted_and_the_others_lose_
     assert_eq!(members[0].dead_letters(SendError::Full), 16);
 }
 
-#[tokio::test]
+#[tokio::test(start_paused = true)]
 async fn subscriptions_outlast_the_death_of_the_topics_member_but_for_those_on_it() {
     let mut members = Member::many(3, &Test::new(), with_topics).await;
     let host = take_host(&mut members);
@@ -171,7 +172,7 @@ async fn subscriptions_outlast_the_death_of_the_topics_member_but_for_those_on_i
     assert_eq!(probe.expect_many(2).await, news(0..2));
 }
 
-#[tokio::test]
+#[tokio::test(start_paused = true)]
 async fn nothing_is_lost_while_the_topic_is_handed_over() {
     let mut members = Member::many(3, &Test::new(), with_topics).await;
     let host = take_host(&mut members);
@@ -182,12 +183,13 @@ async fn nothing_is_lost_while_the_topic_is_handed_over() {
             assert_eq!(publish(&members[1], number..number + 1).await.0, 1);
             assert_eq!(probe.expect().await, News(number));
             number += 1;
+            tick().await;
         }
     };
     tokio::join!(publishing, host.leave()).1.unwrap();
 }
 
-#[tokio::test]
+#[tokio::test(start_paused = true)]
 async fn a_member_that_has_died_is_reported_until_it_is_evicted() {
     let mut members = Member::many(2, &Test::new(), with_topics).await;
     let host = take_host(&mut members);
@@ -199,7 +201,7 @@ async fn a_member_that_has_died_is_reported_until_it_is_evicted() {
     assert_eq!(publish(&host, 1..2).await, (1, 0, 0));
 }
 
-#[tokio::test]
+#[tokio::test(start_paused = true)]
 async fn an_idle_topic_is_passivated_and_keeps_its_subscribers() {
     let topics = Topics::default().passivate_after(Duration::from_millis(20));
     let member = Member::start(&Test::new(), |member| member.topics(topics)).await;
@@ -209,7 +211,7 @@ async fn an_idle_topic_is_passivated_and_keeps_its_subscribers() {
     assert_eq!(probe.expect().await, News(0));
 }
 
-#[tokio::test]
+#[tokio::test(start_paused = true)]
 async fn virtual_subscribers_are_activated_and_stay_subscribed_until_they_unsubscribe() {
     let (configure, mut reports) = with_readers();
     let mut members = Member::many(3, &Test::new(), configure).await;
@@ -233,7 +235,7 @@ async fn virtual_subscribers_are_activated_and_stay_subscribed_until_they_unsubs
     expect(1..10, 2).await;
 }
 
-#[tokio::test]
+#[tokio::test(start_paused = true)]
 async fn a_stuck_virtual_subscriber_does_not_stop_the_topic() {
     let (configure, mut reports) = with_readers();
     let member = Member::start(&Test::new(), configure).await;
@@ -247,7 +249,7 @@ async fn a_stuck_virtual_subscriber_does_not_stop_the_topic() {
     assert_eq!(reports.expect_many(20).await.last(), Some(&("brisk".to_owned(), 19)));
 }
 
-#[tokio::test]
+#[tokio::test(start_paused = true)]
 async fn what_can_not_work_is_refused() {
     #[derive(Protocol)]
     enum Question {
@@ -266,7 +268,7 @@ async fn what_can_not_work_is_refused() {
     assert_eq!(publish(&outsider, 0..1).await, (0, 0, 0));
 }
 
-#[tokio::test]
+#[tokio::test(start_paused = true)]
 async fn a_topic_whose_name_is_too_long_for_the_journal_takes_plain_subscribers() {
     let (configure, _) = with_readers();
     let member = Member::start(&Test::new(), configure).await;

@@ -180,7 +180,7 @@ async fn a_short_period_and_a_full_shard_are_refused() {
     assert_eq!(ada.list().await.unwrap().len(), 1);
 }
 
-#[tokio::test]
+#[tokio::test(start_paused = true)]
 async fn reminders_outlast_the_death_of_a_member_and_then_of_the_whole_cluster() {
     let mut world = World::new();
     let mut members = Member::many(3, &world.provider, |member| world.configure(member)).await;

@@ -61,7 +61,7 @@ async fn succession(lives: &mut Probe<Life>, before: Epoch) -> Epoch {
     }
 }
 
-#[tokio::test]
+#[tokio::test(start_paused = true)]
 async fn it_starts_without_a_message_and_again_when_it_stops() {
     let mut lives = Probe::new(&System::new());
     let member = Member::start(&Test::new(), with_chief(lives.address())).await;
@@ -70,7 +70,7 @@ async fn it_starts_without_a_message_and_again_when_it_stops() {
     succession(&mut lives, epoch).await;
 }
 
-#[tokio::test]
+#[tokio::test(start_paused = true)]
 async fn there_is_one_at_a_time_while_members_join_leave_and_die() {
     let mut lives = Probe::new(&System::new());
     let mut members = Member::many(4, &Test::new(), with_chief(lives.address())).await;
@@ -96,7 +96,7 @@ async fn there_is_one_at_a_time_while_members_join_leave_and_die() {
     succession(&mut lives, epoch).await;
 }
 
-#[tokio::test]
+#[tokio::test(start_paused = true)]
 async fn no_second_one_can_be_had_by_another_identity() {
     let lives = Probe::new(&System::new());
     let member = Member::start(&Test::new(), with_chief(lives.address())).await;
