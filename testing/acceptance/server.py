@@ -61,20 +61,20 @@ class ServerError(Exception):
 def free_port() -> int:
     """A port of 127.0.0.1 on which nobody listens, a different one each time.
 
-    An abstract Unix socket named after the port keeps other acceptance programs from choosing it, until this one ends.
+    It is reserved by a socket that is bound and never listens. No other acceptance program can choose it, but a server
+    with SO_REUSEADDR can listen there.
     """
     while True:
         port = random.SystemRandom().choice(PORTS)
         if port in _given_ports:
             continue
-        reservation = socket.socket(socket.AF_UNIX)
-        with socket.socket() as probe:
-            try:
-                reservation.bind(f"\0quorate-acceptance-port-{port}")
-                probe.bind(("127.0.0.1", port))
-            except OSError:
-                reservation.close()
-                continue
+        reservation = socket.socket()
+        try:
+            reservation.bind(("127.0.0.1", port))
+        except OSError:
+            reservation.close()
+            continue
+        reservation.setsockopt(socket.SOL_SOCKET, socket.SO_REUSEADDR, 1)
         _given_ports.add(port)
         _reservations.append(reservation)
         if len(_reservations) > RESERVATIONS_MAX:

@@ -8,7 +8,7 @@ use std::path::Path;
 
 use crate::running::{Agent, RUNNING, Scratch, free_port, wait_until};
 use quorate_http::Needs;
-use quorate_node::{Access, Resource};
+use quorate_protocol::{Access, Resource};
 use serde_json::{Value, json};
 
 const MANAGEMENT: &str = "5ec2e700-0000-4000-8000-00000000000a";

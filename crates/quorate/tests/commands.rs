@@ -196,8 +196,8 @@ fn an_import_says_which_keys_were_refused() {
     assert_eq!(output.lines().count(), 152);
     assert!(output.ends_with("Imported: many/149\nImported: large/a\nImported: large/b\n"), "{output}");
     assert_eq!(agent.tell(&["kv", "get", "large/b"], b"").len(), 599_998);
-    let with_mistakes = r#"[{"key":"","value":""},{"key":"fine","value":""},{"key":"","value":"YQ=="}]"#;
-    let refused = agent.outcome(&["kv", "import", with_mistakes]);
+    let with_errors = r#"[{"key":"","value":""},{"key":"fine","value":""},{"key":"","value":"YQ=="}]"#;
+    let refused = agent.outcome(&["kv", "import", with_errors]);
     let said = "Error! Failed writing data for key : Must provide key\n".repeat(2);
     assert_eq!(refused, (Some(1), "Imported: fine\n".to_owned(), said));
 }
@@ -281,7 +281,7 @@ fn a_monitor_ends_with_the_agent_or_by_a_signal() {
 }
 
 #[test]
-fn mistakes_end_a_command_immediately() {
+fn errors_end_a_command_immediately() {
     let scratch = Scratch::new("flags");
     let agent = Agent::start_in_memory(&[]);
     for script in [&[][..], &["true"]] {
@@ -416,7 +416,7 @@ fn a_file_numbers_the_checks_of_a_service_as_consul_does() {
 }
 
 #[test]
-fn the_mistakes_of_a_service_file_have_a_line_each() {
+fn the_errors_of_a_service_file_have_a_line_each() {
     let scratch = Scratch::new("lines");
     let file = scratch.file("web.hcl", "service {\n a = 1\n b = 2\n}");
     let said = text(&run(QUORATE, &["services", "register", &file]).stderr);

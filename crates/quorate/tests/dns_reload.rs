@@ -6,7 +6,7 @@ use std::net::{SocketAddr, TcpStream, UdpSocket};
 use std::path::PathBuf;
 use std::time::Duration;
 
-use crate::running::{Agent, PATIENCE, Scratch, free_port, until};
+use crate::running::{Agent, Scratch, TIMEOUT, free_port, until};
 
 const A: u16 = 1;
 const SOA: u16 = 6;
@@ -38,7 +38,7 @@ impl Served {
         let address = SocketAddr::from(([127, 0, 0, 1], port));
         let datagrams = datagrams_to(address);
         let connection = TcpStream::connect(address).unwrap();
-        connection.set_read_timeout(Some(PATIENCE)).unwrap();
+        connection.set_read_timeout(Some(TIMEOUT)).unwrap();
         let served = Self { agent, file, datagrams, connection, _scratch: scratch };
         served.wait_for_registration();
         served
@@ -79,7 +79,7 @@ impl Served {
 fn datagrams_to(address: SocketAddr) -> UdpSocket {
     let datagrams = UdpSocket::bind("127.0.0.1:0").unwrap();
     datagrams.connect(address).unwrap();
-    datagrams.set_read_timeout(Some(PATIENCE)).unwrap();
+    datagrams.set_read_timeout(Some(TIMEOUT)).unwrap();
     datagrams
 }
 
@@ -183,7 +183,7 @@ fn a_reload_changes_how_dns_is_answered() {
     assert_eq!(served.ask("example.org"), outside);
     assert_eq!(served.ask_connection("example.org"), outside);
 
-    // A mistake changes nothing, and a key that is left out has its default again.
+    // An error changes nothing, and a key that is left out has its default again.
     assert_eq!(served.reload("dns_config { node_ttl = \"soon\" }"), "HTTP/1.1 500 Internal Server Error");
     assert_eq!(served.ask("n1.node.moved").summary(), (NOERROR, vec![(A, 30)]));
     assert_eq!(served.reload(""), "HTTP/1.1 200 OK");

@@ -109,7 +109,7 @@ fn an_error_goes_to_standard_error_and_its_details_to_the_output() {
 }
 
 #[test]
-fn mistakes_are_found_before_anything_is_sent() {
+fn errors_are_found_before_anything_is_sent() {
     let stub = Stub::start(vec![(200, ok(Value::Null))]);
     for (line, message) in [
         ("", "no command given"),

@@ -4,7 +4,7 @@ use std::io::{BufRead as _, Read};
 use std::time::Duration;
 
 use crate::running::requests::metric;
-use crate::running::{Agent, PATIENCE, RUNNING, Scratch, until, wait_until};
+use crate::running::{Agent, RUNNING, Scratch, TIMEOUT, until, wait_until};
 
 #[test]
 fn the_log_is_followed_at_the_level_asked_for() {
@@ -48,7 +48,7 @@ fn an_idle_stream_stays_open() {
     while let Ok(read) = log.read(&mut [0; 1024]) {
         assert_ne!(read, 0, "the stream ended");
     }
-    log.get_ref().set_read_timeout(Some(PATIENCE)).unwrap();
+    log.get_ref().set_read_timeout(Some(TIMEOUT)).unwrap();
     agent.ask("PUT", "/v1/agent/check/register", r#"{"Name":"t","TTL":"1h"}"#);
     agent.ask("PUT", "/v1/agent/check/pass/t", "");
     until(&mut log, "check=t");
@@ -156,7 +156,7 @@ fn the_servers_own_entries_are_restored_soon_after_they_were_removed() {
         let wanted = |target: &str, text: &str| {
             let began = tokio::time::Instant::now();
             while !agent.ask("GET", target, "").contains(text) {
-                assert!(began.elapsed() < PATIENCE, "{text} is not back after {wiped}");
+                assert!(began.elapsed() < TIMEOUT, "{text} is not back after {wiped}");
                 std::thread::sleep(Duration::from_millis(20));
             }
         };

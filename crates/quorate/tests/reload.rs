@@ -4,7 +4,7 @@ use std::io::{Read, Write};
 use std::net::{TcpStream, UdpSocket};
 use std::time::Duration;
 
-use crate::running::{Agent, PATIENCE, Scratch, until};
+use crate::running::{Agent, Scratch, TIMEOUT, until};
 use nix::sys::signal::Signal;
 
 /// A configuration file, and an agent that reads it.
@@ -148,13 +148,13 @@ fn what_waits_for_a_restart_is_named() {
 }
 
 #[test]
-fn a_configuration_with_a_mistake_is_refused_whole() {
+fn a_configuration_with_an_error_is_refused_whole() {
     let before = "service { name = \"web\" } limits { kv_max_value_size = 10 } node_meta { rack = \"1\" }";
     let one = Configured::start("whole", before);
     let mut log = one.agent.send("GET", "/v1/agent/monitor?loglevel=err", "");
     until(&mut log, "200 OK");
     let changes = "limits { kv_max_value_size = 20 } node_meta { rack = \"2\" } services { name = \"new\" }\n";
-    let mistakes = [
+    let errors = [
         ("session_ttl_min = 5", "agent.hcl:2: \"session_ttl_min\" must be a duration"),
         // What the agent would refuse is reported in the same way.
         (
@@ -170,8 +170,8 @@ fn a_configuration_with_a_mistake_is_refused_whole() {
             "agent.hcl:2: \"services[1].check.id\": \"serfHealth\" ",
         ),
     ];
-    for (mistake, sentence) in mistakes {
-        let answer = one.reload(&format!("{changes}{mistake}"));
+    for (error, sentence) in errors {
+        let answer = one.reload(&format!("{changes}{error}"));
         assert!(status(&answer) == "500" && answer.contains(sentence), "{answer}");
         let (code, _, said) = one.agent.outcome(&["reload"]);
         assert!(code == Some(1) && said.contains(sentence), "{said}");
@@ -190,7 +190,7 @@ fn a_configuration_with_a_mistake_is_refused_whole() {
 fn metrics_are_sent_where_a_reload_says() {
     let one = Configured::start("telemetry", "");
     let statsd = UdpSocket::bind("127.0.0.1:0").unwrap();
-    statsd.set_read_timeout(Some(PATIENCE)).unwrap();
+    statsd.set_read_timeout(Some(TIMEOUT)).unwrap();
     let address = statsd.local_addr().unwrap();
     let answer = one.reload(&format!(
         "telemetry {{ statsd_address = \"{address}\" metrics_prefix = \"site\" filter_default = false \

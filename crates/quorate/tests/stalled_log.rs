@@ -5,7 +5,7 @@ use std::process::{Child, ChildStdout, Command, Stdio};
 use std::time::Duration;
 
 use crate::running::requests::{ask_at, metric};
-use crate::running::{PATIENCE, QUORATE, free_port, ports_for_nodes, signal, until};
+use crate::running::{QUORATE, TIMEOUT, free_port, ports_for_nodes, signal, until};
 use nix::sys::signal::Signal;
 
 /// How many requests are made while nobody reads, and how long their paths are: too much for the pipe and the queue.
@@ -71,7 +71,7 @@ fn an_agent_ends_although_nobody_reads_its_log() {
     let mut agent = Unread::start();
     agent.overflow();
     signal(&agent.process, Signal::SIGTERM);
-    let polls = PATIENCE.as_millis() / POLL.as_millis();
+    let polls = TIMEOUT.as_millis() / POLL.as_millis();
     let ended = (0..polls).find_map(|_| {
         std::thread::sleep(POLL);
         agent.process.try_wait().unwrap()

@@ -7,7 +7,7 @@ use std::os::unix::net::UnixDatagram;
 use std::process::{Child, Command, ExitStatus, Stdio};
 
 use crate::running::commands::{run, text};
-use crate::running::{Agent, PATIENCE, QUORATE, RUNNING, Scratch, free_port, ports_for_nodes};
+use crate::running::{Agent, QUORATE, RUNNING, Scratch, TIMEOUT, free_port, ports_for_nodes};
 use nix::sys::signal::Signal;
 
 /// An agent that reports its state to a socket, as it does with systemd.
@@ -23,7 +23,7 @@ impl Watched {
         let scratch = Scratch::new(&format!("start-{name}"));
         let (path, file) = (scratch.path("notify"), scratch.file("agent.hcl", hcl));
         let socket = UnixDatagram::bind(&path).unwrap();
-        socket.set_read_timeout(Some(PATIENCE)).unwrap();
+        socket.set_read_timeout(Some(TIMEOUT)).unwrap();
         let mut process = Command::new(QUORATE)
             .args(["agent", "-dev", "-log-level=INFO", "-dns-port=-1", &format!("-http-port={}", free_port())])
             .args(ports_for_nodes())
@@ -161,18 +161,18 @@ fn a_check_of_a_service_that_nobody_knows_stops_the_start() {
 }
 
 #[test]
-fn mistakes_are_a_line_each_and_exit_code_1_and_nothing_starts() {
+fn errors_are_a_line_each_and_exit_code_1_and_nothing_starts() {
     let scratch = Scratch::new("mistakes");
     let data = scratch.0.join("data");
     let file = scratch.file("agent.json", "{\n\"datcenter\": \"x\",\n\"node_id\": 5\n}");
     let (data_flag, file_flag) = (format!("-data-dir={}", data.display()), format!("-config-file={file}"));
-    let mistakes = [
+    let errors = [
         format!("{file}:2: unknown key \"datcenter\"; did you mean \"datacenter\"?"),
         format!("{file}:3: \"node_id\" must be a string"),
     ];
     for (flags, messages) in [
         (&["-bootstrap-expect=-1"][..], ["-bootstrap-expect: -1 is below 0".to_owned()].as_slice()),
-        (&[file_flag.as_str()], &mistakes),
+        (&[file_flag.as_str()], &errors),
         (&["-http-prot=1"], &["flag provided but not defined: -http-prot; did you mean -http-port?".to_owned()]),
     ] {
         let output = run(QUORATE, &[&["agent", "-server", &data_flag], flags].concat());
@@ -250,7 +250,7 @@ fn validate_refuses_what_a_start_would() {
     let output = run(QUORATE, &["validate", "-dev", &secure]);
     let said = format!("Config validation failed:\n{secure}:2: \"tls.https.cert_file\": /nope: ");
     assert!(text(&output.stderr).starts_with(&said), "{}", text(&output.stderr));
-    // One mistake, although HTTPS and the connections between nodes both have it.
+    // One error, although HTTPS and the connections between nodes both have it.
     let secure = scratch.file("tls.hcl", "tls { defaults {\ncert_file = \"/nope\"\nkey_file = \"/nope.key\" } }");
     let output = run(QUORATE, &["validate", "-dev", &secure]);
     let said = format!("Config validation failed:\n{secure}:2: \"tls.defaults.cert_file\": /nope: ");

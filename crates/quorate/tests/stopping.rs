@@ -3,7 +3,7 @@
 use std::io::{BufReader, Write};
 use std::net::TcpStream;
 
-use crate::running::{Agent, PATIENCE, until};
+use crate::running::{Agent, TIMEOUT, until};
 use nix::sys::signal::Signal;
 
 #[test]
@@ -16,7 +16,7 @@ fn a_second_signal_stops_it_immediately() {
     let mut agent = Agent::start_in_memory(&[]);
     // A client in the middle of a request, for which the agent waits. The interim answer shows that it has begun.
     let mut client = TcpStream::connect(agent.address()).unwrap();
-    client.set_read_timeout(Some(PATIENCE)).unwrap();
+    client.set_read_timeout(Some(TIMEOUT)).unwrap();
     client
         .write_all(b"PUT /v1/kv/slow HTTP/1.1\r\nHost: x\r\nExpect: 100-continue\r\nContent-Length: 4\r\n\r\n")
         .unwrap();

@@ -94,7 +94,7 @@ fn agents_and_commands_take_a_version_1_certificate_but_only_with_its_key() {
 }
 
 #[test]
-fn mistakes_are_refused_and_leave_no_files() {
+fn errors_are_refused_and_leave_no_files() {
     let scratch = Scratch::new("tls-mistakes");
     for (line, said) in [
         ("cert create", "Please provide either -server, -client, or -cli\n"),

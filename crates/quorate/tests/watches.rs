@@ -245,7 +245,7 @@ fn a_reload_keeps_unchanged_watches() {
     let lines = place.lines("a", 2);
     assert!(lines.len() == 2 && has_value(&lines[1], "b25l"), "{lines:?}");
     assert_eq!(place.read("b"), "null\n");
-    // A configuration with a mistake changes nothing.
+    // A configuration with an error changes nothing.
     std::fs::write(place.path("agent.hcl"), "watches = [{ type = \"key\" args = [\"true\"] }]").unwrap();
     let answer = agent.ask("PUT", "/v1/agent/reload", "");
     assert!(answer.contains("agent.hcl:1: \"watches[0].type\": Must specify a single key to watch"), "{answer}");

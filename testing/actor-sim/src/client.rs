@@ -14,7 +14,7 @@ use crate::history::{Call, Event, Identity, ProcessId};
 use crate::world::World;
 
 /// How long an ask waits. A hand-over takes far less.
-const PATIENCE: Duration = Duration::from_secs(5);
+const TIMEOUT: Duration = Duration::from_secs(5);
 
 /// The longest pause between two calls. With four members, a counter is then idle for a third of a second on average.
 const PAUSE_MS_MAX: u64 = 400;
@@ -61,7 +61,7 @@ impl Client {
 
     pub(crate) async fn ask(&self, to: Identity) -> Result<u64, AskError> {
         let (call, address) = self.prepare(to);
-        let outcome = address.ask(|reply| Add::Ask(call.number, reply)).timeout(PATIENCE).await;
+        let outcome = address.ask(|reply| Add::Ask(call.number, reply)).timeout(TIMEOUT).await;
         self.world.history.record(Event::Asked(call, outcome));
         outcome
     }

@@ -6,7 +6,7 @@
 use std::io::Write as _;
 
 use libfuzzer_sys::fuzz_target;
-use quorate_node::archive::{ArchiveError, ArchiveReader, Next};
+use quorate_protocol::archive::{ArchiveError, ArchiveReader, Next};
 use quorate_state::Record;
 
 type Read = (Vec<Next>, Vec<Record>, Option<ArchiveError>);

@@ -4,7 +4,7 @@
 #![no_main]
 
 use libfuzzer_sys::fuzz_target;
-use quorate_node::codec::{FORMAT_FIRST, FORMAT_NEWEST, decode_command, decode_record, encode_command, encode_record};
+use quorate_protocol::codec::{FORMAT_FIRST, FORMAT_NEWEST, decode_command, decode_record, encode_command, encode_record};
 
 fuzz_target!(|bytes: &[u8]| {
     if let Ok(command) = decode_command(bytes) {

@@ -4,8 +4,8 @@
 #![no_main]
 
 use libfuzzer_sys::fuzz_target;
-use quorate_node::codec::{FORMAT_FIRST, FORMAT_NEWEST};
-use quorate_node::message::{decode_reply, decode_request, encode_reply, encode_request};
+use quorate_protocol::codec::{FORMAT_FIRST, FORMAT_NEWEST};
+use quorate_protocol::message::{decode_reply, decode_request, encode_reply, encode_request};
 
 fuzz_target!(|bytes: &[u8]| {
     if let Ok((request, format)) = decode_request(bytes) {

@@ -16,11 +16,18 @@ fn the_outputs_are_those_of_the_reference() {
 
 #[test]
 fn each_broken_variant_is_noticed() {
-    let wrong =
-        ["forgetful-journal", "abrupt-leave", "resends-all", "releases-early"].map(|it| (it, "the reference has"));
-    let stuck = ["resends-nothing", "ignores-lineage"].map(|it| (it, "it has not recovered"));
-    for (variant, symptom) in wrong.into_iter().chain(stuck) {
-        let mut runs = (1..=12).map(|seed| simulate(&[&format!("--seed={seed}"), "--variant", variant]));
+    let (wrong, stuck) = ("the reference has", "it has not recovered");
+    // Each starts with a seed that is known to show it. That only saves time: a change may shuffle which ones do.
+    for (variant, symptom, first) in [
+        ("forgetful-journal", wrong, 3),
+        ("abrupt-leave", wrong, 12),
+        ("resends-all", wrong, 1),
+        ("releases-early", wrong, 3),
+        ("resends-nothing", stuck, 1),
+        ("ignores-lineage", stuck, 2),
+    ] {
+        let seeds = (first..=12).chain(1..first);
+        let mut runs = seeds.map(|seed| simulate(&[&format!("--seed={seed}"), "--variant", variant]));
         assert!(runs.any(|(has_passed, printed)| !has_passed && printed.contains(symptom)), "{variant}");
     }
 }

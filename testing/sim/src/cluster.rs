@@ -7,7 +7,8 @@ use std::time::Duration;
 
 use quorate_base::MemoryNetwork;
 use quorate_base::memory_network::Weather;
-use quorate_node::{Handle, NodeId, start_cluster};
+use quorate_node::{Handle, start_cluster};
+use quorate_protocol::NodeId;
 use quorate_state::FORMAT_NEWEST;
 use tokio::sync::oneshot;
 use tokio::time::{Instant, sleep};
@@ -27,7 +28,7 @@ pub struct Cluster {
     seed: u64,
     started: Instant,
     /// How many servers form it. More may join them later.
-    pub(crate) founders: usize,
+    pub(crate) initial_servers: usize,
     /// Whether its nodes enforce ACLs. All of them run the newest program then, since older ones can't.
     pub(crate) has_acls: bool,
     /// How long its nodes trust what they know about a token.
@@ -42,20 +43,20 @@ pub struct Cluster {
     pub(crate) roster: Roster,
     /// What servers knew when they ended.
     pub(crate) ended: Vec<EndedServer>,
-    /// Its machines: the founders, then the servers that join them, then the client agents.
+    /// Its machines: the initial servers, then the servers that join them, then the client agents.
     pub machines: Vec<Machine>,
 }
 
 impl Cluster {
-    /// A cluster of machines that are not running yet: the given number of founders and client agents, and perhaps some
-    /// servers for later.
-    pub fn new(seed: u64, founders: usize, clients: usize) -> Self {
-        let later = fastrand::Rng::with_seed(seed).usize(..=SERVERS_MAX.saturating_sub(founders) / 2) * 2;
-        let servers = founders + later;
+    /// A cluster of machines that are not running yet: the given number of initial servers and client agents, and
+    /// perhaps some servers for later.
+    pub fn new(seed: u64, initial_servers: usize, clients: usize) -> Self {
+        let later = fastrand::Rng::with_seed(seed).usize(..=SERVERS_MAX.saturating_sub(initial_servers) / 2) * 2;
+        let servers = initial_servers + later;
         Self {
             seed,
             started: Instant::now(),
-            founders,
+            initial_servers,
             has_acls: false,
             acl_ttl: settings::ACL_TTL,
             disturbed: Instant::now(),
@@ -76,7 +77,7 @@ impl Cluster {
     /// Starts the initial machines.
     pub async fn begin(&mut self) -> Result<(), String> {
         for position in 0..self.machines.len() {
-            if position < self.founders || !self.machines[position].is_server {
+            if position < self.initial_servers || !self.machines[position].is_server {
                 self.start(position).await?;
             }
         }
@@ -89,11 +90,11 @@ impl Cluster {
         self.disturb();
         self.repair_disk(position);
         let servers: Vec<IpAddr> = self.servers().map(|machine| machine.address).collect();
-        let founders = self.founders;
+        let initial_servers = self.initial_servers;
         let machine = &mut self.machines[position];
         // A server that needs nobody else must not found a second cluster just because it can't reach the first one.
-        let is_founder = position < founders && !(founders == 1 && machine.is_replacement);
-        let expected = if is_founder { founders } else { 0 };
+        let is_initial = position < initial_servers && !(initial_servers == 1 && machine.is_replacement);
+        let expected = if is_initial { initial_servers } else { 0 };
         machine.starts += 1;
         let seed = self.seed.wrapping_mul(31) ^ (position as u64) << 32 ^ machine.starts;
         let life = Life::new(seed, &machine.disk, &self.network, machine.address, self.started);

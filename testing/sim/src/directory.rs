@@ -3,7 +3,8 @@
 use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
 
 use quorate_base::Host;
-use quorate_node::{Handle, NodeId};
+use quorate_node::Handle;
+use quorate_protocol::NodeId;
 use tokio::sync::oneshot;
 
 use crate::cluster::Cluster;

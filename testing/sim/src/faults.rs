@@ -5,7 +5,7 @@ use std::collections::BTreeSet;
 use std::time::Duration;
 
 use quorate_base::memory_network::Weather;
-use quorate_node::{NodeId, Status};
+use quorate_protocol::{NodeId, Status};
 use tokio::time::Instant;
 
 use crate::cluster::Cluster;
@@ -137,9 +137,11 @@ impl Cluster {
             let mut memberships = memberships.map(|voters| self.roster.servers(voters));
             let is_founded =
                 statuses.iter().any(|status| !status.servers.is_empty() && group.iter().any(|it| it.id == status.id));
-            // Servers without any cluster state need all the founders.
+            // Servers without any cluster state need all the initial servers.
             (is_founded
-                || self.machines[..self.founders].iter().all(|founder| group.iter().any(|it| it.id == founder.id)))
+                || self.machines[..self.initial_servers]
+                    .iter()
+                    .all(|initial| group.iter().any(|it| it.id == initial.id)))
                 && memberships.all(|voters| voters.iter().filter(is_in_group).count() > voters.len() / 2)
         };
         let is_connected = |group: &[&Machine]| {

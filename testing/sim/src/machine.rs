@@ -6,7 +6,8 @@ use std::sync::{Arc, Mutex, PoisonError};
 
 use quorate_base::MemoryDisk;
 use quorate_consensus::{LogId, Membership};
-use quorate_node::{Handle, NodeId};
+use quorate_node::Handle;
+use quorate_protocol::NodeId;
 use quorate_state::{FORMAT_FIRST, Format};
 use tokio::time::Instant;
 use uuid::Uuid;
@@ -47,7 +48,7 @@ pub struct Machine {
     /// When it continues, if it was frozen.
     pub(crate) thaws_at: Option<Instant>,
     /// How many times longer its elections take than they should.
-    pub(crate) patience: u64,
+    pub(crate) timeout_factor: u64,
     /// Whether it replaced an earlier machine.
     pub(crate) is_replacement: bool,
     /// The cluster that it belongs to.
@@ -93,7 +94,7 @@ impl Machine {
             address: Ipv4Addr::new(10, 0, 0, number).into(),
             is_disk_sound: true,
             thaws_at: None,
-            patience: 1,
+            timeout_factor: 1,
             is_replacement: false,
             cluster: KeptCluster::default(),
             starts: 0,

@@ -3,7 +3,7 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 
-use quorate_node::NodeId;
+use quorate_protocol::NodeId;
 
 /// Follows the voters, and who took them away.
 #[derive(Default)]

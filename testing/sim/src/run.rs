@@ -5,7 +5,7 @@ use std::collections::BTreeMap;
 use std::hash::{DefaultHasher, Hash, Hasher};
 use std::time::Duration;
 
-use quorate_node::Role;
+use quorate_protocol::Role;
 use quorate_state::{CheckStatus, FORMAT_NEWEST, MEMBERSHIP_CHECK, State};
 use tokio::task::JoinSet;
 use tokio::time::{Instant, sleep, timeout};

@@ -36,15 +36,15 @@ pub enum Sabotage {
 }
 
 /// How many times longer an election takes when servers are too patient.
-const PATIENCE: u64 = 14;
+const SLOWDOWN: u64 = 14;
 
 impl Sabotage {
     /// Breaks a cluster that has not started yet. Two of the ways are up to the clients.
     pub fn begin(self, cluster: &mut Cluster) {
         match self {
             Self::LyingDisks => cluster.servers().for_each(|server| server.disk.ignore_syncs()),
-            Self::PatientVoters => cluster.machines.iter_mut().for_each(|machine| machine.patience = PATIENCE),
-            Self::LongLease => cluster.machines[0].patience = PATIENCE,
+            Self::PatientVoters => cluster.machines.iter_mut().for_each(|machine| machine.timeout_factor = SLOWDOWN),
+            Self::LongLease => cluster.machines[0].timeout_factor = SLOWDOWN,
             Self::OldRights => cluster.acl_ttl *= 100,
             _ => {}
         }

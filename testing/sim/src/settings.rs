@@ -7,10 +7,10 @@ use std::time::Duration;
 use quorate_base::metrics::Registry;
 use quorate_gossip::{pool, swim};
 use quorate_node::{
-    AclConfig, Caller, ClusterConfig, Config, ConsensusConfig, CoordinateConfig, DownPolicy, Joining, LogWriter,
-    PoolTags,
+    AclConfig, ClusterConfig, Config, ConsensusConfig, CoordinateConfig, DownPolicy, Joining, LogWriter,
 };
 use quorate_peer::{Limits, Tls, TlsSettings};
+use quorate_protocol::{Caller, PoolTags};
 use quorate_state::{Autopilot, Check, CheckStatus, MEMBERSHIP_CHECK, Node, Registration};
 
 use crate::host::Life;
@@ -61,7 +61,7 @@ fn consensus(machine: &Machine, life: &Life) -> ConsensusConfig {
     let defaults = ConsensusConfig::new(machine.id, "/raft");
     let writers = [LogWriter::Inline, LogWriter::Offload];
     // On a machine whose clock is fast, everything that it measures ends too early.
-    let measured = |ms| life.by_its_clock(ms * machine.patience);
+    let measured = |ms| life.by_its_clock(ms * machine.timeout_factor);
     ConsensusConfig {
         heartbeat_ms: life.by_its_clock(defaults.heartbeat_ms),
         election_ms_min: measured(defaults.election_ms_min),

@@ -10,6 +10,14 @@ fn text(output: &Output) -> String {
     String::from_utf8_lossy(&output.stdout).into_owned() + &String::from_utf8_lossy(&output.stderr)
 }
 
+/// How many seeds a broken variant may get through. Raft's own assertions often notice a fault first.
+const SEEDS: u64 = 60;
+
+/// Those seeds, starting with one that is known to work. That only saves time: a change may shuffle which ones do.
+fn seeds_from(first: u64) -> impl Iterator<Item = u64> {
+    (first..=SEEDS).chain(1..first)
+}
+
 /// Runs seeds that must pass.
 fn pass(servers: &str, runs: &str) {
     let output = simulate(&["--seed=1", "--runs", runs, "--servers", servers]);
@@ -54,17 +62,17 @@ fn a_relay_log_with_the_only_copy_keeps_a_replica_from_rejoining() {
 
 #[test]
 fn each_broken_failover_is_noticed() {
-    for (variant, property) in [
-        ("blind-to-relay-logs", "received"),
-        ("credulous", "needless"),
-        ("unfenced", "writers"),
-        ("toothless", "lease"),
+    for (variant, property, first) in [
+        ("blind-to-relay-logs", "received", 2),
+        ("credulous", "needless", 21),
+        ("unfenced", "writers", 1),
+        ("toothless", "lease", 4),
     ] {
         let is_noticed = |seed: u64| {
             let output = simulate(&[&format!("--failover={variant}"), &format!("--seed={seed}")]);
             text(&output).contains(&format!("{property} violated"))
         };
-        assert!((1..=60).any(is_noticed), "{property} did not notice {variant}");
+        assert!(seeds_from(first).any(is_noticed), "{property} did not notice {variant}");
     }
 }
 
@@ -78,10 +86,8 @@ fn the_same_seed_gives_the_same_run() {
 }
 
 /// Breaks clusters in one way until the property, checked on its own, notices. Fails if it never does.
-fn notices(property: &str, sabotage: &str, servers: &str) {
-    // Raft's own assertions often notice a fault first.
-    const SEEDS: u64 = 60;
-    for seed in 1..=SEEDS {
+fn notices(property: &str, sabotage: &str, servers: &str, first: u64) {
+    for seed in seeds_from(first) {
         let seed = format!("--seed={seed}");
         let output = simulate(&[&seed, "--only", property, "--sabotage", sabotage, "--servers", servers]);
         let text = text(&output);
@@ -96,90 +102,90 @@ fn notices(property: &str, sabotage: &str, servers: &str) {
 
 #[test]
 fn two_leaders_of_a_term_are_noticed() {
-    notices("one-leader", "generous-voters", "3");
+    notices("one-leader", "generous-voters", "3", 17);
 }
 
 #[test]
 fn servers_that_go_back_are_noticed() {
-    notices("only-forwards", "lying-disks", "3");
+    notices("only-forwards", "lying-disks", "3", 1);
 }
 
 #[test]
 fn entries_that_differ_are_noticed() {
-    notices("log-matching", "altered-entries", "3");
+    notices("log-matching", "altered-entries", "3", 1);
 }
 
 #[test]
 fn a_leader_without_committed_entries_is_noticed() {
-    notices("committed-entries", "generous-voters", "3");
+    notices("committed-entries", "generous-voters", "3", 2);
 }
 
 #[test]
 fn commits_of_older_terms_are_noticed() {
-    notices("committed-entries", "old-term-commits", "3");
+    notices("committed-entries", "old-term-commits", "3", 3);
 }
 
 #[test]
 fn elections_without_a_pre_vote_are_noticed() {
-    notices("quiet-minority", "no-pre-vote", "3");
+    notices("quiet-minority", "no-pre-vote", "3", 7);
 }
 
 #[test]
 fn states_that_differ_are_noticed() {
-    notices("applied-states", "altered-entries", "3");
+    notices("applied-states", "altered-entries", "3", 1);
 }
 
 #[test]
 fn elections_that_take_too_long_are_noticed() {
-    notices("progress", "patient-voters", "3");
+    notices("progress", "patient-voters", "3", 19);
 }
 
 #[test]
 fn votes_that_are_lost_to_a_short_fault_are_noticed() {
-    notices("progress", "hasty-autopilot", "3");
+    notices("progress", "hasty-autopilot", "3", 7);
 }
 
 #[test]
 fn a_format_that_a_server_cannot_read_is_noticed() {
-    notices("formats", "hasty-format", "3");
+    notices("formats", "hasty-format", "3", 1);
 }
 
 #[test]
 fn lost_writes_are_noticed() {
-    notices("acknowledged-writes", "lying-disks", "1");
+    notices("acknowledged-writes", "lying-disks", "1", 2);
 }
 
 #[test]
 fn lock_delays_that_end_early_are_noticed() {
-    notices("lock-delays", "hurried-clock", "3");
+    notices("lock-delays", "hurried-clock", "3", 1);
 }
 
 #[test]
 fn shared_locks_are_noticed() {
-    notices("lock-holders", "shared-locks", "3");
+    notices("lock-holders", "shared-locks", "3", 1);
 }
 
 #[test]
 fn sessions_that_end_early_are_noticed() {
-    notices("sessions", "short-sessions", "3");
+    notices("sessions", "short-sessions", "3", 1);
 }
 
 #[test]
 fn tokens_that_outlive_their_deletion_are_noticed() {
-    notices("tokens", "old-rights", "3");
+    notices("tokens", "old-rights", "3", 1);
 }
 
 #[test]
 fn indexes_that_go_back_are_noticed() {
-    notices("indexes", "lying-disks", "1");
+    notices("indexes", "lying-disks", "1", 2);
 }
 
 #[test]
 fn missed_changes_are_noticed() {
-    notices("watches", "forgotten-watchers", "3");
+    notices("watches", "forgotten-watchers", "3", 2);
 }
 
 #[test]
 fn stale_reads_are_noticed() {
-    notices("linearizability", "long-lease", "3");
+    notices("linearizability", "long-lease", "3", 7);
 }

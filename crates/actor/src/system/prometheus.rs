@@ -1,6 +1,8 @@
 //! Writes Prometheus's text format, version 0.0.4.
 
-use std::fmt::{Display, Write as _};
+use std::fmt::Display;
+
+use quorate_prometheus::Page;
 
 /// A page of metrics in [Prometheus's text format](https://prometheus.io/docs/instrumenting/exposition_formats/).
 ///
@@ -25,7 +27,7 @@ use std::fmt::{Display, Write as _};
 #[derive(Clone, Debug)]
 pub struct PrometheusText {
     prefix: &'static str,
-    text: String,
+    page: Page,
 }
 
 impl PrometheusText {
@@ -34,7 +36,7 @@ impl PrometheusText {
 
     /// An empty page. The name of each metric will begin with `prefix`.
     pub fn new(prefix: &'static str) -> Self {
-        Self { prefix, text: String::new() }
+        Self { prefix, page: Page::default() }
     }
 
     /// Writes a number that only grows. By convention, its name ends in `_total`.
@@ -69,7 +71,7 @@ impl PrometheusText {
 
     /// The page. Pages with different names can be joined.
     pub fn finish(self) -> String {
-        self.text
+        self.page.finish()
     }
 
     fn write<const N: usize>(
@@ -79,19 +81,12 @@ impl PrometheusText {
         labels: [&str; N],
         series: impl IntoIterator<Item = ([impl AsRef<str>; N], impl Display)>,
     ) {
-        let Self { prefix, text } = self;
-        // Writing to a String can't fail.
-        let _ = writeln!(text, "# TYPE {prefix}{name} {kind}");
+        let name = format!("{}{name}", self.prefix);
+        self.page.begin(&name, kind);
         for (values, number) in series {
-            let pairs = labels.iter().zip(values).map(|(label, value)| pair(label, value.as_ref()));
-            let labels = if N == 0 { String::new() } else { format!("{{{}}}", Vec::from_iter(pairs).join(",")) };
-            let _ = writeln!(text, "{prefix}{name}{labels} {number}");
+            self.page.sample(&name, labels.into_iter().zip(values.iter().map(AsRef::as_ref)), number);
         }
     }
-}
-
-fn pair(label: &str, value: &str) -> String {
-    format!("{label}=\"{}\"", value.replace('\\', r"\\").replace('"', r#"\""#).replace('\n', r"\n"))
 }
 
 #[cfg(test)]

@@ -1,7 +1,5 @@
 //! A node that stands for a process, and ways to wait for what it sees.
 
-use std::net::TcpListener;
-use std::sync::atomic::{AtomicU32, Ordering};
 use std::sync::{Arc, Mutex, mpsc};
 use std::thread::JoinHandle;
 use std::time::Duration;
@@ -81,17 +79,9 @@ impl<E: Clone> Record<E> {
     }
 }
 
-/// An address at which nobody listens. It is below the ports that the kernel hands out, so it stays free while its node
-/// is down.
+/// An address at which nobody listens. It stays reserved while its node is down.
 pub(crate) fn free_address() -> String {
-    static TAKEN: AtomicU32 = AtomicU32::new(0);
-    loop {
-        let port = 10_000 + (std::process::id() % 100 * 100 + TAKEN.fetch_add(1, Ordering::Relaxed)) % 10_000;
-        let address = format!("127.0.0.1:{port}");
-        if TcpListener::bind(&address).is_ok() {
-            return address;
-        }
-    }
+    format!("127.0.0.1:{}", quorate_ports::reserve())
 }
 
 pub(crate) async fn in_time<T>(future: impl Future<Output = T>) -> T {

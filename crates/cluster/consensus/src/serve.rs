@@ -125,9 +125,9 @@ impl Server {
     /// Whether this server may have lost entries that the candidate lacks. Its vote would let the candidate overwrite
     /// them.
     fn abstains(&self, request: &VoteRequest) -> bool {
-        let is_founding = request.last_log.is_none_or(|last| last.index == 0);
+        let is_bootstrap = request.last_log.is_none_or(|last| last.index == 0);
         let has_nothing = self.log.summary().last.is_none();
-        self.config.is_id_fixed && (has_nothing && !is_founding || request.last_log < self.lag.awaited())
+        self.config.is_id_fixed && (has_nothing && !is_bootstrap || request.last_log < self.lag.awaited())
     }
 
     fn refusal(&self) -> VoteReply {

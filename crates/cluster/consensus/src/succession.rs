@@ -57,12 +57,12 @@ impl Server {
     /// Tries to replace `leader` for as long as that can be faster than waiting until the followers time out.
     async fn succeed(self: &Arc<Self>, leader: Vote) {
         let id = self.config.id;
-        let patience = Instant::now() + Duration::from_millis(self.config.election_ms_max);
+        let deadline = Instant::now() + Duration::from_millis(self.config.election_ms_max);
         let (alive, follows) = loop {
             let alive = !self.promise.run_out(id).await;
             let may_run = self.status.borrow().members.is_voter(id) && !self.is_removed();
             let follows = may_run && self.current_vote() == leader;
-            if alive || !follows || Instant::now() > patience {
+            if alive || !follows || Instant::now() > deadline {
                 break (alive, follows);
             }
             let round = tokio::time::timeout(Duration::from_millis(self.config.election_ms_min), self.canvass(leader));

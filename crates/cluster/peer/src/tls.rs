@@ -67,7 +67,7 @@ impl Default for TlsSettings {
 pub enum TlsError {
     /// Other nodes are to be verified, and nobody is trusted to sign their certificates.
     #[error("certificates can't be verified without an authority (ca_file or ca_path)")]
-    NoAuthority,
+    NoCa,
     /// TLS is required of other nodes, and this one can't speak it.
     #[error("verify_incoming needs a certificate and its key (cert_file and key_file)")]
     NoCertificate,
@@ -156,7 +156,7 @@ impl Current {
         let server_name = server_name.transpose()?;
         let is_outgoing = verify_outgoing || server_name.is_some();
         if authorities.is_empty() && (verify_incoming || is_outgoing) {
-            return Err(TlsError::NoAuthority);
+            return Err(TlsError::NoCa);
         }
         if own.is_none() && verify_incoming {
             return Err(TlsError::NoCertificate);

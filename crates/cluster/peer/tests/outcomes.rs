@@ -73,14 +73,14 @@ async fn run(seed: u64) -> [usize; 3] {
     let record = Record::default();
     let to = target(2, port(2));
     let calls = join_all((0..CALLS).map(|number| {
-        let (start, patience) = (below(&*dice, 20_000), Duration::from_millis(1 + below(&*dice, 3000)));
+        let (start, time_limit) = (below(&*dice, 20_000), Duration::from_millis(1 + below(&*dice, 3000)));
         let length = if number % 10 == 0 { below(&*dice, 500_000) } else { below(&*dice, 200) };
         let (endpoint, to) = (&endpoint, &to);
         async move {
             sleep(Duration::from_millis(start)).await;
             let mut request = number.to_le_bytes().to_vec();
             request.resize(8 + length as usize, number as u8);
-            let deadline = Instant::now() + patience;
+            let deadline = Instant::now() + time_limit;
             let call = Call { kind: 1, is_urgent: number % 3 == 0, deadline, request: request.clone().into() };
             let answer = endpoint.call(to, call).await;
             assert!(Instant::now() <= deadline + LATE, "seed {seed}: call {number} was late: {answer:?}");

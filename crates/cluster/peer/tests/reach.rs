@@ -64,7 +64,7 @@ async fn a_silent_network_is_noticed_in_the_time_that_the_monitor_allows() {
     let mut patient = endpoint.monitor(&to, Duration::from_secs(5));
     assert_eq!(patient.changed().await, Reach::Open);
     for silence in [ms(5_000), ms(500), ms(100)] {
-        // Of several monitors, the one with the least patience counts.
+        // Of several monitors, the one with the shortest timeout counts.
         let mut monitor = endpoint.monitor(&to, silence);
         sleep(Duration::from_secs(60)).await;
         assert_eq!(monitor.reach(), Reach::Open);

@@ -18,13 +18,13 @@ const SERVER_NAME: &str = "server.dc1.consul";
 const WRONG_NAME: &str = "certificate is valid for client.dc1.consul, not server.dc1.consul";
 const UNKNOWN_CA: &str = "x509: certificate signed by unknown authority; add the certificate of its CA to ca_file";
 
-/// An authority that signs certificates.
-struct Authority {
+/// A CA that signs certificates.
+struct Ca {
     certificate: CertificateDer<'static>,
     issuer: Issuer<'static, KeyPair>,
 }
 
-impl Authority {
+impl Ca {
     fn new(name: &str) -> Self {
         let key = KeyPair::generate().unwrap();
         let mut params = CertificateParams::default();
@@ -86,7 +86,7 @@ async fn try_call(server: TlsSettings, caller: TlsSettings, role: Role) -> Resul
 
 #[tokio::test]
 async fn both_sides_verify_each_other() {
-    let ours = Authority::new("ours");
+    let ours = Ca::new("ours");
     assert_eq!(try_call(ours.strict(SERVER_NAME), ours.strict(SERVER_NAME), Role::Server).await, Ok(()));
     // The certificate of a client agent is good enough for a client agent.
     let agent = "client.dc1.consul";
@@ -102,7 +102,7 @@ async fn both_sides_verify_each_other() {
 
 #[tokio::test]
 async fn strangers_are_refused() {
-    let (ours, theirs) = (Authority::new("ours"), Authority::new("theirs"));
+    let (ours, theirs) = (Ca::new("ours"), Ca::new("theirs"));
     let error = try_call(theirs.strict(SERVER_NAME), ours.strict(SERVER_NAME), Role::Server).await.unwrap_err();
     assert!(error.starts_with("TLS failed: ") && error.contains(UNKNOWN_CA), "{error}");
     let careless = || TlsSettings { own: Some(theirs.sign(SERVER_NAME)), ..ours.strict(SERVER_NAME) };
@@ -115,7 +115,7 @@ async fn strangers_are_refused() {
 
 #[tokio::test]
 async fn one_port_serves_plain_and_tls_unless_it_verifies() {
-    let ours = Authority::new("ours");
+    let ours = Ca::new("ours");
     let offered = || TlsSettings { own: Some(ours.sign("any.name")), ..TlsSettings::default() };
     let any_name = || TlsSettings {
         authorities: Roots::from_iter([ours.certificate.clone()]),
@@ -137,7 +137,7 @@ async fn one_port_serves_plain_and_tls_unless_it_verifies() {
 
 #[tokio::test]
 async fn certificates_are_replaced_in_service() {
-    let (old, new) = (Authority::new("old"), Authority::new("new"));
+    let (old, new) = (Ca::new("old"), Ca::new("new"));
     let server_tls = tls(old.strict(SERVER_NAME));
     let (server, to) = serve_with(server_tls.clone());
     let caller_tls = tls(old.strict(SERVER_NAME));
@@ -146,7 +146,7 @@ async fn certificates_are_replaced_in_service() {
     assert!(open.call(&to, call(ECHO, "")).await.is_ok());
 
     let broken = TlsSettings { authorities: Roots::default(), ..new.strict(SERVER_NAME) };
-    assert_eq!(Tls::new(&Host::real(), broken).err(), Some(TlsError::NoAuthority));
+    assert_eq!(Tls::new(&Host::real(), broken).err(), Some(TlsError::NoCa));
 
     server_tls.replace(&tls(new.strict(SERVER_NAME)));
     assert!(open.call(&to, call(ECHO, "")).await.is_ok(), "an open connection continues");
@@ -158,7 +158,7 @@ async fn certificates_are_replaced_in_service() {
 
 #[tokio::test]
 async fn a_process_that_is_gone_is_noticed_over_real_sockets() {
-    let ours = Authority::new("ours");
+    let ours = Ca::new("ours");
     let (server, to) = serve_with(tls(ours.strict(SERVER_NAME)));
     let caller = node(identity(1), tls(ours.strict(SERVER_NAME)));
     let to = Target { address: to.address.replace("127.0.0.1", "localhost"), ..to };
@@ -192,7 +192,7 @@ impl Registrar for Issuing {
     }
 }
 
-fn serve_issuing(settings: TlsSettings, issuer: &Authority) -> (Server, Target) {
+fn serve_issuing(settings: TlsSettings, issuer: &Ca) -> (Server, Target) {
     let handler = Arc::new(Issuing(issuer.certificate.clone(), Answers::default()));
     let server = node(identity(2), tls(settings)).listen("127.0.0.1:0".parse().unwrap(), Limits::default(), handler);
     let server = server.unwrap();
@@ -200,13 +200,13 @@ fn serve_issuing(settings: TlsSettings, issuer: &Authority) -> (Server, Target) 
     (server, to)
 }
 
-fn without_certificate(authority: &Authority) -> Arc<Tls> {
-    tls(TlsSettings { own: None, verify_incoming: false, ..authority.strict(SERVER_NAME) })
+fn without_certificate(ca: &Ca) -> Arc<Tls> {
+    tls(TlsSettings { own: None, verify_incoming: false, ..ca.strict(SERVER_NAME) })
 }
 
 #[tokio::test]
 async fn without_a_certificate_a_node_can_enrol_and_do_nothing_else() {
-    let (ours, issuer, host) = (Authority::new("ours"), Authority::new("issuer"), Host::real());
+    let (ours, issuer, host) = (Ca::new("ours"), Ca::new("issuer"), Host::real());
     let (_server, to) = serve_issuing(ours.strict(SERVER_NAME), &issuer);
     let caller = without_certificate(&ours);
     let problem = async |to: &Target, request| enrol(&host, &caller, &to.address, request).await.unwrap_err().problem;
@@ -226,7 +226,7 @@ async fn without_a_certificate_a_node_can_enrol_and_do_nothing_else() {
 
 #[tokio::test]
 async fn an_issued_certificate_is_never_a_servers_whatever_its_name() {
-    let (ours, issuer) = (Authority::new("ours"), Authority::new("issuer"));
+    let (ours, issuer) = (Ca::new("ours"), Ca::new("issuer"));
     let issued = without_certificate(&ours);
     issued.present(&issuer.sign(SERVER_NAME));
     issued.replace(&without_certificate(&ours));
@@ -248,9 +248,9 @@ async fn an_issued_certificate_is_never_a_servers_whatever_its_name() {
 
 #[test]
 fn settings_that_make_no_sense_are_refused() {
-    let ours = Authority::new("ours");
+    let ours = Ca::new("ours");
     let error = |settings| Tls::new(&Host::real(), settings).unwrap_err();
-    assert_eq!(error(TlsSettings { verify_outgoing: true, ..TlsSettings::default() }), TlsError::NoAuthority);
+    assert_eq!(error(TlsSettings { verify_outgoing: true, ..TlsSettings::default() }), TlsError::NoCa);
     assert_eq!(error(TlsSettings { own: None, ..ours.strict(SERVER_NAME) }), TlsError::NoCertificate);
     let name = "no name".to_owned();
     assert_eq!(
@@ -270,7 +270,7 @@ async fn all_nodes_may_share_one_certificate_that_is_its_own_ca() {
     let settings = |own: &OwnCertificate, trusted: &OwnCertificate| TlsSettings {
         own: Some(own.clone()),
         authorities: Roots::from_iter([trusted.certificate().clone()]),
-        ..Authority::new("unused").strict(SERVER_NAME)
+        ..Ca::new("unused").strict(SERVER_NAME)
     };
     let (ours, theirs) = (shared(), shared());
     assert_eq!(try_call(settings(&ours, &ours), settings(&ours, &ours), Role::Server).await, Ok(()));

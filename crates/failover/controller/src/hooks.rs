@@ -14,7 +14,7 @@ use crate::settings::{Hook, HookCommand};
 /// How much of each of a hook's two outputs is kept. The rest is read and dropped.
 const OUTPUT_BYTES_MAX: usize = 500;
 /// How long output is awaited after a hook has ended. Its children may keep the pipes open.
-const OUTPUT_PATIENCE: Duration = Duration::from_millis(50);
+const OUTPUT_TIMEOUT: Duration = Duration::from_millis(50);
 /// The pause before a hook is run again.
 const RETRY_PAUSE: Duration = Duration::from_millis(500);
 
@@ -153,7 +153,7 @@ async fn run_once(hook: &Hook, facts: &Facts) -> Result<String, String> {
         let mut ending = std::pin::pin!(timeout(hook.timeout, child.wait()));
         tokio::select! {
             _ = &mut reading => ending.await,
-            status = &mut ending => (status, timeout(OUTPUT_PATIENCE, reading).await).0,
+            status = &mut ending => (status, timeout(OUTPUT_TIMEOUT, reading).await).0,
         }
     };
     let output = String::from_utf8_lossy(&[output, errors].join(&b' ')).trim().to_owned();

@@ -11,7 +11,8 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use futures_util::future::join_all;
-use quorate_node::{Answer, Ask, Body, Caller, Consistency, Handle, Proposal, Query, Reply, Request};
+use quorate_node::Handle;
+use quorate_protocol::{Answer, Ask, Body, Caller, Consistency, Proposal, Query, Reply, Request};
 use quorate_state::{
     KeyOperation, KeyValue, KeyVerb, Operation, Response, Session, SessionBehavior, SessionId, SessionReference, Stamp,
 };

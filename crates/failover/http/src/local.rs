@@ -5,7 +5,8 @@ use std::collections::BTreeMap;
 use futures_util::FutureExt as _;
 use futures_util::future::BoxFuture;
 use hyper::{HeaderMap, StatusCode};
-use quorate_node::{Body, Caller, Govern, Handle, PoolRequest, Refusal, Reply, Request, Role, Server, Status};
+use quorate_node::Handle;
+use quorate_protocol::{Body, Caller, Govern, PoolRequest, Refusal, Reply, Request, Role, Server, Status};
 use quorate_topology::Refused;
 use serde_json::{Value, json};
 

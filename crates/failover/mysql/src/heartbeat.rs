@@ -51,10 +51,10 @@ struct Pending {
 }
 
 impl Beats {
-    /// The session of a write that has taken longer than `patience`.
-    pub(crate) fn late_session(&mut self, patience: Duration) -> Option<u64> {
+    /// The session of a write that has taken longer than `time_limit`.
+    pub(crate) fn late_session(&mut self, time_limit: Duration) -> Option<u64> {
         self.collect();
-        let late = self.pending.as_ref().filter(|pending| pending.since.elapsed() > patience);
+        let late = self.pending.as_ref().filter(|pending| pending.since.elapsed() > time_limit);
         late.map(|pending| pending.id.load(Ordering::Relaxed))
     }
 

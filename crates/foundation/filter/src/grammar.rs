@@ -30,7 +30,7 @@ use winnow::token::{any, literal, one_of, take_till};
 
 use crate::expression::{Comparison, Expression, Test};
 use crate::go_text::unquote;
-use crate::syntax_error::{Mistake, Progress, SyntaxError};
+use crate::syntax_error::{Progress, RuleError, SyntaxError};
 
 /// How deeply parentheses and `not`s may be nested. People write fewer than ten levels, and Consul takes minutes for
 /// more. Each level takes a few stack frames, in the parser and wherever the tree is traversed.
@@ -43,8 +43,8 @@ type Parsed<T> = winnow::Result<T, EmptyError>;
 pub(crate) fn parse(text: &str) -> Result<Expression, SyntaxError> {
     let mut input = Input { input: LocatingSlice::new(text), state: Progress::default() };
     let parsed = filter(&mut input);
-    match (parsed, input.state.mistakes(text)) {
-        (_, Some(mistakes)) => Err(mistakes),
+    match (parsed, input.state.rule_errors(text)) {
+        (_, Some(errors)) => Err(errors),
         (Err(EmptyError), None) => Err(input.state.expectation(text)),
         (Ok(expression), None) => Ok(expression),
     }
@@ -113,7 +113,7 @@ fn grouping(input: &mut Input<'_>) -> Parsed<Expression> {
         return comparison(input);
     };
     if token(input, ")", "\")\"").is_err() {
-        mistake(input, "grouping", "Unmatched parentheses");
+        report(input, "grouping", "Unmatched parentheses");
         input.reset(&start);
         return Err(EmptyError);
     }
@@ -123,7 +123,7 @@ fn grouping(input: &mut Input<'_>) -> Parsed<Expression> {
 /// Runs a parser one level deeper, unless that is too deep.
 fn nested<T>(input: &mut Input<'_>, parser: fn(&mut Input<'_>) -> Parsed<T>) -> Parsed<T> {
     if input.state.depth == DEPTH_MAX {
-        mistake(input, "grouping", "Expression nests too deeply");
+        report(input, "grouping", "Expression nests too deeply");
         return Err(EmptyError);
     }
     input.state.depth += 1;
@@ -177,7 +177,7 @@ fn value_in_selector(input: &mut Input<'_>) -> Parsed<Parts> {
     match selector(input) {
         Ok(selector) => Ok((selector, negated, Test::Contains(value))),
         Err(EmptyError) => {
-            mistake(input, "match", "Invalid selector");
+            report(input, "match", "Invalid selector");
             Err(EmptyError)
         }
     }
@@ -234,12 +234,12 @@ fn index(input: &mut Input<'_>) -> Parsed<Vec<u8>> {
     token(input, "[", "\"[\"")?;
     maybe_space(input);
     let Some(key) = optional(input, string) else {
-        mistake(input, "index", "Invalid index");
+        report(input, "index", "Invalid index");
         return Err(EmptyError);
     };
     maybe_space(input);
     if token(input, "]", "\"]\"").is_err() {
-        mistake(input, "index", "Unclosed index expression");
+        report(input, "index", "Unclosed index expression");
         return Err(EmptyError);
     }
     Ok(key)
@@ -266,7 +266,7 @@ fn number(input: &mut Input<'_>) -> Parsed<Vec<u8>> {
     let delimited = space(input).is_ok() || end(input).is_ok() || token(input, ")", "\")\"").is_ok();
     input.reset(&after);
     if !delimited {
-        mistake(input, "number", "Invalid number literal");
+        report(input, "number", "Invalid number literal");
         return Err(EmptyError);
     }
     input.reset(&start);
@@ -290,7 +290,7 @@ fn string(input: &mut Input<'_>) -> Parsed<Vec<u8>> {
     let inner = quoted(input, '"', "\"\\\"\"")?;
     Ok(unquote(inner).unwrap_or_else(|| {
         // The end of the string is known, so parsing continues after it.
-        input.state.mistake(Mistake { offset, rule: "string", text: "invalid syntax" });
+        input.state.add_error(RuleError { offset, rule: "string", text: "invalid syntax" });
         Vec::new()
     }))
 }
@@ -299,7 +299,7 @@ fn quoted<'a>(input: &mut Input<'a>, quote: char, shown: &'static str) -> Parsed
     character(input, shown, |c| c == quote)?;
     let inner = take_till(0.., quote).parse_next(input)?;
     if one_of::<_, _, EmptyError>(quote).parse_next(input).is_err() {
-        mistake(input, "string", "Unterminated string literal");
+        report(input, "string", "Unterminated string literal");
         return Err(EmptyError);
     }
     Ok(inner)
@@ -346,7 +346,7 @@ fn optional<'a, T>(input: &mut Input<'a>, parser: impl FnOnce(&mut Input<'a>) ->
     parser(input).map_err(|_| input.reset(&start)).ok()
 }
 
-fn mistake(input: &mut Input<'_>, rule: &'static str, text: &'static str) {
+fn report(input: &mut Input<'_>, rule: &'static str, text: &'static str) {
     let offset = input.current_token_start();
-    input.state.mistake(Mistake { offset, rule, text });
+    input.state.add_error(RuleError { offset, rule, text });
 }

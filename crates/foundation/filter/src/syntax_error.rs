@@ -1,8 +1,8 @@
 //! Collects what goes wrong while a filter is parsed, for Consul's syntax errors.
 //!
 //! Consul's grammar tries alternatives and backtracks. If all of them fail, its error names the farthest position that
-//! any of them reached, and everything that was expected there. But if some alternative recognised a specific mistake,
-//! such as an open quotation mark, the error is the list of those mistakes and nothing else. Mistakes are kept even if
+//! any of them reached, and everything that was expected there. But if some alternative recognised a specific error,
+//! such as an open quotation mark, the error is the list of those errors and nothing else. Errors are kept even if
 //! their alternative was abandoned, or if the text was parsed successfully in the end.
 
 use std::collections::BTreeSet;
@@ -17,15 +17,15 @@ pub(crate) struct Progress {
     expected: BTreeSet<&'static str>,
     /// Whether the end of the text was expected there.
     end_expected: bool,
-    /// The recognised mistakes, in the order in which they were found.
-    mistakes: Vec<Mistake>,
+    /// The recognised errors, in the order in which they were found.
+    errors: Vec<RuleError>,
     /// The current nesting depth of parentheses and `not`s.
     pub(crate) depth: usize,
 }
 
-/// A specific mistake.
+/// A specific error.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub(crate) struct Mistake {
+pub(crate) struct RuleError {
     /// Its position in bytes.
     pub(crate) offset: usize,
     /// The name of the rule that found it, as in error texts.
@@ -49,10 +49,10 @@ impl Progress {
         }
     }
 
-    /// Adds a mistake, unless it is known already.
-    pub(crate) fn mistake(&mut self, mistake: Mistake) {
-        if !self.mistakes.contains(&mistake) {
-            self.mistakes.push(mistake);
+    /// Adds an error, unless it is known already.
+    pub(crate) fn add_error(&mut self, error: RuleError) {
+        if !self.errors.contains(&error) {
+            self.errors.push(error);
         }
     }
 
@@ -65,14 +65,14 @@ impl Progress {
         offset == self.farthest
     }
 
-    /// The mistakes as an error, if there are any.
-    pub(crate) fn mistakes(&self, text: &str) -> Option<SyntaxError> {
-        let first = self.mistakes.first()?;
+    /// The errors as an error, if there are any.
+    pub(crate) fn rule_errors(&self, text: &str) -> Option<SyntaxError> {
+        let first = self.errors.first()?;
         let mut reason = String::new();
-        for mistake in &self.mistakes {
+        for error in &self.errors {
             let separator = if reason.is_empty() { "" } else { "\n" };
-            let at = position(text, mistake.offset);
-            let _ = write!(reason, "{separator}{at}: rule \"{}\": {}", mistake.rule, mistake.text);
+            let at = position(text, error.offset);
+            let _ = write!(reason, "{separator}{at}: rule \"{}\": {}", error.rule, error.text);
         }
         Some(SyntaxError { offset: first.offset, reason })
     }
@@ -98,7 +98,7 @@ impl Progress {
 pub(crate) struct SyntaxError {
     /// The position of the first error, in bytes.
     pub(crate) offset: usize,
-    /// The complete text in Consul's words, with one line per mistake.
+    /// The complete text in Consul's words, with one line per error.
     pub(crate) reason: String,
 }
 

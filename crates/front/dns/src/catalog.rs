@@ -118,8 +118,8 @@ impl<'s> From<&'s Found> for Instance<'s> {
     }
 }
 
-impl<'s> From<&'s quorate_node::Instance> for Instance<'s> {
-    fn from(found: &'s quorate_node::Instance) -> Self {
+impl<'s> From<&'s quorate_protocol::Instance> for Instance<'s> {
+    fn from(found: &'s quorate_protocol::Instance) -> Self {
         let status = found.checks.iter().map(|check| check.status).max().unwrap_or(CheckStatus::Passing);
         Self { node: &found.node, service: &found.service, status }
     }

@@ -1,7 +1,8 @@
 //! From a packet to its answer: the entire core behind one function.
 
 use domain::base::iana::{Class, Rcode, Rtype};
-use quorate_node::{Execute, Subject};
+use quorate_node::Subject;
+use quorate_protocol::Execute;
 
 use crate::cache::Cache;
 use crate::finder::Finder;

@@ -11,7 +11,8 @@ use std::time::Duration;
 
 use quorate_base::Host;
 use quorate_base::metrics::Registry;
-use quorate_node::{AgentToken, Answer, Body, Caller, Consistency, Execute, Handle, Refusal, Reply, Request, View};
+use quorate_node::{AgentToken, Handle, View};
+use quorate_protocol::{Answer, Body, Caller, Consistency, Execute, Refusal, Reply, Request};
 
 use crate::foreign::Foreign;
 use crate::health::Health;

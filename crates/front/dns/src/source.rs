@@ -3,7 +3,8 @@
 use std::net::IpAddr;
 use std::sync::Arc;
 
-use quorate_node::{Execution, Permissions, View};
+use quorate_node::View;
+use quorate_protocol::{Execution, Permissions};
 use quorate_state::{Index, State};
 
 /// A catalog, of which some parts may not be known yet.

@@ -6,7 +6,8 @@ use base64::Engine as _;
 use hyper::StatusCode;
 use quorate_api::acl::{self as api, Time};
 use quorate_base::duration::GoDuration;
-use quorate_node::{DefaultPolicy, Handle, rules_of_identities};
+use quorate_node::Handle;
+use quorate_protocol::{DefaultPolicy, rules_of_identities};
 use quorate_state::{
     AclEntry, AuthMethod, BindingRule, Grants, Link, NodeIdentity, Policy, Role, ServiceIdentity, TemplatedPolicy,
     Token, parse_id,

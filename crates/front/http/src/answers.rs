@@ -9,7 +9,8 @@ use std::sync::{Arc, Mutex, MutexGuard, OnceLock, PoisonError, Weak};
 use bytes::Bytes;
 use hyper::header::{CONTENT_ENCODING, CONTENT_SECURITY_POLICY, CONTENT_TYPE, HeaderValue, X_CONTENT_TYPE_OPTIONS};
 use quorate_base::metrics::{Gauge, Registry};
-use quorate_node::{Generations, Indexed};
+use quorate_node::Generations;
+use quorate_protocol::Indexed;
 use tokio::sync::OnceCell;
 
 use crate::gzip;
@@ -131,7 +132,7 @@ impl RenderedAnswers {
 
 #[cfg(test)]
 mod tests {
-    use quorate_node::Answer;
+    use quorate_protocol::Answer;
 
     use super::*;
 

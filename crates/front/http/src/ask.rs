@@ -5,8 +5,8 @@ use std::sync::Arc;
 use hyper::header::{HeaderValue, RETRY_AFTER};
 use quorate_api::query::Meta;
 use quorate_base::duration::GoDuration;
-use quorate_node as node;
-use quorate_node::{Answered, Consistency, Freshness, Query, Reply as NodeReply, Served, Wait, Waiting};
+use quorate_protocol as protocol;
+use quorate_protocol::{Answered, Consistency, Freshness, Query, Reply as NodeReply, Served, Wait, Waiting};
 use quorate_state::Key;
 
 use crate::answers::Rendered;
@@ -44,11 +44,11 @@ pub(crate) async fn answer(call: Call, parse: fn(&Call) -> Result<Ask, Refused>,
         }
         consistency => consistency,
     };
-    let ask = node::Ask { query, consistency, wait, near: near(&call) };
+    let ask = protocol::Ask { query, consistency, wait, near: near(&call) };
     let served = match form.settles_for_stale() && consistency == Consistency::Default {
         // Boxed, so that other requests don't pay for this future's size.
         true => Box::pin(fresh_or_stale(&call, ask)).await,
-        false => call.serve(node::Body::Ask(ask)).await,
+        false => call.serve(protocol::Body::Ask(ask)).await,
     };
     let asker = Asker { pretty: call.pretty(), server: call.server, options, form, key, accepts_gzip };
     match served {
@@ -58,16 +58,18 @@ pub(crate) async fn answer(call: Call, parse: fn(&Call) -> Result<Ask, Refused>,
 }
 
 /// Asks as usual, and again for a stale answer if there is no leader.
-async fn fresh_or_stale(call: &Call, ask: node::Ask) -> Served {
-    let stale = node::Ask { consistency: Consistency::STALE, ..ask.clone() };
-    match call.serve(node::Body::Ask(ask)).await {
-        Served::Now(Err(node::Refusal::NotRead(node::ReadError::NoLeader))) => call.serve(node::Body::Ask(stale)).await,
+async fn fresh_or_stale(call: &Call, ask: protocol::Ask) -> Served {
+    let stale = protocol::Ask { consistency: Consistency::STALE, ..ask.clone() };
+    match call.serve(protocol::Body::Ask(ask)).await {
+        Served::Now(Err(protocol::Refusal::NotRead(protocol::ReadError::NoLeader))) => {
+            call.serve(protocol::Body::Ask(stale)).await
+        }
         served => served,
     }
 }
 
 /// Answers a read that is not a query, so that it never waits.
-pub(crate) async fn answer_now(call: Call, body: node::Body, options: Options, form: Form) -> Outcome {
+pub(crate) async fn answer_now(call: Call, body: protocol::Body, options: Options, form: Form) -> Outcome {
     call.server.requests.increment();
     let reply = call.serve(body).await.reply().await;
     // Nobody shares the answer, so it is compressed on its way out like any other.
@@ -107,7 +109,7 @@ struct Asker {
 }
 
 impl Asker {
-    async fn reply(&self, reply: Result<NodeReply, node::Refusal>) -> Reply {
+    async fn reply(&self, reply: Result<NodeReply, protocol::Refusal>) -> Reply {
         let answered = match reply {
             Ok(NodeReply::Answered(answered)) => answered,
             Ok(other) => return self.refusal(unexpected(&other)),

@@ -8,8 +8,9 @@ use std::sync::Arc;
 use futures_util::future::BoxFuture;
 use hyper::header::{AUTHORIZATION, HeaderName, HeaderValue};
 use quorate_base::account::Charge;
-use quorate_node as node;
-use quorate_node::{Access, AgentToken, Caller, Consistency, Permissions, Resource, Served};
+use quorate_node::AgentToken;
+use quorate_protocol as protocol;
+use quorate_protocol::{Access, Caller, Consistency, Permissions, Resource, Served};
 
 use crate::body::RequestBody;
 use crate::encode;
@@ -125,24 +126,25 @@ impl Call {
     }
 
     /// Asks this node on its own behalf, for parts of an answer that the caller may read as a whole.
-    pub(crate) async fn ask_itself(&self, body: node::Body) -> Result<node::Reply, Refused> {
-        let request = node::Request { client: self.peer, ..node::Request::by(Caller::itself(), body) };
+    pub(crate) async fn ask_itself(&self, body: protocol::Body) -> Result<protocol::Reply, Refused> {
+        let request = protocol::Request { client: self.peer, ..protocol::Request::by(Caller::itself(), body) };
         Ok(self.server.node.serve(request).await.reply().await?)
     }
 
     /// Asks the node on behalf of the client, in the datacenter that the query names.
-    pub(crate) async fn serve(&self, body: node::Body) -> Served {
+    pub(crate) async fn serve(&self, body: protocol::Body) -> Served {
         self.serve_in(&self.parameters.first("dc"), body).await
     }
 
     /// The same in a datacenter that the body names; empty for this one.
-    pub(crate) async fn serve_in(&self, datacenter: &str, body: node::Body) -> Served {
-        let request = node::Request { datacenter: datacenter.into(), caller: self.caller(), client: self.peer, body };
+    pub(crate) async fn serve_in(&self, datacenter: &str, body: protocol::Body) -> Served {
+        let request =
+            protocol::Request { datacenter: datacenter.into(), caller: self.caller(), client: self.peer, body };
         self.server.node.serve(request).await
     }
 
     /// Asks something that never waits.
-    pub(crate) async fn serve_now(&self, body: node::Body) -> Result<node::Reply, Refused> {
+    pub(crate) async fn serve_now(&self, body: protocol::Body) -> Result<protocol::Reply, Refused> {
         Ok(self.serve(body).await.reply().await?)
     }
 

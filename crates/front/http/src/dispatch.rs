@@ -13,7 +13,7 @@ use hyper::header::{
 use hyper::http::request::Parts;
 use hyper::{Method, Request, StatusCode, Version};
 use quorate_base::account::{COUNTED_BYTES_MIN, Charge, NoRoom};
-use quorate_node::Refusal;
+use quorate_protocol::Refusal;
 use tokio::time::Instant;
 
 use crate::acl;

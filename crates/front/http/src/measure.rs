@@ -5,7 +5,8 @@ use std::time::Duration;
 
 use hyper::Method;
 use quorate_base::metrics::{Counter, Gauge, MetricName, Registry, Sample};
-use quorate_node::{Body, Caller, Handle, PoolReply, PoolRequest, Reply, Request, Role, StatusFreshness};
+use quorate_node::Handle;
+use quorate_protocol::{Body, Caller, PoolReply, PoolRequest, Reply, Request, Role, StatusFreshness};
 use tokio::time::Instant;
 
 /// A route and one of its methods, as metrics name them.

@@ -5,7 +5,7 @@ use std::time::Duration;
 
 use hyper::header::CACHE_CONTROL;
 use quorate_base::duration::GoDuration;
-use quorate_node::Consistency;
+use quorate_protocol::Consistency;
 
 use crate::go::{go_quoted, parse_unsigned};
 use crate::query::Parameters;

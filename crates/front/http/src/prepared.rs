@@ -1,7 +1,7 @@
 //! Converts prepared queries between the API's form and the state's.
 
 use quorate_api::query as api;
-use quorate_node::Execution;
+use quorate_protocol::Execution;
 use quorate_state::{Failover, FailoverTarget, PreparedQuery, QueryTemplate, Secret, Selector, SessionId, Stamp};
 use uuid::Uuid;
 

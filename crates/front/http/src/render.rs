@@ -7,7 +7,8 @@ use hyper::StatusCode;
 use quorate_api as api;
 use quorate_api::query::{Explained, Meta};
 use quorate_api::ui::{FederationStateAnswer, NoEntries};
-use quorate_node::{Answer, Handle, NodeServices, Summary};
+use quorate_node::Handle;
+use quorate_protocol::{Answer, NodeServices, Summary};
 use quorate_state::ValueShown;
 
 use crate::acl::AclForm;

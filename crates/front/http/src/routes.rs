@@ -1,7 +1,7 @@
 //! The table of routes, and how a path finds its route.
 //!
 //! As in Go's `ServeMux`, a pattern that ends with a slash matches all paths below it, and the longest such pattern
-//! wins; any other pattern matches only itself. The two busiest routes are tried first, without a search.
+//! wins; any other pattern matches only itself. The busiest routes are tried first, without a search.
 //! Prepared queries also have patterns with a `*`, which stands for the name in the middle of the path.
 //!
 //! Each method of a route has an *action*. [`Action::Ask`] turns the request into a query about the state, which
@@ -16,8 +16,8 @@ mod agent_host;
 mod agent_metrics;
 mod agent_services;
 mod agent_stats;
-mod authority;
 mod autopilot;
+mod ca;
 mod catalog;
 mod coordinate;
 mod event;
@@ -44,7 +44,7 @@ use std::sync::LazyLock;
 
 use hyper::{Method, StatusCode};
 use quorate_base::account::NoRoom;
-use quorate_node::{Access, Body, Proposal, ProposeError, ReadError, Refusal, Reply, Resource};
+use quorate_protocol::{Access, Body, Proposal, ProposeError, ReadError, Refusal, Reply, Resource};
 use quorate_state::{Operation, Response};
 
 use crate::ask::{self, Ask};
@@ -130,7 +130,8 @@ static ROUTES: LazyLock<Vec<Route>> = LazyLock::new(|| {
 });
 
 /// The busiest routes, which are tried first.
-static HOT: LazyLock<[Option<&'static Route>; 2]> = LazyLock::new(|| ["/v1/kv/", "/v1/health/service/"].map(exactly));
+static HOT: LazyLock<[Option<&'static Route>; 3]> =
+    LazyLock::new(|| ["/v1/kv/", "/v1/health/service/", "/v1/health/node/"].map(exactly));
 
 /// All routes.
 pub(crate) fn all() -> &'static [Route] {

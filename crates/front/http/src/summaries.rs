@@ -4,7 +4,7 @@ use std::collections::BTreeMap;
 
 use quorate_api::query::Meta;
 use quorate_api::{HealthCheck, NodeService, ServiceUsage, ui};
-use quorate_node::{NodeEntries, Overview, ServiceSummary, Tally, Usage};
+use quorate_protocol::{NodeEntries, Overview, ServiceSummary, Tally, Usage};
 
 use crate::views;
 

@@ -22,14 +22,14 @@ pub struct TlsFiles {
     pub certificate_file: PathBuf,
     /// Its key, PEM.
     pub key_file: PathBuf,
-    /// The authorities for client certificates, PEM.
+    /// The CAs for client certificates, PEM.
     pub authority_file: Option<PathBuf>,
     /// A directory of such files.
     pub authority_directory: Option<PathBuf>,
-    /// More of them, if the certificate was issued by the servers: the roots of the built-in authority. So the agent
+    /// More of them, if the certificate was issued by the servers: the roots of the built-in CA. So the agent
     /// can be its own client.
     pub issuer_file: Option<PathBuf>,
-    /// Whether clients need a certificate from one of these authorities.
+    /// Whether clients need a certificate from one of these CAs.
     pub verify_clients: bool,
     /// The oldest version that is accepted.
     pub version_min: TlsVersion,

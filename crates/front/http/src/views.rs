@@ -5,7 +5,7 @@ use std::collections::BTreeMap;
 
 use quorate_api as api;
 use quorate_base::duration::GoDuration;
-use quorate_node::Instance;
+use quorate_protocol::Instance;
 use quorate_state as state;
 
 use crate::encode;

@@ -337,7 +337,7 @@ async fn parked_queries_are_limited_and_end_with_their_client() {
             }
         }
     };
-    tokio::time::timeout(support::PATIENCE, parked).await.expect("the place of a client that left is free");
+    tokio::time::timeout(support::TIMEOUT, parked).await.expect("the place of a client that left is free");
 }
 
 #[tokio::test]
@@ -431,7 +431,7 @@ async fn many_waiters_for_the_same_answer_share_one_evaluation() {
         clients.push(client);
     }
     let all_wait = async { while metric(&running, "consul_rpc_queries_blocking").await < 50.0 {} };
-    tokio::time::timeout(support::PATIENCE, all_wait).await.expect("all wait");
+    tokio::time::timeout(support::TIMEOUT, all_wait).await.expect("all wait");
     put(&running, "/v1/kv/a", "2").await;
     for client in &mut clients {
         assert!(client.answer(false).await.text().contains("\"Mg==\""));

@@ -5,7 +5,7 @@ use std::net::SocketAddr;
 use std::sync::Arc;
 use std::time::Duration;
 
-use crate::support::{PATIENCE, Running, settings, start_bounded};
+use crate::support::{Running, TIMEOUT, settings, start_bounded};
 use bytes::Bytes;
 use http_body_util::{BodyExt as _, Empty, Full};
 use hyper::body::Incoming;
@@ -121,7 +121,7 @@ async fn a_client_without_tls_gets_an_explanation() {
     let secured = secured(settings()).await;
     let mut client = support::Client::connect(secured.address).await;
     client.send_raw(b"GET /v1/status/leader HTTP/1.1\r\nHost: x\r\n\r\n").await;
-    let refusal = tokio::time::timeout(PATIENCE, client.everything()).await.expect("an end");
+    let refusal = tokio::time::timeout(TIMEOUT, client.everything()).await.expect("an end");
     assert!(
         refusal.starts_with("HTTP/1.0 400 Bad Request\r\n") && refusal.ends_with("to an HTTPS server.\n"),
         "{refusal}"
@@ -135,7 +135,7 @@ async fn a_silent_client_is_disconnected_like_any_other() {
     let secured = secured(quick).await;
     let mut silent = secured.stream().await;
     let mut said = Vec::new();
-    let ended = tokio::time::timeout(PATIENCE, silent.read_to_end(&mut said)).await;
+    let ended = tokio::time::timeout(TIMEOUT, silent.read_to_end(&mut said)).await;
     ended.expect("the connection ends").ok();
 }
 
@@ -160,7 +160,7 @@ async fn one_client_can_not_take_all_places_for_queries() {
             tokio::task::yield_now().await;
         }
     };
-    let refused = tokio::time::timeout(PATIENCE, refused).await.expect("the third is refused");
+    let refused = tokio::time::timeout(TIMEOUT, refused).await.expect("the third is refused");
     assert_eq!(refused.headers()["retry-after"], "1");
     assert!(parked.iter().all(|parked| !parked.is_finished()));
     // Clients that leave make room.
@@ -170,7 +170,7 @@ async fn one_client_can_not_take_all_places_for_queries() {
             tokio::task::yield_now().await;
         }
     };
-    tokio::time::timeout(PATIENCE, served).await.expect("there is room again");
+    tokio::time::timeout(TIMEOUT, served).await.expect("there is room again");
 }
 
 #[tokio::test]
@@ -228,7 +228,7 @@ async fn all_unread_answers_share_one_limit() {
             tokio::task::yield_now().await;
         }
     };
-    tokio::time::timeout(PATIENCE, served).await.expect("there is room again");
+    tokio::time::timeout(TIMEOUT, served).await.expect("there is room again");
 }
 
 #[tokio::test]
@@ -239,6 +239,6 @@ async fn a_client_that_does_not_read_is_disconnected() {
     put(&secured, "large", 300_000).await;
     // The window of one byte never grows, since nothing is read.
     let (mut answers, connection) = unread(&secured, "/v1/kv/large?raw", 1).await;
-    tokio::time::timeout(PATIENCE, connection).await.expect("the connection is cut").unwrap();
+    tokio::time::timeout(TIMEOUT, connection).await.expect("the connection is cut").unwrap();
     assert!(answers.remove(0).into_body().collect().await.is_err());
 }

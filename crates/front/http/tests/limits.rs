@@ -114,7 +114,7 @@ async fn connections_are_limited() {
     let free = async {
         while Client::connect(running.address).await.ask("GET /v1/status/leader", b"").await.status != "200 OK" {}
     };
-    tokio::time::timeout(support::PATIENCE, free).await.expect("the place of a client that left is free");
+    tokio::time::timeout(support::TIMEOUT, free).await.expect("the place of a client that left is free");
 }
 
 #[tokio::test]

@@ -3,9 +3,9 @@
 
 use std::time::Duration;
 
-use crate::support::{Client, PATIENCE, Running, settings, start, start_bounded};
+use crate::support::{Client, Running, TIMEOUT, settings, start, start_bounded};
 use quorate_http::{Settings, Terms};
-use quorate_node::{Caller, Consistency};
+use quorate_protocol::{Caller, Consistency};
 
 async fn bounded(bytes_max: usize) -> Running {
     start_bounded(settings(), Terms::default(), bytes_max).await
@@ -149,7 +149,7 @@ async fn a_byte_now_and_then_does_not_keep_a_request_alive() {
         if let Ok(answer) = tokio::time::timeout(stall_timeout / 4, client.answer(false)).await {
             break answer;
         }
-        assert!(started.elapsed() < PATIENCE);
+        assert!(started.elapsed() < TIMEOUT);
     };
     assert_eq!(answer.status, "408 Request Timeout");
     assert!(answer.text().starts_with("the request's body arrives too slowly: "), "{answer:?}");
@@ -184,5 +184,5 @@ async fn until(what: &str, is_so: impl Fn() -> bool) {
             tokio::task::yield_now().await;
         }
     };
-    tokio::time::timeout(PATIENCE, reached).await.unwrap_or_else(|_| panic!("{what}"));
+    tokio::time::timeout(TIMEOUT, reached).await.unwrap_or_else(|_| panic!("{what}"));
 }

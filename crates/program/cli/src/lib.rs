@@ -47,6 +47,6 @@ fn run(agent: &dyn Agent) -> Result<(), Failure> {
         }
         Err(Misuse::Help(help)) => command::print_block(help),
         Err(Misuse::NoCommand { text, code }) => Err(Failure::with_code(text, code).multiline()),
-        Err(Misuse::Mistake(line)) => Err(Failure::new(line).multiline()),
+        Err(Misuse::RuleError(line)) => Err(Failure::new(line).multiline()),
     }
 }

@@ -1,7 +1,7 @@
 //! What configuration files define in addition to settings: services, checks and watches, and what they mean.
 //!
 //! Services and checks belong to the agent: [`Definitions`] converts them to its types and asks it whether it would
-//! accept them. [`watches`] handles the watches. A mistake is reported by file, line and key.
+//! accept them. [`watches`] handles the watches. An error is reported by file, line and key.
 
 use std::collections::HashSet;
 use std::slice;
@@ -55,14 +55,14 @@ impl Definitions {
                 }
                 Ok(())
             });
-            let Err(mistake) = taken else { return true };
-            findings.mistakes.push(mistake);
+            let Err(error) = taken else { return true };
+            findings.errors.push(error);
             if definition.kind == DefinitionKind::Service {
                 findings.unread.insert("services");
             }
             false
         });
-        findings.mistakes.extend(watches::too_many(watches.len()));
+        findings.errors.extend(watches::too_many(watches.len()));
         Self { written, services, checks, watches }
     }
 
@@ -136,7 +136,7 @@ impl Definitions {
 }
 
 impl Definition {
-    /// Fixes minor mistakes whose intent is clear, with a warning. Returns whether to keep the definition.
+    /// Fixes minor errors whose intent is clear, with a warning. Returns whether to keep the definition.
     fn settle(&mut self, warnings: &mut Vec<Finding>) -> bool {
         if let Some(key) = self.key_of_the_server() {
             const WITHOUT: &str = "the server registers its own service \"consul\", so this definition is ignored";

@@ -28,7 +28,7 @@ impl Format {
             Some("json") => Self::Json,
             Some("hcl") => Self::Hcl,
             Some(other) => {
-                findings.mistakes.push(Finding::new(format!("-config-format={other}: it must be hcl or json")));
+                findings.errors.push(Finding::new(format!("-config-format={other}: it must be hcl or json")));
                 Self::ByName
             }
         }
@@ -79,13 +79,13 @@ fn read_file(path: &Path, format: Format, findings: &mut Findings) -> Option<Lay
         findings.warnings.push(Finding::new(text));
         return None;
     };
-    let text = text(path).map_err(|mistake| findings.add_unreadable(mistake)).ok()?;
+    let text = text(path).map_err(|error| findings.add_unreadable(error)).ok()?;
     if format == Format::Json && text.trim().is_empty() {
         // A template with nothing to say leaves such a file, but so does a full disk.
         findings.warnings.push(Finding::new(format!("{}: skipped, because it is empty", path.display())));
         return None;
     }
-    parse(path, format, &text).map_err(|mistake| findings.add_unreadable(mistake)).ok()
+    parse(path, format, &text).map_err(|error| findings.add_unreadable(error)).ok()
 }
 
 /// The values of a JSON file that is not in our own terms.

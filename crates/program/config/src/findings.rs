@@ -1,7 +1,7 @@
-//! What is found in a configuration: mistakes, which keep an agent from starting, and warnings.
+//! What is found in a configuration: errors, which keep an agent from starting, and warnings.
 //!
 //! Each finding is one line that begins with its location. All of them are reported together, so that a configuration
-//! can be repaired without starting the agent once per mistake.
+//! can be repaired without starting the agent once per error.
 //!
 //! A configuration is refused only if the agent would be insecure, lose data, or clearly not do what was meant.
 //! Everything else is a warning.
@@ -60,7 +60,7 @@ impl Finding {
 /// All that was found so far.
 #[derive(Debug, Default)]
 pub(crate) struct Findings {
-    pub(super) mistakes: Vec<Finding>,
+    pub(super) errors: Vec<Finding>,
     pub(super) warnings: Vec<Finding>,
     /// Keys whose values can't be read. Follow-on errors caused by their defaults are not reported.
     pub(super) unread: BTreeSet<&'static str>,
@@ -71,14 +71,14 @@ const ANY_KEY: &str = "";
 
 impl Findings {
     pub(super) fn append(&mut self, mut other: Self) {
-        self.mistakes.append(&mut other.mistakes);
+        self.errors.append(&mut other.errors);
         self.warnings.append(&mut other.warnings);
         self.unread.append(&mut other.unread);
     }
 
     /// Notes why a whole file or group can't be read: any key may be in it.
-    pub(super) fn add_unreadable(&mut self, mistake: Finding) {
-        self.mistakes.push(mistake);
+    pub(super) fn add_unreadable(&mut self, error: Finding) {
+        self.errors.push(error);
         self.unread.insert(ANY_KEY);
     }
 
@@ -87,24 +87,24 @@ impl Findings {
         !self.unread.contains(ANY_KEY) && !self.unread.contains(path)
     }
 
-    /// The warnings, or all mistakes if there are any.
+    /// The warnings, or all errors if there are any.
     pub(super) fn into_warnings(self) -> Result<Vec<String>, ConfigError> {
-        if self.mistakes.is_empty() { Ok(Finding::lines(self.warnings)) } else { Err(self.into_error()) }
+        if self.errors.is_empty() { Ok(Finding::lines(self.warnings)) } else { Err(self.into_error()) }
     }
 
-    /// All mistakes.
+    /// All errors.
     pub(super) fn into_error(self) -> ConfigError {
-        ConfigError::of(self.mistakes)
+        ConfigError::of(self.errors)
     }
 }
 
-/// Why a configuration is refused: every mistake on a line of its own, file and line first.
+/// Why a configuration is refused: every error on a line of its own, file and line first.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct ConfigError(pub Vec<String>);
 
 impl ConfigError {
-    pub(super) fn of(mistakes: Vec<Finding>) -> Self {
-        Self(Finding::lines(mistakes))
+    pub(super) fn of(errors: Vec<Finding>) -> Self {
+        Self(Finding::lines(errors))
     }
 }
 

@@ -51,7 +51,7 @@ pub enum Treatment {
 const ENTERPRISE: &str = "only Consul Enterprise has it";
 const GRPC: &str = "there is no gRPC interface yet";
 const MESH: &str = "the mesh and its certificate authority are not served yet";
-const NO_CACHE: &str = "the agent has no cache that could be stale";
+const CACHE_RATE: &str = "cached answers follow each change, without a rate limit";
 const NO_UI: &str = "there is no web interface yet";
 const OTHER_FAMILY: &str = "the node has one address: advertise_addr";
 const PEERING: &str = "clusters are not peered yet";
@@ -113,8 +113,8 @@ static KEYS: &[Key] = &[
     key("auto_reload_config", Bool, MootIf("false", "files are only read again on SIGHUP and quorate reload")),
     key("bind_addr", Text, Served),
     key("build_date", Text, Moot),
-    key("cache.entry_fetch_max_burst", Int, WarnedThat(NO_CACHE)),
-    key("cache.entry_fetch_rate", Float, WarnedThat(NO_CACHE)),
+    key("cache.entry_fetch_max_burst", Int, WarnedThat(CACHE_RATE)),
+    key("cache.entry_fetch_rate", Float, WarnedThat(CACHE_RATE)),
     key("check", Block(&blocks::CHECK), Served),
     key(
         "check_deregister_interval_min",

@@ -58,14 +58,14 @@ impl Reader {
             Tree::Object(object) => self.members(path, object),
             Tree::List(list) if !list.is_empty() => list.into_iter().for_each(|one| self.group(path, one)),
             _ => {
-                let mistake = Finding::at(&self.file, value.line, format_args!("{path:?} must be an object"));
-                self.layer.findings.add_unreadable(mistake);
+                let error = Finding::at(&self.file, value.line, format_args!("{path:?} must be an object"));
+                self.layer.findings.add_unreadable(error);
             }
         }
     }
 
     fn key(&mut self, key: &'static Key, member: Member) {
-        let mistakes = self.layer.findings.mistakes.len();
+        let errors = self.layer.findings.errors.len();
         match (DefinitionKind::of_key(key.path), key.kind) {
             (Some(kind), Kind::Block(_) | Kind::Blocks(_)) => self.define(key, kind, member.value),
             _ => {
@@ -73,7 +73,7 @@ impl Reader {
                 self.entry(key, member.line, &value);
             }
         }
-        if self.layer.findings.mistakes.len() > mistakes {
+        if self.layer.findings.errors.len() > errors {
             self.layer.findings.unread.insert(key.path);
         }
     }
@@ -87,10 +87,10 @@ impl Reader {
         };
         for (position, one) in written.into_iter().enumerate() {
             let path = if is_one { key.path.to_owned() } else { format!("{}[{position}]", key.path) };
-            let mistakes = self.layer.findings.mistakes.len();
+            let errors = self.layer.findings.errors.len();
             let one = shape::checked(&self.file, &path, Kind::Block(fields), one, &mut self.layer.findings);
-            // A malformed definition is not interpreted: that would only produce more messages about the same mistake.
-            let is_whole = mistakes == self.layer.findings.mistakes.len();
+            // A malformed definition is not interpreted: that would only produce more messages about the same error.
+            let is_whole = errors == self.layer.findings.errors.len();
             if let (Tree::Object(values), true) = (one.kind, is_whole) {
                 self.layer.definitions.push(Definition { kind, file: self.file.clone(), path, line: one.line, values });
             }
@@ -141,10 +141,10 @@ impl Reader {
     }
 
     fn unknown(&mut self, path: &str, line: usize) {
-        self.mistake(line, format_args!("unknown key {path:?}{}", suggestions::at_top(path)));
+        self.report(line, format_args!("unknown key {path:?}{}", suggestions::at_top(path)));
     }
 
-    fn mistake(&mut self, line: usize, problem: std::fmt::Arguments<'_>) {
-        self.layer.findings.mistakes.push(Finding::at(&self.file, line, problem));
+    fn report(&mut self, line: usize, problem: std::fmt::Arguments<'_>) {
+        self.layer.findings.errors.push(Finding::at(&self.file, line, problem));
     }
 }

@@ -11,7 +11,7 @@
 //! - [`introduced`]: the part that a client agent gets from the servers;
 //! - [`orchestrator`]: the part that comes from a configuration file of orchestrator;
 //! - [`settings`]: what all of it means, checked, with nothing started yet;
-//! - [`findings`]: mistakes and warnings, each a line that names a file with its line and key, or a flag.
+//! - [`findings`]: errors and warnings, each a line that names a file with its line and key, or a flag.
 
 mod blocks;
 pub mod definition;
@@ -72,7 +72,7 @@ pub fn definitions_of(path: &Path, skipped: &mut Vec<String>) -> Result<Vec<defi
     let mut definitions = Vec::new();
     for layer in file::read_path(path, file::Format::ByName, &mut findings) {
         definitions.extend(layer.definitions);
-        findings.mistakes.extend(layer.findings.mistakes);
+        findings.errors.extend(layer.findings.errors);
     }
     skipped.extend(findings.into_warnings()?);
     Ok(definitions)
@@ -87,7 +87,7 @@ pub fn read(sources: Sources, machine: &network::Machine) -> Result<Configuratio
 pub fn read_for(purpose: Purpose, sources: Sources, machine: &network::Machine) -> Result<Configuration, ConfigError> {
     let mut findings = Findings::default();
     if let Some(extra) = sources.extra.first() {
-        findings.mistakes.push(Finding::new(format!("{extra:?}: an agent takes flags and no arguments")));
+        findings.errors.push(Finding::new(format!("{extra:?}: an agent takes flags and no arguments")));
     }
     let format = file::Format::from_flag(sources.config_format.as_deref(), &mut findings);
     let mut files = Vec::new();
@@ -98,7 +98,7 @@ pub fn read_for(purpose: Purpose, sources: Sources, machine: &network::Machine) 
     for fragment in &sources.hcl {
         match file::parse(Path::new("-hcl"), file::Format::Hcl, fragment) {
             Ok(layer) => fragments.push(layer),
-            Err(mistake) => findings.add_unreadable(mistake),
+            Err(error) => findings.add_unreadable(error),
         }
     }
     let mut definitions = Vec::new();

@@ -71,7 +71,7 @@ const TEMPLATES: &[&str] = &[
     "start_join_wan",
 ];
 
-/// Replaces templates by the addresses of this machine. One that yields no address is a mistake: falling back to the
+/// Replaces templates by the addresses of this machine. One that yields no address is an error: falling back to the
 /// default would use an unintended address.
 pub(super) fn expand_templates(merged: &mut Merged, machine: &Machine, findings: &mut Findings) {
     for path in TEMPLATES {
@@ -81,8 +81,8 @@ pub(super) fn expand_templates(merged: &mut Merged, machine: &Machine, findings:
                 Ok(expanded) if expanded.trim().is_empty() => Err(format!("{text} gives no address on this machine")),
                 expanded => expanded,
             };
-            let mistake = |problem| findings.mistakes.push(Finding::about(entry.origin_of(text), problem));
-            expanded.map_err(mistake).ok()
+            let error = |problem| findings.errors.push(Finding::about(entry.origin_of(text), problem));
+            expanded.map_err(error).ok()
         };
         match std::mem::take(&mut entry.value) {
             Value::String(text) if template::is_template(&text) => {

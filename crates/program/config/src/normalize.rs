@@ -63,7 +63,7 @@ fn normalize_list(entry: &mut Entry, findings: &mut Findings) {
     let kept: Vec<&str> = given.iter().filter_map(Value::as_str).map(trim).filter(|text| !text.is_empty()).collect();
     if kept.is_empty() && !given.is_empty() && ALLOW_LISTS.contains(&entry.key.path) {
         let problem = "it has only empty strings; name the networks, or leave it out to allow all";
-        findings.mistakes.push(Finding::of(entry, problem));
+        findings.errors.push(Finding::of(entry, problem));
     }
     entry.value = kept.into();
     entry.parts = std::mem::take(&mut entry.parts).into_iter().map(|(text, at)| (trim(&text).to_owned(), at)).collect();

@@ -32,7 +32,7 @@ pub(super) fn add_to(merged: &mut Merged, findings: &mut Findings) {
     let path = Arc::new(PathBuf::from(path));
     let members = match file::read_json(&path) {
         Ok(object) => object.members,
-        Err(mistake) => return findings.add_unreadable(mistake),
+        Err(error) => return findings.add_unreadable(error),
     };
     let given: Vec<Given> = members.into_iter().filter_map(|member| Given::of(&path, member, findings)).collect();
     warn_of_those_without_effect(&path, &given, findings);
@@ -90,7 +90,7 @@ impl Given {
             Fate::Refused(_) | Fate::RefusedIfOff(_) | Fate::NoEffect(_) | Fate::NoEffectUnless(..) => Ok(Vec::new()),
         };
         let translated = translated.unwrap_or_else(|problem| {
-            findings.mistakes.push(Finding::about(&self.origin, problem));
+            findings.errors.push(Finding::about(&self.origin, problem));
             Vec::new()
         });
         // An empty text stands for none, and must not replace what a synonym says.

@@ -171,8 +171,8 @@ pub(super) struct Given<'a> {
     pub(super) machine: &'a Machine,
 }
 
-/// Works out the settings. All mistakes are reported together. Missing values are reported only if nothing else is
-/// wrong, since another mistake may be the cause.
+/// Works out the settings. All errors are reported together. Missing values are reported only if nothing else is
+/// wrong, since another error may be the cause.
 pub(super) fn resolve(
     given: Given<'_>,
     definitions: Vec<Definition>,
@@ -263,7 +263,7 @@ impl Resolver<'_> {
             ..quorate_agent::Settings::default()
         };
         let may_have_others = !is_read(["service", "services"]) || self.may_have_registered(purpose);
-        definitions.admit(agent, may_have_others).into_iter().for_each(|mistake| self.add_mistake(mistake));
+        definitions.admit(agent, may_have_others).into_iter().for_each(|error| self.add_error(error));
         // An agent finds out for itself.
         if may_have_others && purpose == Purpose::Validate {
             definitions.undefined_services().for_each(|warning| self.add_warning(warning));
@@ -279,7 +279,7 @@ impl Resolver<'_> {
             address
         });
         if advertise.is_unspecified() {
-            self.mistake("advertise_addr", "nobody can reach that address; use one of this machine");
+            self.report("advertise_addr", "nobody can reach that address; use one of this machine");
         }
         let nodes = SocketAddr::new(bind, self.node_port("ports.server", 8300));
         let gossip = SocketAddr::new(self.ip("serf_lan").unwrap_or(bind), self.node_port("ports.serf_lan", 8301));
@@ -293,7 +293,7 @@ impl Resolver<'_> {
             if self.may_be_alone() {
                 return 0;
             }
-            self.mistake(path, "other nodes need it; only a server on its own (-bootstrap-expect=1) can disable it");
+            self.report(path, "other nodes need it; only a server on its own (-bootstrap-expect=1) can disable it");
         }
         self.port(path, default).unwrap_or(default)
     }
@@ -316,7 +316,7 @@ impl Resolver<'_> {
     fn checks(&self, addresses: &Addresses, acl: &AclSettings) -> CheckSettings {
         let enable_scripts = self.flag("enable_script_checks").unwrap_or(false);
         let is_closed =
-            acl.enforced.as_ref().is_some_and(|acl| acl.default_policy == quorate_node::DefaultPolicy::Deny);
+            acl.enforced.as_ref().is_some_and(|acl| acl.default_policy == quorate_protocol::DefaultPolicy::Deny);
         if enable_scripts && !is_closed && addresses.http.iter().any(|address| !address.ip().is_loopback()) {
             let problem = "everybody who reaches the HTTP address can run commands on this machine; \
                            enable_local_script_checks allows scripts from configuration files only";

@@ -2,7 +2,7 @@
 //! checks and watches.
 //!
 //! A value is checked against its [`Kind`]. The keys of its blocks come out in the spelling of the tables, so later
-//! steps know only that one. Everything keeps its line. A mistake names the line and path of the element or member, and
+//! steps know only that one. Everything keeps its line. An error names the line and path of the element or member, and
 //! leaves `null` in its place.
 
 use std::path::PathBuf;
@@ -27,7 +27,7 @@ pub(super) struct Given(Vec<(String, usize, String)>);
 
 impl Given {
     /// Adds a key; `path` is how messages name it. A key that is given twice has its last value, as in Consul, with a
-    /// warning. Two spellings of one key are a mistake: Consul picks one at random.
+    /// warning. Two spellings of one key are an error: Consul picks one at random.
     pub(super) fn add(&mut self, file: &Arc<PathBuf>, path: &str, member: &Member, findings: &mut Findings) {
         if let Some(line) = member.earlier_line {
             let problem = format_args!("{path:?} was given in line {line} already; this value replaces that one");
@@ -36,7 +36,7 @@ impl Given {
         let key = member.key.to_ascii_lowercase();
         if let Some((_, line, spelling)) = self.0.iter().find(|(known, ..)| *known == key) {
             let problem = format_args!("{path:?} was given in line {line} already, as {spelling:?}");
-            findings.mistakes.push(Finding::at(file, member.line, problem));
+            findings.errors.push(Finding::at(file, member.line, problem));
         } else {
             self.0.push((key, member.line, member.key.clone()));
         }
@@ -67,7 +67,7 @@ impl Checker<'_> {
             (Kind::Text, tree @ Tree::Text(_)) => tree,
             (Kind::Duration, Tree::Text(text)) => match GoDuration::parse(text.trim()) {
                 Ok(_) => Tree::Text(text.trim().to_owned()),
-                Err(problem) => self.mistake(line, format_args!("{path:?}: {problem}")),
+                Err(problem) => self.report(line, format_args!("{path:?}: {problem}")),
             },
             (Kind::List, Tree::List(list)) => self.list(path, Kind::Text, list),
             (Kind::TextMap, Tree::Object(object)) => self.map(path, Kind::Text, object),
@@ -77,11 +77,11 @@ impl Checker<'_> {
             (Kind::Block(fields), Tree::Object(object)) => Tree::Object(self.block(path, fields, object)),
             (Kind::Blocks(fields), Tree::List(list)) => self.list(path, Kind::Block(fields), list),
             (kind, Tree::List(list)) if kind.is_object() && list.len() > 1 => {
-                // HCL makes a list of blocks with one name; the mistake is the second one.
+                // HCL makes a list of blocks with one name; the error is the second one.
                 let line = list.get(1).map_or(line, |second| second.line);
-                self.mistake(line, format_args!("{path:?} must be one object, and there are {}", list.len()))
+                self.report(line, format_args!("{path:?} must be one object, and there are {}", list.len()))
             }
-            (kind, _) => self.mistake(line, format_args!("{path:?} must be {}", kind.must_be())),
+            (kind, _) => self.report(line, format_args!("{path:?} must be {}", kind.must_be())),
         };
         Value { line, kind: checked }
     }
@@ -112,7 +112,7 @@ impl Checker<'_> {
             else {
                 let suggestion = suggestions::in_block(path, fields, &member.key);
                 let key = format!("{path}.{}", member.key);
-                self.mistake(member.line, format_args!("unknown key {key:?}{suggestion}"));
+                self.report(member.line, format_args!("unknown key {key:?}{suggestion}"));
                 continue;
             };
             let (is_alias, path) = (field.name != key, format!("{path}.{}", field.name));
@@ -132,9 +132,9 @@ impl Checker<'_> {
         Object { members: checked.into_iter().map(|(_, member)| member).collect() }
     }
 
-    /// Records a mistake, and returns a placeholder for the value.
-    fn mistake(&mut self, line: usize, problem: std::fmt::Arguments<'_>) -> Tree {
-        self.findings.mistakes.push(Finding::at(self.file, line, problem));
+    /// Records an error, and returns a placeholder for the value.
+    fn report(&mut self, line: usize, problem: std::fmt::Arguments<'_>) -> Tree {
+        self.findings.errors.push(Finding::at(self.file, line, problem));
         Tree::Null
     }
 }

@@ -2,7 +2,7 @@
 
 use std::fmt::Display;
 
-use quorate_node::{DefaultPolicy, NodeId};
+use quorate_protocol::{DefaultPolicy, NodeId};
 
 use super::cluster::kept_keys;
 use super::cluster_ports::ClusterPorts;

@@ -11,8 +11,9 @@ use quorate_base::duration::GoDuration;
 use quorate_base::metrics::Registry;
 use quorate_gossip::keyring::{self, Keyring};
 use quorate_gossip::pool::{Config as PoolConfig, RECONNECT_TIMEOUT_TAG};
-use quorate_node::{Cluster, ClusterConfig, CoordinateConfig, Joining, KeepCluster, NodeId, NotJoined, PoolTags};
+use quorate_node::{Cluster, ClusterConfig, CoordinateConfig, Joining, KeepCluster, NotJoined};
 use quorate_peer::Tls;
+use quorate_protocol::{NodeId, PoolTags};
 
 use super::cluster_ports::ClusterPorts;
 use super::data_directory::gossip_directory;
@@ -132,7 +133,7 @@ fn own_tags(settings: &Settings) -> PoolTags {
     let timeout = settings.gossip.own_reconnect_timeout.map(|timeout| GoDuration::from_ms(timeout.as_millis() as u64));
     let timeout = timeout.map(|timeout| (RECONNECT_TIMEOUT_TAG.to_owned(), timeout.to_string()));
     let acls = if settings.acl.enforced.is_some() { "1" } else { "0" };
-    let tags = [(quorate_node::ACLS_TAG, acls), ("ft_fs", "1"), ("ft_si", "1")]
+    let tags = [(quorate_protocol::ACLS_TAG, acls), ("ft_fs", "1"), ("ft_si", "1")]
         .map(|(name, value)| (name.to_owned(), value.to_owned()));
     let is_server = settings.cluster.is_server;
     timeout.into_iter().chain(tags.into_iter().filter(|_| is_server)).collect()

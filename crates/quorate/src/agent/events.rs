@@ -4,7 +4,8 @@
 use std::sync::Arc;
 
 use quorate_agent::Agent;
-use quorate_node::{Event, EventReceiver, Handle, OwnService};
+use quorate_node::{EventReceiver, Handle, OwnService};
+use quorate_protocol::Event;
 use tracing::info;
 
 use super::remote_exec::RemoteExec;

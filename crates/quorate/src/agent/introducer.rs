@@ -4,7 +4,8 @@ use std::sync::Arc;
 
 use quorate_auth::{Identity, Method, SystemWeb, Web, fill_in};
 use quorate_base::Host;
-use quorate_node::{BoxFuture, Introducer, Newcomer};
+use quorate_node::{Introducer, Newcomer};
+use quorate_protocol::BoxFuture;
 use quorate_state::Secret;
 
 use quorate_config::introduced;

@@ -7,7 +7,8 @@ use std::time::Duration;
 use quorate_base::Host;
 use quorate_base::metrics::{Counter, Gauge, MetricName, Registry};
 use quorate_http::tls::Tls;
-use quorate_node::{Body, Caller, ClusterHealth, Handle, Reply, Request};
+use quorate_node::Handle;
+use quorate_protocol::{Body, Caller, ClusterHealth, Reply, Request};
 use rustix::process::{Resource, getrlimit};
 
 use quorate_config::version;

@@ -10,8 +10,9 @@ use std::path::Path;
 
 use anyhow::{Context as _, bail, ensure};
 use quorate_base::{Host, text_file};
+use quorate_node::ConsensusConfig;
 use quorate_node::recovery::{self, Peer};
-use quorate_node::{ConsensusConfig, NodeId};
+use quorate_protocol::NodeId;
 use serde::Deserialize;
 use tracing::info;
 

@@ -41,7 +41,7 @@ pub(crate) fn check(settings: &Settings, purpose: Purpose) -> Result<Vec<String>
     Ok(review.warnings)
 }
 
-/// Sorts problems into mistakes and warnings.
+/// Sorts problems into errors and warnings.
 fn judge(problems: impl Iterator<Item = anyhow::Error>, purpose: Purpose) -> Result<Vec<String>, ConfigError> {
     // The agent may run as a different user, who has access.
     let counts = |problem: &anyhow::Error| purpose != Purpose::Validate || !is_denied(problem);

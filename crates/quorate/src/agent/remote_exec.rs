@@ -8,7 +8,8 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use quorate_agent::run::{Guard, Running, output_pipe};
-use quorate_node::{Answer, Ask, Body, Consistency, Event, Handle, Proposal, Query, Reply, Request};
+use quorate_node::Handle;
+use quorate_protocol::{Answer, Ask, Body, Consistency, Event, Proposal, Query, Reply, Request};
 use quorate_state::{KeyOperation, KeyValue, KeyVerb, Operation, Response, SessionReference};
 use tokio::io::AsyncReadExt as _;
 use tokio::net::unix::pipe::Receiver;

@@ -126,8 +126,8 @@ impl OtherSignals {
 async fn reload(reloader: &mut Reloader, by: &str) -> Result<String, String> {
     notify::report(notify::State::Reloading).await;
     let outcome = reloader.reload().await;
-    // Each mistake on a line of its own, as at a start.
-    for error in outcome.as_ref().err().into_iter().flat_map(|mistakes| mistakes.lines()) {
+    // Each error on a line of its own, as at a start.
+    for error in outcome.as_ref().err().into_iter().flat_map(|errors| errors.lines()) {
         error!(error, by, "the configuration was refused, and nothing has changed");
     }
     notify::report(notify::State::Ready).await;

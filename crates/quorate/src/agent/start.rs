@@ -15,7 +15,8 @@ use quorate_agent::Agent;
 use quorate_base::metrics::Registry;
 use quorate_base::{Host, MemoryDisk};
 use quorate_http::{Local, Server};
-use quorate_node::{Body, Cluster, Config, Consistency, Handle, NodeId, Reply, Request, StatusFreshness};
+use quorate_node::{Cluster, Config, Handle};
+use quorate_protocol::{Body, Consistency, NodeId, Reply, Request, StatusFreshness};
 use tokio::sync::watch;
 use tracing::{info, warn};
 

@@ -10,8 +10,9 @@ use quorate_auth::SystemWeb;
 use quorate_base::Account;
 use quorate_base::duration::GoDuration;
 use quorate_base::metrics::Registry;
-use quorate_node::codec::FORMAT_NEWEST;
-use quorate_node::{AclConfig, AgentTokens, Config, ConsensusConfig, NodeId};
+use quorate_node::{AclConfig, AgentTokens, Config, ConsensusConfig};
+use quorate_protocol::NodeId;
+use quorate_protocol::codec::FORMAT_NEWEST;
 use quorate_state::Autopilot;
 
 use super::{open_files, registration};

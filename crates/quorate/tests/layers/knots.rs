@@ -31,7 +31,7 @@ pub(crate) fn of(modules: &Modules) -> Vec<Knot> {
 }
 
 /// Every import between sibling modules, by their parent.
-fn edges_by_parent(modules: &Modules) -> BTreeMap<Names, Vec<Edge>> {
+pub(crate) fn edges_by_parent(modules: &Modules) -> BTreeMap<Names, Vec<Edge>> {
     let mut by_parent: BTreeMap<Names, Vec<Edge>> = BTreeMap::new();
     for (from, module) in &modules.by_path {
         for import in &module.imports {

@@ -1,6 +1,7 @@
 //! Keeps crates and modules from importing upwards.
 //!
 //! - Crates depend on each other as [`CRATES`] says and in no other way, so that ARCHITECTURE.md stays true.
+//! - The parts of `node` import only parts before them in [`NODE_PARTS`].
 //! - Sibling modules, each with everything below it, import in one direction. Modules that import each other, directly or in a
 //!   circle, are a *knot*. A parent and its children count as one: a child may use what its parent has. Code that is only for tests
 //!   does not count.
@@ -23,6 +24,9 @@ const CRATES: &[(&str, &[&str])] = &[
     ("base2histogram", &[]),
     ("filter", &[]),
     ("hcl", &[]),
+    ("prometheus", &[]),
+    ("ports", &[]),
+    ("fuzz-quick", &[]),
     ("transcript", &[]),
     ("harness", &["base"]),
     ("topology", &[]),
@@ -30,9 +34,9 @@ const CRATES: &[(&str, &[&str])] = &[
     ("acl", &["hcl"]),
     ("api", &["base", "tls"]),
     ("actor-macros", &[]),
-    ("actor", &["actor-macros", "api", "tls"]),
+    ("actor", &["actor-macros", "api", "prometheus", "tls"]),
     ("actor-sim", &["actor", "base", "harness"]),
-    ("grid", &["actor", "api", "hcl"]),
+    ("grid", &["actor", "api", "hcl", "prometheus"]),
     ("grid-sim", &["actor", "actor-sim", "grid", "harness"]),
     ("consensus", &["base"]),
     ("gossip", &["base"]),
@@ -43,11 +47,11 @@ const CRATES: &[(&str, &[&str])] = &[
     ("auth", &["acl", "api", "base", "filter", "state"]),
     ("protocol", &["acl", "archive", "base", "consensus", "filter", "gossip", "state"]),
     ("node", &["acl", "archive", "auth", "base", "consensus", "filter", "gossip", "peer", "protocol", "state", "tls"]),
-    ("agent", &["api", "base", "node", "state", "tls"]),
-    ("dns", &["base", "node", "state"]),
-    ("failover", &["base", "node", "state", "topology"]),
-    ("failover-http", &["api", "base", "failover", "node", "tls", "topology"]),
-    ("http", &["acl", "agent", "api", "base", "filter", "node", "state", "tls"]),
+    ("agent", &["api", "base", "node", "protocol", "state", "tls"]),
+    ("dns", &["base", "node", "protocol", "state"]),
+    ("failover", &["base", "node", "protocol", "state", "topology"]),
+    ("failover-http", &["api", "base", "failover", "node", "protocol", "tls", "topology"]),
+    ("http", &["acl", "agent", "api", "base", "filter", "node", "prometheus", "protocol", "state", "tls"]),
     ("scripts", &["api"]),
     (
         "config",
@@ -64,13 +68,14 @@ const CRATES: &[(&str, &[&str])] = &[
             "mysql",
             "node",
             "peer",
+            "protocol",
             "scripts",
             "state",
             "tls",
             "topology",
         ],
     ),
-    ("cli", &["acl", "agent", "api", "base", "config", "grid", "hcl", "node", "scripts", "state", "tls"]),
+    ("cli", &["acl", "agent", "api", "base", "config", "grid", "hcl", "node", "protocol", "scripts", "state", "tls"]),
     (
         "quorate",
         &[
@@ -88,12 +93,28 @@ const CRATES: &[(&str, &[&str])] = &[
             "mysql",
             "node",
             "peer",
+            "protocol",
             "scripts",
             "state",
         ],
     ),
-    ("sim", &["base", "consensus", "failover", "gossip", "harness", "node", "peer", "state", "topology"]),
+    ("sim", &["base", "consensus", "failover", "gossip", "harness", "node", "peer", "protocol", "state", "topology"]),
     ("bench", &["base"]),
+];
+
+/// The modules of `node` from the bottom up, as in ARCHITECTURE.md. Those in one row don't import each other.
+const NODE_PARTS: &[&[&str]] = &[
+    &["generations", "local", "members", "sabotage", "store", "workers"],
+    &["route"],
+    &["client", "server"],
+    &["role"],
+    &["acl"],
+    &["ca", "reads", "writes"],
+    &["leader", "pool"],
+    &["config", "node"],
+    &["handle"],
+    &["enrolment", "restore", "start"],
+    &["cluster"],
 ];
 
 /// A known knot: its crate, the parent of its members, the members, and why it is still there.
@@ -138,6 +159,20 @@ fn modules_import_in_one_direction() {
         problems += &format!("KNOTS has one that is gone: {name} {parent:?} {members:?}\n");
     }
     assert!(problems.is_empty(), "modules that import each other:\n{problems}");
+}
+
+#[test]
+fn the_parts_of_a_node_import_downwards() {
+    let modules = Modules::below(&workspace().join("crates/server/node/src/lib.rs"));
+    let row = |part: &str| {
+        let row = NODE_PARTS.iter().position(|row| row.contains(&part));
+        row.unwrap_or_else(|| panic!("NODE_PARTS does not have {part}"))
+    };
+    let edges = knots::edges_by_parent(&modules).remove(&Vec::new()).unwrap();
+    // The simulator's ways to break a node reach into the parts at the bottom too.
+    let upwards = edges.iter().filter(|edge| edge.to != "sabotage" && row(&edge.from) <= row(&edge.to));
+    let problems: Vec<_> = upwards.map(|it| format!("{}:{}: {}", it.file.display(), it.line, it.import)).collect();
+    assert!(problems.is_empty(), "parts that import upwards or sideways:\n{}", problems.join("\n"));
 }
 
 /// Cargo does not find the files beside a `tests/main.rs`. Tests in one that it does not name would never run.

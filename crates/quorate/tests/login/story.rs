@@ -7,7 +7,7 @@ use serde_json::{Value, json};
 
 use crate::login::provider::{Provider, service_account_token};
 use crate::login::{MANAGEMENT, with};
-use crate::running::PATIENCE;
+use crate::running::TIMEOUT;
 
 /// Talks to one agent, and notes what it answers.
 pub(crate) struct Story<'a> {
@@ -21,7 +21,7 @@ impl Story<'_> {
     pub(crate) fn ask(&self, request: &str, token: &str, body: &Value) -> (u16, Value) {
         let (mut stream, body, mut answer) =
             (TcpStream::connect(self.address).unwrap(), body.to_string(), String::new());
-        stream.set_read_timeout(Some(PATIENCE)).unwrap();
+        stream.set_read_timeout(Some(TIMEOUT)).unwrap();
         let headers = format!("X-Consul-Token: {token}\r\nContent-Length: {}", body.len());
         stream.write_all(format!("{request} HTTP/1.0\r\n{headers}\r\n\r\n{body}").as_bytes()).unwrap();
         stream.read_to_string(&mut answer).unwrap();

@@ -7,7 +7,7 @@ use std::process::Command;
 use quorate_actor::Epoch;
 use quorate_actor::persistence::{Journal as _, KvJournal};
 use quorate_api::client::{Client, ClientSettings};
-use quorate_node::archive::{ArchiveError, ArchiveReader, Next};
+use quorate_protocol::archive::{ArchiveError, ArchiveReader, Next};
 use serde_json::Value;
 
 use crate::running::requests::ask_at;

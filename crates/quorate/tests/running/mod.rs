@@ -7,8 +7,6 @@ pub(crate) mod release;
 pub(crate) mod requests;
 
 use std::io::{BufRead, BufReader};
-use std::net::TcpStream;
-use std::ops::Range;
 use std::path::PathBuf;
 use std::process::{Child, Command, ExitStatus, Stdio};
 use std::sync::atomic::{AtomicUsize, Ordering};
@@ -23,10 +21,10 @@ use tokio::time::Instant;
 pub(crate) const QUORATE: &str = env!("CARGO_BIN_EXE_quorate");
 
 /// How long to wait before a test fails.
-pub(crate) const PATIENCE: Duration = Duration::from_secs(30);
+pub(crate) const TIMEOUT: Duration = Duration::from_secs(30);
 
 /// How long to wait for a line while an agent keeps logging others.
-const LOG_PATIENCE: Duration = Duration::from_secs(60);
+const LOG_TIMEOUT: Duration = Duration::from_secs(60);
 
 /// What an agent logs when it has started completely.
 pub(crate) const RUNNING: &str = "agent: Consul agent running!";
@@ -84,9 +82,8 @@ impl Agent {
         let agent = Self { process, address: format!("127.0.0.1:{port}"), log };
         let (mut missing, started) = (words.to_vec(), Instant::now());
         while !missing.is_empty() {
-            let line =
-                agent.log.recv_timeout(PATIENCE).unwrap_or_else(|_| panic!("the agent never logged {missing:?}"));
-            assert!(started.elapsed() < LOG_PATIENCE, "the agent never logged {missing:?}, but: {line}");
+            let line = agent.log.recv_timeout(TIMEOUT).unwrap_or_else(|_| panic!("the agent never logged {missing:?}"));
+            assert!(started.elapsed() < LOG_TIMEOUT, "the agent never logged {missing:?}, but: {line}");
             missing.retain(|words| !line.contains(words));
         }
         agent
@@ -112,8 +109,8 @@ impl Agent {
     pub(crate) fn log_up_to(&self, words: &str) -> String {
         let (mut said, started) = (String::new(), Instant::now());
         while !said.contains(words) {
-            assert!(started.elapsed() < LOG_PATIENCE, "{words:?} is missing in: {said}");
-            let line = self.log.recv_timeout(PATIENCE);
+            assert!(started.elapsed() < LOG_TIMEOUT, "{words:?} is missing in: {said}");
+            let line = self.log.recv_timeout(TIMEOUT);
             said.push_str(&line.unwrap_or_else(|_| panic!("{words:?} is missing in: {said}")));
             said.push('\n');
         }
@@ -148,7 +145,7 @@ pub(crate) fn runs(id: &str) -> bool {
 /// Waits until something is so; fails if it never is.
 pub(crate) fn wait_until(what: &str, mut is_so: impl FnMut() -> bool) {
     const PAUSE: Duration = Duration::from_millis(20);
-    for _ in 0..PATIENCE.as_millis() / PAUSE.as_millis() {
+    for _ in 0..TIMEOUT.as_millis() / PAUSE.as_millis() {
         if is_so() {
             return;
         }
@@ -157,18 +154,9 @@ pub(crate) fn wait_until(what: &str, mut is_so: impl FnMut() -> bool) {
     panic!("never: {what}");
 }
 
-/// A port on which nobody listens, a different one each time.
+/// A reserved port on which nobody listens, a different one each time.
 pub(crate) fn free_port() -> u16 {
-    /// Below the ports of the README, of the acceptance programs, and of outgoing connections.
-    const PORTS: Range<u16> = 10_000..18_000;
-    /// Programs with neighbouring process ids start this far apart. It is a prime, so all starts are used.
-    const STRIDE: usize = 997;
-    static TRIED: AtomicUsize = AtomicUsize::new(0);
-    let start = std::process::id() as usize % PORTS.len() * STRIDE;
-    let next = || PORTS.start + ((start + TRIED.fetch_add(1, Ordering::Relaxed)) % PORTS.len()) as u16;
-    // A probe that listened could live on in a process that another test is just starting.
-    let is_free = |port: &u16| TcpStream::connect(("127.0.0.1", *port)).is_err();
-    std::iter::repeat_with(next).take(PORTS.len()).find(is_free).expect("a free port")
+    quorate_ports::reserve()
 }
 
 /// Flags for ports of its own on which an agent talks to others. The usual ones are for one agent on a machine.

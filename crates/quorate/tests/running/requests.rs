@@ -3,7 +3,7 @@
 use std::io::{BufReader, Read, Write};
 use std::net::TcpStream;
 
-use super::{Agent, PATIENCE};
+use super::{Agent, TIMEOUT};
 
 impl Agent {
     /// Sends a request. The caller reads the answer, which may be endless.
@@ -47,7 +47,7 @@ pub(crate) fn metric(address: &str, name: &str) -> f64 {
 
 fn write_to(address: &str, request: &str) -> BufReader<TcpStream> {
     let mut stream = TcpStream::connect(address).unwrap();
-    stream.set_read_timeout(Some(PATIENCE)).unwrap();
+    stream.set_read_timeout(Some(TIMEOUT)).unwrap();
     stream.write_all(request.as_bytes()).unwrap();
     BufReader::new(stream)
 }

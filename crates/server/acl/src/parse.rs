@@ -31,7 +31,7 @@ const EXCERPT_CHARS_MAX: usize = 64;
 pub struct Parsed {
     /// Its rules.
     pub rules: Rules,
-    /// The first mistakes of those that Consul accepts, and that existing policies may therefore have.
+    /// The first errors of those that Consul accepts, and that existing policies may therefore have.
     pub warnings: Vec<Error>,
 }
 
@@ -74,7 +74,7 @@ pub enum Problem {
     Capitalized(&'static str),
 }
 
-/// Reads the text of a policy, up to its first mistake. An empty text has no rules.
+/// Reads the text of a policy, up to its first error. An empty text has no rules.
 pub fn parse(text: &str) -> Result<Parsed, Error> {
     if text.len() > TEXT_BYTES_MAX {
         return Err(Error { place: Place { line: 1, column: 1 }, problem: Problem::TooLong(text.len()) });

@@ -1,4 +1,4 @@
-//! Mistakes in rules, where we differ from Consul on purpose, and decisions against a plain model.
+//! Errors in rules, where we differ from Consul on purpose, and decisions against a plain model.
 
 use proptest::prelude::*;
 use quorate_acl::{Access, Authorizer, DefaultPolicy, Problem, Resource, TEXT_BYTES_MAX, parse};
@@ -9,7 +9,7 @@ fn token(policies: impl IntoIterator<Item = impl AsRef<str>>) -> Authorizer {
 }
 
 #[test]
-fn mistakes_have_a_line_and_a_column() {
+fn errors_have_a_line_and_a_column() {
     for (text, message) in [
         ("node \"a\" {\n  policy = \"list\"\n}", r#"2:12: "list" is not a valid policy here"#),
         ("{\n\"acl\": \"all\"}", r#"2:8: "all" is not a valid policy here"#),
@@ -73,7 +73,7 @@ fn a_byte_order_mark_is_skipped() {
     }
 }
 
-/// Consul uses whatever it has read when it meets a mistake or a nested list.
+/// Consul uses whatever it has read when it meets an error or a nested list.
 #[test]
 fn json_is_read_to_its_end() {
     assert!(parse(r#"{"operator": "read""#).is_err() && parse(r#"{"operator": "read"}}"#).is_err());

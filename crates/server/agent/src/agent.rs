@@ -12,7 +12,7 @@ use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
 
 use quorate_api as api;
 use quorate_base::Host;
-use quorate_node::{Caller, Permissions};
+use quorate_protocol::{Caller, Permissions};
 use quorate_state::{CheckStatus, Index};
 use tokio::sync::{Notify, Semaphore, oneshot, watch};
 use tokio::time::Instant;
@@ -315,8 +315,8 @@ impl Agent {
     /// register its node again as soon as the leader has removed it.
     pub async fn stop_syncing(&self) {
         /// A write that takes longer has found no server.
-        const PATIENCE: std::time::Duration = std::time::Duration::from_secs(1);
-        let _turn = tokio::time::timeout(PATIENCE, self.inner.may_sync.acquire()).await;
+        const TIMEOUT: std::time::Duration = std::time::Duration::from_secs(1);
+        let _turn = tokio::time::timeout(TIMEOUT, self.inner.may_sync.acquire()).await;
         self.inner.may_sync.close();
     }
 

@@ -6,9 +6,10 @@ use std::future::Future;
 use std::pin::Pin;
 use std::time::Duration;
 
-use quorate_node::{
-    AgentToken, Answer, Answered, Ask, Body, Caller, Consistency, Handle, NodeEntries, Proposal, ProposeError, Query,
-    Refusal, Reply, Request, Wait,
+use quorate_node::{AgentToken, Handle};
+use quorate_protocol::{
+    Answer, Answered, Ask, Body, Caller, Consistency, NodeEntries, Proposal, ProposeError, Query, Refusal, Reply,
+    Request, Wait,
 };
 use quorate_state::{CheckStatus, Index, Operation, Response, Secret};
 use tokio::sync::watch;

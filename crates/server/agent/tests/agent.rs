@@ -4,7 +4,7 @@ use std::path::{Path, PathBuf};
 use std::sync::Arc;
 use std::time::Duration;
 
-use crate::support::{Memory, PATIENCE, check, runnable, service};
+use crate::support::{Memory, TIMEOUT, check, runnable, service};
 use quorate_agent::{Agent, AgentError, CheckDefinition, ServiceDefinition, Settings};
 use quorate_base::{Disk, Host, MemoryDisk, OpenMode};
 use quorate_state::CheckStatus::{Critical, Passing, Warning};
@@ -235,7 +235,7 @@ async fn a_file_that_can_not_be_written_does_not_delay_others() {
             tokio::time::sleep(Duration::from_millis(50)).await;
         }
     };
-    tokio::time::timeout(PATIENCE, all_there).await.expect("it is written when there is room");
+    tokio::time::timeout(TIMEOUT, all_there).await.expect("it is written when there is room");
     drop(agent);
     let agent = start(&disk, &Memory::default(), Vec::new(), Vec::new());
     assert_eq!(agent.look(|machine| machine.services().len()), 3);
@@ -284,7 +284,7 @@ async fn a_run_ends_with_its_check() {
     let script = format!("echo $$ >{}; exec sleep 600", file.display());
     let json = serde_json::json!({"Name": "s", "Args": ["sh", "-c", script], "Interval": "20ms", "Timeout": "10m"});
     agent.register_check(check(&json.to_string())).await.unwrap();
-    let pid = tokio::time::timeout(PATIENCE, async {
+    let pid = tokio::time::timeout(TIMEOUT, async {
         loop {
             match std::fs::read_to_string(&file).ok().and_then(|text| text.trim().parse::<u32>().ok()) {
                 Some(pid) => return pid,
@@ -299,6 +299,6 @@ async fn a_run_ends_with_its_check() {
             tokio::time::sleep(Duration::from_millis(5)).await;
         }
     };
-    tokio::time::timeout(PATIENCE, gone).await.expect("the script is killed");
+    tokio::time::timeout(TIMEOUT, gone).await.expect("the script is killed");
     std::fs::remove_dir_all(directory).unwrap();
 }

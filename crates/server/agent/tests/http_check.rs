@@ -214,7 +214,7 @@ async fn an_endless_body_is_not_read_forever() {
     });
     // The time-out is longer than the test may take, so the size must end it.
     let definition = json!({"HTTP": url, "Timeout": "1h", "OutputMaxSize": 3});
-    let result = tokio::time::timeout(support::PATIENCE, run(definition)).await.expect("it ends by itself");
+    let result = tokio::time::timeout(support::TIMEOUT, run(definition)).await.expect("it ends by itself");
     assert_eq!((result.status, result.output), (Passing, format!("HTTP GET {url}: 200 OK Output: xxx")));
 }
 

@@ -361,7 +361,7 @@ async fn a_hanging_script_is_killed_with_its_descendants() {
             tokio::time::sleep(Duration::from_millis(5)).await;
         }
     };
-    tokio::time::timeout(support::PATIENCE, all_gone).await.expect("the children are killed");
+    tokio::time::timeout(support::TIMEOUT, all_gone).await.expect("the children are killed");
     std::fs::remove_dir_all(directory).unwrap();
 }
 
@@ -384,7 +384,7 @@ async fn a_time_out_kills_the_orphans_of_that_script_only() {
             tokio::time::sleep(Duration::from_millis(5)).await;
         }
     };
-    tokio::time::timeout(support::PATIENCE, gone).await.expect("the orphan is killed");
+    tokio::time::timeout(support::TIMEOUT, gone).await.expect("the orphan is killed");
     assert!(is_running(spared));
     std::process::Command::new("sh").args(["-c", &format!("kill {spared}")]).status().unwrap();
     std::fs::remove_dir_all(directory).unwrap();

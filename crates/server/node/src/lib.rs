@@ -54,7 +54,6 @@ pub use quorate_consensus::{
     Config as ConsensusConfig, LogWriter, PROMISE_MS_MIN, Rpc, RpcError, RpcReply, StartError, Transport,
     TransportError, recovery,
 };
-pub use quorate_protocol::*;
 
 pub use self::acl::{AclConfig, AgentToken, AgentTokens, DownPolicy, checked_template, proxy_destination};
 pub use self::ca::{Introducer, Issuing, Newcomer};

@@ -8,10 +8,10 @@ use std::time::Duration;
 use quorate_archive::{ArchiveWriter, Contents};
 use quorate_base::metrics::{Registry, Value};
 use quorate_base::{Account, Host, MemoryDisk};
-use quorate_node::codec::{FORMAT_FIRST, FORMAT_NEWEST};
-use quorate_node::{
-    Body, BoxFuture, Caller, Config, ConsensusConfig, Consistency, Duty, Handle, Leader, Leadership, NodeId, Proposal,
-    ProposeError, Refusal, Request, StatusFreshness, View,
+use quorate_node::{Config, ConsensusConfig, Duty, Handle, Leader, Leadership, View};
+use quorate_protocol::codec::{FORMAT_FIRST, FORMAT_NEWEST};
+use quorate_protocol::{
+    Body, BoxFuture, Caller, Consistency, NodeId, Proposal, ProposeError, Refusal, Request, StatusFreshness,
 };
 use quorate_state::{
     Check, CheckStatus, KeyOperation, KeyValue, KeyVerb, Node, Operation, Record, Registration, RestoreStep, Service,

@@ -6,7 +6,7 @@ use uuid::Uuid;
 
 use crate::record::Record;
 use crate::{
-    AclOperation, Authority, Autopilot, Check, Format, Index, Key, Node, NodeCoordinate, PreparedQuery, Service,
+    AclOperation, Autopilot, BuiltInCa, Check, Format, Index, Key, Node, NodeCoordinate, PreparedQuery, Service,
     Session, SessionId, parse_id,
 };
 
@@ -58,7 +58,7 @@ pub enum Operation {
     QueryDelete(Uuid),
     /// Replace the built-in certificate authority, if this is its next revision. Exists since format 5. Answered with
     /// [`crate::Response::Flag`]: whether it is.
-    SetAuthority(Box<Authority>),
+    SetCa(Box<BuiltInCa>),
     /// Change who may do what. Exists since format 5.
     Acl(AclOperation),
     /// Change documents. Exists since format 6. Answered with [`crate::Response::Flag`]: whether they were still as the

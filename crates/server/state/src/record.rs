@@ -5,7 +5,7 @@ use std::sync::Arc;
 use uuid::Uuid;
 
 use crate::{
-    AclEntry, Authority, Autopilot, Check, Index, Key, KeyEntry, Node, NodeCoordinate, PreparedQuery, Service, Session,
+    AclEntry, Autopilot, BuiltInCa, Check, Index, Key, KeyEntry, Node, NodeCoordinate, PreparedQuery, Service, Session,
     Topic,
 };
 
@@ -42,7 +42,7 @@ pub enum Record {
     /// A prepared query. Exists since format 4.
     Query(Arc<PreparedQuery>),
     /// The built-in certificate authority. Exists since format 5.
-    Authority(Arc<Authority>),
+    Ca(Arc<BuiltInCa>),
     /// A token, a policy, a role, an auth method or a binding rule. Exists since format 5, like the next.
     Acl(AclEntry),
     /// The index at which the ACL system was last bootstrapped.

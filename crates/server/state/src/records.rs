@@ -27,7 +27,7 @@ impl State {
             autopilot,
             queries,
             acl,
-            authority,
+            ca,
             documents,
             marks: _,
             staging: _,
@@ -42,7 +42,7 @@ impl State {
             .chain(queries.iter().cloned().map(Record::Query))
             .chain(acl.iter().map(Record::Acl))
             .chain(acl.bootstrapped.map(Record::AclBootstrap))
-            .chain(authority.iter().cloned().map(Record::Authority))
+            .chain(ca.iter().cloned().map(Record::Ca))
             .chain(documents.contents.iter().map(|(key, content)| Record::Document(key.clone(), content.clone())))
             .chain(documents.changed.map(Record::DocumentsChanged))
             .chain(keys.entries().map(|(key, entry)| Record::Key(key.clone(), entry.clone())))
@@ -158,7 +158,7 @@ impl StateBuilder {
             Record::Acl(entry) if acl.is_taken(&entry) => {}
             Record::Acl(entry) => Arc::make_mut(acl).put(entry),
             Record::AclBootstrap(index) => Arc::make_mut(acl).bootstrapped = Some(index),
-            Record::Authority(saved) => self.state.authority = Some(saved),
+            Record::Ca(saved) => self.state.ca = Some(saved),
             Record::Document(key, content) => drop(self.state.documents.contents.insert(key, content)),
             Record::DocumentsChanged(index) => self.state.documents.changed = Some(index),
             Record::LockDelay(key, until_ms) => keys.delay(key, until_ms),
@@ -238,11 +238,9 @@ fn carried_index(record: &Record) -> Index {
         | Record::AclBootstrap(index)
         | Record::DocumentsChanged(index) => return *index,
         Record::Coordinate(coordinate) => return coordinate.modified,
-        Record::LockDelay(..)
-        | Record::Staging(..)
-        | Record::Staged(_)
-        | Record::Authority(_)
-        | Record::Document(..) => return 0,
+        Record::LockDelay(..) | Record::Staging(..) | Record::Staged(_) | Record::Ca(_) | Record::Document(..) => {
+            return 0;
+        }
         Record::Key(_, entry) => entry.stamp,
         Record::Node(node) => node.stamp,
         Record::Service(service) => service.stamp,

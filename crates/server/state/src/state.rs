@@ -12,7 +12,7 @@ use uuid::Uuid;
 use crate::apply::Staging;
 use crate::marks::Marks;
 use crate::tables::{Acl, Catalog, Coordinates, Documents, Keys, Queries, Sessions};
-use crate::{Authority, Autopilot, Format, Header, Index, Key, Topic};
+use crate::{Autopilot, BuiltInCa, Format, Header, Index, Key, Topic};
 
 /// The replicated data. Cloning it increments some twenty reference counts; all entries are shared.
 #[derive(Clone, Debug, Default)]
@@ -28,7 +28,7 @@ pub struct State {
     /// Behind one pointer, because it has many tables and seldom changes.
     pub(crate) acl: Arc<Acl>,
     /// `None` until a client agent has asked for a certificate.
-    pub(crate) authority: Option<Arc<Authority>>,
+    pub(crate) ca: Option<Arc<BuiltInCa>>,
     pub(crate) documents: Documents,
     pub(crate) marks: Marks,
     /// The unfinished restore, which nobody sees until it is complete.
@@ -48,7 +48,7 @@ impl PartialEq for State {
             && self.autopilot == other.autopilot
             && self.queries == other.queries
             && self.acl == other.acl
-            && self.authority == other.authority
+            && self.ca == other.ca
             && self.documents == other.documents
             && self.staging == other.staging
             && self.marks.dead().eq(other.marks.dead())
@@ -83,8 +83,8 @@ impl State {
     }
 
     /// The built-in certificate authority, if there is one yet.
-    pub fn authority(&self) -> Option<&Arc<Authority>> {
-        self.authority.as_ref()
+    pub fn ca(&self) -> Option<&Arc<BuiltInCa>> {
+        self.ca.as_ref()
     }
 
     /// The documents of the failover controller, in the order of their keys. No question of a client reads them.

@@ -1,11 +1,11 @@
 //! The node to which the clients' sessions belong. No agent looks after it.
 
-use quorate_node::{Body, Caller, Proposal, Reply};
+use quorate_protocol::{Body, Caller, Proposal, Reply};
 use quorate_state::{FORMAT_NEWEST, Node, Operation, Registration, Response};
 use tokio::time::timeout;
 
 use super::Router;
-use super::router::{PATIENCE, Write, serve_by};
+use super::router::{TIMEOUT, Write, serve_by};
 
 /// Its name.
 pub(super) const HOME: &str = "home";
@@ -24,7 +24,7 @@ pub async fn activate_format(mut router: Router) {
     let body = Body::Propose(Proposal { operation: Operation::ActivateFormat(FORMAT_NEWEST), term: None });
     while !router.accounts.stopped() {
         if let Some(node) = router.pick()
-            && let Ok(reply) = timeout(PATIENCE, serve_by(&node, Caller::itself(), body.clone())).await
+            && let Ok(reply) = timeout(TIMEOUT, serve_by(&node, Caller::itself(), body.clone())).await
             && matches!(reply, Some(Ok(Reply::Written(Response::Done))))
         {
             return;

@@ -3,7 +3,7 @@
 
 use std::collections::BTreeSet;
 
-use quorate_node::{Answer, Consistency, Query};
+use quorate_protocol::{Answer, Consistency, Query};
 use quorate_state::{
     KeyOperation, KeyValue, KeyVerb, Operation, Response, Session, SessionBehavior, SessionId, SessionReference, Stamp,
 };

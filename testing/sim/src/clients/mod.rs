@@ -20,7 +20,7 @@ use std::collections::BTreeMap;
 use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
 use std::time::Duration;
 
-use quorate_node::NodeId;
+use quorate_protocol::NodeId;
 use tokio::time::Instant;
 
 pub use delays::{DelayedAttempt, measure_delays};

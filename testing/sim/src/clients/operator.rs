@@ -3,11 +3,11 @@
 //! Nobody removes a healthy server while the cluster still counts on one that is lost for good: the two could be its
 //! majority.
 
-use quorate_node::{Body, Govern};
+use quorate_protocol::{Body, Govern};
 use tokio::time::timeout;
 
 use super::Router;
-use super::router::{PATIENCE, serve};
+use super::router::{TIMEOUT, serve};
 
 /// The longest pause between two such requests, in milliseconds.
 const PAUSE_MS_MAX: u64 = 5_000;
@@ -27,7 +27,7 @@ pub async fn interfere(mut router: Router) {
             }
             to => Govern::TransferLeadership(to),
         };
-        let answered = timeout(PATIENCE, serve(&node, Body::Govern(change.clone()))).await;
+        let answered = timeout(TIMEOUT, serve(&node, Body::Govern(change.clone()))).await;
         tracing::debug!(?change, ?answered, "an operator interfered");
     }
 }

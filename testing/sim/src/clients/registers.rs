@@ -1,6 +1,6 @@
 //! Clients that read, write, compare and delete a few keys, and record each call with its result.
 
-use quorate_node::{Answer, Body, Consistency, Query, Reply, Txn, TxnAnswer};
+use quorate_protocol::{Answer, Body, Consistency, Query, Reply, Txn, TxnAnswer};
 use quorate_state::{KeyEntry, KeyOperation, KeyValue, KeyVerb, Operation, Response, TxnOperation, TxnResult};
 
 use super::Router;

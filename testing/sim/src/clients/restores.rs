@@ -4,7 +4,8 @@ use std::fmt::Display;
 use std::sync::Arc;
 use std::time::Duration;
 
-use quorate_node::{AclRequest, Archive, Body, Caller, Consistency, Handle, Refusal, Reply, Request};
+use quorate_node::Handle;
+use quorate_protocol::{AclRequest, Archive, Body, Caller, Consistency, Refusal, Reply, Request};
 use quorate_state::{AclEntry, AclId, KeyOperation, KeyValue, KeyVerb, Operation, Token};
 use tokio::time::{sleep, timeout};
 
@@ -12,7 +13,7 @@ use super::Router;
 use crate::settings::{ACL_TTL, management};
 
 /// How long a client spends on one restore that it interrupts.
-const PATIENCE: Duration = Duration::from_secs(4);
+const TIMEOUT: Duration = Duration::from_secs(4);
 /// The longest pause between them, in milliseconds.
 const PAUSE_MS_MAX: u64 = 3_000;
 /// A key that is written after everything was saved. So it must not exist after the restore.
@@ -24,7 +25,7 @@ pub async fn interrupt_restores(mut router: Router) {
         router.pause(PAUSE_MS_MAX).await;
         if let Some(node) = router.pick() {
             let random = router.random().fork();
-            let _ = timeout(PATIENCE, node.run(interrupt_one(node.handle.clone(), random))).await;
+            let _ = timeout(TIMEOUT, node.run(interrupt_one(node.handle.clone(), random))).await;
         }
     }
 }

@@ -2,7 +2,9 @@
 
 use std::time::Duration;
 
-use quorate_node::{Answered, Ask, Body, Caller, Consistency, Outcome, Proposal, Query, Refusal, Reply, Request, Wait};
+use quorate_protocol::{
+    Answered, Ask, Body, Caller, Consistency, Outcome, Proposal, Query, Refusal, Reply, Request, Wait,
+};
 use quorate_state::{Operation, Response};
 use tokio::time::{sleep, timeout};
 
@@ -10,7 +12,7 @@ use super::Accounts;
 use crate::directory::{Directory, Node};
 
 /// How long a client waits for an answer.
-pub(super) const PATIENCE: Duration = Duration::from_secs(4);
+pub(super) const TIMEOUT: Duration = Duration::from_secs(4);
 
 /// A client's route to the cluster.
 pub struct Router {
@@ -80,7 +82,7 @@ impl Router {
     /// Sends a request to one node, once.
     pub(super) async fn send(&mut self, body: Body) -> Sent {
         let Some(node) = self.pick() else { return Sent::Refused };
-        match timeout(PATIENCE, serve(&node, body)).await {
+        match timeout(TIMEOUT, serve(&node, body)).await {
             Ok(Some(Ok(reply))) => Sent::Answered(reply),
             Ok(Some(Err(Refusal::NotWritten(error)))) if error.outcome() == Outcome::Unchanged => Sent::Refused,
             _ => Sent::Unknown,
@@ -90,7 +92,7 @@ impl Router {
     /// Sends a question to one node, once; `None` if there is no answer.
     pub async fn ask(&mut self, query: Query, consistency: Consistency) -> Option<Answered> {
         let node = self.pick()?;
-        timeout(PATIENCE, ask(&node, query, consistency, None)).await.ok()??.ok()
+        timeout(TIMEOUT, ask(&node, query, consistency, None)).await.ok()??.ok()
     }
 }
 

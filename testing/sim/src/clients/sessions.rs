@@ -3,7 +3,7 @@
 
 use std::time::Duration;
 
-use quorate_node::{Body, Reply};
+use quorate_protocol::{Body, Reply};
 use quorate_state::Session;
 use tokio::time::{Instant, sleep};
 

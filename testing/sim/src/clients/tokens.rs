@@ -4,14 +4,14 @@
 
 use std::time::Duration;
 
-use quorate_node::{
+use quorate_protocol::{
     Access, AclRequest, Ask, Body, Caller, Consistency, NodeId, Proposal, Query, Refusal, Reply, Resource,
 };
 use quorate_state::{AclEntry, AclId, Grants, KeyOperation, KeyVerb, Link, Operation, Policy, Token};
 use tokio::time::{sleep, timeout};
 
 use super::Router;
-use super::router::{PATIENCE, serve_by};
+use super::router::{TIMEOUT, serve_by};
 use crate::settings::{ACL_TTL, management};
 
 /// The key that the policy is about.
@@ -76,7 +76,7 @@ async fn live(name: String, router: &mut Router) -> Option<()> {
 /// The entry that a change wrote; `None` if the change was not acknowledged.
 async fn change(router: &mut Router, request: AclRequest) -> Option<Option<AclEntry>> {
     let node = router.pick()?;
-    match timeout(PATIENCE, serve_by(&node, management(), Body::Acl(request))).await.ok()?? {
+    match timeout(TIMEOUT, serve_by(&node, management(), Body::Acl(request))).await.ok()?? {
         Ok(Reply::Acl(entry)) => Some(entry),
         _ => None,
     }
@@ -96,7 +96,7 @@ async fn expect(router: &mut Router, caller: &Caller, expected: Verdict) {
             }
         };
         let Some(node) = router.pick() else { continue };
-        let verdict = match timeout(PATIENCE, serve_by(&node, caller.clone(), body)).await {
+        let verdict = match timeout(TIMEOUT, serve_by(&node, caller.clone(), body)).await {
             Ok(Some(Ok(_))) => Verdict::Allowed,
             Ok(Some(Err(refusal))) if refusal == Refusal::unknown_token() => Verdict::Unknown,
             Ok(Some(Err(Refusal::Denied(reason)))) if !reason.contains("primary-dc-down") => Verdict::Denied,
@@ -112,7 +112,6 @@ async fn expect(router: &mut Router, caller: &Caller, expected: Verdict) {
 async fn accepting_agent(router: &mut Router, caller: &Caller) -> Option<NodeId> {
     let node = router.pick()?;
     let (handle, caller) = (node.handle.clone(), caller.clone());
-    let permissions =
-        timeout(PATIENCE, node.run(async move { handle.permissions(&caller).await })).await.ok()??.ok()?;
+    let permissions = timeout(TIMEOUT, node.run(async move { handle.permissions(&caller).await })).await.ok()??.ok()?;
     permissions.allows(Resource::Agent, Access::Read, "any").then_some(node.id)
 }

@@ -3,7 +3,7 @@
 use std::sync::Arc;
 use std::time::Duration;
 
-use quorate_node::{Answer, Answered, Consistency, Query, Wait};
+use quorate_protocol::{Answer, Answered, Consistency, Query, Wait};
 use quorate_state::{Key, KeyEntry, State};
 
 use super::{Accounts, Router, Watched, ask};

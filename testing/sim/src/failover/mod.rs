@@ -24,7 +24,7 @@ use std::time::Duration;
 use bytes::Bytes;
 use quorate_base::metrics::Registry;
 use quorate_failover::{Controller, Desk, Failover, Lease, Settings};
-use quorate_node::{BoxFuture, Caller, Consistency};
+use quorate_protocol::{BoxFuture, Caller, Consistency};
 use quorate_state::{FORMAT_NEWEST, Index};
 use quorate_topology::{ClusterFilter, Kind, Policy, Request, Thread};
 use tokio::time::{Instant, sleep};
@@ -39,7 +39,7 @@ const DATABASES: usize = 4;
 const EPISODES: usize = 3;
 const LEASE_TTL: Duration = Duration::from_secs(5);
 /// How long anything may take. A replica whose applier is stopped notices a frozen source only after a minute.
-const PATIENCE: Duration = Duration::from_secs(180);
+const TIMEOUT: Duration = Duration::from_secs(180);
 
 /// Runs one seed, on a runtime with one thread and a paused clock. Returns the number of promotions.
 pub async fn run(seed: u64, servers: usize, variant: Variant) -> Result<u64, Violation> {
@@ -291,7 +291,7 @@ impl Run {
     }
 
     async fn until(&mut self, property: &str, is_so: impl Fn(&Self) -> bool) -> Result<(), Violation> {
-        let deadline = Instant::now() + PATIENCE;
+        let deadline = Instant::now() + TIMEOUT;
         while !is_so(self) {
             if Instant::now() > deadline {
                 let published = self.published();

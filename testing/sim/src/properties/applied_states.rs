@@ -5,7 +5,7 @@ use std::hash::{DefaultHasher, Hash, Hasher};
 use std::sync::Arc;
 
 use quorate_consensus::LogId;
-use quorate_node::{NodeId, codec};
+use quorate_protocol::{NodeId, codec};
 use quorate_state::State;
 
 use super::{Property, View};

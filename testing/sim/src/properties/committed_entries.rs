@@ -3,7 +3,7 @@
 use std::collections::{BTreeMap, BTreeSet};
 
 use quorate_consensus::{LogId, Membership, Payload};
-use quorate_node::NodeId;
+use quorate_protocol::NodeId;
 
 use super::{Property, ServerView, View};
 

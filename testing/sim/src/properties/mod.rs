@@ -18,7 +18,8 @@ mod quiet_minority;
 mod watches;
 
 use quorate_consensus::{Entry, LogId};
-use quorate_node::{Inside, NodeId, Status};
+use quorate_node::Inside;
+use quorate_protocol::{NodeId, Status};
 use tokio::time::Instant;
 
 use crate::clients::Accounts;

@@ -2,7 +2,7 @@
 
 use std::collections::BTreeMap;
 
-use quorate_node::NodeId;
+use quorate_protocol::NodeId;
 
 use super::{Property, View};
 

@@ -6,7 +6,7 @@
 use std::collections::BTreeMap;
 
 use quorate_consensus::LogId;
-use quorate_node::NodeId;
+use quorate_protocol::NodeId;
 
 use super::{Property, ServerView, View};
 

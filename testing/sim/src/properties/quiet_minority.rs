@@ -2,7 +2,7 @@
 
 use std::collections::BTreeMap;
 
-use quorate_node::{NodeId, Role};
+use quorate_protocol::{NodeId, Role};
 
 use super::{Property, View};
 

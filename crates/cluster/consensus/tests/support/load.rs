@@ -10,7 +10,7 @@ use tokio::time::Instant;
 use super::{Cluster, Net};
 
 /// How long a client waits for an answer before it asks somebody else.
-const PATIENCE: Duration = Duration::from_millis(100);
+const TIMEOUT: Duration = Duration::from_millis(100);
 
 /// A running load.
 pub(crate) struct Load {
@@ -94,7 +94,7 @@ async fn write(net: Net, acknowledged: Arc<Mutex<Acknowledged>>) {
             continue;
         };
         let command = Bytes::from(format!("write {number}"));
-        match tokio::time::timeout(PATIENCE, server.propose(command.clone())).await {
+        match tokio::time::timeout(TIMEOUT, server.propose(command.clone())).await {
             Ok(Ok(applied)) => {
                 let mut acknowledged = acknowledged.lock().unwrap();
                 let now = Instant::now();

@@ -141,8 +141,8 @@ impl World {
             Some(_) => !other.is_paused && lasting(other.back) && !is_present(swim, *number),
             None => lasting(other.died) && is_present(swim, *number),
         };
-        let own_mistakes = self.hosts.iter().enumerate().filter(wrong).count() as u32;
-        self.report.unnoticed += own_mistakes + self.count_mistaken(host, true);
+        let own_errors = self.hosts.iter().enumerate().filter(wrong).count() as u32;
+        self.report.unnoticed += own_errors + self.count_mistaken(host, true);
     }
 
     /// How many members are wrong about somebody's presence. Those that were away lately may be.

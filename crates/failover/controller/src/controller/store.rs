@@ -6,7 +6,8 @@
 use std::collections::BTreeMap;
 use std::sync::Arc;
 
-use quorate_node::{Body, Caller, Consistency, Handle, Proposal, Reply, Request, View};
+use quorate_node::{Handle, View};
+use quorate_protocol::{Body, Caller, Consistency, Proposal, Reply, Request};
 use quorate_state::{DocumentChange, Index, Operation, Response, State, TxnOperation};
 use quorate_topology::{ClusterId, Refused, Registry};
 use tokio::sync::{Notify, watch};

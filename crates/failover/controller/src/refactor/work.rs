@@ -10,7 +10,7 @@ use super::method::{Threads, is_drained, source_of};
 use crate::Error;
 
 /// How long one wait for a server may take. Replicas are stopped meanwhile, and an operator waits.
-const PATIENCE: Duration = Duration::from_secs(30);
+const TIMEOUT: Duration = Duration::from_secs(30);
 /// How often a server is probed during a wait.
 const POLL: Duration = Duration::from_millis(100);
 
@@ -191,13 +191,13 @@ impl<'a, A: Access> Work<'a, A> {
         aim: &str,
         mut progress: impl FnMut(&Instance) -> Progress,
     ) -> Result<(), Error> {
-        let deadline = Instant::now() + PATIENCE;
+        let deadline = Instant::now() + TIMEOUT;
         loop {
             match progress(&*self.probe(key).await?) {
                 Progress::Done => return Ok(()),
                 Progress::Stuck(reason) => return Err(refused(format!("{key} has not {aim}: {reason}"))),
                 Progress::Pending if Instant::now() >= deadline => {
-                    return Err(refused(format!("{key} has not {aim} within {PATIENCE:?}")));
+                    return Err(refused(format!("{key} has not {aim} within {TIMEOUT:?}")));
                 }
                 Progress::Pending => sleep(POLL).await,
             }
@@ -211,7 +211,7 @@ fn applier_progress(channel: Option<&Channel>) -> Progress {
     match (channel.applier, &channel.applier_error) {
         (Thread::Stopped, Some(error)) => Progress::Stuck(format!("its applier has failed: {}", error.text)),
         (Thread::Stopped, None) => Progress::Stuck("its applier is stopped".to_owned()),
-        _ if channel.delay_s > PATIENCE.as_secs() => Progress::Stuck(format!("it is delayed by {}s", channel.delay_s)),
+        _ if channel.delay_s > TIMEOUT.as_secs() => Progress::Stuck(format!("it is delayed by {}s", channel.delay_s)),
         _ => Progress::Pending,
     }
 }

@@ -17,7 +17,7 @@ use crate::sessions::sessions;
 const LOCK_TABLES_RENEWAL: Duration = Duration::from_millis(110);
 /// If `read_only` still waits this long after the writers were killed, an idle session holds a table lock. The process
 /// list does not say which, so all are killed.
-const IDLE_HOLDER_PATIENCE: Duration = Duration::from_millis(500);
+const IDLE_HOLDER_TIMEOUT: Duration = Duration::from_millis(500);
 
 impl Actor<'_> {
     pub(super) async fn set_read_only(&mut self, grace: Option<Duration>) -> Outcome {
@@ -119,7 +119,7 @@ async fn kill_writers(connection: &mut Connection, settings: &Settings, notes: &
     loop {
         let list = connection.query(SESSIONS).await?;
         for session in sessions(&list).filter(|it| it.is_client(settings) || it.is_heartbeat()) {
-            if (session.may_be_writing() || since.elapsed() > IDLE_HOLDER_PATIENCE) && killed.insert(session.id()) {
+            if (session.may_be_writing() || since.elapsed() > IDLE_HOLDER_TIMEOUT) && killed.insert(session.id()) {
                 notes.push(format!("killed {}", session.name()));
                 kill(connection, session.id()).await?;
             }

@@ -12,10 +12,10 @@ use crate::{Channel, InstanceKey, Loss, Symptom, Thread, Verdict, members};
 /// How long an applier may stand still before we look for what blocks it.
 const BLOCKED_MS: u64 = 300;
 /// How long we try to stop a receiver before we see whether we can do without its server.
-const STOP_PATIENCE_MS: u64 = 1_000;
+const STOP_TIMEOUT_MS: u64 = 1_000;
 
 /// How long replicas that only change their source may take to apply their relay logs. A failover would have to wait too.
-const REHOME_PATIENCE_MS: u64 = 3_000;
+const REHOME_TIMEOUT_MS: u64 = 3_000;
 
 /// What a round has found.
 enum Next {
@@ -35,7 +35,7 @@ impl Recovery {
         let moving = self.learn(round);
         let waited_ms = self.waited_ms(round);
         let is_overdue = waited_ms > round.policy.drain_patience_ms;
-        if waited_ms >= STOP_PATIENCE_MS {
+        if waited_ms >= STOP_TIMEOUT_MS {
             self.leave_out_unruly(round);
         }
         if members::add_orphans(&mut self.members, &self.failed, round.picture) {
@@ -89,7 +89,7 @@ impl Recovery {
         let replicas = self.replicas(round).into_iter().filter(|it| !it.is_drained() && !it.is_delayed());
         let awaited: Vec<_> = replicas.map(|it| it.key.clone()).collect();
         match self.waited_ms(round) {
-            waited_ms if awaited.is_empty() || waited_ms >= REHOME_PATIENCE_MS => Step::Repoint,
+            waited_ms if awaited.is_empty() || waited_ms >= REHOME_TIMEOUT_MS => Step::Repoint,
             waited_ms => Step::Drain(if waited_ms >= BLOCKED_MS { awaited } else { Vec::new() }),
         }
     }

@@ -7,7 +7,7 @@ use crate::recovery::{Fate, HookKind, Kind, Recovery, Step};
 use crate::{Action, InstanceKey, Picture, Policy, Resume, Task};
 
 /// How long we try to make a successor writable that answers, before we take the next.
-const PROMOTE_PATIENCE_MS: u64 = 1_000;
+const PROMOTE_TIMEOUT_MS: u64 = 1_000;
 
 impl Recovery {
     /// Makes a candidate that has everything the successor, and decides the fate of the others.
@@ -77,15 +77,15 @@ impl Recovery {
             self.is_promoted = true;
             return Ok(Step::Repoint);
         }
-        let patience_ms = match round.seen(&successor) {
-            Some(_) => PROMOTE_PATIENCE_MS,
+        let timeout_ms = match round.seen(&successor) {
+            Some(_) => PROMOTE_TIMEOUT_MS,
             // Others still reach it, so that probe may just have been unlucky.
             None if round.picture.current(&successor).is_some() => {
-                PROMOTE_PATIENCE_MS + 2 * round.policy.probe_timeout_ms
+                PROMOTE_TIMEOUT_MS + 2 * round.policy.probe_timeout_ms
             }
             None => 0,
         };
-        if self.waited_ms(round) < patience_ms {
+        if self.waited_ms(round) < timeout_ms {
             return Ok(Step::Promote);
         }
         // It may be writable all the same, or become so when a statement on its way arrives.

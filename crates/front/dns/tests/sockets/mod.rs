@@ -30,7 +30,7 @@ fn an_answer_comes_from_the_address_that_was_asked() {
     let ask = |port: u16, to: IpAddr| {
         let any: IpAddr = if to.is_ipv4() { [0, 0, 0, 0].into() } else { std::net::Ipv6Addr::UNSPECIFIED.into() };
         let socket = std::net::UdpSocket::bind((any, 0)).unwrap();
-        socket.set_read_timeout(Some(support::PATIENCE)).unwrap();
+        socket.set_read_timeout(Some(support::TIMEOUT)).unwrap();
         socket.send_to(&query(7, "n1.node.consul", Rtype::A), (to, port)).unwrap();
         let mut buffer = [0; 512];
         let (length, from) = socket.recv_from(&mut buffer).unwrap();

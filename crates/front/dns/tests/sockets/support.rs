@@ -12,13 +12,14 @@ use domain::rdata::{A, Txt};
 use quorate_base::metrics::Registry;
 use quorate_base::{Host, MemoryDisk};
 use quorate_dns::{Listeners, Server, Settings, Zone};
-use quorate_node::{Config, ConsensusConfig, Handle, NodeId};
+use quorate_node::{Config, ConsensusConfig, Handle};
+use quorate_protocol::NodeId;
 use quorate_state::{Check, CheckStatus, Node, Operation, Registration, Service};
 use rustix::net::{AddressFamily, SocketType};
 use tokio::time::Instant;
 
 /// How long a test waits for what must happen.
-pub(crate) const PATIENCE: Duration = Duration::from_secs(20);
+pub(crate) const TIMEOUT: Duration = Duration::from_secs(20);
 const NODE_ID: &str = "5d8c6f2e-0d6b-4a51-9d0e-3f6f5f0f7c01";
 
 /// A running server.
@@ -53,7 +54,7 @@ pub(crate) fn start_on(address: IpAddr, settings: Settings) -> Running {
             }
         });
     });
-    let (node, host) = handle.recv_timeout(PATIENCE).unwrap();
+    let (node, host) = handle.recv_timeout(TIMEOUT).unwrap();
     // A port that is free for TCP may be taken for UDP.
     let any = SocketAddr::new(address, 0);
     let mut tries = std::iter::repeat_with(|| Listeners::bind(any, settings.udp_sockets)).take(100);
@@ -99,7 +100,7 @@ impl Running {
         let (done, is_done) = mpsc::channel();
         let operation = Operation::Register(Box::new(registration));
         self.orders.send((operation, done)).unwrap();
-        is_done.recv_timeout(PATIENCE).unwrap();
+        is_done.recv_timeout(TIMEOUT).unwrap();
     }
 
     /// Registers `web` on this many nodes.
@@ -111,14 +112,14 @@ impl Running {
 
     pub(crate) fn udp(&self) -> UdpSocket {
         let socket = UdpSocket::bind("127.0.0.1:0").unwrap();
-        socket.set_read_timeout(Some(PATIENCE)).unwrap();
+        socket.set_read_timeout(Some(TIMEOUT)).unwrap();
         socket.connect(self.address).unwrap();
         socket
     }
 
     pub(crate) fn tcp(&self) -> TcpStream {
         let stream = TcpStream::connect(self.address).unwrap();
-        stream.set_read_timeout(Some(PATIENCE)).unwrap();
+        stream.set_read_timeout(Some(TIMEOUT)).unwrap();
         stream.set_nodelay(true).unwrap();
         stream
     }
@@ -129,7 +130,7 @@ impl Running {
         rustix::net::bind(&socket, &SocketAddr::from((client, 0))).unwrap();
         rustix::net::connect(&socket, &self.address).unwrap();
         let stream = TcpStream::from(socket);
-        stream.set_read_timeout(Some(PATIENCE)).unwrap();
+        stream.set_read_timeout(Some(TIMEOUT)).unwrap();
         stream
     }
 
@@ -153,9 +154,9 @@ impl Running {
 
 /// Waits until something holds.
 pub(crate) fn eventually(mut holds: impl FnMut() -> bool) {
-    let give_up = Instant::now() + PATIENCE;
+    let give_up = Instant::now() + TIMEOUT;
     while !holds() {
-        assert!(Instant::now() < give_up, "it did not happen in {PATIENCE:?}");
+        assert!(Instant::now() < give_up, "it did not happen in {TIMEOUT:?}");
         std::thread::sleep(Duration::from_millis(5));
     }
 }

@@ -17,7 +17,8 @@ use std::net::IpAddr;
 use quorate_dns::{
     Executed, Foreign, Outcome, RecursorStrategy, Responder, Settings, Shuffle, Source, Transport, WithQueries, Zone,
 };
-use quorate_node::{Execute, Subject, Templates};
+use quorate_node::{Subject, Templates};
+use quorate_protocol::Execute;
 use quorate_state::{
     Changes, Check, CheckStatus, Command, Node, Operation, PreparedQuery, Registration, Service, ServiceAddress, State,
     Weights, parse_id,

@@ -76,7 +76,7 @@ pub(super) async fn run(server: &Arc<Shared>, wire: Wire, peer: Peer) -> Option<
     let mut connection = Box::new(builder.serve_connection(wire, service));
     let mut draining = server.draining.subscribe();
     let mut is_stopping = false;
-    let mut patience = Patience::new(traffic.waiting());
+    let mut timers = Timers::new(traffic.waiting());
     // A connection that stays with hyper is checked for its timeouts alone, and that is the shortest.
     let look = if is_plain { LOOK } else { (server.settings.head_timeout / LOOKS_IN_HEAD_TIMEOUT).max(LOOK) };
     let answer = loop {
@@ -93,11 +93,11 @@ pub(super) async fn run(server: &Arc<Shared>, wire: Wire, peer: Peer) -> Option<
             }
             () = tokio::time::sleep(look) => {
                 let waiting = traffic.waiting();
-                if patience.is_over(waiting, &server.settings) {
+                if timers.is_over(waiting, &server.settings) {
                     return None;
                 }
                 // It was already quiet at the last check.
-                if !patience.is_fresh() && traffic.is_between_requests() {
+                if !timers.is_fresh() && traffic.is_between_requests() {
                     break None;
                 }
             }
@@ -108,7 +108,7 @@ pub(super) async fn run(server: &Arc<Shared>, wire: Wire, peer: Peer) -> Option<
     Some(match answer {
         Some(answer) => Detached::Parked(Parked { stream, rest, answer }),
         None if !rest.is_empty() => Detached::Begun(Wire::new(stream, rest)),
-        None => Detached::Quiet { stream, since: patience.since },
+        None => Detached::Quiet { stream, since: timers.since },
     })
 }
 
@@ -208,14 +208,14 @@ fn can_leave(request: &Request<Incoming>) -> bool {
 }
 
 /// How long the client has kept the connection waiting for the same thing.
-struct Patience {
+struct Timers {
     waiting: Waiting,
     since: Instant,
     /// Whether the connection was waiting for something else at the last check.
     fresh: bool,
 }
 
-impl Patience {
+impl Timers {
     fn new(waiting: Waiting) -> Self {
         Self { waiting, since: Instant::now(), fresh: true }
     }

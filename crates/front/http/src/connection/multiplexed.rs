@@ -69,7 +69,7 @@ pub(super) async fn run(server: &Arc<Shared>, stream: Stream, peer: Peer) {
     let mut connection = pin!(builder.serve_connection(TokioIo::new(stream), service));
     let mut draining = server.draining.subscribe();
     let mut is_stopping = false;
-    let mut patience = Patience::new();
+    let mut timers = Timers::new();
     loop {
         tokio::select! {
             biased;
@@ -84,12 +84,12 @@ pub(super) async fn run(server: &Arc<Shared>, stream: Stream, peer: Peer) {
                 connection.as_mut().graceful_shutdown();
             }
             () = tokio::time::sleep(settings.head_timeout) => {
-                patience.look(&progress);
-                if patience.read_nothing_for() >= settings.stall_timeout {
+                timers.look(&progress);
+                if timers.read_nothing_for() >= settings.stall_timeout {
                     tracing::debug!(?peer, "a client was disconnected because it does not read its answers");
                     return;
                 }
-                if patience.asked_nothing_for() >= settings.idle_timeout {
+                if timers.asked_nothing_for() >= settings.idle_timeout {
                     if is_stopping {
                         // Hyper would wait for a client that never sent anything.
                         return;
@@ -114,13 +114,13 @@ struct Progress {
 }
 
 /// How long a client has kept the connection waiting.
-struct Patience {
+struct Timers {
     asked: Instant,
     read: Instant,
     pieces: u64,
 }
 
-impl Patience {
+impl Timers {
     fn new() -> Self {
         let now = Instant::now();
         Self { asked: now, read: now, pieces: 0 }

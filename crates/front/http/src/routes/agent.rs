@@ -4,7 +4,7 @@ use std::borrow::Cow;
 use std::collections::BTreeMap;
 
 use quorate_api as api;
-use quorate_node::PoolMember;
+use quorate_protocol::PoolMember;
 use serde_json::json;
 
 use super::agent_stats::{Texts, go_text, stats};

@@ -1,7 +1,7 @@
 //! What the surrounding program does on request: reload, leave, and follow the log.
 
 use hyper::StatusCode;
-use quorate_node::Resource;
+use quorate_protocol::Resource;
 use tokio::sync::mpsc;
 use tracing::Level;
 

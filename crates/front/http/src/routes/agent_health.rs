@@ -9,7 +9,7 @@ use hyper::header::{CONTENT_TYPE, HeaderValue};
 use quorate_agent::Check;
 use quorate_agent::machine::{CheckEntry, Entries, Machine, ServiceEntry};
 use quorate_api as api;
-use quorate_node::{Access, Resource};
+use quorate_protocol::{Access, Resource};
 use quorate_state::CheckStatus;
 
 use super::agent_checks::text_bytes;

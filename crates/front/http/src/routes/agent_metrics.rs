@@ -4,13 +4,13 @@
 //! since the start, and the quantiles of that interval; a metric that was there once never disappears.
 
 use std::collections::BTreeMap;
-use std::fmt::Write as _;
 
 use bytes::Bytes;
 use hyper::StatusCode;
 use hyper::header::{ACCEPT, CONTENT_TYPE, HeaderValue};
 use quorate_base::metrics::{Aggregate, INTERVAL, MetricName, Reading, Readings, Value, help};
-use quorate_node::Resource;
+use quorate_prometheus::Page;
+use quorate_protocol::Resource;
 use serde::Serialize;
 
 use super::{Action, HandlerFuture};
@@ -145,7 +145,7 @@ fn sampled<'a>(name: &'a MetricName, recent: &Aggregate) -> SampledValue<'a> {
 }
 
 fn prometheus(readings: &Readings) -> String {
-    let mut text = String::with_capacity(16 << 10);
+    let mut page = Page::default();
     let mut last_name = "";
     for Reading { name, value } in &readings.readings {
         let kind = match value {
@@ -156,46 +156,24 @@ fn prometheus(readings: &Readings) -> String {
         let metric = name.name.replace(['.', '-', ' '], "_");
         if name.name != last_name {
             last_name = name.name;
-            line(&mut text, format_args!("# HELP {metric} {}", help(name.name)));
-            line(&mut text, format_args!("# TYPE {metric} {kind}"));
+            page.help(&metric, help(name.name));
+            page.begin(&metric, kind);
         }
+        let labels = || name.labels.iter().map(|(label, value)| (*label, &**value));
         match value {
-            Value::Gauge(value) => line(&mut text, format_args!("{metric}{} {value}", Labels(name, None))),
-            Value::Counter { total, .. } => line(&mut text, format_args!("{metric}{} {total}", Labels(name, None))),
+            Value::Gauge(value) => page.sample(&metric, labels(), value),
+            Value::Counter { total, .. } => page.sample(&metric, labels(), total),
             Value::Sample { quantiles, count, sum, .. } => {
                 let quantiles = quantiles.unwrap_or([f64::NAN; 3]);
                 for (share, value) in ["0.5", "0.9", "0.99"].into_iter().zip(quantiles) {
-                    line(&mut text, format_args!("{metric}{} {value}", Labels(name, Some(share))));
+                    page.sample(&metric, labels().chain([("quantile", share)]), value);
                 }
-                line(&mut text, format_args!("{metric}_sum{} {sum}", Labels(name, None)));
-                line(&mut text, format_args!("{metric}_count{} {count}", Labels(name, None)));
+                page.sample(format_args!("{metric}_sum"), labels(), sum);
+                page.sample(format_args!("{metric}_count"), labels(), count);
             }
         }
     }
-    text
-}
-
-fn line(text: &mut String, content: std::fmt::Arguments<'_>) {
-    // Writing to a string can't fail.
-    let _ = writeln!(text, "{content}");
-}
-
-/// Labels in Prometheus' format, followed by a quantile if there is one.
-struct Labels<'a>(&'a MetricName, Option<&'static str>);
-
-impl std::fmt::Display for Labels<'_> {
-    fn fmt(&self, f: &mut std::fmt::Formatter<'_>) -> std::fmt::Result {
-        let Self(name, quantile) = self;
-        let quantile = quantile.iter().map(|quantile| ("quantile", *quantile));
-        let labels = name.labels.iter().map(|(label, value)| (*label, &**value)).chain(quantile);
-        let mut separator = '{';
-        for (label, value) in labels {
-            let value = value.replace('\\', "\\\\").replace('"', "\\\"").replace('\n', "\\n");
-            write!(f, "{separator}{label}=\"{value}\"")?;
-            separator = ',';
-        }
-        if separator == ',' { f.write_str("}") } else { Ok(()) }
-    }
+    page.finish()
 }
 
 #[cfg(test)]

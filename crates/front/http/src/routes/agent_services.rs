@@ -10,7 +10,7 @@ use quorate_agent::machine::Services;
 use quorate_agent::{Agent, AgentError};
 use quorate_api as api;
 use quorate_filter::CATALOG_NODE;
-use quorate_node::{Access, Resource, bytes_of};
+use quorate_protocol::{Access, Resource, bytes_of};
 use quorate_state::Service;
 use tokio::time::Instant;
 

@@ -5,7 +5,7 @@ use std::collections::BTreeMap;
 use std::time::Duration;
 
 use quorate_base::duration::GoDuration;
-use quorate_node::{PoolMember, PoolStatistics, Role, Status};
+use quorate_protocol::{PoolMember, PoolStatistics, Role, Status};
 
 use super::status::own_status;
 use crate::call::Call;

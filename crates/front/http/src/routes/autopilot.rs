@@ -5,9 +5,7 @@ use std::collections::BTreeMap;
 use hyper::StatusCode;
 use quorate_api as api;
 use quorate_base::duration::GoDuration;
-use quorate_node::{
-    self as node, Answer, Body, ClusterHealth, Consistency, PoolMember, Presence, Query, Reply, ServerHealth,
-};
+use quorate_protocol::{Answer, Body, ClusterHealth, Consistency, PoolMember, Presence, Query, Reply, ServerHealth};
 use quorate_state::{Autopilot, Operation, Response, Stamp};
 
 use super::pool::member_named;
@@ -26,7 +24,7 @@ pub(super) const STATE: Action = Action::Do(|call| Box::pin(state(call)) as Hand
 
 async fn get(call: Call) -> Result<Outcome, Refused> {
     let consistency = call.options()?.consistency;
-    let ask = node::Ask { query: Query::Autopilot, consistency, wait: None, near: None };
+    let ask = quorate_protocol::Ask { query: Query::Autopilot, consistency, wait: None, near: None };
     match call.serve_now(Body::Ask(ask)).await? {
         Reply::Answered(answered) => match &answered.answer.answer {
             Answer::Autopilot(Some(set)) => Ok(Outcome::Ready(call.json(&views::autopilot(set)))),
@@ -182,7 +180,7 @@ fn view(
 /// The metadata of a node in the catalog.
 async fn metadata(call: &Call, node: &str) -> Result<BTreeMap<String, String>, Refused> {
     let query = Query::NodeEntries(node.into());
-    let ask = node::Ask { query, consistency: Consistency::STALE, wait: None, near: None };
+    let ask = quorate_protocol::Ask { query, consistency: Consistency::STALE, wait: None, near: None };
     match call.ask_itself(Body::Ask(ask)).await? {
         Reply::Answered(answered) => match &answered.answer.answer {
             Answer::NodeEntries(entries) => Ok(entries.node.as_ref().map(|node| node.meta.clone()).unwrap_or_default()),

@@ -2,7 +2,7 @@
 
 use hyper::header::{AGE, HeaderValue};
 use quorate_api as api;
-use quorate_node::{Body, Proposal, Query, Reply};
+use quorate_protocol::{Body, Proposal, Query, Reply};
 use quorate_state::Operation;
 
 use super::narrowing::{self, Instances};

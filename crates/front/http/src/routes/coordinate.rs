@@ -2,7 +2,7 @@
 
 use hyper::StatusCode;
 use quorate_api as api;
-use quorate_node::{self as node, Answer, Body, Consistency, Proposal, Query, Reply};
+use quorate_protocol::{Answer, Body, Consistency, Proposal, Query, Reply};
 use quorate_state::{NodeCoordinate, Operation};
 
 use super::status::servers_status;
@@ -55,7 +55,7 @@ async fn datacenters(call: Call) -> Result<Outcome, Refused> {
 /// The coordinate of a node in the default segment, as far as this server knows.
 async fn coordinate_of(call: &Call, node: &str) -> Result<Option<api::Coordinate>, Refused> {
     let query = Query::NodeCoordinate { node: node.into(), segment: Some("".into()) };
-    let ask = node::Ask { query, consistency: Consistency::STALE, wait: None, near: None };
+    let ask = quorate_protocol::Ask { query, consistency: Consistency::STALE, wait: None, near: None };
     match call.ask_itself(Body::Ask(ask)).await {
         Ok(Reply::Answered(answered)) => match &answered.answer.answer {
             Answer::Coordinates(found) => Ok(found.first().map(|found| found.coordinate.into())),

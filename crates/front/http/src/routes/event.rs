@@ -6,7 +6,7 @@
 use bytes::Bytes;
 use hyper::header::HeaderValue;
 use quorate_api as api;
-use quorate_node::{AskEvents, Body, Event, EventList, Refusal, Reply as NodeReply, Request, Served, Wait};
+use quorate_protocol::{AskEvents, Body, Event, EventList, Refusal, Reply as NodeReply, Request, Served, Wait};
 
 use super::{Action, HandlerFuture};
 use crate::ask;

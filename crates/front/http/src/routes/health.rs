@@ -1,6 +1,6 @@
 //! Checks and healthy instances: `/v1/health/`.
 
-use quorate_node::{HealthQuery, Query, Wanted};
+use quorate_protocol::{HealthQuery, Query, Wanted};
 use quorate_state::CheckStatus;
 
 use super::Action;

@@ -4,7 +4,7 @@
 //! search for members.
 
 use quorate_api as api;
-use quorate_node::{KeyReport, KeyRequest, PoolReply, PoolRequest};
+use quorate_protocol::{KeyReport, KeyRequest, PoolReply, PoolRequest};
 
 use super::agent_services::done;
 use super::pool::{ask_pool, unexpected};

@@ -1,7 +1,7 @@
 //! Keys: `/v1/kv/`.
 
 use bytes::Bytes;
-use quorate_node::Query;
+use quorate_protocol::Query;
 use quorate_state::{Key, KeyOperation, KeyValue, KeyVerb, Operation, Refusal, Response, SessionReference};
 
 use super::{Action, HandlerFuture};

@@ -5,7 +5,7 @@
 //! - What lists their parts is empty. The node is asked all the same, so that these reads have an index and wait like
 //!   any other. `catalog/connect` and `health/connect` are with their siblings, whose parameters they share.
 
-use quorate_node::{FilterText, HealthQuery, NodeMeta, Query, Tags};
+use quorate_protocol::{FilterText, HealthQuery, NodeMeta, Query, Tags};
 
 use super::{Action, HandlerFuture};
 use crate::ask::Ask;

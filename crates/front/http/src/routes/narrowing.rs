@@ -2,7 +2,7 @@
 
 use std::collections::BTreeMap;
 
-use quorate_node::{FilterText, NodeMeta, TAGS_MAX, Tags};
+use quorate_protocol::{FilterText, NodeMeta, TAGS_MAX, Tags};
 
 use crate::call::Call;
 use crate::reply::Refused;

@@ -4,7 +4,7 @@ use std::collections::BTreeMap;
 
 use quorate_api as api;
 use quorate_filter::AGENT_MEMBERS;
-use quorate_node::{Body, PoolMember, PoolReply, PoolRequest, PoolStatistics, Presence, Reply};
+use quorate_protocol::{Body, PoolMember, PoolReply, PoolRequest, PoolStatistics, Presence, Reply};
 
 use super::agent_services::done;
 use super::filtering::{Filtering, own_answer};

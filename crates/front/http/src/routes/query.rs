@@ -4,7 +4,7 @@ use std::net::IpAddr;
 
 use hyper::StatusCode;
 use quorate_api::query as api;
-use quorate_node::{Body, Execute, Query};
+use quorate_protocol::{Body, Execute, Query};
 use quorate_state::{Operation, PreparedQuery, Refusal, SessionId, parse_id, validate_query};
 use uuid::Uuid;
 

@@ -1,7 +1,7 @@
 //! The servers of the cluster, for operators: `/v1/operator/raft/`.
 
 use quorate_api as api;
-use quorate_node::{Body, Consistency, Govern, Server};
+use quorate_protocol::{Body, Consistency, Govern, Server};
 
 use super::agent_services::done;
 use super::status::cluster_status;

@@ -3,7 +3,7 @@
 use quorate_api::session::LockDelay;
 use quorate_api::{ServiceCheck, SessionCreate, SessionCreated};
 use quorate_base::duration::GoDuration;
-use quorate_node::{self as node, Body, Consistency, Query, Reply};
+use quorate_protocol::{Body, Consistency, Query, Reply};
 use quorate_state::{
     MEMBERSHIP_CHECK, Operation, Response, ServiceCheckReference, Session, SessionBehavior, SessionId,
     SessionReference, Stamp,
@@ -170,7 +170,7 @@ async fn session_named(call: &Call, name: String) -> Result<Option<SessionId>, R
     let id = SessionReference(name).id();
     if id.is_none() {
         let query = Query::Session(None);
-        let nothing = node::Ask { query, consistency: Consistency::Default, wait: None, near: None };
+        let nothing = quorate_protocol::Ask { query, consistency: Consistency::Default, wait: None, near: None };
         call.serve_now(Body::Ask(nothing)).await?;
     }
     Ok(id)

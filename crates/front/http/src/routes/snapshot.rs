@@ -3,7 +3,8 @@
 use bytes::Bytes;
 use hyper::StatusCode;
 use hyper::header::{CONTENT_TYPE, HeaderValue};
-use quorate_node::{Body, Consistency, Reply, RestoreError, Restored};
+use quorate_node::Restored;
+use quorate_protocol::{Body, Consistency, Reply, RestoreError};
 use tokio::sync::mpsc;
 
 use super::{Action, HandlerFuture};

@@ -3,7 +3,7 @@
 //! The two checks are for proxies and orchestration. They say what this server knows, and never wait.
 
 use hyper::StatusCode;
-use quorate_node::{Body, Consistency, Reply, Status, StatusFreshness};
+use quorate_protocol::{Body, Consistency, Reply, Status, StatusFreshness};
 
 use super::{Action, HandlerFuture};
 use crate::ask;

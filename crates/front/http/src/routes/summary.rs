@@ -2,7 +2,7 @@
 //!
 //! What only the mesh or peering could fill is empty, as in [`mesh`], and needs the same permissions as in Consul.
 
-use quorate_node::{FilterText, Query, SummaryQuery};
+use quorate_protocol::{FilterText, Query, SummaryQuery};
 
 use super::narrowing::{self, Instances};
 use super::{Action, HandlerFuture, mesh};

@@ -2,8 +2,8 @@
 //! What is refused to everybody needs no permission.
 
 use hyper::Method;
-use quorate_node::Access::{Read, Write};
-use quorate_node::Resource::{Acl, Agent, Event, Key, Keyring, Mesh, Node, Operator, Query, Service, Session};
+use quorate_protocol::Access::{Read, Write};
+use quorate_protocol::Resource::{Acl, Agent, Event, Key, Keyring, Mesh, Node, Operator, Query, Service, Session};
 
 use super::Needs::{self, Cluster, Nothing, Own, Sees, To};
 use super::acl::{login, own, read, write};
@@ -12,8 +12,8 @@ use super::{
     Action, Verb, agent, agent_checks, agent_control, agent_health, agent_host, agent_metrics, agent_services,
 };
 use super::{
-    authority, autopilot, catalog, coordinate, event, health, keyring, kv, pool, query, raft, session, snapshot,
-    status, summary, txn,
+    autopilot, ca, catalog, coordinate, event, health, keyring, kv, pool, query, raft, session, snapshot, status,
+    summary, txn,
 };
 
 type Entry = (&'static str, &'static [Verb]);
@@ -75,8 +75,8 @@ const SERVED: &[Entry] = &[
     ("/v1/operator/autopilot/health", &[get(To(Operator, Read), autopilot::HEALTH)]),
     ("/v1/operator/autopilot/state", &[get(To(Operator, Read), autopilot::STATE)]),
     // Our own.
-    ("/v1/operator/ca/roots", &[get(Nothing, authority::ROOTS)]),
-    ("/v1/operator/ca/rotate", &[post(To(Operator, Write), authority::ROTATE)]),
+    ("/v1/operator/ca/roots", &[get(Nothing, ca::ROOTS)]),
+    ("/v1/operator/ca/rotate", &[post(To(Operator, Write), ca::ROTATE)]),
     (
         "/v1/operator/keyring",
         &[

@@ -7,7 +7,7 @@ use hyper::StatusCode;
 use hyper::header::HeaderValue;
 use quorate_api as api;
 use quorate_api::go_json;
-use quorate_node::{Body, Freshness, Reply as NodeReply, Txn, TxnAnswer};
+use quorate_protocol::{Body, Freshness, Reply as NodeReply, Txn, TxnAnswer};
 use quorate_state::{
     CatalogVerb, KeyOperation, KeyValue, KeyVerb, SessionReference, TxnError, TxnOperation, TxnResult,
 };

@@ -10,17 +10,15 @@ use std::time::Duration;
 use quorate_base::metrics::Registry;
 use quorate_base::{Account, Host, MemoryNetwork};
 use quorate_http::{Server, Settings, Terms};
-use quorate_node::{
-    Caller, Cluster, ClusterConfig, Config, ConsensusConfig, Consistency, Handle, Joining, NodeId, PoolTags,
-    start_cluster,
-};
+use quorate_node::{Cluster, ClusterConfig, Config, ConsensusConfig, Handle, Joining, start_cluster};
 use quorate_peer::{Limits, Tls, TlsSettings};
+use quorate_protocol::{Caller, Consistency, NodeId, PoolTags};
 use quorate_state::{Check, CheckStatus, FORMAT_NEWEST, Node, Registration, Service};
 use tokio::io::{AsyncReadExt as _, AsyncWriteExt as _};
 use tokio::net::{TcpListener, TcpStream};
 
 /// Nothing that a test waits for takes this long.
-pub(crate) const PATIENCE: Duration = Duration::from_secs(20);
+pub(crate) const TIMEOUT: Duration = Duration::from_secs(20);
 
 /// The id of the node under test.
 pub(crate) const NODE_ID: &str = "11111111-2222-3333-4444-555555555555";
@@ -109,7 +107,7 @@ fn cluster_of_one(host: &Host) -> ClusterConfig {
         limits: Limits::default(),
         is_allowed: Arc::new(|_| true),
         join: Vec::new(),
-        retry_join: Joining { addresses: Vec::new(), interval: PATIENCE, retries_max: 0 },
+        retry_join: Joining { addresses: Vec::new(), interval: TIMEOUT, retries_max: 0 },
         version: "0.1.0".into(),
         consul_version: "1.13.9".into(),
         tags: PoolTags::new(),
@@ -150,7 +148,7 @@ pub(crate) async fn start_on_host(settings: Settings, terms: Terms, account_byte
             tokio::time::sleep(Duration::from_millis(5)).await;
         }
     };
-    tokio::time::timeout(PATIENCE, registered).await.expect("the node leads and registers itself");
+    tokio::time::timeout(TIMEOUT, registered).await.expect("the node leads and registers itself");
     Running { address, node, server, directory, _cluster: cluster }
 }
 
@@ -228,7 +226,7 @@ impl Client {
 
     /// The next answer, or `None` if the server has closed the connection.
     pub(crate) async fn try_answer(&mut self, is_head: bool) -> Option<Answer> {
-        tokio::time::timeout(PATIENCE, self.read_answer(is_head)).await.expect("an answer in time")
+        tokio::time::timeout(TIMEOUT, self.read_answer(is_head)).await.expect("an answer in time")
     }
 
     /// The next answer.

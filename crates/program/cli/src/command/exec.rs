@@ -122,11 +122,11 @@ impl Exec {
         let mut results = Results::default();
         let (mut index, mut last) = (0, Instant::now());
         loop {
-            let patience = self.patience(&results);
-            let query = Query { index, wait: Some(patience), ..Query::default() };
+            let time_limit = self.time_limit(&results);
+            let query = Query { index, wait: Some(time_limit), ..Query::default() };
             let keys = tokio::select! {
                 keys = self.client.kv_keys(&directory, "", &query) => keys.map_err(Failure::of("Failed to read results"))?,
-                () = sleep_until(last + patience) => break,
+                () = sleep_until(last + time_limit) => break,
             };
             index = keys.index;
             for news in results.take(keys.value, &directory) {
@@ -140,7 +140,7 @@ impl Exec {
     }
 
     /// How long to wait for the next result: longer if a command is known to be running.
-    fn patience(&self, results: &Results) -> Duration {
+    fn time_limit(&self, results: &Results) -> Duration {
         let wait = self.flags.wait.to_std();
         if results.acknowledged > results.exited { 2 * wait } else { wait }
     }

@@ -130,7 +130,7 @@ pub(super) async fn import(flags: KvImportFlags) -> Result<(), Failure> {
     if is_listed { Ok(()) } else { print(format!("Imported {imported} keys")) }
 }
 
-/// Decodes an export to the operations that write its keys. Mistakes are found here, before any key is written.
+/// Decodes an export to the operations that write its keys. Errors are found here, before any key is written.
 fn from_json(json: &[u8]) -> Result<Vec<TxnKv>, Failure> {
     let failed = "Cannot unmarshal data";
     // The decoder below ignores anything after the first value.

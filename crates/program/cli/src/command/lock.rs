@@ -68,7 +68,7 @@ struct Job {
     prefix: String,
     script: Script,
     /// How long to wait for the lock; `None` waits forever.
-    patience: Option<Duration>,
+    time_limit: Option<Duration>,
 }
 
 impl Job {
@@ -93,8 +93,8 @@ impl Job {
         }
         let script = Script::new(words, flags.shell.unwrap_or(true));
         let client = client(&flags.http, None).await?;
-        let patience = (wait.0 > 0).then(|| wait.to_std());
-        Ok(Self { flags, client, prefix, script, patience })
+        let time_limit = (wait.0 > 0).then(|| wait.to_std());
+        Ok(Self { flags, client, prefix, script, time_limit })
     }
 
     fn say(&self, line: impl AsRef<str>) {
@@ -126,7 +126,7 @@ impl Job {
         let mut acquiring = std::pin::pin!(holding.acquire());
         let acquired = tokio::select! {
             acquired = &mut acquiring => acquired.map_err(Failure::of("Lock acquisition failed")),
-            () = self.out_of_patience(shutdown) => {
+            () = self.timed_out(shutdown) => {
                 // A write that is under way may still acquire the lock.
                 let settled = async { tokio::select! { _ = &mut acquiring => {}, () = holding.written() => {} } };
                 let _ = while_it_lives(settled).await;
@@ -153,11 +153,11 @@ impl Job {
     }
 
     /// Resolves when it is time to stop waiting for the lock.
-    async fn out_of_patience(&self, shutdown: &mut Shutdown) {
-        match self.patience {
+    async fn timed_out(&self, shutdown: &mut Shutdown) {
+        match self.time_limit {
             None => shutdown.requested().await,
-            Some(patience) => tokio::select! {
-                () = tokio::time::sleep(patience) => {}
+            Some(time_limit) => tokio::select! {
+                () = tokio::time::sleep(time_limit) => {}
                 () = shutdown.requested() => {}
             },
         }

@@ -87,7 +87,7 @@ pub(crate) async fn run(command: Command, agent: &dyn Agent) -> Result<(), Failu
         Command::Rtt(flags) => rtt::rtt(flags).await,
         Command::Services(ServicesCommand::Register(flags)) => services::register(flags).await,
         Command::Services(ServicesCommand::Deregister(flags)) => services::deregister(flags).await,
-        Command::Tls(TlsCommand::Ca(TlsCaCommand::Create(flags))) => tls::create_authority(flags),
+        Command::Tls(TlsCommand::Ca(TlsCaCommand::Create(flags))) => tls::create_ca(flags),
         Command::Tls(TlsCommand::Ca(TlsCaCommand::Roots(flags))) => tls::print_roots(&flags).await,
         Command::Tls(TlsCommand::Ca(TlsCaCommand::Rotate(flags))) => tls::rotate(&flags).await,
         Command::Tls(TlsCommand::Cert(TlsCertCommand::Create(flags))) => tls::create_certificate(flags),

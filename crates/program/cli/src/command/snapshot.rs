@@ -7,8 +7,8 @@ use std::os::unix::fs::OpenOptionsExt;
 use std::path::{Path, PathBuf};
 
 use quorate_api::client::SnapshotStream;
-use quorate_node::archive::{ArchiveError, ArchiveReader, Next};
 use quorate_node::unusable;
+use quorate_protocol::archive::{ArchiveError, ArchiveReader, Next};
 use quorate_state::Record;
 
 use super::connect::{client, query};

@@ -3,7 +3,7 @@
 use std::collections::BTreeMap;
 use std::fs::File;
 
-use quorate_node::archive::{Kind, Meta as ArchiveMeta, Next};
+use quorate_protocol::archive::{Kind, Meta as ArchiveMeta, Next};
 use quorate_state::Record;
 use serde::Serialize;
 

@@ -2,7 +2,7 @@
 //!
 //! Nothing is overwritten. Keys are readable by their owner only, whatever the umask.
 //!
-//! `tls ca roots` and `tls ca rotate` are about a different authority: the one that is built into the servers.
+//! `tls ca roots` and `tls ca rotate` are about a different CA: the one that is built into the servers.
 
 mod certificate;
 
@@ -12,7 +12,7 @@ use std::net::{IpAddr, Ipv4Addr};
 use std::os::unix::fs::OpenOptionsExt as _;
 use std::path::Path;
 
-use self::certificate::{Authority, Created, Purpose, Subject};
+use self::certificate::{Ca, Created, Purpose, Subject};
 use super::connect::client;
 use super::output::{Failure, print, print_block};
 use crate::flags::{HttpFlags, TlsCaCreateFlags, TlsCertCreateFlags};
@@ -31,7 +31,7 @@ const SERVER_WARNING: &str = "==> WARNING: Whoever has a server certificate can 
     its data, including ACL tokens. Keep it on servers only, and as safe as the CA key.";
 
 /// Creates a certificate authority.
-pub(super) fn create_authority(flags: TlsCaCreateFlags) -> Result<(), Failure> {
+pub(super) fn create_ca(flags: TlsCaCreateFlags) -> Result<(), Failure> {
     let domain = flags.domain;
     let names = [format!("{domain}-agent-ca.pem"), format!("{domain}-agent-ca-key.pem")];
     if let Some(name) = names.iter().find(|name| exists(name)) {
@@ -43,11 +43,11 @@ pub(super) fn create_authority(flags: TlsCaCreateFlags) -> Result<(), Failure> {
         permitted_domains.extend([domain.clone(), "localhost".to_owned()]);
     }
     let uri = (!flags.cluster_id.is_empty()).then(|| format!("spiffe://{}.{domain}", flags.cluster_id).to_lowercase());
-    let created = certificate::create_authority(&flags.common_name, days(flags.days)?, &permitted_domains, uri);
+    let created = certificate::create_ca(&flags.common_name, days(flags.days)?, &permitted_domains, uri);
     save(&names, &created.map_err(Failure::of("Error creating the CA"))?)
 }
 
-/// Prints the roots of the built-in authority.
+/// Prints the roots of the built-in CA.
 pub(super) async fn print_roots(flags: &HttpFlags) -> Result<(), Failure> {
     let failed = "Error getting the roots";
     let roots = client(flags, None).await?.ca_roots().await.map_err(Failure::of(failed))?;
@@ -57,7 +57,7 @@ pub(super) async fn print_roots(flags: &HttpFlags) -> Result<(), Failure> {
     print_block(roots.iter().map(|root| root.root_cert.trim_end()).collect::<Vec<_>>().join("\n"))
 }
 
-/// Replaces the root of the built-in authority.
+/// Replaces the root of the built-in CA.
 pub(super) async fn rotate(flags: &HttpFlags) -> Result<(), Failure> {
     let roots = client(flags, None).await?.ca_rotate().await.map_err(Failure::of("Error rotating the root"))?;
     print(match roots.get(1) {
@@ -66,7 +66,7 @@ pub(super) async fn rotate(flags: &HttpFlags) -> Result<(), Failure> {
     })
 }
 
-/// Creates a certificate that an authority signs.
+/// Creates a certificate that a CA signs.
 pub(super) fn create_certificate(flags: TlsCertCreateFlags) -> Result<(), Failure> {
     if flags.ca.is_empty() {
         return Err(Failure::new("Please provide the ca"));
@@ -84,18 +84,18 @@ pub(super) fn create_certificate(flags: TlsCertCreateFlags) -> Result<(), Failur
     }
     let subject = subject(&flags, kind)?;
     let names = free_names(&format!("{}-{kind}-{}", flags.dc, flags.domain))?;
-    let [authority_file, key_file] = [&flags.ca, &flags.key].map(|file| file.replacen(DOMAIN, &flags.domain, 1));
+    let [ca_file, key_file] = [&flags.ca, &flags.key].map(|file| file.replacen(DOMAIN, &flags.domain, 1));
     let read = |file: &str, what: &str| {
         std::fs::read(file).map_err(|error| Failure::new(format!("Error reading {what}: open {file}: {error}")))
     };
-    let (certificate, key) = (read(&authority_file, "CA")?, read(&key_file, "CA key")?);
+    let (certificate, key) = (read(&ca_file, "CA")?, read(&key_file, "CA key")?);
     if kind == "server" {
         print_block(SERVER_WARNING)?;
     }
-    print(format!("==> Using {authority_file} and {key_file}"))?;
-    let authority = Authority::from_pem(&certificate, &key);
-    let authority = authority.map_err(Failure::of(&format!("Error using {authority_file} and {key_file}")))?;
-    let created = authority.create_certificate(&subject, days(flags.days)?);
+    print(format!("==> Using {ca_file} and {key_file}"))?;
+    let ca = Ca::from_pem(&certificate, &key);
+    let ca = ca.map_err(Failure::of(&format!("Error using {ca_file} and {key_file}")))?;
+    let created = ca.create_certificate(&subject, days(flags.days)?);
     save(&names, &created.map_err(Failure::of("Error creating the certificate"))?)
 }
 

@@ -11,12 +11,12 @@ pub(super) fn validate(flags: ValidateFlags, agent: &dyn Agent) -> Result<(), Fa
     if flags.arguments.is_empty() {
         return Err(Failure::new("Must specify at least one config file or directory"));
     }
-    // Each mistake begins a line, so that editors find its place.
-    let failed = |mistakes: String| Failure::new(format!("Config validation failed:\n{mistakes}")).multiline();
+    // Each error begins a line, so that editors find its place.
+    let failed = |errors: String| Failure::new(format!("Config validation failed:\n{errors}")).multiline();
     let (quiet, sources) = agent_flags(flags);
     let read = config::read_for(Purpose::Validate, sources, &Machine::this());
-    let read = read.map_err(|mistakes| failed(mistakes.to_string()))?;
-    let unchecked = agent.validate(&read.settings).map_err(|mistakes| failed(mistakes.to_string()))?;
+    let read = read.map_err(|errors| failed(errors.to_string()))?;
+    let unchecked = agent.validate(&read.settings).map_err(|errors| failed(errors.to_string()))?;
     if quiet {
         return Ok(());
     }

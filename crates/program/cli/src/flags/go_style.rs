@@ -18,7 +18,7 @@ pub(crate) enum Misuse {
     /// Help or a suggestion, because the command is missing or unknown; and the exit code.
     NoCommand { text: String, code: u8 },
     /// One line that says what is wrong.
-    Mistake(String),
+    RuleError(String),
 }
 
 impl Misuse {
@@ -30,7 +30,7 @@ impl Misuse {
         match self {
             Self::Help(text) => Self::Help(renamed(text)),
             Self::NoCommand { text, code } => Self::NoCommand { text: renamed(text), code },
-            Self::Mistake(line) => Self::Mistake(renamed(line)),
+            Self::RuleError(line) => Self::RuleError(renamed(line)),
         }
     }
 }
@@ -82,8 +82,8 @@ fn is_help(argument: &OsStr) -> bool {
     ["-h", "-help", "--help"].iter().any(|help| argument == *help)
 }
 
-/// The help for the command that the words before, between and after the flags name. It takes precedence over mistakes: the
-/// rest of the line may be incomplete.
+/// The help for the command that the words before, between and after the flags name. It takes precedence over errors:
+/// the rest of the line may be incomplete.
 fn help_asked_for(root: &clap::Command, arguments: &[OsString]) -> Misuse {
     let mut rewriter = Rewriter::new(root);
     for word in arguments.iter().filter(|argument| !argument.to_string_lossy().starts_with('-')) {
@@ -118,7 +118,7 @@ fn flag(argument: &OsStr) -> Result<Option<Flag>, Misuse> {
     let Some(rest) = text.strip_prefix('-').filter(|rest| !rest.is_empty() && *rest != "-") else { return Ok(None) };
     let body = rest.strip_prefix('-').unwrap_or(rest);
     if body.starts_with(['-', '=']) {
-        return Err(Misuse::Mistake(format!("bad flag syntax: {text}")));
+        return Err(Misuse::RuleError(format!("bad flag syntax: {text}")));
     }
     let (name, value) = match body.split_once('=') {
         // The value keeps its bytes, so that one that is not UTF-8 is refused instead of garbled.
@@ -141,7 +141,7 @@ impl<'a> Rewriter<'a> {
         let Some(command) = self.command.find_subcommand(word.as_ref()) else {
             let line = [&self.words[..], &[word.to_string()]].concat().join(" ");
             return Err(match MISSING_COMMANDS.contains(&line.as_str()) {
-                true => Misuse::Mistake(format!("\"quorate {line}\" is not available yet")),
+                true => Misuse::RuleError(format!("\"quorate {line}\" is not available yet")),
                 false => self.unknown_command(&word),
             });
         };
@@ -182,13 +182,13 @@ impl<'a> Rewriter<'a> {
         let value = match value {
             Some(value) => value,
             None if is_switch => "true".into(),
-            None => rest.next().ok_or_else(|| Misuse::Mistake(format!("flag needs an argument: -{name}")))?,
+            None => rest.next().ok_or_else(|| Misuse::RuleError(format!("flag needs an argument: -{name}")))?,
         };
         if is_switch && go_bool(&value.to_string_lossy()).is_err() {
-            return Err(Misuse::Mistake(format!("invalid boolean value {value:?} for -{name}: parse error")));
+            return Err(Misuse::RuleError(format!("invalid boolean value {value:?} for -{name}: parse error")));
         }
         if value.to_str().is_none() && known.get_value_parser().type_id() != TypeId::of::<PathBuf>() {
-            return Err(Misuse::Mistake(format!("invalid value {value:?} for flag -{name}: it is not UTF-8")));
+            return Err(Misuse::RuleError(format!("invalid value {value:?} for flag -{name}: it is not UTF-8")));
         }
         let mut rewritten = OsString::from(format!("--{name}="));
         rewritten.push(value);
@@ -199,7 +199,7 @@ impl<'a> Rewriter<'a> {
     fn unknown(&self, name: &str) -> Misuse {
         let near = nearest_of(name, self.command.get_arguments().flat_map(names));
         let suggestion = near.map(|known| format!("; did you mean -{known}?")).unwrap_or_default();
-        Misuse::Mistake(format!("flag provided but not defined: -{name}{suggestion}"))
+        Misuse::RuleError(format!("flag provided but not defined: -{name}{suggestion}"))
     }
 }
 
@@ -222,7 +222,7 @@ fn help(command: &clap::Command) -> String {
     lines.collect::<Vec<_>>().join("\n")
 }
 
-/// The mistake that clap found, in one line.
+/// The error that clap found, in one line.
 pub(super) fn misuse(error: &clap::Error) -> Misuse {
     let context = |kind| match error.get(kind) {
         Some(ContextValue::String(text)) => text.as_str(),
@@ -231,5 +231,5 @@ pub(super) fn misuse(error: &clap::Error) -> Misuse {
     let flag = context(ContextKind::InvalidArg).split([' ', '=']).next().unwrap_or_default().trim_start_matches('-');
     let value = context(ContextKind::InvalidValue);
     let reason = std::error::Error::source(error).map_or_else(|| error.kind().to_string(), ToString::to_string);
-    Misuse::Mistake(format!("invalid value {value:?} for flag -{flag}: {reason}"))
+    Misuse::RuleError(format!("invalid value {value:?} for flag -{flag}: {reason}"))
 }

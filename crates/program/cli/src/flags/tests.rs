@@ -15,9 +15,9 @@ fn put(text: &str) -> KvPutFlags {
     }
 }
 
-fn mistake(text: &str) -> String {
+fn error(text: &str) -> String {
     match line(text) {
-        Err(Misuse::Mistake(message)) => message,
+        Err(Misuse::RuleError(message)) => message,
         other => panic!("{text}: {other:?}"),
     }
 }
@@ -58,7 +58,7 @@ fn the_first_argument_ends_the_flags() {
 }
 
 #[test]
-fn mistakes_are_one_line() {
+fn errors_are_one_line() {
     for (text, message) in [
         ("kv put -nope k", "flag provided but not defined: -nope"),
         ("kv put -sesion=x k", "flag provided but not defined: -sesion; did you mean -session?"),
@@ -77,7 +77,7 @@ fn mistakes_are_one_line() {
         ("agent -http-prot=1", "flag provided but not defined: -http-prot; did you mean -http-port?"),
         ("peering", "\"quorate peering\" is not available yet"),
     ] {
-        assert_eq!(mistake(text), message, "{text}");
+        assert_eq!(error(text), message, "{text}");
     }
 }
 
@@ -126,7 +126,7 @@ fn called_as_consul_the_help_of_each_command_says_so() {
     let words = tree.get_subcommands().map(clap::Command::get_name).chain(["operator", "connect", "intention"]);
     for word in words {
         let said = match line(&format!("--help {word}")).map_err(|misuse| misuse.under("consul")) {
-            Err(Misuse::Help(said) | Misuse::Mistake(said)) => said,
+            Err(Misuse::Help(said) | Misuse::RuleError(said)) => said,
             other => panic!("{word}: {other:?}"),
         };
         assert!(said.contains(&format!("consul {word}")) && !said.contains("quorate "), "{said}");
@@ -152,7 +152,7 @@ fn help_is_asked_for_anywhere_before_two_dashes() {
     }
     assert_eq!(help("-h kv"), help("kv -h"));
     assert_eq!(help("kv nope -h"), help("kv -h"));
-    assert_eq!(mistake("-h peering"), "\"quorate peering\" is not available yet");
+    assert_eq!(error("-h peering"), "\"quorate peering\" is not available yet");
     assert_eq!(put("k -- -h").arguments.len(), 3);
     assert!(help("agent -h").contains(" -retry-join-wan "), "{}", help("agent -h"));
 }

@@ -2,7 +2,8 @@
 
 use std::collections::BTreeMap;
 
-use quorate_node::{AclConfig, AgentToken, DefaultPolicy, DownPolicy};
+use quorate_node::{AclConfig, AgentToken, DownPolicy};
+use quorate_protocol::DefaultPolicy;
 use quorate_state::Secret;
 
 use super::Resolver;
@@ -50,7 +51,7 @@ impl Resolver<'_> {
         match named("primary_datacenter").or(named("acl_datacenter")) {
             // This cluster would have tokens of its own, and anybody could bootstrap them.
             Some((path, primary)) if is_enabled && !primary.eq_ignore_ascii_case(datacenter) => {
-                self.mistake(path, format_args!("ACLs can't be replicated from {primary:?} yet; use {datacenter:?}"));
+                self.report(path, format_args!("ACLs can't be replicated from {primary:?} yet; use {datacenter:?}"));
             }
             _ if !is_enabled && config.default_policy == DefaultPolicy::Deny => {
                 self.warn("acl.default_policy", "it has no effect without acl.enabled; everybody may do everything");
@@ -65,7 +66,7 @@ impl Resolver<'_> {
             None | Some("allow") => DefaultPolicy::Allow,
             Some("deny") => DefaultPolicy::Deny,
             Some(_) => {
-                self.mistake("acl.default_policy", "it must be \"allow\" or \"deny\"");
+                self.report("acl.default_policy", "it must be \"allow\" or \"deny\"");
                 DefaultPolicy::Deny
             }
         }
@@ -74,7 +75,7 @@ impl Resolver<'_> {
     fn down_policy(&self) -> DownPolicy {
         let word = self.text("acl.down_policy").unwrap_or(DownPolicy::ExtendCache.word());
         DownPolicy::ALL.into_iter().find(|policy| policy.word() == word).unwrap_or_else(|| {
-            self.mistake("acl.down_policy", "it must be \"allow\", \"deny\", \"extend-cache\" or \"async-cache\"");
+            self.report("acl.down_policy", "it must be \"allow\", \"deny\", \"extend-cache\" or \"async-cache\"");
             DownPolicy::Deny
         })
     }

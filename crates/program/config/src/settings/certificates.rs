@@ -3,7 +3,8 @@
 use std::net::IpAddr;
 use std::path::PathBuf;
 
-use quorate_node::{CertificateNames, Credential, DefaultPolicy};
+use quorate_node::Credential;
+use quorate_protocol::{CertificateNames, DefaultPolicy};
 use quorate_state::Secret;
 use serde_json::{Map, Value};
 
@@ -95,19 +96,19 @@ impl Resolver<'_> {
         let (is_server, between_nodes) = (self.is_server(), self.tls("tls.internal_rpc"));
         for key in [ASKS_WITH_TOKEN, ASKS_WITH_INTRO_TOKEN].into_iter().filter(|key| self.is_on(key)) {
             if is_server {
-                self.mistake(key, "it is for client agents; a server needs cert_file and key_file");
+                self.report(key, "it is for client agents; a server needs cert_file and key_file");
             } else if between_nodes.file("ca_file").or(between_nodes.file("ca_path")).is_none() {
-                self.mistake(key, "it needs the authority of the servers' certificates: ca_file or ca_path");
+                self.report(key, "it needs the authority of the servers' certificates: ca_file or ca_path");
             }
         }
         if self.is_on(ASKS_WITH_TOKEN) && self.is_on(ASKS_WITH_INTRO_TOKEN) {
-            self.mistake(ASKS_WITH_TOKEN, "auto_config gets a certificate too; use only one of the two");
+            self.report(ASKS_WITH_TOKEN, "auto_config gets a certificate too; use only one of the two");
         }
         for key in [ACCEPTS_TOKENS, ACCEPTS_INTRO_TOKENS].into_iter().filter(|key| self.is_on(key)) {
             if !is_server && self.is_read("server") {
-                self.mistake(key, "only a server can issue certificates");
+                self.report(key, "only a server can issue certificates");
             } else if between_nodes.file("cert_file").is_none() {
-                self.mistake(key, "it needs this server's certificate: cert_file and key_file");
+                self.report(key, "it needs this server's certificate: cert_file and key_file");
             } else if !between_nodes.flag("verify_incoming") {
                 self.warn(key, "no agent needs a certificate until tls.internal_rpc.verify_incoming is set");
             }
@@ -127,14 +128,14 @@ impl Resolver<'_> {
         let names =
             CertificateNames { node: node.to_owned(), dns_names: self.texts(dns_key), ip_addresses: self.ips(ip_key) };
         if let Err(problem) = names.check(domain, &[]) {
-            self.mistake(key, format_args!("servers would refuse the certificate: {problem}"));
+            self.report(key, format_args!("servers would refuse the certificate: {problem}"));
         }
         let own_token = self.entry(introduced::TOKEN).filter(|entry| !introduced::is_source(self.merged, entry));
         EnrolmentSettings { credential, names, servers, takes_token: own_token.is_none() }
     }
 
     fn ips(&self, path: &str) -> Vec<IpAddr> {
-        let wrong = |text: &str| self.mistake_in(path, text, format_args!("{text:?} is not an IP address"));
+        let wrong = |text: &str| self.report_in(path, text, format_args!("{text:?} is not an IP address"));
         self.texts(path).iter().filter_map(|text| text.parse().map_err(|_| wrong(text)).ok()).collect()
     }
 
@@ -144,7 +145,7 @@ impl Resolver<'_> {
         let hosts = members.filter_map(|member| network::host_and_port(member, port));
         let servers: Vec<String> = hosts.map(|(host, _)| address((host, port))).collect();
         if servers.is_empty() && self.is_clean() {
-            self.mistake(ASKS_WITH_TOKEN, "it needs servers to ask: retry_join");
+            self.report(ASKS_WITH_TOKEN, "it needs servers to ask: retry_join");
         }
         servers
     }
@@ -152,7 +153,7 @@ impl Resolver<'_> {
     fn server_addresses(&self, port: u16) -> Vec<String> {
         const PATH: &str = "auto_config.server_addresses";
         if self.texts(PATH).iter().all(|text| text.trim().is_empty()) {
-            self.mistake(ASKS_WITH_INTRO_TOKEN, format_args!("it needs servers to ask: {PATH}"));
+            self.report(ASKS_WITH_INTRO_TOKEN, format_args!("it needs servers to ask: {PATH}"));
         }
         self.members_to_join(PATH).iter().filter_map(|text| network::host_and_port(text, port)).map(address).collect()
     }
@@ -168,7 +169,7 @@ impl Resolver<'_> {
             (Some(_), None) => {}
             (None, None) => {
                 let problem = format_args!("it needs intro_token, intro_token_file or {INTRO_TOKEN_VARIABLE}");
-                self.mistake(ASKS_WITH_INTRO_TOKEN, problem);
+                self.report(ASKS_WITH_INTRO_TOKEN, problem);
             }
         }
         Credential::IntroToken(Secret { exposed: token.unwrap_or_default() })

@@ -127,7 +127,7 @@ impl Resolver<'_> {
         if self.may_be_alone() {
             self.warn(path, format_args!("an entry is skipped: {problem}"));
         } else {
-            self.mistake_in(path, text, problem);
+            self.report_in(path, text, problem);
         }
         false
     }

@@ -36,7 +36,7 @@ impl Resolver<'_> {
     fn dns_addresses(&self, port: u16) -> Vec<SocketAddr> {
         let (ips, sockets) = self.clients("dns");
         if self.text("addresses.dns").is_some() && !sockets.is_empty() {
-            self.mistake("addresses.dns", "DNS is not served on Unix sockets");
+            self.report("addresses.dns", "DNS is not served on Unix sockets");
         }
         ips.into_iter().map(|ip| SocketAddr::new(ip, port)).collect()
     }
@@ -74,13 +74,13 @@ impl Resolver<'_> {
     fn check_names(&self, zone: &quorate_dns::Settings) {
         if let Err(error) = Zone::new(zone.clone()) {
             let is_alt = zone.alt_domain.as_deref() == Some(error.0.as_str());
-            self.mistake(if is_alt { "alt_domain" } else { "domain" }, error);
+            self.report(if is_alt { "alt_domain" } else { "domain" }, error);
         }
     }
 
     /// A duration in whole seconds, at most the longest time to live.
     fn ttl(&self, path: &str) -> u32 {
-        let ttl = self.text(path).map(|text| seconds(text).map_err(|problem| self.mistake(path, problem)));
+        let ttl = self.text(path).map(|text| seconds(text).map_err(|problem| self.report(path, problem)));
         ttl.and_then(Result::ok).unwrap_or_default()
     }
 
@@ -89,7 +89,7 @@ impl Resolver<'_> {
         let entries = self.entry(PATH).and_then(|entry| entry.value.as_object());
         let ttl = |(name, value): (&String, &serde_json::Value)| {
             let seconds = seconds(value.as_str().unwrap_or_default());
-            let wrong = |problem| self.mistake_in(PATH, name, format_args!("{name:?}: {problem}"));
+            let wrong = |problem| self.report_in(PATH, name, format_args!("{name:?}: {problem}"));
             Some((name.clone(), seconds.map_err(wrong).ok()?))
         };
         entries.into_iter().flatten().filter_map(ttl).collect()
@@ -101,7 +101,7 @@ impl Resolver<'_> {
             None => default,
             Some(GoDuration(nanoseconds @ 0..)) => GoDuration(nanoseconds).to_std(),
             Some(_) => {
-                self.mistake(path, "it is negative");
+                self.report(path, "it is negative");
                 default
             }
         }
@@ -125,7 +125,7 @@ impl Resolver<'_> {
         let mut recursors = Vec::new();
         for text in list.into_iter().flatten().filter_map(serde_json::Value::as_str) {
             let Some((host, port)) = network::host_and_port(text, RECURSOR_PORT) else {
-                self.mistake_in(PATH, text, format_args!("{text:?} is neither an IP address nor a host name"));
+                self.report_in(PATH, text, format_args!("{text:?} is neither an IP address nor a host name"));
                 continue;
             };
             let address = match resolved(host, port) {
@@ -151,7 +151,7 @@ impl Resolver<'_> {
         match self.text(PATH).unwrap_or_default() {
             "" | "sequential" => {}
             "random" => return RecursorStrategy::Random,
-            _ => self.mistake(PATH, "it must be \"sequential\" or \"random\""),
+            _ => self.report(PATH, "it must be \"sequential\" or \"random\""),
         }
         RecursorStrategy::Sequential
     }

@@ -69,7 +69,7 @@ impl Resolver<'_> {
 
     fn gossip_key(&self) -> Option<Key> {
         let text = self.text("encrypt").filter(|text| !text.is_empty())?;
-        let wrong = |error| self.mistake("encrypt", format_args!("{error}; quorate keygen makes one"));
+        let wrong = |error| self.report("encrypt", format_args!("{error}; quorate keygen makes one"));
         Key::from_base64(text).map_err(wrong).ok()
     }
 
@@ -113,7 +113,7 @@ impl Resolver<'_> {
                 self.warn(PATH, format_args!("it has no effect: {PROBLEM}"));
                 return None;
             }
-            self.mistake(PATH, PROBLEM);
+            self.report(PATH, PROBLEM);
         }
         Some(self.nearest(PATH, given, seconds(1)..=*RECONNECT_TIMEOUTS.end()).to_std())
     }

@@ -70,7 +70,7 @@ impl Resolver<'_> {
         let (sockets, ips): (Vec<&str>, Vec<&str>) =
             text.split_whitespace().partition(|word| word.starts_with("unix://"));
         let ips = network::parse_ips(&ips.join(" ")).unwrap_or_else(|problem| {
-            self.mistake(path, problem);
+            self.report(path, problem);
             Vec::new()
         });
         let sockets = sockets.into_iter().filter_map(|socket| socket.strip_prefix("unix://")).map(PathBuf::from);
@@ -103,7 +103,7 @@ impl Resolver<'_> {
         }
         let (ips, sockets) = self.clients("https");
         if self.text("addresses.https").is_some() && !sockets.is_empty() {
-            self.mistake("addresses.https", "Unix sockets are served without TLS, by addresses.http");
+            self.report("addresses.https", "Unix sockets are served without TLS, by addresses.http");
         }
         ips.into_iter().map(|ip| SocketAddr::new(ip, port)).collect()
     }
@@ -113,7 +113,7 @@ impl Resolver<'_> {
         let mode = given("unix_sockets.mode").and_then(|text| {
             let mode = u32::from_str_radix(text, 8).ok().filter(|mode| *mode <= 0o7777);
             if mode.is_none() {
-                self.mistake("unix_sockets.mode", "it must be octal digits, such as 0770");
+                self.report("unix_sockets.mode", "it must be octal digits, such as 0770");
             }
             mode
         });
@@ -131,7 +131,7 @@ impl Resolver<'_> {
         for (name, value) in headers.into_iter().flatten() {
             let value = value.as_str().unwrap_or_default();
             if !quorate_http::is_header(name, value) {
-                self.mistake_in(PATH, name, format_args!("{name:?}: {value:?} can't be sent as a header"));
+                self.report_in(PATH, name, format_args!("{name:?}: {value:?} can't be sent as a header"));
             }
             checked.insert(name.clone(), value.to_owned());
         }
@@ -149,7 +149,7 @@ impl Resolver<'_> {
         const PATH: &str = "http_config.allowed_origins";
         let origins = self.texts(PATH).into_iter().filter_map(|text| {
             let problem = format_args!("{text:?} is not an origin, such as https://dashboard.example.com");
-            text.parse().map_err(|_| self.mistake_in(PATH, &text, problem)).ok()
+            text.parse().map_err(|_| self.report_in(PATH, &text, problem)).ok()
         });
         origins.collect()
     }

@@ -55,7 +55,7 @@ impl Resolver<'_> {
     fn taken_twice(&self, path: &str, other: &str, address: &SocketAddr) {
         let (path, other) = if self.entry(path).is_some() { (path, other) } else { (other, path) };
         let other = self.entry(other).map_or_else(|| format!("the default of {other:?}"), Entry::culprit);
-        self.mistake(path, format_args!("{address} is taken already, by {other}"));
+        self.report(path, format_args!("{address} is taken already, by {other}"));
     }
 }
 

@@ -10,7 +10,7 @@ impl Resolver<'_> {
         let datacenter = self.text("datacenter").unwrap_or("dc1").to_ascii_lowercase();
         let fits = |c: char| c.is_ascii_lowercase() || c.is_ascii_digit() || matches!(c, '-' | '_');
         if datacenter.is_empty() || !datacenter.chars().all(fits) {
-            self.mistake("datacenter", "it takes letters, digits, - and _");
+            self.report("datacenter", "it takes letters, digits, - and _");
         }
         let primary = self.text("primary_datacenter").filter(|primary| !primary.is_empty());
         if primary.is_some_and(|primary| !primary.eq_ignore_ascii_case(&datacenter)) {
@@ -23,13 +23,13 @@ impl Resolver<'_> {
     pub(super) fn node(&self, machine: &Machine) -> NodeSettings {
         let name = self.text("node_name").map(str::trim).unwrap_or(&machine.hostname).to_owned();
         if name.is_empty() {
-            self.mistake("node_name", "it is empty");
+            self.report("node_name", "it is empty");
         }
         if let Some(why) = no_label(&name) {
             self.warn("node_name", format_args!("DNS can't find the node {name:?}: {why}"));
         }
         let id = self.text("node_id").filter(|id| !id.is_empty()).and_then(|id| {
-            let wrong = |_| self.mistake("node_id", "it must be a UUID");
+            let wrong = |_| self.report("node_id", "it must be a UUID");
             uuid::Uuid::try_parse(id).map_err(wrong).ok()
         });
         if self.flag("disable_host_node_id") == Some(false) {
@@ -47,11 +47,11 @@ impl Resolver<'_> {
         };
         if entries.len() > META_PAIRS_MAX {
             let problem = format_args!("{} pairs, more than the {META_PAIRS_MAX} allowed", entries.len());
-            self.mistake("node_meta", problem);
+            self.report("node_meta", problem);
         }
         let mut meta = BTreeMap::new();
         for (key, value) in entries {
-            let wrong = |problem: String| self.mistake_in("node_meta", key, problem);
+            let wrong = |problem: String| self.report_in("node_meta", key, problem);
             let value = value.as_str().unwrap_or_default();
             let fits = |c: char| c.is_ascii_alphanumeric() || matches!(c, '-' | '_');
             if key.is_empty() || key.len() > META_KEY_BYTES_MAX || !key.chars().all(fits) {

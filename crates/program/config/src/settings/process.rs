@@ -101,7 +101,7 @@ impl Resolver<'_> {
         let default = if self.is_dev { tracing::Level::DEBUG } else { tracing::Level::INFO };
         let level = self.text("log_level").filter(|text| !text.is_empty()).map_or(Some(default), level_by_name);
         if level.is_none() {
-            self.mistake("log_level", "it must be TRACE, DEBUG, INFO, WARN or ERROR");
+            self.report("log_level", "it must be TRACE, DEBUG, INFO, WARN or ERROR");
         }
         LogSettings {
             level: level.unwrap_or(default),
@@ -132,7 +132,7 @@ impl Resolver<'_> {
         let known = FACILITIES.iter().position(|known| known.eq_ignore_ascii_case(name));
         let facility = known.and_then(|number| u8::try_from(number).ok());
         if facility.is_none() {
-            self.mistake("syslog_facility", format_args!("there is no facility {name:?}"));
+            self.report("syslog_facility", format_args!("there is no facility {name:?}"));
         }
         facility.filter(|_| self.flag("enable_syslog").unwrap_or(false)).map(SyslogFacility)
     }

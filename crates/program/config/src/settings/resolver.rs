@@ -1,5 +1,5 @@
 //! Resolves keys to typed, bounds-checked values. An invalid value is recorded with its location and replaced by a
-//! default, so that all mistakes are found in one pass.
+//! default, so that all errors are found in one pass.
 
 use std::cell::RefCell;
 use std::fmt::Display;
@@ -40,9 +40,9 @@ impl<'a> Resolver<'a> {
         self.findings.take()
     }
 
-    /// Whether there is no mistake yet. What is missing is only reported then: it may follow from a mistake.
+    /// Whether there is no error yet. What is missing is only reported then: it may follow from an error.
     pub(super) fn is_clean(&self) -> bool {
-        self.findings.borrow().mistakes.is_empty()
+        self.findings.borrow().errors.is_empty()
     }
 
     /// Whether a key's value, or its absence, is known for certain.
@@ -54,28 +54,28 @@ impl<'a> Resolver<'a> {
         self.merged.get(path)
     }
 
-    /// Notes a mistake about the value of a key.
-    pub(super) fn mistake(&self, path: &str, problem: impl Display) {
+    /// Notes an error about the value of a key.
+    pub(super) fn report(&self, path: &str, problem: impl Display) {
         if self.tolerates(path) {
             self.warn(path, format_args!("{problem}; the value is ignored"));
         } else {
-            self.add_mistake(self.finding(path, problem));
+            self.add_error(self.finding(path, problem));
         }
     }
 
-    /// Notes a mistake about an element of its list or a member of its map.
-    pub(super) fn mistake_in(&self, path: &str, part: &str, problem: impl Display) {
-        self.add_mistake(match self.entry(path) {
+    /// Notes an error about an element of its list or a member of its map.
+    pub(super) fn report_in(&self, path: &str, part: &str, problem: impl Display) {
+        self.add_error(match self.entry(path) {
             Some(entry) => Finding::about(entry.origin_of(part), problem),
             None => self.finding(path, problem),
         });
     }
 
-    /// Notes a mistake, once: several settings may come from one key.
-    pub(super) fn add_mistake(&self, mistake: Finding) {
-        let mistakes = &mut self.findings.borrow_mut().mistakes;
-        if !mistakes.contains(&mistake) {
-            mistakes.push(mistake);
+    /// Notes an error, once: several settings may come from one key.
+    pub(super) fn add_error(&self, error: Finding) {
+        let errors = &mut self.findings.borrow_mut().errors;
+        if !errors.contains(&error) {
+            errors.push(error);
         }
     }
 
@@ -118,7 +118,7 @@ impl<'a> Resolver<'a> {
         match entry.value.as_i64() {
             Some(number) if number >= *bounds.start() => self.nearest(path, number, bounds),
             _ => {
-                self.mistake(path, format_args!("{} is below {}", entry.value, bounds.start()));
+                self.report(path, format_args!("{} is below {}", entry.value, bounds.start()));
                 default
             }
         }
@@ -144,7 +144,7 @@ impl<'a> Resolver<'a> {
     pub(super) fn duration(&self, path: &str, default: GoDuration) -> GoDuration {
         match self.given_duration(path) {
             Some(duration) if duration < GoDuration(0) => {
-                self.mistake(path, format_args!("{} is negative", self.text(path).unwrap_or_default()));
+                self.report(path, format_args!("{} is negative", self.text(path).unwrap_or_default()));
                 default
             }
             Some(duration) => self.nearest(path, duration, GoDuration(0)..=DAY),
@@ -161,7 +161,7 @@ impl<'a> Resolver<'a> {
     /// An address; `None` if none is given.
     pub(super) fn ip(&self, path: &str) -> Option<IpAddr> {
         let text = self.text(path).filter(|text| !text.trim().is_empty())?;
-        network::parse_ip(text).map_err(|problem| self.mistake(path, problem)).ok()
+        network::parse_ip(text).map_err(|problem| self.report(path, problem)).ok()
     }
 
     /// A port; `None` if it is disabled, as anything below 1 says.
@@ -170,7 +170,7 @@ impl<'a> Resolver<'a> {
         if port < 1 {
             return None;
         }
-        let wrong = |_| self.mistake(path, format_args!("{port} is not a port: the highest is {}", u16::MAX));
+        let wrong = |_| self.report(path, format_args!("{port} is not a port: the highest is {}", u16::MAX));
         u16::try_from(port).map_err(wrong).ok()
     }
 
@@ -178,7 +178,7 @@ impl<'a> Resolver<'a> {
     pub(super) fn networks(&self, path: &str) -> Vec<Network> {
         let networks = self.texts(path).into_iter().filter_map(|text| {
             let problem = format_args!("{text:?} is not a network, such as 10.0.0.0/8");
-            text.parse().map_err(|_| self.mistake_in(path, &text, problem)).ok()
+            text.parse().map_err(|_| self.report_in(path, &text, problem)).ok()
         });
         networks.collect()
     }

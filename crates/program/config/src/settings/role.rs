@@ -39,18 +39,18 @@ impl Resolver<'_> {
         let expected = self.number("bootstrap_expect", 0, 0..=i64::from(u32::MAX)) as usize;
         if self.is_dev {
             if expected > 1 {
-                self.mistake("bootstrap_expect", "with -dev there is only one server");
+                self.report("bootstrap_expect", "with -dev there is only one server");
             }
             return 1;
         }
         if !self.is_server() && self.is_read("server") && (is_bootstrap || expected > 0) {
             const PROBLEM: &str = "only a server can start a cluster; add -server (or \"server\" = true)";
-            self.mistake(if is_bootstrap { "bootstrap" } else { "bootstrap_expect" }, PROBLEM);
+            self.report(if is_bootstrap { "bootstrap" } else { "bootstrap_expect" }, PROBLEM);
         }
         match (is_bootstrap, expected) {
             (true, 0 | 1) => return 1,
             (true, _) => {
-                self.mistake("bootstrap", "it starts a cluster of one server, but bootstrap_expect waits for more")
+                self.report("bootstrap", "it starts a cluster of one server, but bootstrap_expect waits for more")
             }
             (false, 2) => {
                 self.warn("bootstrap_expect", "a cluster of 2 servers stops when either of them fails; use 3")
@@ -75,7 +75,7 @@ impl Resolver<'_> {
         }
         let Some(path) = data_dir else {
             const MISSING: &str = "-data-dir (or \"data_dir\") is missing: the directory for the data";
-            self.add_mistake(Finding::new(MISSING));
+            self.add_error(Finding::new(MISSING));
             return Mode::Dev;
         };
         Mode::Disk(path.into())

@@ -35,7 +35,7 @@ impl<'a> Resolver<'a> {
     /// configured.
     pub(super) fn https_files(&self) -> Option<TlsFiles> {
         let group = self.tls("tls.https");
-        // Checked even without a certificate, or the mistakes would only surface once one is added.
+        // Checked even without a certificate, or the errors would only surface once one is added.
         let (version_min, cipher_suites) = (group.version(), group.cipher_suites());
         group.check_authority(&["verify_incoming"]);
         let (certificate_file, key_file, issuer_file) = match group.certificate() {
@@ -78,15 +78,15 @@ impl<'a> TlsGroup<'_, 'a> {
         self.resolver.flag(&self.path(key)).unwrap_or(false)
     }
 
-    fn mistake(self, key: &str, problem: impl std::fmt::Display) {
-        self.resolver.mistake(&self.path(key), problem);
+    fn report(self, key: &str, problem: impl std::fmt::Display) {
+        self.resolver.report(&self.path(key), problem);
     }
 
-    /// If no CA is configured, reports a mistake for each of these flags that is on.
+    /// If no CA is configured, reports an error for each of these flags that is on.
     pub(super) fn check_authority(self, flags: &[&str]) {
         if self.text("ca_file").or(self.text("ca_path")).is_none() {
             let verifying = flags.iter().filter(|flag| self.flag(flag));
-            verifying.for_each(|flag| self.mistake(flag, "it needs an authority: ca_file or ca_path"));
+            verifying.for_each(|flag| self.report(flag, "it needs an authority: ca_file or ca_path"));
         }
     }
 
@@ -94,10 +94,10 @@ impl<'a> TlsGroup<'_, 'a> {
     pub(super) fn certificate(self) -> Option<(PathBuf, PathBuf)> {
         match (self.file("cert_file"), self.file("key_file")) {
             (Some(certificate), Some(key)) => return Some((certificate, key)),
-            (Some(_), None) => self.mistake("cert_file", "it needs its key: key_file"),
-            (None, Some(_)) => self.mistake("key_file", "it needs its certificate: cert_file"),
+            (Some(_), None) => self.report("cert_file", "it needs its key: key_file"),
+            (None, Some(_)) => self.report("key_file", "it needs its certificate: cert_file"),
             (None, None) if self.flag("verify_incoming") && !self.resolver.enrols() => {
-                self.mistake("verify_incoming", "it needs a certificate: cert_file and key_file");
+                self.report("verify_incoming", "it needs a certificate: cert_file and key_file");
             }
             (None, None) => {}
         }
@@ -118,7 +118,7 @@ impl<'a> TlsGroup<'_, 'a> {
                 let problem = format_args!("{text} is not supported; the oldest version is TLSv1_2");
                 self.resolver.warn(&self.path("tls_min_version"), problem);
             }
-            _ => self.mistake("tls_min_version", format_args!("{text:?}: it must be TLS_AUTO, TLSv1_2 or TLSv1_3")),
+            _ => self.report("tls_min_version", format_args!("{text:?}: it must be TLS_AUTO, TLSv1_2 or TLSv1_3")),
         }
         TlsVersion::V1_2
     }
@@ -132,7 +132,7 @@ impl<'a> TlsGroup<'_, 'a> {
             let is_for_others =
                 self.path(KEY).starts_with(DEFAULTS) && self.resolver.tls(DEFAULTS).version() != TlsVersion::V1_3;
             if !is_for_others {
-                self.mistake(KEY, "the cipher suites of TLS 1.3 can't be chosen");
+                self.report(KEY, "the cipher suites of TLS 1.3 can't be chosen");
             }
             return Vec::new();
         }
@@ -145,12 +145,12 @@ impl<'a> TlsGroup<'_, 'a> {
                     let problem = format_args!("{name} is left out: suites with CBC are not supported");
                     self.resolver.warn(&self.path(KEY), problem);
                 }
-                None => self.mistake(KEY, format_args!("there is no cipher suite {name:?}")),
+                None => self.report(KEY, format_args!("there is no cipher suite {name:?}")),
             }
         }
         // An empty list would enable all suites, which is not what was asked for.
         if suites.is_empty() && unsafe_suites > 0 {
-            self.mistake(KEY, "none of these cipher suites is supported");
+            self.report(KEY, "none of these cipher suites is supported");
         }
         suites
     }

@@ -15,7 +15,7 @@ impl Resolver<'_> {
             if let (Kind::Duration, Some(text)) = (entry.key.kind, entry.value.as_str())
                 && let Err(problem) = GoDuration::parse(text)
             {
-                self.mistake(path, problem);
+                self.report(path, problem);
             }
         }
     }
@@ -25,7 +25,7 @@ impl Resolver<'_> {
         for entry in self.merged.values() {
             let no_effect = match entry.key.treatment {
                 Treatment::Refused(reason) if asks(&entry.value) => {
-                    self.add_mistake(Finding::of(entry, reason));
+                    self.add_error(Finding::of(entry, reason));
                     continue;
                 }
                 Treatment::MootIf(value, _) if is_json(&entry.value, value) => None,

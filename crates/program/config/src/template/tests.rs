@@ -61,7 +61,7 @@ fn templates_give_addresses() {
 }
 
 #[test]
-fn mistakes_are_sentences() {
+fn errors_are_sentences() {
     for (template, problem) in [
         ("{{ GetPrivateIP", "the template's \"{{\" has no \"}}\""),
         ("{{ GetPrivateIPP }}", "there is no function \"GetPrivateIPP\" for addresses"),

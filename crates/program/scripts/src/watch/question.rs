@@ -69,7 +69,7 @@ impl Question {
             value => Ok(value.to_owned()),
         };
         let mut parameters = Vec::new();
-        // The parameters that each type has. Any others are a mistake.
+        // The parameters that each type has. Any others are an error.
         let (kind, path, taken): (_, _, &[&str]) = match subject.kind.as_str() {
             "" => return Err("Watch type must be specified".to_owned()),
             "key" => (Kind::Key, kv_path(&required(&subject.key, "key")?), &["key"]),

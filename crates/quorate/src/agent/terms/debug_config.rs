@@ -87,7 +87,7 @@ fn cluster(settings: &Settings) -> Entries {
         ("StartJoinAddrsLAN", json!(cluster.start_join)),
     ];
     let acl = settings.acl.enforced.clone().unwrap_or_default();
-    let is_closed = acl.default_policy == quorate_node::DefaultPolicy::Deny;
+    let is_closed = acl.default_policy == quorate_protocol::DefaultPolicy::Deny;
     let resolver = json!({
         "ACLsEnabled": settings.acl.enforced.is_some(),
         "ACLDefaultPolicy": if is_closed { "deny" } else { "allow" },

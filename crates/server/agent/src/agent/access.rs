@@ -4,7 +4,8 @@
 //! an entry also needs the right to the old one.
 
 use imbl::OrdMap;
-use quorate_node::{Access, Resource, proxy_destination};
+use quorate_node::proxy_destination;
+use quorate_protocol::{Access, Resource};
 use quorate_state::fold;
 
 use super::Agent;

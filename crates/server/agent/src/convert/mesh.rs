@@ -1,5 +1,5 @@
 //! The fields of a service that are for a mesh: validated as Consul 1.13.9 does, with its messages, and completed with
-//! its defaults. One error lists all mistakes.
+//! its defaults. One error lists all errors.
 
 use std::collections::BTreeSet;
 
@@ -9,7 +9,7 @@ use quorate_api::proxy::{ConnectProxy, Expose, Upstream};
 use super::wrong;
 use crate::error::DefinitionError;
 
-/// Fills in the type of upstreams, and refuses mistakes and sidecars, since there is no mesh yet.
+/// Fills in the type of upstreams, and refuses errors and sidecars, since there is no mesh yet.
 pub(super) fn complete(body: &mut api::ServiceDefinition) -> Result<(), DefinitionError> {
     let unreadable = |error: serde_json::Error| wrong(error.to_string());
     let connect = body.connect.part().map_err(unreadable)?;

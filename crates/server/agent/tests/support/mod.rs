@@ -14,7 +14,7 @@ use tokio::net::TcpSocket;
 use tokio::sync::watch;
 
 /// Longer than anything that a test waits for.
-pub(crate) const PATIENCE: Duration = Duration::from_secs(20);
+pub(crate) const TIMEOUT: Duration = Duration::from_secs(20);
 
 /// An address without a listener. It stays bound, so that no other test gets it.
 pub(crate) async fn closed_port() -> SocketAddr {
@@ -90,7 +90,7 @@ impl Memory {
                 changed.changed().await.expect("the catalog is there");
             }
         };
-        tokio::time::timeout(PATIENCE, reached).await.unwrap_or_else(|_| panic!("never reached: {what}"));
+        tokio::time::timeout(TIMEOUT, reached).await.unwrap_or_else(|_| panic!("never reached: {what}"));
     }
 
     /// The status of a check.

@@ -91,7 +91,7 @@ pub(crate) fn oidc(config: &str) -> Result<(JwtSettings, Endpoint, OidcClient), 
     let (settings, sources) = (JwtSettings::read(&mut fields), Sources::read(&mut fields));
     let client = OidcClient::read(&mut fields);
     fields.finish()?;
-    let mistakes = [
+    let errors = [
         (sources.issuer_url.is_empty(), "'OIDCDiscoveryURL' must"),
         (client.id.is_empty(), "'OIDCClientID' must"),
         (client.secret.is_empty(), "'OIDCClientSecret' must"),
@@ -104,8 +104,8 @@ pub(crate) fn oidc(config: &str) -> Result<(JwtSettings, Endpoint, OidcClient), 
         (settings.not_before_leeway_ns != 0, "'NotBeforeLeeway' must not"),
         (settings.skew_leeway_ns != 0, "'ClockSkewLeeway' must not"),
     ];
-    if let Some((_, mistake)) = mistakes.iter().find(|(is_made, _)| *is_made) {
-        return Err(format!("{mistake} be set for type \"oidc\""));
+    if let Some((_, error)) = errors.iter().find(|(is_made, _)| *is_made) {
+        return Err(format!("{error} be set for type \"oidc\""));
     }
     let issuer = sources.issuer()?;
     settings.check()?;

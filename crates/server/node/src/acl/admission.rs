@@ -44,7 +44,7 @@ fn checked_by(body: &Body) -> CheckedBy {
             | Operation::Reap(_)
             | Operation::ActivateFormat(_)
             | Operation::Documents(_)
-            | Operation::SetAuthority(_) => CheckedBy::OnlyServers,
+            | Operation::SetCa(_) => CheckedBy::OnlyServers,
             Operation::Key(_)
             | Operation::SessionCreate(_)
             | Operation::SessionDestroy(_)

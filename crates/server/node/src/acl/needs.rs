@@ -140,7 +140,7 @@ pub(super) fn is_void(operation: &Operation, state: &State) -> bool {
         | Operation::Restore(_)
         | Operation::ActivateFormat(_)
         | Operation::SetAutopilot(..)
-        | Operation::SetAuthority(_)
+        | Operation::SetCa(_)
         | Operation::Acl(_)
         | Operation::Documents(_) => false,
     }
@@ -222,7 +222,7 @@ impl Needs<'_> {
             | Operation::Reap(_)
             | Operation::ActivateFormat(_)
             | Operation::Documents(_)
-            | Operation::SetAuthority(_) => Err(Refusal::denied_without_reason()),
+            | Operation::SetCa(_) => Err(Refusal::denied_without_reason()),
         }
     }
 

@@ -1,6 +1,6 @@
 //! The built-in CA at work: the leader signs, and replaces the root.
 //!
-//! The first request for a certificate creates the authority, and one in the last tenth of a root's life replaces the
+//! The first request for a certificate creates the CA, and one in the last tenth of a root's life replaces the
 //! root. Agents renew every few days, so that needs no duty. A root that was replaced loses its key at once, and stays
 //! trusted until all that it signed has expired.
 
@@ -10,7 +10,7 @@ use std::time::Duration;
 
 use quorate_protocol::{Applicant, CaRequest, Consistency, Grant, Refusal, Reply};
 use quorate_state::{
-    AclEntry, AclOperation, Authority, Grants, NodeIdentity, Operation, Response, Root, Secret, Token,
+    AclEntry, AclOperation, BuiltInCa, Grants, NodeIdentity, Operation, Response, Root, Secret, Token,
 };
 use tracing::info;
 
@@ -38,7 +38,7 @@ impl Ca {
                 Reply::Roots(self.trusted_roots())
             }
             CaRequest::Rotate => {
-                self.rotate(self.signer(wait).await?, self.store.published().authority().cloned()).await?;
+                self.rotate(self.signer(wait).await?, self.store.published().ca().cloned()).await?;
                 Reply::Roots(self.trusted_roots())
             }
             CaRequest::Sign(applicant) => Reply::Grant(self.sign(self.signer(wait).await?, applicant).await?.into()),
@@ -51,7 +51,7 @@ impl Ca {
     /// The roots that this server trusts for client agents now.
     pub(crate) fn trusted_roots(&self) -> Vec<Root> {
         let (state, now_ms) = (self.store.published(), self.local.host.wall.now_ms());
-        state.authority().iter().flat_map(|authority| authority.trusted(now_ms)).cloned().collect()
+        state.ca().iter().flat_map(|ca| ca.trusted(now_ms)).cloned().collect()
     }
 
     async fn signer(&self, wait: LeaderWait) -> Result<Signer<'_>, Refusal> {
@@ -64,12 +64,12 @@ impl Ca {
     async fn sign(&self, signer: Signer<'_>, applicant: &Applicant) -> Result<Grant, Refusal> {
         let issuing = signer.issuing;
         applicant.names.check(&issuing.domain, &addresses_of_servers(signer.leader.server)).map_err(Refusal::Other)?;
-        let authority = self.signing_authority(signer).await?;
+        let ca = self.signing_ca(signer).await?;
         let (serial, valid) = (self.local.host.random.uuid(), self.validity(issuing, issuing.lifetime));
         let (node, applicant) = (&applicant.names.node, applicant.clone());
         let sign = move || {
-            let root = authority.roots.first().map_or("", |root| &root.certificate);
-            x509::sign((root, &authority.key), &applicant, serial, valid)
+            let root = ca.roots.first().map_or("", |root| &root.certificate);
+            x509::sign((root, &ca.key), &applicant, serial, valid)
         };
         let certificate = self.workers.run(sign).await?.map_err(not_made)?;
         info!(node, serial = %serial.simple(), "issued a certificate");
@@ -127,24 +127,24 @@ impl Ca {
         Ok(Some(fresh.secret.clone()))
     }
 
-    /// The authority, with a root that outlives what it signs now.
-    async fn signing_authority(&self, signer: Signer<'_>) -> Result<Arc<Authority>, Refusal> {
+    /// The CA, with a root that outlives what it signs now.
+    async fn signing_ca(&self, signer: Signer<'_>) -> Result<Arc<BuiltInCa>, Refusal> {
         let issuing = signer.issuing;
         let needed_until_ms = self.validity(issuing, issuing.root_lifetime / LAST_PART).end;
-        let lasts = |it: &Authority| it.roots.first().is_some_and(|root| root.trusted_until_ms > needed_until_ms);
-        let current = self.store.published().authority().cloned();
+        let lasts = |it: &BuiltInCa| it.roots.first().is_some_and(|root| root.trusted_until_ms > needed_until_ms);
+        let current = self.store.published().ca().cloned();
         match current {
-            Some(authority) if lasts(&authority) => Ok(authority),
+            Some(ca) if lasts(&ca) => Ok(ca),
             old => self.rotate(signer, old).await,
         }
     }
 
-    /// Replaces the root of `old`, unless a different request is faster. Returns the authority that follows.
+    /// Replaces the root of `old`, unless a different request is faster. Returns the CA that follows.
     async fn rotate(
         &self,
         Signer { leader, issuing }: Signer<'_>,
-        old: Option<Arc<Authority>>,
-    ) -> Result<Arc<Authority>, Refusal> {
+        old: Option<Arc<BuiltInCa>>,
+    ) -> Result<Arc<BuiltInCa>, Refusal> {
         let old = old.unwrap_or_default();
         let (serial, valid) = (self.local.host.random.uuid(), self.validity(issuing, issuing.root_lifetime));
         let (trusted_until_ms, server_name) =
@@ -155,7 +155,7 @@ impl Ca {
         let retire = |root: &Root| Root { trusted_until_ms: root.trusted_until_ms.min(last_expiry_ms), ..root.clone() };
         let retired = old.trusted(self.local.host.wall.now_ms()).map(retire);
         let roots = std::iter::once(Root { certificate, trusted_until_ms }).chain(retired).collect();
-        let operation = Operation::SetAuthority(Authority { roots, key, revision: old.revision + 1 }.into());
+        let operation = Operation::SetCa(BuiltInCa { roots, key, revision: old.revision + 1 }.into());
         match leader.commit(&operation).await? {
             Response::Refused(refusal) => return Err(Refusal::Other(refusal.to_string())),
             Response::Flag(true) => {
@@ -163,7 +163,7 @@ impl Ca {
             }
             _ => {}
         }
-        Ok(self.store.published().authority().cloned().unwrap_or_default())
+        Ok(self.store.published().ca().cloned().unwrap_or_default())
     }
 
     /// From now on, even by a clock that is somewhat slow, for this long.

@@ -31,7 +31,7 @@ pub(crate) fn create_key() -> Result<(Secret, Box<[u8]>), rcgen::Error> {
     Ok((Secret { exposed: key.serialize_pem() }, key.public_key_raw().into()))
 }
 
-/// A new root in PEM, and its key. It can sign neither for `server_name` nor for other authorities.
+/// A new root in PEM, and its key. It can sign neither for `server_name` nor for other CAs.
 pub(crate) fn create_root(serial: Uuid, valid: Validity, server_name: &str) -> Result<(String, Secret), rcgen::Error> {
     let mut params = params(&[(DnType::CommonName, &format!("Quorate client CA {serial}"))], serial, valid);
     params.is_ca = IsCa::Ca(BasicConstraints::Constrained(0));

@@ -1,4 +1,4 @@
-//! Carries out what [`formation`](super::formation) decides: asks the founders, and writes the first membership.
+//! Carries out what [`formation`](super::formation) decides: asks the initial servers, and writes the first membership.
 
 use std::sync::atomic::{AtomicBool, Ordering};
 use std::sync::{Arc, Mutex, PoisonError};
@@ -12,17 +12,17 @@ use tracing::{error, info, warn};
 use uuid::Uuid;
 
 use super::connections::{BOOTSTRAP, Connections};
-use super::formation::{Agreement, Founders, Prospect, is_founder, prospect, salted};
+use super::formation::{Agreement, InitialServers, Prospect, has_bootstrapped, prospect, salted};
 use super::identity::ClusterId;
 use crate::config::Config;
 use crate::members::{self, Server};
 use crate::server::Server as LocalServer;
 
-/// How long a founder may take to answer.
+/// How long an initial server may take to answer.
 const ANSWER_TIMEOUT: Duration = Duration::from_secs(1);
-/// The pause before retrying when not all founders agreed.
+/// The pause before retrying when not all initial servers agreed.
 const RETRY: Duration = Duration::from_millis(100);
-/// How long the others wait for the first founder's log before they write the same membership. The first founder may
+/// How long the others wait for the first server's log before they write the same membership. The first server may
 /// have stopped right after starting.
 const FIRST_LOG_TIMEOUT: Duration = Duration::from_secs(2);
 /// How often they check for that log.
@@ -44,19 +44,19 @@ impl Bootstrap {
         Self { own: config.id, is_id_fixed, cluster, agreement: Mutex::default(), has_formed: AtomicBool::new(false) }
     }
 
-    /// Whether this server agrees that these founders form a cluster.
-    pub(super) fn agree(&self, node: &LocalServer, founders: &[Uuid]) -> bool {
+    /// Whether this server agrees that these initial servers form a cluster.
+    pub(super) fn agree(&self, node: &LocalServer, initial: &[Uuid]) -> bool {
         let mut agreement = self.agreement.lock().unwrap_or_else(PoisonError::into_inner);
-        // The first founder may have lost power after the others had joined it, but before it had anything on its disk.
+        // The first server may have lost power after the others had joined it, but before it had anything on its disk.
         let is_free = self.cluster.get().is_none_or(|cluster| {
-            founders.first().is_some_and(|first| is_founder(*first, cluster)) && node.has_no_log()
+            initial.first().is_some_and(|first| has_bootstrapped(*first, cluster)) && node.has_no_log()
         });
-        is_free && agreement.agree(founders, Instant::now())
+        is_free && agreement.agree(initial, Instant::now())
     }
 
     /// Whether this server has a part in forming a cluster: it belongs to none, or has founded one but has no log yet.
     fn is_pending(&self, node: &LocalServer) -> bool {
-        self.cluster.get().is_none_or(|cluster| is_founder(self.own, cluster) && node.has_no_log())
+        self.cluster.get().is_none_or(|cluster| has_bootstrapped(self.own, cluster) && node.has_no_log())
     }
 
     /// Forms a cluster with the others as soon as there are enough. Ends when this server belongs to one.
@@ -73,8 +73,8 @@ impl Bootstrap {
                 report(prospect.as_ref());
                 reported = Some(prospect.clone());
             }
-            if let Some(Prospect::Form(founders)) = prospect
-                && !self.form(&node, &connections, &founders).await
+            if let Some(Prospect::Form(initial)) = prospect
+                && !self.form(&node, &connections, &initial).await
             {
                 tokio::time::sleep(RETRY).await;
                 continue;
@@ -86,12 +86,12 @@ impl Bootstrap {
         }
     }
 
-    /// Forms a cluster with these founders, if all agree. Returns false if the caller should retry after a pause rather
-    /// than wait for a change.
-    async fn form(&self, node: &LocalServer, connections: &Connections, founders: &Founders) -> bool {
-        let ids = founders.ids();
-        let Some(first) = founders.first().filter(|_| self.agree(node, &ids)) else { return false };
-        let others = founders.to_ask().filter(|server| server.id != self.own);
+    /// Forms a cluster with these initial servers, if all agree. Returns false if the caller should retry after a pause
+    /// rather than wait for a change.
+    async fn form(&self, node: &LocalServer, connections: &Connections, initial: &InitialServers) -> bool {
+        let ids = initial.ids();
+        let Some(first) = initial.first().filter(|_| self.agree(node, &ids)) else { return false };
+        let others = initial.to_ask().filter(|server| server.id != self.own);
         let answers = futures_util::future::join_all(others.map(|server| ask(connections, server, &ids))).await;
         if !answers.into_iter().all(|agrees| agrees) {
             return false;
@@ -105,7 +105,7 @@ impl Bootstrap {
             return true;
         }
         let id = match self.cluster.get() {
-            Some(begun) if is_founder(first, begun) => begun,
+            Some(begun) if has_bootstrapped(first, begun) => begun,
             // No other server was consulted, so a cluster that this server founded earlier may still be running without
             // it.
             _ if self.is_id_fixed && ids.len() == 1 => salted(first, connections.host.random.uuid()),
@@ -115,7 +115,7 @@ impl Bootstrap {
             error!("forming the cluster failed: {problem}");
             return false;
         }
-        let members = founders.servers().iter().map(|server| (server.id, server.raft_member())).collect();
+        let members = initial.servers().iter().map(|server| (server.id, server.raft_member())).collect();
         match node.consensus.bootstrap(members).await {
             Ok(()) | Err(BootstrapError::AlreadyMember) => {
                 // The log may take a moment to reflect this, and the server retries until it does.
@@ -129,9 +129,9 @@ impl Bootstrap {
     }
 }
 
-/// Whether a server agrees to these founders.
-async fn ask(connections: &Connections, server: &Server, founders: &[Uuid]) -> bool {
-    let request: Bytes = founders.iter().flat_map(|id| id.into_bytes()).collect();
+/// Whether a server agrees to these initial servers.
+async fn ask(connections: &Connections, server: &Server, initial: &[Uuid]) -> bool {
+    let request: Bytes = initial.iter().flat_map(|id| id.into_bytes()).collect();
     let target = connections.target(server.id, &server.address.to_string());
     match connections.call(target, BOOTSTRAP, request, ANSWER_TIMEOUT).await {
         Ok(answer) => *answer == [1],
@@ -146,7 +146,7 @@ async fn ask(connections: &Connections, server: &Server, founders: &[Uuid]) -> b
 fn report(prospect: Option<&Prospect>) {
     match prospect {
         None => info!("waiting to be added to a cluster"),
-        Some(Prospect::Form(founders)) => info!(servers = founders.servers().len(), "found all expected servers"),
+        Some(Prospect::Form(initial)) => info!(servers = initial.servers().len(), "found all expected servers"),
         Some(Prospect::TooFew { present, expected }) => {
             info!(present, expected, "waiting for more servers before they form a new cluster (bootstrap_expect)");
         }

@@ -1,9 +1,10 @@
 //! How new servers jointly bootstrap a cluster, exactly once.
 //!
 //! Each server knows how many there will be (`bootstrap_expect`). When it sees that many new ones in the pool, it
-//! proposes that set of founders to each of them. A server that has agreed to one set rejects all others for a while,
-//! so two different groups that have a server in common never both succeed. When all founders have agreed, the first of
-//! them writes the first membership. The others would write the same, and do so if the first one is slow.
+//! proposes that set of initial servers to each of them. A server that has agreed to one set rejects all others for a
+//! while, so two different groups that have a server in common never both succeed. When all initial servers have
+//! agreed, the first of them writes the first membership. The others would write the same, and do so if the first one
+//! is slow.
 //!
 //! As in Consul, one server that knows the number is enough: those that expect nothing count, too. And a server that
 //! bootstraps alone (`bootstrap`, or `bootstrap_expect = 1`) takes precedence over those that expect more. It asks them
@@ -18,26 +19,26 @@ use uuid::Uuid;
 
 use crate::members::{Presence, Server};
 
-/// How long a server that has agreed to one set of founders rejects other sets. Well above the time that a founder
-/// takes to ask all others.
+/// How long a server that has agreed to one set of initial servers rejects other sets. Well above the time that an
+/// initial server takes to ask all others.
 pub(crate) const AGREEMENT_LASTS: Duration = Duration::from_secs(5);
 
-/// The bits in which the id of a cluster may differ from that of its founder.
+/// The bits in which the id of a cluster may differ from that of its first server.
 const SALT: u128 = (u32::MAX as u128) << 64;
 
-/// A cluster id that differs from those of earlier clusters with the same founder.
-pub(crate) fn salted(founder: Uuid, random: Uuid) -> Uuid {
-    Uuid::from_u128(founder.as_u128() ^ (random.as_u128() & SALT))
+/// A cluster id that differs from those of earlier clusters with the same first server.
+pub(crate) fn salted(first_server: Uuid, random: Uuid) -> Uuid {
+    Uuid::from_u128(first_server.as_u128() ^ (random.as_u128() & SALT))
 }
 
 /// Whether a cluster's id is derived from this server's.
-pub(crate) fn is_founder(server: Uuid, cluster: Uuid) -> bool {
+pub(crate) fn has_bootstrapped(server: Uuid, cluster: Uuid) -> bool {
     (server.as_u128() ^ cluster.as_u128()) & !SALT == 0
 }
 
-/// The founders of a new cluster.
+/// The initial servers of a new cluster.
 #[derive(Clone, Debug, PartialEq, Eq)]
-pub(crate) struct Founders {
+pub(crate) struct InitialServers {
     /// Those that expect a number come first, and then the order is that of their ids.
     servers: Vec<Server>,
     /// Other new servers that must agree, because they could form a cluster without these.
@@ -48,7 +49,7 @@ pub(crate) struct Founders {
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub(crate) enum Prospect {
     /// Ask these servers to form a cluster together.
-    Form(Founders),
+    Form(InitialServers),
     /// Wait for more new servers.
     TooFew {
         /// How many there are, including this one.
@@ -72,7 +73,8 @@ pub(crate) fn prospect(own: Uuid, servers: &[Server]) -> Option<Prospect> {
     let alive = || servers.iter().filter(|server| server.presence == Presence::Alive);
     // Ignore the cluster that this server was about to found: either its members have no log yet, or its leader will
     // add this server.
-    if let Some(member) = servers.iter().find(|server| server.cluster.is_some_and(|cluster| !is_founder(own, cluster)))
+    if let Some(member) =
+        servers.iter().find(|server| server.cluster.is_some_and(|cluster| !has_bootstrapped(own, cluster)))
     {
         return Some(Prospect::Join(member.name.clone()));
     }
@@ -85,26 +87,26 @@ pub(crate) fn prospect(own: Uuid, servers: &[Server]) -> Option<Prospect> {
     if let Some(alone) = servers.iter().find(is_alone).filter(|_| expected > 1) {
         return Some(Prospect::Join(alone.name.clone()));
     }
-    let (mut founders, rivals): (Vec<Server>, Vec<Server>) =
+    let (mut initial, rivals): (Vec<Server>, Vec<Server>) =
         alive().cloned().partition(|server| [0, expected].contains(&server.expected));
     if let Some(other) = rivals.first().filter(|_| expected > 1) {
         return Some(Prospect::Disagreement { name: other.name.clone(), expected: other.expected });
     }
-    if founders.len() < expected {
-        return Some(Prospect::TooFew { present: founders.len(), expected });
+    if initial.len() < expected {
+        return Some(Prospect::TooFew { present: initial.len(), expected });
     }
     // The rest are added later, like any other new server.
-    founders.sort_by_key(|server| (server.expected == 0, server.id));
-    founders.truncate(expected);
-    // A cluster with members that are not founders was formed long ago, and this server has lost its log.
-    let is_stranger = |server: &&Server| server.cluster.is_some() && !founders.iter().any(|it| it.id == server.id);
+    initial.sort_by_key(|server| (server.expected == 0, server.id));
+    initial.truncate(expected);
+    // A cluster with members that are not initial servers was formed long ago, and this server has lost its log.
+    let is_stranger = |server: &&Server| server.cluster.is_some() && !initial.iter().any(|it| it.id == server.id);
     if let Some(member) = servers.iter().find(is_stranger) {
         return Some(Prospect::Join(member.name.clone()));
     }
-    founders.iter().any(|server| server.id == own).then_some(Prospect::Form(Founders { servers: founders, rivals }))
+    initial.iter().any(|server| server.id == own).then_some(Prospect::Form(InitialServers { servers: initial, rivals }))
 }
 
-impl Founders {
+impl InitialServers {
     pub(crate) fn servers(&self) -> &[Server] {
         &self.servers
     }
@@ -130,11 +132,11 @@ impl Founders {
 pub(crate) struct Agreement(Option<(Vec<Uuid>, Instant)>);
 
 impl Agreement {
-    /// Agrees to these founders, unless it has agreed to others a moment ago.
-    pub(crate) fn agree(&mut self, founders: &[Uuid], now: Instant) -> bool {
-        let is_bound = self.0.as_ref().is_some_and(|(ids, until)| ids != founders && now < *until);
+    /// Agrees to these initial servers, unless it has agreed to others a moment ago.
+    pub(crate) fn agree(&mut self, initial: &[Uuid], now: Instant) -> bool {
+        let is_bound = self.0.as_ref().is_some_and(|(ids, until)| ids != initial && now < *until);
         if !is_bound {
-            self.0 = Some((founders.to_vec(), now + AGREEMENT_LASTS));
+            self.0 = Some((initial.to_vec(), now + AGREEMENT_LASTS));
         }
         !is_bound
     }
@@ -165,9 +167,9 @@ pub(super) mod tests {
         let two = [server(3, 3), server(1, 3)];
         assert_eq!(ask(3, &two), Some(Prospect::TooFew { present: 2, expected: 3 }));
         let servers = [server(3, 3), server(1, 3), server(4, 3), server(2, 3)];
-        let Some(Prospect::Form(founders)) = ask(3, &servers) else { panic!("three of them can") };
-        assert_eq!(founders.ids(), [1, 2, 3].map(Uuid::from_u128));
-        assert_eq!(founders.first(), Some(Uuid::from_u128(1)));
+        let Some(Prospect::Form(initial)) = ask(3, &servers) else { panic!("three of them can") };
+        assert_eq!(initial.ids(), [1, 2, 3].map(Uuid::from_u128));
+        assert_eq!(initial.first(), Some(Uuid::from_u128(1)));
         assert_eq!(ask(4, &servers), None, "the fourth is added later");
         let silent = Server { presence: Presence::Failed, ..server(2, 3) };
         assert!(matches!(ask(3, &[server(3, 3), server(1, 3), silent]), Some(Prospect::TooFew { .. })));
@@ -184,24 +186,24 @@ pub(super) mod tests {
     }
 
     #[test]
-    fn servers_that_expect_nothing_count_as_founders() {
+    fn servers_that_expect_nothing_count_as_initial_servers() {
         let servers = [server(1, 0), server(2, 0), server(3, 0), server(4, 3)];
-        let Some(Prospect::Form(founders)) = ask(4, &servers) else { panic!("one knows the number") };
-        assert_eq!(founders.ids(), [4, 1, 2].map(Uuid::from_u128));
+        let Some(Prospect::Form(initial)) = ask(4, &servers) else { panic!("one knows the number") };
+        assert_eq!(initial.ids(), [4, 1, 2].map(Uuid::from_u128));
         assert_eq!(ask(4, &servers[2..]), Some(Prospect::TooFew { present: 2, expected: 3 }));
     }
 
     #[test]
     fn a_server_that_bootstraps_alone_takes_precedence() {
         let mut servers = [server(1, 3), server(2, 3), server(3, 3), server(4, 1), server(5, 0)];
-        let Some(Prospect::Form(founders)) = ask(4, &servers) else { panic!("it needs nobody") };
-        assert_eq!((founders.ids(), founders.to_ask().count()), (vec![Uuid::from_u128(4)], 4));
+        let Some(Prospect::Form(initial)) = ask(4, &servers) else { panic!("it needs nobody") };
+        assert_eq!((initial.ids(), initial.to_ask().count()), (vec![Uuid::from_u128(4)], 4));
         servers[3].presence = Presence::Failed;
         assert_eq!(ask(1, &servers), Some(Prospect::Join("s4".into())));
     }
 
     #[test]
-    fn a_founder_that_was_interrupted_goes_on() {
+    fn an_initial_server_that_was_interrupted_goes_on() {
         let begun = |id| Server { cluster: Some(Uuid::from_u128(1)), ..server(id, 3) };
         let servers = [begun(1), begun(2), server(3, 3)];
         assert!(matches!(ask(1, &servers), Some(Prospect::Form(_))));

@@ -1,7 +1,7 @@
 //! The cluster that this server belongs to: none at first, then one for good.
 //!
-//! A cluster's id is derived from its founder's. It keeps clusters apart: two servers of different clusters refuse each
-//! other's calls and gossip, so no mistake in a list of addresses can merge two clusters.
+//! A cluster's id is derived from its first server's. It keeps clusters apart: two servers of different clusters refuse
+//! each other's calls and gossip, so no error in a list of addresses can merge two clusters.
 
 use std::sync::Arc;
 

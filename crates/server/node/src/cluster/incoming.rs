@@ -81,15 +81,15 @@ impl Incoming {
         Ok(wire::encode_reply(&self.server.handle_rpc(from.id, rpc).await))
     }
 
-    /// Answers a new server that proposes founders: one byte, 1 for yes.
+    /// Answers a new server that proposes initial servers: one byte, 1 for yes.
     fn agree(&self, request: &Request) -> Result<Bytes, Refusal> {
         check_server(&request.from)?;
         let (ids, rest) = request.body.as_chunks::<16>();
         if !rest.is_empty() {
-            return Err(Refusal::Refused("a list of founders that can't be read".to_owned()));
+            return Err(Refusal::Refused("a list of initial servers that can't be read".to_owned()));
         }
-        let founders: Vec<Uuid> = ids.iter().map(|id| Uuid::from_bytes(*id)).collect();
-        Ok(vec![self.bootstrap.agree(&self.server, &founders).into()].into())
+        let initial: Vec<Uuid> = ids.iter().map(|id| Uuid::from_bytes(*id)).collect();
+        Ok(vec![self.bootstrap.agree(&self.server, &initial).into()].into())
     }
 }
 

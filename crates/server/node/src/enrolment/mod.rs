@@ -2,7 +2,7 @@
 //!
 //! The first certificate is asked for before the node starts, on a connection that can do nothing else. Later ones are
 //! asked for like anything else. If that fails, the agent enrols again as it did the first time. So it recovers by
-//! itself from a certificate that has expired, and from servers that were rebuilt with a new authority.
+//! itself from a certificate that has expired, and from servers that were rebuilt with a new CA.
 //!
 //! **Invariant:** each certificate has a new key, which never leaves this machine.
 

@@ -128,10 +128,9 @@ impl Metrics {
             Operation::QueryUpdate(_) => &kinds.query_update,
             Operation::QueryDelete(_) => &kinds.query_delete,
             Operation::Acl(_) => &kinds.acl,
-            Operation::Restore(_)
-            | Operation::ActivateFormat(_)
-            | Operation::SetAuthority(_)
-            | Operation::Documents(_) => return None,
+            Operation::Restore(_) | Operation::ActivateFormat(_) | Operation::SetCa(_) | Operation::Documents(_) => {
+                return None;
+            }
         })
     }
 }

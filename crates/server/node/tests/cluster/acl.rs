@@ -5,6 +5,7 @@ use std::time::Duration;
 
 use quorate_base::memory_network::Weather;
 use quorate_node::*;
+use quorate_protocol::*;
 use quorate_state::{
     AclEntry, AclId, AclOperation, Check, FORMAT_NEWEST, Grants, KeyOperation, KeyVerb, Link, Node, Operation, Policy,
     Registration, Response, Service, Token, TxnOperation,
@@ -463,7 +464,7 @@ async fn a_client_agent_cannot_propose_internal_commands_while_acls_are_off() {
         Operation::Reap(u64::MAX),
         Operation::Txn(Vec::new()),
         Operation::Acl(AclOperation::Expire),
-        Operation::SetAuthority(Box::default()),
+        Operation::SetCa(Box::default()),
         Operation::Documents(Box::default()),
     ] {
         // The agent skips its own check, and claims to be a server.

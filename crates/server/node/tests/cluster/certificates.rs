@@ -8,6 +8,7 @@ use quorate_base::metrics::Registry;
 use quorate_base::{Host, MemoryDisk, MemoryNetwork, WallClock};
 use quorate_node::*;
 use quorate_peer::{Endpoint, Identity, OwnCertificate, Target, Tls, TlsSettings};
+use quorate_protocol::*;
 use quorate_state::{FORMAT_NEWEST, Root};
 use rcgen::{BasicConstraints, CertificateParams, CertifiedIssuer, IsCa, KeyPair};
 use tokio::time::{Instant, sleep, timeout};

@@ -5,8 +5,9 @@ use std::sync::atomic::{AtomicUsize, Ordering};
 use std::time::Duration;
 
 use bytes::Bytes;
-use quorate_node::message::{decode_reply, encode_request};
-use quorate_node::{Asker, Body, BoxFuture, Caller, Consistency, Controller, Proposal, Refusal, Reply, Request};
+use quorate_node::{Asker, Controller};
+use quorate_protocol::message::{decode_reply, encode_request};
+use quorate_protocol::{Body, BoxFuture, Caller, Consistency, Proposal, Refusal, Reply, Request};
 use quorate_state::{DocumentChange, FORMAT_NEWEST, Operation, Response};
 
 use crate::cluster::world::*;
@@ -106,7 +107,7 @@ async fn only_servers_send_messages_or_change_documents_even_without_acls() {
 async fn documents_are_written_in_the_leaders_term_only_and_read_on_every_server() {
     let world = start().await;
     let leader = world.leader();
-    let Ok(Reply::Status(status)) = world.serve(leader, Body::Status(quorate_node::StatusFreshness::Local)).await
+    let Ok(Reply::Status(status)) = world.serve(leader, Body::Status(quorate_protocol::StatusFreshness::Local)).await
     else {
         panic!("no status")
     };

@@ -2,7 +2,7 @@
 
 use std::time::Duration;
 
-use quorate_node::{
+use quorate_protocol::{
     Body, Consistency, NodeId, PoolReply, PoolRequest, Presence, Query, Reply, Status, StatusFreshness,
 };
 use tokio::time::sleep;
@@ -171,7 +171,7 @@ async fn false_claims_in_gossip_move_no_server() {
     world.kill(leader);
     until("the others go on", async || world.write(4, "a", "1").await.is_ok()).await;
     let nodes = world.ask(4, now(Query::NodeEntries("n101".into()), Consistency::Default)).await.unwrap();
-    assert!(matches!(&nodes.answer.answer, quorate_node::Answer::NodeEntries(entries) if entries.node.is_none()));
+    assert!(matches!(&nodes.answer.answer, quorate_protocol::Answer::NodeEntries(entries) if entries.node.is_none()));
 }
 
 #[tokio::test(start_paused = true)]

@@ -3,7 +3,7 @@
 use std::time::Duration;
 
 use quorate_gossip::pool::CLUSTER_TAG;
-use quorate_node::{
+use quorate_protocol::{
     Answer, Body, Consistency, Govern, NodeId, PoolReply, PoolRequest, Presence, Query, Reply, StatusFreshness,
 };
 use quorate_state::{Operation, Session, SessionBehavior, SessionId, Stamp};
@@ -139,7 +139,7 @@ async fn a_wiped_server_helps_nobody_to_overwrite_what_it_has_acknowledged() {
 }
 
 #[tokio::test(start_paused = true)]
-async fn a_wiped_founder_that_begins_anew_does_not_mix_with_its_old_cluster() {
+async fn a_wiped_initial_server_that_begins_anew_does_not_mix_with_its_old_cluster() {
     let mut world = World::start().await;
     world.cut(1, &[2, 3, 4, 5]);
     world.wipe(1, 1).await;

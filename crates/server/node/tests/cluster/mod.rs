@@ -14,7 +14,7 @@ mod world;
 use std::time::Duration;
 
 use self::world::*;
-use quorate_node::{Answer, Body, Caller, Consistency, NodeId, Query, Reply};
+use quorate_protocol::{Answer, Body, Caller, Consistency, NodeId, Query, Reply};
 
 #[tokio::test(start_paused = true)]
 async fn a_client_agent_reads_what_another_one_wrote() {
@@ -92,7 +92,7 @@ async fn stale_reads_of_a_client_agent_do_not_go_back_at_a_server_that_lags() {
 }
 
 #[tokio::test(start_paused = true)]
-async fn founders_that_were_interrupted_form_their_cluster_after_all() {
+async fn initial_servers_that_were_interrupted_form_their_cluster_after_all() {
     let world = World::start_in(Some(NodeId::from_u128(1))).await;
     assert!(SERVERS.contains(&world.leader()));
 }

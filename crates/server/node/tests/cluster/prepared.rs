@@ -2,7 +2,7 @@
 
 use std::time::Duration;
 
-use quorate_node::{Answer, Body, Consistency, Execute, Query, Reply};
+use quorate_protocol::{Answer, Body, Consistency, Execute, Query, Reply};
 use quorate_state::{Node, Operation, PreparedQuery, Registration, Selector, Service};
 
 use crate::cluster::world::*;

@@ -2,7 +2,7 @@
 
 use std::time::Duration;
 
-use quorate_node::{Caller, Consistency, Query};
+use quorate_protocol::{Caller, Consistency, Query};
 use tokio::time::sleep;
 
 use crate::cluster::world::*;

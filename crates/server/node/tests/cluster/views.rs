@@ -2,7 +2,8 @@
 
 use std::time::Duration;
 
-use quorate_node::{Answer, Ask, Caller, Consistency, FilterText, HealthQuery, NodeMeta, Query, Subject, Tags, View};
+use quorate_node::{Subject, View};
+use quorate_protocol::{Answer, Ask, Caller, Consistency, FilterText, HealthQuery, NodeMeta, Query, Tags};
 use quorate_state::{Deregistration, Node, Operation, Registration, Service};
 
 use crate::cluster::world::*;

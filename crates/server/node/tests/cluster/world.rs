@@ -18,6 +18,7 @@ use quorate_base::{Host, MemoryDisk, MemoryNetwork};
 use quorate_gossip::Gossip;
 use quorate_node::*;
 use quorate_peer::{Limits, Tls, TlsSettings};
+use quorate_protocol::*;
 use quorate_state::{KeyOperation, KeyValue, KeyVerb, Node, Operation, Registration, Response};
 use tokio::time::{Instant, sleep, timeout};
 
@@ -96,7 +97,7 @@ impl World {
         *machine = Machine::start(&self.network, number, machine.disk.clone(), change).await;
     }
 
-    /// Replaces a server with an empty one with the same id, which expects `expected` founders.
+    /// Replaces a server with an empty one with the same id, which expects `expected` initial servers.
     pub(crate) async fn wipe(&mut self, number: u8, expected: usize) {
         self.kill(number);
         let machine = Machine::start(&self.network, number, MemoryDisk::simulated(0), |config, others| {

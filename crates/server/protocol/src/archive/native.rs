@@ -146,7 +146,7 @@ fn kind_of(record: &Record) -> Kind {
         | Record::Mark(..)
         | Record::Staging(..)
         | Record::Staged(_)
-        | Record::Authority(_) => Kind::INDEX,
+        | Record::Ca(_) => Kind::INDEX,
     }
 }
 

@@ -1,7 +1,7 @@
 //! The names that a client agent may have in its certificate.
 //!
-//! No node trusts the built-in authority for servers, so a name can't make a client agent a server. These rules are for
-//! other programs, which may be told to trust it together with the operator's authority.
+//! No node trusts the built-in CA for servers, so a name can't make a client agent a server. These rules are for
+//! other programs, which may be told to trust it together with the operator's CA.
 
 use std::collections::BTreeSet;
 use std::net::{IpAddr, Ipv4Addr, Ipv6Addr};

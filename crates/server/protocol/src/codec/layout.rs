@@ -26,7 +26,7 @@ wire_enum!(Operation {
     14 = QueryDelete(id) since 4,
     15 = Acl(operation) since 5,
     16 = Documents(change) since 6,
-    40 = SetAuthority(authority) since 5,
+    40 = SetCa(ca) since 5,
 });
 wire_enum!(AclOperation { 1 = Create(entry), 2 = Update(entry), 3 = Delete(id), 4 = Bootstrap(token, reset), 5 = Expire });
 wire_struct!(DocumentChange { since, documents, steps });
@@ -163,7 +163,7 @@ wire_struct!(Policy { id, name, description, rules, datacenters, stamp });
 wire_struct!(Role { id, name, description, grants, stamp });
 wire_struct!(AuthMethod { name, kind, display_name, description, token_ttl_ns, token_locality, config, stamp });
 wire_struct!(BindingRule { id, description, auth_method, selector, bind_type, bind_name, bind_variables, stamp });
-wire_struct!(Authority { roots, key, revision });
+wire_struct!(BuiltInCa { roots, key, revision });
 wire_struct!(Root { certificate, trusted_until_ms });
 wire_enum!(Topic {
     1 = Key(key),
@@ -242,9 +242,9 @@ impl Wire for Record {
                 out.need(3);
                 tagged(13, autopilot, out);
             }
-            Self::Authority(authority) => {
+            Self::Ca(ca) => {
                 out.need(5);
-                tagged(40, authority, out);
+                tagged(40, ca, out);
             }
             Self::Query(query) => {
                 out.need(4);
@@ -292,7 +292,7 @@ impl Wire for Record {
             16 if from.knows(5) => Self::AclBootstrap(Wire::take(from)?),
             17 if from.knows(6) => Self::Document(Wire::take(from)?, Wire::take(from)?),
             18 if from.knows(6) => Self::DocumentsChanged(Wire::take(from)?),
-            40 if from.knows(5) => Self::Authority(Wire::take(from)?),
+            40 if from.knows(5) => Self::Ca(Wire::take(from)?),
             tag => return Err(Malformed::Tag(tag)),
         })
     }

@@ -1,8 +1,8 @@
 //! How commands change the state, with one file per family.
 
 mod acl;
-mod authority;
 mod autopilot;
+mod ca;
 mod checks;
 mod coordinates;
 mod documents;
@@ -70,7 +70,7 @@ impl State {
             Operation::QueryCreate(query) => done(self.create_query(*query, effects)),
             Operation::QueryUpdate(query) => done(self.update_query(*query, effects)),
             Operation::QueryDelete(id) => done(self.delete_query(id, effects)),
-            Operation::SetAuthority(authority) => self.set_authority(*authority),
+            Operation::SetCa(ca) => self.set_ca(*ca),
             Operation::Acl(operation) => self.apply_acl(operation, effects),
             Operation::Documents(change) => self.change_documents(*change, effects),
         }

@@ -103,8 +103,8 @@ impl State {
             let left_ms = until_ms.saturating_sub(saved.clock_ms).min(left_ms_max);
             restored.keys.delay(key, clock_ms.saturating_add(left_ms));
         }
-        // The authority belongs to the cluster too: the certificates of running agents must stay valid.
-        restored.authority = self.authority.take();
+        // The CA belongs to the cluster too: the certificates of running agents must stay valid.
+        restored.ca = self.ca.take();
         *self = restored;
         effects.everything();
         Ok(())

@@ -80,7 +80,7 @@ impl State {
             Operation::Restore(_)
             | Operation::ActivateFormat(_)
             | Operation::SetAutopilot(..)
-            | Operation::SetAuthority(_) => takes(1, left),
+            | Operation::SetCa(_) => takes(1, left),
         }
     }
 

@@ -1,7 +1,7 @@
 //! The types of what the state holds, with one file per family.
 
 mod acl;
-mod authority;
+mod ca;
 mod catalog;
 mod cluster;
 mod key;
@@ -10,7 +10,7 @@ mod secret;
 mod session;
 
 pub use acl::*;
-pub use authority::*;
+pub use ca::*;
 pub use catalog::*;
 pub use cluster::*;
 pub use key::*;

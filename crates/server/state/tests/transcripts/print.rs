@@ -138,7 +138,7 @@ pub(crate) fn record(record: &Record) -> String {
         Record::Query(entry) => query(entry),
         Record::Acl(entry) => format!("{entry:?}\n"),
         Record::AclBootstrap(index) => format!("bootstrapped @{index}\n"),
-        Record::Authority(authority) => format!("authority revision {}\n", authority.revision),
+        Record::Ca(ca) => format!("authority revision {}\n", ca.revision),
         Record::Document(name, content) => format!("document {} = {}\n", show(name.as_bytes()), show(content)),
         Record::DocumentsChanged(index) => format!("documents changed @{index}\n"),
         Record::Staged(inner) => format!("staged {}", self::record(inner)),

@@ -1,7 +1,7 @@
 //! Logging in, with a bearer token or through OIDC, and logging out.
 
 use quorate_api::acl as api;
-use quorate_node::{Body, Login, LoginStep, Reply};
+use quorate_protocol::{Body, Login, LoginStep, Reply};
 use quorate_state::AclEntry;
 use serde::de::DeserializeOwned;
 

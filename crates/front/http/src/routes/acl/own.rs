@@ -5,7 +5,8 @@ use std::collections::BTreeMap;
 use hyper::StatusCode;
 use quorate_acl::Template;
 use quorate_api::acl as api;
-use quorate_node::{Access, AgentToken, Consistency, Permissions, Resource, checked_template};
+use quorate_node::{AgentToken, checked_template};
+use quorate_protocol::{Access, Consistency, Permissions, Resource};
 use quorate_state::Policy;
 
 use crate::acl;

@@ -1,6 +1,6 @@
 //! Reads tokens, policies, roles, auth methods and binding rules. All of these can wait for a change.
 
-use quorate_node::{AclQuery, Query, TokenFilter};
+use quorate_protocol::{AclQuery, Query, TokenFilter};
 use quorate_state::{AclId, parse_id};
 use uuid::Uuid;
 

@@ -1,7 +1,7 @@
 //! Creates, changes and deletes tokens, policies, roles, auth methods and binding rules.
 
 use quorate_api::acl as api;
-use quorate_node::{Access, AclRequest, Body, Reply, Resource};
+use quorate_protocol::{Access, AclRequest, Body, Reply, Resource};
 use quorate_state::{AclEntry, AclId, parse_id};
 
 use super::read::id;

@@ -83,7 +83,7 @@ async fn check_hosts(store: &Store, grid: &Grid, descriptor: &Descriptor) -> Res
     }
 }
 
-async fn until_in_place(store: &Store, descriptor: &Descriptor, patience: Duration) -> Result<(), Failure> {
+async fn until_in_place(store: &Store, descriptor: &Descriptor, time_limit: Duration) -> Result<(), Failure> {
     let mut pending = vec!["the store has not answered".to_owned()];
     let wait = async {
         let mut read = store.read().await;
@@ -112,7 +112,7 @@ async fn until_in_place(store: &Store, descriptor: &Descriptor, patience: Durati
             };
         }
     };
-    let after = timeout(patience, wait).await.map_or_else(|_| format!(" after {patience:?}"), |()| String::new());
+    let after = timeout(time_limit, wait).await.map_or_else(|_| format!(" after {time_limit:?}"), |()| String::new());
     if pending.is_empty() {
         return Ok(());
     }

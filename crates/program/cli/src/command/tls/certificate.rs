@@ -1,4 +1,4 @@
-//! Makes authorities and certificates.
+//! Makes CAs and certificates.
 
 use std::net::IpAddr;
 use std::time::Duration;
@@ -51,7 +51,7 @@ pub(super) enum CertificateError {
     #[error(transparent)]
     Encoding(#[from] rcgen::Error),
     #[error("the CA certificate can't be read: {0}")]
-    Authority(String),
+    Ca(String),
     #[error("the CA key can't be read: {0}")]
     Key(String),
     #[error("{0:?} is not a DNS name")]
@@ -62,7 +62,7 @@ pub(super) enum CertificateError {
 
 /// Creates a self-signed CA. The default name includes its serial number. If domains are given, it can only sign for
 /// names within them.
-pub(super) fn create_authority(
+pub(super) fn create_ca(
     name: &str,
     days: u32,
     permitted_domains: &[String],
@@ -112,22 +112,22 @@ fn now() -> Duration {
     Duration::from_millis(RealWallClock.now_ms())
 }
 
-/// An authority that can sign.
-pub(super) struct Authority {
+/// A CA that can sign.
+pub(super) struct Ca {
     certificate: CertificateDer<'static>,
     issuer: Issuer<'static, KeyPair>,
 }
 
-impl Authority {
-    /// Reads the certificate and the key of an authority.
+impl Ca {
+    /// Reads the certificate and the key of a CA.
     pub(super) fn from_pem(certificate: &[u8], key: &[u8]) -> Result<Self, CertificateError> {
         let certificates = pem::certificates(certificate);
-        let certificate = certificates.map_err(|error| CertificateError::Authority(error.to_string()))?.remove(0);
+        let certificate = certificates.map_err(|error| CertificateError::Ca(error.to_string()))?.remove(0);
         let key = pem::private_key(key).map_err(|error| CertificateError::Key(error.to_string()))?;
         let unknown = || CertificateError::Key("only ECDSA P-256 and P-384, Ed25519 and RSA are supported".to_owned());
         let key = KeyPair::try_from(pkcs8(&key).map_err(|_| unknown())?).map_err(|_| unknown())?;
         let issuer = Issuer::from_ca_cert_der(&certificate, key);
-        let issuer = issuer.map_err(|error| CertificateError::Authority(error.to_string()))?;
+        let issuer = issuer.map_err(|error| CertificateError::Ca(error.to_string()))?;
         Ok(Self { certificate, issuer })
     }
 
@@ -151,7 +151,7 @@ impl Authority {
         Ok(Created { certificate: certificate.pem(), key: key.serialize_pem() })
     }
 
-    /// Makes sure that clients which trust this authority accept the certificate.
+    /// Makes sure that clients which trust this CA accept the certificate.
     fn verify(&self, certificate: &CertificateDer<'_>, name: &str) -> Result<(), CertificateError> {
         let roots = Roots::from_iter([self.certificate.clone()]);
         let server = ServerName::try_from(name).map_err(|_| CertificateError::Name(name.to_owned()))?;
@@ -188,8 +188,8 @@ mod tests {
         Subject { name: name.to_owned(), dns_names, ip_addresses, purpose: Purpose::Connections }
     }
 
-    /// An authority with this subject and any kind of key.
-    fn authority(key: &KeyPair, names: &[(DnType, &str)]) -> String {
+    /// A CA with this subject and any kind of key.
+    fn ca(key: &KeyPair, names: &[(DnType, &str)]) -> String {
         let mut params = params("x", serial(), 1);
         params.distinguished_name = DistinguishedName::new();
         names.iter().for_each(|(kind, value)| params.distinguished_name.push(kind.clone(), *value));
@@ -199,37 +199,37 @@ mod tests {
 
     #[test]
     fn an_authority_signs_certificates_that_verify() {
-        let created = create_authority("", 30, &[], Some("spiffe://1.consul".to_owned())).unwrap();
-        let authority = Authority::from_pem(created.certificate.as_bytes(), created.key.as_bytes()).unwrap();
-        let made = authority.create_certificate(&server("server.dc1.consul"), 7).unwrap();
+        let created = create_ca("", 30, &[], Some("spiffe://1.consul".to_owned())).unwrap();
+        let ca = Ca::from_pem(created.certificate.as_bytes(), created.key.as_bytes()).unwrap();
+        let made = ca.create_certificate(&server("server.dc1.consul"), 7).unwrap();
         let certificate = pem::certificates(made.certificate.as_bytes()).unwrap().remove(0);
-        assert!(authority.verify(&certificate, "localhost").is_ok());
-        let refused = authority.verify(&certificate, "server.dc2.consul").unwrap_err().to_string();
+        assert!(ca.verify(&certificate, "localhost").is_ok());
+        let refused = ca.verify(&certificate, "server.dc2.consul").unwrap_err().to_string();
         assert!(refused.contains("certificate is valid for server.dc1.consul, localhost, not"), "{refused}");
-        let other = create_authority("other", 30, &[], None).unwrap();
-        let mixed = Authority::from_pem(created.certificate.as_bytes(), other.key.as_bytes()).unwrap();
+        let other = create_ca("other", 30, &[], None).unwrap();
+        let mixed = Ca::from_pem(created.certificate.as_bytes(), other.key.as_bytes()).unwrap();
         let refused = mixed.create_certificate(&server("server.dc1.consul"), 7).err().unwrap().to_string();
         assert!(refused.contains("does the key belong to the CA"), "{refused}");
     }
 
     #[test]
     fn an_authority_with_constraints_signs_for_its_domains_only() {
-        let created = create_authority("", 30, &["consul".to_owned(), "localhost".to_owned()], None).unwrap();
-        let authority = Authority::from_pem(created.certificate.as_bytes(), created.key.as_bytes()).unwrap();
-        assert!(authority.create_certificate(&server("server.dc1.consul"), 7).is_ok());
-        assert!(authority.create_certificate(&server("server.dc1.example"), 7).is_err());
+        let created = create_ca("", 30, &["consul".to_owned(), "localhost".to_owned()], None).unwrap();
+        let ca = Ca::from_pem(created.certificate.as_bytes(), created.key.as_bytes()).unwrap();
+        assert!(ca.create_certificate(&server("server.dc1.consul"), 7).is_ok());
+        assert!(ca.create_certificate(&server("server.dc1.example"), 7).is_err());
     }
 
     #[test]
     fn keys_in_the_form_of_sec1_are_read() {
         let key = KeyPair::generate().unwrap();
-        let certificate = authority(&key, &[(DnType::CommonName, "a")]);
+        let certificate = ca(&key, &[(DnType::CommonName, "a")]);
         let info = PrivateKeyInfoRef::from_der(key.serialized_der()).unwrap();
         let mut inner = EcPrivateKey::from_der(info.private_key.as_bytes()).unwrap();
         inner.parameters = Some(info.algorithm.parameters_oid().unwrap().into());
         let sec1 = PrivateKeyDer::Sec1(inner.to_der().unwrap().into());
         let key = KeyPair::try_from(pkcs8(&sec1).unwrap()).unwrap();
-        let authority = Authority::from_pem(certificate.as_bytes(), key.serialize_pem().as_bytes()).unwrap();
-        assert!(authority.create_certificate(&server("a.b"), 1).is_ok());
+        let ca = Ca::from_pem(certificate.as_bytes(), key.serialize_pem().as_bytes()).unwrap();
+        assert!(ca.create_certificate(&server("a.b"), 1).is_ok());
     }
 }

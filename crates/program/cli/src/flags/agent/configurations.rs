@@ -3,7 +3,7 @@
 //!
 //! A case is `##` and its name, then `$` and the flags of an agent, then files, each a line `> NAME` and its content.
 //! After `---` comes the outcome: the warnings and the settings that differ from those of the same agent without files
-//! and flags, or the mistakes. `UPDATE=1` rewrites the outcomes; review the diff.
+//! and flags, or the errors. `UPDATE=1` rewrites the outcomes; review the diff.
 
 use std::collections::HashSet;
 use std::ffi::OsString;
@@ -82,7 +82,7 @@ fn outcome(case: &Case) -> String {
         flags(&case.flags, &directory).and_then(|flags| load(flags, &machine()).map_err(|error| error.to_string()));
     std::fs::remove_dir_all(&directory).unwrap();
     let outcome: String = match settings {
-        Err(error) => error.lines().map(|mistake| format!("error: {mistake}\n")).collect(),
+        Err(error) => error.lines().map(|line| format!("error: {line}\n")).collect(),
         Ok(settings) => difference(&settings),
     };
     outcome.replace(&directory.display().to_string(), "DIR")
@@ -151,9 +151,9 @@ fn a_file_that_is_not_text_is_reported_with_the_line() {
 #[test]
 fn validation_refuses_bootstrap_expect_without_server() {
     let read = |line| quorate_config::read_for(Purpose::Validate, flags(line, &PathBuf::new()).unwrap(), &machine());
-    let mistake = "-hcl:1: \"bootstrap_expect\": only a server can start a cluster; add -server (or \"server\" = true)";
-    assert_eq!(read("-data-dir=/d -hcl=bootstrap_expect=3").unwrap_err().0, [mistake]);
-    assert_eq!(read("-data-dir=/d -hcl=server=false -hcl=bootstrap_expect=3").unwrap_err().0, [mistake]);
+    let error = "-hcl:1: \"bootstrap_expect\": only a server can start a cluster; add -server (or \"server\" = true)";
+    assert_eq!(read("-data-dir=/d -hcl=bootstrap_expect=3").unwrap_err().0, [error]);
+    assert_eq!(read("-data-dir=/d -hcl=server=false -hcl=bootstrap_expect=3").unwrap_err().0, [error]);
     assert!(read("-data-dir=/d -server -hcl=bootstrap_expect=3").is_ok());
 }
 

@@ -43,13 +43,13 @@ impl Block<'_, '_> {
         let Some(port) = self.0.port(&path("api.port"), 0) else { return Vec::new() };
         let ips = match self.text("api.address") {
             Some(text) => network::parse_ips(text).unwrap_or_else(|problem| {
-                self.mistake("api.address", problem);
+                self.report("api.address", problem);
                 Vec::new()
             }),
             None => self.0.clients("failover").0,
         };
         if ips.is_empty() && self.0.is_clean() {
-            self.mistake("api.port", "it needs an IP address: api.address");
+            self.report("api.port", "it needs an IP address: api.address");
         }
         ips.into_iter().map(|ip| SocketAddr::new(ip, port)).collect()
     }
@@ -59,7 +59,7 @@ impl Block<'_, '_> {
         let file = |key| self.text(key).map(PathBuf::from);
         if !self.flag("api.tls", false) {
             if self.flag(VERIFY, false) {
-                self.mistake(VERIFY, "it needs api.tls");
+                self.report(VERIFY, "it needs api.tls");
             } else if self.text("api.cert_file").is_some() {
                 self.warn("api.cert_file", "it has no effect without api.tls");
             }
@@ -81,7 +81,7 @@ impl Block<'_, '_> {
                 }
             }
             _ => {
-                self.mistake("api.tls", "it needs api.cert_file and api.key_file, or a certificate in tls.https");
+                self.report("api.tls", "it needs api.cert_file and api.key_file, or a certificate in tls.https");
                 return None;
             }
         };
@@ -90,7 +90,7 @@ impl Block<'_, '_> {
         }
         files.verify_clients = self.flag(VERIFY, files.verify_clients);
         if files.verify_clients && files.authority_file.is_none() && files.authority_directory.is_none() {
-            self.mistake(VERIFY, "it needs an authority: api.ca_file");
+            self.report(VERIFY, "it needs an authority: api.ca_file");
         }
         Some(files)
     }
@@ -114,7 +114,7 @@ impl Block<'_, '_> {
     fn user(self, user: &Value) -> Option<User> {
         let text = |field: &str| user[field].as_str().filter(|text| !text.is_empty());
         let wrong = |problem: &str| {
-            self.mistake(USERS, format_args!("user {:?}: {problem}", text("name").unwrap_or_default()));
+            self.report(USERS, format_args!("user {:?}: {problem}", text("name").unwrap_or_default()));
             None
         };
         let Some(name) = text("name") else { return wrong("it needs a name") };
@@ -142,7 +142,7 @@ impl Block<'_, '_> {
     fn proxy(self) -> Proxy {
         let trusted: Vec<IpAddr> = self.each("api.proxy_addresses", str::parse);
         if trusted.is_empty() && self.0.is_clean() {
-            self.mistake(USERS, "users of a proxy need failover.api.proxy_addresses, or anybody could pose as them");
+            self.report(USERS, "users of a proxy need failover.api.proxy_addresses, or anybody could pose as them");
         }
         Proxy { header: self.text("api.proxy_header").unwrap_or("X-Forwarded-User").to_owned(), trusted }
     }

@@ -17,8 +17,8 @@ pub(super) fn path(key: &str) -> String {
 }
 
 impl<'a> Block<'_, 'a> {
-    pub(super) fn mistake(self, key: &str, problem: impl Display) {
-        self.0.mistake(&path(key), problem);
+    pub(super) fn report(self, key: &str, problem: impl Display) {
+        self.0.report(&path(key), problem);
     }
 
     pub(super) fn warn(self, key: &str, problem: impl Display) {
@@ -55,7 +55,7 @@ impl<'a> Block<'_, 'a> {
         let found = choices.iter().find(|(word, _)| word.eq_ignore_ascii_case(given));
         if found.is_none() {
             let words: Vec<&str> = choices.iter().map(|(word, _)| *word).collect();
-            self.mistake(key, format_args!("{given:?}: it must be one of {}", words.join(", ")));
+            self.report(key, format_args!("{given:?}: it must be one of {}", words.join(", ")));
         }
         found.map(|(_, meaning)| *meaning)
     }
@@ -71,7 +71,7 @@ impl<'a> Block<'_, 'a> {
         self.0.texts(&path(key)).iter().filter_map(|text| self.parsed(key, text, &parse)).collect()
     }
 
-    /// What a text of a key means. Not for secrets: a mistake quotes it.
+    /// What a text of a key means. Not for secrets: an error quotes it.
     pub(super) fn parsed<T, E: Display>(
         self,
         key: &str,
@@ -84,7 +84,7 @@ impl<'a> Block<'_, 'a> {
             let reason = error.lines().last().unwrap_or_default().trim_start_matches("error: ");
             let quoted = format!("{text:?}");
             let problem = if reason.contains(&quoted) { reason.to_owned() } else { format!("{quoted}: {reason}") };
-            self.0.mistake_in(&path(key), text, problem);
+            self.0.report_in(&path(key), text, problem);
         };
         parse(text).map_err(wrong).ok()
     }
@@ -92,7 +92,7 @@ impl<'a> Block<'_, 'a> {
     /// The content of the file that a key names.
     pub(super) fn file(self, key: &str) -> Option<Vec<u8>> {
         let file = self.text(key)?;
-        std::fs::read(file).map_err(|error| self.mistake(key, format_args!("{file}: {error}"))).ok()
+        std::fs::read(file).map_err(|error| self.report(key, format_args!("{file}: {error}"))).ok()
     }
 
     /// A secret. `${NAME}` stands for a variable of the environment.
@@ -101,7 +101,7 @@ impl<'a> Block<'_, 'a> {
             return text.to_owned();
         };
         crate::input::variable(name).unwrap_or_else(|| {
-            self.mistake(key, format_args!("the variable {name} of the environment is missing or empty"));
+            self.report(key, format_args!("the variable {name} of the environment is missing or empty"));
             String::new()
         })
     }

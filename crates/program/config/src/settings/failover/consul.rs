@@ -36,16 +36,16 @@ impl Block<'_, '_> {
             return None;
         };
         if address.contains('@') {
-            self.mistake(ADDRESS, "it can't have a user or a password; use consul.token");
+            self.report(ADDRESS, "it can't have a user or a password; use consul.token");
             return None;
         }
         let address: Address = self.parsed(ADDRESS, address, str::parse)?;
         if let Some(key) = TLS_KEYS.into_iter().find(is_set).filter(|_| !address.is_tls()) {
-            self.mistake(key, "it needs an address that starts with https://");
+            self.report(key, "it needs an address that starts with https://");
         }
         let (datacenter, writes_everywhere) = (self.text(DATACENTER), self.flag(EVERYWHERE, false));
         if datacenter.is_some() && writes_everywhere {
-            self.mistake(DATACENTER, "set either this or all_datacenters");
+            self.report(DATACENTER, "set either this or all_datacenters");
         }
         let token = self.secret(TOKEN, self.text(TOKEN).unwrap_or_default());
         let client = ClientSettings { token, datacenter: datacenter.unwrap_or_default().into(), ..Default::default() };

@@ -55,13 +55,13 @@ impl Block<'_, '_> {
         let in_file = |name| {
             let value = client_option(file.as_deref()?, name)?;
             if value.contains(char::REPLACEMENT_CHARACTER) {
-                self.mistake(FILE, format_args!("the {name} in it is not UTF-8; save the file as UTF-8"));
+                self.report(FILE, format_args!("the {name} in it is not UTF-8; save the file as UTF-8"));
             }
             Some(value)
         };
         let user = self.text("database.user").or_else(|| in_file("user"));
         if user.is_none() && self.0.is_clean() {
-            self.mistake("database.user", "it is missing: the account with which database servers are watched");
+            self.report("database.user", "it is missing: the account with which database servers are watched");
         }
         let password = self.text(PASSWORD).map(|text| self.secret(PASSWORD, text));
         let password = password.or_else(|| Some(self.secret(FILE, in_file("password")?)));
@@ -71,7 +71,7 @@ impl Block<'_, '_> {
     fn account(self, user_key: &str, password_key: &str) -> Option<Account> {
         let (user, password) = (self.text(user_key), self.text(password_key));
         if user.is_none() && password.is_some() {
-            self.mistake(password_key, format_args!("it needs {user_key}"));
+            self.report(password_key, format_args!("it needs {user_key}"));
         }
         Some(Account { user: user?.to_owned(), password: self.secret(password_key, password.unwrap_or_default()) })
     }
@@ -85,8 +85,8 @@ impl Block<'_, '_> {
             self.warn(AUTHORITIES, "certificates are checked only with database.tls = \"verified\"");
         }
         match (self.text(CHAIN), self.text(KEY)) {
-            (Some(_), None) => self.mistake(CHAIN, "it needs its key: key_file"),
-            (None, Some(_)) => self.mistake(KEY, "it needs its certificate: cert_file"),
+            (Some(_), None) => self.report(CHAIN, "it needs its key: key_file"),
+            (None, Some(_)) => self.report(KEY, "it needs its certificate: cert_file"),
             _ => {}
         }
         let client = self.file(CHAIN).zip(self.file(KEY));
@@ -103,7 +103,7 @@ impl Block<'_, '_> {
             let key = format!("labels.{name}_pattern");
             let pattern = self.parsed(&key, self.text(&key)?, Regex::new)?;
             if pattern.captures_len() < 2 {
-                self.mistake(&key, "it needs a group in parentheses, which gives the value");
+                self.report(&key, "it needs a group in parentheses, which gives the value");
             }
             Some(pattern)
         };

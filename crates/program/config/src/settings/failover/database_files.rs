@@ -23,6 +23,6 @@ impl Block<'_, '_> {
 
     fn usable<T>(self, key: &str, read: Result<T, Unusable>) -> Option<T> {
         let file = self.text(key).unwrap_or_default();
-        read.map_err(|error| self.mistake(key, format_args!("{file}: {error}"))).ok()
+        read.map_err(|error| self.report(key, format_args!("{file}: {error}"))).ok()
     }
 }

@@ -36,7 +36,7 @@ impl Block<'_, '_> {
         let of_kind = |kind: HookKind| {
             let key = format!("hooks.{}", kind.name());
             let hooks = self.blocks(&key).enumerate().filter_map(|(position, given)| {
-                let wrong = |problem| self.mistake(&key, format_args!("hook {}: {problem}", position + 1));
+                let wrong = |problem| self.report(&key, format_args!("hook {}: {problem}", position + 1));
                 hook(kind, given, shell, timeout).map_err(wrong).ok()
             });
             (kind, hooks.collect::<Vec<_>>())

@@ -37,7 +37,7 @@ impl Block<'_, '_> {
         const TTL_KEY: &str = "lease.ttl";
         let Some(name) = self.text(DATABASE) else {
             if self.has(DATABASE) || self.has(TTL_KEY) || !self.0.is_server() {
-                self.mistake(DATABASE, "it is missing: the host and port of the database beside this agent");
+                self.report(DATABASE, "it is missing: the host and port of the database beside this agent");
             }
             return None;
         };

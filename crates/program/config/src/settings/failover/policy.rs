@@ -59,7 +59,7 @@ impl Block<'_, '_> {
                 Some((self.parsed("aliases", pattern, Regex::new)?, alias.to_owned()))
             }
             _ => {
-                self.mistake("aliases", "each needs a pattern and an alias");
+                self.report("aliases", "each needs a pattern and an alias");
                 None
             }
         };
@@ -75,7 +75,7 @@ impl Block<'_, '_> {
             (transactions, 0) => Loss::Transactions(transactions),
             (0, seconds) => Loss::Seconds(seconds),
             _ => {
-                self.mistake("loss_max_time", "set either this or loss_max_transactions");
+                self.report("loss_max_time", "set either this or loss_max_transactions");
                 Loss::Nothing
             }
         }

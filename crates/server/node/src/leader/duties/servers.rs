@@ -150,7 +150,7 @@ fn observe(leader: &Leader, history: &mut History) -> Vec<Observed> {
     let wall_ms = leader.local.host.wall.now_ms();
     history.servers.retain(|id, _| status.servers.iter().any(|server| server.id == *id));
     let silence_min = leader.server.election_timeout * SILENT_AFTER_TIMEOUTS;
-    let observe = |server: &crate::Server| {
+    let observe = |server: &quorate_protocol::Server| {
         let presence = pool.iter().find(|member| member.id == server.id).map(|member| member.presence);
         // Its name belongs to a different server now, which replaced it but lacks its data.
         let is_replaced = presence != Some(Presence::Alive)

@@ -5,7 +5,7 @@ use std::sync::Arc;
 
 use quorate_base::Coordinate;
 use quorate_state::{
-    AclEntry, AclOperation, AuthMethod, Authority, Autopilot, BindingRule, DocumentChange, Failover, FailoverTarget,
+    AclEntry, AclOperation, AuthMethod, Autopilot, BindingRule, BuiltInCa, DocumentChange, Failover, FailoverTarget,
     Format, Grants, Header, KeyOperation, KeyVerb, Link, NodeCoordinate, NodeIdentity, Operation, Policy,
     PreparedQuery, QueryTemplate, Record, Role, Root, Secret, Selector, ServiceIdentity, SessionId, Stamp,
     TemplatedPolicy, Token, Topic, TxnOperation,
@@ -125,9 +125,9 @@ pub(crate) fn acl_entries() -> [(&'static str, AclEntry); 5] {
     ]
 }
 
-pub(crate) fn authority() -> Authority {
+pub(crate) fn ca() -> BuiltInCa {
     let roots = vec![Root { certificate: "root".into(), trusted_until_ms: 300 }];
-    Authority { roots, key: "sesame".into(), revision: 2 }
+    BuiltInCa { roots, key: "sesame".into(), revision: 2 }
 }
 
 fn acl_operations() -> Vec<(&'static str, Operation)> {
@@ -175,7 +175,7 @@ pub(crate) fn operations(since: Format) -> Vec<(&'static str, Operation)> {
             ("query-update", Operation::QueryUpdate(query().into())),
             ("query-delete", Operation::QueryDelete(query().id)),
         ],
-        5 => [acl_operations(), vec![("set-authority", Operation::SetAuthority(authority().into()))]].concat(),
+        5 => [acl_operations(), vec![("set-authority", Operation::SetCa(ca().into()))]].concat(),
         6 => vec![("documents", Operation::Documents(document_change().into()))],
         _ => Vec::new(),
     }
@@ -193,7 +193,7 @@ pub(crate) fn records(since: Format) -> Vec<(&'static str, Record)> {
             ("mark-autopilot", Record::Mark(Topic::Autopilot, 4)),
         ],
         4 => vec![("query", Record::Query(query().into())), ("mark-queries", Record::Mark(Topic::Queries, 4))],
-        5 => [acl_records(), vec![("authority", Record::Authority(authority().into()))]].concat(),
+        5 => [acl_records(), vec![("authority", Record::Ca(ca().into()))]].concat(),
         6 => vec![
             ("document", Record::Document("written".into(), b"\x00\xff"[..].into())),
             ("documents-changed", Record::DocumentsChanged(300)),

@@ -4,7 +4,7 @@ use std::sync::Arc;
 
 use quorate_state::{AclEntry, AclId, Format};
 
-use crate::codec::tests::added::{acl_entries, authority, autopilot, coordinate, operations, query, token};
+use crate::codec::tests::added::{acl_entries, autopilot, ca, coordinate, operations, query, token};
 use crate::{
     AclQuery, AclRequest, Answer, Answered, Applicant, Ask, Body, CaRequest, Caller, CertificateNames, Consistency,
     Execute, Execution, FilterText, Freshness, Grant, Holder, Indexed, Instance, Login, LoginStep, NodeEntries,
@@ -120,7 +120,7 @@ fn certificates() -> [(String, Body); 4] {
 
 fn replies_of_format_5() -> Vec<(&'static str, Reply)> {
     let (configuration, agent_token) = (Some("{}".into()), Some("sesame".into()));
-    let grant = Grant { certificate: "leaf".into(), roots: authority().roots, configuration, token: agent_token };
+    let grant = Grant { certificate: "leaf".into(), roots: ca().roots, configuration, token: agent_token };
     let answer = Indexed::new(300, Answer::Acl(acl_entries().map(|(_, entry)| entry).into())).filtered(true);
     let holder = Holder {
         accessor: token().accessor,
@@ -136,7 +136,7 @@ fn replies_of_format_5() -> Vec<(&'static str, Reply)> {
         ("acl", Reply::Acl(Some(AclEntry::Token(token())))),
         ("holder", Reply::Holder(holder)),
         ("auth-url", Reply::AuthUrl("https://id.example/".into())),
-        ("roots", Reply::Roots(authority().roots)),
+        ("roots", Reply::Roots(ca().roots)),
         ("grant", Reply::Grant(grant.into())),
     ]
 }

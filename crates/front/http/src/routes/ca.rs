@@ -1,7 +1,7 @@
 //! The built-in CA, for operators: `/v1/operator/ca/`. These routes are Quorate's own.
 
 use quorate_api::CaRoot;
-use quorate_node::{Body, CaRequest, Reply};
+use quorate_protocol::{Body, CaRequest, Reply};
 
 use super::{Action, HandlerFuture};
 use crate::call::Call;

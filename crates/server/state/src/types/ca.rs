@@ -4,12 +4,12 @@
 
 use super::Secret;
 
-/// The most roots that an authority may have. Each is sent to every agent, and tried in every handshake.
+/// The most roots that a CA may have. Each is sent to every agent, and tried in every handshake.
 pub const ROOTS_MAX: usize = 16;
 
 /// The built-in certificate authority. It belongs to the cluster: archives leave it out, and a restore keeps it.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
-pub struct Authority {
+pub struct BuiltInCa {
     /// The root that signs, then those that it has replaced, newest first.
     pub roots: Vec<Root>,
     /// The key of the first root, in PEM. The keys of the others are gone.
@@ -28,7 +28,7 @@ pub struct Root {
     pub trusted_until_ms: u64,
 }
 
-impl Authority {
+impl BuiltInCa {
     /// The roots that are trusted at this time, in milliseconds since the Unix epoch.
     pub fn trusted(&self, now_ms: u64) -> impl Iterator<Item = &Root> {
         self.roots.iter().filter(move |root| now_ms < root.trusted_until_ms)
