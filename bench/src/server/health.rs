@@ -1,5 +1,6 @@
 //! `GET /v1/health/service/NAME?passing` of a service with ten instances. Each is on a different node and has one check
-//! of the node and one of the service. Proxies and scrapers send this query again and again.
+//! of the node and one of the service. Proxies and scrapers send this query again and again. Then
+//! `GET /v1/health/node/NAME` of one of those nodes.
 
 use anyhow::{Result, ensure};
 use serde_json::{Value, json};
@@ -15,12 +16,13 @@ const SERVICE: &str = "quorate-bench-web";
 /// What the report calls this load.
 pub(crate) const NAME: &str = "health/service?passing of 10 instances, 64 clients";
 
-/// Measures the health query.
+/// Measures the health queries.
 pub(crate) async fn measure(bench: &mut Bench) -> Result<()> {
     for subject in &bench.subjects {
         register(subject).await?;
     }
-    compare(bench, NAME, MANY_CLIENTS, |_, _| PassingInstances::default()).await
+    compare(bench, NAME, MANY_CLIENTS, |_, _| PassingInstances::default()).await?;
+    compare(bench, "health/node with 2 checks, 64 clients", MANY_CLIENTS, |_, _| NodeChecks::default()).await
 }
 
 /// Registers the instances.
@@ -70,6 +72,30 @@ impl Workload for PassingInstances {
         answer.expect_ok()?;
         if answer.body != self.checked {
             check_instances(answer)?;
+            self.checked = answer.body.to_vec();
+        }
+        Ok(())
+    }
+}
+
+/// One client's queries for the checks of a node.
+#[derive(Default)]
+struct NodeChecks {
+    /// The last answer that was checked in full.
+    checked: Vec<u8>,
+}
+
+impl Workload for NodeChecks {
+    fn prepare(&mut self, draft: &mut Draft) -> bool {
+        draft.start(Method::Get).path(format_args!("/v1/health/node/{}", node_name(0)));
+        true
+    }
+
+    fn verify(&mut self, answer: &Answer<'_>) -> Result<()> {
+        answer.expect_ok()?;
+        if answer.body != self.checked {
+            let checks: Vec<Value> = serde_json::from_slice(answer.body)?;
+            ensure!(checks.len() == 2, "not the two checks: {}", answer.shown());
             self.checked = answer.body.to_vec();
         }
         Ok(())

@@ -4,7 +4,7 @@
 //! embedded in a web page; indented answers use four spaces and end with a line feed; and whole numbers have no
 //! fraction.
 
-mod kept;
+mod raw;
 
 use std::cell::RefCell;
 use std::io;
@@ -21,20 +21,20 @@ pub(crate) fn json<T: Serialize + ?Sized>(value: &T, pretty: bool) -> Vec<u8> {
     let written = match pretty {
         false => value.serialize(&mut serde_json::Serializer::with_formatter(
             &mut out,
-            Escaping { inner: CompactFormatter, indents: false },
+            GoFormatter { inner: CompactFormatter, indents: false },
         )),
         true => {
-            let formatter = Escaping { inner: PrettyFormatter::with_indent(b"    "), indents: true };
+            let formatter = GoFormatter { inner: PrettyFormatter::with_indent(b"    "), indents: true };
             let written = value.serialize(&mut serde_json::Serializer::with_formatter(&mut out, formatter));
             out.push(b'\n');
             written
         }
     };
     if let Err(error) = written {
-        // Only kept text that is not JSON leads here, and no request can put that into the state.
+        // Only raw text that is not JSON leads here, and no request can put that into the state.
         tracing::error!(%error, "an answer could not be encoded");
     }
-    out
+    escaped(out)
 }
 
 /// Encodes a list without collecting its elements first.
@@ -63,54 +63,43 @@ pub(crate) fn text_of(bytes: &[u8]) -> std::borrow::Cow<'_, str> {
     text.into()
 }
 
-/// A formatter that escapes what Go escapes.
-struct Escaping<F> {
+/// Escapes what Go escapes and `serde_json` doesn't. These characters occur only in strings, so one fast search of the
+/// whole text finds them.
+fn escaped(json: Vec<u8>) -> Vec<u8> {
+    /// U+2028 and U+2029 start with this byte.
+    const SEPARATOR_START: u8 = 0xe2;
+    let first = [memchr::memchr3(b'<', b'>', b'&', &json), memchr::memchr(SEPARATOR_START, &json)];
+    let Some(first) = first.into_iter().flatten().min() else { return json };
+    let (mut out, mut copied) = (Vec::with_capacity(json.len() + json.len() / 8), 0);
+    for at in first..json.len() {
+        let (escape, length) = match json[at..] {
+            [b'<', ..] => (b"\\u003c", 1),
+            [b'>', ..] => (b"\\u003e", 1),
+            [b'&', ..] => (b"\\u0026", 1),
+            [SEPARATOR_START, 0x80, 0xa8, ..] => (b"\\u2028", 3),
+            [SEPARATOR_START, 0x80, 0xa9, ..] => (b"\\u2029", 3),
+            _ => continue,
+        };
+        out.extend_from_slice(&json[copied..at]);
+        out.extend_from_slice(escape);
+        copied = at + length;
+    }
+    out.extend_from_slice(&json[copied..]);
+    out
+}
+
+/// A formatter that writes numbers as Go does, and indents raw values too.
+struct GoFormatter<F> {
     inner: F,
     indents: bool,
 }
 
-/// The two characters above ASCII that Go escapes, U+2028 and U+2029, start with these bytes.
-const SEPARATOR_START: [u8; 2] = [0xe2, 0x80];
-
-impl<F> Escaping<F> {
-    /// Where the first character to escape is, and its length.
-    fn find(bytes: &[u8]) -> Option<(usize, usize)> {
-        let suspects = bytes.iter().enumerate().filter(|(_, byte)| matches!(byte, b'<' | b'>' | b'&' | 0xe2));
-        for (at, byte) in suspects {
-            if *byte != 0xe2 {
-                return Some((at, 1));
-            }
-            if bytes[at..].starts_with(&SEPARATOR_START) && matches!(bytes.get(at + 2), Some(0xa8 | 0xa9)) {
-                return Some((at, 3));
-            }
-        }
-        None
-    }
-}
-
-impl<F: Formatter> Formatter for Escaping<F> {
-    fn write_string_fragment<W: ?Sized + io::Write>(&mut self, writer: &mut W, fragment: &str) -> io::Result<()> {
-        let mut rest = fragment.as_bytes();
-        while let Some((at, length)) = Self::find(rest) {
-            writer.write_all(&rest[..at])?;
-            writer.write_all(match &rest[at..at + length] {
-                b"<" => b"\\u003c",
-                b">" => b"\\u003e",
-                b"&" => b"\\u0026",
-                [.., 0xa8] => b"\\u2028",
-                _ => b"\\u2029",
-            })?;
-            rest = &rest[at + length..];
-        }
-        writer.write_all(rest)
-    }
-
+impl<F: Formatter> Formatter for GoFormatter<F> {
     fn write_raw_fragment<W: ?Sized + io::Write>(&mut self, writer: &mut W, fragment: &str) -> io::Result<()> {
         if self.indents {
-            return kept::write(self, writer, fragment);
+            return raw::write(self, writer, fragment);
         }
-        // Only strings contain characters that need escaping.
-        self.write_string_fragment(writer, fragment)
+        writer.write_all(fragment.as_bytes())
     }
 
     fn write_f64<W: ?Sized + io::Write>(&mut self, writer: &mut W, number: f64) -> io::Result<()> {
@@ -175,7 +164,7 @@ mod tests {
     }
 
     #[test]
-    fn kept_parts_are_written_as_if_they_were_encoded() {
+    fn raw_parts_are_written_as_if_they_were_encoded() {
         let value = serde_json::json!({
             "a": [1.5, {"b": [], "c": {}, "": "x,]}:\"\\"}, [[null]], true, "<&>\u{2028}"], "d": {"e": -1.25, "f": ""}
         });

@@ -162,7 +162,7 @@ fn after_name<'a>(name: &[u8], line: &'a [u8]) -> Option<&'a [u8]> {
 }
 
 fn end_of_line(bytes: &[u8]) -> usize {
-    bytes.iter().position(|byte| *byte == b'\n').unwrap_or(bytes.len())
+    memchr::memchr(b'\n', bytes).unwrap_or(bytes.len())
 }
 
 fn is_escaped(byte: u8) -> bool {

@@ -311,8 +311,8 @@ impl Query {
         self.topics(state).iter().map(|topic| state.last_change(topic)).max().unwrap_or(1)
     }
 
-    /// Whether answers are cached. A single key is found faster than a cached answer would be, nodes and sessions are
-    /// each asked about by one client, and coordinates change all the time.
+    /// Whether answers are cached. A single key is found faster than a cached answer would be, a node's services and
+    /// a session are each asked about by one client, and coordinates change all the time.
     pub fn is_cached(&self) -> bool {
         match self {
             Self::Summary(query) => query.is_of_everything(),
@@ -321,13 +321,13 @@ impl Query {
             | Self::Nodes { .. }
             | Self::Services { .. }
             | Self::Instances { .. }
+            | Self::NodeChecks { .. }
             | Self::ServiceChecks { .. }
             | Self::ChecksIn { .. }
             | Self::Health(_)
             | Self::AllPrepared => true,
             Self::Key(_)
             | Self::NodeServices { .. }
-            | Self::NodeChecks { .. }
             | Self::NodeEntries(_)
             | Self::Session(_)
             | Self::NodeSessions(_)
