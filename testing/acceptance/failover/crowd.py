@@ -54,6 +54,11 @@ def answers(*tables: list[list]) -> bytes:
     return framed(packets)
 
 
+# One thread answers for all servers. After a stall all observers log in anew, and it must get through that in time.
+VERSION = answers([["version", "comment", "id"], ["10.11.0-MariaDB", "simulated", 1]])
+FORMAT = answers([["format"], ["ROW"]])
+
+
 class Simulated:
     """One database server."""
 
@@ -86,9 +91,9 @@ class Simulated:
             now = b"%09d" % (time.monotonic() * 100 % 1e9)
             return self.state.replace(OFFSET.encode(), now).replace(SEQUENCE.encode(), now)
         if b"@@version" in query:
-            return answers([["version", "comment", "id"], ["10.11.0-MariaDB", "simulated", 1]])
+            return VERSION
         if b"@@session.binlog_format" in query:
-            return answers([["format"], ["ROW"]])
+            return FORMAT
         self.writes += b"INSERT" in query
         return framed([OK])
 
@@ -140,8 +145,6 @@ def measure(stage: Stage, crowd: list[Simulated]) -> None:
     """Prints the numbers, and checks those that don't depend on the machine."""
     primaries = crowd[::CLUSTER_SIZE]
     settings = {"database": {"user": "quorate", "password": "quorate"}, "api": {"port": API_PORT}}
-    # One thread answers for all. If it fell behind by a time-out, all would log in anew, and it would never catch up.
-    settings["probe_timeout"] = "15s"
     stage.start_nodes(seeds=[it.key for it in crowd[1::CLUSTER_SIZE]], recover_primaries=["*"], **settings)
     wait(lambda: all(it.writes for it in primaries) and all(it.probes for it in crowd), "all servers are watched")
     published = lambda: stage.living().request("GET", "/v1/kv/mysql/master/?keys")[1].count(b"/hostname")  # noqa: E731

@@ -7,7 +7,8 @@ import subprocess
 from databases import Database, wait
 from server import ACCEPTANCE
 
-DRIVE = os.environ.get("DRIVE", ACCEPTANCE.parents[1] / "target/debug/examples/drive")
+TARGET = ACCEPTANCE.parents[1] / os.environ.get("CARGO_TARGET_DIR", "target")
+DRIVE = os.environ.get("DRIVE", TARGET / "debug/examples/drive")
 STORIES = {}
 
 
