@@ -1,8 +1,8 @@
 //! Collects what goes wrong while a filter is parsed, for Consul's syntax errors.
 //!
 //! Consul's grammar tries alternatives and backtracks. If all of them fail, its error names the farthest position that
-//! any of them reached, and everything that was expected there. But if some alternative recognised a specific error,
-//! such as an open quotation mark, the error is the list of those errors and nothing else. Errors are kept even if
+//! any of them reached, and everything that was expected there. But if some alternative recognised a specific problem,
+//! such as an open quotation mark, the error is the list of those and nothing else. They are kept even if
 //! their alternative was abandoned, or if the text was parsed successfully in the end.
 
 use std::collections::BTreeSet;
@@ -65,7 +65,7 @@ impl Progress {
         offset == self.farthest
     }
 
-    /// The errors as an error, if there are any.
+    /// One error that lists those of the rules, if there are any.
     pub(crate) fn rule_errors(&self, text: &str) -> Option<SyntaxError> {
         let first = self.errors.first()?;
         let mut reason = String::new();

@@ -143,7 +143,7 @@ impl Refused {
         Self { status: StatusCode::BAD_REQUEST, text: text.into() }
     }
 
-    /// The server did not do it. Consul also answers this way to many errors of clients.
+    /// The server did not do it. Consul also answers this way to many client errors.
     pub(crate) fn internal(text: impl Into<Cow<'static, str>>) -> Self {
         Self { status: StatusCode::INTERNAL_SERVER_ERROR, text: text.into() }
     }

@@ -37,7 +37,7 @@ impl RequestLog {
 const HIDDEN: &str = "<hidden>";
 
 /// What can follow `/v1/acl/` without a secret after it. Older versions of the API put tokens there, as in
-/// `/v1/acl/info/TOKEN`, and people error a token's secret for its accessor.
+/// `/v1/acl/info/TOKEN`, and people mistake a token's secret for its accessor.
 const NAMED_BY_NO_SECRET: &[&str] = &["auth-method", "binding-rule", "policy", "role", "rules", "templated-policy"];
 
 /// The path and query of a request, with its tokens replaced.

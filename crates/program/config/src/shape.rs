@@ -77,7 +77,7 @@ impl Checker<'_> {
             (Kind::Block(fields), Tree::Object(object)) => Tree::Object(self.block(path, fields, object)),
             (Kind::Blocks(fields), Tree::List(list)) => self.list(path, Kind::Block(fields), list),
             (kind, Tree::List(list)) if kind.is_object() && list.len() > 1 => {
-                // HCL makes a list of blocks with one name; the error is the second one.
+                // HCL makes a list of blocks with one name; the second one is wrong.
                 let line = list.get(1).map_or(line, |second| second.line);
                 self.report(line, format_args!("{path:?} must be one object, and there are {}", list.len()))
             }

@@ -1,6 +1,6 @@
 //! A member of the cluster: combines consensus and state behind one [`Handle`].
 //!
-//! Everything that can be asked is a [`Request`], and [`Handle::serve`] answers it. A write is encoded, proposed,
+//! Everything that can be asked is a `Request`, and [`Handle::serve`] answers it. A write is encoded, proposed,
 //! committed, applied by a single task, published, and only then answered. So a client that got an answer finds its
 //! write in every later read from the same server. A read uses the published state without a lock, after making sure
 //! that it is as fresh as was asked for. A blocking query is parked on its own topics.

@@ -86,7 +86,7 @@ impl Swim {
         self.plan_round();
     }
 
-    /// Members for one round, among them some that died recently: if that is an error, they hear of it.
+    /// Members for one round, among them some that died recently: if that is wrong, they hear of it.
     fn pick_listeners(&mut self) -> Vec<SocketAddr> {
         let wanted = self.config.gossip_nodes as usize;
         let since = moment(self.clock.now().saturating_sub(self.config.gossip_to_the_dead_time));

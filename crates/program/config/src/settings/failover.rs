@@ -55,7 +55,7 @@ impl Resolver<'_> {
                 lease,
             );
         }
-        // The keys of orchestrator's file are not the error, but the key that names it.
+        // The keys of orchestrator's file are not to blame, but the key that names it.
         let file = self.entry("failover.orchestrator_config").map(|entry| entry.key.path);
         if let Some(path) = file.or_else(|| own().find(|path| !lease::is_for_clients(path))) {
             self.report(path, "only servers run failover; a client agent has only a lease and the way to its database");

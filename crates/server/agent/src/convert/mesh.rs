@@ -1,5 +1,5 @@
 //! The fields of a service that are for a mesh: validated as Consul 1.13.9 does, with its messages, and completed with
-//! its defaults. One error lists all errors.
+//! its defaults. One error lists all problems.
 
 use std::collections::BTreeSet;
 

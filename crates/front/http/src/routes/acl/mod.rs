@@ -1,6 +1,6 @@
 //! `/v1/acl/`: reading and writing its entries, and what an agent answers about ACLs by itself.
 //!
-//! The errors are Consul 1.13's, including its habit of answering errors of clients with 500.
+//! The errors are Consul 1.13's, including its habit of answering client errors with 500.
 
 pub(super) mod login;
 pub(super) mod own;
