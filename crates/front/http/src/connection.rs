@@ -23,10 +23,12 @@ use std::sync::atomic::Ordering;
 use std::time::Duration;
 
 use bytes::Bytes;
+use futures_util::future::BoxFuture;
 use quorate_base::clients::ClientGuard;
 use tokio::io::AsyncWriteExt as _;
 use tokio::time::Instant;
 
+use crate::reply::Reply;
 use crate::shared::{Shared, stopping};
 use crate::stream::{Arrival, Peer, Stream};
 use attached::{Detached, Parked};
@@ -40,23 +42,23 @@ pub(crate) async fn run(
     _place: ConnectionGuard,
     _place_of_client: ClientGuard,
 ) {
-    // Each step is boxed so that it takes no room while another one waits.
+    // Boxed like each step, so that they take no room while another one waits.
     let Some(stream) = Box::pin(begin(&server, arrival, peer)).await else { return };
     if stream.is_http2() {
         return Box::pin(multiplexed::run(&server, stream, peer)).await;
     }
-    let mut left = Some(Detached::Quiet { stream, since: Instant::now() });
-    while let Some(last) = left {
-        let next = match last {
-            Detached::Begun(wire) => Some(Next::Request(wire)),
-            Detached::Quiet { stream, since } => Box::pin(next_request(&server, stream, since)).await,
-            Detached::Parked(parked) => Box::pin(detached(&server, parked)).await,
-        };
-        left = match next {
-            Some(Next::Request(wire)) => Box::pin(attached::run(&server, wire, peer)).await,
-            Some(Next::Quiet(stream)) => Some(Detached::Quiet { stream, since: Instant::now() }),
-            None => None,
-        };
+    let mut state = Detached::quiet(stream);
+    while let Some(next) = step(&server, state, peer).await {
+        state = next;
+    }
+}
+
+/// Takes a connection to its next state outside hyper; `None` when it has ended.
+fn step(server: &Arc<Shared>, state: Detached, peer: Peer) -> BoxFuture<'_, Option<Detached>> {
+    match state {
+        Detached::Begun(wire) => Box::pin(attached::run(server, wire, peer)),
+        Detached::Quiet { stream, since } => Box::pin(next_request(server, stream, since)),
+        Detached::Parked(parked) => Box::pin(answer_parked(server, parked)),
     }
 }
 
@@ -74,21 +76,13 @@ async fn begin(server: &Shared, arrival: Arrival, peer: Peer) -> Option<Stream> 
     None
 }
 
-/// What follows a wait outside hyper.
-enum Next {
-    /// Something has arrived.
-    Request(Wire),
-    /// Nothing has arrived yet.
-    Quiet(Stream),
-}
-
 /// How long a quiet connection stays open when the server stops. Its client may have sent a request by then.
 const LAST_REQUEST: Duration = Duration::from_millis(100);
 
 /// Waits for the first byte of a request on a connection that has been quiet since then. `None` if none comes in time,
 /// or soon after the server begins to stop. Only a plain stream can be peeked at.
-async fn next_request(server: &Shared, stream: Stream, since: Instant) -> Option<Next> {
-    let Some(plain) = stream.as_tcp() else { return Some(Next::Request(Wire::new(stream, Bytes::new()))) };
+async fn next_request(server: &Shared, stream: Stream, since: Instant) -> Option<Detached> {
+    let Some(plain) = stream.as_tcp() else { return Some(Detached::Begun(Wire::new(stream, Bytes::new()))) };
     let mut draining = server.draining.subscribe();
     let arrived = tokio::select! {
         readable = plain.readable() => readable.is_ok(),
@@ -96,29 +90,33 @@ async fn next_request(server: &Shared, stream: Stream, since: Instant) -> Option
         () = stopping(&mut draining) => Box::pin(tokio::time::timeout(LAST_REQUEST, plain.readable())).await.is_ok(),
         () = tokio::time::sleep_until(since + server.settings.idle_timeout) => false,
     };
-    arrived.then(|| Next::Request(Wire::new(stream, Bytes::new())))
+    arrived.then(|| Detached::Begun(Wire::new(stream, Bytes::new())))
 }
 
 /// Waits for the answer of a parked request and writes it. Returns the connection if it stays open.
-async fn detached(server: &Shared, parked: Parked) -> Option<Next> {
+#[allow(clippy::manual_async_fn, reason = "an async function stores its arguments twice")]
+fn answer_parked(server: &Shared, mut parked: Parked) -> impl Future<Output = Option<Detached>> {
+    async move {
+        let reply = tokio::select! {
+            biased;
+            reply = &mut parked.answer => reply,
+            () = closed(&parked.stream) => return None,
+        };
+        // Boxed so that it takes no room during the long wait.
+        Box::pin(send(server, parked, reply)).await
+    }
+}
+
+async fn send(server: &Shared, parked: Parked, mut reply: Reply) -> Option<Detached> {
     let Parked { mut stream, rest, answer } = parked;
-    let mut reply = tokio::select! {
-        biased;
-        reply = answer => reply,
-        () = closed(&stream) => return None,
-    };
+    drop(answer);
     server.date(&mut reply);
     let stay_open = !server.is_draining();
-    // Boxed so that it takes no room during the long wait.
-    let written = Box::pin(async {
-        let (head, body) = head::encode(reply, stay_open);
-        write(&mut stream, &head, &body, server.settings.stall_timeout).await
-    });
-    let written = written.await;
-    if !written || !stay_open {
+    let (head, body) = head::encode(reply, stay_open);
+    if !write(&mut stream, &head, &body, server.settings.stall_timeout).await || !stay_open {
         return None;
     }
-    Some(if rest.is_empty() { Next::Quiet(stream) } else { Next::Request(Wire::new(stream, rest)) })
+    Some(if rest.is_empty() { Detached::quiet(stream) } else { Detached::Begun(Wire::new(stream, rest)) })
 }
 
 /// Resolves when the client has closed its side. Further bytes are its next request, which has to wait for this answer.

@@ -23,14 +23,21 @@ use crate::settings::Settings;
 use crate::shared::{Shared, stopping};
 use crate::stream::{Peer, Stream};
 
-/// What was taken away from hyper.
+/// A connection outside hyper.
 pub(super) enum Detached {
     /// A request that waits for its answer.
     Parked(Parked),
     /// A connection that has had no request since then.
     Quiet { stream: Stream, since: Instant },
-    /// A connection that seemed quiet, but hyper's buffer held the beginning of the next request.
+    /// A connection whose next request has begun to arrive.
     Begun(Wire),
+}
+
+impl Detached {
+    /// A connection that is quiet from now on.
+    pub(super) fn quiet(stream: Stream) -> Self {
+        Self::Quiet { stream, since: Instant::now() }
+    }
 }
 
 /// A parked request.

@@ -171,6 +171,11 @@ impl Inner {
 }
 
 impl Watch {
+    /// What it watches.
+    pub(crate) fn topics(&self) -> &[Topic] {
+        &self.topics
+    }
+
     /// Waits until a topic is touched, or returns immediately if that happened since the last call. Safe to cancel and
     /// call again.
     pub async fn changed(&mut self) -> Woken {

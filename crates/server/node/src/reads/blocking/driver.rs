@@ -6,7 +6,6 @@ use std::sync::atomic::Ordering;
 use std::time::Duration;
 
 use quorate_protocol::{Indexed, Refusal, TooManyWatches, Wait};
-use quorate_state::Topic;
 use tokio::time::Instant;
 
 use super::table::{Entry, Joined, Newest, Waiter};
@@ -34,7 +33,7 @@ pub(crate) async fn join(
     let evaluated = evaluation::ready(node, asked).await?;
     let charge = node.parked.charge(client, &evaluated)?;
     // The watch comes first. Any later change is then either seen by the evaluation or wakes the watch.
-    let (watch, topics) = watch(node, &evaluated)?;
+    let watch = watch(node, &evaluated)?;
     if !node.acl.has_same_permissions(&evaluated.asked.permissions).await {
         return Ok(Joined::OldAndUnknown);
     }
@@ -54,20 +53,20 @@ pub(crate) async fn join(
     if let Some(Joined::Waiting(_)) = &joined {
         entries.insert(entry.evaluated.asked.clone(), entry.clone());
         drop(entries);
-        node.local.host.spawn(Driver { node: node.clone(), entry, watch, topics }.run());
+        node.local.host.spawn(Driver { node: node.clone(), entry, watch }.run());
     }
     Ok(joined.unwrap_or(Joined::Old(answer)))
 }
 
 /// Watches what a query depends on.
-fn watch(node: &Reads, evaluated: &Evaluated) -> Result<(Watch, Vec<Topic>), TooManyWatches> {
+fn watch(node: &Reads, evaluated: &Evaluated) -> Result<Watch, TooManyWatches> {
     let mut topics = evaluated.asked.topics(&node.store.published());
     loop {
         let watch = node.store.watch(&topics)?;
         // The topics may have changed before the watch was registered.
         let topics_now = evaluated.asked.topics(&node.store.published());
         if topics_now == topics {
-            return Ok((watch, topics));
+            return Ok(watch);
         }
         topics = topics_now;
     }
@@ -78,7 +77,6 @@ struct Driver {
     node: Arc<Reads>,
     entry: Arc<Entry>,
     watch: Watch,
-    topics: Vec<Topic>,
 }
 
 impl Driver {
@@ -114,10 +112,10 @@ impl Driver {
         }
         // If the watch limit is reached, the old topics suffice: nothing that the answer depends on can appear without
         // touching one of them.
-        if self.entry.evaluated.asked.topics(&self.node.store.published()) != self.topics
-            && let Ok(watched) = watch(&self.node, &self.entry.evaluated)
+        if self.entry.evaluated.asked.topics(&self.node.store.published()) != self.watch.topics()
+            && let Ok(watch) = watch(&self.node, &self.entry.evaluated)
         {
-            (self.watch, self.topics) = watched;
+            self.watch = watch;
         }
         self.node.store.metrics.parked_evaluated.increment();
         match evaluation::next_answer(&self.node, &self.entry.evaluated).await {
