@@ -190,8 +190,8 @@ impl Disk for RealDisk {
 
 struct RealFile(std::fs::File);
 
-/// Zeroes are written in chunks of this size.
-const ZERO_BYTES: usize = 1 << 20;
+/// Zeroes are written in chunks of this size. A larger buffer would stay resident in an idle server after it is freed.
+const ZERO_BYTES: usize = 64 << 10;
 
 /// Writes zeroes over `[start, end)`.
 pub fn write_zeroes(file: &dyn File, start: u64, end: u64) -> io::Result<()> {

@@ -8,8 +8,8 @@ use crate::log::legacy;
 use crate::log::record::{self, Decoded, HEADER_BYTES as RECORD_HEADER_BYTES, Invalid};
 use crate::log::segment::Segment;
 
-/// How much of a file is read at a time.
-const READ_BYTES: usize = 1 << 20;
+/// How much of a file is read at a time. A larger buffer would stay resident in an idle server after it is freed.
+const READ_BYTES: usize = 64 << 10;
 
 /// The end of the last non-zero byte from `start` on; `start` if there is none.
 pub(super) fn written_end(segment: &Segment, start: u64) -> io::Result<u64> {
