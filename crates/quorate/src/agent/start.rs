@@ -64,6 +64,37 @@ pub(super) struct Running {
     _files: Vec<Temporary>,
 }
 
+/// All that an agent listens on. Nobody is served yet.
+struct Sockets<'a> {
+    /// The thread that the HTTP listeners belong to, if it is not this one.
+    http_thread: Option<Arc<SideThread>>,
+    http: Vec<quorate_http::Listener>,
+    /// The certificates of HTTPS.
+    tls: Option<Arc<quorate_http::tls::Tls>>,
+    dns: Vec<quorate_dns::Listeners>,
+    failover: Option<failover::Prepared<'a>>,
+    lease: Option<lease::Prepared>,
+    ports: ClusterPorts,
+    /// Socket files and the PID file.
+    files: Vec<Temporary>,
+}
+
+impl<'a> Sockets<'a> {
+    fn open(settings: &'a Settings, host: &Host, directory: &Path) -> anyhow::Result<Self> {
+        let http_thread = settings.http_thread.then(|| Arc::new(SideThread::new("http")));
+        let (http, tls, mut files) = {
+            let _within = http_thread.as_ref().map(|thread| thread.runtime().enter());
+            listening::listen(settings)?
+        };
+        let dns = listening::listen_dns(settings)?;
+        let failover = settings.failover.as_ref().map(|own| failover::Prepared::new(own, host)).transpose()?;
+        let lease = settings.lease.as_ref().map(|own| lease::Prepared::new(own, host)).transpose()?;
+        let ports = ClusterPorts::open(settings, host, directory)?;
+        files.extend(settings.process.pid_file.as_deref().map(files::write_pid).transpose()?);
+        Ok(Self { http_thread, http, tls, dns, failover, lease, ports, files })
+    }
+}
+
 /// Starts all parts of the agent. If it is dropped halfway, nothing was acknowledged yet.
 pub(super) async fn start(configuration: Configuration, program: local::Program) -> anyhow::Result<Running> {
     let (configuration, node_tls, enrolled) = prepare(configuration).await?;
@@ -71,17 +102,8 @@ pub(super) async fn start(configuration: Configuration, program: local::Program)
     let file_limit = open_files::raise_limit();
     let (host, directory) = storage(settings);
     let identity = Identity::find(&host, &directory, settings.node.id)?;
-    let http_thread = settings.http_thread.then(|| Arc::new(SideThread::new("http")));
-    let (listeners, tls, mut files) = {
-        let _within = http_thread.as_ref().map(|thread| thread.runtime().enter());
-        listening::listen(settings)?
-    };
-    let dns_listeners = listening::listen_dns(settings)?;
-    let failover = settings.failover.as_ref().map(|own| failover::Prepared::new(own, &host)).transpose()?;
-    let lease = settings.lease.as_ref().map(|own| lease::Prepared::new(own, &host)).transpose()?;
-    let ports = ClusterPorts::open(settings, &host, &directory)?;
-    files.extend(settings.process.pid_file.as_deref().map(files::write_pid).transpose()?);
-
+    let Sockets { http_thread, http, tls, dns, failover, lease, ports, files } =
+        Sockets::open(settings, &host, &directory)?;
     if let Mode::Disk(directory) = &settings.mode {
         data_directory::prepare(&host, directory).with_context(|| format!("data directory {}", directory.display()))?;
     }
@@ -108,8 +130,8 @@ pub(super) async fn start(configuration: Configuration, program: local::Program)
         Some(thread) => Host { tasks: thread.clone(), ..host.clone() },
         None => host.clone(),
     };
-    serve_http(&http_host, &server, listeners);
-    let dns = listening::serve_dns(settings, &node, &host, &metrics, dns_listeners)?;
+    serve_http(&http_host, &server, http);
+    let dns = listening::serve_dns(settings, &node, &host, &metrics, dns)?;
     let (failover, failover_api) = failover.map(|prepared| prepared.start(&node, &metrics)).unzip();
     let lease_thread = lease.map(|prepared| prepared.start(&node));
     let (telemetry, telemetry_settings) = watch::channel(settings.process.telemetry.clone());
@@ -119,11 +141,10 @@ pub(super) async fn start(configuration: Configuration, program: local::Program)
     // Test containers and scripts wait for this Consul log line.
     info!("Consul agent running!");
 
-    let (server_parts, agent_parts) = (server.clone(), agent.clone());
     let parts = Parts {
         log,
-        server: server_parts,
-        agent: agent_parts,
+        server: server.clone(),
+        agent: agent.clone(),
         node: node.clone(),
         watches,
         tls,
