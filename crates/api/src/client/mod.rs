@@ -15,6 +15,7 @@
 
 mod address;
 mod answer;
+mod any_certificate;
 mod connection;
 mod connector;
 mod error;
@@ -29,13 +30,13 @@ mod trusted;
 
 pub use address::{Address, AddressError};
 pub use answer::Answer;
+pub use any_certificate::AnyCertificate;
 pub use connection::{Client, ClientSettings};
 pub use error::Error;
 pub use query::{Consistency, Delete, KeyChange, PutCondition, Query, RaftMember, Write, unescaped};
-pub use quorate_tls::{AnyCertificate, NO_TLS};
 pub use raw::{RawAnswer, RawStream};
 pub use snapshot::SnapshotStream;
 pub use third_party::Authorities;
 pub use tls::{TlsError, TlsSettings, keys_match};
-pub use tls_words::tls_words;
+pub use tls_words::{NO_TLS, tls_words};
 pub use trusted::trusting;

@@ -2,6 +2,9 @@
 
 use rustls::{CertificateError, Error};
 
+/// The error if the other side does not speak TLS.
+pub const NO_TLS: &str = quorate_tls::NO_TLS;
+
 /// Describes an error.
 pub fn tls_words(error: &Error) -> String {
     let Error::InvalidCertificate(CertificateError::Other(other)) = error else { return quorate_tls::describe(error) };
