@@ -29,7 +29,7 @@ use super::unchanged::Unchanged;
 use crate::reads::asked::{Asked, Evaluated};
 use crate::store::watch::Woken;
 
-/// The memory that a waiting request is charged for: its task, its connection and its data. Measured: 3.7 kB.
+/// The memory that a waiting request is charged for: its task, its connection and its data. Measured: 3.8 kB.
 const WAIT_BYTES: usize = 4 << 10;
 
 /// The table of parked queries.
