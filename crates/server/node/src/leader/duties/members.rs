@@ -159,8 +159,12 @@ fn rivals_for_ids(state: &State, members: &[Member], pool: impl Fn(&str) -> Opti
         if node.is_some_and(|node| node.name.eq_ignore_ascii_case(&member.name)) {
             return false;
         }
-        let owner = node.and_then(|node| pool(&node.name));
-        owner.is_some_and(|owner| is_present(&owner) && owner.id() == Some(id)) || !taken.insert(id)
+        let is_owned = node.is_some_and(|node| match pool(&node.name) {
+            Some(owner) => is_present(&owner) && owner.id() == Some(id),
+            // The last leader has found it alive, and gossip has not told this one yet. If it never does, the node goes.
+            None => state.check(&node.name, MEMBERSHIP_CHECK).is_some_and(|check| check.status == CheckStatus::Passing),
+        });
+        is_owned || !taken.insert(id)
     };
     members.iter().filter(|member| is_present(member)).filter(must_wait).map(|member| member.name.clone()).collect()
 }
@@ -345,6 +349,16 @@ mod tests {
             .flat_map(|correction| correction.operations)
             .for_each(|operation| apply(state, operation));
         count
+    }
+
+    #[test]
+    fn a_leader_that_has_not_heard_of_a_new_name_leaves_the_node_alone() {
+        let (mut state, old) = (State::default(), [member("old", Presence::Alive, "node")]);
+        follow(&mut state, &[member("new", Presence::Alive, "node")]);
+        assert_eq!(rivals_for_ids(&state, &old, |_| None), ["old".to_owned()].into());
+        // A name that stays unknown is removed, and the member then gets its node.
+        assert_eq!([follow(&mut state, &old), follow(&mut state, &old)], [1, 1]);
+        assert!(state.node("new").is_none() && state.node("old").is_some());
     }
 
     fn health(state: &State, node: &str) -> Option<(CheckStatus, String)> {
