@@ -5,11 +5,12 @@ import subprocess
 import threading
 import time
 
+import manual
 import pymysql
 from commands import Operator
 from databases import CONDA, CONDA_PACKAGES, FLAVOR, IS_MARIADB, IS_MYSQL_8, Database, wait, worded
 from scenarios import at
-from server import ACCEPTANCE
+from server import ACCEPTANCE, QUORATE_BIN
 from stage import ALIAS, Stage, call, scenario
 
 AN_HOUR_MS = 3_600_000
@@ -257,6 +258,60 @@ def strict_replication_account(stage: Stage, *databases: Database) -> None:
     take_over(stage, first)
     assert [kept(second), kept(third)] == [["Yes", str(certificate), retry] for retry in (7, 9)]
     stage.count(first, may_lose=False)
+
+
+@scenario(applies=FLAVOR not in ("mysql", "mysql-9"))
+def ignored_servers(stage: Stage, old: Database, new: Database, _: Database) -> None:
+    """The old primary ignores what its successor did, but not the successor. MySQL 8.4 has no such option with GTIDs."""
+    new.follow(old, f"IGNORE_SERVER_IDS = (98, 99, {new.value('SELECT @@server_id')})")
+    stage.begin()
+    take_over(stage, new)
+    assert old.channel()["Replicate_Ignore_Server_Ids"] == "98, 99", old.channel()
+    stage.writers.first_row(time.monotonic())
+    stage.count(new, may_lose=False)
+
+
+@scenario(applies=IS_MYSQL_8)
+def options_that_need_gtids(stage: Stage, first: Database, second: Database, _: Database) -> None:
+    """They go along too. The address to connect from stays with its host."""
+    options = ["GTID_ONLY = 1", "REQUIRE_ROW_FORMAT = 1", "SOURCE_CONNECTION_AUTO_FAILOVER = 1"]
+    second.follow(first, *options, f"MASTER_BIND = '{second.address}'")
+    stage.begin()
+    query = "SELECT CONCAT_WS(' ', GTID_ONLY, SOURCE_CONNECTION_AUTO_FAILOVER, NETWORK_INTERFACE)"
+    for old, new, address in (first, second, ""), (second, first, second.address):
+        take_over(stage, new)
+        kept = old.value(f"{query} FROM performance_schema.replication_connection_configuration")
+        assert kept == f"1 1 {address}", kept
+    stage.count(first, may_lose=False)
+
+
+@scenario()
+def applier_fails_below_new_source(stage: Stage, primary: Database, middle: Database, replica: Database) -> None:
+    """The move is reported as failed, and undone."""
+    replica.follow(middle)
+    stage.begin()
+    stage.writers.stop(primary)
+    wait(lambda: replica.ids() == primary.ids(), "the replica catches up")
+    middle.run("STOP SLAVE")
+    insert = "INSERT INTO test.t (id) VALUES (1000000)"
+    replica.run("SET sql_log_bin = 0", insert)
+    primary.run(insert)
+    Operator(stage).refuses(f"relocate -i {replica} -d {primary}", "its applier has failed")
+    wait(lambda: replica.follows(middle), "it is back")
+
+
+@scenario()
+def setup_as_typed(stage: Stage, primary: Database, *_: Database) -> None:
+    """The manual's first commands, in a shell on one of Quorate's servers. The primary has started read-only."""
+    primary.run("SET GLOBAL read_only = 1")
+    (stage.directory / "config/manual.hcl").write_text(manual.example("hcl", "seeds"))
+    with (stage.directory / "hosts").open("a") as names:
+        names.write("127.0.0.1 localhost\n")
+    stage.start_nodes()
+    wait(lambda: stage.known() == len(stage.databases), "all database servers are discovered")
+    script = f'quorate() {{ "{QUORATE_BIN}" "$@"; }}\n{manual.example("sh", "export")}'
+    ended = subprocess.run(stage.leader().host.command("sh", "-ec", script), capture_output=True, text=True, check=False)
+    assert ended.returncode == 0 and f"{primary} takes writes" in ended.stdout and primary.is_writable(), ended
 
 
 @scenario()

@@ -4,7 +4,7 @@
 
 use quorate_topology::ChannelOptions;
 
-use self::Kind::{Account, Number, Switch, Text, Word};
+use self::Kind::{Account, Ids, Number, Switch, Text, Word};
 use crate::dialect::{ChannelOption, literal};
 use crate::rows::Row;
 
@@ -16,11 +16,21 @@ enum Kind {
     Word,
     /// `'user'@'host'`.
     Account,
+    /// Server ids, separated by commas.
+    Ids,
 }
+
+/// The marks of a detour (see `actions::relay_log`), each with the mode to return to. They are server ids, which the
+/// channel is told to ignore: the only setting that is stored, shown, and without effect. The values are the last two
+/// that there are.
+pub(crate) const MARKS: [(u32, &str); 2] = [(u32::MAX, "slave_pos"), (u32::MAX - 1, "current_pos")];
+
+/// MySQL refuses these on a channel that goes by position.
+pub(crate) const NEED_GTIDS: [&str; 2] = ["GTID_ONLY", "CONNECTION_AUTO_FAILOVER"];
 
 /// Each option with its kind, its column in the channel's status or in `performance_schema`, and the value that is not
 /// worth copying. Older releases don't have the last ones, but neither do they get anything but that value.
-const OPTIONS: [(&str, Kind, &str, &str); 24] = [
+const OPTIONS: [(&str, Kind, &str, &str); 26] = [
     ("CONNECT_RETRY", Number, "connect_retry", ""),
     ("RETRY_COUNT", Number, "source_retry_count", ""),
     ("HEARTBEAT_PERIOD", Number, "replica_heartbeat_period", ""),
@@ -34,6 +44,7 @@ const OPTIONS: [(&str, Kind, &str, &str); 24] = [
     ("SSL_CIPHER", Text, "source_ssl_cipher", ""),
     ("SSL_CRL", Text, "source_ssl_crl", ""),
     ("SSL_CRLPATH", Text, "source_ssl_crlpath", ""),
+    ("IGNORE_SERVER_IDS", Ids, "replicate_ignore_server_ids", ""),
     ("TLS_VERSION", Text, "source_tls_version", ""),
     ("TLS_CIPHERSUITES", Text, "tls_ciphersuites", ""),
     ("PUBLIC_KEY_PATH", Text, "source_public_key_path", ""),
@@ -43,6 +54,7 @@ const OPTIONS: [(&str, Kind, &str, &str); 24] = [
     ("BIND", Text, "source_bind", ""),
     ("NETWORK_NAMESPACE", Text, "network_namespace", ""),
     ("GTID_ONLY", Switch, "gtid_only", "0"),
+    ("CONNECTION_AUTO_FAILOVER", Switch, "source_connection_auto_failover", "0"),
     ("REQUIRE_ROW_FORMAT", Switch, "require_row_format", "0"),
     ("REQUIRE_TABLE_PRIMARY_KEY_CHECK", Word, "require_table_primary_key_check", "STREAM"),
 ];
@@ -80,6 +92,7 @@ pub(crate) fn in_sql(options: &ChannelOptions) -> Vec<ChannelOption> {
             Text => literal(value),
             Number | Switch => consists_of(|byte| byte.is_ascii_digit() || byte == b'.')?,
             Word => consists_of(|byte| byte.is_ascii_uppercase())?,
+            Ids => id_list(value, None),
             Account => {
                 let (user, host) = value.strip_prefix('\'')?.strip_suffix('\'')?.rsplit_once("'@'")?;
                 format!("{}@{}", literal(user), literal(host))
@@ -88,6 +101,16 @@ pub(crate) fn in_sql(options: &ChannelOptions) -> Vec<ChannelOption> {
         Some((name, value))
     });
     in_sql.collect()
+}
+
+/// The value for `IGNORE_SERVER_IDS` that has the operator's ids in `list`, and no mark but this one.
+pub(crate) fn id_list(list: &str, mark: Option<u32>) -> String {
+    let own = ids(list).filter(|id| MARKS.iter().all(|(mark, _)| mark != id));
+    format!("({})", own.chain(mark).map(|id| id.to_string()).collect::<Vec<_>>().join(", "))
+}
+
+pub(crate) fn ids(list: &str) -> impl Iterator<Item = u32> {
+    list.split(',').filter_map(|id| id.trim().parse().ok())
 }
 
 /// A text that is equal for equal filters, and empty for none. `rules` gives the list for each kind of filter.
@@ -116,6 +139,12 @@ mod tests {
         let options = options.map(|(name, value)| (name.to_owned(), value.to_owned())).into();
         let expected = [("PRIVILEGE_CHECKS_USER", "'a''; DO 1; '@'b'"), ("SSL_CA", "'a'', MASTER_HOST = ''b'")];
         assert_eq!(in_sql(&options), expected.map(|(name, value)| (name, value.to_owned())));
+    }
+
+    #[test]
+    fn only_the_operators_server_ids_are_copied() {
+        let options = [("IGNORE_SERVER_IDS".to_owned(), "7, 4294967295, 8); DO (1, 9".to_owned())].into();
+        assert_eq!(in_sql(&options), [("IGNORE_SERVER_IDS", "(7, 9)".to_owned())]);
     }
 
     #[test]

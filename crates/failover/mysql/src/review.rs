@@ -1,6 +1,6 @@
 //! The privileges that our account lacks and the settings that put a failover at risk, each with its remedy. Pure.
 
-use quorate_topology::{Instance, Thread};
+use quorate_topology::{Channel, Instance, Resume, Thread};
 
 use crate::Settings;
 use crate::dialect::{Dialect, Threads, identifier, literal};
@@ -111,22 +111,25 @@ pub(crate) fn settings(
             "set failover.database.replication_user".to_owned(),
         ),
     ];
-    let of_channels = instance.channels.iter().flat_map(|channel| {
-        let name = &channel.name;
-        let by_gtids = dialect.change(name, &dialect.resume(&quorate_topology::Resume::Gtids));
-        let (stop, start) = (dialect.stop(name, Threads::Both), dialect.start(name, Threads::Both));
-        let is_stopped = channel.receiver != Thread::Running || channel.applier != Thread::Running;
-        [
-            (
-                instance.has_gtids && !channel.uses_gtids,
-                "it replicates by position",
-                format!("{stop}; {by_gtids}; {start}"),
-            ),
-            (is_stopped, "it does not replicate", format!("mend what {} reports, then {start}", dialect.channels())),
-        ]
-    });
+    let of_channels = instance.channels.iter().flat_map(|channel| channel_risks(channel, instance, dialect));
     let lines = risks.into_iter().chain(of_channels).filter(|(applies, ..)| *applies);
     lines.map(|(_, risk, remedy)| format!("{risk}. Remedy: {remedy}")).collect()
+}
+
+/// Whether each risk applies, what it is, and its remedy.
+fn channel_risks(channel: &Channel, instance: &Instance, dialect: Dialect) -> [(bool, &'static str, String); 2] {
+    let name = &channel.name;
+    let by_gtids = dialect.change(name, &dialect.resume(&Resume::Gtids));
+    let (stop, start) = (dialect.stop(name, Threads::Both), dialect.start(name, Threads::Both));
+    let is_stopped = channel.receiver != Thread::Running || channel.applier != Thread::Running;
+    [
+        (
+            instance.has_gtids && !channel.uses_gtids,
+            "it replicates by position",
+            format!("{stop}; {by_gtids}; {start}"),
+        ),
+        (is_stopped, "it does not replicate", format!("mend what {} reports, then {start}", dialect.channels())),
+    ]
 }
 
 #[cfg(test)]

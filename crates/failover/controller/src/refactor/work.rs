@@ -173,11 +173,12 @@ impl<'a, A: Access> Work<'a, A> {
         .await
     }
 
-    /// Waits until a receiver that was just started has a stream from its source.
+    /// Waits until a channel that was just started has a stream from its source, and applies it.
     pub(super) async fn wait_for_stream(&self, key: &InstanceKey) -> Result<(), Error> {
         // A receiver counts as running for a moment before the source refuses its position.
         let mut was_running = false;
         self.wait(key, "connected to its source", |instance| match instance.channel() {
+            channel @ Some(Channel { applier: Thread::Stopped, .. }) => applier_progress(channel),
             Some(Channel { receiver: Thread::Running, .. }) if std::mem::replace(&mut was_running, true) => {
                 Progress::Done
             }

@@ -110,10 +110,9 @@ impl Actor<'_> {
         let channels = answers.channels()?;
         let old = channels.iter().find(|channel| channel.name == name);
         let mut options = match old.filter(|old| old.has_account) {
-            Some(old) => self.dialect.source(source, Some(old)),
-            None => self.new_channel(source, like)?,
+            Some(old) => [self.dialect.source(source, Some(old)), self.dialect.resume(from)].concat(),
+            None => self.new_channel(source, from, like)?,
         };
-        options.extend(self.dialect.resume(from));
         let old = old.map(|channel| Seen { answers, channel: channel.clone() });
         options.extend(old.as_ref().and_then(Seen::unmarked));
         let mut statements = vec![self.dialect.change(name, &options)];
@@ -137,11 +136,14 @@ impl Actor<'_> {
         self.stop_and(&old.answers, name, Threads::Both, &statements).await
     }
 
-    fn new_channel(&self, source: &InstanceKey, like: &ChannelOptions) -> Outcome<Vec<ChannelOption>> {
+    fn new_channel(&self, source: &InstanceKey, from: &Resume, like: &ChannelOptions) -> Outcome<Vec<ChannelOption>> {
         let account = self.settings.replication_account.as_ref();
         let account =
             account.ok_or_else(|| "a new channel needs a replication account; none is configured".to_owned())?;
-        Ok(self.dialect.new_channel(source, account, self.settings.tls.mode, options::in_sql(like)))
+        let mut like = options::in_sql(like);
+        like.retain(|(name, _)| *from == Resume::Gtids || !options::NEED_GTIDS.contains(name));
+        Ok([self.dialect.new_channel(source, account, self.settings.tls.mode, like), self.dialect.resume(from)]
+            .concat())
     }
 
     /// Has a further channel ask for a binary log that does not exist. A source only says so to an account that may
@@ -149,8 +151,7 @@ impl Actor<'_> {
     pub(super) async fn try_following(&mut self, source: &InstanceKey, like: &ChannelOptions) -> Outcome {
         const ONLY_ONE_CHANNEL: u16 = 3077;
         let nowhere = Resume::At(Position { file: format!("{TRIAL_CHANNEL}.000001"), offset: 4 });
-        let mut options = [self.new_channel(source, like)?, self.dialect.resume(&nowhere)].concat();
-        options.retain(|(name, _)| *name != "GTID_ONLY");
+        let options = self.new_channel(source, &nowhere, like)?;
         self.end_trial().await?;
         match self.connection.run(&self.dialect.change(TRIAL_CHANNEL, &options)).await {
             Err(Failure { code: Some(ONLY_ONE_CHANNEL), .. }) => {

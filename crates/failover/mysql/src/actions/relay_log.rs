@@ -15,10 +15,7 @@ use tokio::time::{Instant, sleep, timeout};
 use super::{Actor, Outcome, POLL};
 use crate::Answers;
 use crate::dialect::{ChannelOption, Threads, literal};
-
-/// The marks of a detour, each with the mode to return to. They are server ids, which the channel is told to ignore:
-/// the only setting that is stored, shown, and without effect. The values are the last two that there are.
-const MARKS: [(u32, &str); 2] = [(u32::MAX, "slave_pos"), (u32::MAX - 1, "current_pos")];
+use crate::options::{MARKS, id_list, ids};
 
 /// A channel, with all else that its server has said at the same time.
 pub(super) struct Seen {
@@ -44,19 +41,17 @@ impl Seen {
         self.column("using_gtid").eq_ignore_ascii_case("current_pos")
     }
 
-    fn ignored_ids(&self) -> impl Iterator<Item = u32> {
-        self.column("replicate_ignore_server_ids").split(',').filter_map(|id| id.trim().parse().ok())
+    fn ignored_ids(&self) -> &str {
+        self.column("replicate_ignore_server_ids")
     }
 
     fn mark(&self) -> Option<(u32, &'static str)> {
-        MARKS.into_iter().find(|(mark, _)| self.is_mariadb() && self.ignored_ids().any(|id| id == *mark))
+        MARKS.into_iter().find(|(mark, _)| self.is_mariadb() && ids(self.ignored_ids()).any(|id| id == *mark))
     }
 
     /// The option that keeps the operator's ids, and has this mark.
     fn marked(&self, mark: Option<u32>) -> ChannelOption {
-        let own = self.ignored_ids().filter(|id| MARKS.iter().all(|(mark, _)| mark != id));
-        let ids: Vec<String> = own.chain(mark).map(|id| id.to_string()).collect();
-        ("IGNORE_SERVER_IDS", format!("({})", ids.join(", ")))
+        ("IGNORE_SERVER_IDS", id_list(self.ignored_ids(), mark))
     }
 
     /// The option that removes the mark, if there is one.

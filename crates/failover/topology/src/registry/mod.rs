@@ -239,15 +239,21 @@ impl Registry {
     /// The options for a new channel of a server: those that it had before it was promoted, or else those of its source
     /// or of any other server in that one's cluster.
     pub(crate) fn channel_options(&self, key: &InstanceKey, source: &InstanceKey) -> ChannelOptions {
-        let cluster = self.cluster_of(source).into_iter().flat_map(|it| self.servers_of(it.id)).map(|(_, it)| it);
-        let others = self.server(source).into_iter().chain(cluster).map(|other| {
+        let cluster = || self.cluster_of(source).into_iter().flat_map(|it| self.servers_of(it.id)).map(|(_, it)| it);
+        let others = self.server(source).into_iter().chain(cluster()).map(|other| {
             let mut options = other.channel_options.clone();
             // These belong to a host.
             options.retain(|name, _| !["BIND", "NETWORK_NAMESPACE"].contains(&name.as_str()));
             options
         });
         let own = self.server(key).map(|server| server.channel_options.clone());
-        own.into_iter().chain(others).find(|options| !options.is_empty()).unwrap_or_default()
+        let mut options = own.into_iter().chain(others).find(|options| !options.is_empty()).unwrap_or_default();
+        // A channel that ignores a server of the cluster would skip all writes whenever that one is the primary.
+        if let Some(ids) = options.get_mut("IGNORE_SERVER_IDS") {
+            let is_outsider = |id: &&str| cluster().all(|server| id.trim().parse() != Ok(server.server_id));
+            *ids = ids.split(',').filter(is_outsider).collect::<Vec<_>>().join(",");
+        }
+        options
     }
 
     /// All clusters.
