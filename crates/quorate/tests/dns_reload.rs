@@ -208,7 +208,10 @@ fn a_client_agent_asks_recursors_for_names_of_addresses_that_no_server_knows() {
     ]);
     let datagrams = datagrams_to(SocketAddr::from(([127, 0, 0, 1], port)));
     let mut answer = ask(&datagrams, "9.9.9.9.in-addr.arpa");
-    while answer.code == SERVFAIL {
+    for _ in 0..TIMEOUT.as_millis() / 5 {
+        if answer.code != SERVFAIL {
+            break;
+        }
         // It has not found the server yet.
         std::thread::sleep(Duration::from_millis(5));
         answer = ask(&datagrams, "9.9.9.9.in-addr.arpa");

@@ -307,7 +307,7 @@ def setup_as_typed(stage: Stage, primary: Database, *_: Database) -> None:
     (stage.directory / "config/manual.hcl").write_text(manual.example("hcl", "seeds"))
     with (stage.directory / "hosts").open("a") as names:
         names.write("127.0.0.1 localhost\n")
-    stage.start_nodes()
+    stage.start_nodes(api={"address": "0.0.0.0"})
     wait(lambda: stage.known() == len(stage.databases), "all database servers are discovered")
     script = f'quorate() {{ "{QUORATE_BIN}" "$@"; }}\n{manual.example("sh", "export")}'
     ended = subprocess.run(stage.leader().host.command("sh", "-ec", script), capture_output=True, text=True, check=False)

@@ -465,7 +465,12 @@ async fn a_follower_applies_nothing_before_the_leader_has() {
     let long = tokio::spawn(async move { server.propose(Bytes::from(LONG)).await });
     let committed = || cluster.server(leader).progress().committed.filter(|id| Some(*id) > before);
     let index = cluster.until(committed).await.index;
-    tokio::time::sleep(Duration::from_millis(5 * config(cluster.ids[0]).heartbeat_ms)).await;
+    // Any of these heartbeats could have told the followers of the commit.
+    for _ in 0..5 {
+        let since = Some(tokio::time::Instant::now());
+        let have_answered = || cluster.server(leader).followers().values().all(|it| it.last_contact > since);
+        cluster.until(|| have_answered().then_some(())).await;
+    }
     for follower in cluster.others(leader) {
         assert!(!cluster.ledger(follower).contains_key(&index));
     }

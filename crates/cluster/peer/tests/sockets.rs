@@ -36,19 +36,20 @@ fn a_connection_does_not_depend_on_the_thread_that_needed_it_first() {
     let to = target(2, server.address());
     let (opened, http) = (caller.clone(), to.clone());
     let (said, opening) = tokio::sync::oneshot::channel();
+    let (release, released) = mpsc::channel();
     let http = std::thread::spawn(move || {
         let runtime = runtime();
         runtime.block_on(async { opened.call(&http, call(ECHO, "")).await.unwrap() });
         said.send(()).unwrap();
         // The runtime is alive, but its thread does something else.
-        std::thread::sleep(Duration::from_secs(1));
+        released.recv().unwrap()
     });
     consensus.block_on(async {
         opening.await.unwrap();
-        let started_at = Instant::now();
-        assert_eq!(caller.call(&to, call(ECHO, "beat")).await, Ok("beat".into()));
-        assert!(started_at.elapsed() < Duration::from_millis(500), "{:?}", started_at.elapsed());
+        let answer = tokio::time::timeout(Duration::from_secs(30), caller.call(&to, call(ECHO, "beat"))).await;
+        assert_eq!(answer, Ok(Ok("beat".into())));
     });
+    release.send(()).unwrap();
     http.join().unwrap();
 }
 

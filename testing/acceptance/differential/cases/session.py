@@ -401,6 +401,7 @@ def a_transaction_ends_it_as_well(both):
 
 @case
 def a_ttl_ends_what_is_not_renewed(both):
+    started = time.monotonic()
     dead = create(both, TTL=f"{TTL_SECONDS_MIN}s", LockDelay="30s", Name="dead")
     gone = create(both, TTL=f"{TTL_SECONDS_MIN}s", LockDelay=0, Behavior="delete", Name="gone")
     kept = create(both, TTL=f"{TTL_SECONDS_MIN}s", Name="kept")
@@ -408,7 +409,7 @@ def a_ttl_ends_what_is_not_renewed(both):
     for name, session in [("dead", dead), ("gone", gone), ("kept", kept), ("plain", plain)]:
         both.put(f"/v1/kv/ttl/{name}?acquire={session}", "x")
     # Three quarters of the TTL pass: all must live. Then one is renewed, and the others end before two TTLs are over.
-    time.sleep(TTL_SECONDS_MIN * 0.75)
+    time.sleep(max(0, started + TTL_SECONDS_MIN * 0.75 - time.monotonic()))
     both.get("/v1/session/list")
     both.put(f"/v1/session/renew/{kept}")
     for session in (dead, gone):

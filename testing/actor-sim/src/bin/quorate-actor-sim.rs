@@ -8,9 +8,8 @@ use quorate_actor_sim::{Plan, ProviderKind, Variant};
 use quorate_harness::{Run, Seeds, SimulatedTime, Simulator, option, paused_runtime};
 use tracing_subscriber::filter::LevelFilter;
 
-/// How long a run may really take. It needs less than a second, but CI gives it only idle time, and on a busy machine
-/// that can be none for minutes.
-const STUCK_AFTER: Duration = Duration::from_secs(900);
+/// How long a run may really take. It needs less than a second on an idle machine.
+const STUCK_AFTER: Duration = Duration::from_secs(120);
 
 /// Runs simulated clusters of actors from seeds. Example: `quorate-actor-sim --seed 7 --verbose`
 #[derive(Parser)]
