@@ -42,7 +42,7 @@ pub(crate) struct Arguments {
     /// Seconds to wait for tombstones to be reaped after the delete. Start the server with a short tombstone_ttl
     #[arg(long, default_value_t = 25, value_parser = clap::value_parser!(u32).range(0..=3600))]
     reap_seconds: u32,
-    /// Use a fiftieth of these sizes, which takes a minute, for CI
+    /// Use a fiftieth of these sizes, which takes a minute
     #[arg(long)]
     quick: bool,
     /// Run only these: keys, local, flip, sessions, catalog

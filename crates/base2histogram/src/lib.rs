@@ -1,7 +1,7 @@
 //! Replaces the crate of this name that openraft depends on (`[patch.crates-io]` in the workspace's `Cargo.toml`).
 //!
 //! Version 0.2.3 of that crate fills tables for all its sixteen scales when the first histogram is made, though
-//! openraft uses only one. That takes 26 MB in a server that should idle on 12. This crate has the part of the
+//! openraft uses only one. That takes 26 MB, as much as the rest of an idle server. This crate has the part of the
 //! interface that openraft uses, and counts by powers of two split in four: percentiles to within an eighth. openraft
 //! shows them only with its feature `runtime-stats`, which is off. Remove this crate once a release of the original
 //! builds its tables on first use.

@@ -93,10 +93,10 @@ pub enum ReadError {
     #[error("the leader is not confirmed by a majority at the moment")]
     Unconfirmed,
     /// This server's state lacks entries that a reader may have seen elsewhere.
-    #[error("the state of this server does not include entry {position} yet")]
+    #[error("the state of this server does not include entry {read_index} yet")]
     Behind {
         /// The entry that it must include.
-        position: u64,
+        read_index: u64,
         /// The last entry that it includes.
         applied: Option<u64>,
     },

@@ -1,11 +1,11 @@
 //! Reads that are never stale, on any server.
 //!
-//! A reader gets a position in the log from the leader, waits until its own server has applied it, and reads there. The
-//! position is what the leader has applied: that includes every acknowledged write, and every other reader has seen
+//! A reader gets a read index from the leader, waits until its own server has applied it, and reads there. The
+//! index is what the leader has applied: that includes every acknowledged write, and every other reader has seen
 //! that much at most, since the leader applies an entry before it tells a follower to.
 //!
-//! [`Consensus::lease_position`] costs nothing but relies on clocks: see [`crate::promise`].
-//! [`Consensus::confirmed_position`] asks a majority.
+//! [`Consensus::lease_read_index`] costs nothing but relies on clocks: see [`crate::promise`].
+//! [`Consensus::confirmed_read_index`] asks a majority.
 
 use std::time::Duration;
 
@@ -39,14 +39,14 @@ impl<A: Application> Consensus<A> {
 
     /// The index that a server must have applied before it may answer a read, according to the leader's lease. Only the
     /// leader knows it. Cheap: no waiting, no messages. One answer serves all reads that began before the call.
-    pub fn lease_position(&self) -> Result<u64, ReadError> {
+    pub fn lease_read_index(&self) -> Result<u64, ReadError> {
         self.0.check_lease()?;
         // A leader that has its lease has applied an entry.
         self.0.machine.last_applied().map(|id| id.index).ok_or(ReadError::Unconfirmed)
     }
 
     /// The same, after a majority has confirmed that this server leads. Concurrent calls share the messages.
-    pub async fn confirmed_position(&self) -> Result<u64, ReadError> {
+    pub async fn confirmed_read_index(&self) -> Result<u64, ReadError> {
         let server = &self.0;
         server.check_running().map_err(|reason| ReadError::Stopped { reason })?;
         server.served.verified.increment();
@@ -63,10 +63,10 @@ impl<A: Application> Consensus<A> {
         }
     }
 
-    /// Waits until readers of this server's state see the entry at `position`, but not past `deadline`.
-    pub async fn applied(&self, position: u64, deadline: Instant) -> Result<(), ReadError> {
+    /// Waits until readers of this server's state see the entry at `read_index`, but not past `deadline`.
+    pub async fn applied(&self, read_index: u64, deadline: Instant) -> Result<(), ReadError> {
         let applied = self.0.machine.applied();
-        let is_reached = |applied: &Option<LogId>| applied.is_some_and(|id| id.index >= position);
+        let is_reached = |applied: &Option<LogId>| applied.is_some_and(|id| id.index >= read_index);
         if is_reached(&applied.borrow()) {
             return Ok(());
         }
@@ -74,14 +74,14 @@ impl<A: Application> Consensus<A> {
             return Ok(());
         }
         self.0.check_running().map_err(|reason| ReadError::Stopped { reason })?;
-        Err(ReadError::Behind { position, applied: applied.borrow().map(|id| id.index) })
+        Err(ReadError::Behind { read_index, applied: applied.borrow().map(|id| id.index) })
     }
 
     /// Waits until a majority confirms this leader and the local state includes everything committed before the call.
     pub async fn read_index(&self) -> Result<(), ReadError> {
         let deadline = Instant::now() + Duration::from_millis(self.0.config.proposal_timeout_ms);
-        let position = self.confirmed_position().await?;
-        self.applied(position, deadline).await
+        let read_index = self.confirmed_read_index().await?;
+        self.applied(read_index, deadline).await
     }
 }
 

@@ -280,7 +280,7 @@ fn spawn_chores(
     stopped: chores::Stop,
 ) {
     host.spawn(chores::keep_log(raft.clone(), machine.clone(), log.downgrade(), poke, stopped.clone()));
-    let kept = chores::Kept { entries_max: config.log_kept_entries, bytes_max: config.log_kept_bytes };
+    let kept = chores::Retention { entries_max: config.log_kept_entries, bytes_max: config.log_kept_bytes };
     let shorten = chores::shorten_log(raft.clone(), machine.clone(), log.downgrade(), kept, stopped.clone());
     host.spawn(shorten);
     // The last process may have taken a snapshot without shortening the log.

@@ -224,15 +224,15 @@ async fn a_follower_reads_what_was_acknowledged_before() {
         let index = cluster.write(&format!("read {number}")).await;
         let deadline = Instant::now() + ms(20);
         let position = match number % 2 {
-            0 => cluster.server(leader).lease_position().unwrap(),
-            _ => cluster.server(leader).confirmed_position().await.unwrap(),
+            0 => cluster.server(leader).lease_read_index().unwrap(),
+            _ => cluster.server(leader).confirmed_read_index().await.unwrap(),
         };
         assert!(position >= index);
         follower.applied(position, deadline).await.unwrap();
         assert!(cluster.ledger((leader + 1) % 3).contains_key(&index));
     }
-    assert!(matches!(follower.lease_position(), Err(ReadError::NotLeader { .. })));
-    assert!(matches!(follower.confirmed_position().await, Err(ReadError::NotLeader { .. })));
+    assert!(matches!(follower.lease_read_index(), Err(ReadError::NotLeader { .. })));
+    assert!(matches!(follower.confirmed_read_index().await, Err(ReadError::NotLeader { .. })));
     let late = follower.applied(u64::MAX - 1, Instant::now() + ms(20)).await.unwrap_err();
     assert!(matches!(late, ReadError::Behind { .. }), "{late}");
     load.end(&cluster).await;

@@ -66,7 +66,7 @@ impl Default for TlsSettings {
 #[derive(Clone, Debug, PartialEq, Eq, thiserror::Error)]
 pub enum TlsError {
     /// Other nodes are to be verified, and nobody is trusted to sign their certificates.
-    #[error("certificates can't be verified without an authority (ca_file or ca_path)")]
+    #[error("certificates can't be verified without a CA (ca_file or ca_path)")]
     NoCa,
     /// TLS is required of other nodes, and this one can't speak it.
     #[error("verify_incoming needs a certificate and its key (cert_file and key_file)")]

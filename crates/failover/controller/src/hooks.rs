@@ -136,7 +136,7 @@ pub(crate) async fn run(hook: &Hook, facts: &Facts) -> Result<String, String> {
     for _ in 0..hook.retries {
         match run_once(hook, facts).await {
             Ok(output) => return Ok(output),
-            Err(reason) => tracing::warn!(reason, "a hook has failed, and is run again"),
+            Err(reason) => tracing::warn!(reason, "hook failed; retrying"),
         }
         sleep(RETRY_PAUSE).await;
     }

@@ -105,7 +105,7 @@ impl Observer {
             match answered {
                 Ok(orders) => {
                     if std::mem::take(&mut has_complained) {
-                        info!("the leader takes reports about database servers again");
+                        info!("reporting database health to the leader again");
                     }
                     (self.shared().ordered_at, ordered_ms) = (Instant::now(), orders.now_ms);
                     if let Some((new, targets)) = orders.targets {

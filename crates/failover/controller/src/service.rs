@@ -148,7 +148,7 @@ impl Service {
         let controller = loop {
             match Controller::load(self.context.clone(), term, ended.clone()).await {
                 Ok(controller) => break controller,
-                Err(error) => error!(%error, "the failover controller can't start, and tries again"),
+                Err(error) => error!(%error, "failover controller failed to start; retrying"),
             }
             sleep(LOAD_PAUSE).await;
         };

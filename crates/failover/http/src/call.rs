@@ -25,7 +25,7 @@ impl Call {
     }
 
     /// Refuses a mutation unless the user may change everything that it names.
-    pub(crate) fn check_rights(&self, arguments: &Arguments, registry: &Registry) -> Result<(), Refused> {
+    pub(crate) fn check_permissions(&self, arguments: &Arguments, registry: &Registry) -> Result<(), Refused> {
         if self.clusters.iter().any(|filter| filter == "*") {
             return Ok(());
         }

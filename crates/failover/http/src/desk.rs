@@ -48,7 +48,7 @@ async fn answer(controller: Controller, call: &[u8], places: &Places) -> Outcome
     let call: Call = serde_json::from_slice(call).map_err(|_| refused("the leader can't read the call"))?;
     let (handler, arguments) = routes::find(&call.target)?.ok_or_else(unknown_route)?;
     if handler.is_mutation()
-        && let Err(refusal) = call.check_rights(&arguments, &controller.picture().registry)
+        && let Err(refusal) = call.check_permissions(&arguments, &controller.picture().registry)
     {
         return Ok(Answer::error(refusal).with_status(StatusCode::FORBIDDEN));
     }

@@ -202,7 +202,7 @@ pub(crate) async fn govern(node: &Handle, body: Body, arguments: &Arguments) -> 
     }
 }
 
-/// The API has checked the user's rights, so the node asks on its own behalf. Boxed, because the future is large.
+/// The API has checked the user's permissions, so the node asks on its own behalf. Boxed, because the future is large.
 fn ask(node: &Handle, body: Body) -> BoxFuture<'_, Result<Reply, Refusal>> {
     Box::pin(async move { node.serve(Request::by(Caller::itself(), body)).await.reply().await })
 }

@@ -147,7 +147,7 @@ impl Server {
         outcome.unwrap_or_else(Answer::error)
     }
 
-    /// The leader checks the user's rights and writes the audit. The rest happens here, because it may end its term.
+    /// The leader checks the user's permissions and writes the audit. The rest happens here, because it may end its term.
     async fn govern(&self, plan: Plan, arguments: &Arguments, call: &Call) -> Outcome {
         let node = self.failover.node();
         let body = plan(&node.status(), arguments)?;

@@ -29,9 +29,5 @@ fn roots(tls: &Tls) -> Result<Roots, &'static str> {
         Some(text) => pem::certificates(text).unwrap_or_default().into_iter().collect(),
         None => files::machine_roots().0,
     };
-    if roots.is_empty() {
-        Err("there is no authority to verify the certificates of database servers with")
-    } else {
-        Ok(roots)
-    }
+    if roots.is_empty() { Err("there is no CA to verify the certificates of database servers with") } else { Ok(roots) }
 }

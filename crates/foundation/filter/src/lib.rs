@@ -14,7 +14,7 @@
 //! Everything here is pure.
 //!
 //! **Limits.** [`TEXT_BYTES_MAX`] for the text, 64 levels of nesting, 32 patterns, [`COMPILED_BYTES_MAX`] for all
-//! compiled patterns together, and a [`Budget`] for the cost of one question: patterns run in time linear in the text
+//! compiled patterns together, and a [`Budget`] for the cost of one query: patterns run in time linear in the text
 //! *and* in their own size, so a short filter could otherwise take arbitrarily long on a long text.
 
 mod budget;

@@ -21,7 +21,7 @@ use crate::random::Shuffle;
 use crate::recursor::{RecursorTransport, Recursors};
 use crate::respond::{self, Asked, Outcome, Responder, Transport};
 use crate::source::{Executed, WithQueries};
-use crate::waits::{WaitPlace, Waits};
+use crate::waits::{WaitPermit, Waits};
 use crate::zone::{CurrentZone, Zone};
 
 /// The age from which an answer counts as stale in the metrics. The value is Consul's.
@@ -51,7 +51,7 @@ struct Inner {
 }
 
 impl Inner {
-    /// DNS questions carry no token, so all of them are asked with the agent's.
+    /// DNS queries carry no token, so all of them are asked with the agent's.
     fn caller(&self) -> Caller {
         self.node.tokens().for_use(AgentToken::Dns)
     }
@@ -80,7 +80,7 @@ pub(crate) struct Wait {
     zone: Zone,
     outcome: Option<Outcome>,
     client: IpAddr,
-    _place: WaitPlace,
+    _place: WaitPermit,
 }
 
 impl Service {

@@ -2,8 +2,8 @@
 //!
 //! The kernel spreads clients over the sockets of one address (SO_REUSEPORT). A dedicated thread that blocks on its
 //! socket needs two system calls per query and no reactor, and it is independent of consensus and HTTP, which a flood
-//! of queries would otherwise delay. Receiving and sending many datagrams per call (recvmmsg) was measured at 3.5 µs
-//! per query instead of 3.7 µs: not worth the extra delay, nor the `unsafe`.
+//! of queries would otherwise delay. Receiving and sending many datagrams per call (recvmmsg) saves too little to
+//! justify the extra delay and the `unsafe`: see docs/internals/choices.md.
 
 use std::io;
 use std::net::UdpSocket;

@@ -32,7 +32,7 @@ struct Places {
 }
 
 /// The place of one question, freed when this is dropped.
-pub(crate) struct WaitPlace {
+pub(crate) struct WaitPermit {
     _of_all: OwnedSemaphorePermit,
     _of_client: ClientGuard,
 }
@@ -47,17 +47,17 @@ impl Waits {
     }
 
     /// A slot for a client's question about a name outside the zone, if one is free.
-    pub(crate) fn outside(&self, client: IpAddr) -> Option<WaitPlace> {
+    pub(crate) fn outside(&self, client: IpAddr) -> Option<WaitPermit> {
         self.outside.take(client)
     }
 
     /// A slot for a client's question about the zone, if one is free.
-    pub(crate) fn zone(&self, client: IpAddr) -> Option<WaitPlace> {
+    pub(crate) fn zone(&self, client: IpAddr) -> Option<WaitPermit> {
         self.zone.take(client)
     }
 
     /// A slot for a client's prepared query, if one is free.
-    pub(crate) fn query(&self, client: IpAddr) -> Option<WaitPlace> {
+    pub(crate) fn query(&self, client: IpAddr) -> Option<WaitPermit> {
         self.queries.take(client)
     }
 }
@@ -67,10 +67,10 @@ impl Places {
         Self { all: Arc::new(Semaphore::new(max)), clients: Arc::new(Clients::new(per_client_max)) }
     }
 
-    fn take(&self, client: IpAddr) -> Option<WaitPlace> {
+    fn take(&self, client: IpAddr) -> Option<WaitPermit> {
         let of_client = self.clients.enter(Some(client))?;
         let of_all = self.all.clone().try_acquire_owned().ok()?;
-        Some(WaitPlace { _of_all: of_all, _of_client: of_client })
+        Some(WaitPermit { _of_all: of_all, _of_client: of_client })
     }
 }
 

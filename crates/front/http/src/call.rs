@@ -115,7 +115,7 @@ impl Call {
     }
 
     /// Ends when the caller may no longer read this, with the refusal. Boxed, because long requests keep it.
-    pub(crate) fn right_to_read_lost(&self, resource: Resource, name: &str) -> BoxFuture<'static, Refused> {
+    pub(crate) fn read_permission_lost(&self, resource: Resource, name: &str) -> BoxFuture<'static, Refused> {
         let (node, caller, name) = (self.server.node.clone(), self.caller(), name.to_owned());
         match node.acl() {
             Some(_) => {

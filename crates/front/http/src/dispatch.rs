@@ -84,7 +84,7 @@ async fn answer_without_headers(server: Arc<Shared>, peer: Peer, request: Reques
         Err(error) => return Outcome::Ready(common.add_to(Refused::from(error).into_reply())),
     };
     let call = Call { held, server: server.clone(), peer, head, body, rest_at, parameters };
-    let outcome = match (check_own_right(&call, route, place).await, action) {
+    let outcome = match (check_own_permission(&call, route, place).await, action) {
         (Err(refused), _) => Outcome::Ready(refused.into_reply()),
         (Ok(()), Action::Ask(parse)) => ask::answer(call, parse, common.gzip).await,
         (Ok(()), Action::Do(handler)) => {
@@ -102,7 +102,7 @@ async fn answer_without_headers(server: Arc<Shared>, peer: Peer, request: Reques
 }
 
 /// Checks the permissions that nobody checks later. All others are checked where the request is carried out.
-async fn check_own_right(call: &Call, route: &Route, place: usize) -> Result<(), Refused> {
+async fn check_own_permission(call: &Call, route: &Route, place: usize) -> Result<(), Refused> {
     let node = &call.server.node;
     if route.is_about_acls && node.acl().is_none() {
         return Err(Refusal::AclsDisabled.into());

@@ -77,7 +77,7 @@ impl Identity {
         }
     }
 
-    /// The cluster that the directory belongs to. A single server from a release that predates this file founded its
+    /// The cluster that the directory belongs to. A single server from a release that predates this file formed its
     /// own cluster, and a cluster takes its first server's id.
     pub(super) fn cluster(host: &Host, directory: &Path) -> anyhow::Result<Option<Uuid>> {
         Ok(read(host, &cluster_file(directory))?.or(read(host, &formed_file(directory))?))

@@ -1,7 +1,7 @@
 //! Logging in at real agents, with a provider and a Kubernetes API server that are played by the test.
 //!
 //! `consul.txt` has what Consul 1.13.9 answered in the [`story`], and what it sent to Kubernetes. To record it again:
-//! `CONSUL_BIN=… UPDATE=1 cargo test -p quorate --test login -- --ignored`.
+//! `CONSUL_BIN=… UPDATE=1 cargo test -p quorate login:: -- --ignored`.
 
 mod provider;
 use crate::running;

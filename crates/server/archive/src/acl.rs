@@ -171,11 +171,11 @@ fn read_token(entry: &Value<'_>) -> Result<Token, Unfit> {
     // Such a token has rights that come from its type or its own rules, not from links.
     let is_manager_by_type =
         text(entry, "Type") == "management" && !grants.policies.contains(&Link::to(MANAGEMENT_POLICY));
-    let has_rights_of_its_own = is_manager_by_type || !text(entry, "Rules").is_empty();
-    if has_rights_of_its_own && text(entry, "SecretID") == ANONYMOUS_SECRET {
+    let has_own_permissions = is_manager_by_type || !text(entry, "Rules").is_empty();
+    if has_own_permissions && text(entry, "SecretID") == ANONYMOUS_SECRET {
         return Err(Unfit::LegacyAnonymous);
     }
-    if has_rights_of_its_own || text(entry, "AccessorID").is_empty() {
+    if has_own_permissions || text(entry, "AccessorID").is_empty() {
         return Err(LEGACY_TOKENS);
     }
     let time = |name| time::read(field(entry, name).bytes()).map_err(|time::NoTime| UNREADABLE);

@@ -22,7 +22,7 @@ use crate::client::Subject;
 use crate::leader::{Controller, within_answer_time};
 use crate::node::{Asker, Node, serve_bytes};
 use crate::pool::EventReceiver;
-use crate::reads::{Templates, View, WaitPlace};
+use crate::reads::{Templates, View, WaitPermit};
 use crate::server::LeadershipWatch;
 
 /// A running node: a server, or a client agent, which forwards requests to servers. Clones are cheap and share the
@@ -74,7 +74,7 @@ impl Handle {
     }
 
     /// Reserves a blocking-query slot for a request that waits on something other than the node's state.
-    pub fn wait_place(&self, client: Option<IpAddr>) -> Result<WaitPlace, Refusal> {
+    pub fn wait_place(&self, client: Option<IpAddr>) -> Result<WaitPermit, Refusal> {
         self.0.parked.take_place(client)
     }
 

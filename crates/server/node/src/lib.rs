@@ -66,7 +66,7 @@ pub use self::handle::Handle;
 pub use self::leader::{Controller, Duty, Leader};
 pub use self::node::Asker;
 pub use self::pool::{CoordinateConfig, EventReceiver, Joining, NotJoined, OwnService};
-pub use self::reads::{Templates, View, WaitPlace};
+pub use self::reads::{Templates, View, WaitPermit};
 pub use self::restore::{Restore, Restored, unusable};
 pub use self::route::{Fault, Peers};
 #[cfg(feature = "sabotage")]

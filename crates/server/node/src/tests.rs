@@ -40,7 +40,7 @@ impl Drop for Present<'_> {
 impl Servers {
     async fn answer(&self, request: Bytes) -> Bytes {
         let (request, format) = message::decode_request(&request).expect("a request");
-        let Body::Ask(ask) = request.body else { panic!("only questions are asked: {request:?}") };
+        let Body::Ask(ask) = request.body else { panic!("only queries are asked: {request:?}") };
         self.queries.fetch_add(1, Ordering::Relaxed);
         let _present = Present(&self.queries);
         let evaluator = Evaluator::new(ask.query).expect("a filter");

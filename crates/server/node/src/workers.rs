@@ -162,14 +162,14 @@ mod tests {
             Poll::Ready(permit) => Some(permit),
             Poll::Pending => None,
         };
-        let work = take().expect("there is a turn").during(|| assert!(take().is_none(), "the turn lasts"));
+        let work = take().expect("there is a permit").during(|| assert!(take().is_none(), "the permit lasts"));
         let others: Vec<_> = std::iter::from_fn(take).collect();
-        assert_eq!(others.len(), AT_ONCE - 1, "work that has not started keeps its turn");
+        assert_eq!(others.len(), AT_ONCE - 1, "work that has not started keeps its permit");
         work();
         assert!(take().is_some());
-        let work = take().expect("that turn has ended").during(|| ());
+        let work = take().expect("that permit has ended").during(|| ());
         assert!(take().is_none());
         drop(work);
-        assert!(take().is_some(), "dropping unstarted work ends its turn");
+        assert!(take().is_some(), "dropping unstarted work ends its permit");
     }
 }

@@ -7,7 +7,7 @@
 //! - [`State::apply`] is total: it never fails and never panics. An unacceptable command gets [`Response::Refused`] and
 //!   changes nothing.
 //! - A command that changes nothing raises no index and does not appear in [`Changes`].
-//! - The index in the answers to one question never goes back: not after deletes, not when tombstones are forgotten,
+//! - The index in the answers to one query never goes back: not after deletes, not when tombstones are forgotten,
 //!   not after a restore.
 //! - The lock index of a key only grows, for as long as the key exists.
 //! - Domain types carry no wire attributes; `http` and the log codec convert.

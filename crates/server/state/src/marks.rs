@@ -3,7 +3,7 @@
 //! Things that carry their own last change need no mark. Keys have it in their entries and tombstones; live sessions,
 //! coordinates and autopilot's configuration have it in themselves. A change that affects all services on a node doesn't mark each of them either, since there
 //! may be thousands. Instead the node's stamp says when the node changed, and `own_checks` when its own checks did; a
-//! question about a service looks at the nodes of its instances.
+//! query about a service looks at the nodes of its instances.
 
 use crate::tables::{Name, Set, Table};
 use crate::{Index, Topic};

@@ -87,7 +87,7 @@ impl State {
         self.ca.as_ref()
     }
 
-    /// The documents of the failover controller, in the order of their keys. No question of a client reads them.
+    /// The documents of the failover controller, in the order of their keys. No query of a client reads them.
     pub fn documents(&self) -> impl Iterator<Item = (&Key, &Arc<[u8]>)> + use<'_> {
         self.documents.contents.iter()
     }

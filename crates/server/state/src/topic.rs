@@ -1,7 +1,7 @@
 //! What an answer depends on, and what a command touches.
 //!
 //! A blocking query waits for its topics, and a command reports the topics that it touched. A touched topic doesn't
-//! always mean a different answer, since a filter may hide the change. So whoever waits evaluates the question again
+//! always mean a different answer, since a filter may hide the change. So whoever waits evaluates the query again
 //! and compares.
 
 use std::collections::BTreeSet;
@@ -18,7 +18,7 @@ use crate::{CheckStatus, Key, SessionId};
 pub enum Topic {
     /// One key.
     Key(Key),
-    /// All keys with this prefix. Questions wait for this; commands report [`Topic::Key`].
+    /// All keys with this prefix. Queries wait for this; commands report [`Topic::Key`].
     KeysUnder(Key),
     /// The list of nodes.
     Nodes,
@@ -28,7 +28,7 @@ pub enum Topic {
     NodeChecks(Arc<str>),
     /// The names of services, and their tags.
     Services,
-    /// Any instance of any service, for questions that select from all instances.
+    /// Any instance of any service, for queries that select from all instances.
     Instances,
     /// The instances of one service, and the nodes they run on.
     Service(Arc<str>),
@@ -110,7 +110,7 @@ pub struct Changes {
     pub topics: BTreeSet<Topic>,
     /// The nodes whose services are all in `topics` already, and why.
     pub(crate) reported: BTreeSet<(NodeChange, Name)>,
-    /// The whole state was replaced, so every waiting question must be answered immediately.
+    /// The whole state was replaced, so every waiting query must be answered immediately.
     pub everything: bool,
 }
 
@@ -130,7 +130,7 @@ impl Changes {
         self.topics.is_empty() && !self.everything
     }
 
-    /// Whether questions that wait for this topic must be evaluated again.
+    /// Whether queries that wait for this topic must be evaluated again.
     pub fn touches(&self, topic: &Topic) -> bool {
         if self.everything {
             return true;

@@ -57,7 +57,7 @@ pub(crate) async fn keep_log(raft: Raft, machine: Arc<Machine>, log: WeakLog, po
 }
 
 /// How much log from before a snapshot to keep: see `Config`.
-pub(crate) struct Kept {
+pub(crate) struct Retention {
     /// `Config::log_kept_entries`.
     pub(crate) entries_max: u64,
     /// `Config::log_kept_bytes`.
@@ -70,7 +70,7 @@ const SNAPSHOT_NOTED: Duration = Duration::from_secs(1);
 /// Drops entries that a snapshot covers, except those kept for followers that are slightly behind. If there is no
 /// follower, or the disk is full, it drops all of them. On a full disk it also asks for a snapshot if that allows a log
 /// file to be removed.
-pub(crate) async fn shorten_log(raft: Raft, machine: Arc<Machine>, log: WeakLog, kept: Kept, mut stop: Stop) {
+pub(crate) async fn shorten_log(raft: Raft, machine: Arc<Machine>, log: WeakLog, kept: Retention, mut stop: Stop) {
     loop {
         tokio::select! {
             _ = stop.changed() => return,

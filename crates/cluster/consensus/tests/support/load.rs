@@ -40,7 +40,7 @@ impl Load {
         let newest = self.acknowledged.lock().unwrap().writes.keys().next_back().copied();
         let mut answering = Vec::new();
         for (id, server) in self.net.servers() {
-            if let Ok(position) = server.lease_position() {
+            if let Ok(position) = server.lease_read_index() {
                 assert!(Some(position) >= newest, "{id} allows reads at {position}, but {newest:?} was acknowledged");
                 answering.push(id);
             }

@@ -51,7 +51,7 @@ impl Keys {
             (Question::UseKey, Some(key)) => self.change(host, |keys| keys.make_primary(&key)).await,
             (Question::RemoveKey, Some(key)) => self.change(host, |keys| keys.remove(&key)).await,
             (Question::ListKeys, _) => return KeyAnswer::listing(&self.current()),
-            _ => Err("the question has no key".to_owned()),
+            _ => Err("the query has no key".to_owned()),
         };
         KeyAnswer { is_done: changed.is_ok(), message: changed.err().unwrap_or_default(), ..KeyAnswer::default() }
     }

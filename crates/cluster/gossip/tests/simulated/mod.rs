@@ -4,7 +4,7 @@
 //!
 //! ```text
 //! GOSSIP_MEMBERS=10000 GOSSIP_SECONDS=3600 GOSSIP_FAULT_EVERY=120 \
-//!     cargo test --release -p quorate-gossip --test simulated -- --nocapture deaths
+//!     cargo test --release -p quorate-gossip --test all -- --nocapture deaths
 //! ```
 //!
 //! which takes 3 GB and about ten minutes. With seed 1 there was no false death in 60 pauses, and 30 deaths were known

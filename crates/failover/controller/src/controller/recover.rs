@@ -47,7 +47,7 @@ impl Controller {
     pub async fn announce_take_primary(&self, old: &InstanceKey, new: &InstanceKey) {
         for hook in self.hooks(HookKind::PostTakePrimary) {
             if let Err(reason) = self.run_hook(hook, Facts::of_servers(old, Some(new))).await {
-                warn!(reason, "a hook post_take_primary has failed");
+                warn!(reason, "post_take_primary hook failed");
             }
         }
     }

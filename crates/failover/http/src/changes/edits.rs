@@ -41,7 +41,7 @@ pub(crate) fn forget_cluster(editing: &mut Editing, arguments: &Arguments) -> Do
     done(format!("Cluster forgotten: {}", cluster.primary), ())
 }
 
-/// Rights are given by alias, so this needs all of them. That is why its path has no `{cluster}`.
+/// Permissions are given by alias, so this needs all of them. That is why its path has no `{cluster}`.
 pub(crate) fn set_alias(editing: &mut Editing, arguments: &Arguments) -> Done {
     let name = arguments.text("name")?;
     let cluster = editing.registry.cluster_named(name).ok_or_else(|| Refused(format!("{name:?} names no cluster")))?;

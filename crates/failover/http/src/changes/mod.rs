@@ -1,4 +1,4 @@
-//! Carries out mutations on the leader. The user's rights have been checked.
+//! Carries out mutations on the leader. The user's permissions have been checked.
 
 pub(crate) mod edits;
 

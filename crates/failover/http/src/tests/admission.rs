@@ -32,8 +32,9 @@ fn judge(settings: &Settings, peer: &str, line: &str, headers: &[(&str, &str)]) 
     let request = headers.iter().fold(request, |request, (name, value)| request.header(*name, *value));
     match admit(&request.body(()).unwrap().into_parts().0, peer.parse().unwrap(), settings) {
         Ok(Admitted { handler, arguments, call }) => {
-            let rights = handler.is_mutation().then(|| call.check_rights(&arguments, &World::new().picture.registry));
-            rights.and_then(Result::err).map_or(call.user, |refusal| format!("403 {refusal}"))
+            let permissions =
+                handler.is_mutation().then(|| call.check_permissions(&arguments, &World::new().picture.registry));
+            permissions.and_then(Result::err).map_or(call.user, |refusal| format!("403 {refusal}"))
         }
         Err(refusal) => format!("{} {}", refusal.status.as_u16(), String::from_utf8_lossy(&refusal.body)),
     }
@@ -86,7 +87,7 @@ fn users_prove_who_they_are() {
     }
     assert_refused(&who(ELSEWHERE, &[("x-user", "bob")]), "401", "Unauthorized");
     assert_refused(&who(PROXY, &[("x-user", "bob"), ("x-user", "carl")]), "401", "Unauthorized");
-    // The proxy can't claim the rights of a user with a password.
+    // The proxy can't claim the permissions of a user with a password.
     assert_refused(&judge(&with_users(), PROXY, "POST /api/reelect", &[("x-user", "ann")]), "403", "may only read");
 }
 

@@ -3,7 +3,7 @@
 //! The answers are parsed by the `domain` crate, independently of the code that wrote them. Each question starts with
 //! the same random numbers.
 //!
-//! `UPDATE=1 cargo test -p quorate-dns --test transcripts` writes the output into the files; review the diff.
+//! `UPDATE=1 cargo test -p quorate-dns transcripts::` writes the output into the files; review the diff.
 
 mod machine;
 mod print;

@@ -67,7 +67,7 @@ async fn monitor(call: Call) -> Result<Outcome, Refused> {
     let (sender, receiver) = mpsc::channel(LINES_WAITING);
     let server = call.server.clone();
     let mut draining = server.draining.subscribe();
-    let mut lost = call.right_to_read_lost(Resource::Agent, &server.settings.node_name);
+    let mut lost = call.read_permission_lost(Resource::Agent, &server.settings.node_name);
     call.server.node.host().spawn(async move {
         loop {
             let line = tokio::select! {

@@ -27,7 +27,7 @@ pub(super) const STREAM: Action = Action::Do(|call| Box::pin(stream(call)) as Ha
 async fn stream(call: Call) -> Result<Outcome, Refused> {
     let (sender, receiver) = tokio::sync::mpsc::channel::<Bytes>(1);
     let server = call.server.clone();
-    let mut lost = call.right_to_read_lost(Resource::Agent, &server.settings.node_name);
+    let mut lost = call.read_permission_lost(Resource::Agent, &server.settings.node_name);
     call.server.node.host().spawn(async move {
         let mut draining = server.draining.subscribe();
         loop {

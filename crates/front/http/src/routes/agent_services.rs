@@ -174,7 +174,8 @@ async fn one(call: Call) -> Result<Outcome, Refused> {
     Ok(Outcome::Parked(Box::pin(async move {
         let _place = place;
         let mut draining = call.server.draining.subscribe();
-        let mut lost = call.right_to_read_lost(Resource::Service, service_of(&services, &id).map_or("", |it| &it.name));
+        let mut lost =
+            call.read_permission_lost(Resource::Service, service_of(&services, &id).map_or("", |it| &it.name));
         loop {
             let ended = tokio::select! {
                 _ = &mut lost => true,

@@ -17,7 +17,7 @@ pub(crate) enum TokenCommand {
     /// Changes a token. It loses what you don't name, unless you use the -append or -merge flags.
     #[command(after_help = "Example: quorate acl token update -id=anonymous -append-policy-name=dns")]
     Update(Box<TokenUpdateFlags>),
-    /// Creates a token with the same rights as another.
+    /// Creates a token with the same permissions as another.
     #[command(after_help = "Example: quorate acl token clone -id=8f24 -description=copy")]
     Clone(TokenCloneFlags),
     /// Deletes a token.

@@ -21,10 +21,10 @@ pub(crate) enum TlsCaCommand {
     /// Creates a certificate authority: DOMAIN-agent-ca.pem and DOMAIN-agent-ca-key.pem, in the current directory.
     #[command(after_help = "Example: quorate tls ca create -days=3650")]
     Create(TlsCaCreateFlags),
-    /// Prints the roots of the built-in authority, which signs the certificates of client agents.
+    /// Prints the roots of the built-in CA, which signs the certificates of client agents.
     #[command(after_help = "Example: quorate tls ca roots > client-agents.pem")]
     Roots(HttpFlags),
-    /// Replaces the root of the built-in authority. The old one stays trusted until all that it signed has expired.
+    /// Replaces the root of the built-in CA. The old one stays trusted until all that it signed has expired.
     #[command(after_help = "Example: quorate tls ca rotate")]
     Rotate(HttpFlags),
 }
@@ -69,7 +69,7 @@ pub(crate) struct TlsCertCreateFlags {
     /// Another IP address for the certificate; may be repeated.
     #[arg(long, value_name = "IP")]
     pub(crate) additional_ipaddress: Vec<String>,
-    /// The certificate of the authority; #DOMAIN# stands for -domain.
+    /// The certificate of the CA; #DOMAIN# stands for -domain.
     #[arg(long, default_value = "#DOMAIN#-agent-ca.pem", value_name = "FILE")]
     pub(crate) ca: String,
     /// Create a certificate for the command line.
@@ -87,7 +87,7 @@ pub(crate) struct TlsCertCreateFlags {
     /// The DNS domain of the cluster.
     #[arg(long, default_value = "consul")]
     pub(crate) domain: String,
-    /// The private key of the authority; #DOMAIN# stands for -domain.
+    /// The private key of the CA; #DOMAIN# stands for -domain.
     #[arg(long, default_value = "#DOMAIN#-agent-ca-key.pem", value_name = "FILE")]
     pub(crate) key: String,
     /// With -server: the node's name, to add NODE.server.DATACENTER.DOMAIN.

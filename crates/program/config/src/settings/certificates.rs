@@ -98,7 +98,7 @@ impl Resolver<'_> {
             if is_server {
                 self.report(key, "it is for client agents; a server needs cert_file and key_file");
             } else if between_nodes.file("ca_file").or(between_nodes.file("ca_path")).is_none() {
-                self.report(key, "it needs the authority of the servers' certificates: ca_file or ca_path");
+                self.report(key, "it needs the CA of the servers' certificates: ca_file or ca_path");
             }
         }
         if self.is_on(ASKS_WITH_TOKEN) && self.is_on(ASKS_WITH_INTRO_TOKEN) {

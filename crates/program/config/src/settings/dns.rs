@@ -1,4 +1,4 @@
-//! The settings of DNS: where it is served, and how questions are answered.
+//! The settings of DNS: where it is served, and how queries are answered.
 
 use std::collections::BTreeMap;
 use std::net::{IpAddr, SocketAddr, ToSocketAddrs as _};
@@ -9,7 +9,7 @@ use quorate_dns::{RecursorStrategy, Soa, Zone};
 
 use super::{Resolver, network};
 
-/// Where DNS is served, and how questions are answered.
+/// Where DNS is served, and how queries are answered.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct DnsSettings {
     /// Where it is served, UDP and TCP; nowhere if the port is disabled.

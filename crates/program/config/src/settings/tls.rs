@@ -86,7 +86,7 @@ impl<'a> TlsGroup<'_, 'a> {
     pub(super) fn check_authority(self, flags: &[&str]) {
         if self.text("ca_file").or(self.text("ca_path")).is_none() {
             let verifying = flags.iter().filter(|flag| self.flag(flag));
-            verifying.for_each(|flag| self.report(flag, "it needs an authority: ca_file or ca_path"));
+            verifying.for_each(|flag| self.report(flag, "it needs a CA: ca_file or ca_path"));
         }
     }
 

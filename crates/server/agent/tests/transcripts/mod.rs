@@ -3,7 +3,7 @@
 //! Indented lines are JSON, as in requests and files. The output is the answer, the effects in order, and the next deadline
 //! if that has changed. `sync` writes to a catalog in memory.
 //!
-//! `UPDATE=1 cargo test -p quorate-agent --test transcripts` writes the output into the files; read the diff.
+//! `UPDATE=1 cargo test -p quorate-agent transcripts::` writes the output into the files; read the diff.
 
 mod machine;
 

@@ -14,7 +14,7 @@ pub struct AclConfig {
     /// What holds once a token can't be confirmed, because no server answers.
     pub down_policy: DownPolicy,
     /// How long a client agent trusts what a server said about a token; 30 s in Consul. A deleted token keeps working
-    /// on that agent's own routes for this long. With 0, each such request and each DNS question asks a server.
+    /// on that agent's own routes for this long. With 0, each such request and each DNS query asks a server.
     pub ttl: Duration,
     /// Whether listing the keys under a prefix needs the `list` level.
     pub has_key_list_policy: bool,

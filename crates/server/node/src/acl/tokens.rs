@@ -19,7 +19,7 @@ pub enum AgentToken {
     Replication,
     /// Services and checks from configuration files.
     Registration,
-    /// DNS questions.
+    /// DNS queries.
     Dns,
 }
 

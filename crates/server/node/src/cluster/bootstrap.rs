@@ -54,7 +54,7 @@ impl Bootstrap {
         is_free && agreement.agree(initial, Instant::now())
     }
 
-    /// Whether this server has a part in forming a cluster: it belongs to none, or has founded one but has no log yet.
+    /// Whether this server has a part in forming a cluster: it belongs to none, or has formed one but has no log yet.
     fn is_pending(&self, node: &LocalServer) -> bool {
         self.cluster.get().is_none_or(|cluster| has_bootstrapped(self.own, cluster) && node.has_no_log())
     }
@@ -106,7 +106,7 @@ impl Bootstrap {
         }
         let id = match self.cluster.get() {
             Some(begun) if has_bootstrapped(first, begun) => begun,
-            // No other server was consulted, so a cluster that this server founded earlier may still be running without
+            // No other server was consulted, so a cluster that this server formed earlier may still be running without
             // it.
             _ if self.is_id_fixed && ids.len() == 1 => salted(first, connections.host.random.uuid()),
             _ => first,

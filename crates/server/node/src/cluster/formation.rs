@@ -209,7 +209,7 @@ pub(super) mod tests {
         assert!(matches!(ask(1, &servers), Some(Prospect::Form(_))));
         assert_eq!(ask(3, &servers), Some(Prospect::Join("s1".into())), "the others wait for it");
         let grown = [Server { expected: 1, ..begun(1) }, Server { expected: 0, ..begun(2) }];
-        assert_eq!(ask(1, &grown), Some(Prospect::Join("s2".into())), "it was alone when it founded its cluster");
+        assert_eq!(ask(1, &grown), Some(Prospect::Join("s2".into())), "it was alone when it formed its cluster");
     }
 
     #[tokio::test(start_paused = true)]

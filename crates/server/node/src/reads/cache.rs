@@ -48,7 +48,7 @@ impl AnswerCache {
 
     /// Caches an answer, unless it was touched since `watch` was registered, which must have been before the answer was
     /// found. Returns whether it was cached.
-    pub(crate) fn keep(&self, asked: Asked, answer: Arc<Indexed>, watch: Watch) -> bool {
+    pub(crate) fn insert(&self, asked: Asked, answer: Arc<Indexed>, watch: Watch) -> bool {
         let weight = ANSWER_BYTES + asked.weight_bytes() + answer.weight_bytes();
         let mut answers = self.lock();
         let is_cached = answers.takes(weight) && watch.is_quiet();
@@ -77,21 +77,21 @@ mod tests {
     }
 
     #[test]
-    fn an_answer_is_kept_until_it_is_touched() {
-        let (table, kept) = (WatchTable::new(10), AnswerCache::new(1 << 20));
-        let keep = |prefix: &str| {
+    fn an_answer_is_cached_until_it_is_touched() {
+        let (table, cache) = (WatchTable::new(10), AnswerCache::new(1 << 20));
+        let insert = |prefix: &str| {
             let watch = table.register(&[Topic::KeysUnder(prefix.into())]).unwrap();
-            kept.keep(asked(prefix), answer(), watch);
+            cache.insert(asked(prefix), answer(), watch);
         };
-        keep("a/");
-        keep("b/");
-        assert!(kept.get(&asked("a/")).is_some() && kept.get(&asked("b/")).is_some());
+        insert("a/");
+        insert("b/");
+        assert!(cache.get(&asked("a/")).is_some() && cache.get(&asked("b/")).is_some());
         let token = Asked { permissions: Permissions::all(Caller::with_token("secret")), ..asked("a/") };
-        assert!(kept.get(&token).is_none(), "callers never share answers");
+        assert!(cache.get(&token).is_none(), "callers never share answers");
         table.publish(&Changes::of([Topic::Key("a/1".into())]), || {
-            assert!(kept.get(&asked("b/")).is_none(), "it is not known yet what the change touches");
+            assert!(cache.get(&asked("b/")).is_none(), "it is not known yet what the change touches");
         });
-        assert!(kept.get(&asked("a/")).is_none() && kept.get(&asked("b/")).is_some());
+        assert!(cache.get(&asked("a/")).is_none() && cache.get(&asked("b/")).is_some());
         assert_eq!(table.count(), 1, "the watch of a forgotten answer is gone");
     }
 
@@ -99,35 +99,35 @@ mod tests {
     fn the_limit_holds_and_used_answers_stay() {
         const ANSWERS: usize = 40;
         let answer_bytes = ANSWER_BYTES + asked("hot").weight_bytes();
-        let (table, kept) = (WatchTable::new(10_000), AnswerCache::new(ANSWERS * answer_bytes));
-        let keep = |prefix: &str| {
-            kept.keep(asked(prefix), answer(), table.register(&[Topic::KeysUnder(prefix.into())]).unwrap());
+        let (table, cache) = (WatchTable::new(10_000), AnswerCache::new(ANSWERS * answer_bytes));
+        let insert = |prefix: &str| {
+            cache.insert(asked(prefix), answer(), table.register(&[Topic::KeysUnder(prefix.into())]).unwrap());
         };
-        keep("hot");
+        insert("hot");
         for number in 0..1_000 {
-            keep(&number.to_string());
-            assert!(kept.get(&asked("hot")).is_some(), "{number}");
+            insert(&number.to_string());
+            assert!(cache.get(&asked("hot")).is_some(), "{number}");
             assert!(table.count() <= ANSWERS + 2, "{number}: {}", table.count());
         }
-        assert!(kept.get(&asked("0")).is_none());
+        assert!(cache.get(&asked("0")).is_none());
     }
 
     #[test]
-    fn nothing_is_kept_with_a_limit_of_zero() {
-        let (table, kept) = (WatchTable::new(10), AnswerCache::new(0));
-        kept.keep(asked("a"), answer(), table.register(&[Topic::Nodes]).unwrap());
-        assert!(kept.get(&asked("a")).is_none() && table.count() == 0);
+    fn nothing_is_cached_with_a_limit_of_zero() {
+        let (table, cache) = (WatchTable::new(10), AnswerCache::new(0));
+        cache.insert(asked("a"), answer(), table.register(&[Topic::Nodes]).unwrap());
+        assert!(cache.get(&asked("a")).is_none() && table.count() == 0);
     }
 
     #[test]
     fn long_queries_count_with_their_size() {
         const BYTES_MAX: usize = 1 << 20;
-        let (table, kept) = (WatchTable::new(10_000), AnswerCache::new(BYTES_MAX));
+        let (table, cache) = (WatchTable::new(10_000), AnswerCache::new(BYTES_MAX));
         let prefix = "x".repeat(64 << 10);
         for number in 0..100 {
             let prefix = format!("{prefix}{number}");
-            kept.keep(asked(&prefix), answer(), table.register(&[Topic::KeysUnder((&*prefix).into())]).unwrap());
+            cache.insert(asked(&prefix), answer(), table.register(&[Topic::KeysUnder((&*prefix).into())]).unwrap());
         }
-        assert!(table.count() * prefix.len() <= BYTES_MAX, "{} are kept", table.count());
+        assert!(table.count() * prefix.len() <= BYTES_MAX, "{} are cached", table.count());
     }
 }

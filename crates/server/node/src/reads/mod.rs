@@ -22,7 +22,7 @@ use quorate_protocol::{
 use quorate_state::{Autopilot, Index};
 
 use self::asked::Asked;
-pub use self::blocking::WaitPlace;
+pub use self::blocking::WaitPermit;
 use self::blocking::{Ended, Joined, while_fresh};
 pub(crate) use self::blocking::{Parked, end_waits_when_lost};
 pub(crate) use self::cache::AnswerCache;
@@ -154,7 +154,7 @@ impl Reads {
         let evaluated = evaluation::ready(self, asked).await?;
         let (_, answer) = evaluation::answer(self, &evaluated).await?;
         let is_shared = match watch {
-            Some(watch) => self.cache.keep(evaluated.asked, answer.clone(), watch),
+            Some(watch) => self.cache.insert(evaluated.asked, answer.clone(), watch),
             None => false,
         };
         Ok(Reply::Answered(Answered { is_shared, ..Answered::new(answer, freshness) }))

@@ -98,12 +98,12 @@ impl Server {
     ) -> Result<Freshness, ReadError> {
         loop {
             let asked = Instant::now();
-            let position = match timeout_at(deadline, self.read_index(consistency, wait)).await {
-                Ok(Ok(position)) => self.reach(position, deadline).await,
+            let reached = match timeout_at(deadline, self.read_index(consistency, wait)).await {
+                Ok(Ok(read_index)) => self.reach(read_index, deadline).await,
                 Ok(Err(error)) => Err(error),
                 Err(_) => Err(ReadError::NoLeader),
             };
-            match position {
+            match reached {
                 Ok(()) => {
                     self.consensus.was_current(asked);
                     self.shown.caught_up();
@@ -127,10 +127,10 @@ impl Server {
         }
     }
 
-    /// Waits until this server has applied the log up to `position`. If that takes a long time, the error names the
+    /// Waits until this server has applied the log up to `read_index`. If that takes a long time, the error names the
     /// leader.
-    async fn reach(&self, position: u64, deadline: Instant) -> Result<(), ReadError> {
-        let Err(error) = self.consensus.applied(position, deadline.min(Instant::now() + CATCHING_UP)).await else {
+    async fn reach(&self, read_index: u64, deadline: Instant) -> Result<(), ReadError> {
+        let Err(error) = self.consensus.applied(read_index, deadline.min(Instant::now() + CATCHING_UP)).await else {
             return Ok(());
         };
         match self.router.route().target().filter(|(id, _)| self.router.peers().is_some() && *id != self.local.id) {
@@ -151,7 +151,7 @@ impl Server {
         // An abandoned request must not keep the node alive.
         let router = Arc::downgrade(&self.router);
         match self.read_indices.ask(consistency, move |consistency| ask_leader(router, consistency, wait)).await {
-            Ok(position) => Ok(position),
+            Ok(read_index) => Ok(read_index),
             Err(Refusal::NotRead(error @ ReadError::Stopped(_))) => Err(error),
             Err(_) => Err(ReadError::NoLeader),
         }
@@ -183,11 +183,11 @@ impl Server {
     /// The read index for a read of this consistency, if this server is the leader.
     pub(crate) async fn own_read_index(&self, consistency: Consistency) -> Result<u64, ReadError> {
         if consistency != Consistency::Consistent
-            && let Ok(position) = self.consensus.lease_position()
+            && let Ok(read_index) = self.consensus.lease_read_index()
         {
-            return Ok(position);
+            return Ok(read_index);
         }
-        Ok(self.consensus.confirmed_position().await?)
+        Ok(self.consensus.confirmed_read_index().await?)
     }
 }
 
@@ -207,7 +207,7 @@ fn ask_leader(router: Weak<Router>, consistency: Consistency, wait: LeaderWait) 
             Some(_) = replaced => return Err(ReadError::NoLeader.into()),
         };
         match answer.map_err(|failure| failure.refusal)? {
-            Reply::ReadIndex(position) => Ok(position),
+            Reply::ReadIndex(read_index) => Ok(read_index),
             other => Err(unexpected_reply(&other)),
         }
     })

@@ -151,6 +151,6 @@ impl Permissions {
 
 impl fmt::Debug for Permissions {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        f.debug_tuple("Rights").field(&self.caller).field(&self.held.as_ref().map(|held| &held.bearer)).finish()
+        f.debug_tuple("Permissions").field(&self.caller).field(&self.held.as_ref().map(|held| &held.bearer)).finish()
     }
 }

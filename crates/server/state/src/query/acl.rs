@@ -1,4 +1,4 @@
-//! Questions about tokens, policies, roles, auth methods and binding rules. Lists are ordered by id, and names match
+//! Queries about tokens, policies, roles, auth methods and binding rules. Lists are ordered by id, and names match
 //! regardless of case.
 
 use std::sync::Arc;

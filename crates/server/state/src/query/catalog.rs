@@ -1,4 +1,4 @@
-//! Questions about the catalog. Names match regardless of case.
+//! Queries about the catalog. Names match regardless of case.
 
 use std::net::IpAddr;
 use std::sync::Arc;

@@ -1,4 +1,4 @@
-//! Questions about the cluster itself.
+//! Queries about the cluster itself.
 
 use std::sync::Arc;
 use std::time::Duration;

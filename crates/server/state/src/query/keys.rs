@@ -1,4 +1,4 @@
-//! Questions about keys.
+//! Queries about keys.
 
 use std::sync::Arc;
 

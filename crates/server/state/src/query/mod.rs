@@ -1,4 +1,4 @@
-//! Questions to the state, with one file per family.
+//! Queries to the state, with one file per family.
 
 mod acl;
 mod catalog;

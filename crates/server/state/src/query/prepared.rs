@@ -1,4 +1,4 @@
-//! Questions about prepared queries.
+//! Queries about prepared queries.
 
 use std::sync::Arc;
 

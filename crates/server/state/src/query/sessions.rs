@@ -1,4 +1,4 @@
-//! Questions about sessions.
+//! Queries about sessions.
 
 use std::sync::Arc;
 

@@ -1,4 +1,4 @@
-//! When the answer to a question last changed.
+//! When the answer to a query last changed.
 
 use crate::{Index, State, Topic};
 

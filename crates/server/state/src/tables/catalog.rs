@@ -1,4 +1,4 @@
-//! Nodes, services and checks, with the indices needed to answer questions about them.
+//! Nodes, services and checks, with the indices needed to answer queries about them.
 
 use std::collections::BTreeSet;
 use std::net::IpAddr;

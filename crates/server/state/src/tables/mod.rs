@@ -1,4 +1,4 @@
-//! The tables of the state: persistent maps, grouped by family, each with the indices needed to answer questions.
+//! The tables of the state: persistent maps, grouped by family, each with the indices needed to answer queries.
 //!
 //! A [`Table`] is a B+ tree whose nodes are shared between clones. A clone increments one reference count, and a write
 //! to a table that has clones copies the nodes on the path to the entry. So a reader can hold a whole state without a

@@ -11,11 +11,11 @@ use quorate_state::{
 };
 
 use crate::properties::commands::ADDRESSES;
-use crate::properties::questions;
+use crate::properties::queries;
 
 type Law = Result<(), TestCaseError>;
 
-/// The answers to all questions at one moment.
+/// The answers to all queries at one moment.
 struct Answers {
     index: u64,
     keys: Vec<(Vec<u8>, Arc<KeyEntry>)>,
@@ -24,7 +24,7 @@ struct Answers {
 }
 
 pub(crate) fn check(commands: Vec<Command>) -> Law {
-    let topics = questions::all();
+    let topics = queries::all();
     let mut state = State::new();
     let mut before = answers(&state, &topics);
     let mut restored = false;
@@ -56,12 +56,12 @@ fn answers(state: &State, topics: &[Topic]) -> Answers {
     Answers {
         index: state.index(),
         keys: state.keys_under(b"").map(|(key, entry)| (key.as_bytes().to_vec(), entry.clone())).collect(),
-        each: topics.iter().map(|topic| (questions::answer(state, topic), state.last_change(topic))).collect(),
+        each: topics.iter().map(|topic| (queries::answer(state, topic), state.last_change(topic))).collect(),
         catalog: state.last_change_of_catalog(),
     }
 }
 
-/// A question's index never goes back. If the answer changes, the index rises and the topic is touched. The index rises
+/// A query's index never goes back. If the answer changes, the index rises and the topic is touched. The index rises
 /// only if the topic was touched, something was forgotten, or the state was replaced.
 fn an_index_rises_with_its_answer(
     topics: &[Topic],
@@ -248,8 +248,8 @@ fn a_restored_state_answers_like_the_saved_one() {
             let response = state.apply(position as u64 + 1, command, &mut Changes::default());
             prop_assert_eq!(response, Response::Done);
         }
-        for topic in questions::all() {
-            prop_assert_eq!(questions::answer(&state, &topic), questions::answer(&saved, &topic));
+        for topic in queries::all() {
+            prop_assert_eq!(queries::answer(&state, &topic), queries::answer(&saved, &topic));
             prop_assert!(state.last_change(&topic) > saved.index());
         }
         Ok(())

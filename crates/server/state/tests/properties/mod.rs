@@ -1,13 +1,13 @@
 //! Properties that hold for any sequence of commands.
 //!
-//! `PROPTEST_CASES=20000 cargo test -p quorate-state --test properties` searches longer. A failure prints the shortest
+//! `PROPTEST_CASES=20000 cargo test -p quorate-state properties::` searches longer. A failure prints the shortest
 //! sequence that shows it.
 
 mod acl;
 mod commands;
 mod laws;
 mod model;
-mod questions;
+mod queries;
 mod records;
 
 use proptest::prelude::*;

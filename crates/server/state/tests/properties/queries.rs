@@ -1,4 +1,4 @@
-//! All questions about the names in [`crate::properties::commands`], and their answers.
+//! All queries about the names in [`crate::properties::commands`], and their answers.
 
 use std::fmt::Debug;
 

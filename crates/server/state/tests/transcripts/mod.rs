@@ -3,7 +3,7 @@
 //! A command that changes the state prints its answer, the index if it rose, and the topics it touched. After each
 //! command the state is turned into records and built again from them, and both states must be equal.
 //!
-//! `UPDATE=1 cargo test -p quorate-state --test transcripts` writes the output into the files; review the diff.
+//! `UPDATE=1 cargo test -p quorate-state transcripts::` writes the output into the files; review the diff.
 
 mod arguments;
 mod machine;

@@ -90,7 +90,7 @@ impl Block<'_, '_> {
         }
         files.verify_clients = self.flag(VERIFY, files.verify_clients);
         if files.verify_clients && files.authority_file.is_none() && files.authority_directory.is_none() {
-            self.report(VERIFY, "it needs an authority: api.ca_file");
+            self.report(VERIFY, "it needs a CA: api.ca_file");
         }
         Some(files)
     }

@@ -10,5 +10,5 @@ pub(super) use self::driver::join;
 pub(crate) use self::lost_leader::end_waits_when_lost;
 pub(super) use self::lost_leader::while_fresh;
 pub(crate) use self::table::Parked;
-pub use self::table::WaitPlace;
+pub use self::table::WaitPermit;
 pub(super) use self::table::{Ended, Joined};

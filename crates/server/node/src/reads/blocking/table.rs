@@ -117,11 +117,11 @@ impl Parked {
     }
 
     /// Takes a place among all waiting requests for this client, if there is one left.
-    pub(crate) fn take_place(&self, client: Option<IpAddr>) -> Result<WaitPlace, Refusal> {
+    pub(crate) fn take_place(&self, client: Option<IpAddr>) -> Result<WaitPermit, Refusal> {
         let mut charge = self.account.open(client);
         charge.add(WAIT_BYTES)?;
         let before = self.waiters.fetch_add(1, Ordering::AcqRel);
-        let place = WaitPlace { waiters: self.waiters.clone(), _charge: charge };
+        let place = WaitPermit { waiters: self.waiters.clone(), _charge: charge };
         if before >= self.waiters_max { Err(TooManyWatches { limit: self.waiters_max }.into()) } else { Ok(place) }
     }
 
@@ -207,12 +207,12 @@ impl Entry {
 }
 
 /// A place among all waiting requests, taken for as long as this lives.
-pub struct WaitPlace {
+pub struct WaitPermit {
     waiters: Arc<AtomicUsize>,
     _charge: Charge,
 }
 
-impl Drop for WaitPlace {
+impl Drop for WaitPermit {
     fn drop(&mut self) {
         self.waiters.fetch_sub(1, Ordering::AcqRel);
     }
@@ -255,7 +255,7 @@ pub(crate) struct Newest {
 /// A request that waits.
 pub(crate) struct Waiter {
     membership: Membership,
-    _place: WaitPlace,
+    _place: WaitPermit,
     deadline: Instant,
     /// The asker has seen this index, so nothing up to it is news.
     seen: Index,
@@ -271,7 +271,7 @@ impl Waiter {
     /// Joins the waiters of a query. `None` if the asker's index is old, and so its content, too. `first` is the
     /// answer with which the entry was created, and the newest there is.
     pub(crate) fn enter(
-        place: WaitPlace,
+        place: WaitPermit,
         entry: Arc<Entry>,
         wait: Wait,
         newest: Newest,

@@ -100,7 +100,7 @@ fn no_request_about_acls_prints_a_secret() {
 #[test]
 fn an_older_server_gets_a_query_without_the_wish_for_an_order() {
     let (_, request) = added::requests(3).remove(0);
-    let Body::Ask(ask) = &request.body else { panic!("a question") };
+    let Body::Ask(ask) = &request.body else { panic!("a query") };
     assert!(ask.near.is_some());
     let bytes = encode_request(&request, 2).expect("format 2 can express the rest");
     let (read, _) = decode_request(&bytes).expect("a request");
