@@ -220,8 +220,18 @@ mod tests {
         assert_eq!(parse_listeners("header\nnonsense\n"), []);
     }
 
+    /// Other tests start children, which hold copies of all our sockets for a moment. So this runs in a process of its own.
     #[test]
     fn the_listening_process_is_found() {
+        let mut alone = std::process::Command::new(std::env::current_exe().unwrap());
+        let output = alone.args(["--ignored", "--exact", "process::tests::find_own_listeners"]).output().unwrap();
+        let report = String::from_utf8_lossy(&output.stdout);
+        assert!(output.status.success() && report.contains("1 passed"), "{report}");
+    }
+
+    #[test]
+    #[ignore = "the test above runs it"]
+    fn find_own_listeners() {
         let listener = TcpListener::bind("127.0.0.1:0").unwrap();
         assert_eq!(Process::listening_on(listener.local_addr().unwrap()).unwrap(), Process::own());
         let everywhere = TcpListener::bind("0.0.0.0:0").unwrap();
