@@ -76,7 +76,12 @@ class Trial:
     def kill_leader(self) -> contextlib.AbstractContextManager:
         """Quorate's."""
         leader = self.stage.leader()
-        return self.undone(leader.kill, leader.start)
+
+        def restart() -> None:
+            leader.start()
+            wait(lambda: call(leader.api, "GET", "leader-check")[0], "its API listens")
+
+        return self.undone(leader.kill, restart)
 
     def strike(self) -> str:
         """Lets one fault happen, or a second during the first. Returns their names."""
