@@ -132,6 +132,16 @@ fn restore_semi_sync(cluster: &Cluster, picture: &Picture) -> Option<(Chore, Tas
     (count >= sync.wait_count.max(1) as usize).then_some((Chore::SemiSync, task))
 }
 
+/// Makes a read-only primary writable. If a restart has turned its semi-synchronous replication off, that is undone first,
+/// whether or not the registry has noted the restart and the replicas are back.
+fn reopen(cluster: &Cluster, picture: &Picture, policy: &Policy) -> Task {
+    let is_off = |it: &Instance| it.semi_sync.is_available && !it.semi_sync.is_source_enabled;
+    let was_reset =
+        policy.recovers_read_only && cluster.was_semi_sync && picture.current(&cluster.primary).is_some_and(is_off);
+    let first = (was_reset || restore_semi_sync(cluster, picture).is_some()).then_some(Action::SetSemiSyncSource(true));
+    Task { key: cluster.primary.clone(), actions: first.into_iter().chain([Action::SetWritable]).collect() }
+}
+
 /// Whether a server that must take no writes may do so, and can be told to stop. It need not answer a whole probe.
 fn needs_fence(key: &InstanceKey, server: &Server, picture: &Picture) -> bool {
     let is_open = |it: &Instance| {
@@ -304,13 +314,8 @@ fn repair(finding: &Finding, picture: &Picture, policy: &Policy) -> Option<(Chor
             let is_alone = is_alone && !picture.ancestors(&finding.key).into_iter().any(is_top);
             let mut tried = picture.registry.failed_candidates(cluster).into_iter();
             let is_alone = is_alone && tried.all(|(key, member)| is_closed(key, member, picture));
-            (is_alone && cluster.is_confirmed && picture.replica_ahead_of(&finding.key).is_none()).then(|| {
-                let first = restore_semi_sync(cluster, picture).map(|(_, task)| task.actions).unwrap_or_default();
-                (
-                    Chore::MakeWritable,
-                    Task { key: finding.key.clone(), actions: [first, vec![Action::SetWritable]].concat() },
-                )
-            })
+            (is_alone && cluster.is_confirmed && picture.replica_ahead_of(&finding.key).is_none())
+                .then(|| (Chore::MakeWritable, reopen(cluster, picture, policy)))
         }
         Code::SemiSyncLocked if policy.recovers_semi_sync || policy.enforces_semi_sync_count => {
             let primary = picture.current(&finding.key)?;

@@ -58,6 +58,12 @@ impl World {
                 self.describe(lines);
             }
             ["set"] => self.describe(lines),
+            // The controller acts on probes at once, and updates the registry only now and then.
+            ["set", "unrecorded"] => {
+                let registry = self.registry.clone();
+                self.describe(lines);
+                self.registry = registry;
+            }
             ["policy", words @ ..] => words.iter().for_each(|word| self.set_policy(word)),
             ["wait", seconds] => (0..seconds.parse::<u32>().unwrap() * 4).for_each(|_| self.observe()),
             ["acknowledge"] => {

@@ -113,6 +113,9 @@ impl Described {
                 let (primary, is_primary) = (members.first().cloned(), members[0] == key(&it.identity));
                 it.group = Some(Group { state: "ONLINE".into(), primary, is_primary, members, ..Group::default() });
             }
+            "restarted" => {
+                (it.is_read_only, it.semi_sync.is_source_enabled, it.semi_sync.is_source_active) = (true, false, false)
+            }
             "semi-sync" => {
                 let sync = &mut it.semi_sync;
                 (sync.is_source_enabled, sync.is_source_active, sync.wait_count) = (true, value != "timed-out", 1);
